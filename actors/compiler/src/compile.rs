@@ -50,7 +50,7 @@ pub use mails::with_builtin_layout;
 pub use times::{DAYS, duration_ms, span_minutes};
 
 use crate::source::{self, Source};
-use crate::text::{self, FilePosition, Findings, VersionLimit};
+use crate::text::{self, DiagnosticSink, FilePosition, VersionLimit};
 use context::CompileContext;
 use playbook::base::sort::SharedSort;
 use playbook::base::value::Name;
@@ -91,7 +91,7 @@ pub fn compile(
     files: &[(String, String)],
     dictionary: &Dictionary,
 ) -> Result<CompiledPlaybook, Vec<Diagnostic>> {
-    compile_with(files, dictionary, Findings::default())
+    compile_with(files, dictionary, DiagnosticSink::default())
 }
 
 /// Compiles the files of a stored playbook. Unknown names, which are errors in a new playbook, are warnings here.
@@ -100,24 +100,24 @@ pub fn compile_stored(
     dictionary: &Dictionary,
 ) -> Result<CompiledPlaybook, Vec<Diagnostic>> {
     // The files are stored too, and may have a new key that leaves the id as it is.
-    compile_with(files, dictionary, Findings::of_stored().with_limit(VersionLimit::Active))
+    compile_with(files, dictionary, DiagnosticSink::lenient().with_limit(VersionLimit::Active))
 }
 
 fn compile_with(
     files: &[(String, String)],
     dictionary: &Dictionary,
-    mut sink: Findings,
+    mut sink: DiagnosticSink,
 ) -> Result<CompiledPlaybook, Vec<Diagnostic>> {
     let nodes = text::read_all(files, &mut sink);
     // A file that fails to parse can cause follow-up errors in other files.
-    let parse_error_count = sink.diagnostics.len();
+    let parse_error_count = sink.reported.len();
     let sink = RefCell::new(sink);
     let source = source::read(&nodes, &sink);
     drop(nodes);
     let mut sink = sink.into_inner();
     let lowered = lower(source, dictionary, &mut sink);
     let advice = if sink.has_errors() { Vec::new() } else { sink.advice };
-    let mut diagnostics = sink.diagnostics;
+    let mut diagnostics = sink.reported;
     diagnostics[parse_error_count..].iter_mut().for_each(annotate_typography);
     diagnostics.extend(advice);
     let file_index = |file: &str| files.iter().position(|(name, _)| name == file);
@@ -146,7 +146,7 @@ fn annotate_typography(diagnostic: &mut Diagnostic) {
 
 /// Computes the playbook's id; `None` if the files can't be read. Skips validation, which takes most of [`compile`]'s time.
 pub fn id_of(files: &[(String, String)]) -> Option<Name> {
-    let mut diagnostics = Findings::of_stored();
+    let mut diagnostics = DiagnosticSink::lenient();
     let nodes = text::read_all(files, &mut diagnostics);
     let diagnostics = RefCell::new(diagnostics);
     let mut source = source::read(&nodes, &diagnostics);
@@ -161,8 +161,8 @@ pub fn id_of(files: &[(String, String)]) -> Option<Name> {
 /// # Errors
 /// The bytes are not a valid playbook, or its tags do not fit in the dictionary.
 pub fn from_canonical(bytes: &[u8], dictionary: &Dictionary) -> Result<Playbook, Vec<Diagnostic>> {
-    let mut diagnostics = Findings::of_stored();
-    diagnostics.file("canonical form");
+    let mut diagnostics = DiagnosticSink::lenient();
+    diagnostics.add_file("canonical form");
     let at = FilePosition { file: 0, line: 1 };
     let source: Option<Source> = match msgpack::from_slice(bytes) {
         Ok(source) if bytes.len() <= CANONICAL_BYTES_MAX => Some(source),
@@ -182,7 +182,7 @@ pub fn from_canonical(bytes: &[u8], dictionary: &Dictionary) -> Result<Playbook,
     let lowered = source.and_then(|source| lower(source, dictionary, &mut diagnostics));
     match lowered {
         Some((playbook, _)) if !diagnostics.has_errors() => Ok(Playbook { id: id(bytes), ..playbook }),
-        _ => Err(diagnostics.diagnostics),
+        _ => Err(diagnostics.reported),
     }
 }
 
@@ -214,7 +214,7 @@ impl Outline {
 fn lower(
     mut source: Source,
     dictionary: &Dictionary,
-    diagnostics: &mut Findings,
+    diagnostics: &mut DiagnosticSink,
 ) -> Option<(Playbook, Arc<[u8]>)> {
     source.sort();
     let start_of_file = FilePosition { file: 0, line: 1 };
@@ -243,7 +243,11 @@ fn lower(
 }
 
 /// Compiles all sections into a playbook that has no id yet.
-fn compile_sections(source: &Source, dictionary: Arc<Dictionary>, diagnostics: &mut Findings) -> Playbook {
+fn compile_sections(
+    source: &Source,
+    dictionary: Arc<Dictionary>,
+    diagnostics: &mut DiagnosticSink,
+) -> Playbook {
     let mut declared = tags::declared(source, &dictionary, diagnostics);
     let vocabulary = vocabulary::vocabulary(source);
     let mut cx = CompileContext::new(source, &dictionary, &declared, &vocabulary, diagnostics);

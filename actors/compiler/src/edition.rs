@@ -4,7 +4,7 @@
 //! and neither a stored playbook nor the engine depends on this module. For warnings, see `CompileContext::error_since`.
 
 use crate::source::{Located, Source};
-use crate::text::{FilePosition, Findings};
+use crate::text::{DiagnosticSink, FilePosition};
 use playbook::base::version::ClusterVersion;
 use std::fmt::Display;
 
@@ -41,7 +41,7 @@ pub(crate) struct ResolvedDefault {
 }
 
 /// Validates the key `edition`, and returns its canonical form.
-pub(crate) fn check(number: Located<i64>, findings: &mut Findings) -> Option<Located<i64>> {
+pub(crate) fn check(number: Located<i64>, findings: &mut DiagnosticSink) -> Option<Located<i64>> {
     let edition = Edition(number.value);
     let Some((_, since)) =
         EDITIONS.iter().find(|(candidate, since)| *candidate == edition && since.is_supported())

@@ -17,8 +17,8 @@ mod schema_tests;
 
 pub use extras::Extras;
 pub use journeys::Journey;
-pub use read::{CHANGES, read};
-pub(crate) use read_policy::SHARED;
+pub use read::{UPDATE_OPERATIONS, read};
+pub(crate) use read_policy::SHARED_TAG_PREFIX;
 
 use crate::text::FilePosition;
 use playbook::base::msgpack;

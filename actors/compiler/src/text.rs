@@ -5,7 +5,7 @@
 mod yaml;
 
 pub use playbook::base::nearest::{nearest, suggestion_suffix, typo_of};
-pub use yaml::plain as plain_scalar;
+pub use yaml::resolve_plain_scalar as plain_scalar;
 
 use crate::parallel::map_split_at;
 use playbook::base::typed_text::{BOM, Damage, find_damage, is_invisible};
@@ -19,14 +19,14 @@ use std::sync::Arc;
 pub const FILE_BYTES_MAX: usize = 32 << 20;
 /// No playbook needs more than ten levels.
 pub const DEPTH_MAX: usize = 64;
-/// Files of more text than this are read by two threads: for less, starting one costs more than it saves.
+/// Larger inputs are parsed on two threads. Below this size, starting a thread costs more than it saves.
 const LARGE_BYTES: usize = 1 << 20;
-/// Indentation opens levels that the parser keeps on its stack.
+/// Bounds the parser's stack, which grows with indentation.
 const INDENT_MAX: usize = 256;
 /// Only this prefix of an anchor's name is compared, which bounds the work on text full of `&` and `*`.
-const ANCHOR_BYTES_SEEN: usize = 64;
+const ANCHOR_PREFIX_BYTES: usize = 64;
 
-/// A place in the files of a playbook.
+/// A source position in a playbook's files.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub struct FilePosition {
     /// Index of the file.
@@ -35,37 +35,37 @@ pub struct FilePosition {
     pub line: u32,
 }
 
-/// A value of a file and its place.
+/// A parsed value with its source position.
 #[derive(Clone, Debug)]
 pub struct Node {
-    /// Where it begins.
+    /// The start position.
     pub at: FilePosition,
-    /// What it is.
+    /// The value.
     pub kind: NodeKind,
 }
 
-/// What a node is.
+/// A node's type and value.
 #[derive(Clone, Debug)]
 pub enum NodeKind {
-    /// Nothing.
+    /// `null`, or an empty value.
     Null,
-    /// Yes or no.
+    /// A boolean.
     Bool(bool),
-    /// A whole number.
+    /// An integer.
     Int(i64),
-    /// Another number; may be infinite or not a number.
+    /// A float, which may be infinite or NaN.
     Number(f64),
-    /// Text.
+    /// A string.
     Text(String),
-    /// Values in order.
+    /// A sequence.
     List(Vec<Node>),
     /// Values by key, in the order of the file.
     Map(Vec<(String, Node)>),
 }
 
 impl Node {
-    /// The kind of value in words, for messages.
-    pub fn word(&self) -> &'static str {
+    /// Describes the value's type, for diagnostics.
+    pub fn type_description(&self) -> &'static str {
         match self.kind {
             NodeKind::Null => "nothing",
             NodeKind::Bool(_) => "true or false",
@@ -79,23 +79,23 @@ impl Node {
     }
 }
 
-/// Spells out the characters that a reader could not see, or that would steer a terminal.
-fn reveal(text: String) -> String {
+/// Escapes invisible characters and terminal control characters.
+fn escape_invisible(text: String) -> String {
     if text.bytes().all(|byte| matches!(byte, b' '..=b'~')) {
         return text;
     }
-    let mut revealed = String::with_capacity(text.len());
-    for letter in text.chars() {
+    let mut escaped = String::with_capacity(text.len());
+    for ch in text.chars() {
         // Joiners, fillers and variation selectors are valid in prose, so no check rejects them.
         let is_format =
-            matches!(letter, '\u{61c}' | '\u{200c}' | '\u{200d}' | '\u{3164}' | '\u{fe00}'..='\u{fe0f}');
-        let is_blank = letter.is_control() || letter.is_whitespace() && letter != ' ';
-        match is_invisible(letter) || is_format || is_blank && letter != '\n' {
-            true => revealed += &format!("<U+{:04X}>", u32::from(letter)),
-            false => revealed.push(letter),
+            matches!(ch, '\u{61c}' | '\u{200c}' | '\u{200d}' | '\u{3164}' | '\u{fe00}'..='\u{fe0f}');
+        let is_blank = ch.is_control() || ch.is_whitespace() && ch != ' ';
+        match is_invisible(ch) || is_format || is_blank && ch != '\n' {
+            true => escaped += &format!("<U+{:04X}>", u32::from(ch)),
+            false => escaped.push(ch),
         }
     }
-    revealed
+    escaped
 }
 
 /// The newest cluster version whose keys, values, functions and filters the input may use.
@@ -112,12 +112,12 @@ pub(crate) enum VersionLimit {
 
 /// Collects diagnostics.
 #[derive(Clone, Debug, Default)]
-pub struct Findings {
+pub struct DiagnosticSink {
     files: Vec<String>,
     /// Errors and warnings in the order they were found.
-    pub diagnostics: Vec<Diagnostic>,
+    pub reported: Vec<Diagnostic>,
     /// The severity of unknown names.
-    unknown_words: Severity,
+    unknown_name_severity: Severity,
     /// Unknown names that were reported as warnings.
     pub tolerated: Vec<Diagnostic>,
     error_count: usize,
@@ -128,21 +128,21 @@ pub struct Findings {
     pub advice: Vec<Diagnostic>,
 }
 
-/// Errors beyond this number are not listed, nor are warnings: they rarely are independent.
+/// Maximum errors, and maximum warnings, that are listed. Further ones are rarely independent.
 const DIAGNOSTICS_MAX: usize = 1000;
 
-impl Findings {
+impl DiagnosticSink {
     /// For a stored playbook, which must still load: unknown names are only warnings.
-    pub fn of_stored() -> Findings {
-        Findings {
-            unknown_words: Severity::Warning,
+    pub fn lenient() -> DiagnosticSink {
+        DiagnosticSink {
+            unknown_name_severity: Severity::Warning,
             version_limit: VersionLimit::Supported,
-            ..Findings::default()
+            ..DiagnosticSink::default()
         }
     }
 
-    pub(crate) fn with_limit(self, version_limit: VersionLimit) -> Findings {
-        Findings { version_limit, ..self }
+    pub(crate) fn with_limit(self, version_limit: VersionLimit) -> DiagnosticSink {
+        DiagnosticSink { version_limit, ..self }
     }
 
     pub(crate) fn allowed_version(&self, at: FilePosition) -> ClusterVersion {
@@ -163,13 +163,13 @@ impl Findings {
 
     /// Adds an error for a new playbook, or a warning for a stored one.
     pub(crate) fn error_unless_stored(&mut self, at: FilePosition, what: String, fix: String) {
-        self.push(self.unknown_words, at, what, fix);
+        self.push(self.unknown_name_severity, at, what, fix);
     }
 
     /// For callers that filter out invalid items: keeps all errors and skips advice.
     #[must_use]
-    pub fn errors_only(self, files: &[&str]) -> Findings {
-        Findings {
+    pub fn errors_only(self, files: &[&str]) -> DiagnosticSink {
+        DiagnosticSink {
             files: files.iter().map(|name| (*name).to_owned()).collect(),
             is_errors_only: true,
             ..self
@@ -181,58 +181,68 @@ impl Findings {
         self.is_errors_only
     }
 
-    /// Names the next file; nodes read from it carry the index given back.
-    pub fn file(&mut self, name: &str) -> u32 {
+    /// Registers a file and returns its index, for use in positions.
+    pub fn add_file(&mut self, name: &str) -> u32 {
         self.files.push(name.to_owned());
         u32::try_from(self.files.len() - 1).unwrap_or(u32::MAX)
     }
 
     /// Adds an error.
-    pub fn error(&mut self, at: FilePosition, what: impl Into<String>, fix: impl Into<String>) {
-        self.push(Severity::Error, at, what.into(), fix.into());
+    pub fn error(&mut self, at: FilePosition, message: impl Into<String>, fix: impl Into<String>) {
+        self.push(Severity::Error, at, message.into(), fix.into());
     }
 
     /// Reports a duplicate, with the other position if it is in another file.
-    pub fn twice(&mut self, what: &str, at: FilePosition, other: FilePosition) {
+    pub fn report_duplicate(&mut self, subject: &str, at: FilePosition, other: FilePosition) {
         let elsewhere = match self.files.get(other.file as usize).filter(|_| other.file != at.file) {
             Some(file) => format!(", also in {file}:{}", other.line),
             None => String::new(),
         };
-        self.error(at, format!("{what} is defined twice{elsewhere}"), "rename or remove one of them");
+        self.error(at, format!("{subject} is defined twice{elsewhere}"), "rename or remove one of them");
     }
 
     /// Adds a warning.
-    pub fn warning(&mut self, at: FilePosition, what: impl Into<String>, fix: impl Into<String>) {
-        self.push(Severity::Warning, at, what.into(), fix.into());
+    pub fn warning(&mut self, at: FilePosition, message: impl Into<String>, fix: impl Into<String>) {
+        self.push(Severity::Warning, at, message.into(), fix.into());
     }
 
     /// Adds a suggestion.
-    pub fn advise(&mut self, at: FilePosition, what: impl Into<String>, fix: impl Into<String>) {
-        let advice = self.diagnostic(Severity::Warning, at, what.into(), fix.into());
-        if !self.has_advised_enough() {
+    pub fn advise(&mut self, at: FilePosition, message: impl Into<String>, fix: impl Into<String>) {
+        let advice = self.diagnostic(Severity::Warning, at, message.into(), fix.into());
+        if !self.is_advice_full() {
             self.advice.push(advice);
         }
     }
 
     /// Reports an unknown name, which keeps its rule or offer from working as intended.
-    pub fn unknown_word(&mut self, at: FilePosition, what: impl Into<String>, fix: impl Into<String>) {
-        let found = self.diagnostic(self.unknown_words, at, what.into(), fix.into());
-        if found.severity == Severity::Warning && self.tolerated.len() < DIAGNOSTICS_MAX {
-            self.tolerated.push(found.clone());
+    pub fn report_unknown_name(
+        &mut self,
+        at: FilePosition,
+        message: impl Into<String>,
+        fix: impl Into<String>,
+    ) {
+        let diagnostic = self.diagnostic(self.unknown_name_severity, at, message.into(), fix.into());
+        if diagnostic.severity == Severity::Warning && self.tolerated.len() < DIAGNOSTICS_MAX {
+            self.tolerated.push(diagnostic.clone());
         }
-        self.keep(found);
+        self.record(diagnostic);
     }
 
     /// An empty collector for the same files, to check a part of them separately.
-    pub fn apart(&self) -> Findings {
-        let (is_errors_only, unknown_words) = (self.is_errors_only, self.unknown_words);
-        Findings { files: self.files.clone(), is_errors_only, unknown_words, ..Findings::default() }
-            .with_limit(self.version_limit.clone())
+    pub fn fork(&self) -> DiagnosticSink {
+        let (is_errors_only, unknown_name_severity) = (self.is_errors_only, self.unknown_name_severity);
+        DiagnosticSink {
+            files: self.files.clone(),
+            is_errors_only,
+            unknown_name_severity,
+            ..DiagnosticSink::default()
+        }
+        .with_limit(self.version_limit.clone())
     }
 
     /// Merges separately collected diagnostics.
-    pub fn join(&mut self, found: Vec<Diagnostic>) {
-        found.into_iter().for_each(|diagnostic| self.keep(diagnostic));
+    pub fn merge(&mut self, diagnostics: Vec<Diagnostic>) {
+        diagnostics.into_iter().for_each(|diagnostic| self.record(diagnostic));
     }
 
     /// Whether there is an error.
@@ -246,101 +256,107 @@ impl Findings {
     }
 
     /// Whether further advice would be discarded.
-    pub fn has_advised_enough(&self) -> bool {
+    pub fn is_advice_full(&self) -> bool {
         self.is_errors_only || self.has_errors() || self.advice.len() >= DIAGNOSTICS_MAX
     }
 
-    fn push(&mut self, severity: Severity, at: FilePosition, what: String, fix: String) {
-        let found = self.diagnostic(severity, at, what, fix);
-        self.keep(found);
+    fn push(&mut self, severity: Severity, at: FilePosition, message: String, fix: String) {
+        let diagnostic = self.diagnostic(severity, at, message, fix);
+        self.record(diagnostic);
     }
 
-    fn diagnostic(&self, severity: Severity, at: FilePosition, what: String, fix: String) -> Diagnostic {
+    fn diagnostic(&self, severity: Severity, at: FilePosition, message: String, fix: String) -> Diagnostic {
         let file = self.files.get(at.file as usize).cloned().unwrap_or_default();
-        Diagnostic { severity, file, line: at.line as usize, message: reveal(what), fix: reveal(fix) }
+        Diagnostic {
+            severity,
+            file,
+            line: at.line as usize,
+            message: escape_invisible(message),
+            fix: escape_invisible(fix),
+        }
     }
 
     /// Warnings never displace errors.
-    fn keep(&mut self, diagnostic: Diagnostic) {
+    fn record(&mut self, diagnostic: Diagnostic) {
         let is_error = diagnostic.severity == Severity::Error;
-        let count = if is_error { self.error_count } else { self.diagnostics.len() - self.error_count };
+        let count = if is_error { self.error_count } else { self.reported.len() - self.error_count };
         let has_room = count < DIAGNOSTICS_MAX || is_error && self.is_errors_only;
         if has_room {
             self.error_count += usize::from(is_error);
-            self.diagnostics.push(diagnostic);
+            self.reported.push(diagnostic);
         }
     }
 }
 
 /// Parses files given as (name, text). Nodes and diagnostics are in file order, even when parsed in parallel. A malformed file
 /// does not stop the others.
-pub fn read_all(files: &[(String, String)], findings: &mut Findings) -> Vec<Node> {
+pub fn read_all(files: &[(String, String)], diagnostics: &mut DiagnosticSink) -> Vec<Node> {
     let files: Vec<(u32, &str)> =
-        files.iter().map(|(name, text)| (findings.file(name), text.as_str())).collect();
-    let apart = findings.apart();
-    let read = map_split_at(halfway(&files), &files, |files| {
-        let mut found = apart.clone();
+        files.iter().map(|(name, text)| (diagnostics.add_file(name), text.as_str())).collect();
+    let empty_sink = diagnostics.fork();
+    let halves = map_split_at(split_index(&files), &files, |files| {
+        let mut sink = empty_sink.clone();
         let nodes: Vec<Node> =
-            files.iter().filter_map(|(number, text)| read(*number, text, &mut found)).collect();
-        (nodes, found.diagnostics)
+            files.iter().filter_map(|(number, text)| read(*number, text, &mut sink)).collect();
+        (nodes, sink.reported)
     });
-    let mut all = Vec::new();
-    for (nodes, found) in read {
-        all.extend(nodes);
-        findings.join(found);
+    let mut all_nodes = Vec::new();
+    for (nodes, reported) in halves {
+        all_nodes.extend(nodes);
+        diagnostics.merge(reported);
     }
-    all
+    all_nodes
 }
 
-/// The file in which the first half of a large text ends; behind the last file when there is little to read.
-fn halfway(files: &[(u32, &str)]) -> usize {
+/// The index of the file that contains the midpoint of a large input, or `files.len()` for a small one.
+fn split_index(files: &[(u32, &str)]) -> usize {
     let bytes: usize = files.iter().map(|(_, text)| text.len()).sum();
-    let mut before = 0;
-    let ends_half = |(_, text): &(u32, &str)| {
-        before += text.len();
-        before > bytes / 2
+    let mut offset = 0;
+    let passes_midpoint = |(_, text): &(u32, &str)| {
+        offset += text.len();
+        offset > bytes / 2
     };
     match bytes > LARGE_BYTES {
-        true => files.iter().position(ends_half).unwrap_or(files.len()),
+        true => files.iter().position(passes_midpoint).unwrap_or(files.len()),
         false => files.len(),
     }
 }
 
-/// Reads the file of this number.
-fn read(file: u32, text: &str, findings: &mut Findings) -> Option<Node> {
-    let bounds = within_bounds(text);
-    if let Err((line, what, fix)) = bounds {
-        findings.error(FilePosition { file, line }, what, fix);
+/// Parses the file with the given index.
+fn read(file: u32, text: &str, diagnostics: &mut DiagnosticSink) -> Option<Node> {
+    let bounds = check_limits(text);
+    if let Err((line, message, fix)) = bounds {
+        diagnostics.error(FilePosition { file, line }, message, fix);
         return None;
     }
     if let Some(Damage { line, message, fix }) = find_damage(text) {
-        // A stored playbook was accepted as it is, and has to open.
-        findings.unknown_word(
+        // Only a warning for a stored playbook, which was once accepted and must still load.
+        diagnostics.report_unknown_name(
             FilePosition { file, line: u32::try_from(line).unwrap_or(u32::MAX) },
             message,
             fix,
         );
-        if findings.unknown_words == Severity::Error {
+        if diagnostics.unknown_name_severity == Severity::Error {
             return None;
         }
     }
-    yaml::document(file, text.trim_start_matches(BOM), findings)
+    yaml::document(file, text.trim_start_matches(BOM), diagnostics)
 }
 
-/// Line, what and fix of a text that must not reach the parser.
-fn within_bounds(text: &str) -> Result<(), (u32, String, &'static str)> {
+/// Rejects input that must not reach the parser. The error is `(line, message, fix)`.
+fn check_limits(text: &str) -> Result<(), (u32, String, &'static str)> {
     if text.len() > FILE_BYTES_MAX {
-        let what = format!("the file has {} MB", text.len() >> 20);
-        return Err((1, what, "split it into files of at most 32 MB"));
+        let message = format!("the file has {} MB", text.len() >> 20);
+        return Err((1, message, "split it into files of at most 32 MB"));
     }
-    for (line, words) in (1u32..).zip(text.lines()) {
-        let lead = words.len() - words.trim_start_matches([' ', '\t', '-', '?', ':']).len();
-        let ruler = words.trim_start().starts_with("---");
-        if lead > INDENT_MAX && !ruler {
+    for (line, line_text) in (1u32..).zip(text.lines()) {
+        let indent = line_text.len() - line_text.trim_start_matches([' ', '\t', '-', '?', ':']).len();
+        let is_separator = line_text.trim_start().starts_with("---");
+        if indent > INDENT_MAX && !is_separator {
             return Err((line, "the line is indented too deep".into(), "indent by at most 256"));
         }
     }
-    match aliased(text) {
+    match find_alias(text) {
         Some((line, name)) => {
             Err((line, format!("*{name} repeats an anchor"), "write it out: YAML anchors are not supported"))
         }
@@ -348,24 +364,24 @@ fn within_bounds(text: &str) -> Result<(), (u32, String, &'static str)> {
     }
 }
 
-/// The first `*name` for which there is a `&name`, with its line. A `*` or `&` alone is part of some text. Names count as the same when
-/// they begin alike for as long as they are looked at.
-fn aliased(text: &str) -> Option<(u32, &str)> {
-    let named = |mark: char| {
-        let marks = text.match_indices(mark).map(|(index, _)| index);
-        // Asked before the name is looked for: a long word may be full of marks.
-        let marks = marks.filter(|index| !text[..*index].ends_with(char::is_alphanumeric));
-        let names = marks.map(|index| {
+/// The first `*name` that has a matching `&name`, with its line. An unmatched `*` or `&` is ordinary text. Only the first
+/// `ANCHOR_PREFIX_BYTES` of a name are compared.
+fn find_alias(text: &str) -> Option<(u32, &str)> {
+    let names_after = |sigil: char| {
+        let offsets = text.match_indices(sigil).map(|(index, _)| index);
+        // Filter before scanning for the name, since a long word may be full of sigils.
+        let offsets = offsets.filter(|index| !text[..*index].ends_with(char::is_alphanumeric));
+        let names = offsets.map(|index| {
             let rest = &text[index + 1..];
-            let rest = &rest[..rest.floor_char_boundary(ANCHOR_BYTES_SEEN)];
+            let rest = &rest[..rest.floor_char_boundary(ANCHOR_PREFIX_BYTES)];
             let end = rest.find(|c: char| c.is_whitespace() || ",[]{}".contains(c)).unwrap_or(rest.len());
             (index, &rest[..end])
         });
         names.filter(|(_, name)| !name.is_empty())
     };
-    let anchors: HashSet<&str> = named('&').map(|(_, name)| name).collect();
+    let anchors: HashSet<&str> = names_after('&').map(|(_, name)| name).collect();
     let is_anchored = |name: &str| anchors.contains(name) || anchors.contains(name.trim_end_matches(':'));
-    let (index, name) = named('*').find(|(_, name)| is_anchored(name))?;
+    let (index, name) = names_after('*').find(|(_, name)| is_anchored(name))?;
     let line = 1 + text[..index].matches('\n').count();
     Some((u32::try_from(line).unwrap_or(u32::MAX), name))
 }
@@ -374,20 +390,20 @@ fn aliased(text: &str) -> Option<(u32, &str)> {
 mod tests {
     use super::*;
 
-    fn found(text: &str) -> Vec<String> {
-        let mut findings = Findings::default();
-        read_all(&[("f".into(), text.to_owned())], &mut findings);
-        findings
-            .diagnostics
+    fn messages(text: &str) -> Vec<String> {
+        let mut diagnostics = DiagnosticSink::default();
+        read_all(&[("f".into(), text.to_owned())], &mut diagnostics);
+        diagnostics
+            .reported
             .iter()
             .map(|diagnostic| format!("{}: {}", diagnostic.line, diagnostic.message))
             .collect()
     }
 
     #[test]
-    fn hostile_files_are_refused_before_they_cost_anything() {
+    fn hostile_files_are_rejected_cheaply() {
         let nested = |open: &str, count: usize| open.repeat(count);
-        for (text, begin) in [
+        for (text, expected_prefix) in [
             (nested("[", 100_000), "1: "),
             (nested("- ", 100_000), "1: the line is indented too deep"),
             (nested("? ", 100_000), "1: the line is indented too deep"),
@@ -399,27 +415,30 @@ mod tests {
             ("[1]: 2\n".to_owned(), "1: a key is not text"),
             ("a: 1\nb: 2\na: 3\n'b': 4\n".to_owned(), "3: the key a is given twice"),
         ] {
-            let found = found(&text);
+            let found = messages(&text);
             let start: String = text.chars().take(30).collect();
-            assert!(found.first().is_some_and(|line| line.starts_with(begin)), "{start}: {found:?}");
+            assert!(
+                found.first().is_some_and(|line| line.starts_with(expected_prefix)),
+                "{start}: {found:?}"
+            );
         }
-        assert_eq!(found("a: 1\nb: 2\na: 3\n'b': 4\n").len(), 2, "every key given twice is found");
+        assert_eq!(messages("a: 1\nb: 2\na: 3\n'b': 4\n").len(), 2, "every key given twice is found");
     }
 
     #[test]
-    fn signs_of_rules_are_no_anchors() {
+    fn rule_operators_are_not_anchors() {
         let text = "a: \"t.a * t.b && t.c\"\nb: >-\n  t.a\n  && t.b *2\nc: t.a && t.b\nd: \"x &amp; y * z\"\n# ----\n";
-        assert_eq!(found(text), Vec::<String>::new());
-        // Looking for the end of a name at each of these marks would take minutes.
-        assert_eq!(found(&"a&".repeat(200_000)), Vec::<String>::new());
-        assert_eq!(found(&format!("a: b {}", "&".repeat(400_000))), Vec::<String>::new());
+        assert_eq!(messages(text), Vec::<String>::new());
+        // Scanning to the end of the name at each `&` would take minutes.
+        assert_eq!(messages(&"a&".repeat(200_000)), Vec::<String>::new());
+        assert_eq!(messages(&format!("a: b {}", "&".repeat(400_000))), Vec::<String>::new());
     }
 
     #[test]
-    fn nodes_know_their_lines() {
-        let mut findings = Findings::default();
-        let file = findings.file("f");
-        let node = read(file, "a: 1\nb:\n  - x\n  - {c: 2.5,\n     d: null}\n", &mut findings).unwrap();
+    fn nodes_have_line_numbers() {
+        let mut diagnostics = DiagnosticSink::default();
+        let file = diagnostics.add_file("f");
+        let node = read(file, "a: 1\nb:\n  - x\n  - {c: 2.5,\n     d: null}\n", &mut diagnostics).unwrap();
         let NodeKind::Map(entries) = &node.kind else { panic!("a map") };
         let NodeKind::List(items) = &entries[1].1.kind else { panic!("a list") };
         let NodeKind::Map(inner) = &items[1].kind else { panic!("a map") };
@@ -435,8 +454,8 @@ mod tests {
             .map(|n| (format!("f{n}"), format!("{lines}- {n}\n- [{n}: 1, {n}: 2]\n- {{k: 1, k: {n}}}\n")))
             .collect();
         assert!(files.iter().map(|(_, text)| text.len()).sum::<usize>() > LARGE_BYTES);
-        let mut findings = Findings::default();
-        let nodes = read_all(&files, &mut findings);
+        let mut diagnostics = DiagnosticSink::default();
+        let nodes = read_all(&files, &mut diagnostics);
         let last: Vec<String> = nodes
             .iter()
             .map(|node| match &node.kind {
@@ -445,8 +464,8 @@ mod tests {
             })
             .collect();
         assert_eq!(last, (0..7).map(|n| format!("{n} Int({n})")).collect::<Vec<_>>());
-        let found: Vec<String> = findings
-            .diagnostics
+        let found: Vec<String> = diagnostics
+            .reported
             .iter()
             .map(|diagnostic| format!("{} {}", diagnostic.file, diagnostic.line))
             .collect();

@@ -9,7 +9,7 @@ use compiler::compile::{
 };
 use compiler::edition::Edition;
 use compiler::source::{self, Source};
-use compiler::text::{Findings, Node, NodeKind, read_all};
+use compiler::text::{DiagnosticSink, Node, NodeKind, read_all};
 use playbook::base::msgpack;
 use playbook::base::version::ClusterVersion;
 use playbook::{Diagnostic, Dictionary, Severity};
@@ -157,7 +157,7 @@ fn errors(extra: &str) -> String {
 }
 
 fn stored_source(extra: &str) -> Source {
-    let mut findings = Findings::of_stored();
+    let mut findings = DiagnosticSink::lenient();
     let nodes = read_all(&files(extra), &mut findings);
     source::read(&nodes, &findings.into())
 }

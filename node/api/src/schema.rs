@@ -10,7 +10,7 @@ pub const PLAYBOOK: &str = include_str!("../../../playbooks/schema.json");
 mod tests {
     use super::*;
     use compiler::compile::compile;
-    use compiler::text::{Findings, Node, NodeKind, read_all};
+    use compiler::text::{DiagnosticSink, Node, NodeKind, read_all};
     use playbook::Dictionary;
     use serde_json::{Map, Value as Json, json};
     use std::collections::BTreeSet;
@@ -198,7 +198,7 @@ mod tests {
     }
 
     fn faults_of(name: &str, text: &str) -> Vec<String> {
-        let mut findings = Findings::default();
+        let mut findings = DiagnosticSink::default();
         let nodes = read_all(&[(name.to_owned(), text.to_owned())], &mut findings);
         let mut found = Vec::new();
         faults(&schema(), &as_json(nodes.first().expect("readable")), name, &mut found);

@@ -4,7 +4,7 @@
 use super::{compile_sections, tags};
 use crate::edition::resolve_defaults;
 use crate::source::{self, Source};
-use crate::text::{FilePosition, Findings, Node, NodeKind, VersionLimit};
+use crate::text::{DiagnosticSink, FilePosition, Node, NodeKind, VersionLimit};
 use playbook::base::value::Name;
 use playbook::base::version::ClusterVersion;
 use playbook::{AddedOffers, Diagnostic, Dictionary, Playbook, Severity};
@@ -44,15 +44,15 @@ pub fn compile_with_added(
     let mut filter = AddedOfferFilter { ids, limit, rejected: BTreeMap::new() };
     filter.add(nodes, &mut source);
     // Uses an empty dictionary: the stored one grows, and a replay must skip the same offers.
-    let (_, strict_sink) = filter.compile(&mut source, &Dictionary::default(), Findings::default());
-    filter.reject_invalid(&strict_sink.diagnostics);
+    let (_, strict_sink) = filter.compile(&mut source, &Dictionary::default(), DiagnosticSink::default());
+    filter.reject_invalid(&strict_sink.reported);
     let mut diagnostics = Vec::new();
     for round in 1..=ROUNDS_MAX {
-        let (playbook, sink) = filter.compile(&mut source, dictionary, Findings::of_stored());
+        let (playbook, sink) = filter.compile(&mut source, dictionary, DiagnosticSink::lenient());
         if let Some(playbook) = playbook.filter(|_| !sink.has_errors()) {
             return Ok(Playbook { catalogue_offers: filter.finish(), ..playbook });
         }
-        diagnostics = sink.diagnostics;
+        diagnostics = sink.reported;
         filter.reject_invalid(&diagnostics);
         // For example a cycle of relations, which may be reported at one of the playbook's own offers.
         for diagnostic in errors(&diagnostics) {
@@ -79,19 +79,19 @@ impl AddedOfferFilter {
         let node = |kind| Node { at: FilePosition::default(), kind };
         let file = node(NodeKind::Map(vec![("offers".to_owned(), node(NodeKind::List(nodes)))]));
         let diagnostics =
-            RefCell::new(Findings::default().errors_only(&FILES).with_limit(self.limit.clone()));
+            RefCell::new(DiagnosticSink::default().errors_only(&FILES).with_limit(self.limit.clone()));
         source.offers.extend(source::read(&[file], &diagnostics).offers);
         resolve_defaults(source);
         source.sort();
-        self.reject_invalid(&diagnostics.into_inner().diagnostics);
+        self.reject_invalid(&diagnostics.into_inner().reported);
     }
 
     fn compile(
         &self,
         source: &mut Source,
         dictionary: &Dictionary,
-        diagnostics: Findings,
-    ) -> (Option<Playbook>, Findings) {
+        diagnostics: DiagnosticSink,
+    ) -> (Option<Playbook>, DiagnosticSink) {
         let is_rejected = |id: &source::Text| id.at.file == ADDED && self.rejected.contains_key(&*id.value);
         source.offers.retain(|offer| !is_rejected(&offer.id));
         let mut diagnostics = diagnostics.errors_only(&FILES).with_limit(self.limit.clone());

@@ -5,7 +5,7 @@ use super::times::duration;
 use crate::edition::Edition;
 use crate::parallel::map_halves;
 use crate::source::{Located, Offer, Source, Text};
-use crate::text::{FilePosition, Findings, nearest, typo_of};
+use crate::text::{DiagnosticSink, FilePosition, nearest, typo_of};
 use playbook::base::case_folding::is_same_name;
 use playbook::base::nearest::suggest;
 use playbook::base::value::{Name, Value};
@@ -38,7 +38,7 @@ pub struct CompileContext<'a> {
     pub large_contents: HashMap<u64, Value>,
     pub has_unsubscribe_links: bool,
     rule_vocabulary: RuleVocabulary<'a>,
-    diagnostics: &'a mut Findings,
+    diagnostics: &'a mut DiagnosticSink,
 }
 
 impl<'a> CompileContext<'a> {
@@ -47,7 +47,7 @@ impl<'a> CompileContext<'a> {
         dictionary: &'a Dictionary,
         declared: &'a HashMap<TagNumber, Tag>,
         vocabulary: &'a Vocabulary,
-        diagnostics: &'a mut Findings,
+        diagnostics: &'a mut DiagnosticSink,
     ) -> Self {
         let scope = Scope::from_tags(dictionary, declared.values());
         let tags: HashMap<&str, &Tag> = declared.values().map(|tag| (&*tag.id, tag)).collect();
@@ -136,7 +136,7 @@ impl<'a> CompileContext<'a> {
 
     /// Whether further advice would be discarded.
     pub fn is_advice_full(&self) -> bool {
-        self.diagnostics.has_advised_enough()
+        self.diagnostics.is_advice_full()
     }
 
     /// Whether only errors are of interest.
@@ -192,7 +192,7 @@ impl<'a> CompileContext<'a> {
     pub fn check_names(&mut self, rule: &Rule, origin: ContactOrigin, at: FilePosition, label: impl Display) {
         let Some(expr) = rule.rest().filter(|_| !rule.reads_context().is_empty()) else { return };
         for error in self.rule_vocabulary.check(expr, origin) {
-            self.diagnostics.unknown_word(at, format!("{label}: {}", error.message), error.fix);
+            self.diagnostics.report_unknown_name(at, format!("{label}: {}", error.message), error.fix);
         }
     }
 
@@ -203,7 +203,7 @@ impl<'a> CompileContext<'a> {
         message: impl Into<String>,
         fix: impl Into<String>,
     ) {
-        self.diagnostics.unknown_word(at, message, fix);
+        self.diagnostics.report_unknown_name(at, message, fix);
     }
 
     /// Resolves a purpose and reports likely typos, which would bypass consent and caps.
@@ -300,7 +300,11 @@ impl<'a> CompileContext<'a> {
         let formula = self.ok_or_report(compiled, text, &label)?;
         if !formula.reads_context().is_empty() {
             for error in self.rule_vocabulary.check(formula.expr(), ContactOrigin::Internal) {
-                self.diagnostics.unknown_word(text.at, format!("{label}: {}", error.message), error.fix);
+                self.diagnostics.report_unknown_name(
+                    text.at,
+                    format!("{label}: {}", error.message),
+                    error.fix,
+                );
             }
         }
         Some(formula)
@@ -317,7 +321,7 @@ impl<'a> CompileContext<'a> {
         let formula = self.ok_or_report(compiled, text, label)?;
         self.check_tags_unrestricted(formula.reads_tags(), text.at, label);
         for error in self.rule_vocabulary.check(formula.expr(), ContactOrigin::Internal) {
-            self.diagnostics.unknown_word(text.at, format!("{label}: {}", error.message), error.fix);
+            self.diagnostics.report_unknown_name(text.at, format!("{label}: {}", error.message), error.fix);
         }
         Some(formula)
     }
@@ -451,7 +455,7 @@ impl<'a> CompileContext<'a> {
             if id.value.is_empty() || id.value.len() > 128 || id.value.chars().any(char::is_control) {
                 self.error(id.at, format!("{label} has an unusable id"), "give an id of 1 to 128 bytes");
             } else if let Some(other) = seen.insert(&id.value, id.at) {
-                self.diagnostics.twice(&format!("{label} {}", id.value), id.at, other);
+                self.diagnostics.report_duplicate(&format!("{label} {}", id.value), id.at, other);
             }
         }
     }

@@ -3,7 +3,7 @@
 mod derivation;
 
 use super::context::CompileContext;
-use crate::source::{CHANGES, Event, Source, Text, Update as RawUpdate};
+use crate::source::{Event, Source, Text, UPDATE_OPERATIONS, Update as RawUpdate};
 use crate::text::FilePosition;
 use playbook::base::value::Name;
 use playbook::{
@@ -149,7 +149,7 @@ impl<'a> UpdateCompiler<'a> {
         let mut changes = self.raw.changes.iter();
         let (Some((operation, text)), None) = (changes.next(), changes.next()) else {
             let message = format!("{}: an update has {} changes", self.label, self.raw.changes.len());
-            return cx.fail(at, message, format!("give exactly one of {}", CHANGES.join(", ")));
+            return cx.fail(at, message, format!("give exactly one of {}", UPDATE_OPERATIONS.join(", ")));
         };
         if let "own" | "disown" = operation.as_str() {
             self.check_parameters(operation, cx)?;

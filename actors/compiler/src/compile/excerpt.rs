@@ -15,7 +15,7 @@ use super::shared_texts::SharedTexts;
 use super::text_advice::Channels;
 use super::{audiences, events, journeys, offers, orders, policy, price_plans, tags};
 use crate::source::{Order, Source, Text};
-use crate::text::Findings;
+use crate::text::DiagnosticSink;
 use playbook::removed_offers::RemovedOffer;
 use playbook::vocabulary::NameSet;
 use playbook::vouchers::channel_of;
@@ -49,7 +49,7 @@ pub enum CompiledExcerpt {
 impl Excerpt {
     /// `dictionary` must have the tags of the excerpt's playbook.
     pub fn compile(&self, dictionary: &Dictionary) -> Result<CompiledExcerpt, Vec<Diagnostic>> {
-        let mut findings = Findings::of_stored().errors_only(&["excerpt"]);
+        let mut findings = DiagnosticSink::lenient().errors_only(&["excerpt"]);
         let tags = tags::declared(&self.source, dictionary, &mut findings);
         let mut vocabulary = Vocabulary {
             channels: NameSet::from_declared(self.channels.iter().map(String::as_str)),
@@ -65,7 +65,7 @@ impl Excerpt {
             &vocabulary,
             &mut findings,
         ));
-        compiled.filter(|_| !findings.has_errors()).ok_or(findings.diagnostics)
+        compiled.filter(|_| !findings.has_errors()).ok_or(findings.reported)
     }
 
     fn compile_sections(&self, look_up: &mut CompileContext<'_>) -> Option<CompiledExcerpt> {

@@ -6,7 +6,8 @@ use super::tenant_default;
 use super::times::{DayBound, parse_time};
 use crate::edition::Edition;
 use crate::source::{
-    Cap as RawCap, Holdout as RawHoldout, Located, Offer, SHARED, Source, Suppress as RawSuppress, Text,
+    Cap as RawCap, Holdout as RawHoldout, Located, Offer, SHARED_TAG_PREFIX, Source, Suppress as RawSuppress,
+    Text,
 };
 use crate::text::nearest;
 use jiff::tz::TimeZone;
@@ -160,7 +161,7 @@ pub fn caps(source: &Source, cx: &mut CompileContext<'_>) -> Vec<Cap> {
 fn cap(raw: &RawCap, cx: &mut CompileContext<'_>) -> Option<Cap> {
     let label = format!("cap {}", raw.id.value);
     let shared_tag = raw.subject.as_ref().and_then(|subject| {
-        let id = subject.value.strip_prefix(SHARED)?.to_owned();
+        let id = subject.value.strip_prefix(SHARED_TAG_PREFIX)?.to_owned();
         Some(Text { value: id, at: subject.at })
     });
     let subject = match raw.subject.as_ref() {

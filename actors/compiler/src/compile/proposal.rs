@@ -3,7 +3,7 @@
 use super::{compile_sections, tags};
 use crate::edition::resolve_defaults;
 use crate::source::{self, Offer, Source};
-use crate::text::{self, FilePosition, Findings, NodeKind, VersionLimit};
+use crate::text::{self, DiagnosticSink, FilePosition, NodeKind, VersionLimit};
 use playbook::base::msgpack;
 use playbook::base::value::Name;
 use playbook::diagnostic::{Diagnostic, Severity};
@@ -29,8 +29,8 @@ pub fn propose(
     files: &[(String, String)],
     dictionary: &Dictionary,
 ) -> Result<ValidProposal, Vec<Diagnostic>> {
-    let mut sink = Findings::of_stored().with_limit(VersionLimit::Active);
-    sink.file(ACTIVE_PLAYBOOK);
+    let mut sink = DiagnosticSink::lenient().with_limit(VersionLimit::Active);
+    sink.add_file(ACTIVE_PLAYBOOK);
     let nodes = text::read_all(files, &mut sink);
     for (name, node) in nodes.iter().filter_map(|file| sections(&file.kind)).flatten() {
         if name != "offers" {
@@ -64,13 +64,13 @@ pub fn propose(
     let is_visible = |diagnostic: &Diagnostic| {
         diagnostic.file != ACTIVE_PLAYBOOK || diagnostic.severity == Severity::Error
     };
-    let diagnostics: Vec<Diagnostic> = sink.diagnostics.into_iter().filter(is_visible).collect();
+    let diagnostics: Vec<Diagnostic> = sink.reported.into_iter().filter(is_visible).collect();
     if has_errors { Err(diagnostics) } else { Ok(ValidProposal { offers, warnings: diagnostics }) }
 }
 
 /// Whether the partner's offers in the active playbook equal those in `files`, ignoring order.
 pub fn is_published(partner: &str, active: &Source, files: &[(String, String)]) -> bool {
-    let mut sink = Findings::of_stored();
+    let mut sink = DiagnosticSink::lenient();
     let nodes = text::read_all(files, &mut sink);
     let mut proposed = source::read(&nodes, &RefCell::new(sink));
     proposed.edition.clone_from(&active.edition);

@@ -3,7 +3,7 @@
 
 use super::collect_offer_tags;
 use crate::source::Source;
-use crate::text::Findings;
+use crate::text::DiagnosticSink;
 use playbook::base::value::Name;
 use playbook::{Affinity, Playbook, TagNumber};
 use std::collections::{BTreeSet, HashMap, HashSet};
@@ -13,10 +13,9 @@ pub fn advise_use_cases(
     source: &Source,
     playbook: &Playbook,
     affinities: &[Vec<Affinity>],
-    diagnostics: &mut Findings,
+    diagnostics: &mut DiagnosticSink,
 ) {
-    if diagnostics.has_advised_enough() || playbook.use_cases.iter().all(|use_case| use_case.tags.is_empty())
-    {
+    if diagnostics.is_advice_full() || playbook.use_cases.iter().all(|use_case| use_case.tags.is_empty()) {
         return;
     }
     let mut tags_read: HashMap<&Name, HashSet<TagNumber>> = HashMap::new();

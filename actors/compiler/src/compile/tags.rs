@@ -2,7 +2,7 @@
 
 use super::times::duration;
 use crate::source::{Source, Tag as RawTag, Text};
-use crate::text::{FilePosition, Findings};
+use crate::text::{DiagnosticSink, FilePosition};
 use playbook::audiences::TAG_PREFIX;
 use playbook::base::case_folding::is_same_name;
 use playbook::base::nearest::suggest;
@@ -18,7 +18,11 @@ use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
 
 /// Extends the dictionary with the declared tags. Returns `None` if that exceeds its limits.
-pub fn dictionary(source: &Source, old: &Dictionary, diagnostics: &mut Findings) -> Option<Arc<Dictionary>> {
+pub fn dictionary(
+    source: &Source,
+    old: &Dictionary,
+    diagnostics: &mut DiagnosticSink,
+) -> Option<Arc<Dictionary>> {
     let mut seen: HashMap<&str, FilePosition> = HashMap::new();
     let mut declared: Vec<(&RawTag, TagKind, Vec<Name>)> = Vec::new();
     for tag in &source.tags {
@@ -30,7 +34,7 @@ pub fn dictionary(source: &Source, old: &Dictionary, diagnostics: &mut Findings)
                 "use letters, digits and _, a letter first",
             );
         } else if let Some(other) = seen.insert(&id.value, id.at) {
-            diagnostics.twice(&format!("tag {}", id.value), id.at, other);
+            diagnostics.report_duplicate(&format!("tag {}", id.value), id.at, other);
         }
         if let Some(kind) = kind(&tag.kind, &format!("tag {}", id.value), diagnostics) {
             declared.push((tag, kind, values(tag, kind, diagnostics)));
@@ -58,7 +62,7 @@ pub fn dictionary(source: &Source, old: &Dictionary, diagnostics: &mut Findings)
 pub fn declared(
     source: &Source,
     dictionary: &Dictionary,
-    diagnostics: &mut Findings,
+    diagnostics: &mut DiagnosticSink,
 ) -> HashMap<TagNumber, Tag> {
     let mut tags = HashMap::with_capacity(source.tags.len());
     for raw in &source.tags {
@@ -112,7 +116,7 @@ pub fn declared(
 }
 
 /// The tag's range, group and owning team, or `None` if the playbook sets none of them.
-fn governance(raw: &RawTag, kind: TagKind, diagnostics: &mut Findings) -> Option<TagGovernance> {
+fn governance(raw: &RawTag, kind: TagKind, diagnostics: &mut DiagnosticSink) -> Option<TagGovernance> {
     if let Some(range) = &raw.range
         && !matches!(kind, TagKind::Int | TagKind::Number)
     {
@@ -129,7 +133,7 @@ fn governance(raw: &RawTag, kind: TagKind, diagnostics: &mut Findings) -> Option
 }
 
 /// Compiles a tag's lawful basis. The key `consent` is required with `basis: consent`, and forbidden otherwise.
-fn lawful_basis(raw: &RawTag, diagnostics: &mut Findings) -> Option<LawfulBasis> {
+fn lawful_basis(raw: &RawTag, diagnostics: &mut DiagnosticSink) -> Option<LawfulBasis> {
     let label = format!("tag {}", raw.id.value);
     let Some(basis_name) = &raw.basis else {
         if let Some(stray) = raw.consent.iter().chain(&raw.purposes).next() {
@@ -177,7 +181,7 @@ fn lawful_basis(raw: &RawTag, diagnostics: &mut Findings) -> Option<LawfulBasis>
 }
 
 /// Validates a tag's reason template: it must contain `{{ value }}` and no other placeholder.
-fn reason_template(text: Option<&Text>, id: &str, diagnostics: &mut Findings) -> Option<Name> {
+fn reason_template(text: Option<&Text>, id: &str, diagnostics: &mut DiagnosticSink) -> Option<Name> {
     let text = text?;
     let rest = text.value.replace("{{ value }}", "");
     if rest.contains("{{") || rest.len() == text.value.len() {
@@ -188,7 +192,7 @@ fn reason_template(text: Option<&Text>, id: &str, diagnostics: &mut Findings) ->
 }
 
 /// Parses a tag type, reporting an error if it is unknown.
-pub fn kind(type_name: &Text, label: &str, diagnostics: &mut Findings) -> Option<TagKind> {
+pub fn kind(type_name: &Text, label: &str, diagnostics: &mut DiagnosticSink) -> Option<TagKind> {
     let kind = TagKind::from_name(&type_name.value);
     if kind.is_none() {
         let fix = suggest(
@@ -201,7 +205,7 @@ pub fn kind(type_name: &Text, label: &str, diagnostics: &mut Findings) -> Option
     kind
 }
 
-fn values(tag: &RawTag, kind: TagKind, diagnostics: &mut Findings) -> Vec<Name> {
+fn values(tag: &RawTag, kind: TagKind, diagnostics: &mut DiagnosticSink) -> Vec<Name> {
     let id = &tag.id;
     match (kind, tag.values.len()) {
         (TagKind::Enum, 0) => {

@@ -2,7 +2,7 @@
 
 use super::context::{CompileContext, optional};
 use crate::source::{Located, Source, Text};
-use crate::text::Findings;
+use crate::text::DiagnosticSink;
 use jiff::civil::Date;
 use jiff::tz::TimeZone;
 use playbook::base::timestamp::{DAY_MS, HOUR_MS, MINUTE_MS, Timestamp};
@@ -53,7 +53,7 @@ fn plain_date(text: &str) -> Option<Date> {
 const DURATION_MS_MAX: i64 = 36_525 * DAY_MS;
 
 /// Parses a duration into milliseconds: `30d`, `12h`, `15m`, `60s`, `2w`.
-pub fn duration(text: &Text, label: &str, diagnostics: &mut Findings) -> Option<i64> {
+pub fn duration(text: &Text, label: &str, diagnostics: &mut DiagnosticSink) -> Option<i64> {
     let ms = duration_ms(&text.value);
     if ms.is_none() {
         let message = format!("{label}: {} is not a duration", text.value);

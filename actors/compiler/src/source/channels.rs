@@ -4,15 +4,15 @@ use super::fields::Fields;
 use super::keys;
 use super::{BestHour, Channel, EventSource, Feed, OffLimits, PreferredChannel, RecordMapping, Replies};
 use super::{Blocklist, Text};
-use crate::text::{Findings, Node, NodeKind};
+use crate::text::{DiagnosticSink, Node, NodeKind};
 use std::cell::RefCell;
 use std::collections::BTreeMap;
 
-pub(super) fn channels(node: &Node, diagnostics: &RefCell<Findings>) -> BTreeMap<String, Channel> {
+pub(super) fn channels(node: &Node, diagnostics: &RefCell<DiagnosticSink>) -> BTreeMap<String, Channel> {
     let NodeKind::Map(entries) = &node.kind else {
         diagnostics.borrow_mut().error(
             node.at,
-            format!("channels is {}", node.word()),
+            format!("channels is {}", node.type_description()),
             "write a map: {sms: {kind: ..}}",
         );
         return BTreeMap::new();
@@ -89,10 +89,10 @@ pub(super) fn blocklist(fields: &mut Fields<'_>) -> Option<Blocklist> {
 }
 
 /// The section `purposes`.
-pub(super) fn default_bases(node: &Node, diagnostics: &RefCell<Findings>) -> BTreeMap<String, Text> {
+pub(super) fn default_bases(node: &Node, diagnostics: &RefCell<DiagnosticSink>) -> BTreeMap<String, Text> {
     let NodeKind::Map(entries) = &node.kind else {
         let fix = "write a map: {marketing: {default_basis: legitimate_interest}}";
-        diagnostics.borrow_mut().error(node.at, format!("purposes is {}", node.word()), fix);
+        diagnostics.borrow_mut().error(node.at, format!("purposes is {}", node.type_description()), fix);
         return BTreeMap::new();
     };
     let basis = |(purpose, node): &(String, Node)| {
@@ -203,10 +203,10 @@ fn record_mapping(mut fields: Fields<'_>) -> RecordMapping {
     RecordMapping { kind, types, customer, id, time, source, data, table }
 }
 
-pub(super) fn replies(node: &Node, diagnostics: &RefCell<Findings>) -> BTreeMap<String, Replies> {
+pub(super) fn replies(node: &Node, diagnostics: &RefCell<DiagnosticSink>) -> BTreeMap<String, Replies> {
     let NodeKind::Map(entries) = &node.kind else {
         let fix = "write a map of languages: {en: {stop: [..], start: [..], yes: [..], no: [..]}}";
-        diagnostics.borrow_mut().error(node.at, format!("replies is {}", node.word()), fix);
+        diagnostics.borrow_mut().error(node.at, format!("replies is {}", node.type_description()), fix);
         return BTreeMap::new();
     };
     let read_entry = |(language, node): &(String, Node)| {
@@ -218,7 +218,7 @@ pub(super) fn replies(node: &Node, diagnostics: &RefCell<Findings>) -> BTreeMap<
     entries.iter().filter_map(read_entry).collect()
 }
 
-pub(super) fn best_hour(node: &Node, diagnostics: &RefCell<Findings>) -> Option<BestHour> {
+pub(super) fn best_hour(node: &Node, diagnostics: &RefCell<DiagnosticSink>) -> Option<BestHour> {
     let mut fields = Fields::section(node, "best_hour", diagnostics)?;
     let matches = fields.expression("match");
     let (looks_min, within, otherwise) =
@@ -227,7 +227,7 @@ pub(super) fn best_hour(node: &Node, diagnostics: &RefCell<Findings>) -> Option<
     Some(BestHour { matches: matches?, looks_min, within, otherwise })
 }
 
-pub(super) fn off_limits(node: &Node, diagnostics: &RefCell<Findings>) -> Option<OffLimits> {
+pub(super) fn off_limits(node: &Node, diagnostics: &RefCell<DiagnosticSink>) -> Option<OffLimits> {
     let mut fields = Fields::section(node, "off_limits", diagnostics)?;
     let matches = fields.expression("match");
     let (lasts, engaged_for) = (fields.text("for"), fields.text("engaged_for"));

@@ -3,7 +3,7 @@
 use super::keys::PLAYBOOK;
 use super::shape::{Keys, Presence, Shape};
 use super::{Located, Text};
-use crate::text::{FilePosition, Findings, Node, NodeKind};
+use crate::text::{DiagnosticSink, FilePosition, Node, NodeKind};
 use playbook::base::nearest::suggest;
 use playbook::base::value::Value;
 use std::cell::RefCell;
@@ -21,7 +21,7 @@ pub(super) struct Fields<'a> {
     found_count: usize,
     /// Filled in debug builds only, which assert that the reader and the declaration agree.
     requested: Vec<&'static str>,
-    diagnostics: &'a RefCell<Findings>,
+    diagnostics: &'a RefCell<DiagnosticSink>,
 }
 
 impl<'a> Fields<'a> {
@@ -30,10 +30,10 @@ impl<'a> Fields<'a> {
         node: &'a Node,
         label: &str,
         declared: &'static Keys,
-        diagnostics: &'a RefCell<Findings>,
+        diagnostics: &'a RefCell<DiagnosticSink>,
     ) -> Option<Self> {
         let NodeKind::Map(entries) = &node.kind else {
-            let message = format!("{label} is {}", node.word());
+            let message = format!("{label} is {}", node.type_description());
             diagnostics.borrow_mut().error(node.at, message, "write a map: {key: value}");
             return None;
         };
@@ -51,7 +51,7 @@ impl<'a> Fields<'a> {
     }
 
     /// Opens a section that is a map.
-    pub fn section(node: &'a Node, name: &str, diagnostics: &'a RefCell<Findings>) -> Option<Self> {
+    pub fn section(node: &'a Node, name: &str, diagnostics: &'a RefCell<DiagnosticSink>) -> Option<Self> {
         Fields::open(node, name, PLAYBOOK.inner(name), diagnostics)
     }
 
@@ -325,7 +325,7 @@ impl<'a> Fields<'a> {
     }
 
     fn type_error<T>(&self, key: &str, node: &Node, expected: &str) -> Option<T> {
-        let message = format!("{key} of {} is {}", self.label, node.word());
+        let message = format!("{key} of {} is {}", self.label, node.type_description());
         self.diagnostics.borrow_mut().error(node.at, message, format!("give {expected}"));
         None
     }

@@ -1,4 +1,4 @@
-//! From the nodes of files to the sections of a playbook.
+//! Reads parsed files into the sections of a playbook.
 
 use super::fields::Fields;
 use super::keys::{self, PLAYBOOK};
@@ -9,13 +9,13 @@ use super::{
 };
 use crate::edition;
 use crate::parallel::map_halves;
-use crate::text::{FilePosition, Findings, Node, NodeKind};
+use crate::text::{DiagnosticSink, FilePosition, Node, NodeKind};
 use playbook::base::nearest::suggest;
 use std::cell::RefCell;
 use std::collections::BTreeMap;
 
-/// Reads the sections of all files together. What can't be read is a finding and left out.
-pub fn read(files: &[Node], findings: &RefCell<Findings>) -> Source {
+/// Merges the sections of all files. Invalid items are reported and skipped.
+pub fn read(files: &[Node], diagnostics: &RefCell<DiagnosticSink>) -> Source {
     let mut source = Source::default();
     let mut seen: BTreeMap<&str, FilePosition> = BTreeMap::new();
     let mut offers = Vec::new();
@@ -24,56 +24,56 @@ pub fn read(files: &[Node], findings: &RefCell<Findings>) -> Source {
             NodeKind::Map(sections) => sections,
             NodeKind::Null => continue,
             _ => {
-                let what = format!("the file holds {}", file.word());
-                findings.borrow_mut().error(file.at, what, "begin with a section, such as `offers:`");
+                let message = format!("the file holds {}", file.type_description());
+                diagnostics.borrow_mut().error(file.at, message, "begin with a section, such as `offers:`");
                 continue;
             }
         };
         for (name, node) in sections {
             if let Some(key) = PLAYBOOK.get(name) {
-                key.check_version(node, findings);
+                key.check_version(node, diagnostics);
             }
-            // Lists may be spread over files; every other section stands in one place.
+            // Lists may be spread over files; every other section may appear only once.
             if PLAYBOOK.get(name).is_some_and(|section| !matches!(section.shape, Shape::List(_)))
-                && let Some(before) = seen.insert(name, node.at)
+                && let Some(previous) = seen.insert(name, node.at)
             {
-                findings.borrow_mut().twice(name, node.at, before);
+                diagnostics.borrow_mut().report_duplicate(name, node.at, previous);
                 continue;
             }
             match name.as_str() {
-                // There may be tens of thousands: they are read together.
+                // There may be tens of thousands, so they are collected and read in parallel below.
                 "offers" if !matches!(node.kind, NodeKind::Null) => {
-                    offers.extend(Items { node, item: "offer", keys: &keys::OFFER, findings }.listed());
+                    offers.extend(Items { node, item: "offer", keys: &keys::OFFER, diagnostics }.nodes());
                 }
-                _ => section(name, node, &mut source, findings),
+                _ => section(name, node, &mut source, diagnostics),
             }
         }
     }
-    let apart = findings.borrow().apart();
-    for (read, found) in map_halves(&offers, |offers| {
-        let found = RefCell::new(apart.clone());
-        let read: Vec<Offer> =
-            offers.iter().filter_map(|node| item(node, "offer", &keys::OFFER, &found, offer)).collect();
-        (read, found.into_inner().diagnostics)
+    let empty_sink = diagnostics.borrow().fork();
+    for (parsed, reported) in map_halves(&offers, |offers| {
+        let sink = RefCell::new(empty_sink.clone());
+        let parsed: Vec<Offer> =
+            offers.iter().filter_map(|node| item(node, "offer", &keys::OFFER, &sink, offer)).collect();
+        (parsed, sink.into_inner().reported)
     }) {
-        source.offers.extend(read);
-        findings.borrow_mut().join(found);
+        source.offers.extend(parsed);
+        diagnostics.borrow_mut().merge(reported);
     }
     edition::resolve_defaults(&mut source);
     source
 }
 
-fn section(name: &str, node: &Node, source: &mut Source, findings: &RefCell<Findings>) {
-    let list = |item: &'static str| Items { node, item, keys: PLAYBOOK.inner(name), findings };
+fn section(name: &str, node: &Node, source: &mut Source, diagnostics: &RefCell<DiagnosticSink>) {
+    let list = |item: &'static str| Items { node, item, keys: PLAYBOOK.inner(name), diagnostics };
     match name {
         _ if matches!(node.kind, NodeKind::Null) => {}
         "edition" => {
-            let number = whole_number(name, node, findings);
-            source.edition = number.and_then(|number| edition::check(number, &mut findings.borrow_mut()));
+            let number = whole_number(name, node, diagnostics);
+            source.edition = number.and_then(|number| edition::check(number, &mut diagnostics.borrow_mut()));
         }
-        "tenant" => source.tenant = tenant(node, findings),
+        "tenant" => source.tenant = tenant(node, diagnostics),
         "kpi" => {
-            if let Some(mut fields) = Fields::section(node, "kpi", findings) {
+            if let Some(mut fields) = Fields::section(node, "kpi", diagnostics) {
                 source.kpi = fields.text("active");
                 fields.close();
             }
@@ -90,9 +90,9 @@ fn section(name: &str, node: &Node, source: &mut Source, findings: &RefCell<Find
         "holdouts" => source.holdouts.extend(list("holdout").read(read_policy::holdout)),
         "experiments" => source.experiments.extend(list("experiment").read(read_policy::experiment)),
         "journeys" => source.journeys.extend(list("journey").read(super::journeys::journey)),
-        "explore" => source.explore = read_policy::explore(node, findings),
+        "explore" => source.explore = read_policy::explore(node, diagnostics),
         "learning" => {
-            if let Some(mut fields) = Fields::section(node, "learning", findings) {
+            if let Some(mut fields) = Fields::section(node, "learning", diagnostics) {
                 source.learning = fields.flag("enabled");
                 source.learning_strength = fields.number("strength");
                 source.learning_model = fields.text("model");
@@ -100,29 +100,29 @@ fn section(name: &str, node: &Node, source: &mut Source, findings: &RefCell<Find
                 fields.close();
             }
         }
-        "family_max" => source.family_max = whole_number(name, node, findings),
-        "approvals" => source.approvals = whole_number(name, node, findings),
+        "family_max" => source.family_max = whole_number(name, node, diagnostics),
+        "approvals" => source.approvals = whole_number(name, node, diagnostics),
         "test_release" if PLAYBOOK.get(name).is_some() => {
-            source.test_release = whole_number(name, node, findings);
+            source.test_release = whole_number(name, node, diagnostics);
         }
-        "channels" => source.channels = channels::channels(node, findings),
+        "channels" => source.channels = channels::channels(node, diagnostics),
         "blocklists" => source.blocklists.extend(list("blocklist").read(channels::blocklist)),
-        "purposes" => source.default_bases = channels::default_bases(node, findings),
-        "best_hour" => source.best_hour = channels::best_hour(node, findings),
-        "replies" => source.replies = channels::replies(node, findings),
-        "billing" => source.billing = Fields::section(node, name, findings).and_then(channels::channel),
+        "purposes" => source.default_bases = channels::default_bases(node, diagnostics),
+        "best_hour" => source.best_hour = channels::best_hour(node, diagnostics),
+        "replies" => source.replies = channels::replies(node, diagnostics),
+        "billing" => source.billing = Fields::section(node, name, diagnostics).and_then(channels::channel),
         "feeds" => source.feeds.extend(list("feed").read(channels::feed)),
-        "off_limits" => source.off_limits = channels::off_limits(node, findings),
+        "off_limits" => source.off_limits = channels::off_limits(node, diagnostics),
         "preferred_channel" => {
-            let fields = Fields::section(node, name, findings);
+            let fields = Fields::section(node, name, diagnostics);
             source.preferred_channel = fields.map(channels::preferred_channel);
         }
-        "lifecycle" => source.lifecycle = read_policy::life_cycle(node, findings),
+        "lifecycle" => source.lifecycle = read_policy::life_cycle(node, diagnostics),
         "pauses" => source.pauses.extend(list("pause").read(read_policy::pause)),
         "fences" => source.fences.extend(list("fence").read(read_policy::fence)),
         "use_cases" => source.use_cases.extend(list("use case").read(read_policy::use_case)),
         "aliases" => source.aliases.extend(list("a kind of alias").read(read_policy::alias)),
-        "web" => source.web = Fields::section(node, name, findings).map(web),
+        "web" => source.web = Fields::section(node, name, diagnostics).map(web),
         "orders" => source.orders.extend(list("order").read(order)),
         "vouchers" => source.vouchers.extend(list("a voucher pool").read(voucher)),
         "sources" => source.sources.extend(list("source").read(channels::event_source)),
@@ -136,21 +136,25 @@ fn section(name: &str, node: &Node, source: &mut Source, findings: &RefCell<Find
         "price_plans" => source.price_plans.extend(list("price plan").read(extras::price_plan)),
         "partners" => source.partners.extend(list("partner").read(extras::partner)),
         "languages" => {
-            source.languages = Fields::section(node, "languages", findings).map(extras::languages);
+            source.languages = Fields::section(node, "languages", diagnostics).map(extras::languages);
         }
         _ => {
             let fix =
                 suggest(name, PLAYBOOK.names(), &format!("the sections are {}", PLAYBOOK.names().join(", ")));
-            findings.borrow_mut().error(node.at, format!("unknown section {name}"), fix);
+            diagnostics.borrow_mut().error(node.at, format!("unknown section {name}"), fix);
         }
     }
 }
 
-fn whole_number(name: &str, node: &Node, findings: &RefCell<Findings>) -> Option<Located<i64>> {
+fn whole_number(name: &str, node: &Node, diagnostics: &RefCell<DiagnosticSink>) -> Option<Located<i64>> {
     if let NodeKind::Int(value) = node.kind {
         return Some(Located { value, at: node.at });
     }
-    findings.borrow_mut().error(node.at, format!("{name} is {}", node.word()), "give a whole number");
+    diagnostics.borrow_mut().error(
+        node.at,
+        format!("{name} is {}", node.type_description()),
+        "give a whole number",
+    );
     None
 }
 
@@ -159,21 +163,22 @@ struct Items<'a> {
     node: &'a Node,
     item: &'static str,
     keys: &'static Keys,
-    findings: &'a RefCell<Findings>,
+    diagnostics: &'a RefCell<DiagnosticSink>,
 }
 
 impl<'a> Items<'a> {
     fn read<T>(self, read: impl Fn(&mut Fields<'a>) -> Option<T>) -> Vec<T> {
-        self.listed()
+        self.nodes()
             .iter()
-            .filter_map(|node| item(node, self.item, self.keys, self.findings, &read))
+            .filter_map(|node| item(node, self.item, self.keys, self.diagnostics, &read))
             .collect()
     }
 
-    fn listed(&self) -> &'a [Node] {
+    fn nodes(&self) -> &'a [Node] {
         let NodeKind::List(items) = &self.node.kind else {
-            let what = format!("a section is {}, not a list of {}s", self.node.word(), self.item);
-            self.findings.borrow_mut().error(self.node.at, what, "begin each with `-`");
+            let message =
+                format!("a section is {}, not a list of {}s", self.node.type_description(), self.item);
+            self.diagnostics.borrow_mut().error(self.node.at, message, "begin each with `-`");
             return &[];
         };
         items
@@ -182,19 +187,19 @@ impl<'a> Items<'a> {
 
 fn item<'a, T>(
     node: &'a Node,
-    word: &str,
+    label: &str,
     keys: &'static Keys,
-    findings: &'a RefCell<Findings>,
+    diagnostics: &'a RefCell<DiagnosticSink>,
     read: impl Fn(&mut Fields<'a>) -> Option<T>,
 ) -> Option<T> {
-    let mut fields = Fields::open(node, word, keys, findings)?;
+    let mut fields = Fields::open(node, label, keys, diagnostics)?;
     let result = read(&mut fields);
     fields.close();
     result
 }
 
-fn tenant(node: &Node, findings: &RefCell<Findings>) -> Option<Tenant> {
-    let mut fields = Fields::section(node, "tenant", findings)?;
+fn tenant(node: &Node, diagnostics: &RefCell<DiagnosticSink>) -> Option<Tenant> {
+    let mut fields = Fields::section(node, "tenant", diagnostics)?;
     let tenant = Tenant {
         zone: fields.text("zone"),
         currency: fields.text("currency"),
@@ -222,7 +227,7 @@ fn tag(fields: &mut Fields<'_>) -> Option<Tag> {
     let (basis, consent, purposes) = (fields.text("basis"), fields.text("consent"), fields.texts("purposes"));
     let (text, reason) = (fields.text("text"), fields.text("reason"));
     let translations =
-        fields.maps("translations").into_iter().map(|(language, fields)| (language, tag_words(fields)));
+        fields.maps("translations").into_iter().map(|(language, fields)| (language, tag_translation(fields)));
     let translations: BTreeMap<String, TagWords> = translations.collect();
     let translations = (!translations.is_empty()).then_some(translations);
     Some(Tag {
@@ -253,10 +258,10 @@ fn model(fields: &mut Fields<'_>) -> Option<Model> {
     Some(Model { id: id?, offer, since, inputs, base, sigmoid, bits, trees })
 }
 
-fn tag_words(mut fields: Fields<'_>) -> TagWords {
-    let words = TagWords { text: fields.text("text"), reason: fields.text("reason") };
+fn tag_translation(mut fields: Fields<'_>) -> TagWords {
+    let translation = TagWords { text: fields.text("text"), reason: fields.text("reason") };
     fields.close();
-    words
+    translation
 }
 
 fn event(fields: &mut Fields<'_>) -> Option<Event> {
@@ -266,32 +271,32 @@ fn event(fields: &mut Fields<'_>) -> Option<Event> {
     Some(Event { id: id?, data, updates })
 }
 
-/// What an update may do.
-pub const CHANGES: [&str; 17] = [
+/// The operations of an update.
+pub const UPDATE_OPERATIONS: [&str; 17] = [
     "set", "last", "add", "take", "max", "min", "count", "sum", "avg", "ewma", "distinct", "crosses", "near",
     "dwell", "unset", "own", "disown",
 ];
-/// What may go with it; `at` is a list and read apart.
-const TERMS: [&str; 11] =
+/// The parameters of these operations, except `at`, which is a list and read separately.
+const UPDATE_PARAMETERS: [&str; 11] =
     ["window", "half_life", "month", "months", "per", "of", "within", "on", "lat", "lon", "fences"];
 
 fn update(fields: &mut Fields<'_>) -> Option<Update> {
     let tag = fields.text("tag");
-    let changes = words(&CHANGES, fields);
-    let terms = words(&TERMS, fields);
+    let changes = read_expressions(&UPDATE_OPERATIONS, fields);
+    let parameters = read_expressions(&UPDATE_PARAMETERS, fields);
     Some(Update {
         tag,
         changes,
-        terms,
+        terms: parameters,
         at: fields.texts("at"),
         when: fields.expression("when"),
         place: Located { value: (), at: fields.position() },
     })
 }
 
-fn words(names: &[&'static str], fields: &mut Fields<'_>) -> BTreeMap<String, Text> {
-    let word = |name: &&'static str| Some(((*name).to_owned(), fields.expression(name)?));
-    names.iter().filter_map(word).collect()
+fn read_expressions(names: &[&'static str], fields: &mut Fields<'_>) -> BTreeMap<String, Text> {
+    let read_entry = |name: &&'static str| Some(((*name).to_owned(), fields.expression(name)?));
+    names.iter().filter_map(read_entry).collect()
 }
 
 fn offer(fields: &mut Fields<'_>) -> Option<Offer> {

@@ -5,11 +5,11 @@ use super::{
     Alias, ArmLever, ArmTranslation, CalendarEntry, Cap, ContextWeight, Experiment, ExperimentArm, Explore,
     Fence, Holdout, LifeCycle, Move, Outcome, Pause, QuietHours, Segment, Suppress, Text, UseCase,
 };
-use crate::text::{Findings, Node, NodeKind};
+use crate::text::{DiagnosticSink, Node, NodeKind};
 use std::cell::RefCell;
 
-/// Before the tag that a cap's subject names.
-pub(crate) const SHARED: &str = "t.";
+/// The prefix of a cap subject that names a tag.
+pub(crate) const SHARED_TAG_PREFIX: &str = "t.";
 
 pub(super) fn context_weight(fields: &mut Fields<'_>) -> Option<ContextWeight> {
     let (when, weight) = (fields.expression("when"), fields.number("weight"));
@@ -36,7 +36,7 @@ pub(super) fn cap(fields: &mut Fields<'_>) -> Option<Cap> {
     Some(Cap { id: id?, matches: matches?, subject, limit: limit?, calendar, rolling, counts, reserve })
 }
 
-/// `customer` and its like, or the tag that customers share: `{tag: t.household}` is written as `t.household`.
+/// Reads a keyword such as `customer`, or the tag that customers share. `{tag: t.household}` becomes `t.household`.
 fn subject(fields: &mut Fields<'_>) -> Option<Text> {
     const KEY: &str = "subject";
     match fields.node(KEY).map(|node| &node.kind) {
@@ -45,8 +45,8 @@ fn subject(fields: &mut Fields<'_>) -> Option<Text> {
             let tag = inner.text("tag");
             inner.close();
             tag.map(|tag| {
-                let id = tag.value.strip_prefix(SHARED).unwrap_or(&tag.value);
-                Text { value: format!("{SHARED}{id}"), at: tag.at }
+                let id = tag.value.strip_prefix(SHARED_TAG_PREFIX).unwrap_or(&tag.value);
+                Text { value: format!("{SHARED_TAG_PREFIX}{id}"), at: tag.at }
             })
         }
         _ => fields.text(KEY),
@@ -75,16 +75,16 @@ pub(super) fn calendar_entry(fields: &mut Fields<'_>) -> Option<CalendarEntry> {
     Some(CalendarEntry { id: id?, segment, from: from?, to: to?, exclusive })
 }
 
-pub(super) fn life_cycle(node: &Node, findings: &RefCell<Findings>) -> Option<LifeCycle> {
-    let mut fields = Fields::section(node, "lifecycle", findings)?;
+pub(super) fn life_cycle(node: &Node, diagnostics: &RefCell<DiagnosticSink>) -> Option<LifeCycle> {
+    let mut fields = Fields::section(node, "lifecycle", diagnostics)?;
     let (tag, stages) = (fields.text("tag"), fields.texts("stages"));
-    let moves = fields.nested("moves", "a move", one_move);
+    let moves = fields.nested("moves", "a move", read_move);
     fields.close();
     Some(LifeCycle { tag: tag?, stages, moves })
 }
 
 /// `from` is one stage, a list of them, or `any`.
-fn one_move(fields: &mut Fields<'_>) -> Option<Move> {
+fn read_move(fields: &mut Fields<'_>) -> Option<Move> {
     let from = match fields.node("from").map(|node| &node.kind) {
         Some(NodeKind::List(_)) => fields.texts("from"),
         _ => fields.text("from").into_iter().collect(),
@@ -189,8 +189,8 @@ pub(super) fn audience(fields: &mut Fields<'_>) -> Option<super::Audience> {
     Some(super::Audience { id: id?, matches, list, title, archived })
 }
 
-pub(super) fn explore(node: &Node, findings: &RefCell<Findings>) -> Option<Explore> {
-    let mut fields = Fields::section(node, "explore", findings)?;
+pub(super) fn explore(node: &Node, diagnostics: &RefCell<DiagnosticSink>) -> Option<Explore> {
+    let mut fields = Fields::section(node, "explore", diagnostics)?;
     let (start, steady) = (fields.number("start"), fields.number("steady"));
     let ramp = fields.text("ramp");
     fields.close();

@@ -2,7 +2,7 @@
 
 use super::keys::PLAYBOOK;
 use super::shape::{Key, Keys, Presence, Shape};
-use crate::text::{FilePosition, Findings, Node, NodeKind};
+use crate::text::{DiagnosticSink, FilePosition, Node, NodeKind};
 use serde::{Serialize, Serializer};
 use serde_json::{Value, json};
 use std::cell::RefCell;
@@ -31,11 +31,11 @@ fn the_schema_file_is_what_the_declared_keys_give() {
 #[test]
 fn a_file_with_every_declared_key_is_read_without_a_diagnostic() {
     for takes_first in [true, false] {
-        let mut findings = Findings::default();
-        findings.file("all.yaml");
+        let mut findings = DiagnosticSink::default();
+        findings.add_file("all.yaml");
         let findings = RefCell::new(findings);
         let source = super::read(&[example(Shape::Object(&PLAYBOOK), takes_first)], &findings);
-        assert_eq!(findings.into_inner().diagnostics, []);
+        assert_eq!(findings.into_inner().reported, []);
         assert_eq!((source.offers.len(), source.journeys[0].path.len()), (1, 1));
     }
 }

@@ -5,17 +5,17 @@
     allow(dead_code, reason = "descriptions, defaults and bounds are read by the schema generator, a test")
 )]
 
-use crate::text::{Findings, Node, NodeKind};
+use crate::text::{DiagnosticSink, Node, NodeKind};
 use playbook::base::case_folding::is_same_name;
 use playbook::base::version::{ClusterVersion, VersionedNames};
 use std::cell::RefCell;
 use std::collections::BTreeMap;
 
-/// What the value of a key looks like.
+/// The type of a key's value.
 #[derive(Clone, Copy)]
 pub(super) enum Shape {
     Text,
-    /// Text out of a closed list; the compiler checks the list.
+    /// One of a fixed set of strings, which the compiler checks.
     OneOf(&'static [&'static str]),
     /// Text, or a number or boolean that is read as text.
     Expression,
@@ -36,7 +36,7 @@ pub(super) enum Shape {
 }
 
 impl Shape {
-    /// The keys of the map that this is, or holds.
+    /// The keys of this object, or of the object nested in it.
     pub(super) fn keys(self) -> Option<&'static Keys> {
         match self {
             Shape::Object(keys) | Shape::OpenObject(keys) => Some(keys),
@@ -55,12 +55,12 @@ impl Shape {
         }
     }
 
-    /// Whether a value of this shape may be read as `wanted`, whatever is inside lists and maps.
-    pub(super) fn is_read_as(self, wanted: Shape) -> bool {
-        match (self, wanted) {
+    /// Whether a value of this shape may be read as `expected`, ignoring the element types of lists and maps.
+    pub(super) fn is_read_as(self, expected: Shape) -> bool {
+        match (self, expected) {
             (_, Shape::Any) | (Shape::OneOf(_), Shape::Text) => true,
-            (Shape::Either(one, other), _) => one.is_read_as(wanted) || other.is_read_as(wanted),
-            _ => std::mem::discriminant(&self) == std::mem::discriminant(&wanted),
+            (Shape::Either(left, right), _) => left.is_read_as(expected) || right.is_read_as(expected),
+            _ => std::mem::discriminant(&self) == std::mem::discriminant(&expected),
         }
     }
 }
@@ -113,7 +113,7 @@ impl Keys {
 pub(super) enum Presence {
     Optional,
     Required,
-    /// Required, and reported by code that has more to say than "add it".
+    /// Required, but reported by a later check with a more specific message.
     RequiredLater,
 }
 
@@ -123,9 +123,9 @@ pub(super) struct Key {
     pub(super) shape: Shape,
     pub(super) presence: Presence,
     pub(super) description: &'static str,
-    /// The type in the manual's words, such as `duration`.
+    /// The type's name in the manual, such as `duration`.
     pub(super) title: Option<&'static str>,
-    /// As JSON.
+    /// The default value, as JSON.
     pub(super) default: Option<&'static str>,
     pub(super) min: Option<i64>,
     pub(super) max: Option<i64>,
@@ -151,8 +151,8 @@ impl Key {
     }
 
     /// Reports a key that nodes of the previous release would ignore, or a value that they would reject.
-    pub(super) fn check_version(&self, node: &Node, findings: &RefCell<Findings>) {
-        let mut findings = findings.borrow_mut();
+    pub(super) fn check_version(&self, node: &Node, diagnostics: &RefCell<DiagnosticSink>) {
+        let mut findings = diagnostics.borrow_mut();
         findings.require_version(node.at, self.name, self.since);
         for (value, since) in self.values_since {
             if since.is_supported() && contains_value(node, value) {

@@ -1,96 +1,100 @@
 //! Builds nodes from YAML parser events in one pass. For input limits, see [`super::read`].
 
-use super::{DEPTH_MAX, FilePosition, Findings, Node, NodeKind};
+use super::{DEPTH_MAX, DiagnosticSink, FilePosition, Node, NodeKind};
 use saphyr_parser::{Event, Parser, ScalarStyle, Span};
 use std::collections::{BTreeSet, HashSet};
 
-/// Maps with fewer keys are compared key by key.
-const FEW_KEYS: usize = 16;
+/// Maps up to this size are checked for duplicate keys without a hash set.
+const SMALL_MAP_KEYS_MAX: usize = 16;
 
-/// The first document of a text; what is wrong with it becomes findings, and what is broken beyond reading gives `None`.
-pub(super) fn document(file: u32, text: &str, findings: &mut Findings) -> Option<Node> {
-    let mut tree = YamlTree { file, findings, open: Vec::new(), whole: None, documents: 0 };
+/// Parses a single YAML document and reports its errors. Returns `None` if it is unreadable.
+pub(super) fn document(file: u32, text: &str, diagnostics: &mut DiagnosticSink) -> Option<Node> {
+    let mut tree = TreeBuilder { file, diagnostics, stack: Vec::new(), root: None, documents: 0 };
     for event in Parser::new_from_str(text) {
         match event {
             Ok((event, span)) => tree.on_event(event, span)?,
             Err(error) => {
                 let at = FilePosition { file, line: line(error.marker().line()) };
-                let what = format!("the file can't be read: {}", error.info());
-                tree.findings.error(at, what, "correct the YAML");
+                let message = format!("the file can't be read: {}", error.info());
+                tree.diagnostics.error(at, message, "correct the YAML");
                 return None;
             }
         }
     }
-    tree.whole
+    tree.root
 }
 
-/// The nodes that are still open, and the one that is done.
-struct YamlTree<'a> {
+/// Builds a node tree with a stack of open collections.
+struct TreeBuilder<'a> {
     file: u32,
-    findings: &'a mut Findings,
-    open: Vec<OpenNode>,
-    whole: Option<Node>,
+    diagnostics: &'a mut DiagnosticSink,
+    stack: Vec<OpenNode>,
+    root: Option<Node>,
     documents: usize,
 }
 
-/// A list or map whose end has not come.
+/// A list or map that is still being parsed.
 struct OpenNode {
     at: FilePosition,
-    inside: Inside,
+    children: Children,
 }
 
-enum Inside {
+enum Children {
     List(Vec<Node>),
     Map { entries: Vec<(String, Node)>, key: MapKey },
 }
 
-/// What a map waits for.
+/// The state of a map's current key.
 enum MapKey {
-    /// The next key.
-    Awaited,
-    /// The value of this key.
-    Of(String, FilePosition),
-    /// The value of an invalid key.
-    Unusable,
+    /// A key is expected next.
+    Expected,
+    /// This key has been read, and its value is expected next.
+    Parsed(String, FilePosition),
+    /// The key was invalid, so its value is skipped.
+    Invalid,
 }
 
-impl YamlTree<'_> {
-    /// `None`: there is no point in reading on.
+impl TreeBuilder<'_> {
+    /// Returns `None` after a fatal error.
     fn on_event(&mut self, event: Event<'_>, span: Span) -> Option<()> {
         let at = FilePosition { file: self.file, line: line(span.start.line()) };
         match event {
             Event::DocumentStart(_) => {
                 self.documents += 1;
                 if self.documents > 1 {
-                    self.findings.error(at, "a second YAML document begins", "put it into a file of its own");
+                    self.diagnostics.error(
+                        at,
+                        "a second YAML document begins",
+                        "put it into a file of its own",
+                    );
                     return None;
                 }
             }
             Event::Scalar(text, style, _, tag) => {
                 if tag.is_some() {
-                    self.findings.error(at, "a value begins with !", "quote it: \"!t.x\"");
+                    self.diagnostics.error(at, "a value begins with !", "quote it: \"!t.x\"");
                     return self.close(at, NodeKind::Null);
                 }
                 let kind = match style {
-                    ScalarStyle::Plain => plain(&text),
+                    ScalarStyle::Plain => resolve_plain_scalar(&text),
                     _ => NodeKind::Text(text.into_owned()),
                 };
                 self.close(at, kind)?;
             }
-            Event::SequenceStart(..) => self.open(at, Inside::List(Vec::new()))?,
+            Event::SequenceStart(..) => self.open(at, Children::List(Vec::new()))?,
             Event::MappingStart(..) => {
-                self.open(at, Inside::Map { entries: Vec::new(), key: MapKey::Awaited })?;
+                self.open(at, Children::Map { entries: Vec::new(), key: MapKey::Expected })?;
             }
             Event::SequenceEnd | Event::MappingEnd => {
-                let OpenNode { at, inside } = self.open.pop()?;
-                let kind = match inside {
-                    Inside::List(items) => NodeKind::List(items),
-                    Inside::Map { entries, .. } => NodeKind::Map(self.without_repeats(entries)),
+                let OpenNode { at, children } = self.stack.pop()?;
+                let kind = match children {
+                    Children::List(items) => NodeKind::List(items),
+                    Children::Map { entries, .. } => NodeKind::Map(self.dedup_keys(entries)),
                 };
                 self.close(at, kind)?;
             }
             Event::Alias(_) => {
-                self.findings.error(
+                self.diagnostics.error(
                     at,
                     "an anchor is repeated",
                     "write it out: YAML anchors are not supported",
@@ -102,68 +106,68 @@ impl YamlTree<'_> {
         Some(())
     }
 
-    fn open(&mut self, at: FilePosition, inside: Inside) -> Option<()> {
-        if self.open.len() >= DEPTH_MAX {
-            self.findings.error(at, format!("more than {DEPTH_MAX} levels of nesting"), "flatten it");
+    fn open(&mut self, at: FilePosition, children: Children) -> Option<()> {
+        if self.stack.len() >= DEPTH_MAX {
+            self.diagnostics.error(at, format!("more than {DEPTH_MAX} levels of nesting"), "flatten it");
             return None;
         }
-        self.open.push(OpenNode { at, inside });
+        self.stack.push(OpenNode { at, children });
         Some(())
     }
 
-    /// A node is complete: it is a key, a value, an item, or the whole.
+    /// Adds a completed node as a key, a value, a list item or the root.
     fn close(&mut self, at: FilePosition, kind: NodeKind) -> Option<()> {
-        match self.open.last_mut().map(|open| &mut open.inside) {
-            None => self.whole = Some(Node { at, kind }),
-            Some(Inside::List(items)) => items.push(Node { at, kind }),
-            Some(Inside::Map { entries, key }) => match std::mem::replace(key, MapKey::Awaited) {
-                MapKey::Awaited => match name(kind) {
-                    Some(name) => *key = MapKey::Of(name, at),
+        match self.stack.last_mut().map(|open| &mut open.children) {
+            None => self.root = Some(Node { at, kind }),
+            Some(Children::List(items)) => items.push(Node { at, kind }),
+            Some(Children::Map { entries, key }) => match std::mem::replace(key, MapKey::Expected) {
+                MapKey::Expected => match key_name(kind) {
+                    Some(name) => *key = MapKey::Parsed(name, at),
                     None => {
-                        *key = MapKey::Unusable;
-                        self.findings.error(at, "a key is not text", "quote it");
+                        *key = MapKey::Invalid;
+                        self.diagnostics.error(at, "a key is not text", "quote it");
                     }
                 },
-                MapKey::Of(name, key_at) => {
+                MapKey::Parsed(name, key_at) => {
                     let at = match kind {
                         NodeKind::List(_) | NodeKind::Map(_) | NodeKind::Null => key_at,
                         _ => at.max(key_at),
                     };
                     entries.push((name, Node { at, kind }));
                 }
-                MapKey::Unusable => {}
+                MapKey::Invalid => {}
             },
         }
         Some(())
     }
 
     /// Reports duplicate keys and keeps the first of each.
-    fn without_repeats(&mut self, entries: Vec<(String, Node)>) -> Vec<(String, Node)> {
-        let repeats = repeats(&entries);
-        if repeats.is_empty() {
+    fn dedup_keys(&mut self, entries: Vec<(String, Node)>) -> Vec<(String, Node)> {
+        let duplicates = duplicate_indices(&entries);
+        if duplicates.is_empty() {
             return entries;
         }
-        for (name, node) in repeats.iter().map(|ix| &entries[*ix]) {
-            self.findings.error(node.at, format!("the key {name} is given twice"), "keep one of them");
+        for (name, node) in duplicates.iter().map(|ix| &entries[*ix]) {
+            self.diagnostics.error(node.at, format!("the key {name} is given twice"), "keep one of them");
         }
-        let first = |(ix, entry)| (!repeats.contains(&ix)).then_some(entry);
-        entries.into_iter().enumerate().filter_map(first).collect()
+        let keep_first = |(ix, entry)| (!duplicates.contains(&ix)).then_some(entry);
+        entries.into_iter().enumerate().filter_map(keep_first).collect()
     }
 }
 
 /// Indices of duplicate keys.
-fn repeats(entries: &[(String, Node)]) -> BTreeSet<usize> {
+fn duplicate_indices(entries: &[(String, Node)]) -> BTreeSet<usize> {
     let names = || entries.iter().map(|(name, _)| name.as_str());
-    if entries.len() <= FEW_KEYS {
-        let stood_before = |(ix, name): &(usize, &str)| names().take(*ix).any(|before| before == *name);
-        return names().enumerate().filter(stood_before).map(|(ix, _)| ix).collect();
+    if entries.len() <= SMALL_MAP_KEYS_MAX {
+        let is_duplicate = |(ix, name): &(usize, &str)| names().take(*ix).any(|earlier| earlier == *name);
+        return names().enumerate().filter(is_duplicate).map(|(ix, _)| ix).collect();
     }
     let mut seen = HashSet::with_capacity(entries.len());
     names().enumerate().filter(|(_, name)| !seen.insert(*name)).map(|(ix, _)| ix).collect()
 }
 
-/// A key: text, or what reads as a whole number or a truth value.
-fn name(kind: NodeKind) -> Option<String> {
+/// Converts a string, integer or boolean node to a map key.
+fn key_name(kind: NodeKind) -> Option<String> {
     match kind {
         NodeKind::Text(name) => Some(name),
         NodeKind::Int(name) => Some(name.to_string()),
@@ -172,8 +176,8 @@ fn name(kind: NodeKind) -> Option<String> {
     }
 }
 
-/// What an unquoted scalar means: the core schema of YAML 1.2.2, section 10.3.2.
-pub fn plain(text: &str) -> NodeKind {
+/// Resolves an unquoted scalar by the core schema of YAML 1.2.2, section 10.3.2.
+pub fn resolve_plain_scalar(text: &str) -> NodeKind {
     match text {
         "" | "~" | "null" | "Null" | "NULL" => return NodeKind::Null,
         "true" | "True" | "TRUE" => return NodeKind::Bool(true),
@@ -215,7 +219,9 @@ mod tests {
 
     #[test]
     fn plain_scalars_follow_the_core_schema() {
-        let check = |text: &str, expected: &str| assert_eq!(format!("{:?}", plain(text)), expected, "{text}");
+        let check = |text: &str, expected: &str| {
+            assert_eq!(format!("{:?}", resolve_plain_scalar(text)), expected, "{text}")
+        };
         check("", "Null");
         check("~", "Null");
         check("True", "Bool(true)");

@@ -8,7 +8,7 @@ use super::send::TableArgs;
 use crate::error::{Failure, file_failure};
 use crate::output::{Shape, print, print_json, say};
 use clap::Args;
-use compiler::text::{Findings, read_all};
+use compiler::text::{DiagnosticSink, read_all};
 use node_playbooks::directory::read_directory;
 use node_tables::column_plan::TableSubject;
 use node_tables::fields::{FieldList, RowKind};
@@ -96,7 +96,7 @@ pub fn run(args: &OffersArgs) -> Result<(), Failure> {
 
 /// The playbook need not be valid yet: it may have no offers.
 fn active_kpi(dir: &Path) -> Option<String> {
-    let mut findings = Findings::default();
+    let mut findings = DiagnosticSink::default();
     let nodes = read_all(&read_directory(dir).ok()?.files, &mut findings);
     Some(compiler::source::read(&nodes, &findings.into()).kpi?.value)
 }
