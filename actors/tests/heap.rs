@@ -9,7 +9,7 @@ use engine::decision::full_scan::FullScan;
 use engine::decision::kernel::Kernel;
 use engine::decision::offer_checks::DecisionContext;
 use engine::decision::{DecisionEnv, Ranker, Revision, decide_with};
-use learning::active::Active;
+use learning::active::PlaybookState;
 use parking_lot::{Mutex, MutexGuard};
 use peak_alloc::PeakAlloc;
 use playbook::base::consent::{ConsentRecord, ConsentState};
@@ -27,7 +27,7 @@ const TAGS: usize = 40;
 const SLACK_BYTES: usize = 256;
 
 /// The first hundred offers are worth more than all others, so that every catalogue gives the same answer.
-fn active(offers: usize) -> Active {
+fn active(offers: usize) -> PlaybookState {
     let mut text = String::from("tags:\n");
     for n in 0..TAGS {
         text.push_str(&format!("  - {{id: t{n}, type: number}}\n"));
@@ -45,7 +45,7 @@ fn active(offers: usize) -> Active {
         ));
     }
     let compiled = compile(&[("p.yaml".to_owned(), text)], &Dictionary::default()).expect("sound");
-    Active::new(Arc::new(compiled.playbook), Timestamp::from_ms(0))
+    PlaybookState::new(Arc::new(compiled.playbook), Timestamp::from_ms(0))
 }
 
 /// Counted is what the whole program takes: one test at a time.
@@ -56,7 +56,7 @@ fn alone() -> MutexGuard<'static, ()> {
 }
 
 /// A customer with all tags and consent to use them, and a moment.
-fn known(active: &Active) -> (Customer, DecisionEnv) {
+fn known(active: &PlaybookState) -> (Customer, DecisionEnv) {
     let now = Timestamp::from_ms(1);
     let mut customer = Customer::new(&CustomerId::new("ann").expect("an id"));
     let set = (0..TAGS).map(|n| (format!("t{n}"), Value::Number((n % 10) as f64))).collect();

@@ -15,7 +15,7 @@ use engine::command::event::Event;
 use engine::command::outcome::Turn;
 use engine::command::tags::TagPatch;
 use engine::customer::Customer;
-use learning::active::Active;
+use learning::active::PlaybookState;
 use playbook::base::customer_id::CustomerId;
 use playbook::{Dictionary, Timestamp, Value};
 use scylla::client::session::Session;
@@ -357,7 +357,7 @@ fn paired(
 }
 
 /// A playbook of `tags` number tags and one event with five updates.
-fn active(tags: usize) -> Active {
+fn active(tags: usize) -> PlaybookState {
     let mut text = String::from("tags:\n");
     for n in 0..tags {
         text.push_str(&format!("  - {{id: t{n}, type: number}}\n"));
@@ -372,7 +372,7 @@ fn active(tags: usize) -> Active {
         "offers:\n  - {id: o, family: f, purpose: service, value: {clv: \"1\"}, prior: {default: 0.03}}\n",
     );
     match compile(&[("bench.yaml".to_owned(), text)], &Dictionary::default()) {
-        Ok(compiled) => Active::new(Arc::new(compiled.playbook), at(0)),
+        Ok(compiled) => PlaybookState::new(Arc::new(compiled.playbook), at(0)),
         Err(mistakes) => panic!("{}", mistakes[0]),
     }
 }

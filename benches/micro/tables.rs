@@ -35,15 +35,16 @@ fn impression(playbook: &Playbook, number: u64, now: Timestamp) -> OutcomeChange
     let is_open = |channel: &&_| offer.channels.is_empty() || offer.channels.contains(channel);
     let channels: Vec<_> = playbook.channels.keys().filter(is_open).collect();
     let channel = channels[drawn((number, 1)) as usize % channels.len()].clone();
-    let silent_at = offer.response_window_ms(&channel).map(|within_ms| Impression::silent_at(now, within_ms));
+    let silent_at =
+        offer.response_window_ms(&channel).map(|within_ms| Impression::rounded_window_end(now, within_ms));
     let answer = drawn((number, 2)) % 100;
     OutcomeChange {
         offer: offer.id.clone(),
         channel,
         outcomes: Outcomes::new(1, i64::from(answer < 10), i64::from(answer < 4)),
         impression: Impression {
-            lean: (drawn((number, 3)) % 2_000) as f64 / 1_000.0 - 0.5,
-            silent_at,
+            logit_shift: (drawn((number, 3)) % 2_000) as f64 / 1_000.0 - 0.5,
+            window_closes_at: silent_at,
             ..Impression::default()
         },
     }

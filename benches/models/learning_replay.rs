@@ -13,7 +13,7 @@ use engine::command::outcome::Turn;
 use engine::command::tags::TagPatch;
 use engine::customer::Customer;
 use engine::decision::log::LoggedDecision;
-use learning::active::Active;
+use learning::active::PlaybookState;
 use learning::sampling::TAGS_MAX;
 use learning::schedule::{self, BETWEEN_MODELS};
 use learning::training::{ChallengerChecks, Training, lay_out};
@@ -32,7 +32,7 @@ const MATURES_MS: i64 = 1_000;
 const SAMPLE_PLAYBOOK: &str = "tags: [{id: age, type: number}]\noffers: [{id: o0, value: {clv: 1}}]";
 
 struct Node {
-    active: Active,
+    active: PlaybookState,
     counts: OutcomeCounts,
     /// Decisions that were not learned from yet, and whether they are accepted.
     waiting: VecDeque<(CustomerId, LoggedDecision, bool)>,
@@ -60,7 +60,7 @@ fn main() {
     let compiled = compile(&[("playbook.yaml".to_owned(), playbook)], &Dictionary::default());
     let start = Timestamp::parse("2026-11-10T12:00:00Z").expect("a time");
     let mut node = Node {
-        active: Active::new(Arc::new(compiled.expect("a valid playbook").playbook), start),
+        active: PlaybookState::new(Arc::new(compiled.expect("a valid playbook").playbook), start),
         counts: OutcomeCounts::default(),
         waiting: VecDeque::new(),
         training_examples: Vec::new(),
@@ -136,11 +136,12 @@ impl Node {
         if schedule::table_is_due(now.since_ms(self.evidence.0) as u64, changes - self.evidence.1, changes, 0)
         {
             self.counts.settle(now);
-            self.active = self.active.clone().learned(Arc::new(EvidenceTable::freeze(self.counts.clone())));
+            self.active =
+                self.active.clone().with_evidence(Arc::new(EvidenceTable::freeze(self.counts.clone())));
             self.evidence = (now, changes);
         }
         if let Some((_, table)) = self.next.take_if(|(ready_at, _)| *ready_at <= now) {
-            self.active = self.active.clone().taught(table);
+            self.active = self.active.clone().with_models(table);
         }
         if now < self.next_read {
             return;
@@ -156,7 +157,7 @@ impl Node {
     }
 
     fn train(&mut self, matured: usize, now: Timestamp) {
-        let (began, Active { playbook, interactions, .. }) = (benches::cpu_seconds(), &self.active);
+        let (began, PlaybookState { playbook, interactions, .. }) = (benches::cpu_seconds(), &self.active);
         let models = interactions.as_ref().map_or_else(Vec::new, |table| lay_out(playbook, table));
         for (id, logged, accepted) in self.waiting.drain(..matured) {
             let told =

@@ -18,7 +18,7 @@ use engine::command::event::Event;
 use engine::command::export::{Export, ExportPayload};
 use engine::command::{Command, Reply};
 use engine::customer::Customer;
-use learning::active::{Active, ActivePlaybook};
+use learning::active::{ActivePlaybook, PlaybookState};
 use playbook::base::customer_id::CustomerId;
 use playbook::base::decision_request::{DecisionRequest, Delivery, Direction};
 use playbook::base::value::Value;
@@ -100,7 +100,7 @@ impl Actors {
         let wall = Arc::clone(&clocks.wall);
         let store = Arc::new(Client::new(breaks, move || wall().ms() as u64));
         let playbook = crate::stock::playbook().unwrap_or_else(|| Arc::clone(&PLAYBOOK));
-        let active = ActivePlaybook::new(Active::new(playbook, Timestamp::from_ms(0)));
+        let active = ActivePlaybook::new(PlaybookState::new(playbook, Timestamp::from_ms(0)));
         let sent = Sent::default();
         let leaving = Arc::clone(&sent);
         let way_out = MessageSink::new(move |dispatch, _| {
@@ -259,7 +259,7 @@ fn applied_events(export: &Export) -> Vec<Op> {
 pub fn remembered(number: u64) -> Op {
     static KNOWN: Mutex<BTreeMap<u64, Op>> = Mutex::new(BTreeMap::new());
     *KNOWN.lock().unwrap().entry(number).or_insert_with(|| {
-        let active = Active::new(Arc::clone(&PLAYBOOK), Timestamp::from_ms(0));
+        let active = PlaybookState::new(Arc::clone(&PLAYBOOK), Timestamp::from_ms(0));
         let mut customer = Customer::new(&id(0));
         let turn = engine::command::outcome::Turn {
             active: &active,

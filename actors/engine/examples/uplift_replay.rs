@@ -13,7 +13,7 @@ use engine::command::tags::TagPatch;
 use engine::customer::Customer;
 use engine::decision::log::LoggedDecision;
 use learning::TrainingExample;
-use learning::active::Active;
+use learning::active::PlaybookState;
 use learning::training::{ChallengerChecks, Training, lay_out};
 use learning::uplift::{EffectModel, TrialExample, with_effects};
 use learning::upper::UpperTiers;
@@ -36,7 +36,7 @@ fn main() {
     };
     let compiled = compile(&[("playbook.yaml".to_owned(), read_file_arg(1))], &Dictionary::default());
     let start = Timestamp::parse("2026-11-10T12:00:00Z").expect("a time");
-    let mut active = Active::new(Arc::new(compiled.expect("a valid playbook").playbook), start);
+    let mut active = PlaybookState::new(Arc::new(compiled.expect("a valid playbook").playbook), start);
     let (table, playbook) = (read_file_arg(2), Arc::clone(&active.playbook));
     let mut lines = table.lines().map(|line| line.split('\t').collect::<Vec<_>>());
     let tag_ids = lines.next().expect("a header");
@@ -79,7 +79,7 @@ fn main() {
             let effects = previous_table.and_then(|table| table.upper.effects.as_ref());
             let effects = (!trials.is_empty()).then(|| EffectModel::learn(&trials, effects, now));
             let table = with_effects(Some(table), previous_table, effects).expect("a table");
-            active = active.taught(Arc::new(table));
+            active = active.with_models(Arc::new(table));
         }
         let (results, tags) = fields.split_at(fields.len() - tag_ids.len());
         let parse_value =

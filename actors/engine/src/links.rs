@@ -8,7 +8,7 @@ mod authored;
 use crate::large_content::expand;
 use authored::AuthoredUrls;
 use find::{links_in, visit_link_fields};
-use learning::active::Active;
+use learning::active::PlaybookState;
 use playbook::base::value::{Name, Value};
 use playbook::text_message::{collect_texts, count_parts};
 use std::borrow::Cow;
@@ -32,7 +32,7 @@ pub struct ShortenedUrls {
 
 impl ShortenedUrls {
     /// Finds the URLs to shorten in the content of the offer or journey `source_id`.
-    pub fn from_content(content: &Value, source_id: &Name, active: &Active) -> Self {
+    pub fn from_content(content: &Value, source_id: &Name, active: &PlaybookState) -> Self {
         let mut urls = BTreeSet::new();
         visit_link_fields(&mut content.clone(), "", &mut |field, text| {
             urls.extend(links_in(field, text).into_iter().map(|link| link.url));
@@ -90,7 +90,13 @@ pub fn link_chars(prefix_chars: u16, customer: &str) -> u16 {
 }
 
 /// The number of billable parts of an offer's content as sent. `link_chars` is the length of a short link, or 0 if they are disabled.
-pub fn parts_sent(channel: &str, content: &Value, offer: &Name, link_chars: u16, active: &Active) -> u32 {
+pub fn parts_sent(
+    channel: &str,
+    content: &Value,
+    offer: &Name,
+    link_chars: u16,
+    active: &PlaybookState,
+) -> u32 {
     let Some(alphabet) = active.playbook.sms_alphabet(channel) else { return 1 };
     let content = &*expand(content, &active.playbook).unwrap_or(Cow::Borrowed(content));
     if link_chars == 0 {

@@ -15,39 +15,39 @@ use playbook::{Journey, Playbook};
 use std::sync::Arc;
 use std::time::Duration;
 
-/// An active playbook.
+/// An active playbook with its learned models, holds and other runtime state.
 #[derive(Clone, Debug)]
-pub struct Active {
+pub struct PlaybookState {
     pub playbook: Arc<Playbook>,
-    /// When this customer base got its first playbook: exploration is counted from here.
+    /// When the first playbook was activated. The exploration ramp starts here.
     pub learning_since: Timestamp,
-    /// Its offers' priors, as far as evidence has moved them.
+    /// The offers' priors, updated by the evidence.
     pub priors: Arc<PriorTable>,
-    /// What was counted so far; `None`: nothing yet.
+    /// The outcome counts so far, if any.
     pub evidence: Option<Arc<EvidenceTable>>,
-    /// Who likes what, as far as that is known.
+    /// The learned models, if any have been trained.
     pub interactions: Option<Arc<InteractionTable>>,
-    /// What keeps that from deciding.
+    /// The fault that keeps the learned models from being used.
     pub fault: Option<TierFault>,
     /// Journey versions and offers of other playbooks, as far as they are loaded.
     pub definitions: DefinitionCache,
     /// The phases of its experiments, and of removed ones.
     pub phases: Arc<Phases>,
-    /// Which sending is stopped by hand, whatever the playbook.
+    /// Manual sending pauses, which are independent of the playbook.
     pub holds: Arc<Holds>,
-    /// Contacts kept for a customer at most: [`CONTACTS_MAX`], and fewer where somebody wants to see what happens then.
+    /// Maximum contacts stored per customer: [`CONTACTS_MAX`], or fewer to test the limit.
     pub contacts_max: usize,
     /// The length of this node's short links before their token; 0: links are not shortened.
     pub link_prefix_chars: u16,
 }
 
-impl Active {
-    /// A playbook with its priors as they are written.
+impl PlaybookState {
+    /// Starts with the playbook's declared priors and nothing learned.
     pub fn new(playbook: Arc<Playbook>, learning_since: Timestamp) -> Self {
         let effects_fault = playbook.objective.window_ms().map(|_| TierFault::Missing);
         let learned = LearnedTiers::default().instead_of(None, effects_fault);
         let priors = Arc::new(PriorTable::written(&playbook).with_learned(learned));
-        Active {
+        PlaybookState {
             playbook,
             learning_since,
             priors,
@@ -77,7 +77,7 @@ impl Active {
 
     /// The same playbook, beside journeys of others that customers may go by still.
     #[must_use]
-    pub fn with_former<'a>(mut self, journeys: impl IntoIterator<Item = &'a Arc<Journey>>) -> Self {
+    pub fn with_former_journeys<'a>(mut self, journeys: impl IntoIterator<Item = &'a Arc<Journey>>) -> Self {
         self.definitions.insert(journeys.into_iter().cloned().map(Definition::Journey));
         self
     }
@@ -87,29 +87,29 @@ impl Active {
         self.playbook.offer(id).or_else(|| Some(&self.definitions.offer(id)?.offer))
     }
 
-    /// The same playbook with its priors as this evidence moves them.
+    /// Updates the priors from the evidence.
     #[must_use]
-    pub fn learned(self, evidence: Arc<EvidenceTable>) -> Self {
+    pub fn with_evidence(self, evidence: Arc<EvidenceTable>) -> Self {
         let learned = self.priors.learned_tiers().clone();
         let priors = Arc::new(PriorTable::learned(&self.playbook, &evidence).with_learned(learned));
-        Active { priors, evidence: Some(evidence), ..self }
+        PlaybookState { priors, evidence: Some(evidence), ..self }
     }
 
-    /// The same playbook with the learned tiers that it allows and that are healthy.
+    /// Installs the table's tiers, as far as the playbook allows them and they are healthy.
     #[must_use]
-    pub fn taught(self, table: Arc<InteractionTable>) -> Self {
-        Active { interactions: Some(table), fault: None, ..self }.climbed()
+    pub fn with_models(self, table: Arc<InteractionTable>) -> Self {
+        PlaybookState { interactions: Some(table), fault: None, ..self }.select_tier()
     }
 
-    /// The same playbook while the learned models can't decide.
+    /// Marks the learned models as unusable.
     #[must_use]
     #[inline]
-    pub fn failing(self, fault: TierFault) -> Self {
-        Active { fault: Some(fault), ..self }.climbed()
+    pub fn with_fault(self, fault: TierFault) -> Self {
+        PlaybookState { fault: Some(fault), ..self }.select_tier()
     }
 
     /// Selects the highest healthy model tier.
-    fn climbed(self) -> Self {
+    fn select_tier(self) -> Self {
         let table = self.interactions.as_ref().filter(|_| self.fault.is_none());
         let choice = self.playbook.learning.model();
         // Trials may mature before any impression has.
@@ -123,48 +123,52 @@ impl Active {
         let learned = table.map(|table| LearnedTiers::new(&self.playbook, table, scorer)).unwrap_or_default();
         let priors =
             PriorTable::clone(&self.priors).with_learned(learned.instead_of(fallback, effects_fault));
-        Active { priors: Arc::new(priors), ..self }
+        PlaybookState { priors: Arc::new(priors), ..self }
     }
 }
 
 /// The active playbook, shared by a node's shards and swapped atomically.
 #[derive(Clone, Debug)]
-pub struct ActivePlaybook(Arc<RwLock<Active>>);
+pub struct ActivePlaybook(Arc<RwLock<PlaybookState>>);
 
 impl ActivePlaybook {
-    pub fn new(active: Active) -> Self {
+    pub fn new(active: PlaybookState) -> Self {
         ActivePlaybook(Arc::new(RwLock::new(active)))
     }
 
     /// The active playbook. A turn reads it once and uses it throughout.
     #[inline]
-    pub fn current(&self) -> Active {
+    pub fn current(&self) -> PlaybookState {
         self.0.read().clone()
     }
 
     /// Activates another playbook from the next turn on. Learned state and holds carry over.
-    pub fn switch(&self, next: Active) {
-        let before = self.current();
-        let mut definitions = before.definitions;
+    pub fn switch(&self, next: PlaybookState) {
+        let previous = self.current();
+        let mut definitions = previous.definitions;
         definitions.remove_offers(|id| next.playbook.offer(id).is_some());
-        let removed = before.playbook.removed_offers(&|id| next.playbook.offer(id).is_none());
+        let removed = previous.playbook.removed_offers(&|id| next.playbook.offer(id).is_none());
         definitions.insert(removed.into_iter().map(Definition::Offer));
-        let next = Active { definitions, ..next }.with_former(before.playbook.journeys.iter());
-        let next = match (&next.evidence, before.evidence) {
-            (None, Some(evidence)) => next.learned(evidence),
+        let next =
+            PlaybookState { definitions, ..next }.with_former_journeys(previous.playbook.journeys.iter());
+        let next = match (&next.evidence, previous.evidence) {
+            (None, Some(evidence)) => next.with_evidence(evidence),
             _ => next,
         };
-        let next = match (&next.interactions, before.interactions) {
-            (None, Some(table)) => next.taught(table),
+        let next = match (&next.interactions, previous.interactions) {
+            (None, Some(table)) => next.with_models(table),
             _ => next,
         };
-        let next = match before.fault {
-            Some(fault) => next.failing(fault),
-            None => next.climbed(),
+        let next = match previous.fault {
+            Some(fault) => next.with_fault(fault),
+            None => next.select_tier(),
         };
         let mut active = self.write();
-        *active =
-            Active { holds: Arc::clone(&active.holds), link_prefix_chars: active.link_prefix_chars, ..next };
+        *active = PlaybookState {
+            holds: Arc::clone(&active.holds),
+            link_prefix_chars: active.link_prefix_chars,
+            ..next
+        };
     }
 
     /// Adds a definition that was loaded while `playbook_id` was active. After a switch it may be outdated, and is dropped.
@@ -175,56 +179,56 @@ impl ActivePlaybook {
         }
     }
 
-    /// Sets [`Active::link_prefix_chars`], for later playbooks too. Call it before the first turn.
+    /// Sets [`PlaybookState::link_prefix_chars`], for later playbooks too. Call it before the first turn.
     pub fn set_link_prefix_chars(&self, chars: u16) {
         self.write().link_prefix_chars = chars;
     }
 
-    /// Stops and releases sending, from the next turn on.
-    pub fn hold(&self, holds: Arc<Holds>) {
+    /// Replaces the sending pauses, from the next turn on.
+    pub fn set_holds(&self, holds: Arc<Holds>) {
         self.write().holds = holds;
     }
 
     /// Updates the active playbook's priors from the next turn on. Takes a few milliseconds with a large catalogue.
-    pub fn learn(&self, evidence: &Arc<EvidenceTable>) {
-        self.change(|active| active.learned(Arc::clone(evidence)));
+    pub fn set_evidence(&self, evidence: &Arc<EvidenceTable>) {
+        self.update(|active| active.with_evidence(Arc::clone(evidence)));
     }
 
-    /// Has decisions go by this table, from the next turn on, unless it takes longer than `scoring_max` to score the best offers of one.
-    /// Takes a few milliseconds as well.
-    pub fn teach(&self, table: &Arc<InteractionTable>, scoring_max: Duration) {
-        self.change(|active| {
-            let taught = active.taught(Arc::clone(table));
+    /// Uses this table from the next turn on, unless scoring one decision's best offers takes longer than `scoring_max`. Takes a few
+    /// milliseconds.
+    pub fn set_models(&self, table: &Arc<InteractionTable>, scoring_max: Duration) {
+        self.update(|active| {
+            let updated = active.with_models(Arc::clone(table));
             let is_slow =
-                |model: &Arc<OfferModel>| scoring_time::measure(model, &taught.playbook) > scoring_max;
-            match taught.priors.model().is_some_and(is_slow) {
-                true => taught.failing(TierFault::Slow),
-                false => taught,
+                |model: &Arc<OfferModel>| scoring_time::measure(model, &updated.playbook) > scoring_max;
+            match updated.priors.model().is_some_and(is_slow) {
+                true => updated.with_fault(TierFault::Slow),
+                false => updated,
             }
         });
     }
 
     /// Falls back to the base tier from the next turn on, until a table is available again.
-    pub fn fail(&self, fault: TierFault) {
-        self.change(|active| active.failing(fault));
+    pub fn set_fault(&self, fault: TierFault) {
+        self.update(|active| active.with_fault(fault));
     }
 
-    fn change(&self, changed: impl Fn(Active) -> Active) {
+    fn update(&self, apply: impl Fn(PlaybookState) -> PlaybookState) {
         loop {
             let before = self.current();
-            let after = changed(before.clone());
+            let after = apply(before.clone());
             let mut active = self.write();
-            // Another playbook may have come into force meanwhile, or something else been learned.
+            // Retry if the playbook or the priors changed concurrently.
             if Arc::ptr_eq(&active.playbook, &before.playbook) && Arc::ptr_eq(&active.priors, &before.priors)
             {
                 let definitions = active.definitions.clone();
-                *active = Active { holds: Arc::clone(&active.holds), definitions, ..after };
+                *active = PlaybookState { holds: Arc::clone(&active.holds), definitions, ..after };
                 return;
             }
         }
     }
 
-    fn write(&self) -> RwLockWriteGuard<'_, Active> {
+    fn write(&self) -> RwLockWriteGuard<'_, PlaybookState> {
         self.0.write()
     }
 }

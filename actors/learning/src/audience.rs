@@ -8,114 +8,122 @@ use playbook::base::timestamp::Timestamp;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
-/// Log-odds are summed up in thousandths: whole numbers add up alike in any order.
-const STEPS: f64 = 1_000.0;
+/// Log-odds are summed in thousandths, because integer sums are independent of order.
+const FIXED_POINT_SCALE: f64 = 1_000.0;
 /// Larger shifts of the log-odds have no measurable effect on a probability.
-const LEAN_MAX: f64 = 12.0;
-/// A response window is rounded up by an eighth at most, so that a pair has few distinct deadlines.
-const TIME_PARTS: i64 = 8;
-/// The shortest step between two times, in milliseconds: 250 ms.
+const LOGIT_SHIFT_MAX: f64 = 12.0;
+/// A response window is rounded up by at most an eighth, so that an offer has few distinct deadlines per channel.
+const STEPS_PER_WINDOW: i64 = 8;
+/// The minimum distance between two deadlines.
 const TIME_STEP_MS_MIN: i64 = 250;
 
 /// The attributes of one impression.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub struct Impression {
-    /// What the customer's affinities add to the log-odds of an acceptance.
-    pub lean: f64,
+    /// The shift of the acceptance log-odds by the customer's affinities.
+    #[serde(rename = "lean")]
+    pub logit_shift: f64,
     /// When the response window closes; `None`: the impression counts at once.
-    pub silent_at: Option<Timestamp>,
-    /// When the decision was taken that first presented the offer.
+    #[serde(rename = "silent_at")]
+    pub window_closes_at: Option<Timestamp>,
+    /// The time of the decision that first presented the offer.
     pub decided_at: Option<Timestamp>,
-    /// Whether we began the contact.
+    /// Whether the contact was outbound.
     pub is_outbound: bool,
 }
 
 impl Impression {
     /// When a missing response starts to count, for an offer shown at `at` with a response window of `within_ms`. An impression
     /// and its later responses get the same value.
-    pub fn silent_at(at: Timestamp, within_ms: i64) -> Timestamp {
-        let step = (within_ms / TIME_PARTS).max(TIME_STEP_MS_MIN);
+    pub fn rounded_window_end(at: Timestamp, within_ms: i64) -> Timestamp {
+        let step = (within_ms / STEPS_PER_WINDOW).max(TIME_STEP_MS_MIN);
         Timestamp::from_ms((at.ms() + within_ms).div_euclid(step).saturating_add(1).saturating_mul(step))
     }
 }
 
-/// All impressions of an offer in a channel.
+/// Statistics over all impressions of an offer in a channel.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Audience {
-    /// Sums of the leans, of their squares and of their cubes.
-    leans: [i64; 3],
+pub struct ImpressionStats {
+    /// Sums of the log-odds shifts, of their squares and of their cubes.
+    #[serde(rename = "leans")]
+    shift_sums: [i64; 3],
     /// Impressions and acceptances, by the end of their response window in milliseconds.
-    awaited: BTreeMap<i64, (i64, i64)>,
+    #[serde(rename = "awaited")]
+    pending: BTreeMap<i64, (i64, i64)>,
 }
 
-impl Audience {
+impl ImpressionStats {
     /// Adds impressions and acceptances with the same attributes. Negative counts subtract.
     pub fn add(&mut self, impression: Impression, shown: i64, accepted: i64) {
-        let lean = if impression.lean.is_finite() { impression.lean.clamp(-LEAN_MAX, LEAN_MAX) } else { 0.0 };
-        for (power, sum) in (1..).zip(&mut self.leans) {
-            *sum = sum.wrapping_add(shown.wrapping_mul((lean.powi(power) * STEPS).round() as i64));
+        let shift = if impression.logit_shift.is_finite() {
+            impression.logit_shift.clamp(-LOGIT_SHIFT_MAX, LOGIT_SHIFT_MAX)
+        } else {
+            0.0
+        };
+        for (power, sum) in (1..).zip(&mut self.shift_sums) {
+            *sum =
+                sum.wrapping_add(shown.wrapping_mul((shift.powi(power) * FIXED_POINT_SCALE).round() as i64));
         }
-        if let Some(silent_at) = impression.silent_at {
-            self.add_awaited(silent_at.ms(), (shown, accepted));
+        if let Some(window_end) = impression.window_closes_at {
+            self.add_pending(window_end.ms(), (shown, accepted));
         }
     }
 
-    /// Adds another's.
-    pub fn merge(&mut self, other: &Audience) {
-        for (sum, more) in self.leans.iter_mut().zip(other.leans) {
-            *sum = sum.wrapping_add(more);
+    pub fn merge(&mut self, other: &ImpressionStats) {
+        for (sum, addend) in self.shift_sums.iter_mut().zip(other.shift_sums) {
+            *sum = sum.wrapping_add(addend);
         }
-        for (silent_at, counts) in &other.awaited {
-            self.add_awaited(*silent_at, *counts);
+        for (window_end, counts) in &other.pending {
+            self.add_pending(*window_end, *counts);
         }
     }
 
     /// Counts the impressions whose response window has closed.
     pub fn settle(&mut self, now: Timestamp) {
-        self.awaited.retain(|silent_at, _| *silent_at > now.ms());
+        self.pending.retain(|window_end, _| *window_end > now.ms());
     }
 
     /// When the next response window closes.
-    pub fn next_silence(&self) -> Option<Timestamp> {
-        self.awaited.keys().next().map(|at| Timestamp::from_ms(*at))
+    pub fn next_window_end(&self) -> Option<Timestamp> {
+        self.pending.keys().next().map(|at| Timestamp::from_ms(*at))
     }
 
     /// Impressions whose response window is open, and how many of them are already accepted.
-    pub fn awaited(&self) -> (u64, u64) {
-        let sum = self.awaited.values().fold((0, 0), |sum, one| (sum.0 + one.0, sum.1 + one.1));
+    pub fn pending(&self) -> (u64, u64) {
+        let sum = self.pending.values().fold((0, 0), |sum, counts| (sum.0 + counts.0, sum.1 + counts.1));
         (sum.0.max(0) as u64, sum.1.clamp(0, sum.0.max(0)) as u64)
     }
 
-    /// Whether it says no more than the counts do.
-    pub fn is_plain(&self) -> bool {
-        *self == Audience::default()
+    /// Whether it holds no information beyond the plain counts.
+    pub fn is_empty(&self) -> bool {
+        *self == ImpressionStats::default()
     }
 
-    /// Two customers that stand for all `shown`: what affinities add to the log-odds of each, and the share that each stands for.
-    /// They have the mean, the spread and the skew of all; where affinities take only two values, they are these.
-    pub fn two_for_all(&self, shown: u64) -> [(f64, f64); 2] {
-        if shown == 0 || self.leans == [0; 3] {
+    /// Approximates the log-odds shifts of the `shown` impressions by two `(shift, share)` points with the same mean, variance and skew. It
+    /// is exact if the shifts take only two values.
+    pub fn two_point_distribution(&self, shown: u64) -> [(f64, f64); 2] {
+        if shown == 0 || self.shift_sums == [0; 3] {
             return [(0.0, 1.0), (0.0, 0.0)];
         }
-        let [mean, squares, cubes] = self.leans.map(|sum| sum as f64 / STEPS / shown as f64);
+        let [mean, squares, cubes] = self.shift_sums.map(|sum| sum as f64 / FIXED_POINT_SCALE / shown as f64);
         let variance = squares - mean * mean;
-        // Less is rounding.
+        // A smaller variance is rounding error.
         if variance < 1e-4 {
             return [(mean, 1.0), (mean, 0.0)];
         }
-        let spread = variance.sqrt();
-        let skew = (cubes - 3.0 * mean * variance - mean.powi(3)) / spread.powi(3);
+        let std_dev = variance.sqrt();
+        let skew = (cubes - 3.0 * mean * variance - mean.powi(3)) / std_dev.powi(3);
         let root = (skew * skew + 4.0).sqrt();
         let (above, below) = (f64::midpoint(skew, root), f64::midpoint(skew, -root));
         let share = -below / (above - below);
-        [(mean + spread * above, share), (mean + spread * below, 1.0 - share)]
+        [(mean + std_dev * above, share), (mean + std_dev * below, 1.0 - share)]
     }
 
-    fn add_awaited(&mut self, silent_at: i64, counts: (i64, i64)) {
-        let sum = self.awaited.entry(silent_at).or_default();
+    fn add_pending(&mut self, window_end: i64, counts: (i64, i64)) {
+        let sum = self.pending.entry(window_end).or_default();
         *sum = (sum.0.wrapping_add(counts.0), sum.1.wrapping_add(counts.1));
         if *sum == (0, 0) {
-            self.awaited.remove(&silent_at);
+            self.pending.remove(&window_end);
         }
     }
 }
@@ -124,22 +132,22 @@ impl Audience {
 mod tests {
     use super::*;
 
-    fn of(leans: &[(f64, i64)]) -> Audience {
-        let mut audience = Audience::default();
-        for (lean, shown) in leans {
-            audience.add(Impression { lean: *lean, ..Impression::default() }, *shown, 0);
+    fn stats_from(shifts: &[(f64, i64)]) -> ImpressionStats {
+        let mut stats = ImpressionStats::default();
+        for (shift, shown) in shifts {
+            stats.add(Impression { logit_shift: *shift, ..Impression::default() }, *shown, 0);
         }
-        audience
+        stats
     }
 
     #[test]
-    fn two_customers_stand_for_all() {
-        let check = |leans: &[(f64, i64)], expected: [(f64, f64); 2]| {
-            let shown = leans.iter().map(|one| one.1).sum::<i64>() as u64;
-            let found = of(leans).two_for_all(shown);
-            let close =
+    fn two_points_approximate_the_shift_distribution() {
+        let check = |shifts: &[(f64, i64)], expected: [(f64, f64); 2]| {
+            let shown = shifts.iter().map(|shift| shift.1).sum::<i64>() as u64;
+            let found = stats_from(shifts).two_point_distribution(shown);
+            let is_close =
                 |(a, b): (&(f64, f64), &(f64, f64))| (a.0 - b.0).abs() < 0.01 && (a.1 - b.1).abs() < 0.01;
-            assert!(found.iter().zip(&expected).all(close), "{found:?} for {expected:?}");
+            assert!(found.iter().zip(&expected).all(is_close), "{found:?} for {expected:?}");
         };
         check(&[], [(0.0, 1.0), (0.0, 0.0)]);
         check(&[(1.5, 200)], [(1.5, 1.0), (1.5, 0.0)]);
@@ -148,18 +156,18 @@ mod tests {
     }
 
     #[test]
-    fn silence_counts_when_the_time_to_answer_is_over() {
+    fn a_missing_response_counts_when_the_window_closes() {
         let shown_at = Timestamp::from_ms(10_000);
-        let silent_at = Impression::silent_at(shown_at, 8_000);
-        assert!((18_000..=19_000).contains(&silent_at.ms()), "an eighth later at most: {}", silent_at.ms());
-        let mut audience = Audience::default();
-        let impression = Impression { silent_at: Some(silent_at), ..Impression::default() };
-        audience.add(impression, 3, 0);
-        audience.add(impression, 0, 1);
-        assert_eq!((audience.awaited(), audience.next_silence()), ((3, 1), Some(silent_at)));
-        audience.settle(silent_at.plus_ms(-1));
-        assert_eq!(audience.awaited(), (3, 1));
-        audience.settle(silent_at);
-        assert!(audience.is_plain());
+        let window_end = Impression::rounded_window_end(shown_at, 8_000);
+        assert!((18_000..=19_000).contains(&window_end.ms()), "an eighth later at most: {}", window_end.ms());
+        let mut stats = ImpressionStats::default();
+        let impression = Impression { window_closes_at: Some(window_end), ..Impression::default() };
+        stats.add(impression, 3, 0);
+        stats.add(impression, 0, 1);
+        assert_eq!((stats.pending(), stats.next_window_end()), ((3, 1), Some(window_end)));
+        stats.settle(window_end.plus_ms(-1));
+        assert_eq!(stats.pending(), (3, 1));
+        stats.settle(window_end);
+        assert!(stats.is_empty());
     }
 }

@@ -7,29 +7,29 @@ use serde::{Deserialize, Serialize};
 
 /// The maximum number of features.
 pub const FEATURE_SET_MAX: usize = 512;
-const WORD: usize = u64::BITS as usize;
+const WORD_BITS: usize = u64::BITS as usize;
 
 /// A row's active features, as a bit set.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
-pub struct FeatureSet([u64; FEATURE_SET_MAX / WORD]);
+pub struct FeatureSet([u64; FEATURE_SET_MAX / WORD_BITS]);
 
 impl FeatureSet {
     /// Activates a feature.
     pub fn insert(&mut self, feature: u16) {
-        self.0[usize::from(feature) / WORD] |= 1 << (usize::from(feature) % WORD);
+        self.0[usize::from(feature) / WORD_BITS] |= 1 << (usize::from(feature) % WORD_BITS);
     }
 
     /// Whether a feature is active.
-    pub fn has(&self, feature: u16) -> bool {
-        self.0[usize::from(feature) / WORD] >> (usize::from(feature) % WORD) & 1 == 1
+    pub fn contains(&self, feature: u16) -> bool {
+        self.0[usize::from(feature) / WORD_BITS] >> (usize::from(feature) % WORD_BITS) & 1 == 1
     }
 
-    /// Calls `each` with every active feature.
-    pub(super) fn each(&self, mut each: impl FnMut(usize)) {
+    /// Calls `visit` with every active feature.
+    pub(super) fn for_each(&self, mut visit: impl FnMut(usize)) {
         for (word, bits) in self.0.iter().enumerate() {
             let mut bits = *bits;
             while bits != 0 {
-                each(word * WORD + bits.trailing_zeros() as usize);
+                visit(word * WORD_BITS + bits.trailing_zeros() as usize);
                 bits &= bits - 1;
             }
         }
@@ -39,17 +39,17 @@ impl FeatureSet {
 impl FromIterator<u16> for FeatureSet {
     fn from_iter<I: IntoIterator<Item = u16>>(features: I) -> Self {
         let mut feature_set = FeatureSet::default();
-        features.into_iter().for_each(|one| feature_set.insert(one));
+        features.into_iter().for_each(|feature| feature_set.insert(feature));
         feature_set
     }
 }
 
-/// What is still to be explained of rows: the slope of the loss, and its curvature.
+/// The negative gradient and the curvature of the loss, for one row or summed over several.
 #[derive(Clone, Copy, Debug, Default, PartialEq)]
 pub struct Residual {
-    /// By how much, and which way, more would be better.
+    /// The negative gradient.
     pub slope: f64,
-    /// How fast that changes; of squared errors 1 a row.
+    /// The second derivative; 1 per row for squared loss.
     pub curvature: f64,
 }
 
@@ -63,18 +63,18 @@ impl Residual {
     }
 }
 
-/// How trees grow.
+/// The hyperparameters of a tree.
 #[derive(Clone, Copy, Debug)]
-pub struct Growth {
+pub struct TreeParams {
     /// The maximum depth.
     pub depth: usize,
-    /// The part of its correction that a tree makes.
-    pub rate: f64,
-    /// Holds every correction near zero.
+    /// The shrinkage applied to each leaf value.
+    pub learning_rate: f64,
+    /// The L2 penalty on leaf values.
     pub ridge: f64,
     /// The minimum curvature on each side of a split.
-    pub side_min: f64,
-    /// What a split has to take from the sum of squared errors at least.
+    pub child_weight_min: f64,
+    /// The minimum reduction in the sum of squared errors for a split.
     pub gain_min: f64,
 }
 
@@ -83,7 +83,8 @@ pub struct Growth {
 struct TreeNode {
     feature: u16,
     /// The child for an inactive feature; the other child follows it. 0: this is a leaf.
-    no: u16,
+    #[serde(rename = "no")]
+    left: u16,
     /// The prediction for rows that reach this node.
     value: f32,
 }
@@ -93,99 +94,111 @@ pub struct Tree(Vec<TreeNode>);
 
 impl Tree {
     /// Fits a tree to the residuals.
-    pub fn grow(rows: &[FeatureSet], rest: &[Residual], feature_count: usize, growth: Growth) -> Tree {
+    pub fn grow(
+        rows: &[FeatureSet],
+        residuals: &[Residual],
+        feature_count: usize,
+        params: TreeParams,
+    ) -> Tree {
         let leaf = |sum: Residual| {
-            let value = growth.rate * sum.slope / (sum.curvature + growth.ridge);
-            TreeNode { feature: 0, no: 0, value: value as f32 }
+            let value = params.learning_rate * sum.slope / (sum.curvature + params.ridge);
+            TreeNode { feature: 0, left: 0, value: value as f32 }
         };
-        let all = rest.iter().fold(Residual::default(), |sum, one| sum.plus(*one));
-        let mut nodes = vec![leaf(all)];
-        let mut place = vec![0_u16; rows.len()];
-        // The lowest points so far, with the sums of their rows.
-        let mut lowest = vec![(0_usize, all)];
-        for _ in 0..growth.depth {
-            let yes =
-                sums_of_yes(rows, rest, &place, lowest[0].0, lowest.len() * feature_count, feature_count);
-            let mut below = Vec::new();
-            for ((node, all), yes) in lowest.iter().zip(yes.chunks(feature_count.max(1))) {
-                let Some((feature, yes)) = best_split(*all, yes, growth) else { continue };
-                (nodes[*node].feature, nodes[*node].no) = (feature as u16, nodes.len() as u16);
-                for side in [all.minus(yes), yes] {
-                    below.push((nodes.len(), side));
+        let total = residuals.iter().fold(Residual::default(), |sum, residual| sum.plus(*residual));
+        let mut nodes = vec![leaf(total)];
+        let mut node_of_row = vec![0_u16; rows.len()];
+        // The nodes of the deepest level, with the sums of their rows.
+        let mut frontier = vec![(0_usize, total)];
+        for _ in 0..params.depth {
+            let active_sums = build_histograms(
+                rows,
+                residuals,
+                &node_of_row,
+                frontier[0].0,
+                frontier.len() * feature_count,
+                feature_count,
+            );
+            let mut next_frontier = Vec::new();
+            for ((node, total), active_sums) in frontier.iter().zip(active_sums.chunks(feature_count.max(1)))
+            {
+                let Some((feature, active)) = best_split(*total, active_sums, params) else { continue };
+                (nodes[*node].feature, nodes[*node].left) = (feature as u16, nodes.len() as u16);
+                for side in [total.minus(active), active] {
+                    next_frontier.push((nodes.len(), side));
                     nodes.push(leaf(side));
                 }
             }
-            if below.is_empty() {
+            if next_frontier.is_empty() {
                 break;
             }
-            for (row, place) in rows.iter().zip(&mut place) {
-                let node = nodes[usize::from(*place)];
-                if node.no > 0 {
-                    *place = node.no + u16::from(row.has(node.feature));
+            for (row, node_ix) in rows.iter().zip(&mut node_of_row) {
+                let node = nodes[usize::from(*node_ix)];
+                if node.left > 0 {
+                    *node_ix = node.left + u16::from(row.contains(node.feature));
                 }
             }
-            lowest = below;
+            frontier = next_frontier;
         }
         Tree(nodes)
     }
 
-    /// What it says of a row.
-    pub fn value(&self, row: &FeatureSet) -> f64 {
+    pub fn predict(&self, row: &FeatureSet) -> f64 {
         let mut node = self.0[0];
-        while node.no > 0 {
-            node = self.0[usize::from(node.no + u16::from(row.has(node.feature)))];
+        while node.left > 0 {
+            node = self.0[usize::from(node.left + u16::from(row.contains(node.feature)))];
         }
         f64::from(node.value)
     }
 
-    /// Calls `each` with every feature on the row's path and its contribution to the prediction. Returns the root's value.
-    pub fn parts(&self, row: &FeatureSet, mut each: impl FnMut(u16, f64)) -> f64 {
+    /// Calls `visit` with every feature on the row's path and its contribution to the prediction. Returns the root's value.
+    pub fn contributions(&self, row: &FeatureSet, mut visit: impl FnMut(u16, f64)) -> f64 {
         let mut node = self.0[0];
-        while node.no > 0 {
-            let next = self.0[usize::from(node.no + u16::from(row.has(node.feature)))];
-            each(node.feature, f64::from(next.value) - f64::from(node.value));
+        while node.left > 0 {
+            let next = self.0[usize::from(node.left + u16::from(row.contains(node.feature)))];
+            visit(node.feature, f64::from(next.value) - f64::from(node.value));
             node = next;
         }
         f64::from(self.0[0].value)
     }
 
     /// Whether all feature and child indices are valid, which a stored table does not guarantee.
-    pub fn is_sound(&self, feature_count: usize) -> bool {
-        let leads_on = |(ix, node): (usize, &TreeNode)| {
-            let (no, feature) = (usize::from(node.no), usize::from(node.feature));
-            node.value.is_finite() && (no == 0 || no > ix && no + 1 < self.0.len() && feature < feature_count)
+    pub fn is_valid(&self, feature_count: usize) -> bool {
+        let is_valid_node = |(ix, node): (usize, &TreeNode)| {
+            let (left, feature) = (usize::from(node.left), usize::from(node.feature));
+            node.value.is_finite()
+                && (left == 0 || left > ix && left + 1 < self.0.len() && feature < feature_count)
         };
-        !self.0.is_empty() && self.0.iter().enumerate().all(leads_on)
+        !self.0.is_empty() && self.0.iter().enumerate().all(is_valid_node)
     }
 }
 
 /// For each node of the lowest level, from `first` on, and each feature: the sum over the rows in which it is active.
-fn sums_of_yes(
+fn build_histograms(
     rows: &[FeatureSet],
-    rest: &[Residual],
-    place: &[u16],
+    residuals: &[Residual],
+    node_of_row: &[u16],
     first: usize,
-    sums: usize,
+    len: usize,
     feature_count: usize,
 ) -> Vec<Residual> {
-    let mut yes = vec![Residual::default(); sums];
-    for ((row, rest), place) in rows.iter().zip(rest).zip(place) {
-        let Some(at) = usize::from(*place).checked_sub(first) else { continue };
-        let sums = &mut yes[at * feature_count..][..feature_count];
-        row.each(|feature| sums[feature] = sums[feature].plus(*rest));
+    let mut active_sums = vec![Residual::default(); len];
+    for ((row, residual), node_ix) in rows.iter().zip(residuals).zip(node_of_row) {
+        let Some(offset) = usize::from(*node_ix).checked_sub(first) else { continue };
+        let sums = &mut active_sums[offset * feature_count..][..feature_count];
+        row.for_each(|feature| sums[feature] = sums[feature].plus(*residual));
     }
-    yes
+    active_sums
 }
 
 /// The split with the highest gain, and the sum of the rows in which its feature is active.
-fn best_split(all: Residual, yes: &[Residual], growth: Growth) -> Option<(usize, Residual)> {
-    let explained = |sum: Residual| sum.slope * sum.slope / (sum.curvature + growth.ridge);
-    let mut best = (explained(all) * (1.0 + 1e-9) + growth.gain_min, None);
-    for (feature, yes) in yes.iter().enumerate() {
-        let no = all.minus(*yes);
-        let parted = explained(*yes) + explained(no);
-        if yes.curvature.min(no.curvature) >= growth.side_min && parted > best.0 {
-            best = (parted, Some((feature, *yes)));
+fn best_split(total: Residual, active_sums: &[Residual], params: TreeParams) -> Option<(usize, Residual)> {
+    let explained = |sum: Residual| sum.slope * sum.slope / (sum.curvature + params.ridge);
+    let mut best = (explained(total) * (1.0 + 1e-9) + params.gain_min, None);
+    for (feature, active) in active_sums.iter().enumerate() {
+        let inactive = total.minus(*active);
+        let split_score = explained(*active) + explained(inactive);
+        if active.curvature.min(inactive.curvature) >= params.child_weight_min && split_score > best.0 {
+            best = (split_score, Some((feature, *active)));
         }
     }
     best.1
@@ -200,28 +213,29 @@ mod tests {
     fn trees_find_an_interaction_of_two_features() {
         let rows: Vec<FeatureSet> =
             (0..800_u16).map(|n| (0..3).filter(|bit| n >> bit & 1 == 1).collect()).collect();
-        let truth = |row: &FeatureSet| if row.has(0) && !row.has(1) { 3.0 } else { -1.0 };
-        let growth = Growth { depth: 2, rate: 0.5, ridge: 1.0, side_min: 5.0, gain_min: 0.0 };
+        let truth = |row: &FeatureSet| if row.contains(0) && !row.contains(1) { 3.0 } else { -1.0 };
+        let params =
+            TreeParams { depth: 2, learning_rate: 0.5, ridge: 1.0, child_weight_min: 5.0, gain_min: 0.0 };
         let (mut predicted, mut trees) = (vec![0.0; rows.len()], Vec::new());
         for _ in 0..20 {
-            let rest = |(row, predicted): (&FeatureSet, &f64)| Residual {
+            let residual = |(row, predicted): (&FeatureSet, &f64)| Residual {
                 slope: truth(row) - predicted,
                 curvature: 1.0,
             };
-            let rest: Vec<Residual> = rows.iter().zip(&predicted).map(rest).collect();
-            let tree = Tree::grow(&rows, &rest, 3, growth);
-            rows.iter().zip(&mut predicted).for_each(|(row, predicted)| *predicted += tree.value(row));
+            let residuals: Vec<Residual> = rows.iter().zip(&predicted).map(residual).collect();
+            let tree = Tree::grow(&rows, &residuals, 3, params);
+            rows.iter().zip(&mut predicted).for_each(|(row, predicted)| *predicted += tree.predict(row));
             trees.push(tree);
         }
         for (row, predicted) in rows.iter().zip(&predicted) {
             assert!((predicted - truth(row)).abs() < 0.01, "{predicted} for {}", truth(row));
-            let mut parts = 0.0;
+            let mut total = 0.0;
             for tree in &trees {
-                let mut owed = 0.0;
-                parts += tree.parts(row, |_, part| owed += part) + owed;
+                let mut feature_sum = 0.0;
+                total += tree.contributions(row, |_, contribution| feature_sum += contribution) + feature_sum;
             }
-            assert!((parts - predicted).abs() < 1e-6, "parts add up");
+            assert!((total - predicted).abs() < 1e-6, "parts add up");
         }
-        assert!(trees.iter().all(|tree| tree.is_sound(3)) && !trees[0].is_sound(1));
+        assert!(trees.iter().all(|tree| tree.is_valid(3)) && !trees[0].is_valid(1));
     }
 }

@@ -3,45 +3,45 @@
 use crate::TrainingExample;
 use serde::{Deserialize, Serialize};
 
-/// Where bands meet: close together where most offers are.
+/// Bin edges, denser at the low probabilities that most offers have.
 const EDGES: [f64; 11] = [0.0, 0.01, 0.02, 0.05, 0.1, 0.2, 0.3, 0.4, 0.6, 0.8, 1.0];
 
-/// The bands that have outcomes, lowest first.
+/// The non-empty bins, lowest first.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
-pub struct Calibration(pub Vec<CalibrationBand>);
+pub struct Calibration(pub Vec<CalibrationBin>);
 
 /// One calibration bin.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Serialize, Deserialize)]
-pub struct CalibrationBand {
-    /// How many, by their sampling weights: acceptances are sampled more often than rejections.
+pub struct CalibrationBin {
+    /// The number of outcomes, weighted because acceptances are sampled more often than rejections.
     pub outcomes: u64,
     /// The mean predicted probability.
     pub predicted: f64,
-    /// The share that was accepted.
-    pub seen: f64,
+    /// The observed acceptance rate.
+    #[serde(rename = "seen")]
+    pub observed: f64,
 }
 
 impl Calibration {
-    /// Of these outcomes.
-    pub fn of<'a>(training_examples: impl Iterator<Item = &'a TrainingExample>) -> Calibration {
-        let mut bands = vec![CalibrationBand::default(); EDGES.len() + 1];
+    pub fn from_examples<'a>(training_examples: impl Iterator<Item = &'a TrainingExample>) -> Calibration {
+        let mut bins = vec![CalibrationBin::default(); EDGES.len() + 1];
         let mut weights = [0.0; EDGES.len() + 1];
         for example in training_examples {
             let index = EDGES.partition_point(|edge| *edge <= example.predicted);
             weights[index] += example.weight;
-            let (band, share) = (&mut bands[index], example.weight / weights[index]);
-            band.outcomes = weights[index].round() as u64;
-            band.predicted += (example.predicted - band.predicted) * share;
-            band.seen += (f64::from(example.accepted) - band.seen) * share;
+            let (bin, share) = (&mut bins[index], example.weight / weights[index]);
+            bin.outcomes = weights[index].round() as u64;
+            bin.predicted += (example.predicted - bin.predicted) * share;
+            bin.observed += (f64::from(example.accepted) - bin.observed) * share;
         }
-        bands.retain(|band| band.outcomes > 0);
-        Calibration(bands)
+        bins.retain(|bin| bin.outcomes > 0);
+        Calibration(bins)
     }
 
     /// The expected calibration error: the mean distance between predicted and observed rates.
     pub fn error(&self) -> Option<f64> {
-        let outcomes: u64 = self.0.iter().map(|band| band.outcomes).sum();
-        let distances = self.0.iter().map(|band| band.outcomes as f64 * (band.predicted - band.seen).abs());
+        let outcomes: u64 = self.0.iter().map(|bin| bin.outcomes).sum();
+        let distances = self.0.iter().map(|bin| bin.outcomes as f64 * (bin.predicted - bin.observed).abs());
         (outcomes > 0).then(|| distances.sum::<f64>() / outcomes as f64)
     }
 }
@@ -58,12 +58,12 @@ mod tests {
                 accepted,
                 ..TrainingExample::default()
             });
-        let bands: Vec<_> = Calibration::of(training_examples.iter())
+        let bins: Vec<_> = Calibration::from_examples(training_examples.iter())
             .0
             .iter()
-            .map(|it| (it.outcomes, it.predicted, it.seen))
+            .map(|bin| (bin.outcomes, bin.predicted, bin.observed))
             .collect();
-        assert_eq!(bands, [(1, 0.125, 0.0), (2, 0.6875, 0.5)]);
-        assert_eq!(Calibration::of(training_examples.iter()).error(), Some(0.5 / 3.0));
+        assert_eq!(bins, [(1, 0.125, 0.0), (2, 0.6875, 0.5)]);
+        assert_eq!(Calibration::from_examples(training_examples.iter()).error(), Some(0.5 / 3.0));
     }
 }

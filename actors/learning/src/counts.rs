@@ -2,7 +2,7 @@
 //!
 //! Counts form a commutative group, so they can be added in any order.
 
-use crate::audience::{Audience, Impression};
+use crate::audience::{Impression, ImpressionStats};
 use playbook::base::msgpack;
 use playbook::base::timestamp::Timestamp;
 use playbook::base::unreadable::Unreadable;
@@ -92,7 +92,7 @@ pub struct PairCounts<'a> {
     /// How often it was shown, and what came of it.
     pub outcomes: Outcomes,
     /// To whom; `None`: nothing is known of them.
-    pub audience: Option<&'a Audience>,
+    pub audience: Option<&'a ImpressionStats>,
 }
 
 /// Outcomes by offer and channel, and how many changes made them.
@@ -102,7 +102,7 @@ pub struct OutcomeCounts {
     changes: u64,
     pairs: BTreeMap<(Name, Name), Outcomes>,
     /// Only for pairs with impression statistics beyond a count.
-    audiences: BTreeMap<(Name, Name), Audience>,
+    audiences: BTreeMap<(Name, Name), ImpressionStats>,
 }
 
 impl OutcomeCounts {
@@ -111,7 +111,7 @@ impl OutcomeCounts {
         self.changes = self.changes.wrapping_add(1);
         if change.impression != Impression::default() {
             let [shown, _, accepted] = change.outcomes.signed();
-            let mut audience = Audience::default();
+            let mut audience = ImpressionStats::default();
             audience.add(change.impression, shown, accepted);
             self.add_audience(&key, &audience);
         }
@@ -166,13 +166,13 @@ impl OutcomeCounts {
     pub fn settle(&mut self, now: Timestamp) {
         self.audiences.retain(|_, audience| {
             audience.settle(now);
-            !audience.is_plain()
+            !audience.is_empty()
         });
     }
 
     /// When the next response window closes.
     pub fn next_silence(&self) -> Option<Timestamp> {
-        self.audiences.values().filter_map(Audience::next_silence).min()
+        self.audiences.values().filter_map(ImpressionStats::next_window_end).min()
     }
 
     /// What is counted of an offer in a channel.
@@ -228,7 +228,7 @@ impl OutcomeCounts {
         let unreadable = |error| Unreadable::new("evidence counts", error);
         let mut input = msgpack::Reader::new(bytes);
         let (changes, rows): (u64, Vec<(Name, Name, Outcomes)>) = input.read().map_err(unreadable)?;
-        let audiences: Vec<((Name, Name), Audience)> = match input.is_at_end() {
+        let audiences: Vec<((Name, Name), ImpressionStats)> = match input.is_at_end() {
             true => Vec::new(),
             false => input.read().map_err(unreadable)?,
         };
@@ -240,10 +240,10 @@ impl OutcomeCounts {
         Ok(counts)
     }
 
-    fn add_audience(&mut self, key: &(Name, Name), audience: &Audience) {
+    fn add_audience(&mut self, key: &(Name, Name), audience: &ImpressionStats) {
         let sum = self.audiences.entry(key.clone()).or_default();
         sum.merge(audience);
-        if sum.is_plain() {
+        if sum.is_empty() {
             self.audiences.remove(key);
         }
     }

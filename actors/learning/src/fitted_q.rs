@@ -3,7 +3,7 @@
 //! Each round fits boosted trees to the reward plus the previous round's best value for the next state. Shared trees model the
 //! state value, so the trees of a rare action only have to fit its advantage.
 
-use crate::boosting::{FeatureSet, Growth, Residual, Tree};
+use crate::boosting::{FeatureSet, Residual, Tree, TreeParams};
 use serde::{Deserialize, Serialize};
 use std::collections::HashMap;
 use xxhash_rust::xxh3::xxh3_64;
@@ -13,7 +13,8 @@ pub const ACTIONS_MAX: usize = u64::BITS as usize;
 /// Bounds the number of shared trees and of trees per action. States that repeat more often support more trees.
 const TREES_MIN: usize = 10;
 const TREES_MAX: usize = 50;
-const GROWTH: Growth = Growth { depth: 4, rate: 0.6, ridge: 10.0, side_min: 20.0, gain_min: 0.0 };
+const GROWTH: TreeParams =
+    TreeParams { depth: 4, learning_rate: 0.6, ridge: 10.0, child_weight_min: 20.0, gain_min: 0.0 };
 /// What a split has to explain, in units of the targets' noise. The best of some dozen useless splits explains about as much.
 const SPLIT_GAIN_MIN: f64 = 6.0;
 /// Rounds go on until what lies further ahead weighs less than this.
@@ -118,7 +119,7 @@ impl<'a> Experience<'a> {
             });
             let targets: Vec<f64> = targets.collect();
             let gain_min = SPLIT_GAIN_MIN * squares / targets.len() as f64;
-            values = self.fit_by(targets.into_iter(), Growth { gain_min, ..GROWTH });
+            values = self.fit_by(targets.into_iter(), TreeParams { gain_min, ..GROWTH });
         }
         values
     }
@@ -128,7 +129,7 @@ impl<'a> Experience<'a> {
         self.fit_by(targets, GROWTH)
     }
 
-    fn fit_by(&self, targets: impl Iterator<Item = f64>, growth: Growth) -> ActionValues {
+    fn fit_by(&self, targets: impl Iterator<Item = f64>, growth: TreeParams) -> ActionValues {
         let mut all = vec![Residual::default(); self.states.len()];
         let mut by_action = vec![all.clone(); self.actions];
         for ((step, (state, _)), target) in self.steps.iter().zip(&self.numbers).zip(targets) {
@@ -146,7 +147,12 @@ impl<'a> Experience<'a> {
     }
 
     /// Fits trees to each state's residuals from `predicted`.
-    fn boost(&self, sums: &[Residual], growth: Growth, predicted: impl Fn(&FeatureSet) -> f64) -> Vec<Tree> {
+    fn boost(
+        &self,
+        sums: &[Residual],
+        growth: TreeParams,
+        predicted: impl Fn(&FeatureSet) -> f64,
+    ) -> Vec<Tree> {
         let seen = self.states.iter().zip(sums).filter(|(_, sum)| sum.curvature > 0.0);
         let rest = seen.map(|(state, sum)| {
             (*state, Residual { slope: sum.slope - sum.curvature * predicted(state), ..*sum })
@@ -154,7 +160,9 @@ impl<'a> Experience<'a> {
         let (rows, mut rest): (Vec<FeatureSet>, Vec<Residual>) = rest.unzip();
         let grow = |_| {
             let tree = Tree::grow(&rows, &rest, self.feature_count, growth);
-            rows.iter().zip(&mut rest).for_each(|(row, rest)| rest.slope -= rest.curvature * tree.value(row));
+            rows.iter()
+                .zip(&mut rest)
+                .for_each(|(row, rest)| rest.slope -= rest.curvature * tree.predict(row));
             tree
         };
         (0..(self.steps.len() / self.states.len().max(1) / TREES_MIN).clamp(TREES_MIN, TREES_MAX))
@@ -173,7 +181,7 @@ impl ActionValues {
     /// Whether a stored model fits these numbers of features and actions.
     pub fn is_sound(&self, feature_count: usize, actions: usize) -> bool {
         let mut trees = self.own.iter().flatten().chain(&self.shared);
-        self.own.len() == actions && trees.all(|tree| tree.is_sound(feature_count))
+        self.own.len() == actions && trees.all(|tree| tree.is_valid(feature_count))
     }
 }
 
@@ -184,7 +192,7 @@ pub fn best(worths: &[f64], open: u64) -> (usize, f64) {
 }
 
 fn sum_of(trees: &[Tree], state: &FeatureSet) -> f64 {
-    trees.iter().map(|tree| tree.value(state)).sum()
+    trees.iter().map(|tree| tree.predict(state)).sum()
 }
 
 #[cfg(test)]

@@ -6,7 +6,7 @@
 
 use crate::TrainingExample;
 use crate::binary_features::{BinaryFeature, FEATURES_MAX, active_features_of, derive_features};
-use crate::boosting::{FEATURE_SET_MAX, FeatureSet, Growth, Residual, Tree};
+use crate::boosting::{FEATURE_SET_MAX, FeatureSet, Residual, Tree, TreeParams};
 use crate::drift::Drift;
 use playbook::base::sort::SharedSort;
 use playbook::base::value::Name;
@@ -18,7 +18,8 @@ use std::collections::BTreeMap;
 const TREES: usize = 50;
 /// Features beside the relevant ones at most: those that split customers most evenly.
 const OTHERS_MAX: usize = 64;
-const GROWTH: Growth = Growth { depth: 4, rate: 0.25, ridge: 2.0, side_min: 2.0, gain_min: 0.0 };
+const GROWTH: TreeParams =
+    TreeParams { depth: 4, learning_rate: 0.25, ridge: 2.0, child_weight_min: 2.0, gain_min: 0.0 };
 
 /// A binary feature of an offer.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
@@ -91,7 +92,7 @@ impl Forest {
             };
             let rest: Vec<Residual> = training_examples.iter().zip(&logits).zip(&ages).map(rest).collect();
             let tree = Tree::grow(&rows, &rest, forest.feature_count(), GROWTH);
-            rows.iter().zip(&mut logits).for_each(|(row, logit)| *logit += tree.value(row));
+            rows.iter().zip(&mut logits).for_each(|(row, logit)| *logit += tree.predict(row));
             forest.trees.push(tree);
         }
         forest
@@ -114,7 +115,7 @@ impl Forest {
 
     /// What is added to the log-odds for a customer and an offer.
     pub fn value(&self, feature_set: &FeatureSet) -> f64 {
-        self.trees.iter().map(|tree| tree.value(feature_set)).sum()
+        self.trees.iter().map(|tree| tree.predict(feature_set)).sum()
     }
 
     /// The same as contributions: calls `each` with every customer feature on the path and its share.
@@ -123,11 +124,12 @@ impl Forest {
         let mut start = 0.0;
         for tree in &self.trees {
             let mut of_offer = 0.0;
-            let all =
-                tree.parts(feature_set, |feature, part| match self.features.get(usize::from(feature)) {
+            let all = tree.contributions(feature_set, |feature, part| {
+                match self.features.get(usize::from(feature)) {
                     Some(one) => each(one, part),
                     None => of_offer += part,
-                });
+                }
+            });
             start += all + of_offer;
         }
         start
@@ -136,7 +138,7 @@ impl Forest {
     /// Whether a table that came from a store can be used.
     pub fn is_sound(&self) -> bool {
         let feature_count = self.feature_count();
-        feature_count <= FEATURE_SET_MAX && self.trees.iter().all(|tree| tree.is_sound(feature_count))
+        feature_count <= FEATURE_SET_MAX && self.trees.iter().all(|tree| tree.is_valid(feature_count))
     }
 }
 

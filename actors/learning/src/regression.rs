@@ -15,7 +15,7 @@ pub(crate) use features::is_anonymous;
 pub use solver::sums::Sums;
 pub(crate) use solver::sums::{HALF_LIFE_MS, KEPT_AFTER_CHANGE};
 
-use crate::binary_features::{BinaryFeature, Known};
+use crate::binary_features::{BinaryFeature, FeatureInputs};
 use playbook::TagNumber;
 use playbook::base::value::Name;
 use serde::{Deserialize, Serialize};
@@ -39,7 +39,7 @@ pub struct Row<'a> {
     /// A hash of the customer's id.
     pub customer: u64,
     /// The channel and the tags.
-    pub known: Known<'a>,
+    pub known: FeatureInputs<'a>,
     /// Whose effects it shares.
     pub pools: Pools<'a>,
     /// The prediction before anything is learned.

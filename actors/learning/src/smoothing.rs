@@ -6,7 +6,7 @@
 //! prior is the one that predicts `rate` together with their affinities, so their effect is not counted twice. Without evidence
 //! it equals the configured prior.
 
-use crate::audience::Audience;
+use crate::audience::ImpressionStats;
 use crate::{Outcomes, PairCounts};
 use playbook::affinity::logit;
 
@@ -24,7 +24,7 @@ pub fn smoothed(expected: f64, strength: f64, seen: Outcomes) -> f64 {
 pub fn learned_logit(prior: f64, strength: f64, counts: PairCounts<'_>) -> f64 {
     let PairCounts { outcomes, audience } = counts;
     let Some(audience) = audience else { return logit(smoothed(prior, strength, outcomes)) };
-    let customers = audience.two_for_all(outcomes.shown());
+    let customers = audience.two_point_distribution(outcomes.shown());
     let expected = |prior: f64| predicted_rate(prior, customers);
     let written = logit(prior);
     let rate = seen_rate(expected(written), strength, outcomes, audience);
@@ -41,8 +41,8 @@ pub fn learned_logit(prior: f64, strength: f64, counts: PairCounts<'_>) -> f64 {
 
 /// Pending impressions count once their acceptances alone prove a higher rate than the settled ones. An acceptance is final at
 /// once; a missing response is not.
-fn seen_rate(expected: f64, strength: f64, all: Outcomes, audience: &Audience) -> f64 {
-    let (shown, accepted) = audience.awaited();
+fn seen_rate(expected: f64, strength: f64, all: Outcomes, audience: &ImpressionStats) -> f64 {
+    let (shown, accepted) = audience.pending();
     let settled = all.since(Outcomes::new(shown as i64, 0, accepted as i64));
     smoothed(expected, strength, settled).max(smoothed(expected, strength, all))
 }
@@ -83,8 +83,12 @@ mod tests {
     #[test]
     fn affinities_are_not_counted_twice() {
         let learned = |shown: i64, accepted: i64| {
-            let mut audience = Audience::default();
-            audience.add(Impression { lean: 1.5, silent_at: None, ..Impression::default() }, shown, accepted);
+            let mut audience = ImpressionStats::default();
+            audience.add(
+                Impression { logit_shift: 1.5, window_closes_at: None, ..Impression::default() },
+                shown,
+                accepted,
+            );
             let counts =
                 PairCounts { outcomes: Outcomes::new(shown, 0, accepted), audience: Some(&audience) };
             predicted(learned_logit(0.1, 200.0, counts), 1.5)
@@ -96,9 +100,13 @@ mod tests {
     #[test]
     fn only_acceptances_count_before_the_window_closes() {
         let rate = |awaited: (i64, i64)| {
-            let mut audience = Audience::default();
+            let mut audience = ImpressionStats::default();
             let silent_at = Some(Timestamp::from_ms(1));
-            audience.add(Impression { lean: 0.0, silent_at, ..Impression::default() }, awaited.0, awaited.1);
+            audience.add(
+                Impression { logit_shift: 0.0, window_closes_at: silent_at, ..Impression::default() },
+                awaited.0,
+                awaited.1,
+            );
             let outcomes = Outcomes::new(100 + awaited.0, 0, 10 + awaited.1);
             let counts = PairCounts { outcomes, audience: Some(&audience) };
             predicted(learned_logit(0.1, 100.0, counts), 0.0)
@@ -114,9 +122,9 @@ mod tests {
         ) {
             let shown = 1_000_000;
             let some = (share * shown as f64) as i64;
-            let mut audience = Audience::default();
-            audience.add(Impression { lean, silent_at: None, ..Impression::default() }, some, 0);
-            audience.add(Impression { lean: other, silent_at: None, ..Impression::default() }, shown - some, 0);
+            let mut audience = ImpressionStats::default();
+            audience.add(Impression { logit_shift: lean, window_closes_at: None, ..Impression::default() }, some, 0);
+            audience.add(Impression { logit_shift: other, window_closes_at: None, ..Impression::default() }, shown - some, 0);
             let outcomes = Outcomes::new(shown, 0, (rate * shown as f64) as i64);
             let learned = learned_logit(prior, 200.0, PairCounts { outcomes, audience: Some(&audience) });
             let mean = share * predicted(learned, lean) + (1.0 - share) * predicted(learned, other);

@@ -80,9 +80,10 @@ impl Training<'_> {
         };
         let changed_at = upper.drift.changed_at();
         let recent = || training_examples.iter().filter(|one| Some(one.at) >= changed_at);
-        let of_offer =
-            |offer: &Name| (Name::clone(offer), Calibration::of(recent().filter(|one| one.offer == *offer)));
-        upper.calibration = Calibration::of(recent());
+        let of_offer = |offer: &Name| {
+            (Name::clone(offer), Calibration::from_examples(recent().filter(|one| one.offer == *offer)))
+        };
+        upper.calibration = Calibration::from_examples(recent());
         upper.calibration_of =
             playbook.models.iter().filter_map(|model| model.offer.as_ref()).map(of_offer).collect();
         let (touchpoint, trees) = (checks.touchpoint.standing(), checks.trees.standing());

@@ -8,7 +8,7 @@ use engine::command::respond::Response;
 use engine::command::send_and_retry::OutboundMessage;
 use engine::command::{Command, Reply};
 use engine::customer::plans::LedgerEntry;
-use learning::active::Active;
+use learning::active::PlaybookState;
 use playbook::Playbook;
 use playbook::base::decision_request::{DecisionRequest, Direction};
 use playbook::base::response::{ResponseBy, ResponseKind};
@@ -31,8 +31,8 @@ fn playbook() -> Arc<Playbook> {
     playbook_of(&format!("{PLAYBOOK}{BILLING}"))
 }
 
-fn activated(playbook: Arc<Playbook>) -> Active {
-    Active::new(playbook, at("2026-01-01T00:00:00Z"))
+fn activated(playbook: Arc<Playbook>) -> PlaybookState {
+    PlaybookState::new(playbook, at("2026-01-01T00:00:00Z"))
 }
 
 fn ann() -> Subject {

@@ -4,7 +4,7 @@ use crate::fixture::ExplainExactly;
 use crate::fixture::{Subject, playbook_of};
 use crate::tiers::draw;
 use learning::InteractionTable;
-use learning::active::Active;
+use learning::active::PlaybookState;
 use learning::central::{CentralPolicy, Occasion};
 use learning::challenger::Standing;
 use learning::tiers::TierFault;
@@ -17,15 +17,15 @@ use std::sync::Arc;
 
 const BEGINNING: Timestamp = Timestamp::MIN;
 
-fn world(model: &str, purpose: &str, explore: f64) -> Active {
+fn world(model: &str, purpose: &str, explore: f64) -> PlaybookState {
     let text = format!(
         "tags: [{{id: age, type: int}}]\nlearning: {{model: {model}}}\nexplore: {{start: {explore}, steady: {explore}, ramp: 1d}}\n\
          offers: [{{id: pack, purpose: {purpose}, value: {{clv: 10}}, prior: {{default: 0.2}}, answer_within: 1d}}]"
     );
-    Active::new(playbook_of(&text), BEGINNING)
+    PlaybookState::new(playbook_of(&text), BEGINNING)
 }
 
-fn somebody(n: usize, active: &Active) -> Subject {
+fn somebody(n: usize, active: &PlaybookState) -> Subject {
     let mut subject = Subject::named(&format!("c{n}"), Arc::clone(&active.playbook));
     subject.active = active.clone();
     subject.consent_all();
@@ -33,7 +33,7 @@ fn somebody(n: usize, active: &Active) -> Subject {
 }
 
 /// Histories of customers who take an offer with the first chance, and with the second when they got one the time before.
-fn play(active: &Active, customers: usize, chances: [f64; 2]) -> Vec<Vec<Occasion>> {
+fn play(active: &PlaybookState, customers: usize, chances: [f64; 2]) -> Vec<Vec<Occasion>> {
     let history = |n| {
         let (mut subject, mut is_tired) = (somebody(n, active), false);
         let step = |step: usize| {
@@ -59,13 +59,13 @@ fn play(active: &Active, customers: usize, chances: [f64; 2]) -> Vec<Vec<Occasio
     (0..customers).map(history).collect()
 }
 
-fn taught(chances: [f64; 2]) -> Active {
+fn taught(chances: [f64; 2]) -> PlaybookState {
     let histories = play(&world("central", "marketing", 0.6), 200, chances);
     let pairs = histories.iter().flat_map(|own| own.windows(2)).map(|two| (&two[0], Some(&two[1])));
     let upper =
         UpperTiers { central: CentralPolicy::learn(pairs.collect(), BEGINNING), ..UpperTiers::default() };
     let table = InteractionTable::learn(&[], 0, BEGINNING, Standing::default(), upper);
-    world("central", "marketing", 0.0).taught(Arc::new(table))
+    world("central", "marketing", 0.0).with_models(Arc::new(table))
 }
 
 #[test]
@@ -73,9 +73,10 @@ fn taught(chances: [f64; 2]) -> Active {
 fn who_tires_is_left_in_peace_and_buys_more() {
     let (chances, greedy) = ([0.6, 0.03], world("auto", "marketing", 0.0));
     let central = taught(chances);
-    let brought =
-        |active: &Active| play(active, 20, chances).iter().flatten().map(|one| one.reward).sum::<f64>();
-    let (ours, without) = (brought(&central), brought(&central.clone().failing(TierFault::Broken)));
+    let brought = |active: &PlaybookState| {
+        play(active, 20, chances).iter().flatten().map(|one| one.reward).sum::<f64>()
+    };
+    let (ours, without) = (brought(&central), brought(&central.clone().with_fault(TierFault::Broken)));
     assert!(ours > 3.0 * without, "{ours} beside {without}");
 
     // So many contacts that the log keeps only what was found in them.

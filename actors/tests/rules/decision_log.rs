@@ -13,7 +13,7 @@ use engine::command::tags::TagPatch;
 use engine::command::{Command, Reply};
 use engine::customer::Customer;
 use engine::decision::log::LoggedDecision;
-use learning::active::Active;
+use learning::active::PlaybookState;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use storage::faulty::{Fault, Operation};
@@ -142,7 +142,7 @@ async fn decisions_replay_after_failed_saves_retention_and_a_transfer() {
     storage::transfer::copy(&*stored, &*copy, &NobodyDue, 0, |_| {}).await.expect("copied");
     copy.forget(before).await.expect("purged");
 
-    let active = Active::new(playbook, start);
+    let active = PlaybookState::new(playbook, start);
     for store in [stored, copy] {
         assert_eq!(store.decisions(&key, ALL).await.expect("read").len(), 60 - 37);
         for (at_ms, decision_id) in &answered {

@@ -8,7 +8,7 @@ use engine::command::respond::Response;
 use engine::command::send_and_retry::{MessageToSend, OutboundMessage};
 use engine::command::{Command, Reply};
 use engine::customer::fact::FactKind;
-use learning::active::Active;
+use learning::active::PlaybookState;
 use playbook::Playbook;
 use playbook::base::consent::ConsentState;
 use playbook::base::decision_request::{DecisionRequest, Delivery, Direction};
@@ -546,7 +546,8 @@ fn a_journeys_queued_offer_is_not_replaced_by_a_better_one() {
     let first = sent_out(&fire_timer(&mut ann)).clone();
     report(&mut ann, &first, not_sent());
     ann.tag("age", Value::Int(34));
-    ann.active = Active::new(playbook_with(&[("holdouts: []", &sections), ("\"60\"", "\"6000\"")]), ann.now);
+    ann.active =
+        PlaybookState::new(playbook_with(&[("holdouts: []", &sections), ("\"60\"", "\"6000\"")]), ann.now);
     let second = sent_out(&fire_timer(&mut ann)).clone();
     assert_ne!(first.contact_id, second.contact_id, "it is decided again");
     assert_eq!([&*first.offer, &*second.offer], ["coupon"; 2]);
@@ -566,7 +567,7 @@ fn a_decision_is_marked_as_repeated_only_if_it_replaces_a_message_with_its_offer
     for (coupon_value, expected) in [(4, true), (3, true), (5_000, false), (6_000, true)] {
         report(&mut ann, sent_out(&outcome), not_sent());
         let changed = with_channels(&[("clv: \"5\"", &format!("clv: \"{coupon_value}\""))]);
-        ann.active = Active::new(changed, ann.now);
+        ann.active = PlaybookState::new(changed, ann.now);
         outcome = fire_timer(&mut ann);
         assert_eq!(is_repeated(&outcome), expected, "{coupon_value}");
     }

@@ -15,7 +15,7 @@ use engine::decision::explanation::Explanation;
 use engine::decision::log::LoggedDecision;
 use engine::decision::totals::UnitsLeft;
 use learning::PriorTable;
-use learning::active::Active;
+use learning::active::PlaybookState;
 use playbook::base::consent::{ConsentRecord, ConsentState};
 use playbook::base::customer_id::CustomerId;
 use playbook::base::decision_request::{DecisionRequest, Direction};
@@ -80,7 +80,7 @@ pub fn is_seen<S: Strategy>(inputs: &S, check: impl Fn(S::Value) -> Result<(), T
 /// A customer in the hands of a test: every command goes through a snapshot, as it does in a shard.
 pub struct Subject {
     pub id: CustomerId,
-    pub active: Active,
+    pub active: PlaybookState,
     pub now: Timestamp,
     pub snapshot: Vec<u8>,
     pub logged: Vec<LoggedDecision>,
@@ -95,7 +95,7 @@ impl Subject {
 
     pub fn named(name: &str, playbook: Arc<Playbook>) -> Self {
         let now = at("2026-11-10T12:00:00Z");
-        let active = Active::new(playbook, at("2026-01-01T00:00:00Z"));
+        let active = PlaybookState::new(playbook, at("2026-01-01T00:00:00Z"));
         Subject {
             id: id(name),
             active,

@@ -19,7 +19,7 @@ use cluster::{Epoch, Handle, Incarnation, Lease, NodeId, ShardCount, ShardId};
 use engine::command::event::Event;
 use engine::command::{Command, Reply};
 use futures_util::future::join;
-use learning::active::{Active, ActivePlaybook};
+use learning::active::{ActivePlaybook, PlaybookState};
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
@@ -136,7 +136,7 @@ impl Node {
         let told = ownership.shared();
         let store = Arc::new(Faulty::new(Arc::clone(memory)));
         let now = Timestamp::parse("2026-11-10T12:00:00Z").expect("a time");
-        let active = ActivePlaybook::new(Active::new(Arc::clone(playbook), now));
+        let active = ActivePlaybook::new(PlaybookState::new(Arc::clone(playbook), now));
         let clock = Arc::new(move || now);
         let region = Arc::new(Region::start(options, store.clone(), active, clock, ownership));
         Node { id, region, store, told, released }

@@ -17,7 +17,7 @@ use engine::command::event::{Event, EventOutcome};
 use engine::command::view::CustomerView;
 use engine::command::{Command, Reply};
 use engine::customer::snapshot::Snapshot;
-use learning::active::{Active, ActivePlaybook};
+use learning::active::{ActivePlaybook, PlaybookState};
 use proptest::prelude::*;
 use std::cell::Cell;
 use std::collections::BTreeMap;
@@ -50,7 +50,7 @@ impl World {
         let placement = Placement::all_on(&node, Epoch(1), ShardCount::new(16).expect("a power of two"));
         let ownership = Handle::new(node, placement, Lease::until(u64::MAX, 0));
         let now = at("2026-11-10T12:00:00Z");
-        let active = ActivePlaybook::new(Active::new(playbook(), now));
+        let active = ActivePlaybook::new(PlaybookState::new(playbook(), now));
         let options = RegionOptions { thread_count: 1, ..RegionOptions::default() };
         let region = Region::start(options, store.clone(), active, Arc::new(move || now), ownership);
         World { region, store, dies_in: Cell::new(None), events: Cell::new(0) }

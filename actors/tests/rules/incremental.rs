@@ -4,7 +4,7 @@ use crate::fixture::{ExplainExactly, Subject, playbook_of, request};
 use engine::command::Command;
 use engine::decision::Decision;
 use engine::decision::log::LoggedDecision;
-use learning::active::Active;
+use learning::active::PlaybookState;
 use learning::uplift::{EffectModel, TrialExample, with_effects};
 use playbook::base::consent::ConsentState;
 use playbook::base::decision_request::{DecisionRequest, Direction, OfferFilter, RunParams};
@@ -25,16 +25,16 @@ offers:
 ";
 const INCREMENTAL: &str = "learning: {objective: incremental}";
 
-fn world(more: &str, explore: f64) -> Active {
+fn world(more: &str, explore: f64) -> PlaybookState {
     let text = format!("{PLAYBOOK}{more}\nexplore: {{start: {explore}, steady: {explore}, ramp: 1d}}");
-    Active::new(playbook_of(&text), Timestamp::MIN)
+    PlaybookState::new(playbook_of(&text), Timestamp::MIN)
 }
 
 /// With a model learned from trials without noise. `trial` gives the offer's place, the tags and the effect of each.
 pub fn taught(
-    active: Active,
+    active: PlaybookState,
     trial: impl FnMut(usize) -> (usize, Vec<(TagNumber, TagValue)>, f64),
-) -> Active {
+) -> PlaybookState {
     let example = |(n, (offer, tags, effect)): (usize, (usize, _, f64))| {
         let offer = &active.playbook.offers[offer];
         [false, true].map(|is_treated| TrialExample {
@@ -54,11 +54,11 @@ pub fn taught(
     };
     let trials: Vec<TrialExample> = (0..240).map(trial).enumerate().flat_map(example).collect();
     let model = EffectModel { leads: true, ..EffectModel::learn(&trials, None, Timestamp::MIN) };
-    active.taught(Arc::new(with_effects(None, None, Some(model)).expect("a table")))
+    active.with_models(Arc::new(with_effects(None, None, Some(model)).expect("a table")))
 }
 
 /// The discount adds 3 and the bundle 6. To a dormant customer each adds 16 less.
-fn knowing(active: Active) -> Active {
+fn knowing(active: PlaybookState) -> PlaybookState {
     let playbook = Arc::clone(&active.playbook);
     let dormant = playbook.tag("dormant").expect("declared").number;
     taught(active, |n| {
@@ -68,7 +68,7 @@ fn knowing(active: Active) -> Active {
     })
 }
 
-fn somebody(n: usize, active: &Active, is_dormant: bool) -> Subject {
+fn somebody(n: usize, active: &PlaybookState, is_dormant: bool) -> Subject {
     let mut subject = Subject::named(&format!("c{n}"), Arc::clone(&active.playbook));
     subject.active = active.clone();
     subject.consent_all();
@@ -119,7 +119,7 @@ fn without_consent_to_profiling_the_effect_is_the_average() {
 
 #[test]
 fn without_a_model_acceptance_decides_and_the_log_says_so() {
-    let check = |active: &Active, fallback: Option<&str>| {
+    let check = |active: &PlaybookState, fallback: Option<&str>| {
         let mut subject = somebody(0, active, true);
         assert_eq!(effects(&subject.decide("sms", Direction::Outbound))[0], ("discount", None));
         assert_eq!(subject.logged[0].fallback.as_deref(), fallback);
@@ -145,27 +145,28 @@ fn assert_share(count: usize, of: usize, expected: f64) {
 #[test]
 fn trials_are_treated_as_often_as_their_logged_probability_says() {
     // The share of customers who have a trial, and its probability of treatment.
-    let check = |active: &Active, request: &DecisionRequest, is_dormant, [with_trial, expected]: [f64; 2]| {
-        let is_treated = |n: usize| {
-            let mut subject = somebody(n, active, is_dormant);
-            let _ = subject.apply(&Command::Decide(Box::new(request.clone())));
-            let logged = LoggedDecision::decode(&subject.logged[0].encode()).expect("readable");
-            assert_eq!(
-                logged.replay(&subject.id, &active.playbook, &active.priors).expect("readable"),
-                *logged.decision
-            );
-            let trial = logged.trial?;
-            assert!((trial.probability - expected).abs() < 1e-9, "{trial:?} for {expected}");
-            assert_eq!(
-                trial.is_treated.then_some(&trial.offer),
-                logged.decision.items.first().map(|item| &item.offer)
-            );
-            Some(trial.is_treated)
+    let check =
+        |active: &PlaybookState, request: &DecisionRequest, is_dormant, [with_trial, expected]: [f64; 2]| {
+            let is_treated = |n: usize| {
+                let mut subject = somebody(n, active, is_dormant);
+                let _ = subject.apply(&Command::Decide(Box::new(request.clone())));
+                let logged = LoggedDecision::decode(&subject.logged[0].encode()).expect("readable");
+                assert_eq!(
+                    logged.replay(&subject.id, &active.playbook, &active.priors).expect("readable"),
+                    *logged.decision
+                );
+                let trial = logged.trial?;
+                assert!((trial.probability - expected).abs() < 1e-9, "{trial:?} for {expected}");
+                assert_eq!(
+                    trial.is_treated.then_some(&trial.offer),
+                    logged.decision.items.first().map(|item| &item.offer)
+                );
+                Some(trial.is_treated)
+            };
+            let trials: Vec<bool> = (0..200).filter_map(is_treated).collect();
+            assert_share(trials.len(), 200, with_trial);
+            assert_share(trials.iter().filter(|is_treated| **is_treated).count(), trials.len(), expected);
         };
-        let trials: Vec<bool> = (0..200).filter_map(is_treated).collect();
-        assert_share(trials.len(), 200, with_trial);
-        assert_share(trials.iter().filter(|is_treated| **is_treated).count(), trials.len(), expected);
-    };
     let (plain, any) = (knowing(world(INCREMENTAL, 0.6)), request("sms", Direction::Outbound));
     check(&plain, &any, false, [1.0, 0.7]);
     check(&plain, &any, true, [1.0, 0.3]);
@@ -175,7 +176,7 @@ fn trials_are_treated_as_often_as_their_logged_probability_says() {
     check(&knowing(world(&control, 0.6)), &any, false, [0.6, 0.7]);
     let one_offer = PLAYBOOK.replace("family: more", "purpose: service, channels: [app]");
     check(
-        &Active::new(playbook_of(&format!("{one_offer}{control}")), Timestamp::MIN),
+        &PlaybookState::new(playbook_of(&format!("{one_offer}{control}")), Timestamp::MIN),
         &any,
         false,
         [1.0, 0.57],

@@ -327,9 +327,9 @@ fn a_customer_keeps_the_version_it_entered_until_it_is_led_out() {
     let changed =
         JOURNEYS.replace("on_ignore: {after: 14d, then: s1, max: 2}", "on_ignore: {after: 1d, then: end}");
     let switch = |ann: &mut Subject, text: &str| {
-        let next = learning::active::Active::new(playbook_of(text), ann.now);
+        let next = learning::active::PlaybookState::new(playbook_of(text), ann.now);
         let all = before.playbook.journeys.iter();
-        ann.active = next.with_former(all);
+        ann.active = next.with_former_journeys(all);
     };
     switch(&mut ann, &changed);
     pass(&mut ann, 2 * DAY_MS);
@@ -352,8 +352,8 @@ fn a_migrated_customer_continues_in_the_active_version_once() {
     let changed =
         JOURNEYS.replace("on_ignore: {after: 14d, then: s1, max: 2}", "on_ignore: {after: 1d, then: end}");
     let former = ann.active.clone();
-    let next = learning::active::Active::new(playbook_of(&changed), ann.now);
-    ann.active = next.with_former(former.playbook.journeys.iter());
+    let next = learning::active::PlaybookState::new(playbook_of(&changed), ann.now);
+    ann.active = next.with_former_journeys(former.playbook.journeys.iter());
     let moves = |ann: &mut Subject, journey: &str, from: &str, to: &str| {
         let steps = [(from.into(), to.into())].into_iter().collect();
         let wanted =
@@ -383,8 +383,8 @@ fn who_is_led_to_the_end_has_migrated() {
     watched(&mut ann);
     let changed = JOURNEYS.replace("max: 2}", "max: 3}");
     let former = ann.active.clone();
-    let next = learning::active::Active::new(playbook_of(&changed), ann.now);
-    ann.active = next.with_former(former.playbook.journeys.iter());
+    let next = learning::active::PlaybookState::new(playbook_of(&changed), ann.now);
+    ann.active = next.with_former_journeys(former.playbook.journeys.iter());
     let steps = [("s1".into(), "end".into())].into_iter().collect();
     let wanted =
         engine::command::journey::change_version::JourneyMigration { journey: "sports-4g".into(), steps };
@@ -399,7 +399,7 @@ fn a_customer_stays_in_a_version_that_is_not_loaded_and_continues_once_it_is() {
     watched(&mut ann);
     let original = ann.active.clone();
     let without = JOURNEYS.replace("id: sports-4g", "id: sports-5g");
-    ann.active = learning::active::Active::new(playbook_of(&without), ann.now);
+    ann.active = learning::active::PlaybookState::new(playbook_of(&without), ann.now);
     pass(&mut ann, 15 * DAY_MS);
     let step_counts =
         |ann: &Subject| Vec::from_iter(ann.customer().journeys.running().map(|instance| instance.step_count));
@@ -407,7 +407,7 @@ fn a_customer_stays_in_a_version_that_is_not_loaded_and_continues_once_it_is() {
     assert!(ann.customer().next_due() > Some(ann.now), "its timer must not spin");
     assert_eq!(ann.active.definitions.take_misses().len(), 1);
 
-    ann.active = ann.active.clone().with_former(original.playbook.journeys.iter());
+    ann.active = ann.active.clone().with_former_journeys(original.playbook.journeys.iter());
     pass(&mut ann, DAY_MS);
     assert_ne!(step_counts(&ann), [1]);
 }

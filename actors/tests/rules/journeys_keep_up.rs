@@ -5,7 +5,7 @@ use crate::journeys::{JOURNEYS, at_step, consenting, ended, pass, stands, tag};
 use engine::command::journey::change_version::JourneyMigration;
 use engine::command::outcome::Outcome;
 use engine::command::{Command, Reply};
-use learning::active::Active;
+use learning::active::PlaybookState;
 use playbook::Timestamp;
 use playbook::base::decision_request::{DecisionRequest, Delivery, Direction};
 use playbook::base::hold::{Hold, HoldScope, Holds};
@@ -20,8 +20,9 @@ fn text(text: &str) -> Value {
 /// Another playbook comes into force, beside the journeys of the one before.
 fn switch(ann: &mut Subject, next: &str) {
     let former = ann.active.clone();
-    let next = Active::new(playbook_of(next), ann.now).with_former(former.playbook.journeys.iter());
-    ann.active = Active { holds: Arc::clone(&former.holds), ..next };
+    let next =
+        PlaybookState::new(playbook_of(next), ann.now).with_former_journeys(former.playbook.journeys.iter());
+    ann.active = PlaybookState { holds: Arc::clone(&former.holds), ..next };
 }
 
 fn changed(from: &str, to: &str) -> String {

@@ -5,7 +5,7 @@ use crate::fixture::{Subject, playbook_of, request};
 use engine::decision::full_scan::FullScan;
 use engine::decision::kernel::{Kernel, SumStrategy};
 use engine::decision::{DecisionEffects, DecisionEnv, Ranker, Revision, Withheld, decide_with};
-use learning::active::Active;
+use learning::active::PlaybookState;
 use learning::binary_features::{BinaryFeature, TagTest};
 use learning::challenger::Standing;
 use learning::drift::Drift;
@@ -128,7 +128,7 @@ fn live(
         let mut subject = customer(&mut draw, name, &playbook);
         if name % 2 == 1 {
             let table = weights(&mut Draw::seeded(seed ^ name), &playbook);
-            subject.active = subject.active.clone().taught(Arc::new(table));
+            subject.active = subject.active.clone().with_models(Arc::new(table));
         }
         for _ in 0..questions {
             let request = question(&mut draw);
@@ -173,16 +173,17 @@ fn the_kernel_ranks_by_effect_as_the_scan_does() {
         let mut playbook = compiled(&playbook_text(&mut draw, if seed % 3 == 0 { 300 } else { 20 }));
         playbook.objective = Objective::Incremental { window_ms: 86_400_000 };
         let (tag, playbook) = (playbook.tag("n0").expect("declared").number, Arc::new(playbook));
-        let learned = crate::incremental::taught(Active::new(Arc::clone(&playbook), Timestamp::MIN), |n| {
-            let (offer, value) = (n % 6, (n / 6 % 4) as f64);
-            (offer, vec![(tag, TagValue::Number(value))], 4.0 * value + offer as f64 - 7.0)
-        });
+        let learned =
+            crate::incremental::taught(PlaybookState::new(Arc::clone(&playbook), Timestamp::MIN), |n| {
+                let (offer, value) = (n % 6, (n / 6 % 4) as f64);
+                (offer, vec![(tag, TagValue::Number(value))], 4.0 * value + offer as f64 - 7.0)
+            });
         let alone = learned.interactions.expect("a table");
         let beside = with_effects(Some(weights(&mut draw, &playbook)), None, alone.upper.effects.clone());
         let tables = [alone, Arc::new(beside.expect("a table"))];
         for name in 0..6 {
             let mut subject = customer(&mut draw, name, &playbook);
-            subject.active = subject.active.clone().taught(Arc::clone(&tables[name as usize % 2]));
+            subject.active = subject.active.clone().with_models(Arc::clone(&tables[name as usize % 2]));
             for _ in 0..4 {
                 let request = question(&mut draw);
                 let decision = difference(&subject, &request)

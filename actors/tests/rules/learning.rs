@@ -13,7 +13,7 @@ use engine::command::respond::Response;
 use engine::command::{Command, Reply};
 use engine::decision::Decision;
 use engine::decision::log::LoggedDecision;
-use learning::active::{Active, ActivePlaybook};
+use learning::active::{ActivePlaybook, PlaybookState};
 use learning::audience::Impression;
 use learning::challenger::Standing;
 use learning::interactions::InteractionBody;
@@ -161,7 +161,7 @@ fn evidence_changes_the_order_and_only_in_its_channel() {
     // data-xl is worth 240 x 0.03 = 7.2 and data-s 60 x 0.05 = 3. After 90 unanswered impressions of data-xl its prior is 0.3 /
     // 100: 0.72.
     let evidence = table(&[("data-xl", "app", 90, 0)]);
-    ann.subject.active = ann.subject.active.clone().learned(evidence);
+    ann.subject.active = ann.subject.active.clone().with_evidence(evidence);
     assert_eq!(&*ann.decide("app", Direction::Inbound).items[0].offer, "data-s");
     let mut bob = Counted::new(learning());
     bob.subject.active = ann.subject.active.clone();
@@ -172,14 +172,14 @@ fn evidence_changes_the_order_and_only_in_its_channel() {
 fn another_playbook_keeps_what_was_learned() {
     let evidence = table(&[("data-xl", "app", 90, 0)]);
     let now = Timestamp::from_ms(0);
-    let in_force = ActivePlaybook::new(Active::new(learning(), now));
-    in_force.learn(&evidence);
+    let in_force = ActivePlaybook::new(PlaybookState::new(learning(), now));
+    in_force.set_evidence(&evidence);
     let next = playbook_with(&[("learning: {enabled: false}", "learning: {strength: 90}")]);
-    in_force.switch(Active::new(Arc::clone(&next), now));
+    in_force.switch(PlaybookState::new(Arc::clone(&next), now));
     let current = in_force.current();
     assert_eq!(*current.priors, PriorTable::learned(&next, &evidence));
     assert_eq!(current.priors.evidence(), Some(evidence.id()));
-    in_force.switch(Active::new(playbook(), now));
+    in_force.switch(PlaybookState::new(playbook(), now));
     assert_eq!(in_force.current().priors.evidence(), None, "frozen");
 }
 
@@ -193,7 +193,7 @@ proptest! {
         let accepted = (shown as f64 * rate) as i64;
         let evidence = table(&[("data-xl", "app", shown, accepted), ("coupon", "sms", shown, accepted)]);
         let mut ann = Counted::new(learning());
-        ann.subject.active = ann.subject.active.clone().learned(Arc::clone(&evidence));
+        ann.subject.active = ann.subject.active.clone().with_evidence(Arc::clone(&evidence));
         for (step, hours) in steps {
             ann.subject.wait(hours * HOUR_MS);
             match step {
@@ -245,7 +245,7 @@ fn who_likes_what_decides_replays_and_adds_up() {
     let first = |age: i64| {
         let mut ann = Counted::new(learning());
         ann.subject.tag("age", Value::Int(age));
-        ann.subject.active = ann.subject.active.clone().taught(taught());
+        ann.subject.active = ann.subject.active.clone().with_models(taught());
         let decision = ann.decide("app", Direction::Inbound);
         let logged = LoggedDecision::decode(&ann.subject.logged[0].encode()).expect("readable");
         assert_eq!(logged.interactions.as_ref(), Some(taught().id()));
@@ -277,9 +277,9 @@ fn the_playbook_or_its_standing_keep_a_model_from_deciding() {
         let playbook = playbook_with(&[("learning: {enabled: false}", &format!("learning: {{{model}}}"))]);
         let body =
             InteractionBody { standing: Standing { leads, ..Standing::default() }, ..taught().body.clone() };
-        let active = Active::new(playbook, Timestamp::from_ms(0));
+        let active = PlaybookState::new(playbook, Timestamp::from_ms(0));
         active
-            .taught(Arc::new(InteractionTable::freeze(body, UpperTiers::default())))
+            .with_models(Arc::new(InteractionTable::freeze(body, UpperTiers::default())))
             .priors
             .model()
             .is_some()

@@ -8,7 +8,7 @@ use actors::serving::region::Region;
 use cluster::{Epoch, Handle, Lease, NodeId, Placement, ShardCount};
 use compiler::compile::compile;
 use engine::command::{Command, Reply};
-use learning::active::{Active, ActivePlaybook};
+use learning::active::{ActivePlaybook, PlaybookState};
 use playbook::Dictionary;
 use playbook::base::decision_request::Direction;
 use std::sync::Arc;
@@ -34,7 +34,7 @@ fn start(limit: u32) -> (Arc<Faulty>, Region) {
     let ownership = Handle::new(node, placement, Lease::until(u64::MAX, 0));
     let now = at("2026-11-10T12:00:00Z");
     let cap = format!("match: \"c.offer == 'phone'\", subject: offer_total, limit: {limit}, counts: shown");
-    let active = ActivePlaybook::new(Active::new(playbook_of(&playbook(&cap)), now));
+    let active = ActivePlaybook::new(PlaybookState::new(playbook_of(&playbook(&cap)), now));
     let began = Instant::now();
     let uptime = Uptime::new(move || began.elapsed().as_millis() as u64);
     let options = RegionOptions { thread_count: 0, uptime, ..RegionOptions::default() };

@@ -10,7 +10,7 @@ use engine::command::send_and_retry::OutboundMessage;
 use engine::command::{Command, Reply};
 use engine::customer::fact::FactFields;
 use engine::customer::orders::{OPEN_MAX, Order, OrderState};
-use learning::active::{Active, ActivePlaybook};
+use learning::active::{ActivePlaybook, PlaybookState};
 use playbook::Dictionary;
 use playbook::base::decision_request::{DecisionRequest, Direction};
 use playbook::base::response::ResponseKind;
@@ -429,7 +429,7 @@ fn an_offer_that_is_removed_with_its_order_is_still_ordered_and_paid_for() {
     let decision_id = shown(&mut ann);
     let node = ActivePlaybook::new(ann.active.clone());
     for next in [rolled_back.clone(), rolled_back.replace("4.9", "5.9")] {
-        node.switch(Active::new(playbook_of(&next), ann.now));
+        node.switch(PlaybookState::new(playbook_of(&next), ann.now));
     }
     ann.active = node.current();
     let said = yes(&ann, &decision_id);
@@ -440,6 +440,6 @@ fn an_offer_that_is_removed_with_its_order_is_still_ordered_and_paid_for() {
     let money = FactFields::new().with_fields_from(fact.body.clone(), &["cost", "partner", "partner_pays"]);
     assert_eq!(money, FactFields::new().with("cost", 1.0).with("partner", "cafe").with("partner_pays", 2.0));
     assert!(ann.apply(&said).orders.is_empty());
-    node.switch(Active::new(playbook_of(PLAYBOOK), ann.now));
+    node.switch(PlaybookState::new(playbook_of(PLAYBOOK), ann.now));
     assert!(node.current().definitions.offer("pass-7").is_none(), "it is back");
 }

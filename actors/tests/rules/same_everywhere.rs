@@ -10,7 +10,7 @@ use ::playbook::base::timestamp::{DAY_MS, HOUR_MS, MINUTE_MS};
 use ::playbook::base::value::Value;
 use engine::command::respond::Response;
 use engine::decision::Decision;
-use learning::active::Active;
+use learning::active::PlaybookState;
 use proptest::prelude::*;
 
 const CHANNELS: [&str; 5] = ["sms", "app", "desk", "web", "ivr"];
@@ -154,7 +154,7 @@ fn presented_by_sms(playbook: std::sync::Arc<Playbook>) -> (Subject, Decision) {
 }
 
 fn activate(subject: &mut Subject, changes: &[(&str, &str)]) {
-    subject.active = Active::new(playbook_with(changes), subject.active.learning_since);
+    subject.active = PlaybookState::new(playbook_with(changes), subject.active.learning_since);
 }
 
 /// Whether the decision ranks the presented offer first.

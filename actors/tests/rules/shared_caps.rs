@@ -10,7 +10,7 @@ use engine::command::event::Event;
 use engine::command::respond::Response;
 use engine::command::tags::TagPatch;
 use engine::command::{Command, Reply};
-use learning::active::{Active, ActivePlaybook};
+use learning::active::{ActivePlaybook, PlaybookState};
 use playbook::base::consent::{ConsentRecord, ConsentState};
 use playbook::base::decision_request::{DecisionRequest, Direction};
 use playbook::base::response::ResponseKind;
@@ -87,7 +87,7 @@ impl Town {
         let placement = Placement::all_on(&node, Epoch(1), ShardCount::new(16).expect("a power of two"));
         let ownership = Handle::new(node, placement, Lease::until(u64::MAX, 0));
         let now = Timestamp::parse("2026-11-10T12:00:00Z").expect("a time");
-        let active = ActivePlaybook::new(Active::new(playbook, now));
+        let active = ActivePlaybook::new(PlaybookState::new(playbook, now));
         let store = Arc::new(Memory::new());
         let region = Region::start(RegionOptions::default(), store, active, Arc::new(move || now), ownership);
         Town { region }

@@ -12,7 +12,7 @@ use engine::command::tag_row::{TagColumns, TagRow};
 use engine::command::tags::{PatchOutcome, TagPatch};
 use engine::command::{Command, Reply};
 use engine::customer::tag_quality::TagQuality;
-use learning::active::Active;
+use learning::active::PlaybookState;
 use std::sync::Arc;
 
 /// As in a large company.
@@ -40,7 +40,7 @@ fn with_tag(line: &str) -> String {
 }
 
 fn goes_on_with(subject: &mut Subject, playbook: Arc<Playbook>) {
-    subject.active = Active { playbook, ..subject.active.clone() };
+    subject.active = PlaybookState { playbook, ..subject.active.clone() };
 }
 
 fn shown(subject: &mut Subject, tag: &str) -> Option<Value> {

@@ -5,7 +5,7 @@ use crate::fixture::{Subject, request};
 use compiler::compile::compile;
 use engine::decision::log::LoggedDecision;
 use engine::decision::{DecisionEnv, Revision, decide};
-use learning::active::{Active, ActivePlaybook};
+use learning::active::{ActivePlaybook, PlaybookState};
 use learning::binary_features::{BinaryFeature, TagTest};
 use learning::challenger::Standing;
 use learning::forest::Forest;
@@ -114,7 +114,7 @@ fn predictions_are_calibrated_after_twenty_thousand_outcomes() {
         let (mut off, mut told) = (0.0, 0.0);
         for n in 30_000..30_200 {
             let (mut subject, known) = somebody(&playbook, n);
-            subject.active = subject.active.clone().taught(Arc::clone(&table));
+            subject.active = subject.active.clone().with_models(Arc::clone(&table));
             assert_eq!(subject.active.priors.model().map(|model| model.scorer()), Some(scorer));
             for item in &subject.decide("app", Direction::Inbound).items {
                 let offer = playbook.offer_ix(&item.offer).expect("an offer");
@@ -137,7 +137,7 @@ fn a_table_with_hundreds_of_tags_scores_like_a_small_one() {
         rows.for_each(|weights| weights.resize(body.features.len(), 0));
         upper.touchpoints.values_mut().for_each(|own| own.weights = vec![20; body.features.len()]);
         let (mut subject, _) = somebody(&playbook, n);
-        subject.active = subject.active.clone().taught(Arc::new(InteractionTable::freeze(body, upper)));
+        subject.active = subject.active.clone().with_models(Arc::new(InteractionTable::freeze(body, upper)));
         assert_eq!(subject.active.priors.model().map(|model| model.scorer()), Some(Scorer::Touchpoint));
         subject.decide("app", Direction::Inbound).items.iter().map(|item| item.propensity).collect::<Vec<_>>()
     };
@@ -154,7 +154,7 @@ fn every_offer_is_shown_with_its_logged_probability() {
     let playbook = world(30, "model: touchpoint", 1.0);
     let table = learned(&playbook, 2_000, Standing::default(), UpperTiers::default());
     let (mut subject, _) = somebody(&playbook, 1);
-    subject.active = subject.active.clone().taught(table);
+    subject.active = subject.active.clone().with_models(table);
     let (mut customer, question) = (subject.customer(), request("app", Direction::Inbound));
     customer.refresh(&playbook, subject.now);
     let mut stands_for = vec![0.0; playbook.offers.len()];
@@ -183,7 +183,7 @@ fn an_offer_with_few_outcomes_is_drawn_more_often_and_an_earlier_table_draws_as_
         let upper = UpperTiers { outcomes_of, ..UpperTiers::default() };
         let (mut subject, _) = somebody(&playbook, 1);
         subject.active =
-            subject.active.clone().taught(Arc::new(InteractionTable::freeze(table.body.clone(), upper)));
+            subject.active.clone().with_models(Arc::new(InteractionTable::freeze(table.body.clone(), upper)));
         let (mut customer, question) = (subject.customer(), request("app", Direction::Inbound));
         customer.refresh(&playbook, subject.now);
         let first = |n| {
@@ -213,7 +213,7 @@ fn upper_tiers_stored_without_offer_outcomes_are_readable() {
     );
 }
 
-pub fn moment(active: &Active, now: Timestamp, decision_id: String) -> DecisionEnv {
+pub fn moment(active: &PlaybookState, now: Timestamp, decision_id: String) -> DecisionEnv {
     DecisionEnv {
         now,
         decision_id,
@@ -235,7 +235,7 @@ fn a_failing_tier_is_replaced_and_recovers() {
         let standings = UpperStandings { trees, ..UpperStandings::default() };
         learned(&playbook, 600, standing, UpperTiers { standings, ..UpperTiers::default() })
     };
-    let active = ActivePlaybook::new(Active::new(Arc::clone(&playbook), Timestamp::from_ms(0)));
+    let active = ActivePlaybook::new(PlaybookState::new(Arc::clone(&playbook), Timestamp::from_ms(0)));
     let check = |scorer: Scorer, fault: Option<TierFault>| {
         let now = active.current();
         let decides = now.priors.model().map_or(Scorer::Bayes, |model| model.scorer());
@@ -254,18 +254,18 @@ fn a_failing_tier_is_replaced_and_recovers() {
     let limit = Duration::from_secs(60);
     check(Scorer::Bayes, None);
     for fault in [TierFault::Missing, TierFault::Broken] {
-        active.fail(fault);
+        active.set_fault(fault);
         check(Scorer::Bayes, Some(fault));
-        active.teach(&well, limit);
+        active.set_models(&well, limit);
         check(Scorer::Interactions, None);
     }
-    active.teach(&well, Duration::ZERO);
+    active.set_models(&well, Duration::ZERO);
     check(Scorer::Bayes, Some(TierFault::Slow));
-    active.teach(&drifts(false), limit);
+    active.set_models(&drifts(false), limit);
     check(Scorer::Bayes, Some(TierFault::Drifting));
-    active.teach(&drifts(true), limit);
+    active.set_models(&drifts(true), limit);
     check(Scorer::Trees, Some(TierFault::Drifting));
-    active.teach(&well, limit);
+    active.set_models(&well, limit);
     check(Scorer::Interactions, None);
 }
 
@@ -275,8 +275,9 @@ fn the_playbook_can_pin_a_tier() {
     let table = learned(&playbook, 600, Standing::default(), UpperTiers::default());
     let bare = InteractionTable::freeze(table.body.clone(), UpperTiers::default());
     let check = |model: &str, table: &InteractionTable, scorer: Scorer, fault: Option<TierFault>| {
-        let active = Active::new(world(OFFERS, &format!("model: {model}"), 0.1), Timestamp::from_ms(0));
-        let priors = active.taught(Arc::new(table.clone())).priors;
+        let active =
+            PlaybookState::new(world(OFFERS, &format!("model: {model}"), 0.1), Timestamp::from_ms(0));
+        let priors = active.with_models(Arc::new(table.clone())).priors;
         let decides = priors.model().map_or(Scorer::Bayes, |model| model.scorer());
         assert_eq!((decides, priors.fallback().map(|one| one.fault)), (scorer, fault), "{model}");
     };

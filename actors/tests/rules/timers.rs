@@ -11,7 +11,7 @@ use actors::serving::region::Region;
 use actors::serving::region::timers::TimerRound;
 use cluster::{Epoch, Handle, Lease, NodeId, Placement, ShardCount};
 use engine::command::Command;
-use learning::active::{Active, ActivePlaybook};
+use learning::active::{ActivePlaybook, PlaybookState};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicI64, Ordering};
 use std::time::Duration;
@@ -56,7 +56,7 @@ impl Bench {
         let shards = ShardCount::new(SHARDS).expect("a power of two");
         let placement = Placement::all_on(&node, epoch, shards);
         let ownership = Handle::new(node, placement, Lease::until(u64::MAX, 0));
-        let active = ActivePlaybook::new(Active::new(playbook, now));
+        let active = ActivePlaybook::new(PlaybookState::new(playbook, now));
         let now_ms = Arc::new(AtomicI64::new(now.ms()));
         let told = Arc::clone(&now_ms);
         let clock = Arc::new(move || Timestamp::from_ms(told.load(Ordering::Relaxed)));

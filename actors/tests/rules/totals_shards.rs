@@ -8,7 +8,7 @@ use actors::serving::region::Region;
 use cluster::{Epoch, Handle, Lease, NodeId, Placement, ShardCount};
 use engine::command::respond::Response;
 use engine::command::{Command, Reply};
-use learning::active::{Active, ActivePlaybook};
+use learning::active::{ActivePlaybook, PlaybookState};
 use playbook::Timestamp;
 use playbook::base::consent::{ConsentRecord, ConsentState};
 use playbook::base::decision_request::Direction;
@@ -56,7 +56,7 @@ fn start(store: &Arc<Memory>, epoch: u64) -> (Arc<Faulty>, Region) {
         "caps:\n  - {{id: stock, match: \"c.offer == 'coupon'\", subject: offer_total, limit: {LIMIT}}}"
     );
     let playbook = playbook_with(&[("caps:", &cap), ("limit: 4", "limit: 99")]);
-    let active = ActivePlaybook::new(Active::new(playbook, now));
+    let active = ActivePlaybook::new(PlaybookState::new(playbook, now));
     let region =
         Region::start(RegionOptions::default(), faulty.clone(), active, Arc::new(move || now), ownership);
     (faulty, region)

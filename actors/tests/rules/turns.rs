@@ -13,7 +13,7 @@ use cluster::{Epoch, Handle, Lease, NodeId, Placement, ShardCount};
 use engine::command::event::{Event, EventOutcome};
 use engine::command::{Command, Reply};
 use futures_util::future::join_all;
-use learning::active::{Active, ActivePlaybook};
+use learning::active::{ActivePlaybook, PlaybookState};
 use std::sync::Arc;
 use std::time::Duration;
 use storage::faulty::{Fault, Faulty, Operation};
@@ -39,7 +39,7 @@ pub fn bench_over(options: RegionOptions, stored: Arc<dyn Store>, epoch: Epoch) 
     let placement = Placement::all_on(&node, epoch, shards);
     let ownership = Handle::new(node, placement, Lease::until(u64::MAX, 0));
     let now = Timestamp::parse("2026-11-10T12:00:00Z").expect("a time");
-    let active = ActivePlaybook::new(Active::new(playbook(), now));
+    let active = ActivePlaybook::new(PlaybookState::new(playbook(), now));
     let region = Region::start(options, store.clone(), active, Arc::new(move || now), ownership.clone());
     Bench { region, store, ownership }
 }

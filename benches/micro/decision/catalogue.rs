@@ -8,7 +8,7 @@ use engine::customer::Customer;
 use engine::customer::snapshot::Snapshot;
 use engine::decision::DecisionEnv;
 use engine::decision::Revision;
-use learning::active::Active;
+use learning::active::PlaybookState;
 use playbook::base::consent::{ConsentRecord, ConsentState};
 use playbook::base::customer_id::CustomerId;
 use playbook::base::decision_request::{DecisionRequest, Direction};
@@ -60,7 +60,7 @@ impl Catalogue {
     pub fn of(offers: usize, law: TagLaw, width: RuleWidth) -> Catalogue {
         let playbook = Arc::new(playbook(offers, law, width));
         let now = Timestamp::parse("2026-11-10T12:00:00Z").expect("a time");
-        let active = Active::new(Arc::clone(&playbook), now);
+        let active = PlaybookState::new(Arc::clone(&playbook), now);
         let id = CustomerId::new("ann").expect("an id");
         let snapshots = (0..CUSTOMERS).map(|who| snapshot(&id, &active, now, law, who)).collect();
         let request = DecisionRequest::new("app", Direction::Inbound);
@@ -215,7 +215,7 @@ fn offer(
     (offer, affinity)
 }
 
-fn snapshot(id: &CustomerId, active: &Active, now: Timestamp, law: TagLaw, who: u64) -> Snapshot {
+fn snapshot(id: &CustomerId, active: &PlaybookState, now: Timestamp, law: TagLaw, who: u64) -> Snapshot {
     let mut draw = Draw(1_000 + who);
     let mut tags = BTreeSet::new();
     while tags.len() < TAGS_OF_A_CUSTOMER - CORE as usize {

@@ -23,7 +23,7 @@ use actors::serving::options::Clock;
 use examples::{CACHED_FOR, Examples};
 use histories::Histories;
 use learning::InteractionTable;
-use learning::active::Active;
+use learning::active::PlaybookState;
 use learning::schedule::{self, BETWEEN_MODELS, MANY_EXAMPLES};
 use learning::tiers::{Fallback, TierFault};
 use learning::training::{ChallengerChecks, Training, lay_out};
@@ -146,7 +146,7 @@ impl Learner {
     }
 
     /// The active playbook, if it learns.
-    fn learning_playbook(&self) -> Option<Active> {
+    fn learning_playbook(&self) -> Option<PlaybookState> {
         self.node.playbook().filter(|active| active.playbook.learning.strength().is_some())
     }
 
@@ -293,7 +293,7 @@ impl<'a> Learning<'a> {
     }
 
     /// Learns from the sample as it was read last; false: another node has published, and this one has to start over.
-    async fn publish(&mut self, active: &Active) -> Result<bool, StoreError> {
+    async fn publish(&mut self, active: &PlaybookState) -> Result<bool, StoreError> {
         let began = Instant::now();
         (self.learned, self.news) = (self.entries.iter().map(|entry| entry.pointer).collect(), 0);
         self.cached.get_or_insert_with(|| (Arc::clone(&active.playbook), Instant::now()));
@@ -322,7 +322,7 @@ impl<'a> Learning<'a> {
     }
 
     /// The next table; `None`: the sample is too small.
-    async fn learn(&mut self, active: &Active) -> Result<Option<InteractionTable>, StoreError> {
+    async fn learn(&mut self, active: &PlaybookState) -> Result<Option<InteractionTable>, StoreError> {
         let (store, now, before) = (&*self.learner.store, self.matured_at, active.interactions.clone());
         let size =
             self.entries.iter().filter(|entry| entry.pointer.stratum == Stratum::Decisions).count() as u64;

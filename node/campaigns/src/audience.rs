@@ -8,7 +8,7 @@ use engine::command::campaign::Forecast;
 use engine::customer::Customer;
 use engine::customer::dedupe::IdHash;
 use engine::decision::segment::{is_member, lacks_profiling_consent};
-use learning::active::Active;
+use learning::active::PlaybookState;
 use node_api::campaign::audience_rule;
 use node_delivery::gateway::MessageLinks;
 use node_web::scan::compile_segment;
@@ -50,7 +50,7 @@ pub struct Selector {
     pub run: Arc<CampaignRun>,
     pub rule: Option<Arc<Rule>>,
     /// Without holds: a run waits for them, so they must not lower anybody's priority.
-    pub active: Active,
+    pub active: PlaybookState,
     pub links: Arc<MessageLinks>,
     pub now: Timestamp,
 }

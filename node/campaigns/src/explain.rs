@@ -15,7 +15,7 @@ use engine::customer::Customer;
 use engine::decision::log::LoggedDecision;
 use engine::decision::main_reason::PROFILING;
 use engine::decision::segment::{is_member, lacks_profiling_consent};
-use learning::active::Active;
+use learning::active::PlaybookState;
 use node_api::campaign::audience_rule;
 use node_api::delivery::RunExplanation;
 use node_api::time::Time;
@@ -117,7 +117,7 @@ fn reason_now(
     mut customer: Customer,
     run: &CampaignRun,
     rule: Option<&Rule>,
-    active: &Active,
+    active: &PlaybookState,
     now: Timestamp,
 ) -> String {
     let (playbook, channel) = (&active.playbook, &run.question.channel);

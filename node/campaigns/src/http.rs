@@ -14,7 +14,7 @@ use engine::decision::protection::is_service;
 use engine::decision::reach::has_control_group;
 use futures_util::future::join_all;
 use jiff::tz::TimeZone;
-use learning::active::Active;
+use learning::active::PlaybookState;
 use node_api::campaign::{
     CampaignAnswer, CampaignAsk, CampaignBody, CampaignCounts, CampaignQuery, CampaignRejects,
     CampaignTrouble, CampaignWarning, CampaignsAnswer, audience_rule, part_cost,
@@ -216,7 +216,7 @@ async fn count_pass(core: &Core, run: &mut CampaignRun) -> Result<Option<Scan>, 
 }
 
 /// The question in the playbook's words. What the playbook does not have is refused: nobody would get anything, and nobody would notice.
-pub(crate) fn check_ask(ask: CampaignAsk, active: &Active) -> Result<CampaignAsk, Problem> {
+pub(crate) fn check_ask(ask: CampaignAsk, active: &PlaybookState) -> Result<CampaignAsk, Problem> {
     let playbook = &active.playbook;
     let question = playbook.vocabulary.normalize_request(&ask.question)?.into_owned();
     if *question.channel != *PREFERRED && playbook.adapter(&question.channel).is_none() {
@@ -360,7 +360,7 @@ fn warnings(run: &CampaignRun, has_control_group: bool, playbook: &Playbook) -> 
 
 async fn answer(
     core: &Core,
-    active: &Active,
+    active: &PlaybookState,
     mask: &TagMask,
     mut run: CampaignRun,
 ) -> Result<CampaignAnswer, RunError> {

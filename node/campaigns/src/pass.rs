@@ -15,7 +15,7 @@ use engine::command::campaign::{CHANNEL_BUSY, OVER_BUDGET};
 use engine::decision::holds;
 use futures_util::future::LocalBoxFuture;
 use futures_util::{StreamExt, TryStreamExt, stream};
-use learning::active::Active;
+use learning::active::PlaybookState;
 use node_api::campaign::CampaignReject;
 use node_delivery::gateway::Gateway;
 use node_runtime::jobs::{JobContext, JobResult};
@@ -201,9 +201,15 @@ impl<'a> Worker<'a> {
         Ok(())
     }
 
-    fn selector(&self, active: Active, rule: Option<Arc<playbook::Rule>>) -> Selector {
+    fn selector(&self, active: PlaybookState, rule: Option<Arc<playbook::Rule>>) -> Selector {
         let (links, now) = (Arc::clone(&self.core.state::<Gateway>().links), (self.core.clock)());
-        Selector { run: self.run(), rule, active: Active { holds: Arc::default(), ..active }, links, now }
+        Selector {
+            run: self.run(),
+            rule,
+            active: PlaybookState { holds: Arc::default(), ..active },
+            links,
+            now,
+        }
     }
 
     /// Whether the next page's customers may have forgotten an evaluation, and the sums that keep this in mind for the pages after it.

@@ -7,7 +7,7 @@ use engine::customer::Customer;
 use engine::decision::reach::Reach;
 use engine::decision::script::external_value;
 use engine::decision::segment::{is_member, lacks_profiling_consent};
-use learning::active::Active;
+use learning::active::PlaybookState;
 use node_api::campaign::{CampaignAsk, ReachBody, ReachCountAnswer, ReachPage, SegmentExample};
 use node_api::job::ScanState;
 use node_api::value::to_json;
@@ -59,7 +59,7 @@ struct DryRun {
     segment: Option<Rule>,
     question: DecisionRequest,
     entry: Option<RunEntry>,
-    active: Active,
+    active: PlaybookState,
     links: Arc<MessageLinks>,
     now: Timestamp,
 }
@@ -168,7 +168,7 @@ impl DryRun {
         DryRun::new(core, ask, active)
     }
 
-    fn new(core: &Core, ask: CampaignAsk, active: Active) -> Result<DryRun, Problem> {
+    fn new(core: &Core, ask: CampaignAsk, active: PlaybookState) -> Result<DryRun, Problem> {
         let CampaignAsk { segment, question, journey, .. } = check_ask(ask, &active)?;
         let segment = segment.map(|text| read_stored_segment(&text, &active)).transpose()?;
         let links = Arc::clone(&core.state::<Gateway>().links);

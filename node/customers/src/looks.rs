@@ -13,7 +13,7 @@ use engine::command::outcome::Turn;
 use engine::command::{Command, Reply};
 use engine::customer::snapshot::Snapshot;
 use engine::decision::log::LoggedDecision;
-use learning::active::{Active, ActivePlaybook};
+use learning::active::{ActivePlaybook, PlaybookState};
 use node_api::decision::DecisionAnswer;
 use node_api::explanation::ExplanationAnswer;
 use node_api::look::LookQuestion;
@@ -163,10 +163,10 @@ async fn look_by_draft(
 }
 
 /// Combines a draft with the current models, holds and running journeys, as activation would.
-fn as_if_active(draft: Arc<Playbook>, in_force: Option<Active>, now: Timestamp) -> Active {
-    let Some(in_force) = in_force else { return Active::new(draft, now) };
+fn as_if_active(draft: Arc<Playbook>, in_force: Option<PlaybookState>, now: Timestamp) -> PlaybookState {
+    let Some(in_force) = in_force else { return PlaybookState::new(draft, now) };
     let learning_since = in_force.learning_since;
     let trial = ActivePlaybook::new(in_force);
-    trial.switch(Active::new(draft, learning_since));
+    trial.switch(PlaybookState::new(draft, learning_since));
     trial.current()
 }

@@ -19,7 +19,7 @@ use actix_web::{HttpRequest, web};
 use aliases::AliasLines;
 use engine::command::{Command, Reply};
 use futures_util::future::join;
-use learning::active::Active;
+use learning::active::PlaybookState;
 use node_api::consent::ConsentWord;
 use node_api::event::EventsAnswer;
 use node_api::import::{ConsentLine, ContactLine, ImportAnswer, ImportQuery, RejectedLine};
@@ -320,13 +320,17 @@ impl LineFormat for ContactLines {
 struct ConsentLines {
     /// When the import began.
     now: Timestamp,
-    active: Option<Active>,
+    active: Option<PlaybookState>,
     mapping: Mapping,
     mapping_text: Option<String>,
 }
 
 impl ConsentLines {
-    fn new(now: Timestamp, active: Option<Active>, mapping_text: Option<String>) -> Result<Self, Problem> {
+    fn new(
+        now: Timestamp,
+        active: Option<PlaybookState>,
+        mapping_text: Option<String>,
+    ) -> Result<Self, Problem> {
         Ok(ConsentLines { now, active, mapping: mapping_of(mapping_text.as_deref())?, mapping_text })
     }
 

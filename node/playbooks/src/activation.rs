@@ -12,7 +12,7 @@ use cluster::command::Ask;
 use cluster::state::Refusal;
 use cluster::view::Standing;
 use learning::EvidenceTable;
-use learning::active::Active;
+use learning::active::PlaybookState;
 use node_runtime::routing::NodeState;
 use node_runtime::routing::cluster_change::change_cluster;
 use playbook::{Playbook, Timestamp};
@@ -60,7 +60,10 @@ impl Playbooks {
             let noted = self.note(checked).await?;
             let at = noted.last().map_or_else(|| (self.clock)(), |last| Timestamp::from_ms(last.at_ms));
             let phases = with_playbook(phases, &whole, at);
-            node.activate_playbook(Active { phases, ..Active::new(whole, self.learning_since(&noted)) });
+            node.activate_playbook(PlaybookState {
+                phases,
+                ..PlaybookState::new(whole, self.learning_since(&noted))
+            });
             return Ok(());
         }
         self.archive.record_change(active.as_ref(), &whole).await?;
@@ -129,10 +132,10 @@ impl Playbooks {
         let _one_at_a_time = self.changing.lock().await;
         let Some(id) = self.last_decided(node.ownership()).await? else { return Ok(None) };
         let noted = self.store.activations().await?;
-        let mut active = Active::new(self.with_catalogue(&id).await?, self.learning_since(&noted));
+        let mut active = PlaybookState::new(self.with_catalogue(&id).await?, self.learning_since(&noted));
         active.phases = self.phases(&active.playbook, &noted).await?;
         node.activate_playbook(match evidence {
-            Some(evidence) => active.learned(evidence),
+            Some(evidence) => active.with_evidence(evidence),
             None => active,
         });
         Ok(Some(id))
@@ -162,7 +165,10 @@ impl Playbooks {
             noted = self.note_agreed(node.ownership()).await?;
         }
         let phases = self.phases(&playbook, &noted).await?;
-        node.activate_playbook(Active { phases, ..Active::new(playbook, self.learning_since(&noted)) });
+        node.activate_playbook(PlaybookState {
+            phases,
+            ..PlaybookState::new(playbook, self.learning_since(&noted))
+        });
         Ok(())
     }
 

@@ -9,7 +9,7 @@ use crate::catalogue::Catalogue;
 use crate::catalogue::edition::Edition;
 use crate::catalogue::offer::add_offerings;
 use compiler::source::Source;
-use learning::active::Active;
+use learning::active::PlaybookState;
 use node_runtime::routing::NodeState;
 use playbook::{Name, Playbook};
 use std::sync::Arc;
@@ -52,7 +52,8 @@ impl Playbooks {
     /// Has this node decide by the latest edition.
     pub async fn apply_catalogue(&self, node: &NodeState) -> Result<(), PlaybookError> {
         let edition = self.catalogue.latest().await?;
-        let is_behind = |active: &Active| *active.playbook.id != *id_with(&active.playbook.id, &edition);
+        let is_behind =
+            |active: &PlaybookState| *active.playbook.id != *id_with(&active.playbook.id, &edition);
         if !node.playbook().as_ref().is_some_and(is_behind) {
             return Ok(());
         }
@@ -60,9 +61,9 @@ impl Playbooks {
         if let Some(active) = node.playbook().filter(is_behind) {
             let next = self.with_catalogue(&active.playbook.id).await?;
             self.archive.record_change(Some(&active.playbook), &next).await?;
-            node.activate_playbook(Active {
+            node.activate_playbook(PlaybookState {
                 phases: active.phases,
-                ..Active::new(next, active.learning_since)
+                ..PlaybookState::new(next, active.learning_since)
             });
         }
         Ok(())

@@ -54,7 +54,7 @@ use compiler::source::Source;
 use compiling::{compile_files, run_blocking};
 use editions::{edition_in, written_id};
 use endpoints::Overrides;
-use learning::active::Active;
+use learning::active::PlaybookState;
 pub use lineage::draft_use;
 use node_outbound::kafka;
 use node_web::feature::Feature;
@@ -228,11 +228,11 @@ impl Playbooks {
     }
 
     /// The playbook last recorded as active; `None` before the first.
-    pub async fn last_activated(&self) -> Result<Option<Active>, PlaybookError> {
+    pub async fn last_activated(&self) -> Result<Option<PlaybookState>, PlaybookError> {
         let noted = self.store.activations().await?;
         let Some(last) = noted.last() else { return Ok(None) };
         let playbook = self.with_catalogue(&last.playbook_id).await?;
-        Ok(Some(Active::new(playbook, self.learning_since(&noted))))
+        Ok(Some(PlaybookState::new(playbook, self.learning_since(&noted))))
     }
 
     /// The same as its author wrote it.

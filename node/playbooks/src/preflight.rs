@@ -6,7 +6,7 @@ use crate::http::playbooks::active_id;
 use engine::command::entry::StoredEntry;
 use engine::customer::snapshot::Snapshot;
 use engine::decision::preflight::{Extent, Finding, FindingSeverity, Preflight, PreflightLimits};
-use learning::active::Active;
+use learning::active::PlaybookState;
 use node_api::preflight::{
     CalendarMeetingAnswer, FindingAnswer, OfferAnswer, PreflightAnswer, PreflightReport, TagGroupsAnswer,
     UnderservedAnswer,
@@ -111,7 +111,7 @@ impl ReportTags {
 
 pub async fn start(
     core: Arc<Core>,
-    active: Active,
+    active: PlaybookState,
     plan: (ScanPace, ScanLimits),
 ) -> Result<Task<PreflightOutput>, Problem> {
     let (playbook, ran_under) = (Name::clone(&active.playbook.id), active_id(&core));
@@ -145,17 +145,19 @@ pub fn answer(run: &Task<PreflightOutput>) -> PreflightAnswer {
 }
 
 /// A playbook as it would decide if it were activated now, with what this node has learned.
-pub fn as_if_active(core: &Core, playbook: Arc<Playbook>) -> Active {
-    let Some(current) = core.node.playbook() else { return Active::new(playbook, (core.clock)()) };
-    let active =
-        current.evidence.into_iter().fold(Active::new(playbook, current.learning_since), Active::learned);
-    current.interactions.into_iter().fold(active, Active::taught)
+pub fn as_if_active(core: &Core, playbook: Arc<Playbook>) -> PlaybookState {
+    let Some(current) = core.node.playbook() else { return PlaybookState::new(playbook, (core.clock)()) };
+    let active = current
+        .evidence
+        .into_iter()
+        .fold(PlaybookState::new(playbook, current.learning_since), PlaybookState::with_evidence);
+    current.interactions.into_iter().fold(active, PlaybookState::with_models)
 }
 
 /// Runs a preflight to its end.
 pub async fn scan(
     core: &Core,
-    active: Active,
+    active: PlaybookState,
     (pace, limits): (ScanPace, ScanLimits),
     output: &Mutex<PreflightOutput>,
 ) -> Result<(), Problem> {

@@ -19,7 +19,7 @@ use crate::Core;
 use crate::error::Problem;
 use actix_web::web;
 use engine::customer::Customer;
-use learning::active::Active;
+use learning::active::PlaybookState;
 use node_api::scan::ScanPage;
 use playbook::base::customer_id::CustomerId;
 use playbook::base::version::ClusterVersion;
@@ -95,7 +95,7 @@ pub fn open_customer(id: &str, stored: &StoredCustomer) -> Option<Customer> {
 }
 
 /// Compiles the segment of a request, which every node must be able to compile too.
-pub fn read_segment(text: &str, active: &Active) -> Result<Rule, Problem> {
+pub fn read_segment(text: &str, active: &PlaybookState) -> Result<Rule, Problem> {
     check_version(text, ClusterVersion::active()).map_err(|fault| {
         Problem::invalid("bad_segment", format!("segment: {}; {}", fault.message, fault.fix))
     })?;
@@ -103,7 +103,7 @@ pub fn read_segment(text: &str, active: &Active) -> Result<Rule, Problem> {
 }
 
 /// Compiles a segment that a node has accepted, perhaps under a cluster version that is not active here yet.
-pub fn read_stored_segment(text: &str, active: &Active) -> Result<Rule, Problem> {
+pub fn read_stored_segment(text: &str, active: &PlaybookState) -> Result<Rule, Problem> {
     let unclear = |why| Problem::invalid("bad_segment", format!("segment: {why}"));
     compile_segment(text, &active.playbook).map_err(unclear)
 }

@@ -13,7 +13,7 @@ use crate::decision::reference::best_priority;
 use crate::decision::totals::TakenUnit;
 use crate::decision::{Decision, DecisionEffects};
 use crate::links::parts_sent;
-use learning::active::Active;
+use learning::active::PlaybookState;
 use playbook::base::command_error::CommandError;
 use playbook::base::decision_request::{DecisionRequest, Delivery, RunParams};
 use playbook::base::hold::{Hold, HoldAttributes};
@@ -42,7 +42,7 @@ pub struct Forecast {
 
 impl Customer {
     /// Evaluates a run's request without recording a decision. Ignores blocklists and totals.
-    pub fn forecast(&self, request: &DecisionRequest, active: &Active, now: Timestamp) -> Forecast {
+    pub fn forecast(&self, request: &DecisionRequest, active: &PlaybookState, now: Timestamp) -> Forecast {
         let decide = |request: &DecisionRequest, now| {
             let turn = Turn { active, now, before: &[], units_left: &[], addresses: None };
             let mut env = self.decision_env(turn);
@@ -110,7 +110,7 @@ impl Customer {
         request: &DecisionRequest,
         run: &str,
         decision: &'a Decision,
-        active: &'a Active,
+        active: &'a PlaybookState,
     ) -> Option<&'a Hold> {
         let run_hold = active.holds.on_run(run);
         if run_hold.is_some() || active.holds.is_empty() || !decision.items.is_empty() {
@@ -154,7 +154,7 @@ fn deferred_until(effects: &DecisionEffects) -> Option<Timestamp> {
     quiet_hold.map(|quiet_hold| quiet_hold.until)
 }
 
-fn message_parts(decision: &Decision, link_chars: u16, active: &Active) -> u32 {
+fn message_parts(decision: &Decision, link_chars: u16, active: &PlaybookState) -> u32 {
     let first = decision.items.first();
     first.map_or(0, |item| parts_sent(&decision.channel, &item.content, &item.offer, link_chars, active))
 }

@@ -10,7 +10,7 @@ use crate::customer::recommendations::TopRecommendation;
 use crate::customer::{Customer, window_retention_ms};
 use crate::decision::contact_policy::counts_against;
 use crate::decision::totals::is_total;
-use learning::active::Active;
+use learning::active::PlaybookState;
 use playbook::Playbook;
 use playbook::base::limits::{CONTACT_RESPONSE_PERIOD_MS, ITEMS_MAX};
 use playbook::base::timestamp::{DAY_MS, Timestamp};
@@ -18,7 +18,7 @@ use playbook::contact_rules::{CalendarUnit, CapWindow};
 
 impl Customer {
     /// Whether there is capacity for the most contacts that one decision can create.
-    pub(crate) fn has_contact_capacity(&self, active: &Active) -> bool {
+    pub(crate) fn has_contact_capacity(&self, active: &PlaybookState) -> bool {
         self.contacts.len() + ITEMS_MAX <= active.contacts_max
     }
 

@@ -40,8 +40,8 @@ impl Customer {
             decision.at,
         );
         let impression = Impression {
-            lean: self.affinity_log_odds(&first.offer, &decision.channel, playbook, decision.at),
-            silent_at: no_response_at(playbook, &first.offer, &decision.channel, decision.at),
+            logit_shift: self.affinity_log_odds(&first.offer, &decision.channel, playbook, decision.at),
+            window_closes_at: no_response_at(playbook, &first.offer, &decision.channel, decision.at),
             decided_at: Some(decision.at),
             is_outbound: false,
         };
@@ -100,7 +100,7 @@ pub(super) fn no_response_at(
     channel: &str,
     at: Timestamp,
 ) -> Option<Timestamp> {
-    Some(Impression::silent_at(at, playbook.offer(offer)?.response_window_ms(channel)?))
+    Some(Impression::rounded_window_end(at, playbook.offer(offer)?.response_window_ms(channel)?))
 }
 
 pub(crate) fn outcome_change(offer: &Name, channel: &Name, outcomes: Outcomes) -> Option<OutcomeChange> {

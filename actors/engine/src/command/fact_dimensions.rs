@@ -9,7 +9,7 @@ use crate::customer::Customer;
 use crate::customer::contact_history::{Charge, Contact};
 use crate::customer::fact::{Fact, FactFields, FactKind};
 use crate::decision::context::DecisionInputs;
-use learning::active::Active;
+use learning::active::PlaybookState;
 use playbook::base::consent::ANY_CHANNEL;
 use playbook::base::decision_request::{DecisionRequest, Direction};
 use playbook::base::value::Name;
@@ -74,7 +74,7 @@ fn proves_sent(body: &FactFields) -> bool {
 }
 
 /// Adds costs. A message's cost is incurred on sending; an offer's cost and the partner's fee on acceptance.
-fn with_costs(body: FactFields, contact: Option<&Contact>, active: &Active) -> FactFields {
+fn with_costs(body: FactFields, contact: Option<&Contact>, active: &PlaybookState) -> FactFields {
     let playbook = &*active.playbook;
     let charge =
         contact.filter(|_| proves_sent(&body)).map(|contact| Charge::from_contact(contact, playbook));

@@ -12,7 +12,7 @@ use crate::customer::trace::TraceStep;
 use crate::decision::log::{Frame, LoggedDecision};
 use crate::decision::totals::{UnitChanges, UnitsLeft};
 use learning::OutcomeChange;
-use learning::active::Active;
+use learning::active::PlaybookState;
 use playbook::TagNumber;
 use playbook::base::command_error::CommandError;
 use playbook::base::timestamp::Timestamp;
@@ -20,7 +20,7 @@ use playbook::base::timestamp::Timestamp;
 /// A turn's inputs besides the customer and the command.
 #[derive(Clone, Copy, Debug)]
 pub struct Turn<'a> {
-    pub active: &'a Active,
+    pub active: &'a PlaybookState,
     pub now: Timestamp,
     /// The customer's encoded state before the turn; empty for a new customer.
     pub before: &'a [u8],

@@ -334,8 +334,8 @@ impl Customer {
                 _ => self.affinity_log_odds(&contact.offer, &contact.channel, playbook, contact.reserved_at),
             };
             let impression = Impression {
-                lean: affinity_log_odds,
-                silent_at: None,
+                logit_shift: affinity_log_odds,
+                window_closes_at: None,
                 decided_at: Some(contact.reserved_at),
                 is_outbound: true,
             };
@@ -352,8 +352,8 @@ impl Customer {
         let (channel, outcomes) = self.impressions.record(offer, decision_id, response.kind)?;
         let no_response_time = no_response_at(playbook, offer, &channel, shown_at);
         let impression = Impression {
-            lean: 0.0,
-            silent_at: no_response_time,
+            logit_shift: 0.0,
+            window_closes_at: no_response_time,
             decided_at: Some(shown_at),
             is_outbound: false,
         };

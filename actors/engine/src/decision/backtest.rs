@@ -6,7 +6,7 @@
 
 use crate::decision::log::LoggedDecision;
 use crate::decision::{Arm, Decision, Item};
-use learning::active::Active;
+use learning::active::PlaybookState;
 use learning::{EvidenceTable, InteractionTable};
 use playbook::arms::{explore_share, shown_probability};
 use playbook::base::customer_id::CustomerId;
@@ -20,7 +20,7 @@ use std::sync::Arc;
 /// Replays logged decisions under a candidate playbook.
 pub struct Backtest {
     /// The baseline and the candidate.
-    playbooks: [Active; 2],
+    playbooks: [PlaybookState; 2],
     outcome: BacktestResult,
     acceptances: Vec<[WeightedRow; 2]>,
     values: Vec<[WeightedRow; 2]>,
@@ -45,7 +45,7 @@ pub struct BacktestResult {
 }
 
 impl Backtest {
-    pub fn new(baseline: Active, candidate: Active) -> Self {
+    pub fn new(baseline: PlaybookState, candidate: PlaybookState) -> Self {
         let (acceptances, values) = (Vec::new(), Vec::new());
         let playbooks = [baseline, candidate];
         let mut backtest = Backtest { playbooks, outcome: BacktestResult::default(), acceptances, values };
@@ -61,9 +61,13 @@ impl Backtest {
     ) {
         for active in &mut self.playbooks {
             let learns = active.playbook.learning.strength().is_some();
-            let untrained = Active::new(Arc::clone(&active.playbook), active.learning_since);
-            let learned = evidence.filter(|_| learns).cloned().into_iter().fold(untrained, Active::learned);
-            *active = table.filter(|_| learns).cloned().into_iter().fold(learned, Active::taught);
+            let untrained = PlaybookState::new(Arc::clone(&active.playbook), active.learning_since);
+            let learned = evidence
+                .filter(|_| learns)
+                .cloned()
+                .into_iter()
+                .fold(untrained, PlaybookState::with_evidence);
+            *active = table.filter(|_| learns).cloned().into_iter().fold(learned, PlaybookState::with_models);
         }
     }
 
@@ -113,7 +117,7 @@ impl Backtest {
 
 /// Weights a logged choice under one playbook. Returns one row for acceptance and one for the value in that playbook's KPI.
 fn weighted_rows(
-    active: &Active,
+    active: &PlaybookState,
     shown: &Item,
     replayed: &Decision,
     accepted: bool,
@@ -137,7 +141,7 @@ fn weighted_rows(
 }
 
 /// Each item's probability of ranking first, including exploration.
-fn probabilities(active: &Active, replayed: &Decision) -> Vec<f64> {
+fn probabilities(active: &PlaybookState, replayed: &Decision) -> Vec<f64> {
     let pool_size = replayed.items.len();
     let best = (0..pool_size).max_by(|a, b| {
         let priority = |position: usize| replayed.items[position].priority;

@@ -14,7 +14,7 @@ use crate::decision::{
     Basis, Decision, DecisionEnv, LeadingOffer, Ranker, Selection, explore_share, incremental,
     recommendation_key,
 };
-use learning::active::Active;
+use learning::active::PlaybookState;
 use learning::binary_features::active_features;
 use learning::central::{BESIDE_TAGS, Occasion, Sendable};
 use playbook::base::customer_id::CustomerId;
@@ -129,7 +129,7 @@ impl LoggedDecision {
     pub fn policy_example(
         &self,
         id: &CustomerId,
-        active: &Active,
+        active: &PlaybookState,
         accepted: &[Name],
         net_value: f64,
     ) -> Result<Option<Occasion>, Unreadable> {

@@ -8,7 +8,7 @@ use crate::decision::context::DecisionInputs;
 use crate::decision::coverage::Coverage;
 use crate::decision::preflight::channels;
 use crate::decision::{Decision, Item};
-use learning::active::Active;
+use learning::active::PlaybookState;
 use playbook::Playbook;
 use playbook::base::decision_request::{DecisionRequest, Direction};
 use playbook::base::timestamp::Timestamp;
@@ -42,7 +42,7 @@ pub struct TopOfferSums {
 
 impl PlaybookComparison {
     /// Compares a baseline and a candidate in the candidate's channels.
-    pub fn new(playbooks: [Active; 2]) -> Self {
+    pub fn new(playbooks: [PlaybookState; 2]) -> Self {
         let channels = channels(&playbooks[1].playbook);
         PlaybookComparison {
             playbooks: playbooks.each_ref().map(|active| Arc::clone(&active.playbook)),

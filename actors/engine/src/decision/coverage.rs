@@ -8,7 +8,7 @@ use crate::decision::protection::is_service;
 use crate::decision::reach::{ReachEvaluator, simulated_env};
 use crate::decision::reason::ExclusionReason;
 use crate::decision::{Basis, Decision, DecisionEnv, decide};
-use learning::active::Active;
+use learning::active::PlaybookState;
 use playbook::affinity::tag_as_f64;
 use playbook::base::decision_request::{DecisionRequest, Direction};
 use playbook::base::sort::SharedSort;
@@ -41,7 +41,7 @@ const OTHER: &str = "(other)";
 
 /// Accumulates a coverage report one customer at a time.
 pub struct Coverage {
-    active: Active,
+    active: PlaybookState,
     requests: Vec<DecisionRequest>,
     customers: u64,
     reasons: BTreeMap<String, u64>,
@@ -114,7 +114,7 @@ enum GroupKey {
 
 impl Coverage {
     /// Evaluates customers in each of `channels`, using the playbook and learned models of `active`.
-    pub fn new(active: Active, channels: &[Name]) -> Coverage {
+    pub fn new(active: PlaybookState, channels: &[Name]) -> Coverage {
         let is_compared = |tag: &&Tag| !tag.learn && tag.kind != TagKind::Time && tag.purposes().is_empty();
         let mut tags: Vec<&Tag> = active.playbook.tags.values().filter(is_compared).collect();
         tags.shared_sort_by(|a, b| a.id.cmp(&b.id));

@@ -6,7 +6,7 @@ use crate::decision::context::DecisionInputs;
 use crate::decision::log::LoggedDecision;
 use crate::decision::propensity::{LearnedModel, PropensityInput, PropensityModel, affinities, probability};
 use crate::decision::{Basis, Item};
-use learning::active::Active;
+use learning::active::PlaybookState;
 use learning::{OfferModel, TrainingExample};
 use playbook::affinity::logit;
 use playbook::base::customer_id::CustomerId;
@@ -38,7 +38,7 @@ impl LoggedDecision {
     pub fn example(
         &self,
         customer: &CustomerId,
-        active: &Active,
+        active: &PlaybookState,
         models: &[Arc<OfferModel>],
         accepted: bool,
     ) -> Result<Option<ScoredExample>, Unreadable> {

@@ -6,7 +6,7 @@ use crate::customer::Customer;
 use crate::customer::contact_history::{Contact, MESSAGE};
 use crate::customer::outbox::WaitingMessage;
 use crate::decision::clearance::Objection;
-use learning::active::Active;
+use learning::active::PlaybookState;
 use playbook::Playbook;
 use playbook::base::customer_id::CustomerId;
 use playbook::base::hold::{Hold, HoldAttributes, Holds};
@@ -62,9 +62,9 @@ pub fn holds_for_customer<'a>(
 }
 
 /// Returns `active` with only the holds that apply to the customer.
-pub fn active_for<'a>(customer: &Customer, active: &'a Active) -> Cow<'a, Active> {
+pub fn active_for<'a>(customer: &Customer, active: &'a PlaybookState) -> Cow<'a, PlaybookState> {
     match holds_for_customer(customer, &active.playbook, &active.holds) {
-        Cow::Owned(holds) => Cow::Owned(Active { holds, ..active.clone() }),
+        Cow::Owned(holds) => Cow::Owned(PlaybookState { holds, ..active.clone() }),
         Cow::Borrowed(_) => Cow::Borrowed(active),
     }
 }

@@ -17,7 +17,7 @@ use crate::decision::totals::{UnitsLeft, is_total};
 use crate::decision::trial::Trial;
 use crate::decision::{CapUse, Decision, DecisionEnv, Item, Revision, central, decide};
 use learning::PriorTable;
-use learning::active::Active;
+use learning::active::PlaybookState;
 use playbook::Playbook;
 use playbook::arms::is_in_holdout;
 use playbook::base::customer_id::CustomerId;
@@ -161,7 +161,11 @@ impl LoggedDecision {
     ///
     /// # Errors
     /// [`Unreadable`] when the logged customer can't be read.
-    pub fn replay_under(&self, customer: &CustomerId, active: &Active) -> Result<Decision, Unreadable> {
+    pub fn replay_under(
+        &self,
+        customer: &CustomerId,
+        active: &PlaybookState,
+    ) -> Result<Decision, Unreadable> {
         let (mut customer, mut env) = self.restore_inputs(customer, &active.playbook, &active.priors)?;
         env.revision = Revision::active();
         customer.invalidate_recommendations();

@@ -6,7 +6,7 @@ use crate::customer::contact_history::Unit;
 use crate::decision::context::DecisionInputs;
 use crate::decision::experiment_holdouts::is_excluded;
 use crate::decision::totals::{TakenUnit, UnitsLeft};
-use learning::active::Active;
+use learning::active::PlaybookState;
 use playbook::arms::{AssignedArm, assign_arm};
 use playbook::base::value::Name;
 use playbook::experiments::Experiment;
@@ -21,7 +21,7 @@ const BUDGET_PREFIX: &str = "budget of experiment ";
 const REUSED_PREFIX: &str = "reused experiment ";
 
 /// The state of experiments outside the playbook, as decision inputs.
-pub fn experiment_states(active: &Active) -> impl Iterator<Item = UnitsLeft> {
+pub fn experiment_states(active: &PlaybookState) -> impl Iterator<Item = UnitsLeft> {
     active.playbook.experiments.iter().filter_map(|experiment| {
         if active.experiment_stop(&experiment.id).is_some() {
             return Some(stopped_marker(experiment));

@@ -11,7 +11,7 @@ use crate::decision::protection::is_service;
 use crate::decision::reach::{OfferReach, ReachEvaluator, request_for, sending_channels, simulated_env};
 use crate::decision::reason::ExclusionReason;
 use crate::decision::{Basis, DecisionEnv, Revision, decide, extras, relations};
-use learning::active::Active;
+use learning::active::PlaybookState;
 use playbook::base::decision_request::{DecisionRequest, Direction};
 use playbook::base::sort::SharedSort;
 use playbook::base::timestamp::Timestamp;
@@ -28,7 +28,7 @@ const LAYERS: [Layer; 3] = [Layer::Eligible, Layer::Applicable, Layer::Suitable]
 
 /// Accumulates the results of simulating a playbook.
 pub struct Preflight {
-    active: Active,
+    active: PlaybookState,
     channels: Vec<Name>,
     counts: Vec<OfferCount>,
     /// The indices of the offers whose rules the last counted customer passed.
@@ -129,12 +129,12 @@ impl Report {
 
 impl Preflight {
     /// Only the coverage report uses the learned models of `active`, so that passing does not depend on them.
-    pub fn new(active: Active) -> Self {
+    pub fn new(active: PlaybookState) -> Self {
         let channels = channels(&active.playbook);
         let counts = vec![OfferCount::default(); active.playbook.offers.len()];
         let calendar_overlaps = CalendarOverlaps::new(&active.playbook);
         Preflight {
-            active: Active::new(std::sync::Arc::clone(&active.playbook), active.learning_since),
+            active: PlaybookState::new(std::sync::Arc::clone(&active.playbook), active.learning_since),
             coverage: Coverage::new(active, &channels),
             channels,
             counts,

@@ -16,7 +16,7 @@ use crate::decision::reason::ExclusionReason;
 use crate::decision::withheld::WithheldCounts;
 use crate::decision::{Basis, DecisionEnv, Revision, decide, presented};
 use crate::links::parts_sent;
-use learning::active::Active;
+use learning::active::PlaybookState;
 use playbook::Playbook;
 use playbook::base::customer_id::CustomerId;
 use playbook::base::decision_request::{DecisionRequest, Delivery, Direction};
@@ -59,7 +59,13 @@ pub struct OfferReach {
 
 impl Reach {
     /// Counts a customer, who must be refreshed to `now`, for a campaign's request.
-    pub fn count(&mut self, customer: &Customer, request: &DecisionRequest, active: &Active, now: Timestamp) {
+    pub fn count(
+        &mut self,
+        customer: &Customer,
+        request: &DecisionRequest,
+        active: &PlaybookState,
+        now: Timestamp,
+    ) {
         self.customers += 1;
         let playbook = &*active.playbook;
         let channels = match *request.channel == *PREFERRED {
@@ -228,7 +234,7 @@ pub fn may_be_capped(cap: &Cap, offer: &Offer, channel: &Name, playbook: &Playbo
 }
 
 /// The environment of a simulated decision.
-pub(crate) fn simulated_env(active: &Active, now: Timestamp) -> DecisionEnv {
+pub(crate) fn simulated_env(active: &PlaybookState, now: Timestamp) -> DecisionEnv {
     DecisionEnv {
         units_left: Vec::new(),
         now,

@@ -4,7 +4,7 @@
 //! domain's reputation.
 
 use super::find::{links_in, visit_link_fields};
-use learning::active::Active;
+use learning::active::PlaybookState;
 use playbook::base::value::{Name, Value};
 use playbook::conditions::{Token, tokens};
 use playbook::experiments::step_key;
@@ -26,7 +26,7 @@ pub struct AuthoredUrls {
 
 impl AuthoredUrls {
     /// Collects the URLs of the offer or journey with this id, including a journey's earlier versions.
-    pub fn new(source_id: &Name, active: &Active) -> Self {
+    pub fn new(source_id: &Name, active: &PlaybookState) -> Self {
         let mut urls = AuthoredUrls::default();
         let arms = || active.playbook.experiments.iter().flat_map(|experiment| &experiment.arms);
         let mut all_contents = Vec::from_iter(arms().flat_map(|arm| arm.contents_of(source_id)));

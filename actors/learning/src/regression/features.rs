@@ -2,7 +2,8 @@
 
 use super::{Linear, Row};
 use crate::binary_features::{
-    BinaryFeature, Known, TagTest, active_features_of, common_values, side_min, steps, survey,
+    BinaryFeature, FeatureInputs, TagTest, active_features_of, common_values, min_support, observed_values,
+    quantile_thresholds,
 };
 use playbook::affinity::{logit, tag_as_f64};
 use playbook::base::sort::SharedSort;
@@ -49,9 +50,9 @@ pub(super) fn features_of(rows: &[Row<'_>]) -> Vec<Feature> {
 
 /// The channel and each common tag, with bins that suit these rows.
 pub(super) fn candidates(rows: &[Row<'_>], is_skipped: &dyn Fn(TagNumber) -> bool) -> Vec<Feature> {
-    let known: Vec<Known<'_>> = rows.iter().map(|row| row.known).collect();
-    let mut seen = survey(&known);
-    let count_min = side_min(seen.customers);
+    let known: Vec<FeatureInputs<'_>> = rows.iter().map(|row| row.known).collect();
+    let mut seen = observed_values(&known);
+    let count_min = min_support(seen.customers);
     seen.values.retain(|(tag, values)| values.len() >= count_min && !is_skipped(*tag));
     seen.values.shared_sort_by_key(|(_, values)| Reverse(values.len()));
     seen.values.truncate(CELLS_MAX / rows.len());
@@ -68,7 +69,7 @@ pub(super) fn candidates(rows: &[Row<'_>], is_skipped: &dyn Fn(TagNumber) -> boo
             let is = |(count, value)| (count, BinaryFeature::Tag(tag, TagTest::Is(value)));
             most_common(common_values(&values).into_iter().map(is).collect())
         } else {
-            steps(numbers)
+            quantile_thresholds(numbers)
                 .into_iter()
                 .map(|(_, step)| BinaryFeature::Tag(tag, TagTest::AtLeast(step)))
                 .collect()
@@ -187,7 +188,7 @@ impl Feature {
     }
 
     fn bin_of(&self, value: &TagValue) -> usize {
-        let holds = |test: &BinaryFeature| matches!(test, BinaryFeature::Tag(_, test) if test.holds(value));
+        let holds = |test: &BinaryFeature| matches!(test, BinaryFeature::Tag(_, test) if test.matches(value));
         match tag_as_f64(value) {
             // Counting has no branches to mispredict, unlike a binary search.
             Some(number) => {

@@ -82,7 +82,7 @@ impl Rules {
                 if last.0 != Some(*number) {
                     last = (Some(*number), tag(*number));
                 }
-                last.1.is_some_and(|value| test.holds(value)) == *wanted
+                last.1.is_some_and(|value| test.matches(value)) == *wanted
             }
         };
         let matching =

@@ -140,7 +140,7 @@ mod tests {
     use crate::serving::region::Region;
     use cluster::{Handle, Lease, NodeId, Placement, ShardCount, ShardId};
     use compiler::compile::compile;
-    use learning::active::{Active, ActivePlaybook};
+    use learning::active::{ActivePlaybook, PlaybookState};
     use playbook::Dictionary;
     use playbook::base::timestamp::Timestamp;
     use storage::memory::Memory;
@@ -155,7 +155,7 @@ mod tests {
             (RegionOptions { thread_count: 0, ..RegionOptions::default() }, Timestamp::from_ms(0));
         let text = "tags:\n  - {id: t, type: int}\noffers:\n  - {id: o, value: {clv: 1}}\n".to_owned();
         let compiled = compile(&[("p.yaml".to_owned(), text)], &Dictionary::default()).expect("a playbook");
-        let active = ActivePlaybook::new(Active::new(Arc::new(compiled.playbook), now));
+        let active = ActivePlaybook::new(PlaybookState::new(Arc::new(compiled.playbook), now));
         let region =
             Region::start(options, Arc::new(Memory::default()), active, Arc::new(move || now), ownership);
         let slot = ShardSlot::default();

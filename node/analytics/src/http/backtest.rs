@@ -2,7 +2,7 @@
 
 use crate::results::backtest_run::{BacktestFindings, DecisionSpan, replay};
 use actix_web::{HttpRequest, web};
-use learning::active::Active;
+use learning::active::PlaybookState;
 use node_api::backtest::{
     BacktestAnswer, BacktestQuestion, BacktestReport, BacktestState, OfferMove, OfferShift, PolicyAnswer,
 };
@@ -69,7 +69,7 @@ pub async fn begin(
     mask.check_draft(&node_playbooks::draft_use(&core, &mask, &accepted).await?)?;
     let active = core.node.playbook();
     let since = active.as_ref().map_or(now, |active| active.learning_since);
-    let candidate = Active::new(accepted.playbook, since);
+    let candidate = PlaybookState::new(accepted.playbook, since);
     // Without an active playbook nothing was decided.
     let playbooks = [active.unwrap_or_else(|| candidate.clone()), candidate];
     let output =

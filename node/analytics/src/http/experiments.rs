@@ -8,7 +8,7 @@ use engine::command::results::OFFERED;
 use engine::customer::Customer;
 use engine::customer::experiments::ExperimentTally;
 use engine::customer::results::ReportKind;
-use learning::active::Active;
+use learning::active::PlaybookState;
 use learning::lift::TrialReach;
 use node_api::experiment::{ExperimentReport, ReportProgress, ReportQuery};
 use node_api::scan::ScanPage;
@@ -31,7 +31,7 @@ pub async fn report(
     query: web::Query<ReportQuery>,
     ExperimentPath(id): ExperimentPath,
 ) -> ApiResult<ExperimentReport> {
-    let Active { playbook, phases, .. } = core.node.require_playbook()?;
+    let PlaybookState { playbook, phases, .. } = core.node.require_playbook()?;
     let place = playbook.experiments.iter().position(|one| *one.id == *id).ok_or_else(|| {
         Problem::missing("unknown_experiment", format!("the active playbook has no experiment {id}"))
     })?;

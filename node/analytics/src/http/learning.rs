@@ -10,7 +10,7 @@ use crate::counting::progress::Progress;
 use actix_web::web;
 use engine::decision::propensity::probability;
 use learning::Outcomes;
-use learning::active::Active;
+use learning::active::PlaybookState;
 use learning::tiers::{Fallback, TierFault};
 use node_api::learning::{LearnedModelAnswer, LearnedPriorAnswer, LearningAnswer, LearningQuery, PAIRS_MAX};
 use node_api::time::Time;
@@ -62,7 +62,7 @@ pub async fn show(core: web::Data<Core>, query: web::Query<LearningQuery>) -> Ap
     }))
 }
 
-fn learned_model(active: &Active) -> LearnedModelAnswer {
+fn learned_model(active: &PlaybookState) -> LearnedModelAnswer {
     let priors = &active.priors;
     let decides = priors.model().map_or(ModelChoice::Bayes, |model| model.scorer().tier());
     let (fallback, choice) = (priors.fallback(), active.playbook.learning.model());
@@ -127,7 +127,7 @@ fn check_names(playbook: &Playbook, query: &LearningQuery) -> Result<(), Problem
     channel.map_or(Ok(()), |channel| Ok(playbook.vocabulary.normalize_channel(&channel).map(drop)?))
 }
 
-fn learned_priors(active: &Active, query: &LearningQuery, limit: usize) -> Vec<LearnedPriorAnswer> {
+fn learned_priors(active: &PlaybookState, query: &LearningQuery, limit: usize) -> Vec<LearnedPriorAnswer> {
     let Some(table) = &active.evidence else { return Vec::new() };
     let asked =
         |wanted: &Option<String>, name: &Name| wanted.as_ref().is_none_or(|wanted| **wanted == **name);

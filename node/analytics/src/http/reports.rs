@@ -7,7 +7,7 @@ use crate::results::query::report_of;
 use crate::results::watch::{days_of, drifts_until};
 use actix_web::{HttpRequest, web};
 use engine::customer::results::ReportKind;
-use learning::active::Active;
+use learning::active::PlaybookState;
 use node_api::experiment::PhaseAnswer;
 use node_api::proposal::PartnerLeadsAnswer;
 use node_api::report::{
@@ -73,7 +73,7 @@ pub async fn report(
 }
 
 /// A holdout is reported as an experiment too, and may have the name of a removed one.
-fn has_phases(active: &Active, id: &str) -> bool {
+fn has_phases(active: &PlaybookState, id: &str) -> bool {
     let is_holdout = active.playbook.holdouts.iter().any(|holdout| *holdout.id == *id);
     active.phases.for_experiment(id).last().is_some_and(|phase| phase.ended_at.is_none() || !is_holdout)
 }
@@ -81,7 +81,7 @@ fn has_phases(active: &Active, id: &str) -> bool {
 /// One phase of an experiment, with the arms and the success metric that it had.
 async fn phase_report(
     core: &Core,
-    active: &Active,
+    active: &PlaybookState,
     id: &str,
     query: &ResultsQuery,
 ) -> Result<ResultsAnswer, Problem> {

@@ -8,7 +8,7 @@ use super::sample::{Backlog, Entry, Stratum};
 use super::{apart, trials};
 use crate::counting::progress::{Progress, for_each_row};
 use engine::customer::results::LATE_OUTCOME_MS;
-use learning::active::Active;
+use learning::active::PlaybookState;
 use learning::interactions::accumulate;
 use learning::regression::Sums;
 use learning::sampling::batch_size;
@@ -112,7 +112,7 @@ impl Accumulated {
     pub async fn advance(
         &mut self,
         store: &dyn Store,
-        active: &Active,
+        active: &PlaybookState,
         now: Timestamp,
     ) -> Result<bool, StoreError> {
         let playbook = &*active.playbook;
@@ -154,7 +154,7 @@ impl Accumulated {
         &mut self,
         store: &dyn Store,
         entries: &[Entry],
-        active: &Active,
+        active: &PlaybookState,
         size: usize,
     ) -> Result<(), StoreError> {
         let examples = Examples::default().read(store, entries, &active.playbook).await?;

@@ -7,7 +7,7 @@ use super::sample::{Entry, Pointer, Stratum};
 use super::sources::{LOOKUPS_AT_ONCE, Sampled, sources_of};
 use engine::decision::examples::ScoredExample;
 use futures_util::future::try_join_all;
-use learning::active::Active;
+use learning::active::PlaybookState;
 use learning::sampling::{TAGS_MAX, oversampling};
 use learning::training::ChallengerChecks;
 use learning::{OfferModel, TrainingExample};
@@ -105,7 +105,7 @@ impl Examples {
         &mut self,
         store: &dyn Store,
         examples: &[Example],
-        (active, models): (&Active, &[Arc<OfferModel>]),
+        (active, models): (&PlaybookState, &[Arc<OfferModel>]),
         gates: &mut ChallengerChecks,
     ) -> Result<Vec<TrainingExample>, StoreError> {
         let learned_at = active.interactions.as_ref().map(|table| table.body.learned_at);
@@ -158,7 +158,7 @@ impl Examples {
 pub async fn read_batch(
     store: &dyn Store,
     examples: &[Example],
-    active: &Active,
+    active: &PlaybookState,
 ) -> Result<Vec<TrainingExample>, StoreError> {
     Examples::default()
         .training_examples(store, examples, (active, &[]), &mut ChallengerChecks::new(None))
@@ -179,7 +179,7 @@ async fn follow(
 async fn read_example(
     store: &dyn Store,
     example: &Example,
-    active: &Active,
+    active: &PlaybookState,
     models: &[Arc<OfferModel>],
 ) -> Result<Option<ScoredExample>, StoreError> {
     let Some((customer, row)) = logged(store, &example.customer, &example.decision_id).await? else {

@@ -8,7 +8,7 @@ use super::news::{DecidedFact, OfferNews, logged, news_of, turn_at};
 use super::sample::{Entry, Stratum};
 use super::sources::LOOKUPS_AT_ONCE;
 use futures_util::future::try_join_all;
-use learning::active::Active;
+use learning::active::PlaybookState;
 use learning::central::{CentralPolicy, Occasion, STEPS_MIN};
 use learning::sampling::TAGS_MAX;
 use playbook::base::customer_id::CustomerId;
@@ -59,7 +59,7 @@ impl Histories {
         &mut self,
         store: &dyn Store,
         entries: &[Entry],
-        active: &Active,
+        active: &PlaybookState,
     ) -> Result<(), StoreError> {
         let pointers =
             entries.iter().map(|entry| entry.pointer).filter(|one| one.stratum == Stratum::Histories);
@@ -129,7 +129,7 @@ impl Histories {
     pub async fn learn(
         &mut self,
         store: &dyn Store,
-        active: &Active,
+        active: &PlaybookState,
         now: Timestamp,
     ) -> Result<Option<CentralPolicy>, StoreError> {
         self.forget_old(now);
@@ -164,7 +164,11 @@ impl Histories {
         self.steps = self.followed.values().map(VecDeque::len).sum();
     }
 
-    async fn read(&self, store: &dyn Store, active: &Active) -> Result<Vec<Vec<Occasion>>, StoreError> {
+    async fn read(
+        &self,
+        store: &dyn Store,
+        active: &PlaybookState,
+    ) -> Result<Vec<Vec<Occasion>>, StoreError> {
         let (mut histories, mut tags) = (Vec::new(), 0);
         for ((_, customer), steps) in &self.followed {
             let (mut rows, active) = (Vec::new(), active.clone());

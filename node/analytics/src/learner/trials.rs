@@ -8,7 +8,7 @@ use super::sample::{Entry, Pointer};
 use super::sources::{LOOKUPS_AT_ONCE, trials_of};
 use engine::customer::results::LATE_OUTCOME_MS;
 use futures_util::future::try_join_all;
-use learning::active::Active;
+use learning::active::PlaybookState;
 use learning::sampling::TAGS_MAX;
 use learning::uplift::{EffectModel, TrialExample};
 use playbook::base::customer_id::CustomerId;
@@ -38,7 +38,7 @@ impl Trials {
         &mut self,
         store: &dyn Store,
         entries: &[Entry],
-        active: &Active,
+        active: &PlaybookState,
         now: Timestamp,
     ) -> Result<Option<EffectModel>, StoreError> {
         let entries: Vec<Entry> =

@@ -8,7 +8,7 @@ use actors::serving::evidence::load_evidence_table;
 use engine::customer::fact::decode;
 use engine::decision::backtest::{Backtest, BacktestResult};
 use engine::decision::log::LoggedDecision;
-use learning::active::Active;
+use learning::active::PlaybookState;
 use learning::tiers::Scorer;
 use learning::{EvidenceTable, InteractionTable};
 use node_runtime::consumer::{Checkpoint, Consumer};
@@ -76,7 +76,7 @@ struct DecisionFact {
 
 /// Replays logged decisions under both playbooks. Calls `on_batch` with the size of each completed batch.
 pub(crate) async fn replay(
-    [baseline, candidate]: [Active; 2],
+    [baseline, candidate]: [PlaybookState; 2],
     span: DecisionSpan,
     store: &dyn Store,
     on_batch: impl Fn(u64),

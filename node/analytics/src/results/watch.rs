@@ -11,7 +11,7 @@ use crate::results::report::{Filter, Reported, Span, add_up};
 use crate::results::rows::{activity_of, groups_of};
 use crate::results::summary::worse_figure;
 use engine::customer::results::ReportKind;
-use learning::active::Active;
+use learning::active::PlaybookState;
 use node_api::report::{DriftAnswer, GroupAnswer, ResultWord};
 use node_delivery::gateway::holds::{HoldError, HoldRegistry};
 use node_runtime::jobs::Job;
@@ -115,7 +115,7 @@ pub async fn days_of(
 pub async fn stop_decided(
     store: &dyn Store,
     (node, holds): (&NodeState, &HoldRegistry),
-    active: &Active,
+    active: &PlaybookState,
     now: Timestamp,
 ) -> Result<(), HoldError> {
     for outdated in active.holds.iter().filter(|hold| active.phases.is_outdated_stop(hold)) {
@@ -150,7 +150,7 @@ pub async fn stop_decided(
 pub async fn reason_to_stop(
     store: &dyn Store,
     experiment: &Experiment,
-    active: &Active,
+    active: &PlaybookState,
 ) -> Result<Option<String>, StoreError> {
     let (kind, id) = (ReportKind::Experiment, &*experiment.id);
     let days =

@@ -3,7 +3,7 @@
 use super::backtest_run::{DecisionSpan, replay};
 use crate::http::backtest::report;
 use engine::decision::comparison::{PlaybookComparison, TopOfferSums};
-use learning::active::Active;
+use learning::active::PlaybookState;
 use node_api::backtest::OfferShift;
 use node_api::scan::ScanPage;
 use node_api::what_if::{
@@ -51,7 +51,7 @@ pub struct WhatIf {
 pub async fn start(
     core: Arc<Core>,
     owner: &str,
-    both: [Active; 2],
+    both: [PlaybookState; 2],
     rounding: Rounding,
 ) -> Result<Task<WhatIf>, Problem> {
     let results = WhatIfAnswer { baseline: Name::clone(&both[0].playbook.id), ..WhatIfAnswer::default() };
@@ -73,7 +73,7 @@ pub fn answer(task: Task<WhatIf>) -> WhatIfAnswer {
 async fn run(
     core: &Core,
     output: &Mutex<WhatIf>,
-    both: [Active; 2],
+    both: [PlaybookState; 2],
     rounding: Rounding,
 ) -> Result<(), Problem> {
     let (now, began) = ((core.clock)(), Instant::now());

@@ -51,8 +51,10 @@ fn place(n: i64) -> FactPlace {
 }
 
 fn impression(n: i64) -> OutcomeChange {
-    let impression =
-        Impression { silent_at: Some(Impression::silent_at(time(n), DAY_MS)), ..Impression::default() };
+    let impression = Impression {
+        window_closes_at: Some(Impression::rounded_window_end(time(n), DAY_MS)),
+        ..Impression::default()
+    };
     OutcomeChange {
         offer: OFFERS[n as usize % 2].into(),
         channel: "app".into(),

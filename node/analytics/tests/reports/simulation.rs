@@ -5,7 +5,7 @@
 
 use crate::tenant::{Person, Random, Tenant, active, day, group, long_runs};
 use engine::customer::results::ReportKind;
-use learning::active::Active;
+use learning::active::PlaybookState;
 use node_analytics::results::kpis::{KpisBy, figures};
 use node_api::report::{KpiAnswer, ResultWord, ResultsQuery};
 use playbook::Value;
@@ -49,7 +49,7 @@ enum Step {
 /// One simulated tenant, and what the simulation itself knows to have happened.
 struct World {
     tenant: Tenant,
-    playbooks: [Active; 2],
+    playbooks: [PlaybookState; 2],
     random: Random,
     /// For each planted effect: how likely the treatment causes the outcome.
     strengths: [f64; 4],

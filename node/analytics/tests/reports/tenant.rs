@@ -12,7 +12,7 @@ use engine::customer::Customer;
 use engine::customer::fact::encode;
 use engine::customer::results::ReportKind;
 use engine::decision::log::LoggedDecision;
-use learning::active::Active;
+use learning::active::PlaybookState;
 use node_analytics::counting::{delta::Submission, merger::Merger, progress::Progress};
 use node_analytics::results::kpis::{KpisBy, figures};
 use node_analytics::results::overview::overview_of;
@@ -42,11 +42,11 @@ pub fn day(day: f64) -> Timestamp {
     Timestamp::from_ms(BEGIN_MS + (day * DAY_MS as f64) as i64)
 }
 
-pub fn active(playbook: &str) -> Active {
+pub fn active(playbook: &str) -> PlaybookState {
     let compiled = compile(&[("playbook.yaml".to_owned(), playbook.to_owned())], &Dictionary::default());
     let compiled = compiled
         .unwrap_or_else(|errors| panic!("{}", String::from_iter(errors.iter().map(|it| format!("{it}\n")))));
-    Active::new(Arc::new(compiled.playbook), day(0.0))
+    PlaybookState::new(Arc::new(compiled.playbook), day(0.0))
 }
 
 pub fn group<'a>(report: &'a ResultsAnswer, id: &str) -> &'a GroupAnswer {
@@ -81,7 +81,7 @@ pub struct Person {
 }
 
 pub struct Tenant {
-    pub active: Active,
+    pub active: PlaybookState,
     pub now: Timestamp,
     pub store: Arc<dyn Store>,
     /// Whether the gateway reports that it has sent a message.

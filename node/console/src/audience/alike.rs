@@ -8,7 +8,7 @@ use crate::sample::Looked;
 use crate::ui::{self, Header};
 use crate::visit::Visit;
 use actix_web::HttpResponse;
-use learning::alike::THESE_MIN;
+use learning::alike::SEEDS_MIN;
 use maud::html;
 use node_api::alike::{AlikeAnswer, AlikeQuestion};
 use node_api::url::encode;
@@ -40,8 +40,8 @@ pub(super) async fn show(visit: Visit) -> Result<HttpResponse, ApiRefusal> {
                 } }
                 (ui::link_button(&builder(alike), "Use as a new audience", "primary"))
             }))
-        } @else if these < THESE_MIN as u64 {
-            @let text = format!("The sample has {} of this audience, and it takes {THESE_MIN}. Widen the conditions.", many(these, "customer"));
+        } @else if these < SEEDS_MIN as u64 {
+            @let text = format!("The sample has {} of this audience, and it takes {SEEDS_MIN}. Widen the conditions.", many(these, "customer"));
             (ui::card("", ui::empty("Too few customers to compare", &text, "")))
         } @else {
             (ui::card("", ui::empty("Nothing sets them apart", "In all other attributes they are like everybody else.", "")))

@@ -8,7 +8,7 @@ pub mod token;
 
 use engine::command::send_and_retry::OutboundMessage;
 use engine::links::{ShortenedUrls, with_links};
-use learning::active::Active;
+use learning::active::PlaybookState;
 use node_runtime::options::NodeOptions;
 use node_runtime::store::secret_key::{self, SecretKey};
 use playbook::Value;
@@ -53,7 +53,7 @@ impl MessageLinks {
     }
 
     /// What a message to a customer leaves with. When the store does not answer it leaves as it is: late is worse than uncounted.
-    pub async fn of(&self, message: &OutboundMessage, active: Option<&Active>) -> WrittenLinks {
+    pub async fn of(&self, message: &OutboundMessage, active: Option<&PlaybookState>) -> WrittenLinks {
         let (Some(base), Some(marks)) = (&self.base, &message.hold_attributes) else {
             return WrittenLinks::default();
         };
@@ -91,7 +91,7 @@ impl MessageLinks {
         &self,
         base: &str,
         message: &OutboundMessage,
-        active: Option<&Active>,
+        active: Option<&PlaybookState>,
         needs_consent: bool,
     ) -> Result<WrittenLinks, StoreError> {
         let Some(stop) = SignedLink::to(message, LinkPurpose::Preferences) else {

@@ -16,7 +16,7 @@ use engine::customer::Customer;
 use engine::customer::fact::{Fact, FactFields, FactKind};
 use engine::customer::journey::Journeys;
 use engine::large_content::expand;
-use learning::active::Active;
+use learning::active::PlaybookState;
 use node_api::journey::preview::{JourneyPreview, JourneyPreviewAnswer, PreviewedStep};
 use node_api::time::Time;
 use node_api::value::to_json;
@@ -70,7 +70,7 @@ pub async fn preview(
         require(&caller, Right::Draft)?;
         let draft = Box::pin(try_edits(&core, &asked.edits)).await?;
         hidden = draft_use(&core, &TagMask::of_request(&request, &core), &draft).await?;
-        active = Active::new(draft.playbook, active.learning_since);
+        active = PlaybookState::new(draft.playbook, active.learning_since);
     }
     active.holds = Arc::default();
     let journey = active.playbook.journeys.get(&asked.journey).cloned().ok_or_else(|| {
@@ -109,7 +109,7 @@ fn test_customer(playbook: &Playbook, journey: &Journey) -> Customer {
 
 struct DryRun {
     asked: JourneyPreview,
-    active: Active,
+    active: PlaybookState,
     journey: Arc<Journey>,
     customer: Box<Customer>,
     now: Timestamp,
@@ -365,7 +365,7 @@ fn record_sent(step: &mut PreviewedStep, at: Timestamp, channel: &Name, content:
     (step.channel, step.content) = (Some(Name::clone(channel)), Some(to_json(content)));
 }
 
-fn turn<'a>(active: &'a Active, now: Timestamp, before: &'a [u8]) -> Turn<'a> {
+fn turn<'a>(active: &'a PlaybookState, now: Timestamp, before: &'a [u8]) -> Turn<'a> {
     Turn { active, now, before, units_left: &[], addresses: None }
 }
 

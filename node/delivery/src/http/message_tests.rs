@@ -18,7 +18,7 @@ use engine::command::send_and_retry::OutboundMessage;
 use engine::customer::Customer;
 use engine::links::{has_unsigned_link, parts_sent, with_signed_link};
 use engine::plain_text::with_plain_text;
-use learning::active::Active;
+use learning::active::PlaybookState;
 use node_api::message_test::{
     BLANK_CUSTOMER, MessagePreview, MessagePreviewAnswer, MessageTest, MessageTestAnswer, NotSent,
     PreviewedMessage, describe_result,
@@ -237,7 +237,7 @@ struct Subject<'a> {
 
 /// Writes messages for one customer, by the active playbook or by an edited one.
 struct Sampler {
-    active: Active,
+    active: PlaybookState,
     /// Private tags that the edits could print.
     hidden: DraftUse,
     customer: Customer,
@@ -258,9 +258,9 @@ impl Sampler {
         if !edits.is_empty() {
             let draft = Box::pin(try_edits(core, edits)).await?;
             hidden = draft_use(core, &TagMask::of_request(request, core), &draft).await?;
-            active = Active {
+            active = PlaybookState {
                 holds: Arc::clone(&active.holds),
-                ..Active::new(draft.playbook, active.learning_since)
+                ..PlaybookState::new(draft.playbook, active.learning_since)
             };
         }
         Ok(Sampler {

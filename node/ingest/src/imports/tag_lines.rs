@@ -5,7 +5,7 @@ use crate::import_relay::ImportFormat;
 use crate::lines::{Line, LineFormat};
 use engine::command::Command;
 use engine::command::tag_row::{TagColumns, TagRow};
-use learning::active::Active;
+use learning::active::PlaybookState;
 use node_api::customer::TagsPatch;
 use node_api::import::{RejectedLine, TagHeader, TagLine};
 use node_api::limits::{SOURCE_BYTES_MAX, check_name, shortened};
@@ -26,7 +26,7 @@ thread_local! {
 /// Lines that set tags. The playbook at the start of the import types `cells`; a turn validates by the one that is active then.
 #[derive(Clone)]
 pub(super) struct TagLines {
-    active: Option<Active>,
+    active: Option<PlaybookState>,
     header: Option<Header>,
     is_at_start: bool,
 }
@@ -41,12 +41,12 @@ struct Header {
 struct Item(#[serde(deserialize_with = "strict::value")] Value);
 
 impl TagLines {
-    pub fn new(active: Option<Active>) -> Self {
+    pub fn new(active: Option<PlaybookState>) -> Self {
         TagLines { active, header: None, is_at_start: true }
     }
 
     /// For lines that another node passes on.
-    pub fn relayed(active: Option<Active>, header: Option<Arc<str>>) -> Result<Self, Problem> {
+    pub fn relayed(active: Option<PlaybookState>, header: Option<Arc<str>>) -> Result<Self, Problem> {
         let header = header.map(|text| Header::read(&text, active.as_ref())).transpose()?;
         Ok(TagLines { active, header, is_at_start: false })
     }
@@ -100,7 +100,7 @@ impl LineFormat for TagLines {
 }
 
 impl Header {
-    fn read(text: &str, active: Option<&Active>) -> Result<Header, Problem> {
+    fn read(text: &str, active: Option<&PlaybookState>) -> Result<Header, Problem> {
         let header = match LAST_HEADER.take().filter(|last| *last.text == *text) {
             Some(last) => last,
             None => Header { text: text.into(), columns: Arc::new(read_columns(text, active)?) },
@@ -110,7 +110,7 @@ impl Header {
     }
 }
 
-fn read_columns(header: &str, active: Option<&Active>) -> Result<TagColumns, Problem> {
+fn read_columns(header: &str, active: Option<&PlaybookState>) -> Result<TagColumns, Problem> {
     let bad = |detail: &str| Problem::bad("bad_request", shortened(format!("the header line: {detail}")));
     let TagHeader { columns, source } =
         strict::object(header.as_bytes(), "").map_err(|error| bad(&error.detail))?;

@@ -9,7 +9,7 @@ use cluster::membership::Phase;
 use cluster::state::Refusal;
 use cluster::view::{Standing, View};
 use engine::decision::Decision;
-use learning::active::{Active, ActivePlaybook};
+use learning::active::{ActivePlaybook, PlaybookState};
 use learning::scoring_time::SCORING_MAX;
 use learning::tiers::TierFault;
 use learning::{EvidenceTable, InteractionTable};
@@ -70,7 +70,7 @@ impl NodeState {
     }
 
     /// Activates a playbook from the next turn on. The first activation lets the node serve customers.
-    pub fn activate_playbook(&self, next: Active) {
+    pub fn activate_playbook(&self, next: PlaybookState) {
         let is_new = self.playbook().is_none_or(|before| before.playbook.id != next.playbook.id);
         for found in next.playbook.unknown_name_warnings.iter().filter(|_| is_new) {
             warn!(playbook = %next.playbook.id, rule = found.message, fix = found.fix, "a rule may protect nobody");
@@ -79,7 +79,7 @@ impl NodeState {
         match &*region {
             Some(local) => local.playbook.switch(next),
             None => {
-                let playbook = ActivePlaybook::new(Active { holds: self.holds(), ..next });
+                let playbook = ActivePlaybook::new(PlaybookState { holds: self.holds(), ..next });
                 let started = (self.start_region)(playbook.clone());
                 *region = Some(Arc::new(LocalRegion { region: started, playbook }));
                 self.set_playbook_failure(None);
@@ -100,7 +100,7 @@ impl NodeState {
     pub fn hold(&self, holds: Arc<Holds>) {
         *self.holds.write() = Arc::clone(&holds);
         if let Some(local) = self.region() {
-            local.playbook.hold(holds);
+            local.playbook.set_holds(holds);
         }
     }
 
@@ -112,31 +112,31 @@ impl NodeState {
     /// Has decisions go by a table of interactions, from the next turn on.
     pub fn teach(&self, table: &Arc<InteractionTable>) {
         if let Some(local) = self.region() {
-            local.playbook.teach(table, SCORING_MAX);
+            local.playbook.set_models(table, SCORING_MAX);
         }
     }
 
     /// Falls back to the first model tier from the next turn on, because the learned models are unusable.
     pub fn fail_learned(&self, fault: TierFault) {
         if let Some(local) = self.region() {
-            local.playbook.fail(fault);
+            local.playbook.set_fault(fault);
         }
     }
 
     /// The active playbook; `None` before the first.
-    pub fn playbook(&self) -> Option<Active> {
+    pub fn playbook(&self) -> Option<PlaybookState> {
         self.region().map(|local| local.playbook.current())
     }
 
     /// The active playbook, or the reason from [`NodeState::check_ready`] as a call error.
-    pub fn require_playbook(&self) -> Result<Active, CallError> {
+    pub fn require_playbook(&self) -> Result<PlaybookState, CallError> {
         self.playbook().ok_or_else(|| self.why_without_playbook())
     }
 
     /// Has decisions go by a table of outcome counts, from the next turn on.
     pub fn learn(&self, table: &Arc<EvidenceTable>) {
         if let Some(local) = self.region() {
-            local.playbook.learn(table);
+            local.playbook.set_evidence(table);
         }
     }
 

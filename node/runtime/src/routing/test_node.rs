@@ -6,7 +6,7 @@ use actors::serving::options::{Clock, RegionOptions, Uptime};
 use actors::serving::region::Region;
 use cluster::{Epoch, Handle, Lease, NodeId, Placement, ShardCount};
 use compiler::compile::compile;
-use learning::active::Active;
+use learning::active::PlaybookState;
 use playbook::Dictionary;
 use std::sync::Arc;
 use std::time::Duration;
@@ -26,7 +26,7 @@ pub fn serving(store: &Arc<dyn Store>, clock: &Clock, playbook: &str) -> Arc<Nod
     };
     let node = Arc::new(NodeState::new(ownership, Uptime::since(Instant::now()), Box::new(start_region)));
     let compiled = compile(&[("p.yaml".to_owned(), playbook.to_owned())], &Dictionary::default());
-    node.activate_playbook(Active::new(Arc::new(compiled.expect("a playbook").playbook), clock()));
+    node.activate_playbook(PlaybookState::new(Arc::new(compiled.expect("a playbook").playbook), clock()));
     node
 }
 

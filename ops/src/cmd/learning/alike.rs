@@ -5,7 +5,7 @@ use crate::cmd::import::list::read_list;
 use crate::error::Failure;
 use crate::output::{Show, format_count};
 use clap::Args;
-use learning::alike::THESE_MIN;
+use learning::alike::SEEDS_MIN;
 use node_api::alike::{AlikeAnswer, AlikeQuestion, LISTED_MAX};
 use node_tables::fields::RowKind;
 use node_tables::mapping::Mapping;
@@ -41,9 +41,9 @@ fn read_ids(path: &Path) -> Result<Vec<String>, Failure> {
 
 fn render(found: &AlikeAnswer) -> String {
     let these = format_count(found.these);
-    if found.these < THESE_MIN as u64 {
+    if found.these < SEEDS_MIN as u64 {
         return format!(
-            "Too few to compare: {these} were found who have consented to profiling, and {THESE_MIN} are \
+            "Too few to compare: {these} were found who have consented to profiling, and {SEEDS_MIN} are \
              needed. List a rare group with --ids."
         );
     }

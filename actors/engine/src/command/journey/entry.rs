@@ -10,7 +10,7 @@ use crate::command::outcome::{Outcome, Turn};
 use crate::command::{Reply, facts};
 use crate::customer::Customer;
 use crate::customer::journey::{INSTANCES_MAX, JourneyInstance, MissedJourney};
-use learning::active::Active;
+use learning::active::PlaybookState;
 use playbook::arms::is_in_run_control;
 use playbook::base::origin::RunRound;
 use playbook::base::timestamp::Timestamp;
@@ -85,7 +85,7 @@ impl Customer {
     pub fn entry_refusal_code(
         &self,
         entry: &RunEntry,
-        active: &Active,
+        active: &PlaybookState,
         now: Timestamp,
     ) -> Option<&'static str> {
         let Some(journey) = active.playbook.journeys.get(&entry.journey) else { return Some("journey_gone") };

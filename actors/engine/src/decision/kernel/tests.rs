@@ -7,7 +7,7 @@ use crate::command::tags::TagPatch;
 use crate::customer::Customer;
 use crate::decision::{DecisionEnv, Revision, decide};
 use compiler::compile::compile;
-use learning::active::Active;
+use learning::active::PlaybookState;
 use playbook::Dictionary;
 use playbook::base::customer_id::CustomerId;
 use playbook::base::decision_request::{DecisionRequest, Direction};
@@ -15,7 +15,7 @@ use playbook::base::timestamp::Timestamp;
 use playbook::base::value::Value;
 use std::sync::Arc;
 
-fn active(offers: usize) -> Active {
+fn active(offers: usize) -> PlaybookState {
     let mut text = String::from("tags:\n");
     for n in 0..40 {
         text.push_str(&format!("  - {{id: t{n}, type: number}}\n"));
@@ -32,7 +32,7 @@ fn active(offers: usize) -> Active {
         ));
     }
     let compiled = compile(&[("p.yaml".to_owned(), text)], &Dictionary::default()).expect("sound");
-    Active::new(Arc::new(compiled.playbook), Timestamp::from_ms(0))
+    PlaybookState::new(Arc::new(compiled.playbook), Timestamp::from_ms(0))
 }
 
 fn capacities() -> Vec<usize> {

@@ -7,7 +7,7 @@ use engine::customer::snapshot::Snapshot;
 use engine::decision::examples::training_tags;
 use engine::decision::script::external_value;
 use engine::decision::segment::is_member;
-use learning::alike::{Compared, Likeness, THESE_MIN};
+use learning::alike::{LookalikeExample, LookalikeModel, SEEDS_MIN};
 use learning::binary_features::TagTest;
 use node_api::alike::{AlikeAnswer, AlikeQuestion};
 use node_web::access::caller::Caller;
@@ -29,8 +29,8 @@ struct AlikeSearch {
     playbook: Arc<Playbook>,
     segment: Option<Rule>,
     /// Those of a list that the sample has not come to.
-    listed: HashMap<String, Compared>,
-    sampled: Vec<Compared>,
+    listed: HashMap<String, LookalikeExample>,
+    sampled: Vec<LookalikeExample>,
     walked: u64,
 }
 
@@ -56,7 +56,7 @@ pub async fn find(
     for id in ids {
         let Some(mut customer) = stored_customer(&core, id).await? else { continue };
         customer.refresh(&active.playbook, now);
-        let one = search.compared(&customer, now).map(|one| Compared { is_one_of_these: true, ..one });
+        let one = search.compared(&customer, now).map(|one| LookalikeExample { is_seed: true, ..one });
         search.listed.extend(one.map(|one| (customer.id().to_owned(), one)));
     }
     let (search, share) = sample::look(&core, &active.playbook, search, AlikeSearch::note).await?;
@@ -83,7 +83,7 @@ impl AlikeSearch {
         self.sampled.extend(one);
     }
 
-    fn compared(&self, customer: &Customer, now: Timestamp) -> Option<Compared> {
+    fn compared(&self, customer: &Customer, now: Timestamp) -> Option<LookalikeExample> {
         if !customer.consents.permits_profiling(ANY_CHANNEL, &self.playbook.default_bases, now) {
             return None;
         }
@@ -91,26 +91,31 @@ impl AlikeSearch {
         // Else the answer would be the segment itself.
         tags.retain(|(tag, _)| !self.segment.iter().flat_map(Rule::reads_tags).any(|read| read == *tag));
         let belongs = |rule| is_member(rule, customer, &self.playbook, &ANY_CHANNEL.into(), now);
-        Some(Compared { tags, is_one_of_these: self.segment.as_ref().is_some_and(belongs) })
+        Some(LookalikeExample { tags, is_seed: self.segment.as_ref().is_some_and(belongs) })
     }
 
     fn answer(self) -> AlikeAnswer {
         let sampled = self.sampled.len();
-        let people: Vec<Compared> = self.sampled.into_iter().chain(self.listed.into_values()).collect();
-        let these = people.iter().filter(|one| one.is_one_of_these).count();
+        let people: Vec<LookalikeExample> =
+            self.sampled.into_iter().chain(self.listed.into_values()).collect();
+        let these = people.iter().filter(|one| one.is_seed).count();
         let mut answer = AlikeAnswer { these: these as u64, walked: self.walked, ..AlikeAnswer::default() };
-        let Some(found) = (these >= THESE_MIN).then(|| Likeness::find(&people)).flatten() else {
+        let Some(found) = (these >= SEEDS_MIN).then(|| LookalikeModel::find(&people)).flatten() else {
             return answer;
         };
-        for (place, one) in people.iter().enumerate().filter(|(_, one)| found.holds(one)) {
-            answer.overlap += u64::from(one.is_one_of_these);
-            answer.others += u64::from(!one.is_one_of_these);
+        for (place, one) in people.iter().enumerate().filter(|(_, one)| found.matches(one)) {
+            answer.overlap += u64::from(one.is_seed);
+            answer.others += u64::from(!one.is_seed);
             answer.size += u64::from(place < sampled);
         }
         let groups = found
             .groups()
             .map(|group| group.map(|one| in_words(&self.playbook, one)).collect::<Vec<_>>().join("; "));
-        AlikeAnswer { rule: Some(found.rule(&self.playbook.dictionary)), groups: groups.collect(), ..answer }
+        AlikeAnswer {
+            rule: Some(found.to_rule(&self.playbook.dictionary)),
+            groups: groups.collect(),
+            ..answer
+        }
     }
 }
 

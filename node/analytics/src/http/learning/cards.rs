@@ -2,7 +2,7 @@
 
 use actix_web::web;
 use learning::InteractionTable;
-use learning::active::Active;
+use learning::active::PlaybookState;
 use learning::binary_features::BinaryFeature;
 use learning::calibration::Calibration;
 use learning::upper::Report;
@@ -49,7 +49,7 @@ fn tag_ids(playbook: &Playbook, tags: impl Iterator<Item = TagNumber>) -> Vec<Na
     ids.into_iter().map(Name::from).collect()
 }
 
-fn cards(active: &Active) -> Vec<ModelCard> {
+fn cards(active: &PlaybookState) -> Vec<ModelCard> {
     let playbook = &active.playbook;
     let first = ModelCard {
         reads: tag_ids(playbook, playbook.index.affinity.features.iter().map(|feature| feature.tag)),
@@ -72,7 +72,7 @@ fn cards(active: &Active) -> Vec<ModelCard> {
         .collect()
 }
 
-fn tier(active: &Active, tier: ModelChoice, does: &str) -> ModelCard {
+fn tier(active: &PlaybookState, tier: ModelChoice, does: &str) -> ModelCard {
     let decides = active.priors.decides_by(tier);
     let table = active.interactions.as_ref().filter(|_| decides && tier != ModelChoice::Central);
     let calibrated = calibrated(table.map(|table| &table.upper.calibration));
@@ -149,7 +149,7 @@ pub(super) fn left_out(playbook: &Playbook, reads: &[Name], examined: &[TagNumbe
     by_reason.into_iter().map(listed).collect()
 }
 
-fn learned(active: &Active, table: &InteractionTable) -> [Option<ModelCard>; 4] {
+fn learned(active: &PlaybookState, table: &InteractionTable) -> [Option<ModelCard>; 4] {
     let (playbook, body, upper) = (&*active.playbook, &table.body, &table.upper);
     let card = |which, does: &str, features: &[BinaryFeature], learned_from| ModelCard {
         reads: tags_asked(playbook, features),
@@ -204,7 +204,7 @@ fn learned(active: &Active, table: &InteractionTable) -> [Option<ModelCard>; 4] 
     [Some(interactions), touchpoint, trees, central]
 }
 
-fn imported(active: &Active, model: &ImportedModel) -> ModelCard {
+fn imported(active: &PlaybookState, model: &ImportedModel) -> ModelCard {
     let id = Name::clone(&active.playbook.tags[&model.tag].id);
     let gives = model
         .offer
@@ -228,7 +228,7 @@ fn calibrated(calibration: Option<&Calibration>) -> ModelCard {
     let bands = bands.map(|band| CalibrationAnswer {
         outcomes: band.outcomes,
         told: band.predicted,
-        seen: band.seen,
+        seen: band.observed,
     });
     let calibration_error = calibration.and_then(Calibration::error);
     ModelCard { calibration: bands.collect(), calibration_error, ..ModelCard::default() }

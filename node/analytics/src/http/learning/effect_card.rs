@@ -1,7 +1,7 @@
 //! The card of the incremental model.
 
 use super::cards::{comparison, importance, left_out};
-use learning::active::Active;
+use learning::active::PlaybookState;
 use learning::tiers::TierFault;
 use learning::uplift::{EffectModel, OUTCOMES_MIN, TRIALS_MIN};
 use node_api::model::{ModelCard, ModelGate};
@@ -9,7 +9,7 @@ use node_api::time::Time;
 use playbook::Name;
 
 /// `None`: the objective is not incremental.
-pub(super) fn card(active: &Active) -> Option<ModelCard> {
+pub(super) fn card(active: &PlaybookState) -> Option<ModelCard> {
     let playbook = &*active.playbook;
     playbook.objective.window_ms()?;
     let model = active.interactions.as_ref().and_then(|table| table.upper.effects.as_ref());
@@ -48,7 +48,7 @@ pub(super) fn card(active: &Active) -> Option<ModelCard> {
     })
 }
 
-fn state(active: &Active, model: Option<&EffectModel>) -> String {
+fn state(active: &PlaybookState, model: Option<&EffectModel>) -> String {
     let average = model.filter(|model| model.has_enough_trials()).map_or_else(String::new, |model| {
         let ([low, high], currency) = (model.average.interval(), &active.playbook.tenant.currency);
         format!(
