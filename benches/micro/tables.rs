@@ -8,10 +8,10 @@
 mod sample;
 
 use actors::serving::tables::DeltaChain;
-use learning::audience::Impression;
-use learning::challenger::Standing;
+use learning::challenger::ChallengerResult;
 use learning::drift::Drift;
 use learning::forest::Forest;
+use learning::impressions::Impression;
 use learning::schedule::table_is_due;
 use learning::upper::UpperTiers;
 use learning::{EvidenceTable, InteractionTable, OutcomeChange, OutcomeCounts, Outcomes, TrainingExample};
@@ -89,10 +89,12 @@ fn model_bytes(playbook: &Playbook, outcomes: u64) -> usize {
     let training_examples: Vec<TrainingExample> = (0..outcomes).map(example).collect();
     let training_examples: Vec<&TrainingExample> = training_examples.iter().collect();
     let upper = UpperTiers {
-        forest: Some(Forest::learn(&training_examples, &[], &Drift::default())),
+        forest: Some(Forest::train(&training_examples, &[], &Drift::default())),
         ..UpperTiers::default()
     };
-    InteractionTable::learn(&training_examples, outcomes, now, Standing::default(), upper).bytes().len()
+    InteractionTable::train(&training_examples, outcomes, now, ChallengerResult::default(), upper)
+        .bytes()
+        .len()
 }
 
 fn main() {

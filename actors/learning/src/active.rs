@@ -45,8 +45,8 @@ impl PlaybookState {
     /// Starts with the playbook's declared priors and nothing learned.
     pub fn new(playbook: Arc<Playbook>, learning_since: Timestamp) -> Self {
         let effects_fault = playbook.objective.window_ms().map(|_| TierFault::Missing);
-        let learned = LearnedTiers::default().instead_of(None, effects_fault);
-        let priors = Arc::new(PriorTable::written(&playbook).with_learned(learned));
+        let learned = LearnedTiers::default().with_faults(None, effects_fault);
+        let priors = Arc::new(PriorTable::from_playbook(&playbook).with_learned(learned));
         PlaybookState {
             playbook,
             learning_since,
@@ -91,7 +91,7 @@ impl PlaybookState {
     #[must_use]
     pub fn with_evidence(self, evidence: Arc<EvidenceTable>) -> Self {
         let learned = self.priors.learned_tiers().clone();
-        let priors = Arc::new(PriorTable::learned(&self.playbook, &evidence).with_learned(learned));
+        let priors = Arc::new(PriorTable::from_evidence(&self.playbook, &evidence).with_learned(learned));
         PlaybookState { priors, evidence: Some(evidence), ..self }
     }
 
@@ -113,7 +113,7 @@ impl PlaybookState {
         let table = self.interactions.as_ref().filter(|_| self.fault.is_none());
         let choice = self.playbook.learning.model();
         // Trials may mature before any impression has.
-        let scoring = table.filter(|table| table.upper.effects.is_none() || table.body.learned_from > 0);
+        let scoring = table.filter(|table| table.upper.effects.is_none() || table.body.training_size > 0);
         let (scorer, fallback) = Scorer::choose(choice, scoring.map(|table| &**table), self.fault);
         let effects_fault = match table.and_then(|table| table.upper.effects.as_ref()) {
             _ if self.playbook.objective.window_ms().is_none() => None,
@@ -122,7 +122,7 @@ impl PlaybookState {
         };
         let learned = table.map(|table| LearnedTiers::new(&self.playbook, table, scorer)).unwrap_or_default();
         let priors =
-            PriorTable::clone(&self.priors).with_learned(learned.instead_of(fallback, effects_fault));
+            PriorTable::clone(&self.priors).with_learned(learned.with_faults(fallback, effects_fault));
         PlaybookState { priors: Arc::new(priors), ..self }
     }
 }

@@ -1,8 +1,8 @@
 //! Weights training examples by their age, and forgets those from before a change in customers' behaviour.
 //!
-//! A model that is right at all times leaves the same residuals before and after any moment. The moment at which they differ most, in
-//! level or in how far the model's predictions hold, is tested for a structural break (Andrews 1993). Examples from before a break keep
-//! the weight at which their bias equals the variance that they save, so a small change forgets little.
+//! Without drift, a model's residuals are distributed alike before and after any point in time. The point at which they differ most, in
+//! their mean or in their slope on the prediction, is tested for a structural break (Andrews 1993). Examples from before a break are
+//! down-weighted until their bias equals the variance that they save, so a small change discards little data.
 
 use crate::regression::{KEPT_AFTER_CHANGE, Loss, Regression, Row};
 use playbook::base::sort::SharedSort;
@@ -13,21 +13,21 @@ use serde::{Deserialize, Serialize};
 const OLDEST_WEIGHT: f64 = 0.5;
 /// The statistic, chi-squared with two degrees of freedom, that shows a change: high, since each training tests every moment.
 const STATISTIC_MIN: f64 = 28.0;
-/// Examples on each side of a change at least, and their information: that of some ten acceptances.
+/// The minimum examples and Fisher information (about ten acceptances' worth) on each side of a change.
 const SIDE_MIN: (f64, f64) = (50.0, 10.0);
-/// The test sees only what no longer holds, not what is new: the whole squared bias is taken as so many times that.
-const BIAS_TIMES: f64 = 3.0;
-/// Changes that are remembered at most.
+/// The test detects effects that vanished, but not new ones, so the measured squared bias is multiplied by this.
+const BIAS_FACTOR: f64 = 3.0;
+/// Maximum number of stored change points.
 const CHANGES_MAX: usize = 16;
-/// No example weighs less.
+/// The minimum weight that changes leave to an example.
 const WEIGHT_MIN: f64 = 1e-4;
 
 /// The changes that were found, in order of time.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
-pub struct Drift(Vec<Change>);
+pub struct Drift(Vec<ChangePoint>);
 
 #[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize)]
-struct Change {
+struct ChangePoint {
     at: Timestamp,
     /// Multiplies the weight of every earlier example.
     weight: f64,
@@ -47,9 +47,9 @@ struct Side {
 }
 
 impl Drift {
-    /// The last change that accumulated sums have shown.
-    pub(crate) fn since(changed_at: Option<Timestamp>) -> Drift {
-        Drift(changed_at.map(|at| Change { at, weight: KEPT_AFTER_CHANGE }).into_iter().collect())
+    /// A drift with only the last change point that the accumulated sums detected.
+    pub(crate) fn from_last_change(changed_at: Option<Timestamp>) -> Drift {
+        Drift(changed_at.map(|at| ChangePoint { at, weight: KEPT_AFTER_CHANGE }).into_iter().collect())
     }
 
     /// Fits the rows, observed at `times`, with weights for their age, and again if they show a new change. Also returns the changes.
@@ -73,17 +73,17 @@ impl Drift {
         (Regression::fit(&weighted(&drift), loss), drift)
     }
 
-    /// The weight for its age of each of the examples that were observed at these times.
+    /// The age weight of the example observed at each of `times`.
     pub fn weights(&self, times: &[Timestamp]) -> Vec<f64> {
         let (Some(oldest), Some(newest)) = (times.iter().min(), times.iter().max()) else {
             return Vec::new();
         };
         let age = |at: Timestamp| newest.since_ms(at) as f64 / newest.since_ms(*oldest).max(1) as f64;
-        times.iter().map(|at| OLDEST_WEIGHT.powf(age(*at)) * self.kept(*at)).collect()
+        times.iter().map(|at| OLDEST_WEIGHT.powf(age(*at)) * self.retained_weight(*at)).collect()
     }
 
-    /// How much of an example the changes since have left.
-    pub fn kept(&self, at: Timestamp) -> f64 {
+    /// The weight that an example from `at` retains after all later changes.
+    pub fn retained_weight(&self, at: Timestamp) -> f64 {
         self.0
             .iter()
             .filter(|change| at < change.at)
@@ -110,28 +110,29 @@ fn find_change(
     since: Option<Timestamp>,
     model: &Regression,
     loss: Loss,
-) -> Option<Change> {
-    let residual = |at: usize| loss.residual(rows[at].target, model.held_out[at]);
-    let sum =
-        |of: &dyn Fn(usize) -> f64| (0..rows.len()).map(|at| rows[at].weight.powi(2) * of(at)).sum::<f64>();
+) -> Option<ChangePoint> {
+    let residual = |ix: usize| loss.residual(rows[ix].target, model.held_out[ix]);
+    let sum = |term: &dyn Fn(usize) -> f64| {
+        (0..rows.len()).map(|ix| rows[ix].weight.powi(2) * term(ix)).sum::<f64>()
+    };
     // Everything is measured in units of the noise.
-    let variance = (sum(&|at| residual(at).0.powi(2)) / sum(&|at| residual(at).1)).max(1e-12);
+    let variance = (sum(&|ix| residual(ix).0.powi(2)) / sum(&|ix| residual(ix).1)).max(1e-12);
     let unit = if loss == Loss::Squared { variance.sqrt() } else { 1.0 };
     let dispersion = variance / (unit * unit);
     let mean_weight = rows.iter().map(|row| row.weight).sum::<f64>() / rows.len() as f64;
-    let add = |side: &mut Side, at: usize, sign: f64| {
-        let ((residual, curvature), weight) = (residual(at), rows[at].weight / mean_weight);
-        let (x, signed) = (model.held_out[at] / unit, sign * weight);
+    let add = |side: &mut Side, ix: usize, sign: f64| {
+        let ((residual, curvature), weight) = (residual(ix), rows[ix].weight / mean_weight);
+        let (x, signed) = (model.held_out[ix] / unit, sign * weight);
         side.count += sign;
         side.weight += signed;
         side.information.iter_mut().zip([1.0, x, x * x]).for_each(|(sum, x)| *sum += signed * curvature * x);
         side.score.iter_mut().zip([1.0, x]).for_each(|(sum, x)| *sum += signed * residual / unit * x);
         side.noise += signed * weight * curvature * dispersion;
     };
-    let mut order: Vec<usize> = (0..rows.len()).filter(|at| Some(times[*at]) >= since).collect();
-    order.shared_sort_by_key(|at| times[*at]);
+    let mut order: Vec<usize> = (0..rows.len()).filter(|ix| Some(times[*ix]) >= since).collect();
+    order.shared_sort_by_key(|ix| times[*ix]);
     let (mut before, mut after) = (Side::default(), Side::default());
-    order.iter().for_each(|at| add(&mut after, *at, 1.0));
+    order.iter().for_each(|ix| add(&mut after, *ix, 1.0));
     let mut best = (STATISTIC_MIN, None);
     for pair in order.windows(2) {
         add(&mut before, pair[0], 1.0);
@@ -141,9 +142,9 @@ fn find_change(
         }
         let (statistic, squared_bias) = before.compare(&after);
         if statistic > best.0 {
-            let weight =
-                1.0 / (1.0 + BIAS_TIMES * squared_bias * before.examples() / model.parameters.max(1.0));
-            best = (statistic, Some(Change { at: times[pair[1]], weight }));
+            let weight = 1.0
+                / (1.0 + BIAS_FACTOR * squared_bias * before.effective_size() / model.parameters.max(1.0));
+            best = (statistic, Some(ChangePoint { at: times[pair[1]], weight }));
         }
     }
     best.1
@@ -159,8 +160,8 @@ impl Side {
         self.count >= SIDE_MIN.0 && self.information[0] / self.dispersion() >= SIDE_MIN.1
     }
 
-    /// As many examples of equal weight would be worth as much.
-    fn examples(&self) -> f64 {
+    /// The effective sample size.
+    fn effective_size(&self) -> f64 {
         self.weight / self.dispersion()
     }
 

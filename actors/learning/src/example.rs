@@ -9,27 +9,26 @@ use playbook::{TagNumber, TagValue};
 pub struct TrainingExample {
     /// A hash of the customer's id.
     pub customer: u64,
-    /// What was shown first.
+    /// The top recommendation.
     pub offer: Name,
     pub family: Name,
     pub group: Name,
-    /// Where.
     pub channel: Name,
     /// The log-odds by the playbook alone: its prior and affinities.
     pub prior_logit: f64,
-    /// What may be learned from, sorted by number.
+    /// The tags that models may use, sorted by number.
     pub tags: Vec<(TagNumber, TagValue)>,
     /// The acceptance probability that the decision predicted.
     pub predicted: f64,
-    /// With which probability it was shown first.
+    /// The probability with which the offer was shown first.
     pub shown_probability: f64,
     /// The value of an acceptance.
     pub value: f64,
-    /// Whether the customer took it.
+    /// The label.
     pub accepted: bool,
     /// Its sampling weight, scaled so that the examples of one fit average 1.
     pub weight: f64,
-    /// What sampling has added to its log-odds. Regression offsets by this, which loses less information than weighting.
+    /// The log-odds shift caused by sampling. Regression uses it as an offset, which loses less information than weighting.
     pub oversampling: f64,
     /// When the decision was taken.
     pub at: Timestamp,

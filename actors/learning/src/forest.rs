@@ -16,19 +16,19 @@ use smallvec::SmallVec;
 use std::collections::BTreeMap;
 
 const TREES: usize = 50;
-/// Features beside the relevant ones at most: those that split customers most evenly.
-const OTHERS_MAX: usize = 64;
-const GROWTH: TreeParams =
+/// Maximum features added to the relevant ones, chosen by how evenly they split customers.
+const EXTRA_FEATURES_MAX: usize = 64;
+const TREE_PARAMS: TreeParams =
     TreeParams { depth: 4, learning_rate: 0.25, ridge: 2.0, child_weight_min: 2.0, gain_min: 0.0 };
 
 /// A binary feature of an offer.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub enum OfferFeature {
-    /// Whether it is of this group.
+    /// The offer is in this group.
     Group(Name),
-    /// Whether it is of this family.
+    /// The offer is in this family.
     Family(Name),
-    /// Whether it is this one.
+    /// The offer has this id.
     Offer(Name),
 }
 
@@ -37,61 +37,66 @@ pub enum OfferFeature {
 pub struct Forest {
     /// The customer features.
     pub features: Vec<BinaryFeature>,
-    /// The offer features, numbered after those.
+    /// The offer features, numbered after the customer features.
     offers: Vec<OfferFeature>,
     trees: Vec<Tree>,
-    /// Outcomes that it was learned from.
-    pub learned_from: u64,
+    /// The number of training examples.
+    #[serde(rename = "learned_from")]
+    pub training_size: u64,
 }
 
 /// The indices of an offer's active features.
 pub type OfferFeatures = SmallVec<[u16; 3]>;
 
 impl Forest {
-    /// Learns from the features that are known to be relevant, and from some others, which may matter only together.
-    pub fn learn(
+    /// Trains on the features known to be relevant, plus some that may matter only in combination.
+    pub fn train(
         training_examples: &[&TrainingExample],
         relevant: &[BinaryFeature],
         drift: &Drift,
     ) -> Forest {
-        let known: Vec<_> =
+        let inputs: Vec<_> =
             training_examples.iter().map(|example| (Some(&example.channel), &example.tags[..])).collect();
-        let others = derive_features(&known, OTHERS_MAX).into_iter().filter(|one| !relevant.contains(one));
+        let extra = derive_features(&inputs, EXTRA_FEATURES_MAX)
+            .into_iter()
+            .filter(|feature| !relevant.contains(feature));
         let mut features: Vec<BinaryFeature> =
-            relevant.iter().cloned().chain(others).take(FEATURES_MAX).collect();
+            relevant.iter().cloned().chain(extra).take(FEATURES_MAX).collect();
         features.shared_sort_by_key(BinaryFeature::tag);
-        let ages = drift.weights(&training_examples.iter().map(|example| example.at).collect::<Vec<_>>());
+        let age_weights =
+            drift.weights(&training_examples.iter().map(|example| example.at).collect::<Vec<_>>());
         let mut counts: BTreeMap<OfferFeature, usize> = BTreeMap::new();
         for example in training_examples {
             for feature in features_of(&example.offer, &example.family, &example.group) {
                 *counts.entry(feature).or_default() += 1;
             }
         }
-        let mut most: Vec<(OfferFeature, usize)> = counts.into_iter().collect();
-        most.shared_sort_by(|a, b| b.1.cmp(&a.1).then_with(|| a.0.cmp(&b.0)));
-        most.truncate(FEATURE_SET_MAX - features.len());
-        let offers: Vec<OfferFeature> = most.into_iter().map(|(feature, _)| feature).collect();
+        let mut by_frequency: Vec<(OfferFeature, usize)> = counts.into_iter().collect();
+        by_frequency.shared_sort_by(|a, b| b.1.cmp(&a.1).then_with(|| a.0.cmp(&b.0)));
+        by_frequency.truncate(FEATURE_SET_MAX - features.len());
+        let offers: Vec<OfferFeature> = by_frequency.into_iter().map(|(feature, _)| feature).collect();
         let mut forest =
-            Forest { features, offers, trees: Vec::new(), learned_from: training_examples.len() as u64 };
-        let mut of_offer: BTreeMap<Name, OfferFeatures> = BTreeMap::new();
+            Forest { features, offers, trees: Vec::new(), training_size: training_examples.len() as u64 };
+        let mut features_by_offer: BTreeMap<Name, OfferFeatures> = BTreeMap::new();
         let row = |example: &&TrainingExample| {
-            let held = active_features_of(&forest.features, &example.channel, &example.tags).into_iter();
-            let of_offer = of_offer.entry(Name::clone(&example.offer));
-            let of_offer = of_offer
-                .or_insert_with(|| forest.features_for(&example.offer, &example.family, &example.group));
-            held.chain(of_offer.iter().copied()).collect()
+            let active = active_features_of(&forest.features, &example.channel, &example.tags).into_iter();
+            let slot = features_by_offer.entry(Name::clone(&example.offer));
+            let offer_features =
+                slot.or_insert_with(|| forest.features_for(&example.offer, &example.family, &example.group));
+            active.chain(offer_features.iter().copied()).collect()
         };
         let rows: Vec<FeatureSet> = training_examples.iter().map(row).collect();
         let mut logits: Vec<f64> = training_examples.iter().map(|example| example.prior_logit).collect();
         for _ in 0..TREES {
-            let rest = |((example, logit), age): ((&&TrainingExample, &f64), &f64)| {
+            let residual = |((example, logit), age_weight): ((&&TrainingExample, &f64), &f64)| {
                 let predicted = 1.0 / (1.0 + (-logit).exp());
                 let slope = f64::from(u8::from(example.accepted)) - predicted;
-                let weight = example.weight * age;
+                let weight = example.weight * age_weight;
                 Residual { slope: weight * slope, curvature: weight * predicted * (1.0 - predicted) }
             };
-            let rest: Vec<Residual> = training_examples.iter().zip(&logits).zip(&ages).map(rest).collect();
-            let tree = Tree::grow(&rows, &rest, forest.feature_count(), GROWTH);
+            let residuals: Vec<Residual> =
+                training_examples.iter().zip(&logits).zip(&age_weights).map(residual).collect();
+            let tree = Tree::grow(&rows, &residuals, forest.feature_count(), TREE_PARAMS);
             rows.iter().zip(&mut logits).for_each(|(row, logit)| *logit += tree.predict(row));
             forest.trees.push(tree);
         }
@@ -103,9 +108,9 @@ impl Forest {
     }
 
     fn features_for(&self, offer: &Name, family: &Name, group: &Name) -> OfferFeatures {
-        let number = |feature| self.offers.iter().position(|one| *one == feature);
-        let asked = features_of(offer, family, group).into_iter().filter_map(number);
-        asked.map(|place| (self.features.len() + place) as u16).collect()
+        let index_of = |feature| self.offers.iter().position(|other| *other == feature);
+        let indices = features_of(offer, family, group).into_iter().filter_map(index_of);
+        indices.map(|index| (self.features.len() + index) as u16).collect()
     }
 
     /// An offer's active features.
@@ -113,30 +118,30 @@ impl Forest {
         self.features_for(&offer.id, &offer.family, &offer.group)
     }
 
-    /// What is added to the log-odds for a customer and an offer.
-    pub fn value(&self, feature_set: &FeatureSet) -> f64 {
+    /// The log-odds shift for a customer and an offer.
+    pub fn predict(&self, feature_set: &FeatureSet) -> f64 {
         self.trees.iter().map(|tree| tree.predict(feature_set)).sum()
     }
 
-    /// The same as contributions: calls `each` with every customer feature on the path and its share.
+    /// Decomposes the prediction: calls `visit` with every customer feature on the path and its share.
     /// Returns the remainder: the intercept and the offer's share.
-    pub fn parts(&self, feature_set: &FeatureSet, mut each: impl FnMut(&BinaryFeature, f64)) -> f64 {
-        let mut start = 0.0;
+    pub fn contributions(&self, feature_set: &FeatureSet, mut visit: impl FnMut(&BinaryFeature, f64)) -> f64 {
+        let mut remainder = 0.0;
         for tree in &self.trees {
-            let mut of_offer = 0.0;
-            let all = tree.contributions(feature_set, |feature, part| {
+            let mut offer_share = 0.0;
+            let root_value = tree.contributions(feature_set, |feature, share| {
                 match self.features.get(usize::from(feature)) {
-                    Some(one) => each(one, part),
-                    None => of_offer += part,
+                    Some(feature) => visit(feature, share),
+                    None => offer_share += share,
                 }
             });
-            start += all + of_offer;
+            remainder += root_value + offer_share;
         }
-        start
+        remainder
     }
 
-    /// Whether a table that came from a store can be used.
-    pub fn is_sound(&self) -> bool {
+    /// Validates a forest that was read from the store.
+    pub fn is_valid(&self) -> bool {
         let feature_count = self.feature_count();
         feature_count <= FEATURE_SET_MAX && self.trees.iter().all(|tree| tree.is_valid(feature_count))
     }
@@ -161,29 +166,31 @@ mod tests {
     fn trees_predict_preferences_from_interacting_tags() {
         let example = |n: usize| {
             let (young, prepaid, offer) = (n & 1 == 1, n & 2 == 2, ["a", "b"][n >> 2 & 1]);
-            let likes = if young && prepaid { "a" } else { "b" };
+            let preferred = if young && prepaid { "a" } else { "b" };
             TrainingExample {
                 offer: offer.into(),
                 channel: "app".into(),
                 prior_logit: -1.0,
                 tags: vec![(TagNumber(1), TagValue::Bool(young)), (TagNumber(2), TagValue::Bool(prepaid))],
-                accepted: (offer == likes) != (n / 8).is_multiple_of(10),
+                accepted: (offer == preferred) != (n / 8).is_multiple_of(10),
                 ..TrainingExample::default()
             }
         };
         let training_examples: Vec<TrainingExample> = (0..1_600).map(example).collect();
-        let forest = Forest::learn(&training_examples.iter().collect::<Vec<_>>(), &[], &Drift::default());
-        assert!(forest.is_sound());
-        for one in &training_examples[..8] {
-            let tag = |tag: TagNumber| one.tags.get(tag.0 as usize - 1).map(|one| &one.1);
-            let held = active_features(&forest.features, "app", tag).into_iter();
-            let of_offer = forest.features_for(&one.offer, &one.family, &one.group);
-            let feature_set: FeatureSet = held.chain(of_offer).collect();
-            let mut of_customer = 0.0;
-            let logit =
-                one.prior_logit + forest.parts(&feature_set, |_, part| of_customer += part) + of_customer;
-            let (predicted, expected) = (1.0 / (1.0 + (-logit).exp()), if one.accepted { 0.1 } else { 0.9 });
-            // The first eight are the odd ones out of ten.
+        let forest = Forest::train(&training_examples.iter().collect::<Vec<_>>(), &[], &Drift::default());
+        assert!(forest.is_valid());
+        for example in &training_examples[..8] {
+            let tag = |tag: TagNumber| example.tags.get(tag.0 as usize - 1).map(|pair| &pair.1);
+            let customer_features = active_features(&forest.features, "app", tag).into_iter();
+            let offer_features = forest.features_for(&example.offer, &example.family, &example.group);
+            let feature_set: FeatureSet = customer_features.chain(offer_features).collect();
+            let mut customer_effect = 0.0;
+            let logit = example.prior_logit
+                + forest.contributions(&feature_set, |_, contribution| customer_effect += contribution)
+                + customer_effect;
+            let (predicted, expected) =
+                (1.0 / (1.0 + (-logit).exp()), if example.accepted { 0.1 } else { 0.9 });
+            // The first eight examples are among the 10 % with a flipped label.
             assert!((predicted - expected).abs() < 0.04, "{predicted} for {expected}");
         }
     }

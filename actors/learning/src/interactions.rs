@@ -1,11 +1,11 @@
 //! The second model tier as an immutable, content-addressed table of interactions between tags and offers.
 //!
-//! A table is fitted to the sample until there are accumulated sums. Decisions log its id so that they can be replayed. For scoring, see
-//! [`crate::offer_model`].
+//! A table is fitted to the sample until the online regression has enough data. Decisions log its id so that they can be replayed. For
+//! scoring, see [`crate::offer_model`].
 
 use crate::TrainingExample;
 use crate::binary_features::{BinaryFeature, active_features_of};
-use crate::challenger::Standing;
+use crate::challenger::ChallengerResult;
 use crate::drift::Drift;
 use crate::regression::{Linear, Loss, Regression, Row, Sums};
 use crate::table::content_id;
@@ -18,60 +18,62 @@ use playbook::base::value::Name;
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 
-/// Offers with weights of their own at most; of more, those that were shown most often.
+/// Maximum offers with their own weights. Beyond that, the most often shown are kept.
 const OFFERS_MAX: usize = 2_048;
-/// Features times offers of an accumulated model at most: about a byte each in a table.
+/// Maximum features times offers in an accumulated model. Each weight takes about a byte in a table.
 const WEIGHTS_MAX: usize = 1_000_000;
-/// Features of an accumulated model at most: those of 512 numbers.
+/// Maximum features of an accumulated model, enough for 512 numeric tags.
 const ACCUMULATED_FEATURES_MAX: usize = 4_096;
-/// Weights are kept in thousandths: a table is small, and the same on every machine.
-const STEPS: f64 = 1_000.0;
-/// Outcomes in a channel before it gets weights of its own.
+/// Weights are stored in thousandths, which keeps tables small and identical on every machine.
+const FIXED_POINT_SCALE: f64 = 1_000.0;
+/// Minimum outcomes for a channel to get its own weights.
 const TOUCHPOINT_MIN: usize = 500;
 
 /// A table of weights.
 #[derive(Clone, Debug, PartialEq)]
 pub struct InteractionTable {
     id: Name,
-    /// What it holds.
     pub body: InteractionBody,
     /// The higher tiers, encoded after the weights.
     pub upper: UpperTiers,
     bytes: Vec<u8>,
 }
 
-/// What a table holds. Weights are log-odds in thousandths.
+/// The contents of a table. Weights are log-odds in thousandths.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct InteractionBody {
     /// Its input features.
     pub features: Vec<BinaryFeature>,
-    /// Added for every offer.
-    pub start: i32,
-    /// By feature, added for every offer.
+    /// The intercept shared by all offers.
+    #[serde(rename = "start")]
+    pub intercept: i32,
+    /// The weights shared by all offers, by feature.
     pub shared: Vec<i16>,
     /// By offer: an intercept, and a weight for each feature.
     pub offers: BTreeMap<Name, (i32, Vec<i16>)>,
     /// The total number of matured outcomes so far.
     pub outcomes: u64,
-    /// Outcomes that it was learned from: the latest.
-    pub learned_from: u64,
-    /// When it was learned.
+    /// The number of most recent outcomes used for training.
+    #[serde(rename = "learned_from")]
+    pub training_size: u64,
+    /// The training time.
     pub learned_at: Timestamp,
     /// The result of its check against the base tier.
-    pub standing: Standing,
+    #[serde(rename = "standing")]
+    pub check_result: ChallengerResult,
 }
 
 impl InteractionTable {
-    /// Learns the weights alone. A node learns all tiers, by [`Training`](crate::training::Training).
-    pub fn learn(
+    /// Trains only the weights. A node trains all tiers with [`Training`](crate::training::Training).
+    pub fn train(
         training_examples: &[&TrainingExample],
         outcomes: u64,
         now: Timestamp,
-        standing: Standing,
+        check_result: ChallengerResult,
         upper: UpperTiers,
     ) -> InteractionTable {
         let (body, upper) = fit(training_examples, None, outcomes, now, upper);
-        InteractionTable::freeze(InteractionBody { standing, ..body }, upper)
+        InteractionTable::freeze(InteractionBody { check_result, ..body }, upper)
     }
 
     /// Encodes the weights and the higher tiers as an immutable table.
@@ -83,21 +85,21 @@ impl InteractionTable {
         InteractionTable { id: content_id(&bytes), body, upper, bytes }
     }
 
-    /// Reads a table and checks that it is the one its id says.
+    /// Decodes a table and verifies its content hash.
     ///
     /// # Errors
-    /// [`Unreadable`] when it is damaged, another one, or of a newer version.
-    pub fn read(wanted: &str, bytes: &[u8]) -> Result<InteractionTable, Unreadable> {
+    /// [`Unreadable`] if it is corrupt, has another id, or is of a newer version.
+    pub fn read(expected_id: &str, bytes: &[u8]) -> Result<InteractionTable, Unreadable> {
         let id = content_id(bytes);
-        if *id != *wanted {
-            let detail = format!("{wanted} was asked for, this is {id}");
+        if *id != *expected_id {
+            let detail = format!("{expected_id} was asked for, this is {id}");
             return Err(Unreadable::new("table of interactions", detail));
         }
         let mut input = msgpack::Reader::new(bytes);
         let body = InteractionBody::deserialize(&mut input)
             .map_err(|error| Unreadable::new("table of interactions", error))?;
-        let of_all = |weights: &Vec<i16>| weights.len() == body.features.len();
-        if !of_all(&body.shared) || !body.offers.values().all(|(_, own)| of_all(own)) {
+        let is_complete = |weights: &Vec<i16>| weights.len() == body.features.len();
+        if !is_complete(&body.shared) || !body.offers.values().all(|(_, weights)| is_complete(weights)) {
             return Err(Unreadable::new("table of interactions", "it lacks weights"));
         }
         // Higher tiers written by a newer release are ignored: the weights suffice to decide.
@@ -113,25 +115,24 @@ impl InteractionTable {
         &self.id
     }
 
-    /// The table's bytes.
     pub fn bytes(&self) -> &[u8] {
         &self.bytes
     }
 }
 
-/// Adds a batch of examples to the sums.
-pub fn accumulate(sums: &mut Sums, examples: &[TrainingExample]) {
+/// Adds a batch of examples to the online regression.
+pub fn accumulate(online: &mut Sums, examples: &[TrainingExample]) {
     let Some(at) = examples.iter().map(|example| example.at).max() else { return };
     let rows: Vec<Row<'_>> = examples.iter().map(row).collect();
-    let pools = sums.counts().map(|(pools, _)| pools).chain(rows.iter().map(|row| row.pools));
+    let pools = online.counts().map(|(pools, _)| pools).chain(rows.iter().map(|row| row.pools));
     let offers = pools.map(|[.., offer]| offer).collect::<BTreeSet<_>>().len().min(OFFERS_MAX);
-    sums.add(&rows, at, Loss::Logistic, ACCUMULATED_FEATURES_MAX.min(WEIGHTS_MAX / offers));
+    online.add(&rows, at, Loss::Logistic, ACCUMULATED_FEATURES_MAX.min(WEIGHTS_MAX / offers));
 }
 
 fn row(example: &TrainingExample) -> Row<'_> {
     Row {
         customer: example.customer,
-        known: (Some(&example.channel), &example.tags),
+        inputs: (Some(&example.channel), &example.tags),
         pools: [Some(&example.channel), Some(&example.family), Some(&example.offer)],
         offset: example.prior_logit + example.oversampling,
         target: f64::from(example.accepted),
@@ -139,66 +140,69 @@ fn row(example: &TrainingExample) -> Row<'_> {
     }
 }
 
-/// One regression gives the weights of all offers, pooled by family, and what each channel adds. Goes on from the drift of `upper`.
+/// Fits one regression for the weights of all offers, pooled by family, and of each channel. Continues from the drift in `upper`.
 pub(crate) fn fit(
     training_examples: &[&TrainingExample],
-    sums: Option<&Sums>,
+    online: Option<&Sums>,
     outcomes: u64,
     now: Timestamp,
     mut upper: UpperTiers,
 ) -> (InteractionBody, UpperTiers) {
-    // Exploration goes by these counts, so it widens after a change.
+    // Exploration depends on these counts, so it widens after a change.
     let mut counts: BTreeMap<&Name, (f64, &Name)> = BTreeMap::new();
-    let (mut model, drift) = if let Some(sums) = sums {
-        for (pools, rows) in sums.counts() {
+    let (mut model, drift) = if let Some(online) = online {
+        for (pools, rows) in online.counts() {
             let [_, Some(family), Some(offer)] = pools else { continue };
             counts.entry(offer).or_insert((0.0, family)).0 += rows;
         }
-        (sums.model(), Drift::since(sums.changed_at))
+        (online.model(), Drift::from_last_change(online.changed_at))
     } else {
-        let (rows, times): (Vec<_>, Vec<_>) = training_examples.iter().map(|one| (row(one), one.at)).unzip();
+        let (rows, times): (Vec<_>, Vec<_>) =
+            training_examples.iter().map(|example| (row(example), example.at)).unzip();
         let (model, drift) = upper.drift.fit(&rows, &times, Loss::Logistic);
         for example in training_examples {
-            counts.entry(&example.offer).or_insert((0.0, &example.family)).0 += drift.kept(example.at);
+            counts.entry(&example.offer).or_insert((0.0, &example.family)).0 +=
+                drift.retained_weight(example.at);
         }
         (model, drift)
     };
     upper.touchpoints = touchpoints(training_examples, &mut model);
-    let mut most: Vec<_> = counts.into_iter().collect();
-    most.shared_sort_by(|(_, (a, _)), (_, (b, _))| b.total_cmp(a));
-    most.truncate(OFFERS_MAX);
-    most.shared_sort_by_key(|(offer, _)| *offer);
-    let own = |offer: &Name, family: &Name| {
-        let mut own = Linear { start: 0.0, weights: vec![0.0; model.features.len()] };
+    let mut top_offers: Vec<_> = counts.into_iter().collect();
+    top_offers.shared_sort_by(|(_, (a, _)), (_, (b, _))| b.total_cmp(a));
+    top_offers.truncate(OFFERS_MAX);
+    top_offers.shared_sort_by_key(|(offer, _)| *offer);
+    let offer_weights = |offer: &Name, family: &Name| {
+        let mut linear = Linear { intercept: 0.0, weights: vec![0.0; model.features.len()] };
         [model.pools[1].get(family), model.pools[2].get(offer)]
             .into_iter()
             .flatten()
-            .for_each(|it| own.add(it));
-        (Name::clone(offer), stored(&own))
+            .for_each(|pool| linear.add(pool));
+        (Name::clone(offer), quantize(&linear))
     };
-    let offers = most.iter().map(|(offer, (_, family))| own(offer, family)).collect();
-    let (start, shared) = stored(&model.shared);
-    upper.outcomes_of = most.iter().map(|(_, (count, _))| count.round() as u32).collect();
+    let offers = top_offers.iter().map(|(offer, (_, family))| offer_weights(offer, family)).collect();
+    let (intercept, shared) = quantize(&model.shared);
+    upper.outcomes_of = top_offers.iter().map(|(_, (count, _))| count.round() as u32).collect();
     (upper.report.importance, upper.report.examined, upper.drift) = (model.importance, model.examined, drift);
-    let (learned_from, standing) =
-        (sums.map_or(training_examples.len() as u64, |sums| sums.rows), Standing::default());
+    let (learned_from, check_result) =
+        (online.map_or(training_examples.len() as u64, |online| online.rows), ChallengerResult::default());
     let features = model.features;
     (
         InteractionBody {
             features,
-            start,
+            intercept,
             shared,
             offers,
             outcomes,
-            learned_from,
+            training_size: learned_from,
             learned_at: now,
-            standing,
+            check_result,
         },
         upper,
     )
 }
 
-/// What each channel with enough outcomes adds. Its average moves into the shared weights, which have to be right without it.
+/// The weights of each channel with enough outcomes. A channel's mean effect moves into the shared weights, which must be accurate on their
+/// own.
 fn touchpoints(training_examples: &[&TrainingExample], model: &mut Regression) -> BTreeMap<Name, Touchpoint> {
     let mut by_channel: BTreeMap<&Name, Vec<&TrainingExample>> = BTreeMap::new();
     training_examples
@@ -206,36 +210,38 @@ fn touchpoints(training_examples: &[&TrainingExample], model: &mut Regression) -
         .for_each(|example| by_channel.entry(&example.channel).or_default().push(example));
     let mut touchpoints = BTreeMap::new();
     for (channel, training_examples) in by_channel {
-        let mut own = Linear { start: 0.0, weights: vec![0.0; model.features.len()] };
-        model.pools[0].get(channel).into_iter().for_each(|it| own.add(it));
-        if let Some(place) =
-            model.features.iter().position(|it| matches!(it, BinaryFeature::Channel(name) if name == channel))
+        let mut linear = Linear { intercept: 0.0, weights: vec![0.0; model.features.len()] };
+        model.pools[0].get(channel).into_iter().for_each(|pool| linear.add(pool));
+        if let Some(index) = model
+            .features
+            .iter()
+            .position(|feature| matches!(feature, BinaryFeature::Channel(name) if name == channel))
         {
-            let added = |one: &&TrainingExample| {
-                one.weight * own.value(&active_features_of(&model.features, channel, &one.tags))
+            let weighted_effect = |example: &&TrainingExample| {
+                example.weight * linear.value(&active_features_of(&model.features, channel, &example.tags))
             };
-            let mean = training_examples.iter().map(added).sum::<f64>()
-                / training_examples.iter().map(|one| one.weight).sum::<f64>();
-            model.shared.weights[place] += mean;
-            own.start -= mean;
+            let mean = training_examples.iter().map(weighted_effect).sum::<f64>()
+                / training_examples.iter().map(|example| example.weight).sum::<f64>();
+            model.shared.weights[index] += mean;
+            linear.intercept -= mean;
         }
         if training_examples.len() >= TOUCHPOINT_MIN {
-            let (start, weights) = stored(&own);
+            let (intercept, weights) = quantize(&linear);
             touchpoints.insert(
                 Name::clone(channel),
-                Touchpoint { start, weights, outcomes: training_examples.len() as u64 },
+                Touchpoint { start: intercept, weights, outcomes: training_examples.len() as u64 },
             );
         }
     }
     touchpoints
 }
 
-fn stored(linear: &Linear) -> (i32, Vec<i16>) {
-    let weights = linear.weights.iter().map(|weight| (weight * STEPS).round() as i16);
-    ((linear.start * STEPS).round() as i32, weights.collect())
+fn quantize(linear: &Linear) -> (i32, Vec<i16>) {
+    let weights = linear.weights.iter().map(|weight| (weight * FIXED_POINT_SCALE).round() as i16);
+    ((linear.intercept * FIXED_POINT_SCALE).round() as i32, weights.collect())
 }
 
-/// A kept weight as log-odds.
+/// Converts a stored weight to log-odds.
 pub fn log_odds(weight: impl Into<f64>) -> f64 {
-    weight.into() / STEPS
+    weight.into() / FIXED_POINT_SCALE
 }

@@ -1,19 +1,19 @@
 //! Learning from outcomes, as a fallback chain of model tiers.
 //!
-//! In the base tier, outcomes are counted by offer and channel (`counts`, [`audience`]) and frozen into tables (`table`), which
+//! In the base tier, outcomes are counted by offer and channel (`counts`, [`impressions`]) and frozen into tables (`table`), which
 //! update the playbook's priors (`smoothing`, [`priors`]). [`active`] holds the active playbook with its priors; [`lift`]
 //! measures an experiment arm's gain.
 //!
 //! Higher tiers train on individual examples (`example`). Regression ([`regression`], [`drift`], [`interactions`]) and boosted
 //! trees ([`boosting`], [`forest`]) predict acceptance from customer features ([`binary_features`]) and rescore the base tier's best
 //! offers ([`offer_model`]). [`tiers`] selects the highest tier that is accurate ([`challenger`]) and fast ([`scoring_time`]) enough. One
-//! policy weighs long-term effects ([`fitted_q`], [`central`]). [`calibration`] and [`alike`] serve reports. For storage and
+//! policy weighs long-term effects ([`fitted_q`], [`central`]). [`calibration`] and [`lookalike`] serve reports. For storage and
 //! publication, see `actors::serving::evidence`.
 
-pub mod audience;
+pub mod impressions;
 mod counts;
 mod table;
-pub mod difference;
+pub mod delta;
 pub mod schedule;
 pub mod sampling;
 mod example;
@@ -29,7 +29,7 @@ pub mod forest;
 pub mod fitted_q;
 pub mod central;
 pub mod calibration;
-pub mod alike;
+pub mod lookalike;
 pub mod uplift;
 pub mod upper;
 pub mod training;

@@ -20,7 +20,7 @@ use std::sync::Arc;
 /// An intercept, and a weight for each feature.
 #[derive(Clone, Debug, Default, PartialEq)]
 struct WeightRow {
-    start: f64,
+    intercept: f64,
     weights: Box<[f32]>,
 }
 
@@ -29,55 +29,64 @@ struct WeightRow {
 pub struct OfferModel {
     table: Arc<InteractionTable>,
     scorer: Scorer,
-    /// What offers add of their own and share; the first is that of offers nobody knows.
+    /// Shared plus offer-specific weights. The first row is for offers without any data.
     rows: Vec<WeightRow>,
-    /// By place in the playbook: which row.
-    row_of: Box<[u32]>,
-    /// By channel: what it adds for every offer.
+    /// The row of each offer, by offer index.
+    row_by_offer: Box<[u32]>,
+    /// Each channel's weights, which apply to every offer.
     touchpoints: Vec<(Name, WeightRow)>,
     /// By offer index: its features for the trees.
-    of_offers: Box<[OfferFeatures]>,
-    /// By place in the playbook: outcomes of the offer. Empty where the table does not say.
-    outcomes_of: Box<[u32]>,
-    /// The rows and then the touchpoints of a large table. Small ones are summed by feature, as their logged decisions were.
+    offer_features: Box<[OfferFeatures]>,
+    /// The number of outcomes, by offer index. Empty if the table has no such counts.
+    outcomes_by_offer: Box<[u32]>,
+    /// The rows, followed by the touchpoints, of a large table. Small tables are summed by feature, to reproduce their logged decisions.
     sparse: Option<SparseWeights>,
 }
 
 /// A customer's active features.
 #[derive(Clone, Debug, Default)]
 pub struct CustomerFeatures {
-    held: ActiveFeatures,
-    /// The same for trees.
+    active: ActiveFeatures,
+    /// The active features as a bit set, for trees.
     feature_set: FeatureSet,
-    /// The place of what the channel adds.
+    /// The index of the channel in the model's `touchpoints`.
     touchpoint: Option<usize>,
-    /// By tag of the sparse weights, which leave only channels to `held`.
+    /// With sparse weights, the bin of each tag; `active` then holds only channel features.
     bins: Vec<u8>,
 }
 
 impl OfferModel {
-    /// Lays out what a scorer needs of a table for a playbook.
+    /// Lays out the parts of a table that `scorer` needs, for the playbook's offers.
     pub fn new(playbook: &Playbook, table: Arc<InteractionTable>, scorer: Scorer) -> OfferModel {
-        let (rows, row_of) = weight_rows(playbook, &table.body);
-        let added = |touchpoint: &Touchpoint| WeightRow {
-            start: log_odds(touchpoint.start),
+        let (rows, row_by_offer) = weight_rows(playbook, &table.body);
+        let to_row = |touchpoint: &Touchpoint| WeightRow {
+            intercept: log_odds(touchpoint.start),
             weights: touchpoint.weights.iter().map(|weight| log_odds(*weight) as f32).collect(),
         };
         let touchpoints = table.upper.touchpoints.iter().filter(|_| scorer == Scorer::Touchpoint);
         let touchpoints: Vec<_> =
-            touchpoints.map(|(channel, one)| (Name::clone(channel), added(one))).collect();
+            touchpoints.map(|(channel, touchpoint)| (Name::clone(channel), to_row(touchpoint))).collect();
         let forest = table.upper.forest.as_ref().filter(|_| scorer == Scorer::Trees);
-        let of_offers = forest.map_or_else(Box::default, |forest| {
+        let offer_features = forest.map_or_else(Box::default, |forest| {
             playbook.offers.iter().map(|offer| forest.offer_features(offer)).collect()
         });
-        let outcomes_of = outcomes_by_place(playbook, &table);
-        let all = rows.iter().chain(touchpoints.iter().map(|(_, row)| row)).map(|row| &*row.weights);
-        let sparse =
-            (table.body.features.len() > FEATURES_MAX).then(|| SparseWeights::new(&table.body.features, all));
-        OfferModel { sparse, scorer, rows, row_of, touchpoints, of_offers, outcomes_of, table }
+        let outcomes_by_offer = count_outcomes_by_offer(playbook, &table);
+        let all_weights = rows.iter().chain(touchpoints.iter().map(|(_, row)| row)).map(|row| &*row.weights);
+        let sparse = (table.body.features.len() > FEATURES_MAX)
+            .then(|| SparseWeights::new(&table.body.features, all_weights));
+        OfferModel {
+            sparse,
+            scorer,
+            rows,
+            row_by_offer,
+            touchpoints,
+            offer_features,
+            outcomes_by_offer,
+            table,
+        }
     }
 
-    /// The table that it was made of.
+    /// The table that the model was built from.
     pub fn table(&self) -> &Arc<InteractionTable> {
         &self.table
     }
@@ -87,21 +96,22 @@ impl OfferModel {
         self.scorer
     }
 
-    /// Outcomes that it knows of a channel.
+    /// The number of outcomes behind the model's scores in a channel.
     #[inline]
     pub fn outcomes(&self, channel: &str) -> u64 {
-        let touchpoint = || self.table.upper.touchpoints.get(channel).map_or(0, |one| one.outcomes);
+        let touchpoint =
+            || self.table.upper.touchpoints.get(channel).map_or(0, |touchpoint| touchpoint.outcomes);
         if self.scorer == Scorer::Touchpoint { touchpoint() } else { self.table.body.outcomes }
     }
 
-    /// Outcomes that it knows of an offer, if its table says so.
+    /// The number of outcomes of an offer, if the table has such counts.
     #[inline]
     pub fn outcomes_of(&self, offer_ix: usize) -> Option<u32> {
-        self.outcomes_of.get(offer_ix).copied()
+        self.outcomes_by_offer.get(offer_ix).copied()
     }
 
     /// Evaluates the model's features for a customer.
-    pub fn held<'a>(
+    pub fn customer_features<'a>(
         &self,
         channel: &str,
         tag: impl FnMut(TagNumber) -> Option<&'a TagValue>,
@@ -113,15 +123,16 @@ impl OfferModel {
             }
             None => {
                 let features = &self.table.body.features;
-                let (held, bins) = match &self.sparse {
+                let (active, bins) = match &self.sparse {
                     None => (active_features(features, channel, tag), Vec::new()),
                     Some(sparse) => {
-                        let channels = &features[..features.partition_point(|one| one.tag().is_none())];
+                        let channels =
+                            &features[..features.partition_point(|feature| feature.tag().is_none())];
                         (active_features(channels, channel, |_| None), sparse.bins(tag))
                     }
                 };
                 let touchpoint = self.touchpoints.iter().position(|(name, _)| **name == *channel);
-                CustomerFeatures { held, bins, touchpoint, feature_set: FeatureSet::default() }
+                CustomerFeatures { active, bins, touchpoint, feature_set: FeatureSet::default() }
             }
         }
     }
@@ -130,7 +141,7 @@ impl OfferModel {
     pub(super) fn all_active(&self) -> CustomerFeatures {
         let all = |features: &[BinaryFeature]| 0..features.len() as u16;
         CustomerFeatures {
-            held: all(&self.table.body.features).collect(),
+            active: all(&self.table.body.features).collect(),
             feature_set: self
                 .forest()
                 .map_or_else(FeatureSet::default, |forest| all(&forest.features).collect()),
@@ -139,79 +150,94 @@ impl OfferModel {
         }
     }
 
-    /// The log-odds of an acceptance, when the affinities add these terms.
+    /// The log-odds of an acceptance, given the affinities' `terms`.
     pub fn logit(
         &self,
         (offer, offer_ix, channel): (&Offer, usize, &str),
-        held: &CustomerFeatures,
+        customer: &CustomerFeatures,
         terms: impl Iterator<Item = f64>,
     ) -> f64 {
         if let Some(forest) = self.forest() {
-            let start = terms.fold(logit(offer.prior_in(channel)), |sum, term| sum + term);
-            return start + forest.value(&self.feature_set(offer_ix, held));
+            let baseline = terms.fold(logit(offer.prior_in(channel)), |sum, term| sum + term);
+            return baseline + forest.predict(&self.feature_set(offer_ix, customer));
         }
-        let start = self.start(offer, offer_ix, channel, held);
-        let mut logit = terms.fold(start, |sum, term| sum + term);
-        self.weights(offer_ix, held, |_, weight| logit += weight);
+        let baseline = self.baseline_logit(offer, offer_ix, channel, customer);
+        let mut logit = terms.fold(baseline, |sum, term| sum + term);
+        self.for_each_weight(offer_ix, customer, |_, weight| logit += weight);
         logit
     }
 
     /// An offer's baseline log-odds in a channel: the playbook's prior plus the learned customer-independent terms.
-    pub fn start(&self, offer: &Offer, offer_ix: usize, channel: &str, held: &CustomerFeatures) -> f64 {
-        let written = logit(offer.prior_in(channel));
+    pub fn baseline_logit(
+        &self,
+        offer: &Offer,
+        offer_ix: usize,
+        channel: &str,
+        customer: &CustomerFeatures,
+    ) -> f64 {
+        let prior_logit = logit(offer.prior_in(channel));
         if let Some(forest) = self.forest() {
-            let mut of_channel = 0.0;
-            let start = forest.parts(&self.feature_set(offer_ix, held), |one, part| {
-                of_channel += if matches!(one, BinaryFeature::Channel(_)) { part } else { 0.0 };
+            let mut channel_effect = 0.0;
+            let baseline = forest.contributions(&self.feature_set(offer_ix, customer), |feature, share| {
+                channel_effect += if matches!(feature, BinaryFeature::Channel(_)) { share } else { 0.0 };
             });
-            return written + start + of_channel;
+            return prior_logit + baseline + channel_effect;
         }
-        let is_channel =
-            |one: &&u16| matches!(self.table.body.features[usize::from(**one)], BinaryFeature::Channel(_));
-        // Channels stand before all tags.
-        let of_channel = |row: &WeightRow| {
-            let weights = held.held.iter().take_while(is_channel);
-            weights.map(|one| f64::from(row.weights[usize::from(*one)])).sum::<f64>()
+        let is_channel = |feature: &&u16| {
+            matches!(self.table.body.features[usize::from(**feature)], BinaryFeature::Channel(_))
         };
-        let row = &self.rows[self.row_of[offer_ix] as usize];
-        let start = written + row.start + of_channel(row);
-        match held.touchpoint.map(|place| &self.touchpoints[place].1) {
-            Some(touchpoint) => start + touchpoint.start + of_channel(touchpoint),
-            None => start,
+        // Channel features are sorted before all tag features.
+        let channel_effect = |row: &WeightRow| {
+            let weights = customer.active.iter().take_while(is_channel);
+            weights.map(|feature| f64::from(row.weights[usize::from(*feature)])).sum::<f64>()
+        };
+        let row = &self.rows[self.row_by_offer[offer_ix] as usize];
+        let baseline = prior_logit + row.intercept + channel_effect(row);
+        match customer.touchpoint.map(|index| &self.touchpoints[index].1) {
+            Some(touchpoint) => baseline + touchpoint.intercept + channel_effect(touchpoint),
+            None => baseline,
         }
     }
 
-    /// Calls `each` with what every tag adds to the log-odds of an offer.
+    /// Calls `visit` with each tag's contribution to an offer's log-odds.
     pub fn contributions(
         &self,
         offer_ix: usize,
-        held: &CustomerFeatures,
-        mut each: impl FnMut(TagNumber, f64),
+        customer: &CustomerFeatures,
+        mut visit: impl FnMut(TagNumber, f64),
     ) {
-        let Some(forest) = self.forest() else { return self.weights(offer_ix, held, each) };
+        let Some(forest) = self.forest() else { return self.for_each_weight(offer_ix, customer, visit) };
         let mut by_tag: BTreeMap<u32, f64> = BTreeMap::new();
-        forest.parts(&self.feature_set(offer_ix, held), |one, part| {
-            if let BinaryFeature::Tag(tag, _) = one {
-                *by_tag.entry(tag.0).or_default() += part;
+        forest.contributions(&self.feature_set(offer_ix, customer), |feature, share| {
+            if let BinaryFeature::Tag(tag, _) = feature {
+                *by_tag.entry(tag.0).or_default() += share;
             }
         });
-        by_tag.into_iter().for_each(|(tag, part)| each(TagNumber(tag), part));
+        by_tag.into_iter().for_each(|(tag, share)| visit(TagNumber(tag), share));
     }
 
-    fn weights(&self, offer_ix: usize, held: &CustomerFeatures, mut each: impl FnMut(TagNumber, f64)) {
+    fn for_each_weight(
+        &self,
+        offer_ix: usize,
+        customer: &CustomerFeatures,
+        mut visit: impl FnMut(TagNumber, f64),
+    ) {
         if let Some(sparse) = &self.sparse {
-            let rows = [Some(self.row_of[offer_ix] as usize), held.touchpoint.map(|ix| self.rows.len() + ix)];
+            let rows = [
+                Some(self.row_by_offer[offer_ix] as usize),
+                customer.touchpoint.map(|ix| self.rows.len() + ix),
+            ];
             return rows
                 .into_iter()
                 .flatten()
-                .for_each(|row| sparse.contributions(row, &held.bins, &mut each));
+                .for_each(|row| sparse.contributions(row, &customer.bins, &mut visit));
         }
-        let row = &self.rows[self.row_of[offer_ix] as usize];
-        let touchpoint = held.touchpoint.map(|place| &self.touchpoints[place].1.weights);
-        for one in &held.held {
-            if let BinaryFeature::Tag(tag, _) = &self.table.body.features[usize::from(*one)] {
-                let added = touchpoint.map_or(0.0, |weights| weights[usize::from(*one)]);
-                each(*tag, f64::from(row.weights[usize::from(*one)] + added));
+        let row = &self.rows[self.row_by_offer[offer_ix] as usize];
+        let touchpoint = customer.touchpoint.map(|index| &self.touchpoints[index].1.weights);
+        for feature in &customer.active {
+            if let BinaryFeature::Tag(tag, _) = &self.table.body.features[usize::from(*feature)] {
+                let channel_weight = touchpoint.map_or(0.0, |weights| weights[usize::from(*feature)]);
+                visit(*tag, f64::from(row.weights[usize::from(*feature)] + channel_weight));
             }
         }
     }
@@ -221,26 +247,26 @@ impl OfferModel {
         self.table.upper.forest.as_ref().filter(|_| self.scorer == Scorer::Trees)
     }
 
-    fn feature_set(&self, offer_ix: usize, held: &CustomerFeatures) -> FeatureSet {
-        let mut feature_set = held.feature_set;
-        self.of_offers[offer_ix].iter().for_each(|one| feature_set.insert(*one));
+    fn feature_set(&self, offer_ix: usize, customer: &CustomerFeatures) -> FeatureSet {
+        let mut feature_set = customer.feature_set;
+        self.offer_features[offer_ix].iter().for_each(|feature| feature_set.insert(*feature));
         feature_set
     }
 }
 
-fn outcomes_by_place(playbook: &Playbook, table: &InteractionTable) -> Box<[u32]> {
-    let known: BTreeMap<&Name, &u32> = table.body.offers.keys().zip(&table.upper.outcomes_of).collect();
-    let offers = playbook.offers.iter().filter(|_| !known.is_empty());
-    offers.map(|offer| known.get(&offer.id).map_or(0, |count| **count)).collect()
+fn count_outcomes_by_offer(playbook: &Playbook, table: &InteractionTable) -> Box<[u32]> {
+    let counts: BTreeMap<&Name, &u32> = table.body.offers.keys().zip(&table.upper.outcomes_of).collect();
+    let offers = playbook.offers.iter().filter(|_| !counts.is_empty());
+    offers.map(|offer| counts.get(&offer.id).map_or(0, |count| **count)).collect()
 }
 
 /// Rows of weights, and which row each offer of the playbook has.
 fn weight_rows(playbook: &Playbook, body: &InteractionBody) -> (Vec<WeightRow>, Box<[u32]>) {
     let mut rows = vec![row(body, &[])];
-    let (mut known, mut families, mut groups) =
+    let (mut row_by_id, mut families, mut groups) =
         (BTreeMap::new(), BTreeMap::<&Name, Vec<&Name>>::new(), BTreeMap::<&Name, Vec<&Name>>::new());
     for offer in playbook.offers.iter().filter(|offer| body.offers.contains_key(&offer.id)) {
-        known.insert(&offer.id, rows.len() as u32);
+        row_by_id.insert(&offer.id, rows.len() as u32);
         rows.push(row(body, &[&offer.id]));
         families.entry(&offer.family).or_default().push(&offer.id);
         groups.entry(&offer.group).or_default().push(&offer.id);
@@ -255,22 +281,25 @@ fn weight_rows(playbook: &Playbook, body: &InteractionBody) -> (Vec<WeightRow>, 
     let (families, groups) = (mean(&families), mean(&groups));
     let row_of = |offer: &Offer| {
         let related = || families.get(&offer.family).or_else(|| groups.get(&offer.group));
-        known.get(&offer.id).or_else(related).copied().unwrap_or(0)
+        row_by_id.get(&offer.id).or_else(related).copied().unwrap_or(0)
     };
     let row_of = playbook.offers.iter().map(row_of).collect();
     (rows, row_of)
 }
 
-/// What all offers share, and the mean of what these have of their own.
+/// The shared weights plus the mean of the given offers' own weights.
 fn row(body: &InteractionBody, offers: &[&Name]) -> WeightRow {
-    let own: Vec<&(i32, Vec<i16>)> = offers.iter().filter_map(|offer| body.offers.get(*offer)).collect();
-    let part = 1.0 / own.len().max(1) as f64;
-    let start = own.iter().map(|(start, _)| log_odds(*start)).sum::<f64>() * part;
+    let offer_weights: Vec<&(i32, Vec<i16>)> =
+        offers.iter().filter_map(|offer| body.offers.get(*offer)).collect();
+    let share = 1.0 / offer_weights.len().max(1) as f64;
+    let intercept = offer_weights.iter().map(|(intercept, _)| log_odds(*intercept)).sum::<f64>() * share;
     let weight = |(ix, shared): (usize, &i16)| {
-        (log_odds(*shared) + own.iter().map(|(_, weights)| log_odds(weights[ix])).sum::<f64>() * part) as f32
+        (log_odds(*shared)
+            + offer_weights.iter().map(|(_, weights)| log_odds(weights[ix])).sum::<f64>() * share)
+            as f32
     };
     WeightRow {
-        start: log_odds(body.start) + start,
+        intercept: log_odds(body.intercept) + intercept,
         weights: body.shared.iter().enumerate().map(weight).collect(),
     }
 }

@@ -19,8 +19,8 @@ use std::sync::Arc;
 pub struct PriorTable {
     evidence: Option<Name>,
     columns: BTreeMap<Name, Box<[f64]>>,
-    /// For channels that no prior and no evidence names.
-    other: Box<[f64]>,
+    /// The column for channels that have neither a prior nor evidence.
+    default_column: Box<[f64]>,
     learned: LearnedTiers,
 }
 
@@ -29,46 +29,46 @@ pub struct PriorTable {
 pub struct LearnedTiers {
     /// Rescores the best offers; `None`: the base tier decides.
     model: Option<Arc<OfferModel>>,
-    /// The table whose central policy has a say.
+    /// The table whose central policy is in use.
     central: Option<Arc<InteractionTable>>,
     /// The table whose incremental model ranks marketing.
     effects: Option<Arc<InteractionTable>>,
-    /// Why it does not, though the playbook asks for it.
+    /// Why the incremental model is not in use, although the playbook enables it.
     effects_fault: Option<TierFault>,
-    /// How decisions name them.
+    /// The name under which decisions log these tiers.
     name: Option<Name>,
     /// The first tier that was skipped as unhealthy.
     fallback: Option<Fallback>,
 }
 
 impl LearnedTiers {
-    /// Lays out what a table holds for a playbook.
+    /// Prepares a table's tiers for a playbook.
     pub fn new(playbook: &Playbook, table: &Arc<InteractionTable>, scorer: Scorer) -> LearnedTiers {
         let is_learned = scorer != Scorer::Bayes;
-        let steers = playbook.learning.model() == ModelChoice::Central
-            && table.upper.central.as_ref().is_some_and(|policy| policy.leads);
+        let uses_central = playbook.learning.model() == ModelChoice::Central
+            && table.upper.central.as_ref().is_some_and(|policy| policy.passes_check);
         let has_effects = playbook.objective.window_ms().is_some()
             && table.upper.effects.as_ref().is_some_and(|model| model.leads);
         LearnedTiers {
             model: is_learned.then(|| Arc::new(OfferModel::new(playbook, Arc::clone(table), scorer))),
-            central: steers.then(|| Arc::clone(table)),
+            central: uses_central.then(|| Arc::clone(table)),
             effects: has_effects.then(|| Arc::clone(table)),
             effects_fault: None,
-            name: (is_learned || steers || has_effects).then(|| scorer.name(table.id())),
+            name: (is_learned || uses_central || has_effects).then(|| scorer.name(table.id())),
             fallback: None,
         }
     }
 
     /// Records the tier that was skipped as unhealthy, and the incremental model's fault.
     #[must_use]
-    pub fn instead_of(self, fallback: Option<Fallback>, effects_fault: Option<TierFault>) -> LearnedTiers {
+    pub fn with_faults(self, fallback: Option<Fallback>, effects_fault: Option<TierFault>) -> LearnedTiers {
         LearnedTiers { fallback, effects_fault, ..self }
     }
 }
 
 impl PriorTable {
-    /// The playbook's priors as they are written.
-    pub fn written(playbook: &Playbook) -> PriorTable {
+    /// The playbook's declared priors.
+    pub fn from_playbook(playbook: &Playbook) -> PriorTable {
         let offers = &playbook.offers;
         let channels: BTreeSet<&Name> =
             offers.iter().flat_map(|offer| &offer.prior).map(|(channel, _)| channel).collect();
@@ -76,21 +76,22 @@ impl PriorTable {
         PriorTable {
             evidence: None,
             columns: channels.into_iter().map(|channel| (Name::clone(channel), column(channel))).collect(),
-            other: offers.iter().map(|offer| logit(offer.prior_default)).collect(),
+            default_column: offers.iter().map(|offer| logit(offer.prior_default)).collect(),
             learned: LearnedTiers::default(),
         }
     }
 
-    /// The playbook's priors, moved by evidence if the playbook learns. Evidence of offers it does not have is left out.
-    pub fn learned(playbook: &Playbook, table: &EvidenceTable) -> PriorTable {
-        let mut priors = PriorTable::written(playbook);
+    /// The playbook's priors, updated by evidence if learning is enabled. Evidence for unknown offers is ignored.
+    pub fn from_evidence(playbook: &Playbook, table: &EvidenceTable) -> PriorTable {
+        let mut priors = PriorTable::from_playbook(playbook);
         let Some(strength) = playbook.learning.strength().filter(|_| !table.counts().is_empty()) else {
             return priors;
         };
-        for (offer, channel, seen) in table.counts().pairs() {
+        for (offer, channel, counts) in table.counts().pairs() {
             let Some(ix) = playbook.offer_ix(offer) else { continue };
-            let column = priors.columns.entry(Name::clone(channel)).or_insert_with(|| priors.other.clone());
-            column[ix] = learned_logit(playbook.offers[ix].prior_in(channel), strength, seen);
+            let column =
+                priors.columns.entry(Name::clone(channel)).or_insert_with(|| priors.default_column.clone());
+            column[ix] = learned_logit(playbook.offers[ix].prior_in(channel), strength, counts);
         }
         priors.evidence = Some(Name::clone(table.id()));
         priors
@@ -112,14 +113,14 @@ impl PriorTable {
     }
 
     /// Whether a tier is in use. One tier scores, and the central policy may apply on top.
-    pub fn decides_by(&self, tier: ModelChoice) -> bool {
+    pub fn uses_tier(&self, tier: ModelChoice) -> bool {
         match tier {
             ModelChoice::Central => self.central().is_some(),
             _ => tier == self.model().map_or(ModelChoice::Bayes, |model| model.scorer().tier()),
         }
     }
 
-    /// The central policy, if it has a say.
+    /// The central policy, if it is in use.
     #[inline]
     pub fn central(&self) -> Option<&CentralPolicy> {
         self.learned.central.as_ref()?.upper.central.as_ref()
@@ -131,17 +132,17 @@ impl PriorTable {
         self.learned.effects.as_ref()?.upper.effects.as_ref()
     }
 
-    /// Why it does not, though the playbook asks for it.
+    /// Why the incremental model is not in use, although the playbook enables it.
     pub fn effects_fault(&self) -> Option<TierFault> {
         self.learned.effects_fault
     }
 
-    /// The models that would decide and what is wrong with them, as decisions log it.
+    /// The skipped models and their faults, as decisions log them.
     pub fn fallback_text(&self) -> Option<Name> {
         let effects =
             self.effects_fault().map(|fault| Name::from(format!("incremental is {}", fault.word())));
-        let both = effects.into_iter().chain(self.fallback().map(Fallback::text));
-        both.reduce(|one, other| format!("{one}, {other}").into())
+        let reasons = effects.into_iter().chain(self.fallback().map(Fallback::text));
+        reasons.reduce(|first, second| format!("{first}, {second}").into())
     }
 
     /// The name under which decisions log the learned tiers; `None`: only the base tier is used.
@@ -155,16 +156,16 @@ impl PriorTable {
         self.learned.fallback
     }
 
-    /// The evidence that moved them; `None`: they are as written.
+    /// The id of the evidence table that updated the priors, or `None` if they are as declared.
     #[inline]
     pub fn evidence(&self) -> Option<&Name> {
         self.evidence.as_ref()
     }
 
-    /// One channel's priors, by the offer's place in the playbook.
+    /// One channel's priors, by offer index.
     #[inline]
     pub fn column(&self, channel: &str) -> &[f64] {
-        self.columns.get(channel).unwrap_or(&self.other)
+        self.columns.get(channel).unwrap_or(&self.default_column)
     }
 
     /// The prior's log-odds of the offer at `offer_ix` of the playbook.

@@ -21,7 +21,7 @@ use playbook::base::value::Name;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
-/// What is predicted.
+/// The loss function, which determines what is predicted.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Loss {
     /// The log-odds of a target that is 0 or 1.
@@ -39,12 +39,12 @@ pub struct Row<'a> {
     /// A hash of the customer's id.
     pub customer: u64,
     /// The channel and the tags.
-    pub known: FeatureInputs<'a>,
-    /// Whose effects it shares.
+    pub inputs: FeatureInputs<'a>,
+    /// The pools whose effects apply to this row.
     pub pools: Pools<'a>,
     /// The prediction before anything is learned.
     pub offset: f64,
-    /// What was observed.
+    /// The observed value.
     pub target: f64,
     /// Its sampling weight, on any scale.
     pub weight: f64,
@@ -53,8 +53,8 @@ pub struct Row<'a> {
 /// A linear function of features.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub struct Linear {
-    /// The intercept.
-    pub start: f64,
+    #[serde(rename = "start")]
+    pub intercept: f64,
     /// By feature; empty where there is only an intercept.
     pub weights: Vec<f64>,
 }
@@ -64,15 +64,15 @@ pub struct Linear {
 pub struct Regression {
     /// The selected features: channels first, then by tag.
     pub features: Vec<BinaryFeature>,
-    /// For all rows.
+    /// The terms shared by all rows.
     pub shared: Linear,
-    /// What each pool adds. A coarse pool is left out if it holds all rows, or the same as a finer one.
+    /// Each pool's additional terms. A coarse pool is omitted if it holds all rows, or the same rows as a finer one.
     pub pools: [BTreeMap<Name, Linear>; 3],
     /// Each selected tag's share of the variance that tags explain, largest first.
     pub importance: Vec<(TagNumber, f64)>,
     /// The tags that were candidates: enough rows have them, and they vary.
     pub examined: Vec<TagNumber>,
-    /// By row: approximately what would be predicted had the row been left out, with its offset.
+    /// Each row's approximate leave-one-out prediction, including its offset.
     pub held_out: Vec<f64>,
     /// The effective number of parameters.
     pub parameters: f64,
@@ -91,19 +91,20 @@ impl Regression {
             .iter()
             .zip(pools)
             .filter_map(|(level, name)| level.get(name?))
-            .for_each(|own| sum.add(own));
+            .for_each(|pool| sum.add(pool));
         sum
     }
 }
 
 impl Linear {
-    /// Its value for a customer who has these features.
-    pub fn value(&self, held: &[u16]) -> f64 {
-        self.start + held.iter().filter_map(|one| self.weights.get(usize::from(*one))).sum::<f64>()
+    /// Evaluates the function for the given active features.
+    pub fn value(&self, active: &[u16]) -> f64 {
+        self.intercept
+            + active.iter().filter_map(|feature| self.weights.get(usize::from(*feature))).sum::<f64>()
     }
 
     pub(crate) fn add(&mut self, other: &Linear) {
-        self.start += other.start;
+        self.intercept += other.intercept;
         self.weights.iter_mut().zip(&other.weights).for_each(|(sum, weight)| *sum += weight);
     }
 }

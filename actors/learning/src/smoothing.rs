@@ -6,7 +6,7 @@
 //! prior is the one that predicts `rate` together with their affinities, so their effect is not counted twice. Without evidence
 //! it equals the configured prior.
 
-use crate::audience::ImpressionStats;
+use crate::impressions::ImpressionStats;
 use crate::{Outcomes, PairCounts};
 use playbook::affinity::logit;
 
@@ -22,8 +22,8 @@ pub fn smoothed(expected: f64, strength: f64, seen: Outcomes) -> f64 {
 
 /// The log-odds of the learned prior.
 pub fn learned_logit(prior: f64, strength: f64, counts: PairCounts<'_>) -> f64 {
-    let PairCounts { outcomes, audience } = counts;
-    let Some(audience) = audience else { return logit(smoothed(prior, strength, outcomes)) };
+    let PairCounts { outcomes, stats } = counts;
+    let Some(audience) = stats else { return logit(smoothed(prior, strength, outcomes)) };
     let customers = audience.two_point_distribution(outcomes.shown());
     let expected = |prior: f64| predicted_rate(prior, customers);
     let written = logit(prior);
@@ -54,7 +54,7 @@ fn predicted_rate(prior: f64, customers: [(f64, f64); 2]) -> f64 {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::audience::Impression;
+    use crate::impressions::Impression;
     use playbook::base::timestamp::Timestamp;
     use proptest::prelude::*;
 
@@ -89,8 +89,7 @@ mod tests {
                 shown,
                 accepted,
             );
-            let counts =
-                PairCounts { outcomes: Outcomes::new(shown, 0, accepted), audience: Some(&audience) };
+            let counts = PairCounts { outcomes: Outcomes::new(shown, 0, accepted), stats: Some(&audience) };
             predicted(learned_logit(0.1, 200.0, counts), 1.5)
         };
         assert!((learned(200, 100) - 0.416_2).abs() < 1e-4, "{}", learned(200, 100));
@@ -108,7 +107,7 @@ mod tests {
                 awaited.1,
             );
             let outcomes = Outcomes::new(100 + awaited.0, 0, 10 + awaited.1);
-            let counts = PairCounts { outcomes, audience: Some(&audience) };
+            let counts = PairCounts { outcomes, stats: Some(&audience) };
             predicted(learned_logit(0.1, 100.0, counts), 0.0)
         };
         assert!((rate((500, 0)) - 0.1).abs() < 1e-6, "nobody has answered yet: {}", rate((500, 0)));
@@ -126,7 +125,7 @@ mod tests {
             audience.add(Impression { logit_shift: lean, window_closes_at: None, ..Impression::default() }, some, 0);
             audience.add(Impression { logit_shift: other, window_closes_at: None, ..Impression::default() }, shown - some, 0);
             let outcomes = Outcomes::new(shown, 0, (rate * shown as f64) as i64);
-            let learned = learned_logit(prior, 200.0, PairCounts { outcomes, audience: Some(&audience) });
+            let learned = learned_logit(prior, 200.0, PairCounts { outcomes, stats: Some(&audience) });
             let mean = share * predicted(learned, lean) + (1.0 - share) * predicted(learned, other);
             prop_assert!((mean - rate).abs() < 0.01, "{mean} for {rate}");
         }

@@ -60,7 +60,7 @@ pub fn content_id(bytes: &[u8]) -> Name {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::audience::Impression;
+    use crate::impressions::Impression;
     use crate::{OutcomeChange, Outcomes};
 
     fn counts(shown: i64) -> OutcomeCounts {

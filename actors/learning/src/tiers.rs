@@ -102,14 +102,14 @@ impl Scorer {
             ModelChoice::Central => {
                 let (scorer, below) = Scorer::choose(ModelChoice::Auto, Some(table), None);
                 let fault = upper.central.as_ref().map_or(Some(TierFault::Missing), |policy| {
-                    (!policy.leads).then_some(TierFault::Drifting)
+                    (!policy.passes_check).then_some(TierFault::Drifting)
                 });
                 (scorer, below.or(fault.map(|fault| Fallback { tier: choice, fault })))
             }
             ModelChoice::Touchpoint => or_below(has_touchpoints, Scorer::Touchpoint),
             ModelChoice::Trees => or_below(has_trees, Scorer::Trees),
             ModelChoice::Interactions | ModelChoice::Bayes => (Scorer::Interactions, None),
-            ModelChoice::Auto if !table.body.standing.leads => {
+            ModelChoice::Auto if !table.body.check_result.passes_check => {
                 let scorer = if upper.standings.trees && has_trees { Scorer::Trees } else { Scorer::Bayes };
                 (scorer, Some(Fallback { tier: ModelChoice::Interactions, fault: TierFault::Drifting }))
             }

@@ -63,11 +63,11 @@ impl Training<'_> {
         // Once examples leave the sample, its size no longer shows how many are new.
         let size = all.len() as u64;
         let is_fresh = |forest: &Forest| {
-            let news = size.saturating_sub(forest.learned_from);
+            let news = size.saturating_sub(forest.training_size);
             !has_changed
                 && outcomes <= size
                 && news > 0
-                && (news as f64) < forest.learned_from as f64 * NEWS_PART
+                && (news as f64) < forest.training_size as f64 * NEWS_PART
         };
         let mut relevant = body.features.clone();
         if relevant.len() > FEATURES_MAX {
@@ -76,7 +76,7 @@ impl Training<'_> {
         }
         upper.forest = match before.and_then(|table| table.upper.forest.as_ref()) {
             Some(forest) if is_fresh(forest) || size < TREES_MIN => Some(forest.clone()),
-            _ => (size >= TREES_MIN).then(|| Forest::learn(&all, &relevant, &upper.drift)),
+            _ => (size >= TREES_MIN).then(|| Forest::train(&all, &relevant, &upper.drift)),
         };
         let changed_at = upper.drift.changed_at();
         let recent = || training_examples.iter().filter(|one| Some(one.at) >= changed_at);
@@ -86,13 +86,13 @@ impl Training<'_> {
         upper.calibration = Calibration::from_examples(recent());
         upper.calibration_of =
             playbook.models.iter().filter_map(|model| model.offer.as_ref()).map(of_offer).collect();
-        let (touchpoint, trees) = (checks.touchpoint.standing(), checks.trees.standing());
-        body.standing = checks.interactions.standing();
+        let (touchpoint, trees) = (checks.touchpoint.result(), checks.trees.result());
+        body.check_result = checks.interactions.result();
         upper.standings = UpperStandings {
-            touchpoint: touchpoint.leads,
-            trees: trees.leads,
-            touchpoint_gain: (touchpoint.judged, touchpoint.gain),
-            trees_gain: (trees.judged, trees.gain),
+            touchpoint: touchpoint.passes_check,
+            trees: trees.passes_check,
+            touchpoint_gain: (touchpoint.evaluated, touchpoint.gain),
+            trees_gain: (trees.evaluated, trees.gain),
         };
         upper.report.accuracies =
             [&checks.interactions, &checks.touchpoint, &checks.trees].map(ChallengerCheck::accuracy);
@@ -105,7 +105,9 @@ impl ChallengerChecks {
     pub fn new(table: Option<&InteractionTable>) -> ChallengerChecks {
         let upper = table.map_or_else(UpperStandings::default, |table| table.upper.standings);
         ChallengerChecks {
-            interactions: ChallengerCheck::new(table.is_none_or(|table| table.body.standing.leads)),
+            interactions: ChallengerCheck::new(
+                table.is_none_or(|table| table.body.check_result.passes_check),
+            ),
             touchpoint: ChallengerCheck::new(upper.touchpoint),
             trees: ChallengerCheck::new(upper.trees),
         }
@@ -114,10 +116,10 @@ impl ChallengerChecks {
     /// Takes an example, with what `bayes` and the tiers of [`lay_out`] predicted for it.
     pub fn judge(&mut self, example: &TrainingExample, bayes: f64, learned: &[f64]) {
         let [interactions, touchpoint, rest @ ..] = learned else { return };
-        self.interactions.judge(example, bayes, *interactions);
-        self.touchpoint.judge(example, *interactions, *touchpoint);
+        self.interactions.record(example, bayes, *interactions);
+        self.touchpoint.record(example, *interactions, *touchpoint);
         if let [trees] = rest {
-            self.trees.judge(example, bayes, *trees);
+            self.trees.record(example, bayes, *trees);
         }
     }
 }

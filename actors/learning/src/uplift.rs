@@ -269,7 +269,7 @@ fn relevant_tags(trials: &[TrialExample], rows: &[usize], weights: &[f64]) -> Ve
     let (treated, untreated) = (Name::from("treated"), Name::from("untreated"));
     let rows = rows.iter().map(|row| (&trials[*row], &weights[*row])).map(|(one, weight)| Row {
         customer: one.customer,
-        known: (None, &one.tags[..]),
+        inputs: (None, &one.tags[..]),
         pools: match one.is_treated {
             true => [Some(&treated), Some(&one.pools[0]), Some(&one.pools[1])],
             false => [Some(&untreated), None, None],

@@ -79,8 +79,8 @@ impl UpperTiers {
     /// Whether stored tiers are valid for this number of features.
     pub fn is_sound(&self, feature_count: usize) -> bool {
         self.touchpoints.values().all(|touchpoint| touchpoint.weights.len() == feature_count)
-            && self.forest.as_ref().is_none_or(Forest::is_sound)
-            && self.central.as_ref().is_none_or(CentralPolicy::is_sound)
+            && self.forest.as_ref().is_none_or(Forest::is_valid)
+            && self.central.as_ref().is_none_or(CentralPolicy::is_valid)
             && self.effects.as_ref().is_none_or(EffectModel::is_sound)
     }
 }

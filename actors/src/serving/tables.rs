@@ -3,7 +3,7 @@
 //! A record per day lists the tables that its decisions may reference. When those decisions expire, the tables that no later day
 //! lists are deleted. Tables from earlier releases are unlisted and are kept.
 
-use learning::difference::{base_of, difference, whole};
+use learning::delta::{apply_delta, base_of, encode_delta};
 use playbook::base::timestamp::{DAY_MS, Timestamp};
 use playbook::base::value::Name;
 use std::collections::BTreeSet;
@@ -49,7 +49,7 @@ impl DeltaChain {
                 latest.ids.len() < CHAIN_LENGTH_MAX && now.since_ms(latest.stored_at) < DAY_MS
             };
             let latest = self.latest.as_ref().filter(is_usable_base);
-            let delta = latest.map(|latest| (latest, difference(&latest.ids[0], &latest.bytes, bytes)));
+            let delta = latest.map(|latest| (latest, encode_delta(&latest.ids[0], &latest.bytes, bytes)));
             let delta = delta.filter(|(_, delta)| delta.len() < bytes.len() / 2);
             ids.push(Name::clone(id));
             ids.extend(delta.iter().flat_map(|(latest, _)| latest.ids.iter().cloned()));
@@ -110,7 +110,7 @@ pub async fn read_with_base(
     }
     let mut table = stored.to_vec();
     for delta in deltas.iter().rev() {
-        table = whole(&table, delta).map_err(|error| StoreError::Corrupt(error.to_string()))?;
+        table = apply_delta(&table, delta).map_err(|error| StoreError::Corrupt(error.to_string()))?;
     }
     Ok(Some(table))
 }

@@ -189,7 +189,7 @@ fn a_decision_to_wait_replays_to_the_same_bytes() {
         decision_id: logged.decision.decision_id.clone(),
         learning_since: logged.learning_since,
         units_left: logged.units_left.clone(),
-        priors: Arc::new(PriorTable::written(playbook)),
+        priors: Arc::new(PriorTable::from_playbook(playbook)),
         holds: Arc::default(),
         address: None,
         revision: Revision::active(),

@@ -5,8 +5,8 @@ use crate::fixture::{Subject, playbook_of};
 use crate::tiers::draw;
 use learning::InteractionTable;
 use learning::active::PlaybookState;
-use learning::central::{CentralPolicy, Occasion};
-use learning::challenger::Standing;
+use learning::central::{CentralPolicy, OutboundDecision};
+use learning::challenger::ChallengerResult;
 use learning::tiers::TierFault;
 use learning::upper::UpperTiers;
 use playbook::Timestamp;
@@ -33,7 +33,7 @@ fn somebody(n: usize, active: &PlaybookState) -> Subject {
 }
 
 /// Histories of customers who take an offer with the first chance, and with the second when they got one the time before.
-fn play(active: &PlaybookState, customers: usize, chances: [f64; 2]) -> Vec<Vec<Occasion>> {
+fn play(active: &PlaybookState, customers: usize, chances: [f64; 2]) -> Vec<Vec<OutboundDecision>> {
     let history = |n| {
         let (mut subject, mut is_tired) = (somebody(n, active), false);
         let step = |step: usize| {
@@ -63,8 +63,8 @@ fn taught(chances: [f64; 2]) -> PlaybookState {
     let histories = play(&world("central", "marketing", 0.6), 200, chances);
     let pairs = histories.iter().flat_map(|own| own.windows(2)).map(|two| (&two[0], Some(&two[1])));
     let upper =
-        UpperTiers { central: CentralPolicy::learn(pairs.collect(), BEGINNING), ..UpperTiers::default() };
-    let table = InteractionTable::learn(&[], 0, BEGINNING, Standing::default(), upper);
+        UpperTiers { central: CentralPolicy::train(pairs.collect(), BEGINNING), ..UpperTiers::default() };
+    let table = InteractionTable::train(&[], 0, BEGINNING, ChallengerResult::default(), upper);
     world("central", "marketing", 0.0).with_models(Arc::new(table))
 }
 

@@ -9,7 +9,7 @@ use engine::customer::fact;
 use engine::customer::plans::{CancelledPlan, LedgerEntry};
 use engine::customer::section::SectionFormat;
 use engine::customer::trace::{Trace, TraceEvent, row_with_steps};
-use learning::difference::difference;
+use learning::delta::encode_delta;
 use learning::{InteractionTable, OutcomeChange, OutcomeCounts, Outcomes};
 use playbook::Timestamp;
 use playbook::base::decision_request::{DecisionRequest, Direction};
@@ -91,11 +91,11 @@ fn models(now: Timestamp) -> Vec<(&'static str, Vec<u8>)> {
         outcomes: Outcomes::new(3, 2, 1),
         impression: Default::default(),
     });
-    let model = InteractionTable::learn(&[], 7, now, Default::default(), Default::default());
+    let model = InteractionTable::train(&[], 7, now, Default::default(), Default::default());
     vec![
         ("outcome counts", counts.encode()),
         ("model", model.bytes().to_vec()),
-        ("model difference", difference("base", &[1; 64], &[[1; 64], [2; 64]].concat())),
+        ("model difference", encode_delta("base", &[1; 64], &[[1; 64], [2; 64]].concat())),
     ]
 }
 

@@ -7,7 +7,7 @@ use engine::decision::kernel::{Kernel, SumStrategy};
 use engine::decision::{DecisionEffects, DecisionEnv, Ranker, Revision, Withheld, decide_with};
 use learning::active::PlaybookState;
 use learning::binary_features::{BinaryFeature, TagTest};
-use learning::challenger::Standing;
+use learning::challenger::ChallengerResult;
 use learning::drift::Drift;
 use learning::forest::Forest;
 use learning::interactions::InteractionBody;
@@ -81,18 +81,18 @@ fn weights(draw: &mut Draw, playbook: &Playbook) -> InteractionTable {
         UpperStandings { touchpoint: draw.below(2) > 0, trees: true, ..UpperStandings::default() },
     );
     let body = InteractionBody {
-        start,
+        intercept: start,
         shared,
         offers,
         outcomes: 100,
-        learned_from: 100,
+        training_size: 100,
         learned_at: Timestamp::from_ms(0),
-        standing: Standing { leads, ..Standing::default() },
+        check_result: ChallengerResult { passes_check: leads, ..ChallengerResult::default() },
         features,
     };
     let upper = UpperTiers {
         touchpoints: [("app".into(), touchpoint)].into(),
-        forest: Some(Forest::learn(&training_examples.iter().collect::<Vec<_>>(), &[], &Drift::default())),
+        forest: Some(Forest::train(&training_examples.iter().collect::<Vec<_>>(), &[], &Drift::default())),
         standings,
         ..UpperTiers::default()
     };

@@ -14,8 +14,8 @@ use engine::command::{Command, Reply};
 use engine::decision::Decision;
 use engine::decision::log::LoggedDecision;
 use learning::active::{ActivePlaybook, PlaybookState};
-use learning::audience::Impression;
-use learning::challenger::Standing;
+use learning::challenger::ChallengerResult;
+use learning::impressions::Impression;
 use learning::interactions::InteractionBody;
 use learning::upper::UpperTiers;
 use learning::{
@@ -71,7 +71,7 @@ impl Counted {
     #[track_caller]
     fn check(&self, offer: &str, channel: &str, expected: (i64, i64, i64)) {
         let expected = Outcomes::new(expected.0, expected.1, expected.2);
-        assert_eq!(self.counts.of(offer, channel), expected, "{offer} {channel}");
+        assert_eq!(self.counts.get(offer, channel), expected, "{offer} {channel}");
     }
 }
 
@@ -177,7 +177,7 @@ fn another_playbook_keeps_what_was_learned() {
     let next = playbook_with(&[("learning: {enabled: false}", "learning: {strength: 90}")]);
     in_force.switch(PlaybookState::new(Arc::clone(&next), now));
     let current = in_force.current();
-    assert_eq!(*current.priors, PriorTable::learned(&next, &evidence));
+    assert_eq!(*current.priors, PriorTable::from_evidence(&next, &evidence));
     assert_eq!(current.priors.evidence(), Some(evidence.id()));
     in_force.switch(PlaybookState::new(playbook(), now));
     assert_eq!(in_force.current().priors.evidence(), None, "frozen");
@@ -203,7 +203,7 @@ proptest! {
             }
         }
         let active = &ann.subject.active;
-        let other = Arc::new(PriorTable::written(&active.playbook));
+        let other = Arc::new(PriorTable::from_playbook(&active.playbook));
         for logged in &ann.subject.logged {
             let logged = LoggedDecision::decode(&logged.encode()).expect("readable");
             prop_assert_eq!(logged.evidence.as_ref(), Some(evidence.id()));
@@ -231,11 +231,11 @@ fn taught() -> Arc<InteractionTable> {
     };
     let training_examples: Vec<TrainingExample> = (0..1_200).map(example).collect();
     let training_examples: Vec<&TrainingExample> = training_examples.iter().collect();
-    Arc::new(InteractionTable::learn(
+    Arc::new(InteractionTable::train(
         &training_examples,
         1_200,
         Timestamp::from_ms(0),
-        Standing::default(),
+        ChallengerResult::default(),
         UpperTiers::default(),
     ))
 }
@@ -261,7 +261,7 @@ fn who_likes_what_decides_replays_and_adds_up() {
             let sum = score.prior_logit + score.contributions.iter().map(|(_, part)| part).sum::<f64>();
             assert!((sum - logit(score.propensity)).abs() < 1e-6, "{score:?}");
         }
-        let without = Arc::new(PriorTable::written(&active.playbook));
+        let without = Arc::new(PriorTable::from_playbook(&active.playbook));
         assert!(logged.explain(&ann.subject.id, &active.playbook, &without).is_err(), "another model");
         decision.items[0].clone()
     };
@@ -275,8 +275,10 @@ fn who_likes_what_decides_replays_and_adds_up() {
 fn the_playbook_or_its_standing_keep_a_model_from_deciding() {
     let decides = |model: &str, leads: bool| {
         let playbook = playbook_with(&[("learning: {enabled: false}", &format!("learning: {{{model}}}"))]);
-        let body =
-            InteractionBody { standing: Standing { leads, ..Standing::default() }, ..taught().body.clone() };
+        let body = InteractionBody {
+            check_result: ChallengerResult { passes_check: leads, ..ChallengerResult::default() },
+            ..taught().body.clone()
+        };
         let active = PlaybookState::new(playbook, Timestamp::from_ms(0));
         active
             .with_models(Arc::new(InteractionTable::freeze(body, UpperTiers::default())))
@@ -299,9 +301,9 @@ fn silence_counts_when_the_time_to_answer_is_over() {
     let learned = |counts: &OutcomeCounts, now: Timestamp| {
         let mut counts = counts.clone();
         counts.settle(now);
-        PriorTable::learned(&playbook, &EvidenceTable::freeze(counts)).prior_logit(ix, "app")
+        PriorTable::from_evidence(&playbook, &EvidenceTable::freeze(counts)).prior_logit(ix, "app")
     };
-    let written = PriorTable::written(&playbook).prior_logit(ix, "app");
+    let written = PriorTable::from_playbook(&playbook).prior_logit(ix, "app");
     let now = ann.subject.now;
     assert!((learned(&ann.counts, now) - written).abs() < 1e-6, "nobody has been silent yet");
     assert!(learned(&ann.counts, now.plus_ms(2 * HOUR_MS)) < written, "silence counts");

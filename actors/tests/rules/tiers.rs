@@ -7,7 +7,7 @@ use engine::decision::log::LoggedDecision;
 use engine::decision::{DecisionEnv, Revision, decide};
 use learning::active::{ActivePlaybook, PlaybookState};
 use learning::binary_features::{BinaryFeature, TagTest};
-use learning::challenger::Standing;
+use learning::challenger::ChallengerResult;
 use learning::forest::Forest;
 use learning::tiers::{Scorer, TierFault};
 use learning::upper::{Report, UpperStandings, UpperTiers};
@@ -93,20 +93,20 @@ fn training_examples(playbook: &Playbook, count: usize) -> Vec<TrainingExample> 
 fn learned(
     playbook: &Playbook,
     count: usize,
-    standing: Standing,
+    standing: ChallengerResult,
     upper: UpperTiers,
 ) -> Arc<InteractionTable> {
     let training_examples = training_examples(playbook, count);
     let training_examples: Vec<&TrainingExample> = training_examples.iter().collect();
     let table =
-        InteractionTable::learn(&training_examples, count as u64, Timestamp::from_ms(0), standing, upper);
-    let forest = Some(Forest::learn(&training_examples, &table.body.features, &table.upper.drift));
+        InteractionTable::train(&training_examples, count as u64, Timestamp::from_ms(0), standing, upper);
+    let forest = Some(Forest::train(&training_examples, &table.body.features, &table.upper.drift));
     Arc::new(InteractionTable::freeze(table.body, UpperTiers { forest, ..table.upper }))
 }
 
 #[test]
 fn predictions_are_calibrated_after_twenty_thousand_outcomes() {
-    let table = learned(&world(OFFERS, "", 0.1), 20_000, Standing::default(), UpperTiers::default());
+    let table = learned(&world(OFFERS, "", 0.1), 20_000, ChallengerResult::default(), UpperTiers::default());
     for (model, scorer) in
         [("interactions", Scorer::Interactions), ("touchpoint", Scorer::Touchpoint), ("trees", Scorer::Trees)]
     {
@@ -129,7 +129,7 @@ fn predictions_are_calibrated_after_twenty_thousand_outcomes() {
 #[test]
 fn a_table_with_hundreds_of_tags_scores_like_a_small_one() {
     let playbook = world(OFFERS, "model: touchpoint", 0.0);
-    let small = learned(&playbook, 600, Standing::default(), UpperTiers::default());
+    let small = learned(&playbook, 600, ChallengerResult::default(), UpperTiers::default());
     let propensities = |unused: u32, n: usize| {
         let (mut body, mut upper) = (small.body.clone(), small.upper.clone());
         body.features.extend((0..unused).map(|tag| BinaryFeature::Tag(TagNumber(100 + tag), TagTest::Known)));
@@ -152,7 +152,7 @@ fn a_table_with_hundreds_of_tags_scores_like_a_small_one() {
 fn every_offer_is_shown_with_its_logged_probability() {
     const DECISIONS: usize = 6_000;
     let playbook = world(30, "model: touchpoint", 1.0);
-    let table = learned(&playbook, 2_000, Standing::default(), UpperTiers::default());
+    let table = learned(&playbook, 2_000, ChallengerResult::default(), UpperTiers::default());
     let (mut subject, _) = somebody(&playbook, 1);
     subject.active = subject.active.clone().with_models(table);
     let (mut customer, question) = (subject.customer(), request("app", Direction::Inbound));
@@ -177,7 +177,7 @@ fn every_offer_is_shown_with_its_logged_probability() {
 #[test]
 fn an_offer_with_few_outcomes_is_drawn_more_often_and_an_earlier_table_draws_as_it_did() {
     let playbook = world(OFFERS, "model: interactions", 1.0);
-    let table = learned(&playbook, 20_000, Standing::default(), UpperTiers::default());
+    let table = learned(&playbook, 20_000, ChallengerResult::default(), UpperTiers::default());
     assert_eq!(table.upper.outcomes_of.iter().sum::<u32>(), 20_000);
     let of_others = |outcomes_of: Vec<u32>| {
         let upper = UpperTiers { outcomes_of, ..UpperTiers::default() };
@@ -202,7 +202,7 @@ fn an_offer_with_few_outcomes_is_drawn_more_often_and_an_earlier_table_draws_as_
 
 #[test]
 fn upper_tiers_stored_without_offer_outcomes_are_readable() {
-    let table = learned(&world(OFFERS, "", 0.1), 600, Standing::default(), UpperTiers::default());
+    let table = learned(&world(OFFERS, "", 0.1), 600, ChallengerResult::default(), UpperTiers::default());
     let UpperTiers { touchpoints, forest, standings, central, calibration, calibration_of, .. } =
         &table.upper;
     let stored = rmp_serde::to_vec(&(touchpoints, forest, standings, central, calibration, calibration_of));
@@ -229,9 +229,9 @@ pub fn moment(active: &PlaybookState, now: Timestamp, decision_id: String) -> De
 #[test]
 fn a_failing_tier_is_replaced_and_recovers() {
     let playbook = world(OFFERS, "", 0.1);
-    let well = learned(&playbook, 600, Standing::default(), UpperTiers::default());
+    let well = learned(&playbook, 600, ChallengerResult::default(), UpperTiers::default());
     let drifts = |trees| {
-        let standing = Standing { leads: false, ..Standing::default() };
+        let standing = ChallengerResult { passes_check: false, ..ChallengerResult::default() };
         let standings = UpperStandings { trees, ..UpperStandings::default() };
         learned(&playbook, 600, standing, UpperTiers { standings, ..UpperTiers::default() })
     };
@@ -272,7 +272,7 @@ fn a_failing_tier_is_replaced_and_recovers() {
 #[test]
 fn the_playbook_can_pin_a_tier() {
     let playbook = world(OFFERS, "", 0.1);
-    let table = learned(&playbook, 600, Standing::default(), UpperTiers::default());
+    let table = learned(&playbook, 600, ChallengerResult::default(), UpperTiers::default());
     let bare = InteractionTable::freeze(table.body.clone(), UpperTiers::default());
     let check = |model: &str, table: &InteractionTable, scorer: Scorer, fault: Option<TierFault>| {
         let active =

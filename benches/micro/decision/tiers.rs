@@ -3,8 +3,8 @@
 use crate::catalogue::Catalogue;
 use engine::decision::DecisionEnv;
 use engine::decision::examples::training_tags;
-use learning::central::{CentralPolicy, Occasion, STEPS_MIN, Sendable};
-use learning::challenger::Standing;
+use learning::central::{CentralPolicy, OutboundDecision, PolicyOption, TRANSITIONS_MIN};
+use learning::challenger::ChallengerResult;
 use learning::drift::Drift;
 use learning::forest::Forest;
 use learning::priors::LearnedTiers;
@@ -28,40 +28,45 @@ pub fn moments<const N: usize>(catalogue: &Catalogue, scorers: [Scorer; N], quic
         }
     };
     let training_examples: Vec<TrainingExample> =
-        (0..if quick { 20 } else { 5 * STEPS_MIN }).map(example).collect();
+        (0..if quick { 20 } else { 5 * TRANSITIONS_MIN }).map(example).collect();
     let occasion = |one: &TrainingExample| {
-        let sent =
-            Sendable { offer: one.offer.clone(), family: one.family.clone(), expected: 1.0, priority: 1.0 };
+        let sent = PolicyOption {
+            offer: one.offer.clone(),
+            family: one.family.clone(),
+            expected: 1.0,
+            priority: 1.0,
+        };
         let (channel, known, reward) = (one.channel.clone(), one.tags.clone(), f64::from(one.accepted));
-        Occasion {
+        OutboundDecision {
             at: now,
             channel,
-            known,
+            inputs: known,
             options: vec![sent.clone()],
             sent: Some(sent),
             probability: 1.0,
             reward,
         }
     };
-    let occasions: Vec<Occasion> = training_examples.iter().map(occasion).collect();
+    let occasions: Vec<OutboundDecision> = training_examples.iter().map(occasion).collect();
     let mut central =
-        CentralPolicy::learn(occasions.windows(2).map(|two| (&two[0], Some(&two[1]))).collect(), now);
-    central.iter_mut().for_each(|policy| policy.leads = true);
+        CentralPolicy::train(occasions.windows(2).map(|two| (&two[0], Some(&two[1]))).collect(), now);
+    central.iter_mut().for_each(|policy| policy.passes_check = true);
     let training_examples: Vec<&TrainingExample> = training_examples.iter().collect();
     let upper = UpperTiers {
         central,
-        forest: Some(Forest::learn(&training_examples, &[], &Drift::default())),
+        forest: Some(Forest::train(&training_examples, &[], &Drift::default())),
         ..UpperTiers::default()
     };
-    let table = Arc::new(InteractionTable::learn(
+    let table = Arc::new(InteractionTable::train(
         &training_examples,
         training_examples.len() as u64,
         now,
-        Standing::default(),
+        ChallengerResult::default(),
         upper,
     ));
     scorers.map(|scorer| {
-        let priors = PriorTable::written(playbook).with_learned(LearnedTiers::new(playbook, &table, scorer));
+        let priors =
+            PriorTable::from_playbook(playbook).with_learned(LearnedTiers::new(playbook, &table, scorer));
         DecisionEnv { priors: Arc::new(priors), ..catalogue.moment.clone() }
     })
 }

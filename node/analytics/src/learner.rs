@@ -329,7 +329,8 @@ impl<'a> Learning<'a> {
         let recent =
             before.as_ref().filter(|table| now.since_ms(table.body.learned_at) < LARGER_TABLE_STAYS_MS);
         let sums = self.sums.propensity.clone();
-        if sums.is_none() && recent.is_some_and(|table| size < table.body.learned_from.min(MANY_EXAMPLES) / 4)
+        if sums.is_none()
+            && recent.is_some_and(|table| size < table.body.training_size.min(MANY_EXAMPLES) / 4)
         {
             return Ok(None);
         }
@@ -378,8 +379,8 @@ fn log_changes(before: &InteractionTable, table: &InteractionTable) {
     if table.upper.drift.has_changed_since(&before.upper.drift) {
         info!("concept drift detected: older training examples now have less weight");
     }
-    let gain = table.body.standing.gain;
-    match (before.body.standing.leads, table.body.standing.leads) {
+    let gain = table.body.check_result.gain;
+    match (before.body.check_result.passes_check, table.body.check_result.passes_check) {
         (false, true) => info!(gain, "the learned model decides again"),
         (true, false) => warn!(gain, "the learned model failed its check: a lower tier decides"),
         _ => {}

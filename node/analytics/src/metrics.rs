@@ -45,7 +45,7 @@ pub(crate) fn set_learned_model(decides: bool) {
 /// Sets the gauges for this node's active model tier and for faults of higher tiers.
 pub(crate) fn set_learning_tiers(priors: &PriorTable) {
     for tier in ModelChoice::ALL.into_iter().filter(|tier| *tier != ModelChoice::Auto) {
-        gauge!(LEARNING_TIER, "rung" => tier.as_str()).set(f64::from(u8::from(priors.decides_by(tier))));
+        gauge!(LEARNING_TIER, "rung" => tier.as_str()).set(f64::from(u8::from(priors.uses_tier(tier))));
     }
     gauge!(LEARNING_TIER, "rung" => "incremental").set(f64::from(u8::from(priors.effects().is_some())));
     for fault in TierFault::ALL {

@@ -138,14 +138,14 @@ impl ReportProgress {
         let next_cursor = next.and_then(|_| serde_json::to_string(&self).ok()).map(|text| encode_hex(&text));
         let arms = experiment.arms.iter().zip(&self.arms).enumerate();
         let of = |(ix, (arm, counts)): (usize, (&playbook::experiments::ExperimentArm, &ArmCounts))| {
-            let lift = (ix != control).then(|| Lift::of(counts, &self.arms[control])).flatten();
+            let lift = (ix != control).then(|| Lift::from_counts(counts, &self.arms[control])).flatten();
             ArmReport {
                 arm: Name::clone(&arm.id),
-                customers: counts.dealt,
+                customers: counts.assigned,
                 shown: counts.shown,
                 clicked: counts.clicked,
                 accepted: counts.accepted,
-                acceptance: counts.acceptance(),
+                acceptance: counts.acceptance_rate(),
                 told: sentence(
                     &arm.id,
                     counts,
@@ -167,19 +167,20 @@ impl ReportProgress {
 
 impl LiftAnswer {
     fn of(lift: Lift) -> Self {
-        LiftAnswer { gain: lift.gain, from: lift.from, to: lift.to, verdict: lift.verdict().into() }
+        LiftAnswer { gain: lift.gain, from: lift.lower, to: lift.upper, verdict: lift.verdict().into() }
     }
 }
 
 /// A sentence for people. `control`: what it is compared with; `None` for that arm itself.
 fn sentence(arm: &str, counts: &ArmCounts, lift: Option<&Lift>, control: Option<&str>) -> String {
     let percent = |part: f64| format!("{:+.1} %", part * 100.0);
-    let share = format!("{:.2} % of {} customers accepted", counts.acceptance() * 100.0, counts.dealt);
+    let share =
+        format!("{:.2} % of {} customers accepted", counts.acceptance_rate() * 100.0, counts.assigned);
     let Some(control) = control else { return format!("{arm}: {share}; the others are compared with it") };
     let Some(lift) = lift else {
         return format!("{arm}: {share}; too few have accepted to compare it with {control}");
     };
-    let range = format!("{} to {}", percent(lift.from), percent(lift.to));
+    let range = format!("{} to {}", percent(lift.lower), percent(lift.upper));
     match lift.verdict() {
         "better" => format!("{arm}: {share}, {} against {control} ({range}): better", percent(lift.gain)),
         "worse" => format!("{arm}: {share}, {} against {control} ({range}): worse", percent(lift.gain)),
@@ -220,8 +221,8 @@ mod tests {
     #[test]
     fn the_counts_travel_in_the_cursor_and_the_sentences_say_what_they_mean() {
         let mut progress = ReportProgress::begin(2);
-        progress.arms[0] = ArmCounts { dealt: 10_000, shown: 9_000, clicked: 2_000, accepted: 1_000 };
-        progress.arms[1] = ArmCounts { dealt: 10_000, shown: 9_000, clicked: 2_000, accepted: 1_200 };
+        progress.arms[0] = ArmCounts { assigned: 10_000, shown: 9_000, clicked: 2_000, accepted: 1_000 };
+        progress.arms[1] = ArmCounts { assigned: 10_000, shown: 9_000, clicked: 2_000, accepted: 1_200 };
         let part = progress.report(&experiment(), 0, Some(&ScanCursor::from("77".to_owned())));
         let cursor = part.next_cursor.expect("it goes on");
         assert!(ReportProgress::read(&cursor, 3).is_none(), "another experiment's");

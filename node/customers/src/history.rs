@@ -119,8 +119,8 @@ async fn load_priors(
     logged: &LoggedDecision,
 ) -> Result<Arc<PriorTable>, storage::StoreError> {
     let priors = match logged.evidence.as_deref() {
-        None => PriorTable::written(playbook),
-        Some(id) => PriorTable::learned(playbook, &load_evidence_table(&*core.store, id).await?),
+        None => PriorTable::from_playbook(playbook),
+        Some(id) => PriorTable::from_evidence(playbook, &load_evidence_table(&*core.store, id).await?),
     };
     let learned = match logged.interactions.as_deref() {
         None => LearnedTiers::default(),

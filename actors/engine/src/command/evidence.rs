@@ -6,7 +6,7 @@ use crate::decision::context::DecisionInputs;
 use crate::decision::open_experiment::{assign, experiment_states};
 use crate::decision::propensity::affinities;
 use crate::decision::{Basis, Decision};
-use learning::audience::Impression;
+use learning::impressions::Impression;
 use learning::{OutcomeChange, Outcomes};
 use playbook::Playbook;
 use playbook::base::consent::ANY_CHANNEL;

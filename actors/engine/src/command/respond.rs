@@ -21,7 +21,7 @@ use crate::customer::suppression::{ResponseSubject, SuppressionInput};
 use crate::customer::targets::Target;
 use crate::decision::best_hour::local_hour;
 use crate::decision::totals::UnitChanges;
-use learning::audience::Impression;
+use learning::impressions::Impression;
 use learning::{OutcomeChange, Outcomes};
 use playbook::Playbook;
 use playbook::base::command_error::CommandError;

@@ -4,7 +4,7 @@
 //! recommendation. These are the same outcomes that update the priors.
 
 use learning::Outcomes;
-use learning::lift::TrialReach;
+use learning::lift::FunnelProgress;
 use playbook::base::sort::SharedSort;
 use playbook::base::timestamp::Timestamp;
 use playbook::base::value::Name;
@@ -89,8 +89,8 @@ impl ExperimentTallies {
 
 impl ExperimentTally {
     /// Whether the customer was shown, clicked and accepted an offer in this experiment.
-    pub fn reached(&self) -> TrialReach {
-        TrialReach {
+    pub fn reached(&self) -> FunnelProgress {
+        FunnelProgress {
             shown: self.shown > 0,
             clicked: self.clicked > 0 && self.shown > 0,
             accepted: self.accepted > 0 && self.shown > 0,

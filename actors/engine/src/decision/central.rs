@@ -16,7 +16,7 @@ use crate::decision::{
 };
 use learning::active::PlaybookState;
 use learning::binary_features::active_features;
-use learning::central::{BESIDE_TAGS, Occasion, Sendable};
+use learning::central::{CONTEXT_TAG_BASE, OutboundDecision, PolicyOption};
 use playbook::base::customer_id::CustomerId;
 use playbook::base::decision_request::{Delivery, Direction};
 use playbook::base::timestamp::DAY_MS;
@@ -52,7 +52,7 @@ pub(crate) fn steer(
     };
     let chosen = env.priors.central().map_or(without_policy, |policy| {
         let extra_values = extra_features(cx, &options);
-        let feature_value = |tag: TagNumber| match tag.0.checked_sub(BESIDE_TAGS) {
+        let feature_value = |tag: TagNumber| match tag.0.checked_sub(CONTEXT_TAG_BASE) {
             Some(ix) => extra_values.get(ix as usize),
             None => cx.inputs.training_tag(tag),
         };
@@ -132,7 +132,7 @@ impl LoggedDecision {
         active: &PlaybookState,
         accepted: &[Name],
         net_value: f64,
-    ) -> Result<Option<Occasion>, Unreadable> {
+    ) -> Result<Option<OutboundDecision>, Unreadable> {
         let (playbook, first) = (&*active.playbook, self.decision.items.first());
         let (customer, env) = self.restore_inputs(id, playbook, &active.priors)?;
         let cx = DecisionContext::new(&customer, playbook, &self.request, &env);
@@ -158,11 +158,15 @@ impl LoggedDecision {
         };
         let sent = first.map(|item| {
             // Use the lower tiers' current estimate, since the policy adds to it.
-            options.iter().find(|option| option.offer == item.offer).cloned().unwrap_or_else(|| Sendable {
-                offer: Name::clone(&item.offer),
-                family: Name::clone(playbook.offer(&item.offer).map_or(&item.offer, |offer| &offer.family)),
-                expected: item.effect.unwrap_or(item.propensity * item.value),
-                priority: item.priority,
+            options.iter().find(|option| option.offer == item.offer).cloned().unwrap_or_else(|| {
+                PolicyOption {
+                    offer: Name::clone(&item.offer),
+                    family: Name::clone(
+                        playbook.offer(&item.offer).map_or(&item.offer, |offer| &offer.family),
+                    ),
+                    expected: item.effect.unwrap_or(item.propensity * item.value),
+                    priority: item.priority,
+                }
             })
         });
         let reward = match playbook.objective {
@@ -175,14 +179,14 @@ impl LoggedDecision {
             }
         };
         let mut features = self.tags_at_decision(&customer, playbook);
-        features.extend((BESIDE_TAGS..).map(TagNumber).zip(extra_features(&cx, &options)));
+        features.extend((CONTEXT_TAG_BASE..).map(TagNumber).zip(extra_features(&cx, &options)));
         let (at, channel) = (self.decision.at, Name::clone(&self.decision.channel));
-        Ok(Some(Occasion { at, channel, known: features, options, sent, probability, reward }))
+        Ok(Some(OutboundDecision { at, channel, inputs: features, options, sent, probability, reward }))
     }
 }
 
 /// The policy's options: the existing lead, or else the head of the list. `None` if the policy does not apply.
-fn options(cx: &DecisionContext<'_>, selection: &Selection) -> Option<Vec<Sendable>> {
+fn options(cx: &DecisionContext<'_>, selection: &Selection) -> Option<Vec<PolicyOption>> {
     if !applies(cx) {
         return None;
     }
@@ -190,19 +194,19 @@ fn options(cx: &DecisionContext<'_>, selection: &Selection) -> Option<Vec<Sendab
     let option = |scored: &ScoredOffer| {
         let offer = &cx.inputs.playbook.offers[scored.ix];
         let is_selectable = !is_service(&offer.purpose) && !cx.inputs.customer.journeys.offers(&offer.id);
-        is_selectable.then(|| Sendable {
+        is_selectable.then(|| PolicyOption {
             offer: Name::clone(&offer.id),
             family: Name::clone(&offer.family),
             expected: incremental::effect(cx, scored).unwrap_or(scored.propensity * scored.value),
             priority: scored.priority,
         })
     };
-    let options: Vec<Sendable> = listed.iter().map_while(option).collect();
+    let options: Vec<PolicyOption> = listed.iter().map_while(option).collect();
     (listed.is_empty() || !options.is_empty()).then_some(options)
 }
 
 /// The features other than tags. Stored policies refer to them by index, so append new ones at the end.
-fn extra_features(cx: &DecisionContext<'_>, options: &[Sendable]) -> [TagValue; 6] {
+fn extra_features(cx: &DecisionContext<'_>, options: &[PolicyOption]) -> [TagValue; 6] {
     let ContactPressure { week, month, accepted, days_since } = pressure(cx);
     let products = cx.inputs.customer.products.len() as i64;
     [week, month, accepted, days_since, products, i64::from(options.is_empty())].map(TagValue::Int)

@@ -59,7 +59,7 @@ impl LoggedDecision {
         });
         let channel = &*decision.channel;
         let learned = models.iter().map(|model| {
-            let features = model.held(channel, |tag| inputs.training_tag(tag));
+            let features = model.customer_features(channel, |tag| inputs.training_tag(tag));
             let learned = LearnedModel { model, features: &features, affinity: &playbook.index.affinity };
             let input = PropensityInput { offer, offer_ix, channel, inputs: &inputs, seed: "" };
             learned.propensity(&input)

@@ -183,7 +183,7 @@ impl<'a> DecisionContext<'a> {
             quiet,
             consents: RefCell::default(),
             features: env.priors.model().map_or_else(CustomerFeatures::default, |model| {
-                model.held(&request.channel, |tag| inputs.training_tag(tag))
+                model.customer_features(&request.channel, |tag| inputs.training_tag(tag))
             }),
             matching_rules: env.priors.effects().map_or(0, |model| {
                 rules_for(model, basis).matching(&request.channel, &|tag| inputs.training_tag(tag))

@@ -102,7 +102,7 @@ impl PropensityModel for LearnedModel<'_> {
     }
 
     fn prior_logit(&self, input: &PropensityInput<'_, impl RuleInputs>) -> f64 {
-        self.model.start(input.offer, input.offer_ix, input.channel, self.features)
+        self.model.baseline_logit(input.offer, input.offer_ix, input.channel, self.features)
     }
 
     fn contributions(&self, input: &PropensityInput<'_, impl RuleInputs>, mut visit: impl FnMut(Term, f64)) {

@@ -50,7 +50,7 @@ pub(super) fn features_of(rows: &[Row<'_>]) -> Vec<Feature> {
 
 /// The channel and each common tag, with bins that suit these rows.
 pub(super) fn candidates(rows: &[Row<'_>], is_skipped: &dyn Fn(TagNumber) -> bool) -> Vec<Feature> {
-    let known: Vec<FeatureInputs<'_>> = rows.iter().map(|row| row.known).collect();
+    let known: Vec<FeatureInputs<'_>> = rows.iter().map(|row| row.inputs).collect();
     let mut seen = observed_values(&known);
     let count_min = min_support(seen.customers);
     seen.values.retain(|(tag, values)| values.len() >= count_min && !is_skipped(*tag));
@@ -82,7 +82,7 @@ pub(super) fn candidates(rows: &[Row<'_>], is_skipped: &dyn Fn(TagNumber) -> boo
 /// Sorts the rows into the bins. Their counts are added to the share `kept` of the earlier counts.
 pub(super) fn assign_bins(features: &mut [&mut Feature], rows: &[Row<'_>], kept: f64) {
     features.iter_mut().for_each(|feature| feature.bins = vec![0; rows.len()]);
-    for (row, (channel, tags)) in rows.iter().map(|row| row.known).enumerate() {
+    for (row, (channel, tags)) in rows.iter().map(|row| row.inputs).enumerate() {
         let is_it =
             |test: &BinaryFeature| matches!(test, BinaryFeature::Channel(name) if Some(name) == channel);
         let place = features[0].tests.iter().position(is_it);
@@ -103,7 +103,7 @@ pub(crate) fn is_anonymous(feature: &BinaryFeature, rows: &[Row<'_>]) -> bool {
     let mut customers = BTreeSet::new();
     let mut matching = rows
         .iter()
-        .filter(|row| !active_features_of(std::slice::from_ref(feature), "", row.known.1).is_empty());
+        .filter(|row| !active_features_of(std::slice::from_ref(feature), "", row.inputs.1).is_empty());
     !matches!(feature, BinaryFeature::Tag(_, TagTest::Is(TagValue::Text(_))))
         || matching.any(|row| customers.insert(row.customer) && customers.len() >= TEXT_CUSTOMERS_MIN)
 }
@@ -170,7 +170,7 @@ impl Feature {
     pub fn append_weights(&self, effect: &[f64], to: &mut Linear) {
         let value = |bin: usize| effect.get(bin).filter(|_| self.counts[bin] > 0.0).copied().unwrap_or(0.0);
         let rare = if self.tag.is_some() { FIRST } else { MISSING };
-        to.start += value(MISSING);
+        to.intercept += value(MISSING);
         to.weights.extend(self.tag.map(|_| value(FIRST) - value(MISSING)));
         let below = |bin: usize| if self.is_number() { bin - 1 } else { rare };
         to.weights.extend((FIRST + 1..self.size()).map(|bin| value(bin) - value(below(bin))));

@@ -110,7 +110,7 @@ pub(super) fn fit(rows: &[Row<'_>], loss: Loss) -> Regression {
     terms.retain(|term| term.is_in_model || term.feature.tag.is_none());
     let mut model = Regression { examined, ..solver.finish(&terms, unit) };
     if loss == Loss::Squared {
-        model.shared.start += centre;
+        model.shared.intercept += centre;
         model.held_out.iter_mut().zip(rows).for_each(|(value, row)| *value += centre + row.offset);
     }
     model
@@ -329,7 +329,7 @@ impl<'a> Solver<'a> {
             }
             let mean = self.pools[level][at].mean + if level == 0 { shift } else { 0.0 };
             linear.weights.iter_mut().for_each(|weight| *weight *= slope * unit);
-            Linear { start: (mean + slope * linear.start) * unit, ..linear }
+            Linear { intercept: (mean + slope * linear.intercept) * unit, ..linear }
         };
         let named = |level: usize| {
             let pools = self.pools[level].iter().enumerate();

@@ -32,7 +32,7 @@ impl World {
     fn rows(&self, target: impl Fn(usize) -> f64) -> Vec<Row<'_>> {
         let row = |n: usize| Row {
             customer: n as u64,
-            known: (None, &self.tags[n]),
+            inputs: (None, &self.tags[n]),
             pools: [None, None, Some(&self.offers[n % self.offers.len()])],
             offset: 0.0,
             target: target(n),
@@ -47,7 +47,7 @@ impl World {
 }
 
 fn predict(model: &Regression, row: &Row<'_>) -> f64 {
-    model.sum(row.pools).value(&active_features_of(&model.features, "", row.known.1))
+    model.sum(row.pools).value(&active_features_of(&model.features, "", row.inputs.1))
 }
 
 fn probability(logit: f64) -> f64 {
@@ -113,8 +113,10 @@ fn a_rare_flag_is_found_and_so_is_a_number_that_is_nearly_always_zero() {
 fn a_customer_without_tags_gets_about_the_average() {
     let world = World::new(2_000, 2, 1);
     let rows = world.responses(|n| 0.1 + 0.8 * uniform(n, 0));
-    let predicted =
-        probability(predict(&Regression::fit(&rows, Loss::Logistic), &Row { known: (None, &[]), ..rows[0] }));
+    let predicted = probability(predict(
+        &Regression::fit(&rows, Loss::Logistic),
+        &Row { inputs: (None, &[]), ..rows[0] },
+    ));
     assert!((predicted - 0.5).abs() < 0.05, "{predicted}");
 }
 

@@ -58,7 +58,7 @@ impl Rules {
             let share = feature.tag().filter(|_| !customer.is_empty()).and_then(|tag| shares.remove(&tag));
             Rule { customer, offer: Vec::new(), weight: *weight, variance: share.unwrap_or(0.0) }
         };
-        let intercept = Rule { weight: fit.shared.start, ..Rule::default() };
+        let intercept = Rule { weight: fit.shared.intercept, ..Rule::default() };
         let rules = fit.features.iter().zip(&fit.shared.weights).map(rule).chain([intercept]).collect();
         let mut pools = fit.pools.clone();
         for Linear { weights, .. } in pools.iter_mut().flat_map(BTreeMap::values_mut) {
@@ -95,7 +95,7 @@ impl Rules {
         let mut effect = self.per_expected * expected.min(EXPECTED_MAX);
         for own in self.pools.iter().zip(pools).filter_map(|(level, name)| level.get(name)) {
             let met = own.weights.iter().zip(0..u128::BITS).filter(|(_, rule)| matching >> rule & 1 == 1);
-            effect += own.start + met.map(|(weight, _)| weight).sum::<f64>();
+            effect += own.intercept + met.map(|(weight, _)| weight).sum::<f64>();
         }
         while matching != 0 {
             let rule = &self.rules[matching.trailing_zeros() as usize];
@@ -129,7 +129,7 @@ impl Rules {
             .pools
             .iter()
             .flat_map(BTreeMap::values)
-            .flat_map(|own| own.weights.iter().chain([&own.start]));
+            .flat_map(|own| own.weights.iter().chain([&own.intercept]));
         pooled.all(|weight| weight.is_finite())
             && self.rules.len() <= RULES_MAX
             && self.per_expected.is_finite()

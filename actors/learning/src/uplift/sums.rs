@@ -103,7 +103,7 @@ impl EffectSums {
     /// The model of all trials so far.
     pub fn model(&self, before: Option<&EffectModel>, now: Timestamp) -> EffectModel {
         let (mut fit, [untreated, treated, with_outcome]) = (self.effect.model(), self.counts);
-        fit.shared.start -= self.slope() * self.expected_mean;
+        fit.shared.intercept -= self.slope() * self.expected_mean;
         let rules = Rules::of(&fit, &self.conjunctions, self.slope());
         let weight = self.qini[0].max(f64::MIN_POSITIVE);
         fit.features.retain(|feature| matches!(feature, BinaryFeature::Channel(_)));
@@ -216,7 +216,7 @@ impl EffectSums {
 fn row(trial: &TrialExample) -> Row<'_> {
     Row {
         customer: trial.customer,
-        known: (Some(&trial.channel), &trial.tags),
+        inputs: (Some(&trial.channel), &trial.tags),
         pools: trial.pools.each_ref().map(Some),
         offset: 0.0,
         target: trial.worth,

@@ -56,7 +56,7 @@ impl Publisher {
             Some(id) => load_evidence_table(store, &id).await?,
             None => EvidenceTable::freeze(learning::OutcomeCounts::default()),
         };
-        let next_silence = last.counts().next_silence();
+        let next_silence = last.counts().next_window_end();
         Ok(Publisher {
             revision,
             chain: DeltaChain::default(),
@@ -83,7 +83,7 @@ impl Publisher {
         }
         let mut counts = merger.outcome_counts();
         counts.settle(now);
-        self.next_silence = counts.next_silence();
+        self.next_silence = counts.next_window_end();
         self.last = apart(move || EvidenceTable::freeze(counts)).await?;
         self.chain.put(store, self.last.id(), self.last.bytes(), now).await?;
         self.published_at = Instant::now();

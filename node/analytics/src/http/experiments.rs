@@ -9,7 +9,7 @@ use engine::customer::Customer;
 use engine::customer::experiments::ExperimentTally;
 use engine::customer::results::ReportKind;
 use learning::active::PlaybookState;
-use learning::lift::TrialReach;
+use learning::lift::FunnelProgress;
 use node_api::experiment::{ExperimentReport, ReportProgress, ReportQuery};
 use node_api::scan::ScanPage;
 use node_web::error::Problem;
@@ -66,7 +66,7 @@ fn count(customer: &Customer, experiment: &Experiment, report_id: &str, progress
     progress.walked += 1;
     for (arm, counts) in experiment.arms.iter().zip(&mut progress.arms) {
         if let Some(reached) = reached(customer, experiment, report_id, &arm.id) {
-            counts.count(reached);
+            counts.record(reached);
             return;
         }
     }
@@ -74,7 +74,7 @@ fn count(customer: &Customer, experiment: &Experiment, report_id: &str, progress
 
 /// How far an arm reached a customer; `None`: it never came to a decision there. Customers from before results were counted have a trial
 /// alone, and without learning there is none.
-fn reached(customer: &Customer, of: &Experiment, report_id: &str, arm: &str) -> Option<TrialReach> {
+fn reached(customer: &Customer, of: &Experiment, report_id: &str, arm: &str) -> Option<FunnelProgress> {
     let trial = customer.experiments.get(report_id, arm).map(ExperimentTally::reached);
     let results = &customer.experiments.results;
     if results.group(ReportKind::Experiment, report_id).is_none_or(|group| **group != *arm) {
@@ -82,7 +82,7 @@ fn reached(customer: &Customer, of: &Experiment, report_id: &str, arm: &str) -> 
     }
     let has = |what: &str| results.count(ReportKind::Experiment, report_id, what) > 0;
     let known = trial.unwrap_or_default();
-    Some(TrialReach {
+    Some(FunnelProgress {
         shown: known.shown || has(OFFERED),
         clicked: known.clicked || has("clicked"),
         accepted: known.accepted || has("accepted"),

@@ -67,7 +67,7 @@ fn learned_model(active: &PlaybookState) -> LearnedModelAnswer {
     let decides = priors.model().map_or(ModelChoice::Bayes, |model| model.scorer().tier());
     let (fallback, choice) = (priors.fallback(), active.playbook.learning.model());
     // A table may hold the incremental model alone.
-    let scoring = active.interactions.as_ref().filter(|table| table.body.learned_from > 0);
+    let scoring = active.interactions.as_ref().filter(|table| table.body.training_size > 0);
     let why = match (active.playbook.learning, fallback.map(|one| one.fault), scoring) {
         (Learning::Frozen, ..) => "learning is disabled in the playbook",
         (_, Some(TierFault::Missing), Some(_)) => "the playbook selects it, but there is no such model yet",
@@ -102,14 +102,14 @@ fn learned_model(active: &PlaybookState) -> LearnedModelAnswer {
         ..LearnedModelAnswer::default()
     };
     let Some(table) = &active.interactions else { return answer };
-    let (body, standing) = (&table.body, &table.body.standing);
+    let (body, standing) = (&table.body, &table.body.check_result);
     LearnedModelAnswer {
         table: Some(table.id().clone()),
         learned_at: Some(Time(body.learned_at)),
         outcomes: body.outcomes,
-        learned_from: body.learned_from,
+        learned_from: body.training_size,
         reads: cards::tags_asked(&active.playbook, &body.features),
-        judged: standing.judged as u64,
+        judged: standing.evaluated as u64,
         gain: standing.gain,
         reward: standing.reward,
         best_for_all: standing.constant.as_ref().map(|(offer, _)| offer.clone()),

@@ -9,7 +9,7 @@ use super::sample::{Entry, Stratum};
 use super::sources::LOOKUPS_AT_ONCE;
 use futures_util::future::try_join_all;
 use learning::active::PlaybookState;
-use learning::central::{CentralPolicy, Occasion, STEPS_MIN};
+use learning::central::{CentralPolicy, OutboundDecision, TRANSITIONS_MIN};
 use learning::sampling::TAGS_MAX;
 use playbook::base::customer_id::CustomerId;
 use playbook::base::decision_request::Direction;
@@ -140,7 +140,7 @@ impl Histories {
         let matured = all().filter(|one| one.at < until);
         let (count, news) =
             (matured.clone().count(), matured.filter(|one| Some(one.at) >= self.learned_until).count());
-        if count < STEPS_MIN || news * NEWS_PART < count {
+        if count < TRANSITIONS_MIN || news * NEWS_PART < count {
             return Ok(None);
         }
         let histories = self.read(store, active).await?;
@@ -151,7 +151,7 @@ impl Histories {
                 .flat_map(|own| own.iter().enumerate().map(|(at, one)| (one, own.get(at + 1))));
             let known = pairs
                 .filter(|(one, next)| one.at < until && (next.is_some() || now.since_ms(one.at) > GONE_MS));
-            CentralPolicy::learn(known.collect(), now)
+            CentralPolicy::train(known.collect(), now)
         })
         .await
     }
@@ -168,7 +168,7 @@ impl Histories {
         &self,
         store: &dyn Store,
         active: &PlaybookState,
-    ) -> Result<Vec<Vec<Occasion>>, StoreError> {
+    ) -> Result<Vec<Vec<OutboundDecision>>, StoreError> {
         let (mut histories, mut tags) = (Vec::new(), 0);
         for ((_, customer), steps) in &self.followed {
             let (mut rows, active) = (Vec::new(), active.clone());
@@ -179,8 +179,8 @@ impl Histories {
             let occasions = rows.into_iter().filter_map(move |((id, row), accepted, worth)| {
                 row.policy_example(&id, &active, &accepted, worth).ok()?
             });
-            let history: Vec<Occasion> = apart(|| occasions.collect()).await?;
-            tags += history.iter().map(|one| one.known.len()).sum::<usize>();
+            let history: Vec<OutboundDecision> = apart(|| occasions.collect()).await?;
+            tags += history.iter().map(|one| one.inputs.len()).sum::<usize>();
             histories.push(history);
             if tags > TAGS_MAX {
                 break;

@@ -5,7 +5,7 @@
 use actors::serving::evidence::load_initial_evidence;
 use compiler::compile::compile;
 use engine::customer::fact::{Fact, FactFields, FactKind, append_outcome_changes, encode};
-use learning::audience::Impression;
+use learning::impressions::Impression;
 use learning::{OutcomeChange, OutcomeCounts, Outcomes};
 use node_analytics::counting::delta::Submission;
 use node_analytics::counting::merger::{Merged, Merger};
@@ -137,7 +137,7 @@ async fn assert_reports(store: &dyn Store, turns: i64) {
 }
 
 fn shown(counts: &OutcomeCounts) -> [u64; 2] {
-    OFFERS.map(|offer| counts.of(offer, "app").shown())
+    OFFERS.map(|offer| counts.get(offer, "app").shown())
 }
 
 #[tokio::test]
@@ -274,7 +274,7 @@ async fn released_counts_are_moved_once_even_if_a_row_was_ahead_and_the_move_is_
         drop(begin(&(Arc::new(faulty) as Arc<dyn Store>), time(0)).await);
         let counts = count_all(&inner, time(0)).await.outcome_counts();
         assert_reports(&*inner, 30).await;
-        assert_eq!(counts.of("released", "app").shown(), 2);
+        assert_eq!(counts.get("released", "app").shown(), 2);
         assert_eq!(load_initial_evidence(&*inner, time(0)).await.unwrap(), first_table);
         assert_eq!(released_counts(&*inner, 63).await, Ok(Vec::new()));
         for (key, _) in &records {

@@ -8,7 +8,7 @@ use crate::sample::Looked;
 use crate::ui::{self, Header};
 use crate::visit::Visit;
 use actix_web::HttpResponse;
-use learning::alike::SEEDS_MIN;
+use learning::lookalike::SEEDS_MIN;
 use maud::html;
 use node_api::alike::{AlikeAnswer, AlikeQuestion};
 use node_api::url::encode;

@@ -5,7 +5,7 @@ use crate::cmd::import::list::read_list;
 use crate::error::Failure;
 use crate::output::{Show, format_count};
 use clap::Args;
-use learning::alike::SEEDS_MIN;
+use learning::lookalike::SEEDS_MIN;
 use node_api::alike::{AlikeAnswer, AlikeQuestion, LISTED_MAX};
 use node_tables::fields::RowKind;
 use node_tables::mapping::Mapping;

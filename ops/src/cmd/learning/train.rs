@@ -7,7 +7,7 @@ use crate::output::{format_count, say};
 use clap::Args;
 use learning::binary_features::{active_features_of, derive_features};
 use learning::boosting::{FEATURE_SET_MAX, FeatureSet};
-use learning::fitted_q::{ACTIONS_MAX, Experience, Transition, best};
+use learning::fitted_q::{ACTIONS_MAX, Experience, Transition, best_action};
 use playbook::{TagNumber, TagValue};
 use serde::Deserialize;
 use serde_json::{Map, Value, json};
@@ -76,11 +76,11 @@ pub fn run(args: &TrainArgs) -> Result<(), Failure> {
     if steps.is_empty() {
         return Err(Failure::Usage(format!("{} has no step with a known next state", args.log.display())));
     }
-    let experience = Experience::of(&steps, questions, log.actions.values.len());
+    let experience = Experience::new(&steps, questions, log.actions.values.len());
     let (policy, values) =
         (experience.iterate(args.discount), experience.cross_fitted_values(args.discount, &states));
     let line = |((state, answers), value): ((&Value, &FeatureSet), f64)| {
-        let action = best(&policy.of(answers), u64::MAX).0;
+        let action = best_action(&policy.predict(answers), u64::MAX).0;
         json!({"state": state, "action": log.actions.values[action], "value": value}).to_string() + "\n"
     };
     let lines: String = log.states.values.iter().zip(&states).zip(values).map(line).collect();

@@ -2,7 +2,7 @@
 
 use super::*;
 use compiler::compile::compile;
-use learning::audience::Impression;
+use learning::impressions::Impression;
 use learning::{EvidenceTable, OutcomeChange, OutcomeCounts, Outcomes};
 use playbook::affinity::tag_as_f64;
 use playbook::base::timestamp::Timestamp;
@@ -98,7 +98,7 @@ fn the_base_tier_matches_worked_examples() {
             .propensity(&seen(&playbook, channel, &facts));
         assert!((p - expected).abs() < 5e-7, "{p} for {expected}");
     };
-    let written = PriorTable::written(&playbook);
+    let written = PriorTable::from_playbook(&playbook);
     check("app", None, None, &written, 0.03);
     check("sms", None, None, &written, 0.02);
     check("app", Some(12_000.0), None, &written, 0.064_398_5);
@@ -106,7 +106,7 @@ fn the_base_tier_matches_worked_examples() {
     check("app", Some(12_000.0), Some(false), &written, 0.064_398_5);
     check("app", Some(1e9), None, &written, 0.431_410_5);
     // (3 + 10) / (100 + 100) = 0.065 in app alone; sms stays. 0.065 / 0.935 x e^0.8 = 0.1547167 -> 0.1339868.
-    let learned = PriorTable::learned(&playbook, &evidence("app", 100, 10));
+    let learned = PriorTable::from_evidence(&playbook, &evidence("app", 100, 10));
     check("app", None, None, &learned, 0.065);
     check("sms", None, None, &learned, 0.02);
     check("web", None, None, &learned, 0.03);
@@ -116,8 +116,8 @@ fn the_base_tier_matches_worked_examples() {
 #[test]
 fn frozen_priors_ignore_evidence() {
     let playbook = playbook_of(&PLAYBOOK.replace("enabled: true", "enabled: false"));
-    let learned = PriorTable::learned(&playbook, &evidence("app", 100, 10));
-    assert_eq!(learned, PriorTable::written(&playbook));
+    let learned = PriorTable::from_evidence(&playbook, &evidence("app", 100, 10));
+    assert_eq!(learned, PriorTable::from_playbook(&playbook));
     assert_eq!(learned.evidence(), None);
 }
 
@@ -130,7 +130,7 @@ proptest! {
         let accepted = (shown as f64 * rate) as i64;
         let p = |usage: f64, shown: i64, accepted: i64| {
             let facts = facts(&playbook, Some(usage), None);
-            let priors = PriorTable::learned(&playbook, &evidence("app", shown, accepted));
+            let priors = PriorTable::from_evidence(&playbook, &evidence("app", shown, accepted));
             AffinityModel { priors: &priors, affinity: &playbook.index.affinity }.propensity(&seen(&playbook, "app", &facts))
         };
         let now = p(usage, shown, accepted);
@@ -226,7 +226,7 @@ fn every_model_adds_up() {
     }
     let playbook = playbook();
     let (usage, prepaid) = (number_tag(&playbook, "usage"), number_tag(&playbook, "prepaid"));
-    let priors = PriorTable::learned(&playbook, &evidence("app", 100, 10));
+    let priors = PriorTable::from_evidence(&playbook, &evidence("app", 100, 10));
     for (mb, is_prepaid) in [(None, None), (Some(0.0), Some(true)), (Some(9_000.0), Some(true))] {
         let facts = facts(&playbook, mb, is_prepaid);
         let seen = seen(&playbook, "app", &facts);

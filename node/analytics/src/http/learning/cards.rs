@@ -73,7 +73,7 @@ fn cards(active: &PlaybookState) -> Vec<ModelCard> {
 }
 
 fn tier(active: &PlaybookState, tier: ModelChoice, does: &str) -> ModelCard {
-    let decides = active.priors.decides_by(tier);
+    let decides = active.priors.uses_tier(tier);
     let table = active.interactions.as_ref().filter(|_| decides && tier != ModelChoice::Central);
     let calibrated = calibrated(table.map(|table| &table.upper.calibration));
     ModelCard { id: tier.as_str().into(), does: does.to_owned(), decides, ..calibrated }
@@ -106,12 +106,12 @@ pub(super) fn comparison(
 
 /// How a tier that predicts acceptances compares with the one below, and its AUC.
 pub(super) fn tier_gate(table: &InteractionTable, tier: ModelChoice) -> (ModelGate, Option<f64>) {
-    let (standing, upper) = (&table.body.standing, table.upper.standings);
+    let (standing, upper) = (&table.body.check_result, table.upper.standings);
     let [interactions, touchpoint, trees] = table.upper.report.accuracies;
     let (against, (judged, gain), passed, accuracy) = match tier {
         ModelChoice::Touchpoint => ("interactions", upper.touchpoint_gain, upper.touchpoint, touchpoint),
         ModelChoice::Trees => ("bayes", upper.trees_gain, upper.trees, trees),
-        _ => ("bayes", (standing.judged, standing.gain), standing.leads, interactions),
+        _ => ("bayes", (standing.evaluated, standing.gain), standing.passes_check, interactions),
     };
     let unit = "nats of log-likelihood per outcome";
     let gate = comparison(against, unit, judged as u64, gain, accuracy.gain_error, passed);
@@ -172,7 +172,7 @@ fn learned(active: &PlaybookState, table: &InteractionTable) -> [Option<ModelCar
         }
     };
     let (does, shares) = ("Predicts which customers accept which offers.", &upper.report.importance[..]);
-    let interactions = tier(ModelChoice::Interactions, does, &body.features, body.learned_from, shares);
+    let interactions = tier(ModelChoice::Interactions, does, &body.features, body.training_size, shares);
     let touchpoint =
         upper.touchpoints.values().map(|one| one.outcomes).reduce(u64::saturating_add).map(|outcomes| {
             tier(
@@ -185,7 +185,7 @@ fn learned(active: &PlaybookState, table: &InteractionTable) -> [Option<ModelCar
         });
     let trees = upper.forest.as_ref().map(|forest| {
         let does = "Predicts who accepts what by boosted trees, as a fallback for the other models.";
-        tier(ModelChoice::Trees, does, &forest.features, forest.learned_from, &[])
+        tier(ModelChoice::Trees, does, &forest.features, forest.training_size, &[])
     });
     let central = upper.central.as_ref().map(|policy| {
         let does =
@@ -194,11 +194,11 @@ fn learned(active: &PlaybookState, table: &InteractionTable) -> [Option<ModelCar
         let unit = playbook.objective.window_ms().map_or("units of the KPI", |_| &playbook.tenant.currency);
         let (unit, error) = (format!("{unit} per decision"), policy.gain_error);
         let gate =
-            comparison("sending the best offer", &unit, policy.judged, policy.gain, error, policy.leads);
+            comparison("sending the best offer", &unit, policy.evaluated, policy.gain, error, policy.passes_check);
         ModelCard {
             since: Some(Time(policy.learned_at)),
             gate: Some(gate),
-            ..card(ModelChoice::Central, does, &policy.features, policy.learned_from)
+            ..card(ModelChoice::Central, does, &policy.features, policy.training_size)
         }
     });
     [Some(interactions), touchpoint, trees, central]
