@@ -15,8 +15,8 @@ use engine::customer::Customer;
 use engine::decision::log::LoggedDecision;
 use learning::active::PlaybookState;
 use learning::sampling::TAGS_MAX;
-use learning::schedule::{self, BETWEEN_MODELS};
-use learning::training::{ChallengerChecks, Training, lay_out};
+use learning::schedule::{self, TRAINING_INTERVAL_MIN};
+use learning::training::{ChallengerChecks, Training, challenger_models};
 use learning::upper::UpperTiers;
 use learning::{EvidenceTable, InteractionTable, OutcomeChange, OutcomeCounts, Outcomes, TrainingExample};
 use playbook::base::consent::{ConsentRecord, ConsentState};
@@ -69,7 +69,7 @@ fn main() {
         gates: ChallengerChecks::new(None),
         next_read: start,
         learned_at: start,
-        pause: BETWEEN_MODELS,
+        pause: TRAINING_INTERVAL_MIN,
         evidence: (start, 0),
         next: None,
     };
@@ -158,11 +158,11 @@ impl Node {
 
     fn train(&mut self, matured: usize, now: Timestamp) {
         let (began, PlaybookState { playbook, interactions, .. }) = (benches::cpu_seconds(), &self.active);
-        let models = interactions.as_ref().map_or_else(Vec::new, |table| lay_out(playbook, table));
+        let models = interactions.as_ref().map_or_else(Vec::new, |table| challenger_models(playbook, table));
         for (id, logged, accepted) in self.waiting.drain(..matured) {
             let told =
                 logged.example(&id, &self.active, &models, accepted).expect("readable").expect("an example");
-            self.gates.judge(&told.example, told.base_prediction, &told.learned_predictions);
+            self.gates.record(&told.example, told.base_prediction, &told.learned_predictions);
             self.training_examples.push(told.example);
         }
         self.training_examples
@@ -172,9 +172,9 @@ impl Node {
             (&self.training_examples[..], self.outcomes, interactions.as_deref());
         let table = Training {
             training_examples,
-            sums: None,
+            online: None,
             outcomes,
-            before,
+            previous: before,
             playbook,
             now,
             upper: UpperTiers::default(),

@@ -9,7 +9,7 @@ use benches::cpu_seconds;
 use learning::TrainingExample;
 use learning::binary_features::active_features_of;
 use learning::interactions::accumulate;
-use learning::regression::Sums;
+use learning::regression::OnlineRegression;
 use learning::sampling::{HOUR_MAX, POSITIVES_MAX, batch_size, impression_level, level_for, oversampling};
 use learning::uplift::{EffectSums, TrialExample};
 use playbook::base::msgpack;
@@ -90,7 +90,7 @@ fn propensity(
         TESTED.map(|customer| (0..offers).map(|offer| truth(customer, offer)).collect()).collect();
     TESTED.zip(&values).for_each(|(customer, values)| export(1, customer, values));
 
-    let (mut sums, mut seconds) = (Sums::default(), 0.0);
+    let (mut sums, mut seconds) = (OnlineRegression::default(), 0.0);
     [0..impressions / 10, impressions / 10..impressions].map(|part| {
         for first in part.clone().step_by(IMPRESSIONS_PER_HOUR as usize) {
             let respond =
@@ -209,7 +209,7 @@ fn uplift(population: &Population, trials: u64) -> [f64; 2] {
             let matching = model.rules.matching("sms", &|tag| Some(&tags[tag.0 as usize].1));
             usize::from(model.rules.effect(matching, pools.each_ref(), 1.0) > 0.0)
         });
-        let (count, leads) = (campaigns.end * trials / 10, model.leads);
+        let (count, leads) = (campaigns.end * trials / 10, model.passes_check);
         println!(
             "  {count} trials, {:.1} µs each: share {if_leading:.3}, leads: {leads}, gain {:.3?}",
             seconds * 1e6 / count as f64,

@@ -14,7 +14,7 @@ use engine::customer::Customer;
 use engine::decision::log::LoggedDecision;
 use learning::TrainingExample;
 use learning::active::PlaybookState;
-use learning::training::{ChallengerChecks, Training, lay_out};
+use learning::training::{ChallengerChecks, Training, challenger_models};
 use learning::uplift::{EffectModel, TrialExample, with_effects};
 use learning::upper::UpperTiers;
 use playbook::Dictionary;
@@ -47,11 +47,13 @@ fn main() {
         let now = start.plus_ms(number as i64 * MINUTE_MS);
         if pending.len() == 2 * CUSTOMERS_PER_ROUND {
             let previous_table = active.interactions.as_deref();
-            let models =
-                active.interactions.as_ref().map_or_else(Vec::new, |table| lay_out(&playbook, table));
+            let models = active
+                .interactions
+                .as_ref()
+                .map_or_else(Vec::new, |table| challenger_models(&playbook, table));
             for (id, logged, accepted, worth) in pending.drain(..CUSTOMERS_PER_ROUND) {
                 if let Some(labelled) = logged.example(&id, &active, &models, accepted).expect("readable") {
-                    challenger_checks.judge(
+                    challenger_checks.record(
                         &labelled.example,
                         labelled.base_prediction,
                         &labelled.learned_predictions,
@@ -68,16 +70,16 @@ fn main() {
             let (outcomes, upper) = (training_examples.len() as u64, UpperTiers::default());
             let table = Training {
                 training_examples: &training_examples,
-                sums: None,
+                online: None,
                 outcomes,
-                before: previous_table,
+                previous: previous_table,
                 playbook: &playbook,
                 now,
                 upper,
             }
             .run(&mut challenger_checks);
             let effects = previous_table.and_then(|table| table.upper.effects.as_ref());
-            let effects = (!trials.is_empty()).then(|| EffectModel::learn(&trials, effects, now));
+            let effects = (!trials.is_empty()).then(|| EffectModel::train(&trials, effects, now));
             let table = with_effects(Some(table), previous_table, effects).expect("a table");
             active = active.with_models(Arc::new(table));
         }

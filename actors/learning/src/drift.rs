@@ -4,7 +4,7 @@
 //! their mean or in their slope on the prediction, is tested for a structural break (Andrews 1993). Examples from before a break are
 //! down-weighted until their bias equals the variance that they save, so a small change discards little data.
 
-use crate::regression::{KEPT_AFTER_CHANGE, Loss, Regression, Row};
+use crate::regression::{Loss, RETAINED_AFTER_CHANGE, Regression, Row};
 use playbook::base::sort::SharedSort;
 use playbook::base::timestamp::Timestamp;
 use serde::{Deserialize, Serialize};
@@ -49,7 +49,7 @@ struct Side {
 impl Drift {
     /// A drift with only the last change point that the accumulated sums detected.
     pub(crate) fn from_last_change(changed_at: Option<Timestamp>) -> Drift {
-        Drift(changed_at.map(|at| ChangePoint { at, weight: KEPT_AFTER_CHANGE }).into_iter().collect())
+        Drift(changed_at.map(|at| ChangePoint { at, weight: RETAINED_AFTER_CHANGE }).into_iter().collect())
     }
 
     /// Fits the rows, observed at `times`, with weights for their age, and again if they show a new change. Also returns the changes.

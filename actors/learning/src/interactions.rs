@@ -7,7 +7,7 @@ use crate::TrainingExample;
 use crate::binary_features::{BinaryFeature, active_features_of};
 use crate::challenger::ChallengerResult;
 use crate::drift::Drift;
-use crate::regression::{Linear, Loss, Regression, Row, Sums};
+use crate::regression::{Linear, Loss, OnlineRegression, Regression, Row};
 use crate::table::content_id;
 use crate::upper::{Touchpoint, UpperTiers};
 use playbook::base::msgpack;
@@ -121,7 +121,7 @@ impl InteractionTable {
 }
 
 /// Adds a batch of examples to the online regression.
-pub fn accumulate(online: &mut Sums, examples: &[TrainingExample]) {
+pub fn accumulate(online: &mut OnlineRegression, examples: &[TrainingExample]) {
     let Some(at) = examples.iter().map(|example| example.at).max() else { return };
     let rows: Vec<Row<'_>> = examples.iter().map(row).collect();
     let pools = online.counts().map(|(pools, _)| pools).chain(rows.iter().map(|row| row.pools));
@@ -143,7 +143,7 @@ fn row(example: &TrainingExample) -> Row<'_> {
 /// Fits one regression for the weights of all offers, pooled by family, and of each channel. Continues from the drift in `upper`.
 pub(crate) fn fit(
     training_examples: &[&TrainingExample],
-    online: Option<&Sums>,
+    online: Option<&OnlineRegression>,
     outcomes: u64,
     now: Timestamp,
     mut upper: UpperTiers,

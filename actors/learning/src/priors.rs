@@ -48,7 +48,7 @@ impl LearnedTiers {
         let uses_central = playbook.learning.model() == ModelChoice::Central
             && table.upper.central.as_ref().is_some_and(|policy| policy.passes_check);
         let has_effects = playbook.objective.window_ms().is_some()
-            && table.upper.effects.as_ref().is_some_and(|model| model.leads);
+            && table.upper.effects.as_ref().is_some_and(|model| model.passes_check);
         LearnedTiers {
             model: is_learned.then(|| Arc::new(OfferModel::new(playbook, Arc::clone(table), scorer))),
             central: uses_central.then(|| Arc::clone(table)),
@@ -140,7 +140,7 @@ impl PriorTable {
     /// The skipped models and their faults, as decisions log them.
     pub fn fallback_text(&self) -> Option<Name> {
         let effects =
-            self.effects_fault().map(|fault| Name::from(format!("incremental is {}", fault.word())));
+            self.effects_fault().map(|fault| Name::from(format!("incremental is {}", fault.as_str())));
         let reasons = effects.into_iter().chain(self.fallback().map(Fallback::text));
         reasons.reduce(|first, second| format!("{first}, {second}").into())
     }

@@ -12,8 +12,8 @@ mod features;
 mod solver;
 
 pub(crate) use features::is_anonymous;
-pub use solver::sums::Sums;
-pub(crate) use solver::sums::{HALF_LIFE_MS, KEPT_AFTER_CHANGE};
+pub use solver::sums::OnlineRegression;
+pub(crate) use solver::sums::{HALF_LIFE_MS, RETAINED_AFTER_CHANGE};
 
 use crate::binary_features::{BinaryFeature, FeatureInputs};
 use playbook::TagNumber;

@@ -8,13 +8,13 @@ use playbook::Playbook;
 use std::hint::black_box;
 use std::time::{Duration, Instant};
 
-/// Longer than this no model may take to score the best offers of a decision. A hundred times as long as they do.
+/// The time limit for scoring a decision's best offers, about a hundred times the usual time.
 pub const SCORING_MAX: Duration = Duration::from_millis(10);
 /// How many of the base tier's best offers the learned model reranks. Both tiers score each exactly.
 pub const RESCORED_MAX: usize = 80;
 const TRIES: usize = 3;
 
-/// How long the model takes.
+/// Measures the worst-case time to score one decision's best offers.
 #[allow(
     clippy::disallowed_methods,
     reason = "what is slow is a matter of this machine, not of the customer's time"
@@ -22,11 +22,11 @@ const TRIES: usize = 3;
 pub fn measure(model: &OfferModel, playbook: &Playbook) -> Duration {
     let feature_set = model.all_active();
     let try_once = |_| {
-        let began = Instant::now();
+        let started = Instant::now();
         for (ix, offer) in playbook.offers.iter().enumerate().take(RESCORED_MAX) {
             black_box(model.logit((offer, ix, ""), &feature_set, std::iter::empty()));
         }
-        began.elapsed()
+        started.elapsed()
     };
     (0..TRIES).map(try_once).min().unwrap_or_default()
 }

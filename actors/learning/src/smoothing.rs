@@ -10,29 +10,29 @@ use crate::impressions::ImpressionStats;
 use crate::{Outcomes, PairCounts};
 use playbook::affinity::logit;
 
-/// Halvings of an interval of log-odds: its end is below a millionth then.
-const HALVINGS: usize = 26;
-/// No learned prior lies further from even odds.
+/// Enough bisection steps to find the log-odds to within a millionth.
+const BISECTION_STEPS: usize = 26;
+/// Bounds the absolute log-odds of a learned prior.
 const LOGIT_MAX: f64 = 30.0;
 
 /// The posterior mean rate. It is a probability if `expected` is in (0, 1) and `strength` is positive.
-pub fn smoothed(expected: f64, strength: f64, seen: Outcomes) -> f64 {
-    (expected * strength + seen.accepted() as f64) / (strength + seen.shown() as f64)
+pub fn smoothed(expected: f64, strength: f64, observed: Outcomes) -> f64 {
+    (expected * strength + observed.accepted() as f64) / (strength + observed.shown() as f64)
 }
 
 /// The log-odds of the learned prior.
 pub fn learned_logit(prior: f64, strength: f64, counts: PairCounts<'_>) -> f64 {
     let PairCounts { outcomes, stats } = counts;
-    let Some(audience) = stats else { return logit(smoothed(prior, strength, outcomes)) };
-    let customers = audience.two_point_distribution(outcomes.shown());
-    let expected = |prior: f64| predicted_rate(prior, customers);
-    let written = logit(prior);
-    let rate = seen_rate(expected(written), strength, outcomes, audience);
-    if customers[1].1 == 0.0 {
-        return logit(rate) - customers[0].0;
+    let Some(stats) = stats else { return logit(smoothed(prior, strength, outcomes)) };
+    let shifts = stats.two_point_distribution(outcomes.shown());
+    let expected = |prior: f64| predicted_rate(prior, shifts);
+    let declared_logit = logit(prior);
+    let rate = observed_rate(expected(declared_logit), strength, outcomes, stats);
+    if shifts[1].1 == 0.0 {
+        return logit(rate) - shifts[0].0;
     }
     let (mut low, mut high) = (-LOGIT_MAX, LOGIT_MAX);
-    for _ in 0..HALVINGS {
+    for _ in 0..BISECTION_STEPS {
         let middle = f64::midpoint(low, high);
         if expected(middle) < rate { low = middle } else { high = middle }
     }
@@ -41,14 +41,14 @@ pub fn learned_logit(prior: f64, strength: f64, counts: PairCounts<'_>) -> f64 {
 
 /// Pending impressions count once their acceptances alone prove a higher rate than the settled ones. An acceptance is final at
 /// once; a missing response is not.
-fn seen_rate(expected: f64, strength: f64, all: Outcomes, audience: &ImpressionStats) -> f64 {
-    let (shown, accepted) = audience.pending();
-    let settled = all.since(Outcomes::new(shown as i64, 0, accepted as i64));
-    smoothed(expected, strength, settled).max(smoothed(expected, strength, all))
+fn observed_rate(expected: f64, strength: f64, total: Outcomes, stats: &ImpressionStats) -> f64 {
+    let (shown, accepted) = stats.pending();
+    let settled = total.since(Outcomes::new(shown as i64, 0, accepted as i64));
+    smoothed(expected, strength, settled).max(smoothed(expected, strength, total))
 }
 
-fn predicted_rate(prior: f64, customers: [(f64, f64); 2]) -> f64 {
-    customers.iter().map(|(lean, share)| share / (1.0 + (-prior - lean).exp())).sum()
+fn predicted_rate(prior: f64, shifts: [(f64, f64); 2]) -> f64 {
+    shifts.iter().map(|(shift, share)| share / (1.0 + (-prior - shift).exp())).sum()
 }
 
 #[cfg(test)]
@@ -64,7 +64,7 @@ mod tests {
         assert!((p - expected).abs() < 1e-12, "{p} for {expected}");
     }
 
-    /// Worked out by hand: (0.03 x 100 + 10) / (100 + 100) = 13 / 200, and so on.
+    /// For example, (0.03 x 100 + 10) / (100 + 100) = 13 / 200.
     #[test]
     fn golden_numbers() {
         check(0.03, 100.0, 0, 0, 0.03);
@@ -74,8 +74,8 @@ mod tests {
         check(0.2, 10.0, 1, 1, 3.0 / 11.0);
     }
 
-    fn predicted(prior: f64, lean: f64) -> f64 {
-        1.0 / (1.0 + (-prior - lean).exp())
+    fn predicted(prior: f64, shift: f64) -> f64 {
+        1.0 / (1.0 + (-prior - shift).exp())
     }
 
     /// A prior of 0.1 and an affinity of 1.5 predict 0.3324 for a matching customer. If half of 200 such customers accept, the
@@ -83,13 +83,13 @@ mod tests {
     #[test]
     fn affinities_are_not_counted_twice() {
         let learned = |shown: i64, accepted: i64| {
-            let mut audience = ImpressionStats::default();
-            audience.add(
+            let mut stats = ImpressionStats::default();
+            stats.add(
                 Impression { logit_shift: 1.5, window_closes_at: None, ..Impression::default() },
                 shown,
                 accepted,
             );
-            let counts = PairCounts { outcomes: Outcomes::new(shown, 0, accepted), stats: Some(&audience) };
+            let counts = PairCounts { outcomes: Outcomes::new(shown, 0, accepted), stats: Some(&stats) };
             predicted(learned_logit(0.1, 200.0, counts), 1.5)
         };
         assert!((learned(200, 100) - 0.416_2).abs() < 1e-4, "{}", learned(200, 100));
@@ -98,16 +98,16 @@ mod tests {
 
     #[test]
     fn only_acceptances_count_before_the_window_closes() {
-        let rate = |awaited: (i64, i64)| {
-            let mut audience = ImpressionStats::default();
-            let silent_at = Some(Timestamp::from_ms(1));
-            audience.add(
-                Impression { logit_shift: 0.0, window_closes_at: silent_at, ..Impression::default() },
-                awaited.0,
-                awaited.1,
+        let rate = |pending: (i64, i64)| {
+            let mut stats = ImpressionStats::default();
+            let window_closes_at = Some(Timestamp::from_ms(1));
+            stats.add(
+                Impression { logit_shift: 0.0, window_closes_at, ..Impression::default() },
+                pending.0,
+                pending.1,
             );
-            let outcomes = Outcomes::new(100 + awaited.0, 0, 10 + awaited.1);
-            let counts = PairCounts { outcomes, stats: Some(&audience) };
+            let outcomes = Outcomes::new(100 + pending.0, 0, 10 + pending.1);
+            let counts = PairCounts { outcomes, stats: Some(&stats) };
             predicted(learned_logit(0.1, 100.0, counts), 0.0)
         };
         assert!((rate((500, 0)) - 0.1).abs() < 1e-6, "nobody has answered yet: {}", rate((500, 0)));
@@ -117,32 +117,32 @@ mod tests {
     proptest! {
         #[test]
         fn predictions_converge_to_the_observed_rate(
-            prior in 0.01..0.9f64, lean in -3.0..3.0f64, other in -3.0..3.0f64, share in 0.1..0.9f64, rate in 0.02..0.98f64,
+            prior in 0.01..0.9f64, shift in -3.0..3.0f64, other_shift in -3.0..3.0f64, share in 0.1..0.9f64, rate in 0.02..0.98f64,
         ) {
             let shown = 1_000_000;
-            let some = (share * shown as f64) as i64;
-            let mut audience = ImpressionStats::default();
-            audience.add(Impression { logit_shift: lean, window_closes_at: None, ..Impression::default() }, some, 0);
-            audience.add(Impression { logit_shift: other, window_closes_at: None, ..Impression::default() }, shown - some, 0);
+            let first_group = (share * shown as f64) as i64;
+            let mut stats = ImpressionStats::default();
+            stats.add(Impression { logit_shift: shift, window_closes_at: None, ..Impression::default() }, first_group, 0);
+            stats.add(Impression { logit_shift: other_shift, window_closes_at: None, ..Impression::default() }, shown - first_group, 0);
             let outcomes = Outcomes::new(shown, 0, (rate * shown as f64) as i64);
-            let learned = learned_logit(prior, 200.0, PairCounts { outcomes, stats: Some(&audience) });
-            let mean = share * predicted(learned, lean) + (1.0 - share) * predicted(learned, other);
+            let learned = learned_logit(prior, 200.0, PairCounts { outcomes, stats: Some(&stats) });
+            let mean = share * predicted(learned, shift) + (1.0 - share) * predicted(learned, other_shift);
             prop_assert!((mean - rate).abs() < 0.01, "{mean} for {rate}");
         }
 
         #[test]
-        fn a_moved_prior_is_a_probability_between_the_prior_and_what_was_seen(
+        fn the_posterior_lies_between_the_prior_and_the_observed_rate(
             prior in 1e-6..0.999_999f64, strength in 1.0..1e6f64, shown in 0..100_000i64, rate in 0.0..=1.0f64,
         ) {
             let accepted = (shown as f64 * rate) as i64;
             let p = smoothed(prior, strength, Outcomes::new(shown, 0, accepted));
-            let seen = if shown > 0 { accepted as f64 / shown as f64 } else { prior };
+            let observed = if shown > 0 { accepted as f64 / shown as f64 } else { prior };
             prop_assert!(p > 0.0 && p < 1.0);
-            prop_assert!(p >= prior.min(seen) - 1e-12 && p <= prior.max(seen) + 1e-12);
+            prop_assert!(p >= prior.min(observed) - 1e-12 && p <= prior.max(observed) + 1e-12);
         }
 
         #[test]
-        fn an_acceptance_raises_and_a_silence_lowers(
+        fn an_acceptance_raises_the_rate_and_no_response_lowers_it(
             prior in 1e-6..0.999_999f64, strength in 1.0..1e6f64, shown in 0..100_000i64, rate in 0.0..=1.0f64,
         ) {
             let accepted = (shown as f64 * rate) as i64;

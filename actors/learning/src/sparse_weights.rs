@@ -15,7 +15,7 @@ pub(crate) struct SparseWeights {
 }
 
 impl SparseWeights {
-    /// Each row has a weight for every feature. Those of channels are left out.
+    /// Each row has a weight for every feature. Channel weights are skipped.
     pub fn new<'a>(features: &[BinaryFeature], rows: impl Iterator<Item = &'a [f32]>) -> SparseWeights {
         let (mut tags, mut starts) = (Vec::<(TagNumber, Vec<f64>, Vec<TagValue>)>::new(), Vec::new());
         for (ix, feature) in features.iter().enumerate() {
@@ -33,13 +33,14 @@ impl SparseWeights {
         let lay_out = |row: &[f32]| {
             let mut terms = Vec::new();
             for (((_, thresholds, values), start), ix) in tags.iter().zip(&starts).zip(0..) {
-                let own = &row[*start..=start + thresholds.len() + values.len()];
-                if own.iter().any(|weight| *weight != 0.0) {
+                let tag_weights = &row[*start..=start + thresholds.len() + values.len()];
+                if tag_weights.iter().any(|weight| *weight != 0.0) {
                     terms.push((ix, weights.len() as u32));
-                    weights.extend([0.0, own[0]]);
-                    for weight in &own[1..] {
+                    weights.extend([0.0, tag_weights[0]]);
+                    for weight in &tag_weights[1..] {
                         weights.push(
-                            weight + if values.is_empty() { weights[weights.len() - 1] } else { own[0] },
+                            weight
+                                + if values.is_empty() { weights[weights.len() - 1] } else { tag_weights[0] },
                         );
                     }
                 }
@@ -55,18 +56,18 @@ impl SparseWeights {
             let value = value_of(*tag)?;
             Some(match tag_as_f64(value) {
                 Some(number) => thresholds.iter().filter(|threshold| number >= **threshold).count(),
-                None => values.iter().position(|one| one == value).map_or(0, |ix| ix + 1),
+                None => values.iter().position(|candidate| candidate == value).map_or(0, |ix| ix + 1),
             })
         });
         bins.map(|bin| bin.map_or(0, |bin| bin + 1) as u8).collect()
     }
 
-    /// Calls `each` with what each of the customer's tags adds in a row.
+    /// Calls `visit` with the contribution of each of the customer's tags in a row.
     #[inline]
-    pub fn contributions(&self, row: usize, bins: &[u8], mut each: impl FnMut(TagNumber, f64)) {
+    pub fn contributions(&self, row: usize, bins: &[u8], mut visit: impl FnMut(TagNumber, f64)) {
         for (ix, start) in self.rows[row].iter().map(|(ix, start)| (*ix as usize, *start as usize)) {
             if bins[ix] > 0 {
-                each(self.tags[ix].0, f64::from(self.weights[start + usize::from(bins[ix])]));
+                visit(self.tags[ix].0, f64::from(self.weights[start + usize::from(bins[ix])]));
             }
         }
     }
@@ -96,7 +97,7 @@ mod tests {
                     sparse.contributions(ix, &sparse.bins(value_of), |_, weight| sum += weight);
                     let dense: f32 = active_features(&features, "", value_of)
                         .iter()
-                        .map(|one| row[usize::from(*one)])
+                        .map(|feature| row[usize::from(*feature)])
                         .sum();
                     assert_eq!(sum, f64::from(dense), "{tags:?}");
                 }

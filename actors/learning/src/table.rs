@@ -7,7 +7,7 @@ use playbook::base::unreadable::Unreadable;
 use playbook::base::value::Name;
 use sha2::{Digest, Sha256};
 
-/// Counts, frozen. The same counts have the same id on every node.
+/// An immutable snapshot of the counts. Equal counts have the same id on every node.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct EvidenceTable {
     id: Name,
@@ -21,19 +21,19 @@ impl EvidenceTable {
         EvidenceTable { id: content_id(&bytes), counts, bytes }
     }
 
-    /// Reads a table and checks that it is the one its id says.
+    /// Decodes a table and verifies its content hash.
     ///
     /// # Errors
-    /// [`Unreadable`] when it is damaged, another one, or of a newer version.
-    pub fn read(wanted: &str, bytes: &[u8]) -> Result<EvidenceTable, Unreadable> {
-        let found = content_id(bytes);
-        if *found != *wanted {
+    /// [`Unreadable`] if it is corrupt, has another id, or is of a newer version.
+    pub fn read(expected_id: &str, bytes: &[u8]) -> Result<EvidenceTable, Unreadable> {
+        let actual_id = content_id(bytes);
+        if *actual_id != *expected_id {
             return Err(Unreadable::new(
                 "evidence table",
-                format!("{wanted} was asked for, this is {found}"),
+                format!("{expected_id} was asked for, this is {actual_id}"),
             ));
         }
-        Ok(EvidenceTable { id: found, counts: OutcomeCounts::decode(bytes)?, bytes: bytes.to_vec() })
+        Ok(EvidenceTable { id: actual_id, counts: OutcomeCounts::decode(bytes)?, bytes: bytes.to_vec() })
     }
 
     /// SHA-256 of the bytes, hexadecimal.
@@ -41,18 +41,16 @@ impl EvidenceTable {
         &self.id
     }
 
-    /// What is counted.
     pub fn counts(&self) -> &OutcomeCounts {
         &self.counts
     }
 
-    /// The table's bytes.
     pub fn bytes(&self) -> &[u8] {
         &self.bytes
     }
 }
 
-/// SHA-256 of a table's bytes, hexadecimal: what decisions name it by.
+/// The id by which decisions refer to a table: the hexadecimal SHA-256 of its bytes.
 pub fn content_id(bytes: &[u8]) -> Name {
     hex::encode(Sha256::digest(bytes)).into()
 }
@@ -75,7 +73,7 @@ mod tests {
     }
 
     #[test]
-    fn a_table_is_named_by_what_it_says() {
+    fn a_table_id_is_its_content_hash() {
         let table = EvidenceTable::freeze(counts(5));
         assert_eq!(table, EvidenceTable::freeze(counts(5)));
         assert_ne!(table.id(), EvidenceTable::freeze(counts(6)).id());
@@ -83,11 +81,11 @@ mod tests {
     }
 
     #[test]
-    fn a_table_under_another_name_is_refused() {
-        let (one, two) = (EvidenceTable::freeze(counts(5)), EvidenceTable::freeze(counts(6)));
-        assert!(EvidenceTable::read(one.id(), two.bytes()).is_err());
-        let mut damaged = one.bytes().to_vec();
+    fn a_table_with_the_wrong_id_is_rejected() {
+        let (first, second) = (EvidenceTable::freeze(counts(5)), EvidenceTable::freeze(counts(6)));
+        assert!(EvidenceTable::read(first.id(), second.bytes()).is_err());
+        let mut damaged = first.bytes().to_vec();
         *damaged.last_mut().expect("bytes") ^= 1;
-        assert!(EvidenceTable::read(one.id(), &damaged).is_err());
+        assert!(EvidenceTable::read(first.id(), &damaged).is_err());
     }
 }

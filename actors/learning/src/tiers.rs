@@ -13,9 +13,9 @@ pub enum Scorer {
     /// Priors and affinities.
     #[default]
     Bayes,
-    /// Which customers like which offers.
+    /// A regression on interactions between tags and offers.
     Interactions,
-    /// The same, with weights and exploration for each channel.
+    /// Like `Interactions`, with weights and exploration for each channel.
     Touchpoint,
     /// Boosted trees.
     Trees,
@@ -26,9 +26,9 @@ pub enum Scorer {
 pub enum TierFault {
     /// There is no such model.
     Missing,
-    /// It can't be read.
+    /// The model can't be decoded.
     Broken,
-    /// It takes too long.
+    /// Scoring exceeds the time limit.
     Slow,
     /// It predicts new outcomes worse than the tier below, or a constant offer would earn more.
     Drifting,
@@ -39,7 +39,7 @@ impl TierFault {
         [TierFault::Missing, TierFault::Broken, TierFault::Slow, TierFault::Drifting];
 
     /// Its name in responses and metrics.
-    pub fn word(self) -> &'static str {
+    pub fn as_str(self) -> &'static str {
         match self {
             TierFault::Missing => "missing",
             TierFault::Broken => "broken",
@@ -53,14 +53,13 @@ impl TierFault {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Fallback {
     pub tier: ModelChoice,
-    /// What is wrong with it.
     pub fault: TierFault,
 }
 
 impl Fallback {
-    /// As decisions remember it.
+    /// The text that is stored with decisions.
     pub fn text(self) -> Name {
-        format!("{} is {}", self.tier.as_str(), self.fault.word()).into()
+        format!("{} is {}", self.tier.as_str(), self.fault.as_str()).into()
     }
 }
 
@@ -82,32 +81,32 @@ impl Scorer {
         table: Option<&InteractionTable>,
         fault: Option<TierFault>,
     ) -> (Scorer, Option<Fallback>) {
-        let wanted = if choice == ModelChoice::Auto { ModelChoice::Interactions } else { choice };
-        let first = |fault| (Scorer::Bayes, Some(Fallback { tier: wanted, fault }));
+        let requested = if choice == ModelChoice::Auto { ModelChoice::Interactions } else { choice };
+        let fall_back_to_base = |fault| (Scorer::Bayes, Some(Fallback { tier: requested, fault }));
         let table = match (choice, table, fault) {
             (ModelChoice::Bayes, ..) => return (Scorer::Bayes, None),
-            (.., Some(fault)) => return first(fault),
-            // Nothing is learned yet: that is how it begins.
+            (.., Some(fault)) => return fall_back_to_base(fault),
+            // Having no model yet is the normal initial state, not a fault.
             (ModelChoice::Auto, None, None) => return (Scorer::Bayes, None),
-            (.., None, None) => return first(TierFault::Missing),
+            (.., None, None) => return fall_back_to_base(TierFault::Missing),
             (_, Some(table), None) => table,
         };
         let upper = &table.upper;
         let (has_trees, has_touchpoints) = (upper.forest.is_some(), !upper.touchpoints.is_empty());
-        let or_below = |is_there: bool, scorer: Scorer| match is_there {
+        let or_interactions = |is_available: bool, scorer: Scorer| match is_available {
             true => (scorer, None),
             false => (Scorer::Interactions, Some(Fallback { tier: choice, fault: TierFault::Missing })),
         };
         match choice {
             ModelChoice::Central => {
-                let (scorer, below) = Scorer::choose(ModelChoice::Auto, Some(table), None);
+                let (scorer, lower_fallback) = Scorer::choose(ModelChoice::Auto, Some(table), None);
                 let fault = upper.central.as_ref().map_or(Some(TierFault::Missing), |policy| {
                     (!policy.passes_check).then_some(TierFault::Drifting)
                 });
-                (scorer, below.or(fault.map(|fault| Fallback { tier: choice, fault })))
+                (scorer, lower_fallback.or(fault.map(|fault| Fallback { tier: choice, fault })))
             }
-            ModelChoice::Touchpoint => or_below(has_touchpoints, Scorer::Touchpoint),
-            ModelChoice::Trees => or_below(has_trees, Scorer::Trees),
+            ModelChoice::Touchpoint => or_interactions(has_touchpoints, Scorer::Touchpoint),
+            ModelChoice::Trees => or_interactions(has_trees, Scorer::Trees),
             ModelChoice::Interactions | ModelChoice::Bayes => (Scorer::Interactions, None),
             ModelChoice::Auto if !table.body.check_result.passes_check => {
                 let scorer = if upper.standings.trees && has_trees { Scorer::Trees } else { Scorer::Bayes };
@@ -126,11 +125,11 @@ impl Scorer {
         }
     }
 
-    /// Parses such a name into the table id and the tier.
+    /// Parses the result of [`Scorer::name`] into the table id and the tier.
     #[inline]
-    pub fn read(name: &str) -> (&str, Scorer) {
-        let (id, word) = name.split_once('/').unwrap_or((name, ""));
-        let scorer = Scorer::ALL.into_iter().find(|one| one.tier().as_str() == word);
+    pub fn parse_name(name: &str) -> (&str, Scorer) {
+        let (id, tier_name) = name.split_once('/').unwrap_or((name, ""));
+        let scorer = Scorer::ALL.into_iter().find(|scorer| scorer.tier().as_str() == tier_name);
         (id, scorer.unwrap_or(Scorer::Interactions))
     }
 }
@@ -140,9 +139,9 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_decides_is_read_from_its_name() {
+    fn a_scorer_name_round_trips() {
         for scorer in Scorer::ALL {
-            assert_eq!(Scorer::read(&scorer.name("ab")), ("ab", scorer));
+            assert_eq!(Scorer::parse_name(&scorer.name("ab")), ("ab", scorer));
         }
         assert_eq!(&*Scorer::Interactions.name("ab"), "ab");
     }

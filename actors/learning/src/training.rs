@@ -6,7 +6,7 @@ use crate::binary_features::FEATURES_MAX;
 use crate::calibration::Calibration;
 use crate::challenger::ChallengerCheck;
 use crate::forest::Forest;
-use crate::regression::Sums;
+use crate::regression::OnlineRegression;
 use crate::tiers::Scorer;
 use crate::upper::{UpperStandings, UpperTiers};
 use crate::{InteractionTable, OfferModel, TrainingExample, interactions};
@@ -15,23 +15,23 @@ use playbook::base::timestamp::Timestamp;
 use playbook::base::value::Name;
 use std::sync::Arc;
 
-/// Fewer examples grow no trees.
-const TREES_MIN: u64 = 500;
+/// Minimum number of examples for training trees.
+const FOREST_EXAMPLES_MIN: u64 = 500;
 /// Trees are retrained once the number of examples has grown by this fraction.
-const NEWS_PART: f64 = 0.25;
-/// The tiers that are judged, in the order of their predictions.
-const JUDGED: [Scorer; 3] = [Scorer::Interactions, Scorer::Touchpoint, Scorer::Trees];
+const RETRAIN_GROWTH: f64 = 0.25;
+/// The tiers that are evaluated, in the order of their predictions.
+const CHALLENGERS: [Scorer; 3] = [Scorer::Interactions, Scorer::Touchpoint, Scorer::Trees];
 
-/// What a table is learned from.
+/// The inputs of a training round.
 pub struct Training<'a> {
     /// The sample of matured examples.
     pub training_examples: &'a [TrainingExample],
-    /// The accumulated examples, once there are enough. The sample then trains only the trees.
-    pub sums: Option<&'a Sums>,
-    /// All examples so far, sampled or not.
+    /// The online regression, once it has enough examples. The sample then trains only the trees.
+    pub online: Option<&'a OnlineRegression>,
+    /// The total number of examples so far, sampled or not.
     pub outcomes: u64,
-    /// The last table.
-    pub before: Option<&'a InteractionTable>,
+    /// The previous table.
+    pub previous: Option<&'a InteractionTable>,
     /// The active playbook.
     pub playbook: &'a Playbook,
     /// The time by which the examples had matured.
@@ -51,41 +51,51 @@ pub struct ChallengerChecks {
 impl Training<'_> {
     /// Trains the table. After concept drift the checks start over, because they evaluated outdated models.
     pub fn run(self, checks: &mut ChallengerChecks) -> InteractionTable {
-        let Training { training_examples, sums, outcomes, before, playbook, now, upper } = self;
-        let all: Vec<&TrainingExample> = training_examples.iter().collect();
-        let known = before.map(|table| table.upper.drift.clone()).unwrap_or_default();
-        let (mut body, mut upper) =
-            interactions::fit(&all, sums, outcomes, now, UpperTiers { drift: known.clone(), ..upper });
-        let has_changed = upper.drift.has_changed_since(&known);
+        let Training { training_examples, online, outcomes, previous, playbook, now, upper } = self;
+        let examples: Vec<&TrainingExample> = training_examples.iter().collect();
+        let previous_drift = previous.map(|table| table.upper.drift.clone()).unwrap_or_default();
+        let (mut body, mut upper) = interactions::fit(
+            &examples,
+            online,
+            outcomes,
+            now,
+            UpperTiers { drift: previous_drift.clone(), ..upper },
+        );
+        let has_changed = upper.drift.has_changed_since(&previous_drift);
         if has_changed {
             *checks = ChallengerChecks::new(None);
         }
         // Once examples leave the sample, its size no longer shows how many are new.
-        let size = all.len() as u64;
+        let size = examples.len() as u64;
         let is_fresh = |forest: &Forest| {
-            let news = size.saturating_sub(forest.training_size);
+            let new_examples = size.saturating_sub(forest.training_size);
             !has_changed
                 && outcomes <= size
-                && news > 0
-                && (news as f64) < forest.training_size as f64 * NEWS_PART
+                && new_examples > 0
+                && (new_examples as f64) < forest.training_size as f64 * RETRAIN_GROWTH
         };
         let mut relevant = body.features.clone();
         if relevant.len() > FEATURES_MAX {
             let importance = || upper.report.importance.iter();
-            relevant.sort_by_cached_key(|feature| importance().position(|one| Some(one.0) == feature.tag()));
+            relevant.sort_by_cached_key(|feature| {
+                importance().position(|ranked| Some(ranked.0) == feature.tag())
+            });
         }
-        upper.forest = match before.and_then(|table| table.upper.forest.as_ref()) {
-            Some(forest) if is_fresh(forest) || size < TREES_MIN => Some(forest.clone()),
-            _ => (size >= TREES_MIN).then(|| Forest::train(&all, &relevant, &upper.drift)),
+        upper.forest = match previous.and_then(|table| table.upper.forest.as_ref()) {
+            Some(forest) if is_fresh(forest) || size < FOREST_EXAMPLES_MIN => Some(forest.clone()),
+            _ => (size >= FOREST_EXAMPLES_MIN).then(|| Forest::train(&examples, &relevant, &upper.drift)),
         };
         let changed_at = upper.drift.changed_at();
-        let recent = || training_examples.iter().filter(|one| Some(one.at) >= changed_at);
-        let of_offer = |offer: &Name| {
-            (Name::clone(offer), Calibration::from_examples(recent().filter(|one| one.offer == *offer)))
+        let recent = || training_examples.iter().filter(|example| Some(example.at) >= changed_at);
+        let offer_calibration = |offer: &Name| {
+            (
+                Name::clone(offer),
+                Calibration::from_examples(recent().filter(|example| example.offer == *offer)),
+            )
         };
         upper.calibration = Calibration::from_examples(recent());
         upper.calibration_of =
-            playbook.models.iter().filter_map(|model| model.offer.as_ref()).map(of_offer).collect();
+            playbook.models.iter().filter_map(|model| model.offer.as_ref()).map(offer_calibration).collect();
         let (touchpoint, trees) = (checks.touchpoint.result(), checks.trees.result());
         body.check_result = checks.interactions.result();
         upper.standings = UpperStandings {
@@ -101,7 +111,8 @@ impl Training<'_> {
 }
 
 impl ChallengerChecks {
-    /// Goes on from the last table. `interactions` begins as the equal of `bayes`; the others have to prove themselves.
+    /// Resumes from the previous table. Without one, `interactions` starts as passing, since it equals `bayes`; the other tiers have to win
+    /// their checks first.
     pub fn new(table: Option<&InteractionTable>) -> ChallengerChecks {
         let upper = table.map_or_else(UpperStandings::default, |table| table.upper.standings);
         ChallengerChecks {
@@ -113,8 +124,8 @@ impl ChallengerChecks {
         }
     }
 
-    /// Takes an example, with what `bayes` and the tiers of [`lay_out`] predicted for it.
-    pub fn judge(&mut self, example: &TrainingExample, bayes: f64, learned: &[f64]) {
+    /// Records an example, with the predictions of `bayes` and of the models from [`challenger_models`].
+    pub fn record(&mut self, example: &TrainingExample, bayes: f64, learned: &[f64]) {
         let [interactions, touchpoint, rest @ ..] = learned else { return };
         self.interactions.record(example, bayes, *interactions);
         self.touchpoint.record(example, *interactions, *touchpoint);
@@ -125,8 +136,8 @@ impl ChallengerChecks {
 }
 
 /// The tiers of a table, laid out for a playbook.
-pub fn lay_out(playbook: &Playbook, table: &Arc<InteractionTable>) -> Vec<Arc<OfferModel>> {
-    let is_there = |scorer: &Scorer| *scorer != Scorer::Trees || table.upper.forest.is_some();
+pub fn challenger_models(playbook: &Playbook, table: &Arc<InteractionTable>) -> Vec<Arc<OfferModel>> {
+    let is_available = |scorer: &Scorer| *scorer != Scorer::Trees || table.upper.forest.is_some();
     let model = |scorer| Arc::new(OfferModel::new(playbook, Arc::clone(table), scorer));
-    JUDGED.into_iter().filter(is_there).map(model).collect()
+    CHALLENGERS.into_iter().filter(is_available).map(model).collect()
 }

@@ -26,11 +26,11 @@ use search::{Fit, Table};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
 
-/// Treated trials that a model needs, and as many untreated ones.
+/// Minimum number of treated trials, and of untreated ones, for a model.
 pub const TRIALS_MIN: u64 = 200;
-/// Trials with an outcome that a model needs.
+/// Minimum number of trials with an outcome.
 pub const OUTCOMES_MIN: u64 = 50;
-/// Tags that rules may combine. Of more, the regression core picks those that matter.
+/// Maximum tags that rules may combine. If there are more, a regression selects the most relevant.
 const TAGS_MAX: usize = 16;
 /// Each trial is evaluated by a model of the customers in the other folds.
 const FOLDS: u64 = 3;
@@ -42,23 +42,22 @@ const Z: f64 = 1.96;
 pub struct TrialExample {
     /// A hash of the customer's id.
     pub customer: u64,
-    /// When it was decided.
+    /// The time of the decision.
     pub at: Timestamp,
-    /// Where.
     pub channel: Name,
     /// The offer's group, family and id.
     pub pools: [Name; 3],
-    /// What may be learned from, sorted by number.
+    /// The tags that models may use, sorted by number.
     pub tags: Vec<(TagNumber, TagValue)>,
-    /// Propensity times value, as the decision saw them.
+    /// Propensity times value at the time of the decision.
     pub expected: f64,
     /// The probability of treatment, above 0 and below 1.
     pub probability: f64,
     /// Whether the customer got the offer.
     pub is_treated: bool,
-    /// What the contact costs, or would have.
+    /// The cost of the contact, whether or not it was made.
     pub cost: f64,
-    /// The net worth of what followed, without `cost`.
+    /// The net worth of the subsequent outcomes, excluding `cost`.
     pub worth: f64,
     /// Whether an outcome with a worth followed.
     pub has_outcome: bool,
@@ -74,37 +73,38 @@ pub struct Estimate {
     pub error: f64,
 }
 
-/// The model, frozen, with its evaluation on customers that it was not learned from.
+/// A trained uplift model, with its evaluation on held-out customers.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct EffectModel {
     /// The effect of an offer on a customer.
     pub rules: Rules,
-    /// The same for customers who have not consented to profiling.
+    /// The effect on customers who have not consented to profiling.
     pub without_tags: Rules,
     /// The tags that were candidates, sorted.
     pub examined: Vec<TagNumber>,
-    /// When it was learned.
+    /// The training time.
     pub learned_at: Timestamp,
-    /// From how many treated trials.
+    /// The number of treated trials.
     pub treated: u64,
-    /// From how many untreated ones.
+    /// The number of untreated trials.
     pub untreated: u64,
-    /// How many of all were followed by an outcome.
+    /// The number of trials that were followed by an outcome.
     pub with_outcome: u64,
     /// The effect of contacting everybody, less the cost.
     pub average: Estimate,
-    /// What its withholding gains over contacting everybody.
+    /// The gain from withholding contacts as the model advises, over contacting everybody.
     pub gain: Estimate,
     /// The area between the Qini curve and that of a random order.
     pub qini: Estimate,
-    /// Whether it may decide.
-    pub leads: bool,
+    /// Whether the model passes its check and may be used in decisions.
+    #[serde(rename = "leads")]
+    pub passes_check: bool,
 }
 
 impl EffectModel {
-    /// Learns, and evaluates by cross-validation with an [`EffectCheck`].
-    pub fn learn(trials: &[TrialExample], before: Option<&EffectModel>, now: Timestamp) -> EffectModel {
-        let treated = trials.iter().filter(|one| one.is_treated).count() as u64;
+    /// Trains a model and evaluates it by cross-validation with an [`EffectCheck`].
+    pub fn train(trials: &[TrialExample], previous: Option<&EffectModel>, now: Timestamp) -> EffectModel {
+        let treated = trials.iter().filter(|trial| trial.is_treated).count() as u64;
         let empty = EffectModel {
             rules: Rules::default(),
             without_tags: Rules::default(),
@@ -112,42 +112,42 @@ impl EffectModel {
             learned_at: now,
             treated,
             untreated: trials.len() as u64 - treated,
-            with_outcome: trials.iter().filter(|one| one.has_outcome).count() as u64,
+            with_outcome: trials.iter().filter(|trial| trial.has_outcome).count() as u64,
             average: Estimate::default(),
             gain: Estimate::default(),
             qini: Estimate::default(),
-            leads: false,
+            passes_check: false,
         };
         // Without outcomes, as when their events are not connected, every contact would look like a certain loss.
         if !empty.has_enough_trials() {
             return empty;
         }
-        let latest = trials.iter().map(|one| one.at).max().unwrap_or(now);
+        let latest = trials.iter().map(|trial| trial.at).max().unwrap_or(now);
         let weight =
-            |one: &TrialExample| one.weight * (-latest.since_ms(one.at) as f64 / HALF_LIFE_MS).exp2();
+            |trial: &TrialExample| trial.weight * (-latest.since_ms(trial.at) as f64 / HALF_LIFE_MS).exp2();
         let weights: Vec<f64> = trials.iter().map(weight).collect();
         let (predictions, mut check) = (cross_validate(trials, &weights), EffectCheck::default());
-        for ((one, weight), prediction) in trials.iter().zip(&weights).zip(&predictions) {
-            let mut own = EffectCheck::default();
-            own.judge(one, *prediction);
-            own.decay(weight / one.weight);
-            check.add(&own);
+        for ((trial, weight), prediction) in trials.iter().zip(&weights).zip(&predictions) {
+            let mut trial_check = EffectCheck::default();
+            trial_check.judge(trial, *prediction);
+            trial_check.decay(weight / trial.weight);
+            check.add(&trial_check);
         }
-        let (untagged, all) = (Table::new(trials, &[]), Vec::from_iter(0..trials.len()));
-        let table = Table::new(trials, &relevant_tags(trials, &all, &weights));
+        let (untagged, all_rows) = (Table::new(trials, &[]), Vec::from_iter(0..trials.len()));
+        let table = Table::new(trials, &relevant_tags(trials, &all_rows, &weights));
         let learner = Learner { trials, weights: &weights, table: &table };
-        let (fit, observed, _) = learner.fit(&all);
-        let without_tags = untagged.fit_effect(&all, &observed, &learner.overlap(), Vec::new());
-        // Weighted by overlap, or the rare treatments of a leading model would drown the evidence that gave it the lead.
+        let (fit, observed, _) = learner.fit(&all_rows);
+        let without_tags = untagged.fit_effect(&all_rows, &observed, &learner.overlap(), Vec::new());
+        // Weighted by overlap. Otherwise the treatments that an active model makes rare would swamp the evidence that promoted it.
         let ranking = qini(trials, &predictions, &learner.overlap());
-        let led_before = before.is_some_and(|model| model.leads);
+        let was_passing = previous.is_some_and(|model| model.passes_check);
         EffectModel {
             rules: fit.rules(&table),
             without_tags: without_tags.rules(&untagged),
             average: check.average(),
             gain: check.gain(),
             qini: qini(trials, &predictions, &weights),
-            leads: check.leads(led_before) || check.leads_by_ranking(ranking, led_before),
+            passes_check: check.leads(was_passing) || check.leads_by_ranking(ranking, was_passing),
             ..empty
         }
     }
@@ -157,24 +157,25 @@ impl EffectModel {
         self.treated.min(self.untreated) >= TRIALS_MIN && self.with_outcome >= OUTCOMES_MIN
     }
 
-    /// Why it does not decide; `None`: it does.
+    /// Why the model can't be used, or `None` if it can.
     pub fn fault(&self) -> Option<TierFault> {
-        (!self.leads).then(|| if self.gain.is_negative() { TierFault::Drifting } else { TierFault::Missing })
+        (!self.passes_check)
+            .then(|| if self.gain.is_negative() { TierFault::Drifting } else { TierFault::Missing })
     }
 
-    /// Whether what came from a store can be used.
-    pub fn is_sound(&self) -> bool {
+    /// Validates a model that was read from the store.
+    pub fn is_valid(&self) -> bool {
         self.rules.is_sound() && self.without_tags.is_sound()
     }
 }
 
-/// The table to publish: a `new` one or else the one `before`, with these effects. `None`: nothing has changed.
+/// The table to publish: `new`, or else `previous`, with these effects. Returns `None` if nothing has changed.
 pub fn with_effects(
     new: Option<InteractionTable>,
-    before: Option<&InteractionTable>,
+    previous: Option<&InteractionTable>,
     effects: Option<EffectModel>,
 ) -> Option<InteractionTable> {
-    let base = new.as_ref().or(before);
+    let base = new.as_ref().or(previous);
     if base.and_then(|table| table.upper.effects.as_ref()) == effects.as_ref() {
         return new;
     }
@@ -186,10 +187,10 @@ pub fn with_effects(
 }
 
 impl Estimate {
-    fn of(values: &[f64], weights: &[f64]) -> Estimate {
-        let (total, both) = (weights.iter().sum::<f64>(), || values.iter().zip(weights));
-        let mean = both().map(|(value, weight)| value * weight).sum::<f64>() / total;
-        let squares: f64 = both().map(|(value, weight)| (weight * (value - mean)).powi(2)).sum();
+    fn weighted_mean(values: &[f64], weights: &[f64]) -> Estimate {
+        let (total, pairs) = (weights.iter().sum::<f64>(), || values.iter().zip(weights));
+        let mean = pairs().map(|(value, weight)| value * weight).sum::<f64>() / total;
+        let squares: f64 = pairs().map(|(value, weight)| (weight * (value - mean)).powi(2)).sum();
         Estimate { mean, error: squares.sqrt() / total }
     }
 
@@ -213,32 +214,37 @@ impl Learner<'_> {
     /// The effect model of these rows, the doubly robust estimate of every trial's effect, and the model of the worth without contact.
     fn fit(&self, rows: &[usize]) -> (Fit, Vec<f64>, Fit) {
         let Learner { trials, weights, table } = *self;
-        let worths: Vec<f64> = trials.iter().map(|one| one.worth).collect();
+        let worths: Vec<f64> = trials.iter().map(|trial| trial.worth).collect();
         let (treated, untreated): (Vec<usize>, Vec<usize>) =
             rows.iter().partition(|row| trials[**row].is_treated);
         // Each stage starts from the rules of the one before: what separates outcomes is far easier to find than what separates
         // effects, and often the same.
-        let with = table.fit(&treated, &worths, weights, Vec::new());
-        let without = table.fit(&untreated, &worths, weights, with.terms.clone());
-        let observe = |(row, one): (usize, &TrialExample)| {
-            let (with, without) = (with.value(table, row), without.value(table, row));
-            let correction = match one.is_treated {
-                true => (one.worth - with) / one.probability,
-                false => (without - one.worth) / (1.0 - one.probability),
+        let treated_model = table.fit(&treated, &worths, weights, Vec::new());
+        let untreated_model = table.fit(&untreated, &worths, weights, treated_model.terms.clone());
+        let observe = |(row, trial): (usize, &TrialExample)| {
+            let (if_treated, if_untreated) =
+                (treated_model.value(table, row), untreated_model.value(table, row));
+            let correction = match trial.is_treated {
+                true => (trial.worth - if_treated) / trial.probability,
+                false => (if_untreated - trial.worth) / (1.0 - trial.probability),
             };
-            with - without + correction
+            if_treated - if_untreated + correction
         };
         let observed: Vec<f64> = trials.iter().enumerate().map(observe).collect();
-        (table.fit_effect(rows, &observed, &self.overlap(), without.terms.clone()), observed, without)
+        (
+            table.fit_effect(rows, &observed, &self.overlap(), untreated_model.terms.clone()),
+            observed,
+            untreated_model,
+        )
     }
 
     fn overlap(&self) -> Vec<f64> {
-        let both = self.trials.iter().zip(self.weights);
-        both.map(|(one, weight)| weight * one.probability * (1.0 - one.probability)).collect()
+        let pairs = self.trials.iter().zip(self.weights);
+        pairs.map(|(trial, weight)| weight * trial.probability * (1.0 - trial.probability)).collect()
     }
 }
 
-/// What a model of the other folds predicts for each trial.
+/// Each trial's out-of-fold prediction.
 fn cross_validate(trials: &[TrialExample], weights: &[f64]) -> Vec<Prediction> {
     let mut predictions = vec![Prediction::default(); trials.len()];
     for fold in 0..FOLDS {
@@ -256,7 +262,7 @@ fn cross_validate(trials: &[TrialExample], weights: &[f64]) -> Vec<Prediction> {
 
 fn tags_of(trials: &[TrialExample]) -> Vec<TagNumber> {
     let mut tags = BTreeSet::new();
-    tags.extend(trials.iter().flat_map(|one| &one.tags).map(|(tag, _)| *tag));
+    tags.extend(trials.iter().flat_map(|trial| &trial.tags).map(|(tag, _)| *tag));
     tags.into_iter().collect()
 }
 
@@ -267,15 +273,15 @@ fn relevant_tags(trials: &[TrialExample], rows: &[usize], weights: &[f64]) -> Ve
         return all;
     }
     let (treated, untreated) = (Name::from("treated"), Name::from("untreated"));
-    let rows = rows.iter().map(|row| (&trials[*row], &weights[*row])).map(|(one, weight)| Row {
-        customer: one.customer,
-        inputs: (None, &one.tags[..]),
-        pools: match one.is_treated {
-            true => [Some(&treated), Some(&one.pools[0]), Some(&one.pools[1])],
+    let rows = rows.iter().map(|row| (&trials[*row], &weights[*row])).map(|(trial, weight)| Row {
+        customer: trial.customer,
+        inputs: (None, &trial.tags[..]),
+        pools: match trial.is_treated {
+            true => [Some(&treated), Some(&trial.pools[0]), Some(&trial.pools[1])],
             false => [Some(&untreated), None, None],
         },
         offset: 0.0,
-        target: one.worth,
+        target: trial.worth,
         weight: *weight,
     });
     let importance = Regression::fit(&rows.collect::<Vec<_>>(), Loss::Squared).importance;
@@ -285,26 +291,27 @@ fn relevant_tags(trials: &[TrialExample], rows: &[usize], weights: &[f64]) -> Ve
 /// The area between the Qini curve and the diagonal. Each trial adds its effect beyond the average, times the share of trials
 /// that are ranked behind it, less a half. Ties share their rank.
 fn qini(trials: &[TrialExample], predictions: &[Prediction], weights: &[f64]) -> Estimate {
-    let net = |(one, prediction): (&TrialExample, &Prediction)| {
-        let (effect, treated) = (prediction.effect.unwrap_or(0.0), f64::from(one.is_treated));
+    let net = |(trial, prediction): (&TrialExample, &Prediction)| {
+        let (effect, treated) = (prediction.effect.unwrap_or(0.0), f64::from(trial.is_treated));
         let correction =
-            (one.worth - prediction.baseline - treated * effect) / (treated + one.probability - 1.0);
-        (effect - one.cost, effect + correction - one.cost)
+            (trial.worth - prediction.baseline - treated * effect) / (treated + trial.probability - 1.0);
+        (effect - trial.cost, effect + correction - trial.cost)
     };
     // Predicted and observed effect, less the cost.
     let held_out: Vec<(f64, f64)> = trials.iter().zip(predictions).map(net).collect();
-    let average = Estimate::of(&held_out.iter().map(|one| one.1).collect::<Vec<_>>(), weights).mean;
+    let average =
+        Estimate::weighted_mean(&held_out.iter().map(|effects| effects.1).collect::<Vec<_>>(), weights).mean;
     let mut order: Vec<usize> = (0..held_out.len()).collect();
     order.shared_sort_by(|a, b| held_out[*a].0.total_cmp(&held_out[*b].0));
-    let (total, mut behind, mut terms) = (weights.iter().sum::<f64>(), 0.0, vec![0.0; held_out.len()]);
+    let (total, mut share_below, mut terms) = (weights.iter().sum::<f64>(), 0.0, vec![0.0; held_out.len()]);
     for tied in order.chunk_by(|a, b| held_out[*a].0 == held_out[*b].0) {
         let share = tied.iter().map(|row| weights[*row]).sum::<f64>() / total;
         for row in tied {
-            terms[*row] = (held_out[*row].1 - average) * (behind + share / 2.0 - 0.5);
+            terms[*row] = (held_out[*row].1 - average) * (share_below + share / 2.0 - 0.5);
         }
-        behind += share;
+        share_below += share;
     }
-    Estimate::of(&terms, weights)
+    Estimate::weighted_mean(&terms, weights)
 }
 
 #[cfg(test)]

@@ -81,6 +81,6 @@ impl UpperTiers {
         self.touchpoints.values().all(|touchpoint| touchpoint.weights.len() == feature_count)
             && self.forest.as_ref().is_none_or(Forest::is_valid)
             && self.central.as_ref().is_none_or(CentralPolicy::is_valid)
-            && self.effects.as_ref().is_none_or(EffectModel::is_sound)
+            && self.effects.as_ref().is_none_or(EffectModel::is_valid)
     }
 }

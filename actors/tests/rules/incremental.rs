@@ -53,7 +53,7 @@ pub fn taught(
         })
     };
     let trials: Vec<TrialExample> = (0..240).map(trial).enumerate().flat_map(example).collect();
-    let model = EffectModel { leads: true, ..EffectModel::learn(&trials, None, Timestamp::MIN) };
+    let model = EffectModel { passes_check: true, ..EffectModel::train(&trials, None, Timestamp::MIN) };
     active.with_models(Arc::new(with_effects(None, None, Some(model)).expect("a table")))
 }
 

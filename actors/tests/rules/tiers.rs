@@ -248,7 +248,7 @@ fn a_failing_tier_is_replaced_and_recovers() {
         let explained =
             logged.explain_exactly(&subject.id, &active.playbook, &active.priors).expect("readable");
         assert!(explained.replay_matches);
-        let expected = fault.map(|fault| format!("interactions is {}", fault.word()));
+        let expected = fault.map(|fault| format!("interactions is {}", fault.as_str()));
         assert_eq!(explained.fallback.as_deref(), expected.as_deref());
     };
     let limit = Duration::from_secs(60);

@@ -24,9 +24,9 @@ use examples::{CACHED_FOR, Examples};
 use histories::Histories;
 use learning::InteractionTable;
 use learning::active::PlaybookState;
-use learning::schedule::{self, BETWEEN_MODELS, MANY_EXAMPLES};
+use learning::schedule::{self, MANY_EXAMPLES, TRAINING_INTERVAL_MIN};
 use learning::tiers::{Fallback, TierFault};
-use learning::training::{ChallengerChecks, Training, lay_out};
+use learning::training::{ChallengerChecks, Training, challenger_models};
 use learning::uplift::with_effects;
 use learning::upper::UpperTiers;
 use node_runtime::jobs::{Job, JobContext};
@@ -107,7 +107,7 @@ impl Learner {
         metrics::set_learning_tiers(&active.priors);
         let fallback = active.priors.fallback();
         if logged.replace(fallback) != fallback {
-            match fallback.map(|one| (one.tier.as_str(), one.fault.word())) {
+            match fallback.map(|one| (one.tier.as_str(), one.fault.as_str())) {
                 Some((tier, fault)) => warn!(tier, fault, "a model tier is unhealthy: a lower one decides"),
                 None => info!("all model tiers are healthy again"),
             }
@@ -223,7 +223,7 @@ impl<'a> Learning<'a> {
             cached: None,
             gates: ChallengerChecks::new(table.as_deref()),
             learned_at: Instant::now(),
-            pause: BETWEEN_MODELS,
+            pause: TRAINING_INTERVAL_MIN,
         })
     }
 
@@ -335,7 +335,8 @@ impl<'a> Learning<'a> {
             return Ok(None);
         }
         let examples = self.examples.read(store, &self.entries, &active.playbook).await?;
-        let models = before.as_ref().map_or_else(Vec::new, |table| lay_out(&active.playbook, table));
+        let models =
+            before.as_ref().map_or_else(Vec::new, |table| challenger_models(&active.playbook, table));
         let training_examples =
             self.examples.training_examples(store, &examples, (active, &models), &mut self.gates).await?;
         debug!(examples = examples.len(), impressions = training_examples.len(), "read the learner's sample");
@@ -363,8 +364,16 @@ impl<'a> Learning<'a> {
         let (table, gates) = apart(move || {
             let (training_examples, sums, before) = (&training_examples[..], sums.as_ref(), last.as_deref());
             (
-                Training { training_examples, sums, outcomes, before, playbook: &playbook, now, upper }
-                    .run(&mut gates),
+                Training {
+                    training_examples,
+                    online: sums,
+                    outcomes,
+                    previous: before,
+                    playbook: &playbook,
+                    now,
+                    upper,
+                }
+                .run(&mut gates),
                 gates,
             )
         })

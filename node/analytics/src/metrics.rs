@@ -51,7 +51,7 @@ pub(crate) fn set_learning_tiers(priors: &PriorTable) {
     for fault in TierFault::ALL {
         let is_on = priors.fallback().is_some_and(|fallback| fallback.fault == fault)
             || priors.effects_fault() == Some(fault);
-        gauge!(LEARNING_FAULT, "fault" => fault.word()).set(f64::from(u8::from(is_on)));
+        gauge!(LEARNING_FAULT, "fault" => fault.as_str()).set(f64::from(u8::from(is_on)));
     }
 }
 

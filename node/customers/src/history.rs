@@ -125,7 +125,7 @@ async fn load_priors(
     let learned = match logged.interactions.as_deref() {
         None => LearnedTiers::default(),
         Some(name) => {
-            let (id, scorer) = Scorer::read(name);
+            let (id, scorer) = Scorer::parse_name(name);
             LearnedTiers::new(playbook, &Arc::new(read_table(&*core.store, id).await?), scorer)
         }
     };

@@ -5,7 +5,7 @@ use super::{Client, Json, json};
 use learning::TrainingExample;
 use learning::binary_features::active_features_of;
 use learning::interactions::accumulate;
-use learning::regression::Sums;
+use learning::regression::OnlineRegression;
 use node::harness::TestCluster;
 use node::{NodeOptions, TestClock};
 use playbook::affinity::logit;
@@ -287,7 +287,7 @@ fn the_sums_take_each_example_of_the_log_once_and_survive_a_restart() {
     wait_for(&cluster, &client, [first.len(), 1_100]);
 
     let second: Vec<TrainingExample> = (1_100..1_120).filter_map(|number| play(&client, number)).collect();
-    let mut sums = Sums::default();
+    let mut sums = OnlineRegression::default();
     accumulate(&mut sums, &first);
     let model = sums.model();
     for example in &second {

@@ -12,11 +12,12 @@ use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use sums::Cell;
 
-/// For each round: what a tag has to explain to be tried, and to be kept, in units of the noise. One parameter explains 1 by chance.
+/// Per round, the explained variance that a tag needs to be tried, and to be kept, in units of the noise. One parameter explains 1 by
+/// chance.
 const ROUNDS: [(f64, f64); 3] = [(0.006, 0.006), (0.006, 0.03), (0.03, 0.075)];
-/// Updates of all tried tags in a round.
+/// Passes over all tried tags per round.
 const SWEEPS: usize = 3;
-/// Tags that a round adds at most.
+/// Maximum tags added per round.
 const TRIED_MAX: usize = 96;
 /// All rows, and the three levels of pools.
 const LEVELS: usize = 4;
@@ -24,13 +25,13 @@ const LEVELS: usize = 4;
 const POOL_ROWS_MIN: f64 = 8.0;
 /// An accumulated effect that explains less is zero, which keeps large models sparse.
 const EXPLAINED_MIN: f64 = 0.1;
-/// Pools of a level with effects of their own at most, and those times the tags: the largest get them.
+/// Maximum pools per level with their own effects, and maximum pools times tags. The largest pools are chosen.
 const POOLS_MAX: usize = 512;
 const PAIRS_MAX: usize = 400_000;
 /// Prior variances of the mean of all rows, and of a pool's.
 const MEAN_VARIANCES: (f64, f64) = (20.0, 0.25);
-/// The first guess at the variance of pools' means counts as so many pools.
-const GUESS_POOLS: f64 = 4.0;
+/// The weight of the initial variance of pool means, as a pseudo-count of pools.
+const PRIOR_POOL_COUNT: f64 = 4.0;
 /// Log-odds move by this much at most in one update: Newton's method overshoots where acceptances are rare.
 const STEP_MAX: f64 = 1.0;
 /// A target is scaled to the standard deviation of logistic noise, so that one prior suits both losses.
@@ -42,9 +43,9 @@ const SLOPES: (f64, f64) = (0.5, 1.25);
 struct Pool<'a> {
     name: Option<&'a Name>,
     rows: Vec<u32>,
-    /// Ascending.
+    /// Cell indices, ascending.
     cells: Vec<u32>,
-    /// Its rows, with those of its cells.
+    /// The number of rows, including those accumulated in its cells.
     size: f64,
     mean: f64,
     variance: f64,
@@ -83,7 +84,7 @@ struct Solver<'a> {
     pools: [Vec<Pool<'a>>; LEVELS],
     pools_max: usize,
     features_max: usize,
-    /// Whether it fits a batch of [`sums::Sums`], whose bins and weights have to stay as they are.
+    /// Whether it fits a batch of [`sums::OnlineRegression`], whose bins and weights have to stay as they are.
     accumulates: bool,
     cells: Vec<Cell>,
     priors: [Prior; LEVELS],
@@ -151,8 +152,8 @@ impl<'a> Solver<'a> {
         [expected, observed]
     }
 
-    /// Scales the weights so that the two match (the sandwich estimate). That accounts for the noise of a number, and for the
-    /// information that unequal weights lose.
+    /// Scales the weights so that curvature and gradient variance match (the sandwich estimate). This accounts for the noise of a numeric
+    /// target, and for the information lost through unequal weights.
     fn scale_weights(&mut self, [expected, observed]: [f64; 2]) {
         for point in &mut self.points {
             point.weight *= expected / observed;
@@ -170,7 +171,9 @@ impl<'a> Solver<'a> {
             let squares: f64 = pools.iter().map(|pool| pool.mean * pool.mean + pool.variance).sum();
             let prior_variance = match level {
                 0 => MEAN_VARIANCES.0,
-                _ => (squares + GUESS_POOLS * MEAN_VARIANCES.1) / (pools.len() as f64 + GUESS_POOLS),
+                _ => {
+                    (squares + PRIOR_POOL_COUNT * MEAN_VARIANCES.1) / (pools.len() as f64 + PRIOR_POOL_COUNT)
+                }
             };
             for pool in pools {
                 let points = pool.rows.iter().map(|row| &self.points[*row as usize]);
@@ -187,10 +190,10 @@ impl<'a> Solver<'a> {
         }
     }
 
-    /// Takes the tags into the model that would explain most.
+    /// Adds the tags that would explain the most variance to the model.
     fn screen(&self, terms: &mut [Term], explained_min: f64) {
-        let mut others: Vec<&mut Term> = terms.iter_mut().filter(|term| !term.is_in_model).collect();
-        for term in &mut others {
+        let mut excluded: Vec<&mut Term> = terms.iter_mut().filter(|term| !term.is_in_model).collect();
+        for term in &mut excluded {
             term.explained = 0.0;
             for level in 0..LEVELS {
                 let (effects, counts) = self.posterior(term, level);
@@ -198,8 +201,8 @@ impl<'a> Solver<'a> {
                 term.explained += effects.iter().map(|effect| effect.explained).sum::<f64>();
             }
         }
-        others.shared_sort_by(|a, b| b.explained.total_cmp(&a.explained));
-        others
+        excluded.shared_sort_by(|a, b| b.explained.total_cmp(&a.explained));
+        excluded
             .into_iter()
             .take(TRIED_MAX)
             .for_each(|term| term.is_in_model = term.explained >= explained_min);
@@ -231,11 +234,12 @@ impl<'a> Solver<'a> {
             self.clear(term);
             term.is_in_model = false;
         }
-        let size =
-            |term: &Term| usize::from(term.is_in_model || term.feature.tag.is_none()) * term.feature.size();
+        let size = |term: &Term| {
+            usize::from(term.is_in_model || term.feature.tag.is_none()) * term.feature.bin_count()
+        };
         // Merging the bins of a trend loses about the inverse of their number.
         let loss = |term: &Term| {
-            let (size, has_trend) = (term.feature.size() as f64, !term.feature.trend.is_empty());
+            let (size, has_trend) = (term.feature.bin_count() as f64, !term.feature.trend.is_empty());
             term.explained / size * if has_trend { 2.0 / size } else { 1.0 }
         };
         while terms.iter().map(|term| size(term).saturating_sub(1)).sum::<usize>() > self.features_max {
@@ -253,7 +257,7 @@ impl<'a> Solver<'a> {
         if term.feature.used_bins() < 2 {
             return Default::default();
         }
-        let histogram = |(at, pool): (usize, &Pool<'_>)| {
+        let histogram = |(ix, pool): (usize, &Pool<'_>)| {
             let mut sums = [(0.0, 1e-9); BINS_MAX];
             for row in &pool.rows {
                 let (point, sum) =
@@ -262,9 +266,9 @@ impl<'a> Solver<'a> {
             }
             term.add_cells(&pool.cells, &self.cells, &mut sums);
             let (mut gradient, curvature): (ByBin, ByBin) =
-                sums[..term.feature.size()].iter().copied().unzip();
-            let present = term.effects[level].get(at).map_or(&[][..], |effect| &effect.mean);
-            present.iter().enumerate().for_each(|(bin, mean)| gradient[bin] += curvature[bin] * mean);
+                sums[..term.feature.bin_count()].iter().copied().unzip();
+            let current = term.effects[level].get(ix).map_or(&[][..], |effect| &effect.mean);
+            current.iter().enumerate().for_each(|(bin, mean)| gradient[bin] += curvature[bin] * mean);
             Histogram { gradient, curvature }
         };
         let pools =
@@ -287,23 +291,23 @@ impl<'a> Solver<'a> {
     /// Moves a tag's effects towards new ones, and the predictions with them.
     fn replace(&mut self, term: &mut Term, level: usize, mut effects: Vec<Effect>, step_max: f64) {
         effects.resize(effects.len().max(term.effects[level].len()), Effect::default());
-        for (at, (effect, pool)) in effects.iter_mut().zip(&self.pools[level]).enumerate() {
-            let present = term.effects[level].get(at).map_or(&[][..], |effect| &effect.mean);
+        for (ix, (effect, pool)) in effects.iter_mut().zip(&self.pools[level]).enumerate() {
+            let current = term.effects[level].get(ix).map_or(&[][..], |effect| &effect.mean);
             let value = |mean: &[f64], bin: usize| mean.get(bin).copied().unwrap_or(0.0);
-            let bins = 0..present.len().max(effect.mean.len());
-            let mut steps: ByBin = bins.map(|bin| value(&effect.mean, bin) - value(present, bin)).collect();
+            let bins = 0..current.len().max(effect.mean.len());
+            let mut steps: ByBin = bins.map(|bin| value(&effect.mean, bin) - value(current, bin)).collect();
             let largest = steps.iter().fold(0.0, |largest: f64, step| largest.max(step.abs()));
             // A step that changes nothing is not worth a pass over the rows.
-            let part = match effect.mean.is_empty() {
+            let step_fraction = match effect.mean.is_empty() {
                 true => f64::from(largest > 0.0),
                 false if largest < 1e-3 && effect.explained > 0.0 => 0.0,
                 false => (step_max / largest).min(1.0),
             };
             for (bin, mean) in effect.mean.iter_mut().enumerate() {
-                steps[bin] *= part;
-                *mean = value(present, bin) + steps[bin];
+                steps[bin] *= step_fraction;
+                *mean = value(current, bin) + steps[bin];
             }
-            if part == 0.0 {
+            if step_fraction == 0.0 {
                 continue;
             }
             term.shift_cells(&pool.cells, &mut self.cells, &steps);
@@ -319,31 +323,31 @@ impl<'a> Solver<'a> {
     fn finish(&self, terms: &[Term], unit: f64) -> Regression {
         let (held_out, parameters) = self.held_out(terms);
         let (shift, slope) = self.calibrate(&held_out);
-        let linear = |level: usize, at: usize| {
+        let linear = |level: usize, ix: usize| {
             let mut linear = Linear::default();
-            if level == 0 || terms.iter().any(|term| at < term.effects[level].len()) {
+            if level == 0 || terms.iter().any(|term| ix < term.effects[level].len()) {
                 for term in terms {
-                    let effect = term.effects[level].get(at).map_or(&[][..], |effect| &effect.mean);
+                    let effect = term.effects[level].get(ix).map_or(&[][..], |effect| &effect.mean);
                     term.feature.append_weights(effect, &mut linear);
                 }
             }
-            let mean = self.pools[level][at].mean + if level == 0 { shift } else { 0.0 };
+            let mean = self.pools[level][ix].mean + if level == 0 { shift } else { 0.0 };
             linear.weights.iter_mut().for_each(|weight| *weight *= slope * unit);
             Linear { intercept: (mean + slope * linear.intercept) * unit, ..linear }
         };
-        let named = |level: usize| {
+        let linear_by_pool = |level: usize| {
             let pools = self.pools[level].iter().enumerate();
-            pools.filter_map(|(at, pool)| Some((Name::clone(pool.name?), linear(level, at)))).collect()
+            pools.filter_map(|(ix, pool)| Some((Name::clone(pool.name?), linear(level, ix)))).collect()
         };
         let mut importance: Vec<_> =
-            terms.iter().filter_map(|it| Some((it.feature.tag?, it.explained))).collect();
+            terms.iter().filter_map(|term| Some((term.feature.tag?, term.explained))).collect();
         let explained = importance.iter().map(|(_, explained)| explained).sum::<f64>().max(f64::MIN_POSITIVE);
         importance.iter_mut().for_each(|(_, share)| *share /= explained);
         importance.shared_sort_by(|a, b| b.1.total_cmp(&a.1));
         Regression {
             features: terms.iter().flat_map(|term| term.feature.features()).collect(),
             shared: linear(0, 0),
-            pools: [1, 2, 3].map(named),
+            pools: [1, 2, 3].map(linear_by_pool),
             importance,
             examined: Vec::new(),
             held_out: held_out
@@ -354,16 +358,16 @@ impl<'a> Solver<'a> {
         }
     }
 
-    /// By row, what means and what effects would predict without it: a row moves its own prediction by its gradient times the
-    /// posterior variance. Also the effective number of parameters.
+    /// Each row's leave-one-out prediction, split into means and effects: a row moves its own prediction by its gradient times the
+    /// posterior variance. Also returns the effective number of parameters.
     fn held_out(&self, terms: &[Term]) -> (Vec<(f64, f64)>, f64) {
         // The sum of effects, its variance, and the variance of the means.
         let mut sums = vec![[0.0; 3]; self.points.len()];
         for (level, pools) in self.pools.iter().enumerate() {
-            for (at, pool) in pools.iter().enumerate() {
+            for (ix, pool) in pools.iter().enumerate() {
                 pool.rows.iter().for_each(|row| sums[*row as usize][2] += pool.variance);
                 for (term, effect) in
-                    terms.iter().filter_map(|term| Some((term, term.effects[level].get(at)?)))
+                    terms.iter().filter_map(|term| Some((term, term.effects[level].get(ix)?)))
                 {
                     for row in pool.rows.iter().map(|row| *row as usize) {
                         let bin = usize::from(term.feature.bins[row]);
@@ -374,28 +378,29 @@ impl<'a> Solver<'a> {
             }
         }
         let mut parameters = 0.0;
-        let without = |(point, [effects, of_effects, of_means]): (&Point, [f64; 3])| {
-            let leverage = point.curvature * (of_effects + of_means);
+        let leave_out = |(point, [effects, effects_variance, means_variance]): (&Point, [f64; 3])| {
+            let leverage = point.curvature * (effects_variance + means_variance);
             parameters += leverage;
-            let pull = point.gradient / (1.0 - leverage.min(0.5));
-            (point.prediction - effects - pull * of_means, effects - pull * of_effects)
+            let influence = point.gradient / (1.0 - leverage.min(0.5));
+            (point.prediction - effects - influence * means_variance, effects - influence * effects_variance)
         };
-        let held_out = self.points.iter().zip(sums).map(without).collect();
+        let held_out = self.points.iter().zip(sums).map(leave_out).collect();
         (held_out, parameters)
     }
 
-    /// The shift of all predictions and the slope of the effects, by Newton's method on one after the other.
+    /// Fits the shift of all predictions and the slope of the effects by alternating Newton steps.
     fn calibrate(&self, held_out: &[(f64, f64)]) -> (f64, f64) {
         let (mut shift, mut slope) = (0.0, 1.0);
-        for turn in 0..4 * SWEEPS {
-            let is_slope = turn % 2 == 0;
+        for iteration in 0..4 * SWEEPS {
+            let is_slope = iteration % 2 == 0;
             let (mut gradient, mut curvature) =
                 if is_slope { (SLOPE_PRECISION * (1.0 - slope), SLOPE_PRECISION) } else { (-shift, 1.0) };
             for (point, (means, effects)) in self.points.iter().zip(held_out) {
-                let (residual, bend) = self.loss.residual(point.target, means + shift + slope * effects);
+                let (residual, loss_curvature) =
+                    self.loss.residual(point.target, means + shift + slope * effects);
                 let direction = if is_slope { *effects } else { 1.0 };
                 gradient += point.weight * residual * direction;
-                curvature += point.weight * bend * direction * direction;
+                curvature += point.weight * loss_curvature * direction * direction;
             }
             match is_slope {
                 true => slope = (slope + gradient / curvature).clamp(SLOPES.0, SLOPES.1),
@@ -429,7 +434,7 @@ impl Point {
     }
 }
 
-/// The mean that is taken from the targets, and the unit that they are divided by.
+/// The mean to subtract from the targets, and the unit to divide them by.
 fn standardise(rows: &[Row<'_>], loss: Loss) -> (f64, f64) {
     if loss == Loss::Logistic {
         return (0.0, 1.0);
@@ -441,32 +446,35 @@ fn standardise(rows: &[Row<'_>], loss: Loss) -> (f64, f64) {
 }
 
 fn pools_of<'a>(rows: &[Row<'a>], cells: &'a [Cell]) -> [Vec<Pool<'a>>; LEVELS] {
-    let all: Vec<Pools<'a>> = rows.iter().map(|row| row.pools).chain(cells.iter().map(Cell::pools)).collect();
-    let mut named: [BTreeMap<&Name, Vec<u32>>; LEVELS - 1] = Default::default();
-    for (names, at) in all.iter().zip(0..) {
-        for (pools, name) in named.iter_mut().zip(*names) {
-            name.into_iter().for_each(|name| pools.entry(name).or_default().push(at));
+    let memberships: Vec<Pools<'a>> =
+        rows.iter().map(|row| row.pools).chain(cells.iter().map(Cell::pools)).collect();
+    let mut members_by_name: [BTreeMap<&Name, Vec<u32>>; LEVELS - 1] = Default::default();
+    for (names, ix) in memberships.iter().zip(0..) {
+        for (pools, name) in members_by_name.iter_mut().zip(*names) {
+            name.into_iter().for_each(|name| pools.entry(name).or_default().push(ix));
         }
     }
     let pool = |name, mut members: Vec<u32>| {
         let first_cell = members.partition_point(|member| (*member as usize) < rows.len());
-        let own: Vec<u32> = members.drain(first_cell..).map(|member| member - rows.len() as u32).collect();
-        let size = members.len() as f64 + own.iter().map(|cell| cells[*cell as usize].rows).sum::<f64>();
-        Pool { name, rows: members, cells: own, size, mean: 0.0, variance: MEAN_VARIANCES.1 }
+        let cell_indices: Vec<u32> =
+            members.drain(first_cell..).map(|member| member - rows.len() as u32).collect();
+        let size =
+            members.len() as f64 + cell_indices.iter().map(|cell| cells[*cell as usize].rows).sum::<f64>();
+        Pool { name, rows: members, cells: cell_indices, size, mean: 0.0, variance: MEAN_VARIANCES.1 }
     };
     std::array::from_fn(|level| {
-        let Some(own) = level.checked_sub(1) else {
-            return vec![pool(None, (0..all.len() as u32).collect())];
+        let Some(pool_level) = level.checked_sub(1) else {
+            return vec![pool(None, (0..memberships.len() as u32).collect())];
         };
         let is_repeated = |members: &Vec<u32>| {
-            let finer = named.iter().zip(all[members[0] as usize]).skip(level);
+            let finer = members_by_name.iter().zip(memberships[members[0] as usize]).skip(level);
             finer
                 .filter_map(|(pools, name)| pools.get(name?))
-                .any(|finer| finer == members || members.len() == all.len())
+                .any(|finer| finer == members || members.len() == memberships.len())
         };
-        let kept = named[own].iter().filter(|(_, members)| !is_repeated(members));
+        let distinct = members_by_name[pool_level].iter().filter(|(_, members)| !is_repeated(members));
         let mut pools: Vec<Pool<'a>> =
-            kept.map(|(name, members)| pool(Some(*name), members.clone())).collect();
+            distinct.map(|(name, members)| pool(Some(*name), members.clone())).collect();
         pools.shared_sort_by(|a, b| b.size.total_cmp(&a.size));
         pools
     })

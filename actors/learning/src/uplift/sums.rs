@@ -11,7 +11,7 @@ use super::{
     relevant_tags,
 };
 use crate::binary_features::{BinaryFeature, active_features_of};
-use crate::regression::{Loss, Row, Sums, is_anonymous};
+use crate::regression::{Loss, OnlineRegression, Row, is_anonymous};
 use playbook::base::timestamp::Timestamp;
 use playbook::base::value::Name;
 use playbook::{TagNumber, TagValue};
@@ -29,8 +29,8 @@ const SLOPE_MIN: f64 = 1e-5;
 /// Everything that is kept of the trials so far.
 #[derive(Clone, Default, Serialize, Deserialize)]
 pub struct EffectSums {
-    worth: Sums,
-    effect: Sums,
+    worth: OnlineRegression,
+    effect: OnlineRegression,
     conjunctions: BTreeMap<TagNumber, Conjunction>,
     /// Of the slope on propensity times value: its gradient at zero, its curvature, and the gradient's variance.
     slope: [f64; 3],
@@ -118,10 +118,11 @@ impl EffectSums {
             average: self.check.average(),
             gain: self.check.gain(),
             qini: Estimate { mean: self.qini[1] / weight, error: self.qini[2].sqrt() / weight },
-            leads: before.is_some_and(|model| model.leads),
+            passes_check: before.is_some_and(|model| model.passes_check),
         };
-        let leads = self.check.leads(model.leads) || self.check.leads_by_ranking(model.qini, model.leads);
-        EffectModel { leads: leads && model.has_enough_trials(), ..model }
+        let leads = self.check.leads(model.passes_check)
+            || self.check.leads_by_ranking(model.qini, model.passes_check);
+        EffectModel { passes_check: leads && model.has_enough_trials(), ..model }
     }
 
     /// Drops the sums of all other tags, and of their conjunctions. Returns whether there were any.

@@ -57,8 +57,8 @@ fn assert_near(found: f64, expected: f64, tolerance: f64) {
 fn an_effect_that_needs_two_of_many_tags_is_found() {
     let world =
         |tags: &[f64], _| [0.7, 20.0 * tags[0], if tags[0] > 0.5 && tags[1] > 0.5 { -12.0 } else { 4.0 }];
-    let model = EffectModel::learn(&trials("two", 1_500, 20, world), None, NOW);
-    assert!(model.leads && model.is_sound() && model.qini.interval()[0] > 0.0, "{model:?}");
+    let model = EffectModel::train(&trials("two", 1_500, 20, world), None, NOW);
+    assert!(model.passes_check && model.is_valid() && model.qini.interval()[0] > 0.0, "{model:?}");
     for (tags, expected) in [([0.8, 0.8], -12.0), ([0.8, 0.2], 4.0), ([0.2, 0.8], 4.0), ([0.2, 0.2], 4.0)] {
         assert_near(effect(&model.rules, tags, "f0"), expected, 2.5);
     }
@@ -77,16 +77,19 @@ fn a_model_that_ranks_customers_well_leads_before_its_gain_is_significant() {
         ..0.5 => [0.5, 0.0, -1.0],
         _ => [0.01, 0.0, -2.0],
     };
-    let model = EffectModel::learn(&trials("ranks", 1_500, 1, world), None, NOW);
-    assert!(model.leads && model.gain.interval()[0] < 0.0 && model.average.interval()[0] < 0.0, "{model:?}");
+    let model = EffectModel::train(&trials("ranks", 1_500, 1, world), None, NOW);
+    assert!(
+        model.passes_check && model.gain.interval()[0] < 0.0 && model.average.interval()[0] < 0.0,
+        "{model:?}"
+    );
 }
 
 #[test]
 fn treating_the_best_customers_more_often_is_no_effect() {
     let world = |tags: &[f64], _| [0.1 + 0.8 * tags[0], 40.0 * tags[0], 0.0];
-    let models = ["a", "b", "c"].map(|seed| EffectModel::learn(&trials(seed, 1_200, 3, world), None, NOW));
+    let models = ["a", "b", "c"].map(|seed| EffectModel::train(&trials(seed, 1_200, 3, world), None, NOW));
     for model in &models {
-        assert!(!model.leads, "{model:?}");
+        assert!(!model.passes_check, "{model:?}");
         assert_near(model.average.mean, 0.0, 1.0);
         [0.1, 0.9].into_iter().for_each(|tag| assert_near(effect(&model.rules, [tag, 0.5], "f0"), 0.0, 2.5));
     }
@@ -95,7 +98,7 @@ fn treating_the_best_customers_more_often_is_no_effect() {
 #[test]
 fn an_offer_without_trials_has_the_effect_of_its_family() {
     let world = |_: &[f64], family: usize| [0.5, 0.0, [-6.0, 2.0, 2.0, 10.0][family]];
-    let model = EffectModel::learn(&trials("pools", 1_600, 2, world), None, NOW);
+    let model = EffectModel::train(&trials("pools", 1_600, 2, world), None, NOW);
     for (family, expected) in [("f0", -6.0), ("f1", 2.0), ("f3", 10.0), ("new", 2.0)] {
         assert_near(effect(&model.rules, [0.5, 0.5], family), expected, 2.0);
     }
@@ -106,7 +109,7 @@ fn recent_trials_outweigh_old_ones() {
     let mut all = trials("old", 800, 1, |_, _| [0.5, 0.0, -8.0]);
     let recent = trials("new", 500, 1, |_, _| [0.5, 0.0, 8.0]);
     all.extend(recent.into_iter().map(|one| TrialExample { at: NOW.plus_ms(120 * DAY_MS), ..one }));
-    assert_near(effect(&EffectModel::learn(&all, None, NOW).rules, [0.5, 0.5], "f0"), 6.5, 1.5);
+    assert_near(effect(&EffectModel::train(&all, None, NOW).rules, [0.5, 0.5], "f0"), 6.5, 1.5);
 }
 
 #[test]
@@ -119,8 +122,8 @@ fn few_trials_or_no_outcomes_give_no_model() {
         ..one
     });
     for trials in [Vec::new(), few, empty.collect()] {
-        let model = EffectModel::learn(&trials, None, NOW);
-        assert!(model.is_sound() && model.fault() == Some(TierFault::Missing), "{model:?}");
+        let model = EffectModel::train(&trials, None, NOW);
+        assert!(model.is_valid() && model.fault() == Some(TierFault::Missing), "{model:?}");
     }
 }
 
@@ -135,7 +138,7 @@ fn accumulated_trials_give_a_conjunction_and_each_family_its_effect() {
         sums.add(trials(seed, count, 2, world));
     }
     let model = sums.model(None, NOW);
-    assert!(model.leads && model.is_sound() && model.treated + model.untreated == 5_001, "{model:?}");
+    assert!(model.passes_check && model.is_valid() && model.treated + model.untreated == 5_001, "{model:?}");
     for (tags, family, expected) in
         [([0.8, 0.8], "f0", -12.0), ([0.8, 0.2], "f0", 4.0), ([0.2, 0.8], "f3", -4.0)]
     {
@@ -163,7 +166,7 @@ fn accumulated_trials_without_an_effect_seldom_give_the_lead() {
             let mut all = trials(&format!("{run}/{batch}"), 1_000, 2, |tags, _| [0.95, 4.0 * tags[0], 0.0]);
             all.iter_mut().for_each(|one| one.worth = 100.0 * f64::from(one.worth > 10.0));
             sums.add(all);
-            sums.model(None, NOW).leads
+            sums.model(None, NOW).passes_check
         })
     };
     let runs = (0..100).filter(ever_leads).count();
@@ -176,5 +179,5 @@ fn accumulated_trials_without_outcomes_give_no_model() {
     let (mut sums, all) = (EffectSums::default(), trials("none", 600, 1, |_, _| [0.5, 0.0, 0.0]));
     sums.add(all.into_iter().map(|one| TrialExample { worth: 0.0, has_outcome: false, ..one }).collect());
     let model = sums.model(None, NOW);
-    assert!(model.is_sound() && model.fault() == Some(TierFault::Missing), "{model:?}");
+    assert!(model.is_valid() && model.fault() == Some(TierFault::Missing), "{model:?}");
 }

@@ -10,7 +10,7 @@ use crate::counting::progress::{Progress, for_each_row};
 use engine::customer::results::LATE_OUTCOME_MS;
 use learning::active::PlaybookState;
 use learning::interactions::accumulate;
-use learning::regression::Sums;
+use learning::regression::OnlineRegression;
 use learning::sampling::batch_size;
 use learning::uplift::EffectSums;
 use playbook::base::msgpack;
@@ -32,7 +32,7 @@ const FIRST_BATCH_MIN: usize = 400;
 /// What has been learned so far. A model has no sums until its first batch is full.
 #[derive(Clone, Default, Serialize, Deserialize)]
 pub struct Accumulated {
-    pub propensity: Option<Sums>,
+    pub propensity: Option<OnlineRegression>,
     pub effects: Option<EffectSums>,
     /// The next hour to add: in which impressions matured, and in which trials began.
     next_hours: [i64; 2],

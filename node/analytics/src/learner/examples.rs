@@ -145,7 +145,7 @@ impl Examples {
         }
         judges.sort_by_key(|(ripe_at, _)| *ripe_at);
         judges.iter().for_each(|(_, scored)| {
-            gates.judge(&scored.example, scored.base_prediction, &scored.learned_predictions)
+            gates.record(&scored.example, scored.base_prediction, &scored.learned_predictions)
         });
         let mean =
             training_examples.iter().map(|row| row.weight).sum::<f64>() / training_examples.len() as f64;

@@ -54,7 +54,7 @@ impl Trials {
         let levels = self.levels(store, &entries).await?;
         let examples = self.read(store, &levels, &active.playbook, window_ms).await?;
         debug!(trials = examples.len(), "read the matured trials");
-        apart(move || Some(EffectModel::learn(&examples, before.as_ref(), now))).await
+        apart(move || Some(EffectModel::train(&examples, before.as_ref(), now))).await
     }
 
     /// Each trial among the entries with its sampling level, in a pseudo-random order.

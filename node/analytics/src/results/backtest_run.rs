@@ -141,7 +141,7 @@ async fn model_of(
         None => None,
     };
     let interactions = match logged.interactions.as_deref() {
-        Some(name) => if_stored(read_table(store, Scorer::read(name).0).await)?,
+        Some(name) => if_stored(read_table(store, Scorer::parse_name(name).0).await)?,
         None => None,
     };
     Ok((evidence, interactions))

@@ -16,11 +16,11 @@ use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::mem::take;
 
-/// A row counts half after this long.
+/// The half-life of a row's weight.
 pub const HALF_LIFE_MS: f64 = 30.0 * DAY_MS as f64;
 /// The share of a cell's sums that is kept after a change in behaviour.
-pub const KEPT_AFTER_CHANGE: f64 = 0.02;
-/// The largest cells are kept. As many of them as fit into the bins, of 8 bytes each, have sums by tag.
+pub const RETAINED_AFTER_CHANGE: f64 = 0.02;
+/// Only the largest cells are kept. They have per-tag sums as far as these fit into `BINS_MAX` bins of 8 bytes each.
 const CELLS_MAX: usize = 20_000;
 const BINS_MAX: usize = 4_000_000;
 const TAGS_MAX: usize = 4_000;
@@ -31,15 +31,15 @@ const CUSUM_MAX: f64 = 10.0;
 /// The unit of a numeric target, in standard errors of the first batch's mean: the prior then expects effects that batches can show.
 const UNIT_ERRORS: f64 = 20.0;
 
-/// Everything that is kept of the rows so far. Gradients are stored as they would be with all of a cell's effects at zero.
+/// The sufficient statistics of all rows so far. Gradients are stored as they would be with all of a cell's effects at zero.
 #[derive(Clone, Default, Serialize, Deserialize)]
-pub struct Sums {
-    /// Those with sums by tag first.
+pub struct OnlineRegression {
+    /// Cells with per-tag sums come first.
     cells: Vec<Cell>,
     terms: Vec<Term>,
     /// By level and pool: the last solution.
     means: [BTreeMap<Name, f64>; LEVELS],
-    /// What targets are divided by.
+    /// The divisor that scales the targets.
     unit: f64,
     /// The totals of [`Solver::noise`].
     noise: [f64; 2],
@@ -60,7 +60,7 @@ pub(super) struct Cell {
     mean_cusum: f64,
 }
 
-impl Sums {
+impl OnlineRegression {
     /// Adds a batch that was observed around `at`. The model gets at most `features_max` features.
     pub fn add(&mut self, rows: &[Row<'_>], at: Timestamp, loss: Loss, features_max: usize) {
         if self.rows == 0 {
@@ -69,17 +69,17 @@ impl Sums {
         if rows.is_empty() || !self.unit.is_normal() {
             return;
         }
-        let kept = self.decay_until(at);
-        self.update_features(rows, kept);
+        let decay = self.decay_until(at);
+        self.update_features(rows, decay);
         let cells = take(&mut self.cells);
         let (mut solver, effects) = self.restore(rows, &cells, loss);
         solver.features_max = features_max;
         let noise = solver.noise();
-        self.noise = [0, 1].map(|ix| kept * self.noise[ix] + noise[ix]);
+        self.noise = [0, 1].map(|ix| decay * self.noise[ix] + noise[ix]);
         solver.scale_weights(self.noise);
         let mut members: BTreeMap<Pools<'_>, Vec<usize>> = BTreeMap::new();
         rows.iter().enumerate().for_each(|(ix, row)| members.entry(row.pools).or_default().push(ix));
-        if solver.forget(&mut self.terms, &members, &effects, kept) {
+        if solver.forget(&mut self.terms, &members, &effects, decay) {
             self.changed_at = Some(at);
         }
 
@@ -99,17 +99,17 @@ impl Sums {
     pub fn model(&self) -> Regression {
         let terms = self.terms.iter().filter(|term| term.is_in_model || term.feature.tag.is_none());
         let (terms, means) = (terms.cloned().collect(), self.means.clone());
-        let mut sums = Sums { terms, means, ..Sums::default() };
-        let (solver, _) = sums.restore(&[], &self.cells, Loss::Squared);
+        let mut snapshot = OnlineRegression { terms, means, ..OnlineRegression::default() };
+        let (solver, _) = snapshot.restore(&[], &self.cells, Loss::Squared);
         let examined = self.terms.iter().filter(|term| term.feature.used_bins() > 1);
         let examined = examined.filter_map(|term| term.feature.tag).collect();
-        Regression { examined, ..solver.finish(&sums.terms, self.unit) }
+        Regression { examined, ..solver.finish(&snapshot.terms, self.unit) }
     }
 
-    /// Drops the sums of all other tags. Returns whether there were any.
-    pub fn retain_tags(&mut self, is_kept: &dyn Fn(TagNumber) -> bool) -> bool {
+    /// Drops the sums of the tags that `keep` rejects. Returns whether any were dropped.
+    pub fn retain_tags(&mut self, keep: &dyn Fn(TagNumber) -> bool) -> bool {
         let before = self.terms.len();
-        self.terms.retain(|term| term.feature.tag.is_none_or(is_kept));
+        self.terms.retain(|term| term.feature.tag.is_none_or(keep));
         self.terms.len() < before
     }
 
@@ -123,12 +123,12 @@ impl Sums {
         self.latest.map_or(1.0, |latest| (-at.since_ms(latest).max(0) as f64 / HALF_LIFE_MS).exp2())
     }
 
-    /// Adds new tags and values, starts over with numbers that have left their bins, and sorts the rows into the bins.
-    fn update_features(&mut self, rows: &[Row<'_>], kept: f64) {
+    /// Adds new tags and values, resets numeric tags whose values have outgrown their bins, and assigns the rows to bins.
+    fn update_features(&mut self, rows: &[Row<'_>], decay: f64) {
         let find = |terms: &[Term], tag| terms.binary_search_by_key(&tag, |term| term.feature.tag);
-        let is_settled =
-            |tag| find(&self.terms, Some(tag)).is_ok_and(|ix| self.terms[ix].feature.is_settled());
-        for mut feature in candidates(rows, &is_settled) {
+        let is_well_binned =
+            |tag| find(&self.terms, Some(tag)).is_ok_and(|ix| self.terms[ix].feature.is_well_binned());
+        for mut feature in candidates(rows, &is_well_binned) {
             feature.drop_rare_text(rows);
             match find(&self.terms, feature.tag) {
                 Ok(ix) if self.terms[ix].feature.is_outdated_by(&feature) => {
@@ -140,10 +140,10 @@ impl Sums {
             }
         }
         let mut features: Vec<&mut Feature> = self.terms.iter_mut().map(|term| &mut term.feature).collect();
-        assign_bins(&mut features, rows, kept);
+        assign_bins(&mut features, rows, decay);
     }
 
-    /// A solver at the last solution, and what the tags add to each row there.
+    /// Returns a solver at the last solution, and each row's total tag effect at that solution.
     fn restore<'a>(&mut self, rows: &[Row<'a>], cells: &'a [Cell], loss: Loss) -> (Solver<'a>, Vec<f64>) {
         let point = |row: &Row<'_>| {
             let (target, prediction) = (row.target / self.unit, row.offset / self.unit);
@@ -162,7 +162,7 @@ impl Sums {
                 );
                 for term in self.terms.iter_mut().take_while(|_| ix < solver.pools_max) {
                     let Some(mut mean) = term.saved[level].remove(&name) else { continue };
-                    mean.resize(term.feature.size(), 0.0);
+                    mean.resize(term.feature.bin_count(), 0.0);
                     for row in pool.rows.iter().map(|row| *row as usize) {
                         effects[row] += mean[usize::from(term.feature.bins[row])];
                     }
@@ -178,14 +178,14 @@ impl Sums {
         (Solver { accumulates: true, ..solver }, effects)
     }
 
-    /// Adds the rows to their cells, and takes the solution out of the gradients.
+    /// Adds the rows to their cells, and subtracts the solution from the gradients.
     fn save(&mut self, mut solver: Solver<'_>, members: &BTreeMap<Pools<'_>, Vec<usize>>) {
-        let homes = self.arrange_cells(take(&mut solver.cells), members, &solver.points);
+        let target_cells = self.arrange_cells(take(&mut solver.cells), members, &solver.points);
         for term in &mut self.terms {
             let bins = take(&mut term.feature.bins);
-            for (rows, home) in members.values().zip(&homes) {
-                let sums = &mut term.sums[*home];
-                sums.resize(term.feature.size(), [0.0; 2]);
+            for (rows, target_cell) in members.values().zip(&target_cells) {
+                let sums = &mut term.sums[*target_cell];
+                sums.resize(term.feature.bin_count(), [0.0; 2]);
                 for row in rows {
                     let (sum, point) = (&mut sums[usize::from(bins[*row])], &solver.points[*row]);
                     *sum = [sum[0] + point.gradient as f32, sum[1] + point.curvature as f32];
@@ -193,15 +193,17 @@ impl Sums {
             }
         }
         for (level, pools) in solver.pools.iter().enumerate() {
-            let mut cells_of: BTreeMap<Option<Name>, Vec<u32>> = BTreeMap::new();
+            let mut cells_by_pool: BTreeMap<Option<Name>, Vec<u32>> = BTreeMap::new();
             for (cell, ix) in self.cells.iter().zip(0..) {
-                let name = level.checked_sub(1).and_then(|own| cell.pools[own].clone());
-                cells_of.entry(name).or_default().push(ix);
+                let name = level.checked_sub(1).and_then(|pool_level| cell.pools[pool_level].clone());
+                cells_by_pool.entry(name).or_default().push(ix);
             }
-            let named = pools.iter().map(|pool| (pool.name.cloned().unwrap_or_default(), pool.mean));
-            self.means[level] = named.collect();
-            let cells: Vec<Vec<u32>> =
-                pools.iter().map(|pool| cells_of.remove(&pool.name.cloned()).unwrap_or_default()).collect();
+            let means = pools.iter().map(|pool| (pool.name.cloned().unwrap_or_default(), pool.mean));
+            self.means[level] = means.collect();
+            let cells: Vec<Vec<u32>> = pools
+                .iter()
+                .map(|pool| cells_by_pool.remove(&pool.name.cloned()).unwrap_or_default())
+                .collect();
             for (pool, cells) in pools.iter().zip(&cells) {
                 cells.iter().for_each(|cell| self.cells[*cell as usize].shift(-pool.mean));
             }
@@ -209,16 +211,16 @@ impl Sums {
                 term.saved[level].clear();
                 let effects = take(&mut term.effects[level]).into_iter().zip(pools.iter().zip(&cells));
                 for (effect, (pool, cells)) in effects.filter(|(effect, _)| !effect.mean.is_empty()) {
-                    let back: Vec<f64> = effect.mean.iter().map(|mean| -mean).collect();
-                    term.shift_cells(cells, &mut self.cells, &back);
+                    let negated: Vec<f64> = effect.mean.iter().map(|mean| -mean).collect();
+                    term.shift_cells(cells, &mut self.cells, &negated);
                     term.saved[level].insert(pool.name.cloned().unwrap_or_default(), effect.mean.to_vec());
                 }
             }
         }
     }
 
-    /// Adds the rows to the means of their cells, and keeps the largest cells. Returns the cell that takes the sums by tag of each
-    /// group of `members`: its own if there is room, else one that it shares with its relatives.
+    /// Adds the rows to the means of their cells, and keeps the largest cells. For each group of `members`, returns the cell that receives
+    /// its per-tag sums: its own if there is capacity, otherwise a coarser, shared one.
     fn arrange_cells(
         &mut self,
         cells: Vec<Cell>,
@@ -226,42 +228,44 @@ impl Sums {
         points: &[Point],
     ) -> Vec<usize> {
         type Key = [Option<Name>; 3];
-        let homes_of = |pools: Pools<'_>| -> [Key; 3] {
+        let candidate_keys = |pools: Pools<'_>| -> [Key; 3] {
             [pools, [pools[0], pools[1], None], [None; 3]].map(|pools| pools.map(|name| name.cloned()))
         };
-        let mut all: BTreeMap<Key, (Option<usize>, Cell)> =
+        let mut by_key: BTreeMap<Key, (Option<usize>, Cell)> =
             cells.into_iter().enumerate().map(|(ix, cell)| (cell.pools.clone(), (Some(ix), cell))).collect();
         for (pools, rows) in members {
-            let cell = &mut all.entry(pools.map(|name| name.cloned())).or_default().1;
+            let cell = &mut by_key.entry(pools.map(|name| name.cloned())).or_default().1;
             cell.rows += rows.len() as f64;
             cell.gradient += rows.iter().map(|row| points[*row].gradient).sum::<f64>();
             cell.curvature += rows.iter().map(|row| points[*row].curvature).sum::<f64>();
         }
-        let room = BINS_MAX / self.terms.iter().map(|term| term.feature.size()).sum::<usize>();
+        let capacity = BINS_MAX / self.terms.iter().map(|term| term.feature.bin_count()).sum::<usize>();
         let mut sizes: BTreeMap<Key, f64> = BTreeMap::new();
-        for (key, (_, cell)) in &all {
-            let homes = homes_of(key.each_ref().map(Option::as_ref));
-            for home in homes.into_iter().take(if all.len() > room.min(CELLS_MAX) { 3 } else { 1 }) {
-                *sizes.entry(home).or_default() += cell.rows;
+        for (key, (_, cell)) in &by_key {
+            let keys = candidate_keys(key.each_ref().map(Option::as_ref));
+            for candidate in keys.into_iter().take(if by_key.len() > capacity.min(CELLS_MAX) { 3 } else { 1 })
+            {
+                *sizes.entry(candidate).or_default() += cell.rows;
             }
         }
         let mut order: Vec<(Key, f64)> = sizes.into_iter().collect();
         order.shared_sort_by(|a, b| b.1.total_cmp(&a.1));
         order.truncate(CELLS_MAX);
-        let places: BTreeMap<&Key, usize> = order.iter().map(|(key, _)| key).zip(0..room).collect();
-        let mut former = Vec::new();
+        let index_by_key: BTreeMap<&Key, usize> = order.iter().map(|(key, _)| key).zip(0..capacity).collect();
+        let mut old_indices = Vec::new();
         for (key, _) in &order {
-            let (ix, cell) = all.remove(key).unwrap_or_default();
-            former.push(ix);
+            let (ix, cell) = by_key.remove(key).unwrap_or_default();
+            old_indices.push(ix);
             self.cells.push(Cell { pools: key.clone(), ..cell });
         }
         for term in &mut self.terms {
-            let moved =
+            let take_sums =
                 |ix: &Option<usize>| ix.and_then(|ix| term.sums.get_mut(ix)).map(take).unwrap_or_default();
-            term.sums = former.iter().take(room).map(moved).collect();
+            term.sums = old_indices.iter().take(capacity).map(take_sums).collect();
         }
-        let home = |pools: &Pools<'_>| homes_of(*pools).iter().find_map(|key| places.get(key).copied());
-        members.keys().map(|pools| home(pools).unwrap_or(0)).collect()
+        let target_cell =
+            |pools: &Pools<'_>| candidate_keys(*pools).iter().find_map(|key| index_by_key.get(key).copied());
+        members.keys().map(|pools| target_cell(pools).unwrap_or(0)).collect()
     }
 }
 
@@ -272,13 +276,13 @@ impl Solver<'_> {
         terms: &mut [Term],
         members: &BTreeMap<Pools<'_>, Vec<usize>>,
         effects: &[f64],
-        kept: f64,
+        decay: f64,
     ) -> bool {
-        let (mut changed, mut all) = (0.0, 0.0);
+        let (mut changed, mut total) = (0.0, 0.0);
         for (ix, cell) in self.cells.iter_mut().enumerate() {
             let rows = members.get(&cell.pools()).cloned().unwrap_or_default();
-            let sum = |of: &dyn Fn(&Point, f64) -> f64| {
-                rows.iter().map(|row| of(&self.points[*row], effects[*row])).sum::<f64>()
+            let sum = |summand: &dyn Fn(&Point, f64) -> f64| {
+                rows.iter().map(|row| summand(&self.points[*row], effects[*row])).sum::<f64>()
             };
             let (gradient, curvature) = (sum(&|point, _| point.gradient), sum(&|point, _| point.curvature));
             let variance =
@@ -290,21 +294,21 @@ impl Solver<'_> {
             let mean = sum(&|point, effect| point.curvature * effect) / curvature;
             let gain = |point: &Point, step: f64| step * (point.gradient - point.curvature * step / 2.0);
             cell.cusum = (cell.cusum + sum(&|point, effect| gain(point, (mean - effect) / 2.0))).max(0.0);
-            let mut kept = kept;
-            all += cell.rows;
+            let mut decay = decay;
+            total += cell.rows;
             if cell.cusum > CUSUM_MAX {
-                (kept, changed, cell.cusum) = (kept * KEPT_AFTER_CHANGE, changed + cell.rows, 0.0);
+                (decay, changed, cell.cusum) = (decay * RETAINED_AFTER_CHANGE, changed + cell.rows, 0.0);
             }
-            let mut of_mean = kept;
+            let mut mean_decay = decay;
             if cell.mean_cusum.abs() > MEAN_CUSUM.1 {
-                (of_mean, cell.mean_cusum) = (kept * KEPT_AFTER_CHANGE, 0.0);
+                (mean_decay, cell.mean_cusum) = (decay * RETAINED_AFTER_CHANGE, 0.0);
             }
             (cell.rows, cell.gradient, cell.curvature) =
-                (cell.rows * kept, cell.gradient * of_mean, cell.curvature * of_mean);
+                (cell.rows * decay, cell.gradient * mean_decay, cell.curvature * mean_decay);
             let sums = terms.iter_mut().filter_map(|term| term.sums.get_mut(ix));
-            sums.flatten().flatten().for_each(|sum| *sum *= kept as f32);
+            sums.flatten().flatten().for_each(|sum| *sum *= decay as f32);
         }
-        changed > all / 10.0
+        changed > total / 10.0
     }
 }
 
@@ -328,12 +332,13 @@ impl Term {
     pub(super) fn shift_cells(&mut self, members: &[u32], cells: &mut [Cell], steps: &[f64]) {
         for ix in members.iter().map(|ix| *ix as usize) {
             let Some(sums) = self.sums.get_mut(ix) else { break };
-            let (mut moved, mut all) = (0.0, 1e-9);
+            let (mut weighted_step, mut total_curvature) = (0.0, 1e-9);
             for ([gradient, curvature], step) in sums.iter_mut().zip(steps) {
                 *gradient -= *curvature * *step as f32;
-                (moved, all) = (moved + f64::from(*curvature) * step, all + f64::from(*curvature));
+                (weighted_step, total_curvature) =
+                    (weighted_step + f64::from(*curvature) * step, total_curvature + f64::from(*curvature));
             }
-            cells[ix].shift(moved / all);
+            cells[ix].shift(weighted_step / total_curvature);
         }
     }
 }

@@ -36,7 +36,7 @@ pub(super) fn card(active: &PlaybookState) -> Option<ModelCard> {
         trials,
         model.gain.mean,
         Some(model.gain.error),
-        model.leads,
+        model.passes_check,
     );
     Some(ModelCard {
         gate: Some(ModelGate { summary: gate.summary.replace("later outcomes", "held-out trials"), ..gate }),
@@ -59,7 +59,7 @@ fn state(active: &PlaybookState, model: Option<&EffectModel>) -> String {
     let why = match (active.priors.effects_fault(), model) {
         (None, _) => return format!("Marketing is ranked by that.{average}"),
         (Some(fault @ (TierFault::Broken | TierFault::Slow)), _) => {
-            format!("the table of models is {}", fault.word())
+            format!("the table of models is {}", fault.as_str())
         }
         (Some(TierFault::Drifting), _) => "withholding contacts loses more than it gains".to_owned(),
         (_, None) => "no trial has matured".to_owned(),
