@@ -11,7 +11,7 @@ use learning::binary_features::active_features_of;
 use learning::interactions::accumulate;
 use learning::regression::OnlineRegression;
 use learning::sampling::{HOUR_MAX, POSITIVES_MAX, batch_size, impression_level, level_for, oversampling};
-use learning::uplift::{EffectSums, TrialExample};
+use learning::uplift::{OnlineUplift, TrialExample};
 use playbook::base::msgpack;
 use playbook::base::timestamp::HOUR_MS;
 use playbook::{Name, TagNumber, TagValue, Timestamp};
@@ -162,7 +162,7 @@ fn uplift(population: &Population, trials: u64) -> [f64; 2] {
     let worth_of = |[buys, leaves]: [f64; 2]| 100.0 * buys - 300.0 * leaves;
     let values: Vec<Vec<f64>> = TESTED.map(|customer| vec![0.0, worth_of(added(customer))]).collect();
     let pools = ["all", "family", "offer"].map(Name::from);
-    let (mut sums, mut model, mut seconds) = (EffectSums::default(), None, 0.0);
+    let (mut sums, mut model, mut seconds) = (OnlineUplift::default(), None, 0.0);
     [0..1, 1..10].map(|campaigns| {
         for campaign in campaigns.clone() {
             let play = |customer: u64| {

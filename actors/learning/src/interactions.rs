@@ -104,7 +104,7 @@ impl InteractionTable {
         }
         // Higher tiers written by a newer release are ignored: the weights suffice to decide.
         let upper = UpperTiers::deserialize(&mut input).unwrap_or_default();
-        if !upper.is_sound(body.features.len()) {
+        if !upper.is_valid(body.features.len()) {
             return Err(Unreadable::new("table of interactions", "its upper model tiers are damaged"));
         }
         Ok(InteractionTable { id, body, upper, bytes: bytes.to_vec() })
@@ -181,7 +181,7 @@ pub(crate) fn fit(
     };
     let offers = top_offers.iter().map(|(offer, (_, family))| offer_weights(offer, family)).collect();
     let (intercept, shared) = quantize(&model.shared);
-    upper.outcomes_of = top_offers.iter().map(|(_, (count, _))| count.round() as u32).collect();
+    upper.outcomes_by_offer = top_offers.iter().map(|(_, (count, _))| count.round() as u32).collect();
     (upper.report.importance, upper.report.examined, upper.drift) = (model.importance, model.examined, drift);
     let (learned_from, check_result) =
         (online.map_or(training_examples.len() as u64, |online| online.rows), ChallengerResult::default());
@@ -229,7 +229,7 @@ fn touchpoints(training_examples: &[&TrainingExample], model: &mut Regression) -
             let (intercept, weights) = quantize(&linear);
             touchpoints.insert(
                 Name::clone(channel),
-                Touchpoint { start: intercept, weights, outcomes: training_examples.len() as u64 },
+                Touchpoint { intercept, weights, outcomes: training_examples.len() as u64 },
             );
         }
     }

@@ -60,7 +60,7 @@ impl OfferModel {
     pub fn new(playbook: &Playbook, table: Arc<InteractionTable>, scorer: Scorer) -> OfferModel {
         let (rows, row_by_offer) = weight_rows(playbook, &table.body);
         let to_row = |touchpoint: &Touchpoint| WeightRow {
-            intercept: log_odds(touchpoint.start),
+            intercept: log_odds(touchpoint.intercept),
             weights: touchpoint.weights.iter().map(|weight| log_odds(*weight) as f32).collect(),
         };
         let touchpoints = table.upper.touchpoints.iter().filter(|_| scorer == Scorer::Touchpoint);
@@ -255,7 +255,8 @@ impl OfferModel {
 }
 
 fn count_outcomes_by_offer(playbook: &Playbook, table: &InteractionTable) -> Box<[u32]> {
-    let counts: BTreeMap<&Name, &u32> = table.body.offers.keys().zip(&table.upper.outcomes_of).collect();
+    let counts: BTreeMap<&Name, &u32> =
+        table.body.offers.keys().zip(&table.upper.outcomes_by_offer).collect();
     let offers = playbook.offers.iter().filter(|_| !counts.is_empty());
     offers.map(|offer| counts.get(&offer.id).map_or(0, |count| **count)).collect()
 }

@@ -109,10 +109,13 @@ impl Scorer {
             ModelChoice::Trees => or_interactions(has_trees, Scorer::Trees),
             ModelChoice::Interactions | ModelChoice::Bayes => (Scorer::Interactions, None),
             ModelChoice::Auto if !table.body.check_result.passes_check => {
-                let scorer = if upper.standings.trees && has_trees { Scorer::Trees } else { Scorer::Bayes };
+                let scorer =
+                    if upper.check_results.trees && has_trees { Scorer::Trees } else { Scorer::Bayes };
                 (scorer, Some(Fallback { tier: ModelChoice::Interactions, fault: TierFault::Drifting }))
             }
-            ModelChoice::Auto if upper.standings.touchpoint && has_touchpoints => (Scorer::Touchpoint, None),
+            ModelChoice::Auto if upper.check_results.touchpoint && has_touchpoints => {
+                (Scorer::Touchpoint, None)
+            }
             ModelChoice::Auto => (Scorer::Interactions, None),
         }
     }

@@ -8,7 +8,7 @@ use crate::challenger::ChallengerCheck;
 use crate::forest::Forest;
 use crate::regression::OnlineRegression;
 use crate::tiers::Scorer;
-use crate::upper::{UpperStandings, UpperTiers};
+use crate::upper::{UpperCheckResults, UpperTiers};
 use crate::{InteractionTable, OfferModel, TrainingExample, interactions};
 use playbook::Playbook;
 use playbook::base::timestamp::Timestamp;
@@ -94,11 +94,11 @@ impl Training<'_> {
             )
         };
         upper.calibration = Calibration::from_examples(recent());
-        upper.calibration_of =
+        upper.calibration_by_offer =
             playbook.models.iter().filter_map(|model| model.offer.as_ref()).map(offer_calibration).collect();
         let (touchpoint, trees) = (checks.touchpoint.result(), checks.trees.result());
         body.check_result = checks.interactions.result();
-        upper.standings = UpperStandings {
+        upper.check_results = UpperCheckResults {
             touchpoint: touchpoint.passes_check,
             trees: trees.passes_check,
             touchpoint_gain: (touchpoint.evaluated, touchpoint.gain),
@@ -114,7 +114,7 @@ impl ChallengerChecks {
     /// Resumes from the previous table. Without one, `interactions` starts as passing, since it equals `bayes`; the other tiers have to win
     /// their checks first.
     pub fn new(table: Option<&InteractionTable>) -> ChallengerChecks {
-        let upper = table.map_or_else(UpperStandings::default, |table| table.upper.standings);
+        let upper = table.map_or_else(UpperCheckResults::default, |table| table.upper.check_results);
         ChallengerChecks {
             interactions: ChallengerCheck::new(
                 table.is_none_or(|table| table.body.check_result.passes_check),

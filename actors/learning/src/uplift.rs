@@ -3,7 +3,7 @@
 //! A doubly robust learner (Kennedy 2023). Two outcome models and the logged probability of treatment turn each trial into an
 //! unbiased, noisy estimate of its own effect. These are regressed on customer and offer, weighted by the overlap p (1 - p), so
 //! that an unlikely treatment adds little noise. All three regressions are sums of rules (`rules`, `search`). For how trials are
-//! randomised, see `engine::decision::incremental`. Once there are more trials than fit into memory, [`EffectSums`] takes over.
+//! randomised, see `engine::decision::incremental`. Once there are more trials than fit into memory, [`OnlineUplift`] takes over.
 
 mod check;
 mod rules;
@@ -12,7 +12,7 @@ mod sums;
 
 pub use check::{EffectCheck, Prediction};
 pub use rules::{Pools, Rules};
-pub use sums::EffectSums;
+pub use sums::OnlineUplift;
 
 use crate::interactions::{self, InteractionTable};
 use crate::regression::{HALF_LIFE_MS, Loss, Regression, Row};
@@ -129,7 +129,7 @@ impl EffectModel {
         let (predictions, mut check) = (cross_validate(trials, &weights), EffectCheck::default());
         for ((trial, weight), prediction) in trials.iter().zip(&weights).zip(&predictions) {
             let mut trial_check = EffectCheck::default();
-            trial_check.judge(trial, *prediction);
+            trial_check.record(trial, *prediction);
             trial_check.decay(weight / trial.weight);
             check.add(&trial_check);
         }
@@ -142,12 +142,12 @@ impl EffectModel {
         let ranking = qini(trials, &predictions, &learner.overlap());
         let was_passing = previous.is_some_and(|model| model.passes_check);
         EffectModel {
-            rules: fit.rules(&table),
-            without_tags: without_tags.rules(&untagged),
+            rules: fit.to_rules(&table),
+            without_tags: without_tags.to_rules(&untagged),
             average: check.average(),
             gain: check.gain(),
             qini: qini(trials, &predictions, &weights),
-            passes_check: check.leads(was_passing) || check.leads_by_ranking(ranking, was_passing),
+            passes_check: check.passes(was_passing) || check.passes_by_ranking(ranking, was_passing),
             ..empty
         }
     }
@@ -165,7 +165,7 @@ impl EffectModel {
 
     /// Validates a model that was read from the store.
     pub fn is_valid(&self) -> bool {
-        self.rules.is_sound() && self.without_tags.is_sound()
+        self.rules.is_valid() && self.without_tags.is_valid()
     }
 }
 
@@ -223,7 +223,7 @@ impl Learner<'_> {
         let untreated_model = table.fit(&untreated, &worths, weights, treated_model.terms.clone());
         let observe = |(row, trial): (usize, &TrialExample)| {
             let (if_treated, if_untreated) =
-                (treated_model.value(table, row), untreated_model.value(table, row));
+                (treated_model.predict(table, row), untreated_model.predict(table, row));
             let correction = match trial.is_treated {
                 true => (trial.worth - if_treated) / trial.probability,
                 false => (if_untreated - trial.worth) / (1.0 - trial.probability),
@@ -253,8 +253,10 @@ fn cross_validate(trials: &[TrialExample], weights: &[f64]) -> Vec<Prediction> {
         let table = Table::new(trials, &relevant_tags(trials, &train, weights));
         let (effect, _, baseline) = Learner { trials, weights, table: &table }.fit(&train);
         for row in test {
-            predictions[row] =
-                Prediction { baseline: baseline.value(&table, row), effect: Some(effect.value(&table, row)) };
+            predictions[row] = Prediction {
+                baseline: baseline.predict(&table, row),
+                effect: Some(effect.predict(&table, row)),
+            };
         }
     }
     predictions

@@ -12,7 +12,7 @@ use learning::drift::Drift;
 use learning::forest::Forest;
 use learning::interactions::InteractionBody;
 use learning::uplift::with_effects;
-use learning::upper::{Touchpoint, UpperStandings, UpperTiers};
+use learning::upper::{Touchpoint, UpperCheckResults, UpperTiers};
 use learning::{InteractionTable, TrainingExample};
 use playbook::base::decision_request::{DecisionRequest, Delivery, Direction};
 use playbook::base::value::Value;
@@ -74,11 +74,11 @@ fn weights(draw: &mut Draw, playbook: &Playbook) -> InteractionTable {
     let (start, shared) = own();
     let offers = playbook.offers.iter().step_by(2).map(|offer| (offer.id.clone(), own())).collect();
     let weights = (0..features.len()).map(|_| (draw.below(400) as i16) - 200).collect();
-    let touchpoint = Touchpoint { start: 70, weights, outcomes: 50 };
+    let touchpoint = Touchpoint { intercept: 70, weights, outcomes: 50 };
     let training_examples: Vec<TrainingExample> = (0..200).map(|_| example(draw, playbook)).collect();
     let (leads, standings) = (
         draw.below(3) > 0,
-        UpperStandings { touchpoint: draw.below(2) > 0, trees: true, ..UpperStandings::default() },
+        UpperCheckResults { touchpoint: draw.below(2) > 0, trees: true, ..UpperCheckResults::default() },
     );
     let body = InteractionBody {
         intercept: start,
@@ -93,7 +93,7 @@ fn weights(draw: &mut Draw, playbook: &Playbook) -> InteractionTable {
     let upper = UpperTiers {
         touchpoints: [("app".into(), touchpoint)].into(),
         forest: Some(Forest::train(&training_examples.iter().collect::<Vec<_>>(), &[], &Drift::default())),
-        standings,
+        check_results: standings,
         ..UpperTiers::default()
     };
     InteractionTable::freeze(body, upper)

@@ -10,7 +10,7 @@ use learning::binary_features::{BinaryFeature, TagTest};
 use learning::challenger::ChallengerResult;
 use learning::forest::Forest;
 use learning::tiers::{Scorer, TierFault};
-use learning::upper::{Report, UpperStandings, UpperTiers};
+use learning::upper::{Report, UpperCheckResults, UpperTiers};
 use learning::{InteractionTable, TrainingExample};
 use playbook::affinity::logit;
 use playbook::arms::tie_break;
@@ -178,9 +178,9 @@ fn every_offer_is_shown_with_its_logged_probability() {
 fn an_offer_with_few_outcomes_is_drawn_more_often_and_an_earlier_table_draws_as_it_did() {
     let playbook = world(OFFERS, "model: interactions", 1.0);
     let table = learned(&playbook, 20_000, ChallengerResult::default(), UpperTiers::default());
-    assert_eq!(table.upper.outcomes_of.iter().sum::<u32>(), 20_000);
+    assert_eq!(table.upper.outcomes_by_offer.iter().sum::<u32>(), 20_000);
     let of_others = |outcomes_of: Vec<u32>| {
-        let upper = UpperTiers { outcomes_of, ..UpperTiers::default() };
+        let upper = UpperTiers { outcomes_by_offer: outcomes_of, ..UpperTiers::default() };
         let (mut subject, _) = somebody(&playbook, 1);
         subject.active =
             subject.active.clone().with_models(Arc::new(InteractionTable::freeze(table.body.clone(), upper)));
@@ -203,13 +203,14 @@ fn an_offer_with_few_outcomes_is_drawn_more_often_and_an_earlier_table_draws_as_
 #[test]
 fn upper_tiers_stored_without_offer_outcomes_are_readable() {
     let table = learned(&world(OFFERS, "", 0.1), 600, ChallengerResult::default(), UpperTiers::default());
-    let UpperTiers { touchpoints, forest, standings, central, calibration, calibration_of, .. } =
+    let UpperTiers { touchpoints, forest, check_results, central, calibration, calibration_by_offer, .. } =
         &table.upper;
-    let stored = rmp_serde::to_vec(&(touchpoints, forest, standings, central, calibration, calibration_of));
+    let stored =
+        rmp_serde::to_vec(&(touchpoints, forest, check_results, central, calibration, calibration_by_offer));
     let read: UpperTiers = rmp_serde::from_slice(&stored.expect("plain data")).expect("readable");
     assert_eq!(
         read,
-        UpperTiers { outcomes_of: Vec::new(), report: Report::default(), ..table.upper.clone() }
+        UpperTiers { outcomes_by_offer: Vec::new(), report: Report::default(), ..table.upper.clone() }
     );
 }
 
@@ -232,8 +233,8 @@ fn a_failing_tier_is_replaced_and_recovers() {
     let well = learned(&playbook, 600, ChallengerResult::default(), UpperTiers::default());
     let drifts = |trees| {
         let standing = ChallengerResult { passes_check: false, ..ChallengerResult::default() };
-        let standings = UpperStandings { trees, ..UpperStandings::default() };
-        learned(&playbook, 600, standing, UpperTiers { standings, ..UpperTiers::default() })
+        let standings = UpperCheckResults { trees, ..UpperCheckResults::default() };
+        learned(&playbook, 600, standing, UpperTiers { check_results: standings, ..UpperTiers::default() })
     };
     let active = ActivePlaybook::new(PlaybookState::new(Arc::clone(&playbook), Timestamp::from_ms(0)));
     let check = |scorer: Scorer, fault: Option<TierFault>| {

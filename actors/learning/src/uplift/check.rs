@@ -6,28 +6,28 @@ use super::{Estimate, TrialExample, Z};
 use playbook::statistics::sequence::half_width;
 use serde::{Deserialize, Serialize};
 
-/// Each of the three ways to take the lead uses one side of this.
+/// The two-sided significance level. Each of the three promotion criteria uses one side.
 const ALPHA: f64 = 0.05;
 
-/// What a model expects of a trial that it has not seen.
+/// A model's prediction for a held-out trial.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Prediction {
     /// The net worth without the contact. A poor value only widens the intervals.
     pub baseline: f64,
-    /// What the contact adds, before its cost; `None`: there is no model yet.
+    /// The effect of the contact before its cost, or `None` if there is no model yet.
     pub effect: Option<f64>,
 }
 
 /// Sums of the trials' doubly robust effects.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub struct EffectCheck {
-    average: Sums,
-    gain: Sums,
+    average: EffectMoments,
+    gain: EffectMoments,
 }
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Serialize, Deserialize)]
-struct Sums {
-    /// The effective sample size. It does not decay, so the bound keeps widening with the number of looks.
+struct EffectMoments {
+    /// The effective sample size. It does not decay, so the bound keeps widening as the test is repeated.
     size: f64,
     weights: f64,
     values: f64,
@@ -39,20 +39,24 @@ struct Sums {
 
 impl EffectCheck {
     /// Evaluates a matured trial.
-    pub fn judge(&mut self, trial: &TrialExample, prediction: Prediction) {
+    pub fn record(&mut self, trial: &TrialExample, prediction: Prediction) {
         let (effect, treated) = (prediction.effect.unwrap_or(0.0), f64::from(u8::from(trial.is_treated)));
         let overlap = trial.probability * (1.0 - trial.probability);
         let residual = trial.worth - prediction.baseline - treated * effect;
         let value = trial.weight * (effect + residual * (treated - trial.probability) / overlap - trial.cost);
-        let unchanged = Sums { size: overlap, weights: trial.weight, ..Sums::default() };
+        let unchanged = EffectMoments { size: overlap, weights: trial.weight, ..EffectMoments::default() };
         let pooled = trial.weight * residual * residual / overlap;
-        let contacted = Sums { values: value, squares: value * value, pooled, ..unchanged };
+        let contacted = EffectMoments { values: value, squares: value * value, pooled, ..unchanged };
         if !(contacted.squares + pooled).is_finite() {
             return;
         }
         self.average.add(contacted);
         if prediction.effect.is_some() {
-            self.gain.add(if effect > trial.cost { unchanged } else { Sums { values: -value, ..contacted } });
+            self.gain.add(if effect > trial.cost {
+                unchanged
+            } else {
+                EffectMoments { values: -value, ..contacted }
+            });
         }
     }
 
@@ -77,25 +81,25 @@ impl EffectCheck {
         self.average.estimate()
     }
 
-    /// What the model's withholding gains over contacting everybody.
+    /// The gain from withholding contacts as the model advises, over contacting everybody.
     pub fn gain(&self) -> Estimate {
         self.gain.estimate()
     }
 
-    /// A model takes the lead when the confidence sequence of either estimate is above zero. It loses the lead when not even a
-    /// fixed-horizon interval is, or when its withholding causes a loss.
-    pub fn leads(&self, led_before: bool) -> bool {
-        let is_positive = |sums: Sums| {
-            sums.values > sums.deviation() * if led_before { Z } else { half_width(sums.size, ALPHA) }
+    /// A model is promoted when the confidence sequence of either estimate is above zero. It is demoted when not even a fixed-horizon
+    /// interval is, or when withholding contacts causes a loss.
+    pub fn passes(&self, was_passing: bool) -> bool {
+        let is_positive = |sums: EffectMoments| {
+            sums.values > sums.deviation() * if was_passing { Z } else { half_width(sums.size, ALPHA) }
         };
         (is_positive(self.gain) || is_positive(self.average)) && self.is_harmless()
     }
 
-    /// The same by the Qini coefficient of these trials. Where outcomes are rare, it shows much sooner than the gain that a model has
-    /// found real differences between customers.
-    pub(super) fn leads_by_ranking(&self, qini: Estimate, led_before: bool) -> bool {
-        let errors = if led_before { Z } else { half_width(self.average.size, ALPHA) };
-        qini.mean > errors * qini.error && self.is_harmless()
+    /// Like `passes`, but tests the Qini coefficient. With rare outcomes, it shows much sooner than the gain that a model has found real
+    /// differences between customers.
+    pub(super) fn passes_by_ranking(&self, qini: Estimate, was_passing: bool) -> bool {
+        let z_score = if was_passing { Z } else { half_width(self.average.size, ALPHA) };
+        qini.mean > z_score * qini.error && self.is_harmless()
     }
 
     fn is_harmless(&self) -> bool {
@@ -103,8 +107,8 @@ impl EffectCheck {
     }
 }
 
-impl Sums {
-    fn add(&mut self, other: Sums) {
+impl EffectMoments {
+    fn add(&mut self, other: EffectMoments) {
         self.size += other.size;
         self.weights += other.weights;
         self.values += other.values;
@@ -133,7 +137,7 @@ mod tests {
     use playbook::Timestamp;
 
     /// A day of 200 trials, 95 % of them treated. One customer in ten buys for 100, and a contact adds `effect` on average.
-    fn play_day(check: &mut EffectCheck, seed: &mut u64, effect: f64, predicted: f64) {
+    fn simulate_day(check: &mut EffectCheck, seed: &mut u64, effect: f64, predicted: f64) {
         let mut uniform = || {
             *seed = seed.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1_442_695_040_888_963_407);
             (*seed >> 11) as f64 / (1_u64 << 53) as f64
@@ -157,52 +161,55 @@ mod tests {
             trial.is_treated = uniform() < trial.probability;
             let buys = 100.0 * uniform() < if trial.is_treated { 10.0 + effect } else { 10.0 };
             trial.worth = if buys { 100.0 } else { 0.0 };
-            check.judge(&trial, Prediction { baseline: 10.0, effect: Some(predicted) });
+            check.record(&trial, Prediction { baseline: 10.0, effect: Some(predicted) });
         }
     }
 
     #[test]
-    fn daily_looks_seldom_find_an_effect_that_is_not_there() {
-        let (mut seed, mut runs) = (1, [0, 0]);
+    fn daily_checks_rarely_give_a_false_positive() {
+        let (mut seed, mut false_positives) = (1, [0, 0]);
         for _ in 0..100 {
-            let (mut check, mut has_led) = (EffectCheck::default(), [false; 2]);
+            let (mut check, mut has_passed) = (EffectCheck::default(), [false; 2]);
             for _ in 0..120 {
-                play_day(&mut check, &mut seed, 0.0, -1.0);
-                has_led = [has_led[0] || check.leads(false), has_led[1] || check.leads(true)];
+                simulate_day(&mut check, &mut seed, 0.0, -1.0);
+                has_passed = [has_passed[0] || check.passes(false), has_passed[1] || check.passes(true)];
             }
-            runs = [0, 1].map(|test| runs[test] + u32::from(has_led[test]));
+            false_positives = [0, 1].map(|test| false_positives[test] + u32::from(has_passed[test]));
         }
-        assert!(runs[0] <= 5 && runs[1] > 15, "by the sequence, and by a fixed-horizon test: {runs:?}");
+        assert!(
+            false_positives[0] <= 5 && false_positives[1] > 15,
+            "by the sequence, and by a fixed-horizon test: {false_positives:?}"
+        );
     }
 
     #[test]
-    fn a_significant_ranking_gives_the_lead_unless_withholding_causes_a_loss() {
-        for (effect, errors, expected) in
+    fn a_significant_ranking_promotes_unless_withholding_causes_a_loss() {
+        for (effect, z_score, expected) in
             [(0.0, 3.0, [false, true]), (0.0, 6.0, [true; 2]), (9.0, 6.0, [false; 2])]
         {
             let (mut check, mut seed) = (EffectCheck::default(), 3);
-            (0..60).for_each(|_| play_day(&mut check, &mut seed, effect, 1.0 - effect));
-            let qini = Estimate { mean: errors, error: 1.0 };
+            (0..60).for_each(|_| simulate_day(&mut check, &mut seed, effect, 1.0 - effect));
+            let qini = Estimate { mean: z_score, error: 1.0 };
             assert_eq!(
-                [false, true].map(|led| check.leads_by_ranking(qini, led)),
+                [false, true].map(|was_passing| check.passes_by_ranking(qini, was_passing)),
                 expected,
-                "{effect}, {errors}"
+                "{effect}, {z_score}"
             );
         }
     }
 
     #[test]
-    fn the_lead_ends_with_its_evidence_and_with_a_loss() {
-        let (mut check, mut seed, mut leads) = (EffectCheck::default(), 2, false);
+    fn a_model_is_demoted_when_evidence_decays_or_it_causes_a_loss() {
+        let (mut check, mut seed, mut passes) = (EffectCheck::default(), 2, false);
         let phases =
             [(90, -8.0, -8.0, true), (300, 0.0, -8.0, false), (120, 9.0, 9.0, true), (60, 9.0, -1.0, false)];
         for (days, effect, predicted, expected) in phases {
             for _ in 0..days {
-                play_day(&mut check, &mut seed, effect, predicted);
-                leads = check.leads(leads);
+                simulate_day(&mut check, &mut seed, effect, predicted);
+                passes = check.passes(passes);
             }
             let [low, high] = check.average().interval();
-            assert!(leads == expected && (low..high).contains(&effect), "{effect}, {predicted}: {check:?}");
+            assert!(passes == expected && (low..high).contains(&effect), "{effect}, {predicted}: {check:?}");
         }
     }
 }

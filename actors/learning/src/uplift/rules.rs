@@ -8,9 +8,9 @@ use playbook::{TagNumber, TagValue};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
-/// Rules of one sum at most: a customer's fit into one word.
+/// Maximum rules per sum, so that a customer's matches fit into a `u128`.
 pub(super) const RULES_MAX: usize = u128::BITS as usize;
-/// A larger expected value counts as this, so that effects stay finite.
+/// Caps the expected value, so that effects stay finite.
 pub(super) const EXPECTED_MAX: f64 = 1e9;
 
 /// An offer's group, family and id.
@@ -23,27 +23,27 @@ pub(super) type Conjunction = Vec<(BinaryFeature, bool)>;
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub struct Rules {
     pub(super) rules: Vec<Rule>,
-    /// What a unit of propensity times value adds. It carries over to all offers what the acceptance model knows of each.
+    /// The effect per unit of propensity times value. It transfers the acceptance model's knowledge to every offer.
     pub(super) per_expected: f64,
-    /// What each group, family and offer adds, with weights by rule. Only accumulated models have it.
+    /// The additional terms of each group, family and offer, with weights by rule. Only accumulated models have them.
     #[serde(default)]
     pub(super) pools: [BTreeMap<Name, Linear>; 3],
 }
 
-/// Each condition comes with whether it has to hold or to fail.
+/// A weighted conjunction. Each condition is paired with its required truth value.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub(super) struct Rule {
     pub customer: Conjunction,
-    /// The place in [`Pools`], and the name there.
+    /// Conditions on the offer: an index into [`Pools`], a name, and whether they have to match.
     pub offer: Vec<(usize, Name, bool)>,
     pub weight: f64,
-    /// The variance of what it adds, over the trials.
+    /// The variance of the rule's contribution over the trials.
     pub variance: f64,
 }
 
 impl Rules {
     /// A rule for each feature of a regression, whose tags may stand for conjunctions, and one for its intercept.
-    pub(super) fn of(
+    pub(super) fn from_regression(
         fit: &Regression,
         conjunctions: &BTreeMap<TagNumber, Conjunction>,
         per_expected: f64,
@@ -68,38 +68,38 @@ impl Rules {
         Rules { rules, per_expected, pools }
     }
 
-    pub(super) fn of_trial(&self, trial: &TrialExample) -> f64 {
-        let tag = |tag| Some(&trial.tags[trial.tags.binary_search_by_key(&tag, |one| one.0).ok()?].1);
+    pub(super) fn predict_trial(&self, trial: &TrialExample) -> f64 {
+        let tag = |tag| Some(&trial.tags[trial.tags.binary_search_by_key(&tag, |pair| pair.0).ok()?].1);
         self.effect(self.matching(&trial.channel, &tag), trial.pools.each_ref(), trial.expected)
     }
 
     /// The rules whose conditions on the customer are met, as bits.
     pub fn matching<'a>(&self, channel: &str, tag: &dyn Fn(TagNumber) -> Option<&'a TagValue>) -> u128 {
         let mut last = (None, None);
-        let mut is_met = |(feature, wanted): &(BinaryFeature, bool)| match feature {
-            BinaryFeature::Channel(name) => (**name == *channel) == *wanted,
+        let mut is_met = |(feature, must_hold): &(BinaryFeature, bool)| match feature {
+            BinaryFeature::Channel(name) => (**name == *channel) == *must_hold,
             BinaryFeature::Tag(number, test) => {
                 if last.0 != Some(*number) {
                     last = (Some(*number), tag(*number));
                 }
-                last.1.is_some_and(|value| test.matches(value)) == *wanted
+                last.1.is_some_and(|value| test.matches(value)) == *must_hold
             }
         };
         let matching =
             self.rules.iter().enumerate().filter(|(_, rule)| rule.customer.iter().all(&mut is_met));
-        matching.fold(0, |bits, (place, _)| bits | 1 << place)
+        matching.fold(0, |bits, (index, _)| bits | 1 << index)
     }
 
     /// The effect of an offer on a customer with these [`matching`](Self::matching) rules.
     pub fn effect(&self, mut matching: u128, pools: Pools<'_>, expected: f64) -> f64 {
         let mut effect = self.per_expected * expected.min(EXPECTED_MAX);
-        for own in self.pools.iter().zip(pools).filter_map(|(level, name)| level.get(name)) {
-            let met = own.weights.iter().zip(0..u128::BITS).filter(|(_, rule)| matching >> rule & 1 == 1);
-            effect += own.intercept + met.map(|(weight, _)| weight).sum::<f64>();
+        for pool in self.pools.iter().zip(pools).filter_map(|(level, name)| level.get(name)) {
+            let met = pool.weights.iter().zip(0..u128::BITS).filter(|(_, rule)| matching >> rule & 1 == 1);
+            effect += pool.intercept + met.map(|(weight, _)| weight).sum::<f64>();
         }
         while matching != 0 {
             let rule = &self.rules[matching.trailing_zeros() as usize];
-            if rule.offer.iter().all(|(level, name, wanted)| (pools[*level] == name) == *wanted) {
+            if rule.offer.iter().all(|(level, name, must_hold)| (pools[*level] == name) == *must_hold) {
                 effect += rule.weight;
             }
             matching &= matching - 1;
@@ -111,8 +111,8 @@ impl Rules {
     pub fn importance(&self) -> Vec<(TagNumber, f64)> {
         let mut sums: BTreeMap<u32, f64> = BTreeMap::new();
         for rule in &self.rules {
-            for (one, _) in &rule.customer {
-                if let BinaryFeature::Tag(tag, _) = one {
+            for (feature, _) in &rule.customer {
+                if let BinaryFeature::Tag(tag, _) = feature {
                     *sums.entry(tag.0).or_default() += rule.variance / rule.customer.len() as f64;
                 }
             }
@@ -123,16 +123,17 @@ impl Rules {
         shares
     }
 
-    pub(super) fn is_sound(&self) -> bool {
-        let is_sound = |rule: &Rule| rule.weight.is_finite() && rule.offer.iter().all(|one| one.0 < 3);
+    pub(super) fn is_valid(&self) -> bool {
+        let is_valid =
+            |rule: &Rule| rule.weight.is_finite() && rule.offer.iter().all(|condition| condition.0 < 3);
         let mut pooled = self
             .pools
             .iter()
             .flat_map(BTreeMap::values)
-            .flat_map(|own| own.weights.iter().chain([&own.intercept]));
+            .flat_map(|pool| pool.weights.iter().chain([&pool.intercept]));
         pooled.all(|weight| weight.is_finite())
             && self.rules.len() <= RULES_MAX
             && self.per_expected.is_finite()
-            && self.rules.iter().all(is_sound)
+            && self.rules.iter().all(is_valid)
     }
 }

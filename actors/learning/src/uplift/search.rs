@@ -2,7 +2,7 @@
 //!
 //! Each step splits the rows of one rule in two by a tag, the channel, or the offer's group, family or id, as long as some split stands
 //! out from chance among all that were tried. The weights have normal priors whose variances are estimated with them (MacKay 1992), so
-//! a rule without evidence adds nothing: an offer keeps the effect of its family, and that the effect of its group.
+//! a rule without evidence adds nothing: an offer inherits the effect of its family, and a family that of its group.
 
 use super::TrialExample;
 use super::rules::{EXPECTED_MAX, RULES_MAX, Rule, Rules};
@@ -13,19 +13,20 @@ use playbook::base::value::Name;
 use playbook::{TagNumber, TagValue};
 use std::collections::BTreeMap;
 
-/// Splits that one fit adds at most.
+/// Maximum splits per fit.
 const SPLITS_MAX: usize = 14;
-/// Conditions of a rule at most.
+/// Maximum conditions per rule.
 const CONDITIONS_MAX: usize = 3;
 /// Thresholds tried for a numeric tag.
 const THRESHOLDS: usize = 48;
-/// Rows on each side of a split at least.
+/// Minimum rows on each side of a split.
 const SIDE_MIN: f64 = 25.0;
-/// The most frequent groups, families and offers, so many of each, have a rule without a split.
+/// This many of the most frequent groups, families and offers each get a rule without a split.
 const POOLS_MAX: usize = 12;
 /// Rounds in which the variances of the priors are estimated.
 const ROUNDS: usize = 20;
-/// A rule whose standard deviation is below this part of the noise is dropped. The expected value always counts so much, to break ties.
+/// A rule whose standard deviation is below this fraction of the noise is dropped. It is also the minimum weight of the expected value, to
+/// break ties.
 const NEGLIGIBLE: f64 = 1e-5;
 
 /// The trials as columns of codes.
@@ -39,9 +40,9 @@ pub(super) struct Table {
 }
 
 struct Column {
-    /// By row; 0: no value.
+    /// The code of each row; 0 means no value.
     codes: Vec<u32>,
-    /// By code, from 1.
+    /// The condition of each code, starting at code 1.
     conditions: Vec<Condition>,
     /// Whether a code also meets the conditions of all lower ones.
     is_ordered: bool,
@@ -58,7 +59,7 @@ enum Condition {
 pub(super) struct Literal {
     column: usize,
     code: u32,
-    wanted: bool,
+    must_hold: bool,
 }
 
 /// The conditions of a rule.
@@ -67,15 +68,15 @@ pub(super) type Term = Vec<Literal>;
 /// Terms with their weights. The first has no condition.
 pub(super) struct Fit {
     pub terms: Vec<Term>,
-    /// By term, and last that of the expected value.
+    /// One weight per term, followed by the weight of the expected value.
     weights: Vec<f64>,
     /// The standard deviation of the target.
-    spread: f64,
+    std_dev: f64,
 }
 
 /// Sums over rows with weights `w` and residuals `r`.
 #[derive(Clone, Copy, Default)]
-struct Sums {
+struct ResidualSums {
     rows: f64,
     w: f64,
     ww: f64,
@@ -89,19 +90,19 @@ impl Table {
             Column::categorical(
                 trials
                     .iter()
-                    .map(|one| Some((&one.pools[level], Condition::Offer(one.pools[level].clone())))),
+                    .map(|trial| Some((&trial.pools[level], Condition::Offer(trial.pools[level].clone())))),
             )
         };
-        let channels = trials.iter().map(|one| {
-            Some((&one.channel, Condition::Customer(BinaryFeature::Channel(one.channel.clone()))))
+        let channels = trials.iter().map(|trial| {
+            Some((&trial.channel, Condition::Customer(BinaryFeature::Channel(trial.channel.clone()))))
         });
         let mut columns = vec![pool(0), pool(1), pool(2), Column::categorical(channels)];
-        columns.extend(tags.iter().map(|tag| Column::of_tag(trials, *tag)));
-        let expected = || trials.iter().map(|one| one.expected.min(EXPECTED_MAX));
+        columns.extend(tags.iter().map(|tag| Column::from_tag(trials, *tag)));
+        let expected = || trials.iter().map(|trial| trial.expected.min(EXPECTED_MAX));
         let expected_mean = expected().sum::<f64>() / trials.len() as f64;
-        let squares = expected().map(|one| one * one).sum::<f64>() / trials.len() as f64;
+        let squares = expected().map(|value| value * value).sum::<f64>() / trials.len() as f64;
         let expected_scale = if squares > 0.0 { squares.sqrt() } else { 1.0 };
-        let expected = expected().map(|one| (one - expected_mean) / expected_scale).collect();
+        let expected = expected().map(|value| (value - expected_mean) / expected_scale).collect();
         Table { columns, expected, expected_mean, expected_scale }
     }
 
@@ -112,14 +113,14 @@ impl Table {
         std::iter::once(Term::new()).chain(terms).for_each(|term| problem.add(term));
         for _ in 0..SPLITS_MAX {
             let Some((parent, literal)) = problem.best_split(&problem.solve(0)) else { break };
-            for wanted in [true, false] {
-                problem.add([&problem.terms[parent][..], &[Literal { wanted, ..literal }]].concat());
+            for must_hold in [true, false] {
+                problem.add([&problem.terms[parent][..], &[Literal { must_hold, ..literal }]].concat());
             }
         }
         problem.solve(ROUNDS)
     }
 
-    /// The same for effects: pooled, and never lower for an offer that is expected to bring more.
+    /// Like `fit`, for effects: adds a term per frequent pool, and keeps the weight of the expected value positive.
     pub fn fit_effect(&self, rows: &[usize], target: &[f64], weights: &[f64], mut terms: Vec<Term>) -> Fit {
         for (column, pools) in
             self.columns[..3].iter().enumerate().filter(|(_, pools)| pools.conditions.len() > 1)
@@ -129,20 +130,20 @@ impl Table {
             let mut codes: Vec<usize> =
                 (1..counts.len()).filter(|code| f64::from(counts[*code]) >= SIDE_MIN).collect();
             codes.shared_sort_by_key(|code| std::cmp::Reverse(counts[*code]));
-            let term = |code: &usize| vec![Literal { column, code: *code as u32, wanted: true }];
+            let term = |code: &usize| vec![Literal { column, code: *code as u32, must_hold: true }];
             terms.extend(codes.iter().take(POOLS_MAX).map(term));
         }
         let mut fit = self.fit(rows, target, weights, terms);
         let last = fit.terms.len();
-        fit.weights[last] = fit.weights[last].max(NEGLIGIBLE * fit.spread);
+        fit.weights[last] = fit.weights[last].max(NEGLIGIBLE * fit.std_dev);
         fit
     }
 
-    fn meets(&self, term: &[Literal], row: usize) -> bool {
+    fn satisfies(&self, term: &[Literal], row: usize) -> bool {
         term.iter().all(|literal| {
             let column = &self.columns[literal.column];
             let code = column.codes[row];
-            (code == literal.code || column.is_ordered && code > literal.code) == literal.wanted
+            (code == literal.code || column.is_ordered && code > literal.code) == literal.must_hold
         })
     }
 }
@@ -150,9 +151,9 @@ impl Table {
 impl Column {
     /// Values with the same key have the same condition.
     fn categorical<K: Ord>(values: impl Iterator<Item = Option<(K, Condition)>>) -> Column {
-        let (mut known, mut conditions) = (BTreeMap::new(), Vec::new());
+        let (mut code_by_key, mut conditions) = (BTreeMap::new(), Vec::new());
         let mut code = |(key, condition)| {
-            *known.entry(key).or_insert_with(|| {
+            *code_by_key.entry(key).or_insert_with(|| {
                 conditions.push(condition);
                 conditions.len() as u32
             })
@@ -161,15 +162,16 @@ impl Column {
         Column { codes, conditions, is_ordered: false }
     }
 
-    fn of_tag(trials: &[TrialExample], tag: TagNumber) -> Column {
-        let values =
-            trials.iter().map(|one| Some(&one.tags[one.tags.binary_search_by_key(&tag, |it| it.0).ok()?].1));
+    fn from_tag(trials: &[TrialExample], tag: TagNumber) -> Column {
+        let values = trials
+            .iter()
+            .map(|trial| Some(&trial.tags[trial.tags.binary_search_by_key(&tag, |pair| pair.0).ok()?].1));
         let condition = |test| Condition::Customer(BinaryFeature::Tag(tag, test));
         let mut numbers: Vec<f64> = values.clone().filter_map(|value| tag_as_f64(value?)).collect();
         if numbers.is_empty() {
             return Column::categorical(values.map(|value| {
                 let key = match value? {
-                    TagValue::Bool(yes) => (u16::from(*yes), ""),
+                    TagValue::Bool(flag) => (u16::from(*flag), ""),
                     TagValue::Enum(number) => (*number, ""),
                     TagValue::Text(text) => (0, &**text),
                     TagValue::Int(_) | TagValue::Number(_) | TagValue::Time(_) => return None,
@@ -196,31 +198,31 @@ impl Column {
 }
 
 impl Fit {
-    pub fn value(&self, table: &Table, row: usize) -> f64 {
-        let met = self.terms.iter().zip(&self.weights).filter(|(term, _)| table.meets(term, row));
+    pub fn predict(&self, table: &Table, row: usize) -> f64 {
+        let met = self.terms.iter().zip(&self.weights).filter(|(term, _)| table.satisfies(term, row));
         met.map(|(_, weight)| weight).sum::<f64>() + self.weights[self.terms.len()] * table.expected[row]
     }
 
-    /// The same as decisions use it.
-    pub fn rules(&self, table: &Table) -> Rules {
+    /// Converts the fit to the form that decisions use.
+    pub fn to_rules(&self, table: &Table) -> Rules {
         let per_expected = self.weights[self.terms.len()] / table.expected_scale;
         let mut rules =
             vec![Rule { weight: self.weights[0] - per_expected * table.expected_mean, ..Rule::default() }];
         for (term, weight) in self.terms.iter().zip(&self.weights).skip(1) {
             let rows = table.expected.len();
-            let share = (0..rows).filter(|row| table.meets(term, *row)).count() as f64 / rows as f64;
+            let share = (0..rows).filter(|row| table.satisfies(term, *row)).count() as f64 / rows as f64;
             let mut rule = Rule {
                 weight: *weight,
                 variance: weight * weight * share * (1.0 - share),
                 ..Rule::default()
             };
-            for Literal { column, code, wanted } in term {
+            for Literal { column, code, must_hold } in term {
                 match table.columns[*column].conditions[*code as usize - 1].clone() {
-                    Condition::Customer(one) => rule.customer.push((one, *wanted)),
-                    Condition::Offer(name) => rule.offer.push((*column, name, *wanted)),
+                    Condition::Customer(feature) => rule.customer.push((feature, *must_hold)),
+                    Condition::Offer(name) => rule.offer.push((*column, name, *must_hold)),
                 }
             }
-            rules.extend((rule.variance.sqrt() > NEGLIGIBLE * self.spread).then_some(rule));
+            rules.extend((rule.variance.sqrt() > NEGLIGIBLE * self.std_dev).then_some(rule));
         }
         Rules { rules, per_expected, ..Rules::default() }
     }
@@ -232,49 +234,52 @@ struct Problem<'a> {
     target: &'a [f64],
     weights: &'a [f64],
     terms: Vec<Term>,
-    /// By term: the rows that meet it.
+    /// The rows that satisfy each term.
     members: Vec<Vec<usize>>,
 }
 
 impl Problem<'_> {
     fn add(&mut self, term: Term) {
         let members: Vec<usize> =
-            self.rows.iter().copied().filter(|row| self.table.meets(&term, *row)).collect();
+            self.rows.iter().copied().filter(|row| self.table.satisfies(&term, *row)).collect();
         if self.terms.len() < RULES_MAX && !self.members.contains(&members) {
             self.terms.push(term);
             self.members.push(members);
         }
     }
 
-    /// The posterior means of the weights, after so many rounds of estimating their priors. The first priors are as wide as the target.
+    /// The posterior means of the weights, after `rounds` rounds of estimating their priors. The initial prior variance is that of the
+    /// target.
     fn solve(&self, rounds: usize) -> Fit {
         let size = self.terms.len() + 1;
         let (mut gram, mut moments, mut active) = (vec![0.0; size * size], vec![0.0; size], Vec::new());
-        let (mut all, mut squares) = (Sums::default(), 0.0);
+        let (mut total, mut squares) = (ResidualSums::default(), 0.0);
         for row in self.rows {
             let (weight, target) = (self.weights[*row], self.target[*row]);
             active.clear();
             active.extend(
                 (0..size - 1)
-                    .filter(|term| self.table.meets(&self.terms[*term], *row))
+                    .filter(|term| self.table.satisfies(&self.terms[*term], *row))
                     .map(|term| (term, 1.0)),
             );
             active.push((size - 1, self.table.expected[*row]));
             for (term, value) in &active {
                 moments[*term] += weight * value * target;
-                active.iter().for_each(|(other, times)| gram[term * size + other] += weight * value * times);
+                active.iter().for_each(|(other, other_value)| {
+                    gram[term * size + other] += weight * value * other_value
+                });
             }
-            all.add(Sums::of(weight, target), 1.0);
+            total.add(ResidualSums::from_row(weight, target), 1.0);
             squares += weight * target * target;
         }
-        let variance = squares / all.w - (all.wr / all.w).powi(2);
+        let variance = squares / total.w - (total.wr / total.w).powi(2);
         if variance.is_nan() || variance <= 0.0 {
             let weights = std::iter::once(self.rows.first().map_or(0.0, |row| self.target[*row]));
             let weights = weights.chain(std::iter::repeat_n(0.0, size - 1)).collect();
-            return Fit { terms: self.terms.clone(), weights, spread: 0.0 };
+            return Fit { terms: self.terms.clone(), weights, std_dev: 0.0 };
         }
         // The variance of a weighted sum of residuals, per unit of weight.
-        let noise = variance * all.ww / all.w;
+        let noise = variance * total.ww / total.w;
         let (mut priors, mut weights) = (vec![variance; size], Vec::new());
         for _ in 0..=rounds {
             let mut inverse = gram.clone();
@@ -285,46 +290,47 @@ impl Problem<'_> {
                 .map(|row| row.iter().zip(&moments).map(|(a, b)| a * b).sum::<f64>())
                 .collect();
             // How far the rows, not the prior, determine a weight.
-            let known = |term: usize| (1.0 - noise * inverse[term * (size + 1)] / priors[term]).max(0.0);
+            let data_share = |term: usize| (1.0 - noise * inverse[term * (size + 1)] / priors[term]).max(0.0);
             let common = weights[1..].iter().map(|weight| weight * weight).sum::<f64>()
-                / (1..size).map(known).sum::<f64>().max(f64::MIN_POSITIVE);
+                / (1..size).map(data_share).sum::<f64>().max(f64::MIN_POSITIVE);
             let prior = |term: usize| match term {
                 0 => variance,
-                _ => ((weights[term].powi(2) + common) / (known(term) + 1.0))
+                _ => ((weights[term].powi(2) + common) / (data_share(term) + 1.0))
                     .clamp(variance * 1e-12, variance * 1e2),
             };
             priors = (0..size).map(prior).collect();
         }
-        Fit { terms: self.terms.clone(), weights, spread: variance.sqrt() }
+        Fit { terms: self.terms.clone(), weights, std_dev: variance.sqrt() }
     }
 
     /// The term and the condition that separate the residuals most clearly, if that is beyond chance.
     fn best_split(&self, fit: &Fit) -> Option<(usize, Literal)> {
-        let mut of_rows = vec![Sums::default(); self.target.len()];
+        let mut row_sums = vec![ResidualSums::default(); self.target.len()];
         for row in self.rows {
-            of_rows[*row] = Sums::of(self.weights[*row], self.target[*row] - fit.value(self.table, *row));
+            row_sums[*row] =
+                ResidualSums::from_row(self.weights[*row], self.target[*row] - fit.predict(self.table, *row));
         }
         let (mut best, mut tried) = ((0.0, None), 0.0_f64);
         for (parent, members) in
             self.members.iter().enumerate().filter(|(term, _)| self.terms[*term].len() < CONDITIONS_MAX)
         {
-            let mut all = Sums::default();
-            members.iter().for_each(|row| all.add(of_rows[*row], 1.0));
-            for (place, column) in self.table.columns.iter().enumerate() {
-                let mut by_code = vec![Sums::default(); column.conditions.len() + 1];
-                members.iter().for_each(|row| by_code[column.codes[*row] as usize].add(of_rows[*row], 1.0));
-                let mut yes = Sums::default();
+            let mut total = ResidualSums::default();
+            members.iter().for_each(|row| total.add(row_sums[*row], 1.0));
+            for (column_ix, column) in self.table.columns.iter().enumerate() {
+                let mut by_code = vec![ResidualSums::default(); column.conditions.len() + 1];
+                members.iter().for_each(|row| by_code[column.codes[*row] as usize].add(row_sums[*row], 1.0));
+                let mut inside = ResidualSums::default();
                 for (code, sums) in by_code.iter().enumerate().skip(1).rev() {
                     if !column.is_ordered {
-                        yes = Sums::default();
+                        inside = ResidualSums::default();
                     }
-                    yes.add(*sums, 1.0);
-                    let Some(score) = all.separation(yes).filter(|_| sums.rows > 0.0) else { continue };
+                    inside.add(*sums, 1.0);
+                    let Some(score) = total.separation(inside).filter(|_| sums.rows > 0.0) else { continue };
                     tried += 1.0;
                     if score > best.0 {
                         best = (
                             score,
-                            Some((parent, Literal { column: place, code: code as u32, wanted: true })),
+                            Some((parent, Literal { column: column_ix, code: code as u32, must_hold: true })),
                         );
                     }
                 }
@@ -335,12 +341,12 @@ impl Problem<'_> {
     }
 }
 
-impl Sums {
-    fn of(w: f64, r: f64) -> Sums {
-        Sums { rows: 1.0, w, ww: w * w, wr: w * r, wwrr: (w * r).powi(2) }
+impl ResidualSums {
+    fn from_row(w: f64, r: f64) -> ResidualSums {
+        ResidualSums { rows: 1.0, w, ww: w * w, wr: w * r, wwrr: (w * r).powi(2) }
     }
 
-    fn add(&mut self, other: Sums, sign: f64) {
+    fn add(&mut self, other: ResidualSums, sign: f64) {
         self.rows += sign * other.rows;
         self.w += sign * other.w;
         self.ww += sign * other.ww;
@@ -348,17 +354,17 @@ impl Sums {
         self.wwrr += sign * other.wwrr;
     }
 
-    /// The squared t statistic of the difference between some of these rows and the others; `None`: a side is too small. Of the pooled
-    /// variance and the sides' own the larger counts, so that neither an outlier nor a side without outcomes looks certain.
-    fn separation(self, yes: Sums) -> Option<f64> {
-        let mut no = self;
-        no.add(yes, -1.0);
-        if yes.rows.min(no.rows) < SIDE_MIN {
+    /// The squared t statistic of the difference between the rows `inside` and the rest, or `None` if a side is too small. It uses the
+    /// larger of the pooled and unpooled variances, so that neither an outlier nor a side without outcomes looks certain.
+    fn separation(self, inside: ResidualSums) -> Option<f64> {
+        let mut outside = self;
+        outside.add(inside, -1.0);
+        if inside.rows.min(outside.rows) < SIDE_MIN {
             return None;
         }
-        let own = yes.wwrr / yes.w.powi(2) + no.wwrr / no.w.powi(2);
-        let pooled = self.wwrr / self.ww * (yes.ww / yes.w.powi(2) + no.ww / no.w.powi(2));
-        Some((yes.wr / yes.w - no.wr / no.w).powi(2) / own.max(pooled))
+        let unpooled = inside.wwrr / inside.w.powi(2) + outside.wwrr / outside.w.powi(2);
+        let pooled = self.wwrr / self.ww * (inside.ww / inside.w.powi(2) + outside.ww / outside.w.powi(2));
+        Some((inside.wr / inside.w - outside.wr / outside.w).powi(2) / unpooled.max(pooled))
     }
 }
 

@@ -21,18 +21,18 @@ use std::collections::{BTreeMap, BTreeSet};
 /// The tag numbers of conjunctions, which are above those of any playbook.
 const CONJUNCTIONS: std::ops::Range<u32> = 1 << 31..(1 << 31) + 24;
 /// A smaller batch is not searched for conjunctions.
-const SEARCHED_MIN: usize = 2_000;
-/// The prior precision of what a unit of propensity times value adds, and the least that it adds, to break ties.
+const SEARCH_BATCH_MIN: usize = 2_000;
+/// The prior precision of the slope on propensity times value, and the minimum slope, which breaks ties.
 const SLOPE_PRECISION: f64 = 4.0;
 const SLOPE_MIN: f64 = 1e-5;
 
-/// Everything that is kept of the trials so far.
+/// The sufficient statistics of all trials so far.
 #[derive(Clone, Default, Serialize, Deserialize)]
-pub struct EffectSums {
+pub struct OnlineUplift {
     worth: OnlineRegression,
     effect: OnlineRegression,
     conjunctions: BTreeMap<TagNumber, Conjunction>,
-    /// Of the slope on propensity times value: its gradient at zero, its curvature, and the gradient's variance.
+    /// For the slope on propensity times value: the gradient at zero, the curvature, and the gradient's variance.
     slope: [f64; 3],
     /// The propensity times value at which the slope adds nothing.
     expected_mean: f64,
@@ -43,73 +43,74 @@ pub struct EffectSums {
     counts: [u64; 3],
 }
 
-impl EffectSums {
+impl OnlineUplift {
     /// Adds a batch of trials.
     pub fn add(&mut self, mut trials: Vec<TrialExample>) {
-        let Some(at) = trials.iter().map(|one| one.at).max() else { return };
-        let (kept, is_first) = (self.effect.decay_until(at), self.effect.rows == 0);
-        for one in &mut trials {
-            self.counts[usize::from(one.is_treated)] += 1;
-            self.counts[2] += u64::from(one.has_outcome);
-            one.expected = one.expected.min(EXPECTED_MAX);
+        let Some(at) = trials.iter().map(|trial| trial.at).max() else { return };
+        let (decay, is_first) = (self.effect.decay_until(at), self.effect.rows == 0);
+        for trial in &mut trials {
+            self.counts[usize::from(trial.is_treated)] += 1;
+            self.counts[2] += u64::from(trial.has_outcome);
+            trial.expected = trial.expected.min(EXPECTED_MAX);
         }
         // The first batch sets the scale of the priors.
-        if is_first && !trials.iter().any(|one| one.has_outcome) {
+        if is_first && !trials.iter().any(|trial| trial.has_outcome) {
             return;
         }
-        let weights: Vec<f64> = trials.iter().map(|one| one.weight).collect();
+        let weights: Vec<f64> = trials.iter().map(|trial| trial.weight).collect();
         let total: f64 = weights.iter().sum();
         let predictions = if is_first {
-            self.expected_mean = trials.iter().map(|one| one.weight * one.expected).sum::<f64>() / total;
+            self.expected_mean =
+                trials.iter().map(|trial| trial.weight * trial.expected).sum::<f64>() / total;
             cross_validate(&trials, &weights)
         } else {
             self.predict(&trials)
         };
-        self.check.decay(kept);
-        trials.iter().zip(&predictions).for_each(|(one, prediction)| self.check.judge(one, *prediction));
-        let (new, [weight, sum, variance]) = (qini(&trials, &predictions, &weights), self.qini);
+        self.check.decay(decay);
+        trials.iter().zip(&predictions).for_each(|(trial, prediction)| self.check.record(trial, *prediction));
+        let (batch, [weight, sum, variance]) = (qini(&trials, &predictions, &weights), self.qini);
         self.qini = [
-            kept * weight + total,
-            kept * sum + total * new.mean,
-            kept * kept * variance + (total * new.error).powi(2),
+            decay * weight + total,
+            decay * sum + total * batch.mean,
+            decay * decay * variance + (total * batch.error).powi(2),
         ];
 
-        self.adopt(self.search(&trials, &weights), &trials);
-        for one in trials.iter_mut().filter(|one| !one.tags.is_empty()) {
+        self.add_conjunctions(self.search(&trials, &weights), &trials);
+        for trial in trials.iter_mut().filter(|trial| !trial.tags.is_empty()) {
             for (tag, conditions) in &self.conjunctions {
                 let holds = |feature| {
-                    !active_features_of(std::slice::from_ref(feature), &one.channel, &one.tags).is_empty()
+                    !active_features_of(std::slice::from_ref(feature), &trial.channel, &trial.tags).is_empty()
                 };
-                let is_met = conditions.iter().all(|(feature, wanted)| holds(feature) == *wanted);
-                one.tags.push((*tag, TagValue::Int(is_met.into())));
+                let is_met = conditions.iter().all(|(feature, must_hold)| holds(feature) == *must_hold);
+                trial.tags.push((*tag, TagValue::Int(is_met.into())));
             }
         }
         let mut rows: Vec<Row<'_>> = trials.iter().map(row).collect();
         self.worth.add(&rows, at, Loss::Squared, RULES_MAX - 1);
-        for ((row, one), prediction) in rows.iter_mut().zip(&trials).zip(&predictions) {
+        for ((row, trial), prediction) in rows.iter_mut().zip(&trials).zip(&predictions) {
             let (treatment, effect) =
-                (f64::from(one.is_treated) - one.probability, prediction.effect.unwrap_or(0.0));
-            row.target = (one.worth - prediction.baseline - one.probability * effect) / treatment;
+                (f64::from(trial.is_treated) - trial.probability, prediction.effect.unwrap_or(0.0));
+            row.target = (trial.worth - prediction.baseline - trial.probability * effect) / treatment;
             row.weight *= treatment * treatment;
             row.offset = if is_first { 0.0 } else { effect };
         }
-        self.update_slope(&rows, &trials, kept);
-        for (row, one) in rows.iter_mut().zip(&trials) {
-            row.offset = self.slope() * (one.expected - self.expected_mean);
+        self.update_slope(&rows, &trials, decay);
+        for (row, trial) in rows.iter_mut().zip(&trials) {
+            row.offset = self.slope() * (trial.expected - self.expected_mean);
         }
         self.effect.add(&rows, at, Loss::Squared, RULES_MAX - 1);
     }
 
     /// The model of all trials so far.
-    pub fn model(&self, before: Option<&EffectModel>, now: Timestamp) -> EffectModel {
+    pub fn model(&self, previous: Option<&EffectModel>, now: Timestamp) -> EffectModel {
         let (mut fit, [untreated, treated, with_outcome]) = (self.effect.model(), self.counts);
         fit.shared.intercept -= self.slope() * self.expected_mean;
-        let rules = Rules::of(&fit, &self.conjunctions, self.slope());
+        let rules = Rules::from_regression(&fit, &self.conjunctions, self.slope());
         let weight = self.qini[0].max(f64::MIN_POSITIVE);
         fit.features.retain(|feature| matches!(feature, BinaryFeature::Channel(_)));
         let model = EffectModel {
             rules,
-            without_tags: Rules::of(&fit, &self.conjunctions, self.slope()),
+            without_tags: Rules::from_regression(&fit, &self.conjunctions, self.slope()),
             examined: fit.examined.into_iter().filter(|tag| !CONJUNCTIONS.contains(&tag.0)).collect(),
             learned_at: now,
             treated,
@@ -118,22 +119,20 @@ impl EffectSums {
             average: self.check.average(),
             gain: self.check.gain(),
             qini: Estimate { mean: self.qini[1] / weight, error: self.qini[2].sqrt() / weight },
-            passes_check: before.is_some_and(|model| model.passes_check),
+            passes_check: previous.is_some_and(|model| model.passes_check),
         };
-        let leads = self.check.leads(model.passes_check)
-            || self.check.leads_by_ranking(model.qini, model.passes_check);
-        EffectModel { passes_check: leads && model.has_enough_trials(), ..model }
+        let passes = self.check.passes(model.passes_check)
+            || self.check.passes_by_ranking(model.qini, model.passes_check);
+        EffectModel { passes_check: passes && model.has_enough_trials(), ..model }
     }
 
-    /// Drops the sums of all other tags, and of their conjunctions. Returns whether there were any.
-    pub fn retain_tags(&mut self, is_kept: &dyn Fn(TagNumber) -> bool) -> bool {
+    /// Drops the sums of the tags that `keep` rejects, and of their conjunctions. Returns whether any were dropped.
+    pub fn retain_tags(&mut self, keep: &dyn Fn(TagNumber) -> bool) -> bool {
         let before = self.conjunctions.len();
         self.conjunctions
-            .retain(|_, conditions| conditions.iter().filter_map(|one| one.0.tag()).all(is_kept));
-        let is_kept = |tag| is_kept(tag) || self.conjunctions.contains_key(&tag);
-        self.worth.retain_tags(&is_kept)
-            | self.effect.retain_tags(&is_kept)
-            | (self.conjunctions.len() < before)
+            .retain(|_, conditions| conditions.iter().filter_map(|condition| condition.0.tag()).all(keep));
+        let keep = |tag| keep(tag) || self.conjunctions.contains_key(&tag);
+        self.worth.retain_tags(&keep) | self.effect.retain_tags(&keep) | (self.conjunctions.len() < before)
     }
 
     fn slope(&self) -> f64 {
@@ -143,56 +142,62 @@ impl EffectSums {
     }
 
     /// Compares only trials of the same offer. The rows' offsets are the predicted effects.
-    fn update_slope(&mut self, rows: &[Row<'_>], trials: &[TrialExample], kept: f64) {
+    fn update_slope(&mut self, rows: &[Row<'_>], trials: &[TrialExample], decay: f64) {
         let mut means: BTreeMap<&Name, (f64, f64)> = BTreeMap::new();
-        for (row, one) in rows.iter().zip(trials) {
-            let sums = means.entry(&one.pools[2]).or_default();
-            *sums = (sums.0 + row.weight * one.expected, sums.1 + row.weight);
+        for (row, trial) in rows.iter().zip(trials) {
+            let sums = means.entry(&trial.pools[2]).or_default();
+            *sums = (sums.0 + row.weight * trial.expected, sums.1 + row.weight);
         }
         let (slope, [gradient, curvature, variance]) = (self.slope(), self.slope);
-        self.slope = [kept * gradient, kept * curvature, kept * kept * variance];
-        for (row, one) in rows.iter().zip(trials) {
-            let (sum, weight) = means[&one.pools[2]];
-            let centred = one.expected - sum / weight;
+        self.slope = [decay * gradient, decay * curvature, decay * decay * variance];
+        for (row, trial) in rows.iter().zip(trials) {
+            let (sum, weight) = means[&trial.pools[2]];
+            let centred = trial.expected - sum / weight;
             let (gradient, curvature) =
                 (row.weight * centred * (row.target - row.offset), row.weight * centred * centred);
-            let more = [gradient + curvature * slope, curvature, gradient * gradient];
-            self.slope.iter_mut().zip(more).for_each(|(sum, more)| *sum += more);
+            let addends = [gradient + curvature * slope, curvature, gradient * gradient];
+            self.slope.iter_mut().zip(addends).for_each(|(sum, addend)| *sum += addend);
         }
     }
 
     fn predict(&self, trials: &[TrialExample]) -> Vec<Prediction> {
-        let (worth, model) =
-            (Rules::of(&self.worth.model(), &self.conjunctions, 0.0), self.model(None, Timestamp::MIN));
-        let predict = |one: &TrialExample| {
-            let effect = if one.tags.is_empty() { &model.without_tags } else { &model.rules }.of_trial(one);
-            Prediction { baseline: worth.of_trial(one) - one.probability * effect, effect: Some(effect) }
+        let (worth, model) = (
+            Rules::from_regression(&self.worth.model(), &self.conjunctions, 0.0),
+            self.model(None, Timestamp::MIN),
+        );
+        let predict = |trial: &TrialExample| {
+            let effect =
+                if trial.tags.is_empty() { &model.without_tags } else { &model.rules }.predict_trial(trial);
+            Prediction {
+                baseline: worth.predict_trial(trial) - trial.probability * effect,
+                effect: Some(effect),
+            }
         };
         trials.iter().map(predict).collect()
     }
 
     /// The tags and conjunctions of both models, those of the effect first.
     fn selected(&self) -> Vec<TagNumber> {
-        let both = [&self.effect, &self.worth].map(|sums| sums.model().importance);
-        both.into_iter().flatten().map(|(tag, _)| tag).collect()
+        let importances = [&self.effect, &self.worth].map(|sums| sums.model().importance);
+        importances.into_iter().flatten().map(|(tag, _)| tag).collect()
     }
 
     fn search(&self, trials: &[TrialExample], weights: &[f64]) -> Rules {
-        if trials.len() < SEARCHED_MIN {
+        if trials.len() < SEARCH_BATCH_MIN {
             return Rules::default();
         }
         let mut seen: BTreeSet<TagNumber> = self.conjunctions.keys().copied().collect();
-        let all = Vec::from_iter(0..trials.len());
+        let all_rows = Vec::from_iter(0..trials.len());
         let tags = match self.effect.rows {
-            0 => relevant_tags(trials, &all, weights),
+            0 => relevant_tags(trials, &all_rows, weights),
             _ => self.selected().into_iter().filter(|tag| seen.insert(*tag)).take(TAGS_MAX).collect(),
         };
         let table = Table::new(trials, &tags);
-        Learner { trials, weights, table: &table }.fit(&all).0.rules(&table)
+        Learner { trials, weights, table: &table }.fit(&all_rows).0.to_rules(&table)
     }
 
-    /// Adds the conjunctions that differ from the known ones in more than thresholds. Unused ones make room.
-    fn adopt(&mut self, proposed: Rules, trials: &[TrialExample]) {
+    /// Adds the conjunctions that differ from existing ones in more than thresholds. At capacity, unused ones are evicted.
+    fn add_conjunctions(&mut self, proposed: Rules, trials: &[TrialExample]) {
         if self.conjunctions.len() == CONJUNCTIONS.len() {
             let selected = self.selected();
             self.conjunctions.retain(|tag, _| selected.contains(tag));
@@ -200,14 +205,14 @@ impl EffectSums {
         }
         let rows: Vec<Row<'_>> = trials.iter().map(row).collect();
         let shape = |conditions: &Conjunction| -> BTreeSet<_> {
-            conditions.iter().map(|one| (one.0.tag(), one.1)).collect()
+            conditions.iter().map(|condition| (condition.0.tag(), condition.1)).collect()
         };
         for conditions in proposed.rules.into_iter().map(|rule| rule.customer) {
-            let is_new = self.conjunctions.values().all(|known| shape(known) != shape(&conditions));
+            let is_new = self.conjunctions.values().all(|existing| shape(existing) != shape(&conditions));
             // One condition and its negation are the same feature.
-            let is_useful = conditions.len() > 1 || conditions.iter().any(|one| one.1);
+            let is_useful = conditions.len() > 1 || conditions.iter().any(|condition| condition.1);
             let free = CONJUNCTIONS.map(TagNumber).find(|tag| !self.conjunctions.contains_key(tag));
-            if is_new && is_useful && conditions.iter().all(|one| is_anonymous(&one.0, &rows)) {
+            if is_new && is_useful && conditions.iter().all(|condition| is_anonymous(&condition.0, &rows)) {
                 self.conjunctions.extend(free.map(|tag| (tag, conditions)));
             }
         }

@@ -133,7 +133,7 @@ fn accumulated_trials_give_a_conjunction_and_each_family_its_effect() {
         let shared = if tags[0] > 0.5 && tags[1] > 0.5 { -12.0 } else { 4.0 };
         [0.3 + 0.6 * tags[0], 20.0 * tags[0], shared + [0.0, 0.0, 0.0, -8.0][family]]
     };
-    let mut sums = EffectSums::default();
+    let mut sums = OnlineUplift::default();
     for (seed, count) in [("a", 2_000), ("b", 1_500), ("c", 1), ("d", 1_500)] {
         sums.add(trials(seed, count, 2, world));
     }
@@ -161,7 +161,7 @@ fn rules_stored_without_pools_still_load() {
 #[ignore = "needs --long"]
 fn accumulated_trials_without_an_effect_seldom_give_the_lead() {
     let ever_leads = |run: &u32| {
-        let mut sums = EffectSums::default();
+        let mut sums = OnlineUplift::default();
         (0..20).any(|batch| {
             let mut all = trials(&format!("{run}/{batch}"), 1_000, 2, |tags, _| [0.95, 4.0 * tags[0], 0.0]);
             all.iter_mut().for_each(|one| one.worth = 100.0 * f64::from(one.worth > 10.0));
@@ -176,7 +176,7 @@ fn accumulated_trials_without_an_effect_seldom_give_the_lead() {
 
 #[test]
 fn accumulated_trials_without_outcomes_give_no_model() {
-    let (mut sums, all) = (EffectSums::default(), trials("none", 600, 1, |_, _| [0.5, 0.0, 0.0]));
+    let (mut sums, all) = (OnlineUplift::default(), trials("none", 600, 1, |_, _| [0.5, 0.0, 0.0]));
     sums.add(all.into_iter().map(|one| TrialExample { worth: 0.0, has_outcome: false, ..one }).collect());
     let model = sums.model(None, NOW);
     assert!(model.is_valid() && model.fault() == Some(TierFault::Missing), "{model:?}");

@@ -12,7 +12,7 @@ use learning::active::PlaybookState;
 use learning::interactions::accumulate;
 use learning::regression::OnlineRegression;
 use learning::sampling::batch_size;
-use learning::uplift::EffectSums;
+use learning::uplift::OnlineUplift;
 use playbook::base::msgpack;
 use playbook::base::timestamp::{HOUR_MS, MINUTE_MS};
 use playbook::{Name, Playbook, Timestamp};
@@ -33,7 +33,7 @@ const FIRST_BATCH_MIN: usize = 400;
 #[derive(Clone, Default, Serialize, Deserialize)]
 pub struct Accumulated {
     pub propensity: Option<OnlineRegression>,
-    pub effects: Option<EffectSums>,
+    pub effects: Option<OnlineUplift>,
     /// The next hour to add: in which impressions matured, and in which trials began.
     next_hours: [i64; 2],
     /// The hour before which nothing more is due.
@@ -175,7 +175,7 @@ impl Accumulated {
         let levels = trials::Trials::default().levels(store, entries).await?;
         for batch in batches(&levels, size) {
             let batch = trials::Trials::default().read(store, batch, playbook, window_ms).await?;
-            add_batch(&mut self.effects, batch, EffectSums::add).await?;
+            add_batch(&mut self.effects, batch, OnlineUplift::add).await?;
         }
         Ok(())
     }

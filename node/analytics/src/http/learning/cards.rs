@@ -106,7 +106,7 @@ pub(super) fn comparison(
 
 /// How a tier that predicts acceptances compares with the one below, and its AUC.
 pub(super) fn tier_gate(table: &InteractionTable, tier: ModelChoice) -> (ModelGate, Option<f64>) {
-    let (standing, upper) = (&table.body.check_result, table.upper.standings);
+    let (standing, upper) = (&table.body.check_result, table.upper.check_results);
     let [interactions, touchpoint, trees] = table.upper.report.accuracies;
     let (against, (judged, gain), passed, accuracy) = match tier {
         ModelChoice::Touchpoint => ("interactions", upper.touchpoint_gain, upper.touchpoint, touchpoint),
@@ -218,7 +218,7 @@ fn imported(active: &PlaybookState, model: &ImportedModel) -> ModelCard {
         decides: true,
         reads: tag_ids(&active.playbook, model.inputs.iter().map(|input| input.tag)),
         since: model.since.map(Time),
-        ..calibrated(outcomes.and_then(|(table, offer)| table.upper.calibration_of.get(offer)))
+        ..calibrated(outcomes.and_then(|(table, offer)| table.upper.calibration_by_offer.get(offer)))
     }
 }
 
