@@ -22,7 +22,7 @@ use node_runtime::jobs::{Job, Jobs, StopPhase};
 use node_runtime::options::{NodeOptions, StoreKind};
 use node_runtime::start_wait::StartWait;
 use node_runtime::{telemetry, time_zones, version};
-use node_web::access::admin_token::{access_error, provide_admin_token};
+use node_web::access::admin_token::{access_error, ensure_admin_token};
 use node_web::access::auth_mode::AuthMode;
 use node_web::feature::{Setup, States};
 use node_web::server::serve_http;
@@ -309,7 +309,7 @@ fn notify_jobs_on_changes(core: &Arc<Core>) {
 async fn start_authentication(core: &Core) -> Result<(), NodeError> {
     let access = &core.access;
     access.begin().await.map_err(access_error)?;
-    if let Some(token) = provide_admin_token(access, core.options.admin_token_file.as_deref()).await? {
+    if let Some(token) = ensure_admin_token(access, core.options.admin_token_file.as_deref()).await? {
         show_once(&token);
     }
     if let Some(warning) = plaintext_peers::warning(core) {
@@ -317,12 +317,12 @@ async fn start_authentication(core: &Core) -> Result<(), NodeError> {
     }
     match (access.auth_mode(), access.warning()) {
         (_, Some(warning)) => warn!("{warning}"),
-        (AuthMode::Machine, None) => {
+        (AuthMode::Loopback, None) => {
             info!(
                 "programs on this machine may do everything without a token; requests that come through a proxy need one"
             );
         }
-        (AuthMode::Closed | AuthMode::Open, None) => {
+        (AuthMode::Required | AuthMode::Open, None) => {
             info!("every request needs a token, except for /healthz and /readyz");
         }
     }

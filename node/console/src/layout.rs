@@ -83,7 +83,7 @@ pub fn page(visit: &Visit, title: &str, place: Place, body: &Markup) -> Markup {
     let banner = html! {
         @if let Some(text) = visit.core.options.console_banner.as_deref().or(visit.core.options.staging.then_some("Staging")) { aside.banner aria-label="About this installation" { (text) } }
     };
-    if is_embedded || is_signing_in || matches!(visit.caller, Caller::Nobody) {
+    if is_embedded || is_signing_in || matches!(visit.caller, Caller::Unauthenticated) {
         return document(title, false, &banner, body);
     }
     let frame = html! {
@@ -98,7 +98,7 @@ pub fn page(visit: &Visit, title: &str, place: Place, body: &Markup) -> Markup {
                     (format!("{own:?}"))
                 }
             }
-            @if let Caller::Known(token) = &visit.caller {
+            @if let Caller::Authenticated(token) = &visit.caller {
                 div.who {
                     div { strong { bdi { (token.stored.name) } } span { (sentence(&token.stored.role.replace(':', " "))) } }
                     (visit.button(&format!("{PAGES}/sign-out"), "Sign out", "quiet small", &[]))

@@ -55,7 +55,7 @@ async fn show(visit: Visit) -> Result<HttpResponse, ApiRefusal> {
         }
         details.card {
             summary { "What your role may do" }
-            ul { @for right in Right::ALL { @if visit.may(*right) { li { (right.does().replace('`', "")) } } } }
+            ul { @for right in Right::ALL { @if visit.may(*right) { li { (right.description().replace('`', "")) } } } }
         }
     };
     Ok(visit.page("Settings", Place::Settings, &body))

@@ -63,7 +63,7 @@ impl Visit {
     pub fn of_anybody(request: &HttpRequest) -> Result<Visit, ApiRefusal> {
         let core = request.app_data::<web::Data<Core>>().expect("a node that answers has them").clone();
         let api = Rc::clone(request.app_data::<Rc<OwnApi>>().expect("pages are registered with it"));
-        let caller = request.extensions().get::<Caller>().cloned().unwrap_or(Caller::Nobody);
+        let caller = request.extensions().get::<Caller>().cloned().unwrap_or(Caller::Unauthenticated);
         let known = cookie(request.headers(), FORM).map(str::to_owned);
         let is_new = known.is_none();
         let form = known.map_or_else(|| new_secret().map_err(|why| ApiRefusal::ours(&why)), Ok)?;
@@ -82,7 +82,7 @@ impl Visit {
 
     /// Whether the reader has a right.
     pub fn may(&self, right: Right) -> bool {
-        self.caller.may(right)
+        self.caller.has_right(right)
     }
 
     /// Refuses a reader who lacks a right, as the API would: for pages that show what the node knows without asking it.
@@ -149,7 +149,7 @@ impl Visit {
     }
 
     pub fn is_signed_in(&self) -> bool {
-        !matches!(self.caller, Caller::Nobody)
+        !matches!(self.caller, Caller::Unauthenticated)
     }
 
     /// Whether the next request will come from the same user with the same anti-forgery token.

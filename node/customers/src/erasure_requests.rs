@@ -61,7 +61,7 @@ pub(crate) async fn add(
             .await?;
     }
     let mut requests = read(&core, &shared(&core, &ids, PARTITION).await?)?;
-    for request in requests.iter_mut().filter(|_| !caller.may(Right::SeeCustomer)) {
+    for request in requests.iter_mut().filter(|_| !caller.has_right(Right::SeeCustomer)) {
         named.as_str().clone_into(&mut request.customer);
     }
     Ok(reply::json(&ErasureRequestsAnswer { requests }))

@@ -49,7 +49,7 @@ pub async fn segment(
         Some(text) => Some(read_segment(text, &active)?),
         None => None,
     };
-    let may_list = caller.may(Right::List);
+    let may_list = caller.has_right(Right::List);
     let mask = TagMask::of(caller, Some(Arc::clone(&active.playbook)));
     let rounding = mask.count(&request, rule.as_ref(), query.cursor.as_deref())?;
     if let Some(rule) = rule.as_ref().filter(|_| may_list) {
@@ -206,7 +206,7 @@ pub async fn journey_positions(
     });
     let (standing, walked, next_cursor) = found.await?;
     let mut standing: Vec<JourneyPositionAnswer> = standing.into_iter().flatten().collect();
-    if !caller.may(Right::List) {
+    if !caller.has_right(Right::List) {
         standing.iter_mut().for_each(|one| one.customer.clear());
     }
     Ok(reply::json(&JourneyPositionsPage {

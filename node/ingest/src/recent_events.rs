@@ -148,7 +148,7 @@ impl KeptEvents {
         let key = core.audit.pseudonyms.key().await?;
         for (kind, events) in self.events.iter().enumerate() {
             for (number, event) in events {
-                let customer = event.customer.as_deref().map(|id| key.of(id));
+                let customer = event.customer.as_deref().map(|id| key.pseudonym(id));
                 found.insert(
                     format!("{}/{kind}/{:03}", event.node, number % ring),
                     RecentEvent { customer, ..event.clone() },
@@ -227,7 +227,7 @@ pub(crate) async fn erase(core: &Core, ids: &[CustomerId]) -> Result<(), Problem
         return Ok(());
     }
     let key = core.audit.pseudonyms.key().await?;
-    let names: Vec<String> = ids.iter().map(|id| key.of(id.as_str())).collect();
+    let names: Vec<String> = ids.iter().map(|id| key.pseudonym(id.as_str())).collect();
     let markers = names.iter().map(|name| row(ERASED, &format!("{:013}/{name}", now.ms()), 1, vec![1], now));
     core.store.write_rows(markers.collect(), now.ms()).await?;
     let mut deletions = Vec::new();
@@ -282,7 +282,8 @@ pub async fn list(
     all.extend(own);
     all.retain(|key, _| !erased.contains(key));
     let key = core.audit.pseudonyms.key().await?;
-    let customer = query.customer.as_deref().map(|id| CustomerId::new(id).map(|id| key.of(id.as_str())));
+    let customer =
+        query.customer.as_deref().map(|id| CustomerId::new(id).map(|id| key.pseudonym(id.as_str())));
     let is_asked = |event: &RecentEvent| {
         customer.as_ref().is_none_or(|customer| event.customer == *customer)
             && query.kind.as_ref().is_none_or(|kind| event.kind.as_ref() == Some(kind))

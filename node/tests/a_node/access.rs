@@ -57,17 +57,17 @@ fn every_route_lets_in_the_roles_that_have_its_right_and_no_others() {
     // The partner is the one that `filled` paths name.
     for role in ROLES.map(|role| if role == "partner" { "partner:x" } else { role }) {
         let (_, secret) = token(&client, &json!({"name": role, "role": role}));
-        let known = Role::read(role).unwrap();
+        let known = Role::parse(role).unwrap();
         for route in ROUTES.iter().filter(|route| route.operation != "closeAccess") {
             let reply = ask(&client, &secret, route.method.as_str(), &filled(route), &Json::Null);
             let is_refused = reply.status == 403 && code(&reply) == "forbidden";
             let at = format!("{role}: {} {}: {}", route.method.as_str(), route.path, reply.status);
             assert_ne!(reply.status, 401, "{at}");
-            assert_eq!(is_refused, !known.may(route.right), "{at}");
+            assert_eq!(is_refused, !known.has_right(route.right), "{at}");
             if is_refused {
                 let told = reply.json();
                 let detail = told["detail"].as_str().or(told["reason"].as_str()).unwrap();
-                assert!(detail.contains(route.right.word()) && detail.contains("admin"), "{at}: {detail}");
+                assert!(detail.contains(route.right.as_str()) && detail.contains("admin"), "{at}: {detail}");
             }
         }
     }
@@ -103,7 +103,9 @@ fn the_roles_are_what_their_names_say() {
     let check = |operation: &str, expected: &[&str]| {
         let route = ROUTES.iter().find(|route| route.operation == operation).unwrap();
         let may = |role: &&str| {
-            Role::read(if *role == "partner" { "partner:acme" } else { role }).unwrap().may(route.right)
+            Role::parse(if *role == "partner" { "partner:acme" } else { role })
+                .unwrap()
+                .has_right(route.right)
         };
         assert_eq!(
             ROLES.iter().copied().filter(|role| may(role)).collect::<Vec<_>>(),

@@ -140,7 +140,7 @@ pub async fn update(
     }
     .notify(&core)
     .await;
-    match caller.may(Right::SeeCustomer) {
+    match caller.has_right(Right::SeeCustomer) {
         true => {
             let current = find(&request, &core, &caller, &id).await?.unwrap_or(after);
             Ok(answers::changed(&current, &patch, true))

@@ -188,7 +188,7 @@ pub async fn update(
         }
         after
     };
-    Ok(answers::changed(&after, &patch, caller.may(Right::SeeCustomer)))
+    Ok(answers::changed(&after, &patch, caller.has_right(Right::SeeCustomer)))
 }
 
 /// `DELETE /tmf-api/communicationManagement/v4/communicationMessage/{id}`: another tool's message is not listed any more. The contact

@@ -82,7 +82,7 @@ pub async fn update(
     }
     let Json::Object(whole) = merged(kept, &submitted) else { return Err(answers::missing(KIND, &id)) };
     let mut profile = note(&request, &core, &customer, &patch, whole).await?;
-    if caller.may(Right::SeeCustomer) {
+    if caller.has_right(Right::SeeCustomer) {
         return Ok(answers::one(
             &find(&request, &core, &id).await?.unwrap_or(profile),
             &ResourceQuery::default(),

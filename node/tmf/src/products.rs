@@ -91,7 +91,7 @@ pub async fn update(
     let known = find(&request, &core, &id).await?.filter(Resource::exists);
     let product = merged(known.as_ref().ok_or_else(|| answers::missing(KIND, &id))?.body.clone(), &patch);
     let product = note(&request, &core, ProductNews { product, known, ..ProductNews::default() }).await?;
-    Ok(answers::changed(&product, &patch, caller.may(Right::SeeCustomer)))
+    Ok(answers::changed(&product, &patch, caller.has_right(Right::SeeCustomer)))
 }
 
 /// `DELETE /tmf-api/productInventory/v4/product/{id}`: the customer has it no longer.

@@ -69,13 +69,13 @@ pub async fn admit(core: &Core, request: &mut ServiceRequest) -> Result<(), Box<
         origins::check(request, &core.options.web_origins, auth_mode)?;
     }
     if core.routes.is_public(request.path()) || is_browser_at_root(request) {
-        request.extensions_mut().insert(Caller::Nobody);
+        request.extensions_mut().insert(Caller::Unauthenticated);
         return Ok(());
     }
     let needs_none = match auth_mode {
         AuthMode::Open => true,
-        AuthMode::Machine => !comes_from_elsewhere(request.headers()),
-        AuthMode::Closed => false,
+        AuthMode::Loopback => !comes_from_elsewhere(request.headers()),
+        AuthMode::Required => false,
     };
     let is_key = request.path().starts_with(SEGMENT);
     let is_page = page_session::is_page(request.path());
@@ -95,21 +95,21 @@ pub async fn admit(core: &Core, request: &mut ServiceRequest) -> Result<(), Box<
         Some(secret) => match identify(core, &secret).await {
             // A public key opens no page of the console.
             Ok(token) if token.is_public() && page_session::is_page(request.match_info().as_str()) => {
-                Caller::Nobody
+                Caller::Unauthenticated
             }
-            Ok(token) => Caller::Known(token),
+            Ok(token) => Caller::Authenticated(token),
             // It may be meant for the proxy; and SDKs that know keys always show one.
-            Err(_) if auth_mode == AuthMode::Open || (is_key || is_page) && needs_none => Caller::Anybody,
+            Err(_) if auth_mode == AuthMode::Open || (is_key || is_page) && needs_none => Caller::Anonymous,
             // The page asks its reader to sign in again. Who guesses has waited.
             Err(why) if is_page => {
                 refuse_token(&why).await;
                 page_session::note_outage(request.request(), why);
-                Caller::Nobody
+                Caller::Unauthenticated
             }
             Err(why) => return Err(refuse_token(&why).await.into()),
         },
-        None if needs_none => Caller::Anybody,
-        None if is_page => Caller::Nobody,
+        None if needs_none => Caller::Anonymous,
+        None if is_page => Caller::Unauthenticated,
         None => return Err(ask_for_token(auth_mode).into()),
     };
     if let Some(token) = caller.token() {
@@ -136,7 +136,9 @@ fn is_browser_at_root(request: &ServiceRequest) -> bool {
 pub async fn identify(core: &Core, secret: &str) -> Result<Arc<KnownToken>, TokenError> {
     let is_signed = || secret.matches('.').count() == 2;
     match (core.access.check(secret), &core.sign_on) {
-        (Err(TokenError::Unknown), Some(sign_on)) if is_signed() => Box::pin(sign_on.check(secret)).await,
+        (Err(TokenError::Unknown), Some(sign_on)) if is_signed() => {
+            Box::pin(sign_on.authenticate(secret)).await
+        }
         (known, _) => known,
     }
 }
@@ -160,7 +162,7 @@ pub async fn pass_right(
     route: &'static Route,
     mut request: ServiceRequest,
 ) -> Result<ServiceResponse<BoxBody>, actix_web::Error> {
-    let caller = request.extensions().get::<Caller>().cloned().unwrap_or(Caller::Nobody);
+    let caller = request.extensions().get::<Caller>().cloned().unwrap_or(Caller::Unauthenticated);
     let core = request.app_data::<web::Data<Core>>().cloned().expect("a node that answers has one");
     let admitted = match require(&caller, route.right).and_then(|()| require_loaded(&core, route)) {
         Ok(()) => route.limits.enforce(&core, &mut request).await,
@@ -174,7 +176,7 @@ pub async fn pass_right(
     let request = response.request();
     if is_kept(&caller, route, request.query_string()) || request.extensions().contains::<AuditedSubject>() {
         let entry = end_entry(begin_entry(&core, &caller, route, request), &response, Time((core.clock)()));
-        Box::pin(core.audit.keep(entry)).await;
+        Box::pin(core.audit.record(entry)).await;
     }
     Ok(response)
 }
@@ -195,11 +197,11 @@ fn require_loaded(core: &Core, route: &Route) -> Result<(), Problem> {
 /// # Errors
 /// 403 `forbidden`, with the right and who has it.
 pub fn require(caller: &Caller, right: Right) -> Result<(), Problem> {
-    if caller.may(right) {
+    if caller.has_right(right) {
         return Ok(());
     }
     metrics::count_refused_access("forbidden");
-    let (role, word, holders) = (caller.role(), right.word(), right.holders());
+    let (role, word, holders) = (caller.role(), right.as_str(), right.allowed_roles());
     let hint = match role {
         NO_ROLE => ": it names no role of this node in the claim that oidc_role_claim names",
         _ => "",
@@ -211,7 +213,7 @@ pub fn require(caller: &Caller, right: Right) -> Result<(), Problem> {
 
 /// Refuses a caller who is bound to other channels.
 pub fn require_channel(caller: &Caller, channel: &str) -> Result<(), Problem> {
-    if caller.may_use(channel) {
+    if caller.may_use_channel(channel) {
         return Ok(());
     }
     metrics::count_refused_access("forbidden");
@@ -281,11 +283,11 @@ fn comes_from_elsewhere(headers: &HeaderMap) -> bool {
 fn ask_for_token(auth_mode: AuthMode) -> HttpResponse {
     metrics::count_refused_access("no_token");
     let why = match auth_mode {
-        AuthMode::Machine => {
+        AuthMode::Loopback => {
             "a request that comes through a proxy, or for a host of another name, needs a token here (or \
              set `access: open` if the proxy authenticates callers)"
         }
-        AuthMode::Open | AuthMode::Closed => "this needs a token",
+        AuthMode::Open | AuthMode::Required => "this needs a token",
     };
     let detail =
         format!("{why}: send `authorization: Bearer TOKEN`; `rapport access token create` creates one");
@@ -387,13 +389,13 @@ pub fn note_subject(request: &HttpRequest, subject: String) {
 fn is_kept(caller: &Caller, route: &Route, query: &str) -> bool {
     let is_change = !matches!(route.method, Method::Get | Method::Options);
     match caller {
-        Caller::Nobody => false,
-        Caller::Anybody => is_change && !route.right.is_of_programs() && route.right != Right::Identify,
-        Caller::Known(token) => {
+        Caller::Unauthenticated => false,
+        Caller::Anonymous => is_change && !route.right.is_service_right() && route.right != Right::Identify,
+        Caller::Authenticated(token) => {
             let goes_on =
                 query.split('&').any(|part| part.starts_with("cursor=") || part.starts_with("after="));
-            let is_look = route.right.shows_persons() && !goes_on;
-            token.role.as_ref().is_some_and(|role| role.is_of_people()) && (is_change || is_look)
+            let is_look = route.right.exposes_personal_data() && !goes_on;
+            token.role.as_ref().is_some_and(|role| role.is_human()) && (is_change || is_look)
         }
     }
 }

@@ -143,7 +143,7 @@ impl Extract for web::Data<Core> {
 /// Who sent the request, for handlers that look closer.
 impl Extract for Caller {
     fn extract(input: &mut Input) -> Result<Self, Problem> {
-        Ok(input.request.extensions().get::<Caller>().cloned().unwrap_or(Caller::Nobody))
+        Ok(input.request.extensions().get::<Caller>().cloned().unwrap_or(Caller::Unauthenticated))
     }
 }
 

@@ -162,7 +162,7 @@ impl Core {
             router: Arc::new(Router::new(Arc::clone(&node), bounds)),
             outbound: Arc::new(TransportSettings::new(outbound)),
             access: TokenRegistry::new(Arc::clone(&store), Arc::clone(&clock), options.access, is_loopback),
-            sign_on: SignOn::of(&options, &clock)?,
+            sign_on: SignOn::from_options(&options, &clock)?,
             waiting_bytes: WaitingBytes::new(&options).into(),
             long_work: LongWork::new(&options),
             body_work: LongWork::new(&options),
@@ -342,7 +342,7 @@ async fn limit_page(core: &Core, request: &mut ServiceRequest) -> Result<(), Pro
     if !page_session::is_page(path) && !core.routes.is_signed(path) {
         return Ok(());
     }
-    let is_signed_out = matches!(request.extensions().get::<Caller>(), None | Some(Caller::Nobody));
+    let is_signed_out = matches!(request.extensions().get::<Caller>(), None | Some(Caller::Unauthenticated));
     let limits = if is_signed_out { Limits::PUBLIC_FORM } else { Limits::FORM };
     Box::pin(limits.enforce(core, request)).await
 }

@@ -49,7 +49,7 @@ impl TagMask {
 
     /// The mask for the sender of a request, by the active playbook.
     pub fn of_request(request: &HttpRequest, core: &Core) -> Self {
-        let caller = request.extensions().get::<Caller>().cloned().unwrap_or(Caller::Nobody);
+        let caller = request.extensions().get::<Caller>().cloned().unwrap_or(Caller::Unauthenticated);
         TagMask::of(caller, core.node.playbook().map(|active| active.playbook))
     }
 
@@ -70,7 +70,7 @@ impl TagMask {
 
     /// Whether an example of a segment may hold this tag's value.
     pub fn shows_in_example(&self, tag: &Tag) -> bool {
-        !tag.private && (!is_identifying(tag) || self.caller.may(Right::List))
+        !tag.private && (!is_identifying(tag) || self.caller.has_right(Right::List))
     }
 
     /// Refuses a rule that selects persons by a hidden tag: who matches it would reveal the tag.

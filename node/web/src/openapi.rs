@@ -168,7 +168,7 @@ fn operation(route: &Route, writers: &mut SchemaWriters) -> Json {
         "operationId": route.operation,
         "summary": route.summary,
         "description": errors(route.errors),
-        "x-right": {"name": route.right.word(), "roles": route.right.holders()},
+        "x-right": {"name": route.right.as_str(), "roles": route.right.allowed_roles()},
         "tags": [group_of(route.path)],
         "parameters": parameters(route, writers),
         "responses": responses(route, writers),

@@ -84,7 +84,7 @@ mod tests {
             let request = request.insert_header((ORIGIN, origin)).to_srv_request();
             assert_eq!(check(&request, LISTED, door).is_ok(), expected, "{origin} {door:?}");
         };
-        for door in [AuthMode::Machine, AuthMode::Closed] {
+        for door in [AuthMode::Loopback, AuthMode::Required] {
             check("http://127.0.0.1:8080", door, true);
             check("https://app.example", door, true);
             for foreign in [
@@ -99,7 +99,7 @@ mod tests {
         }
         check("https://evil.example", AuthMode::Open, true);
         assert!(
-            super::check(&TestRequest::get().to_srv_request(), "", AuthMode::Closed).is_ok(),
+            super::check(&TestRequest::get().to_srv_request(), "", AuthMode::Required).is_ok(),
             "no browser"
         );
     }

@@ -207,7 +207,7 @@ pub async fn partner_leads(
     caller: Caller,
     PartnerPath(partner): PartnerPath,
 ) -> ApiResult<PartnerLeadsAnswer> {
-    if !caller.speaks_for(&partner) {
+    if !caller.may_act_for(&partner) {
         return Err(Problem::forbidden("forbidden", "a partner sees only its own leads"));
     }
     let days = days_of(&*core.store, today(&core).plus(1 - DAYS), DAYS).await?;

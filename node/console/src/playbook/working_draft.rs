@@ -27,7 +27,7 @@ struct EditedPlaybook(Arc<Playbook>);
 pub(crate) async fn load(request: &ServiceRequest) -> Option<()> {
     let id = request::percent_decoded(cookie(request.headers(), COOKIE)?)?;
     let path = request.path();
-    let may_draft = request.extensions().get::<Caller>()?.may(Right::Draft);
+    let may_draft = request.extensions().get::<Caller>()?.has_right(Right::Draft);
     let core = request.app_data::<web::Data<Core>>().filter(|_| may_draft && !path.contains("/assets/"))?;
     let draft = core.state::<Playbooks>().draft(&id).await.ok()?;
     let is_editor = path.split('/').any(|part| ["new", "edit", "rules", "strategy"].contains(&part));

@@ -160,7 +160,7 @@ pub async fn checklist(visit: &Visit) -> Markup {
                             @if is_open { a href={ (PATH) "/" (step.path) } { (step.title) } } @else { strong { (step.title) } }
                             p.quiet {
                                 (step.about)
-                                @if !may && !done[at] { " It needs one of the roles " (step.rights[0].holders()) "." }
+                                @if !may && !done[at] { " It needs one of the roles " (step.rights[0].allowed_roles()) "." }
                             }
                         }
                         @if done[at] { (ui::badge("Done", Tone::Good)) }

@@ -65,7 +65,7 @@ async fn decided_too_late(core: &web::Data<Core>, store: &Faulty, question: Deci
     ask_customer(core, &customer, Command::PutConsents(vec![granted])).await;
     let gate = Gate::new();
     store.queue(Operation::Save, Fault::HoldBefore(gate.clone()));
-    let answer = decide_or_fall_back(core, &TagMask::of(Caller::Anybody, None), &customer, question)
+    let answer = decide_or_fall_back(core, &TagMask::of(Caller::Anonymous, None), &customer, question)
         .await
         .expect("an answer");
     let body = to_bytes(answer.http.into_body()).await.unwrap_or_else(|_| panic!("a body"));
@@ -104,7 +104,7 @@ async fn a_wrong_question_is_refused_as_ever() {
         ..DecisionRequest::new("sms", Direction::Inbound)
     };
     let ann = CustomerId::new("ann").expect("an id");
-    let refused = decide_or_fall_back(&core, &TagMask::of(Caller::Anybody, None), &ann, question)
+    let refused = decide_or_fall_back(&core, &TagMask::of(Caller::Anonymous, None), &ann, question)
         .await
         .expect_err("refused");
     assert_eq!(refused.code(), "not_outbound");

@@ -85,8 +85,8 @@ pub(crate) async fn export(core: &Core, ids: &[CustomerId]) -> Result<Json, Prob
 /// Refuses a caller who may not see this customer's messages.
 pub(super) async fn require_customer(core: &Core, caller: &Caller, id: &CustomerId) -> Result<(), Problem> {
     let is_listed = |one: &TestRecipient| one.customer.as_deref() == Some(id.as_str());
-    if !caller.may(Right::Look)
-        && caller.may(Right::Draft)
+    if !caller.has_right(Right::Look)
+        && caller.has_right(Right::Draft)
         && load(core).await?.recipients.values().any(is_listed)
     {
         return Ok(());
@@ -110,7 +110,7 @@ pub(super) async fn destination(
         _ if playbook.is_sms(channel) && !is_bare_number(typed) => normalize(&playbook, typed)?,
         _ => typed.to_owned(),
     };
-    if !caller.may(Right::Publish) {
+    if !caller.has_right(Right::Publish) {
         let is_listed = load(core).await?.recipients.values().any(|one| one.to == to || one.to == typed);
         if !is_listed || playbook.adapter(channel).is_none() {
             let detail = "this role sends tests only to test recipients, through published channels; an admin adds recipients in Settings";

@@ -45,7 +45,7 @@ pub async fn list(core: web::Data<Core>) -> ApiResult<DraftsAnswer> {
 pub async fn show(core: web::Data<Core>, caller: Caller, DraftPath(id): DraftPath) -> ApiResult<DraftAnswer> {
     let (draft, status) = (core.state::<Playbooks>().draft(&id).await?, Status::read(&core).await?);
     let conflicts = core.state::<Playbooks>().conflicts(&draft, &status.active).await?;
-    let breaks = match conflicts.is_empty() && caller.may(Right::Report) {
+    let breaks = match conflicts.is_empty() && caller.has_right(Right::Report) {
         true => report_breaks(&core, Candidate::Draft(&draft)).await,
         false => Vec::new(),
     };

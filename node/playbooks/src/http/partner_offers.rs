@@ -39,8 +39,9 @@ pub async fn list(
     let ids: BTreeSet<&String> = published.keys().chain(proposals.keys()).collect();
     let offer = |id: &String| {
         let (own, proposal) = (published.get(id), proposals.get(id));
-        let edit =
-            proposal.filter(|_| caller.may(Right::SeePlaybooks)).map(|it| edit(view, id, own, &it.item));
+        let edit = proposal
+            .filter(|_| caller.has_right(Right::SeePlaybooks))
+            .map(|it| edit(view, id, own, &it.item));
         PartnerOffer { edit, ..answer(view, id, own, proposal) }
     };
     Ok(reply::json(&PartnerOffersAnswer { offers: ids.into_iter().map(offer).collect() }))

@@ -94,13 +94,14 @@ async fn edits(core: &Core, view: PartnerView<'_>, files: PlaybookFiles) -> Resu
 pub async fn list(core: web::Data<Core>, caller: Caller) -> ApiResult<ProposalsAnswer> {
     let playbook = core.node.require_playbook()?.playbook;
     let (playbooks, mut proposals, mut offers) = (core.state::<Playbooks>(), Vec::new(), Vec::new());
-    for partner in playbook.partners.iter().filter(|partner| caller.speaks_for(&partner.id)) {
+    for partner in playbook.partners.iter().filter(|partner| caller.may_act_for(&partner.id)) {
         let view = PartnerView { playbook: &playbook, partner };
         if let Some((proposal, is_published)) = playbooks.proposal(&partner.id, &playbook).await? {
-            let edits = match caller.may(Right::SeePlaybooks) && !is_published && proposal.refused.is_none() {
-                true => edits(&core, view, proposal.files.clone()).await?,
-                false => Vec::new(),
-            };
+            let edits =
+                match caller.has_right(Right::SeePlaybooks) && !is_published && proposal.refused.is_none() {
+                    true => edits(&core, view, proposal.files.clone()).await?,
+                    false => Vec::new(),
+                };
             proposals.push(ProposalAnswer { edits, ..answer(partner, proposal, is_published) });
         }
         let single = playbooks.offer_proposals(&partner.id).await?;
@@ -182,7 +183,7 @@ pub(super) fn view<'p>(
 
 /// The partner in the path, for whom the caller may speak.
 fn partner<'p>(id: &str, playbook: &'p Playbook, caller: &Caller) -> Result<&'p Partner, Problem> {
-    if !caller.speaks_for(id) {
+    if !caller.may_act_for(id) {
         let detail = format!("this token's role is {}, and not partner:{id}", caller.role());
         return Err(Problem::forbidden("forbidden", detail));
     }

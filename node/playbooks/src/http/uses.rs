@@ -20,7 +20,8 @@ pub async fn list(
     caller: Caller,
 ) -> ApiResult<UsesAnswer> {
     let (UsesQuery { section, id }, playbook) = (query.into_inner(), core.node.require_playbook()?.playbook);
-    let dependents = if caller.may(Right::Report) { dependents::read_all(&core).await? } else { Vec::new() };
+    let dependents =
+        if caller.has_right(Right::Report) { dependents::read_all(&core).await? } else { Vec::new() };
     let answer = move || {
         let mut uses = find_uses(section.unwrap_or(UsedSection::Offers), &playbook, &dependents);
         uses.retain(|item| id.as_deref().is_none_or(|id| *id == *item.id));

@@ -122,9 +122,14 @@ impl Incoming {
                         let (contact_id, reason) =
                             (Some(sent.contact_id), (state != DELIVERED).then(|| state.to_owned()));
                         let report = ResponseReport { contact_id, reason, ..ResponseReport::of(word) };
-                        return callbacks::receipt(&self.core, &Caller::Anybody, Some(sent.customer), report)
-                            .await
-                            .map(drop);
+                        return callbacks::receipt(
+                            &self.core,
+                            &Caller::Anonymous,
+                            Some(sent.customer),
+                            report,
+                        )
+                        .await
+                        .map(drop);
                     }
                 }
             }

@@ -1,7 +1,7 @@
-//! The first token: without it nobody could hand out others.
+//! Bootstraps the first admin token, which is needed to issue all others.
 //!
-//! A node that asks for tokens and finds none of an admin makes one. It is printed once, or written to `admin_token_file`. A file that
-//! is there already is read instead. No two stores get the same one.
+//! A node that requires tokens and finds no admin token creates one. It is printed once, or written to `admin_token_file`. An existing file
+//! is read instead. Every store gets a different token.
 
 use crate::access::auth_mode::AuthMode;
 use crate::access::token::new_secret;
@@ -13,9 +13,9 @@ use std::path::Path;
 use tempfile::NamedTempFile;
 use tracing::{error, info};
 
-/// Under which a token of a file is listed.
-const FILE_TOKEN: &str = "admin_token_file";
-/// Shorter ones can be guessed.
+/// The name under which the file's token is listed.
+const FILE_TOKEN_NAME: &str = "admin_token_file";
+/// Shorter secrets could be guessed.
 const SECRET_BYTES_MIN: usize = 24;
 const SECRET_BYTES_MAX: usize = 512;
 
@@ -23,19 +23,19 @@ const SECRET_BYTES_MAX: usize = 512;
 ///
 /// # Errors
 /// The file can't be read or written or holds no token, or the store failed.
-pub async fn provide_admin_token(
+pub async fn ensure_admin_token(
     registry: &TokenRegistry,
     file: Option<&Path>,
 ) -> Result<Option<String>, NodeError> {
     let Some(file) = file else {
-        if registry.auth_mode() != AuthMode::Closed || registry.has_admin() {
+        if registry.auth_mode() != AuthMode::Required || registry.has_admin() {
             return Ok(None);
         }
         let secret = new_secret().map_err(|error| NodeError::system("a token", &error))?;
         let is_first = registry.admit_admin(&secret, "first admin", true).await.map_err(access_error)?;
         return Ok(is_first.then_some(secret));
     };
-    let (secret, is_ours) = match read_token(file)? {
+    let (secret, is_generated) = match read_token(file)? {
         Some(secret) => (secret, false),
         None if registry.has_admin() => {
             info!("an admin has a token already: admin_token_file is not written");
@@ -43,18 +43,21 @@ pub async fn provide_admin_token(
         }
         None => {
             let secret = new_secret().map_err(|error| NodeError::system("a token", &error))?;
-            // The file first: a token that nobody has would lock everybody out.
+            // Write the file first: registering a token that is then lost would lock everybody out.
             match write_token(file, &secret) {
                 Ok(()) => (secret, true),
                 // Another node that shares the file was first.
                 Err(error) if error.kind() == io::ErrorKind::AlreadyExists => {
-                    (read_token(file)?.ok_or_else(|| wrong(file, &error))?, false)
+                    (read_token(file)?.ok_or_else(|| file_error(file, &error))?, false)
                 }
-                Err(error) => return Err(wrong(file, &error)),
+                Err(error) => return Err(file_error(file, &error)),
             }
         }
     };
-    match (registry.admit_admin(&secret, FILE_TOKEN, is_ours).await.map_err(access_error)?, is_ours) {
+    match (
+        registry.admit_admin(&secret, FILE_TOKEN_NAME, is_generated).await.map_err(access_error)?,
+        is_generated,
+    ) {
         (true, true) => info!(file = %file.display(), "wrote a token for an admin"),
         (true, false) => {}
         (false, true) => {
@@ -68,17 +71,17 @@ pub async fn provide_admin_token(
     Ok(None)
 }
 
-/// What a file holds; `None`: there is none.
+/// Reads the token, or returns `None` if the file does not exist.
 fn read_token(file: &Path) -> Result<Option<String>, NodeError> {
     let text = match fs::read_to_string(file) {
         Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(None),
-        read => read.map_err(|error| wrong(file, &error))?,
+        result => result.map_err(|error| file_error(file, &error))?,
     };
     let secret = text.trim();
-    let fits = (SECRET_BYTES_MIN..=SECRET_BYTES_MAX).contains(&secret.len());
-    match fits && secret.bytes().all(|byte| byte.is_ascii_graphic()) {
+    let has_valid_length = (SECRET_BYTES_MIN..=SECRET_BYTES_MAX).contains(&secret.len());
+    match has_valid_length && secret.bytes().all(|byte| byte.is_ascii_graphic()) {
         true => Ok(Some(secret.to_owned())),
-        false => Err(wrong(
+        false => Err(file_error(
             file,
             &format!(
                 "holds no token: write one line of {SECRET_BYTES_MIN} to {SECRET_BYTES_MAX} letters and \
@@ -88,20 +91,20 @@ fn read_token(file: &Path) -> Result<Option<String>, NodeError> {
     }
 }
 
-/// Only the node's own user may read it, and nobody finds half of it.
+/// Writes the file atomically, readable only by the node's user.
 fn write_token(file: &Path, secret: &str) -> io::Result<()> {
     let dir = file.parent().filter(|dir| !dir.as_os_str().is_empty()).unwrap_or(Path::new("."));
-    let mut written = NamedTempFile::new_in(dir)?;
-    written.write_all(format!("{secret}\n").as_bytes())?;
-    written.as_file().sync_all()?;
-    written.persist_noclobber(file).map(drop).map_err(|error| error.error)
+    let mut temp_file = NamedTempFile::new_in(dir)?;
+    temp_file.write_all(format!("{secret}\n").as_bytes())?;
+    temp_file.as_file().sync_all()?;
+    temp_file.persist_noclobber(file).map(drop).map_err(|error| error.error)
 }
 
-fn wrong(file: &Path, error: &dyn std::fmt::Display) -> NodeError {
+fn file_error(file: &Path, error: &dyn std::fmt::Display) -> NodeError {
     NodeError::Options(format!("admin_token_file: {}: {error}", file.display()))
 }
 
-/// An error of the tokens, at the start of a node.
+/// Converts a token registry error into a startup error.
 pub fn access_error(error: AccessError) -> NodeError {
     match error {
         AccessError::Store(error) => NodeError::Store(error),
@@ -126,12 +129,12 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn the_first_start_shows_a_token_and_no_other_does() {
+    async fn only_the_first_start_prints_a_token() {
         let store: Arc<dyn Store> = Arc::new(Memory::default());
         let first = registry(&store).await;
-        let shown = provide_admin_token(&first, None).await.expect("a store").expect("a token");
-        assert!(first.check(&shown).expect("known").role.as_ref().expect("a role").is_admin());
-        assert!(provide_admin_token(&registry(&store).await, None).await.expect("a store").is_none());
+        let secret = ensure_admin_token(&first, None).await.expect("a store").expect("a token");
+        assert!(first.check(&secret).expect("valid token").role.as_ref().expect("a role").is_admin());
+        assert!(ensure_admin_token(&registry(&store).await, None).await.expect("a store").is_none());
     }
 
     #[tokio::test]
@@ -140,32 +143,32 @@ mod tests {
             (tempfile::tempdir().expect("a directory"), Arc::new(Memory::default()) as Arc<dyn Store>);
         let file = dir.path().join("admin-token");
         let first = registry(&store).await;
-        assert_eq!(provide_admin_token(&first, Some(&file)).await.expect("written"), None);
+        assert_eq!(ensure_admin_token(&first, Some(&file)).await.expect("written"), None);
         let secret = fs::read_to_string(&file).expect("written");
         assert!(first.check(secret.trim()).is_ok());
         assert_eq!(fs::metadata(&file).expect("written").permissions().mode() & 0o777, 0o600);
 
-        let given = dir.path().join("given");
-        fs::write(&given, "a-secret-that-somebody-made\n").expect("written");
+        let provided = dir.path().join("given");
+        fs::write(&provided, "a-secret-that-somebody-made\n").expect("written");
         let next = registry(&store).await;
         for _ in 0..2 {
-            provide_admin_token(&next, Some(&given)).await.expect("read");
+            ensure_admin_token(&next, Some(&provided)).await.expect("read");
         }
-        let known = next.check("a-secret-that-somebody-made").expect("known");
+        let token = next.check("a-secret-that-somebody-made").expect("valid token");
         assert_eq!(next.list().await.expect("read").len(), 2);
 
-        next.revoke(&known.stored.id).await.expect("revoked");
-        provide_admin_token(&next, Some(&given)).await.expect("read");
+        next.revoke(&token.stored.id).await.expect("revoked");
+        ensure_admin_token(&next, Some(&provided)).await.expect("read");
         assert!(next.check("a-secret-that-somebody-made").is_err(), "a restart does not bring it back");
 
-        fs::write(&given, "short\n").expect("written");
-        let error = provide_admin_token(&next, Some(&given)).await.expect_err("no token").to_string();
+        fs::write(&provided, "short\n").expect("written");
+        let error = ensure_admin_token(&next, Some(&provided)).await.expect_err("no token").to_string();
         assert!(
             error.contains("given") && error.contains("holds no token") && !error.contains("short\n"),
             "{error}"
         );
         let missing = dir.path().join("missing");
-        provide_admin_token(&next, Some(&missing)).await.expect("nothing to do");
+        ensure_admin_token(&next, Some(&missing)).await.expect("nothing to do");
         assert!(!missing.exists(), "an admin has a token");
     }
 }

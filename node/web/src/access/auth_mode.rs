@@ -6,28 +6,28 @@
 use node_runtime::options::AccessMode;
 
 playbook::word_enum! {
-    /// Who may come without a token.
+    /// Which requests need a token.
     #[derive(Clone, Copy, Debug, PartialEq, Eq)]
     pub enum AuthMode {
-        /// Everybody.
+        /// No request needs a token.
         Open = "open",
-        /// Programs of this machine, which alone reach the port. Who comes through a proxy needs a token.
-        Machine = "loopback",
-        /// Nobody.
-        Closed = "tokens",
+        /// The port is loopback-only, and local programs need no token. Proxied requests do.
+        Loopback = "loopback",
+        /// Every request needs a token.
+        Required = "tokens",
     }
 }
 
 impl AuthMode {
-    pub fn of(mode: AccessMode, store_is_closed: bool, is_loopback: bool) -> Self {
-        match (mode, store_is_closed, is_loopback) {
+    pub fn new(mode: AccessMode, store_requires_tokens: bool, is_loopback: bool) -> Self {
+        match (mode, store_requires_tokens, is_loopback) {
             (AccessMode::Open, ..) | (AccessMode::Auto, false, _) => AuthMode::Open,
-            (AccessMode::Auto, true, true) => AuthMode::Machine,
-            (AccessMode::Auto, true, false) | (AccessMode::Tokens, ..) => AuthMode::Closed,
+            (AccessMode::Auto, true, true) => AuthMode::Loopback,
+            (AccessMode::Auto, true, false) | (AccessMode::Tokens, ..) => AuthMode::Required,
         }
     }
 
-    /// What an operator should know of it; `None`: nothing.
+    /// A warning for the operator if the mode is insecure.
     pub fn warning(self, mode: AccessMode) -> Option<&'static str> {
         match (self, mode) {
             (AuthMode::Open, AccessMode::Open) => Some(
@@ -39,7 +39,7 @@ impl AuthMode {
                  predates authentication. Issue tokens, then enable authentication with `rapport access \
                  close`",
             ),
-            (AuthMode::Machine | AuthMode::Closed, _) => None,
+            (AuthMode::Loopback | AuthMode::Required, _) => None,
         }
     }
 }
@@ -49,19 +49,21 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_new_store_is_open_to_its_own_machine_and_an_old_one_as_it_was() {
-        let check = |mode, store_is_closed, is_loopback, expected| {
-            let auth_mode = AuthMode::of(mode, store_is_closed, is_loopback);
-            assert_eq!(auth_mode, expected, "{mode:?} {store_is_closed} {is_loopback}");
+    fn a_new_store_trusts_only_loopback_and_an_old_store_stays_open() {
+        let check = |mode, store_requires_tokens, is_loopback, expected| {
+            let auth_mode = AuthMode::new(mode, store_requires_tokens, is_loopback);
+            assert_eq!(auth_mode, expected, "{mode:?} {store_requires_tokens} {is_loopback}");
             assert_eq!(auth_mode.warning(mode).is_some(), auth_mode == AuthMode::Open);
         };
-        check(AccessMode::Auto, true, true, AuthMode::Machine);
-        check(AccessMode::Auto, true, false, AuthMode::Closed);
+        check(AccessMode::Auto, true, true, AuthMode::Loopback);
+        check(AccessMode::Auto, true, false, AuthMode::Required);
         check(AccessMode::Auto, false, true, AuthMode::Open);
         check(AccessMode::Auto, false, false, AuthMode::Open);
-        for (store_is_closed, is_loopback) in [(true, true), (true, false), (false, true), (false, false)] {
-            check(AccessMode::Open, store_is_closed, is_loopback, AuthMode::Open);
-            check(AccessMode::Tokens, store_is_closed, is_loopback, AuthMode::Closed);
+        for (store_requires_tokens, is_loopback) in
+            [(true, true), (true, false), (false, true), (false, false)]
+        {
+            check(AccessMode::Open, store_requires_tokens, is_loopback, AuthMode::Open);
+            check(AccessMode::Tokens, store_requires_tokens, is_loopback, AuthMode::Required);
         }
     }
 }

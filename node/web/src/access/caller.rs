@@ -1,4 +1,4 @@
-//! Who calls, and what that allows.
+//! The identity and permissions of a request's caller.
 
 use crate::access::rights::Right;
 use crate::access::token::KnownToken;
@@ -6,39 +6,38 @@ use playbook::Name;
 use playbook::base::case_folding::is_same_name;
 use std::sync::Arc;
 
-/// Who calls.
+/// The identity behind a request.
 #[derive(Clone, Debug)]
 pub enum Caller {
-    /// Somebody who has shown nothing, and may only ask whether the node lives.
-    Nobody,
-    /// Somebody who has shown nothing where everybody may do everything.
-    Anybody,
-    /// Somebody with a token.
-    Known(Arc<KnownToken>),
+    /// A caller without a token where one is required. It may only call the health probes.
+    Unauthenticated,
+    /// An anonymous caller on a node without authentication. It has every right.
+    Anonymous,
+    /// A caller with a valid token.
+    Authenticated(Arc<KnownToken>),
 }
 
 impl Caller {
-    /// Whether the caller has a right.
-    pub fn may(&self, right: Right) -> bool {
+    pub fn has_right(&self, right: Right) -> bool {
         match self {
-            Caller::Nobody => right == Right::Health,
-            Caller::Anybody => true,
-            Caller::Known(token) if right == Right::Events && token.stored.events.is_some() => true,
-            Caller::Known(token) => token.role.as_ref().is_some_and(|role| role.may(right)),
+            Caller::Unauthenticated => right == Right::Health,
+            Caller::Anonymous => true,
+            Caller::Authenticated(token) if right == Right::Events && token.stored.events.is_some() => true,
+            Caller::Authenticated(token) => token.role.as_ref().is_some_and(|role| role.has_right(right)),
         }
     }
 
-    /// The role, as in a sentence.
+    /// The role's name, or an empty string without a token.
     pub fn role(&self) -> &str {
         match self {
-            Caller::Nobody | Caller::Anybody => "",
-            Caller::Known(token) => &token.stored.role,
+            Caller::Unauthenticated | Caller::Anonymous => "",
+            Caller::Authenticated(token) => &token.stored.role,
         }
     }
 
     /// Whether the caller may act for a partner: true for that partner and for non-partners.
-    pub fn speaks_for(&self, partner: &str) -> bool {
-        self.partner().is_none_or(|own| **own == *partner)
+    pub fn may_act_for(&self, partner: &str) -> bool {
+        self.partner().is_none_or(|own_partner| **own_partner == *partner)
     }
 
     /// The partner that the caller is, if any.
@@ -46,24 +45,24 @@ impl Caller {
         self.token()?.role.as_ref()?.partner()
     }
 
-    /// The name, for lists.
+    /// The display name.
     pub fn name(&self) -> &str {
         match self {
-            Caller::Nobody => "nobody",
-            Caller::Anybody => "anybody",
-            Caller::Known(token) => &token.stored.name,
+            Caller::Unauthenticated => "nobody",
+            Caller::Anonymous => "anybody",
+            Caller::Authenticated(token) => &token.stored.name,
         }
     }
 
-    /// The token that was shown.
+    /// The token that the caller presented.
     pub fn token(&self) -> Option<&Arc<KnownToken>> {
         match self {
-            Caller::Nobody | Caller::Anybody => None,
-            Caller::Known(token) => Some(token),
+            Caller::Unauthenticated | Caller::Anonymous => None,
+            Caller::Authenticated(token) => Some(token),
         }
     }
 
-    /// The channels that the caller is bound to; `None`: none.
+    /// The channels that the caller is restricted to, or `None` if it is unrestricted.
     pub fn channels(&self) -> Option<&[Name]> {
         self.token()?.stored.channels.as_deref()
     }
@@ -73,14 +72,14 @@ impl Caller {
         self.token()?.stored.events.as_deref()
     }
 
-    /// Whether the caller may ask and report for a channel.
-    pub fn may_use(&self, channel: &str) -> bool {
-        self.channels().is_none_or(|own| own.iter().any(|one| is_same_name(one, channel)))
+    /// Whether the caller may request decisions and report responses for a channel.
+    pub fn may_use_channel(&self, channel: &str) -> bool {
+        self.channels().is_none_or(|channels| channels.iter().any(|allowed| is_same_name(allowed, channel)))
     }
 
-    /// Whether the caller may see a tag that is private: an admin, and the team that answers for it.
+    /// Whether the caller may see a private tag. Admins and the owning team may.
     pub fn may_see_private(&self, owner_team: Option<&Name>) -> bool {
         let own_team = self.token().and_then(|token| token.stored.team.as_ref());
-        self.may(Right::SeePrivate) || owner_team.is_some() && owner_team == own_team
+        self.has_right(Right::SeePrivate) || owner_team.is_some() && owner_team == own_team
     }
 }

@@ -1,4 +1,4 @@
-//! The pseudonyms by which the audit and the recent events name customers: 128 bits of an HMAC under a key of the store.
+//! Customer pseudonyms for the audit log and the recent events: 128 bits of an HMAC under a per-store key.
 
 use node_runtime::store::secret_key::SecretKey;
 use playbook::base::customer_id::CustomerId;
@@ -6,13 +6,13 @@ use ring::hmac;
 use std::sync::Arc;
 use storage::{Store, StoreError};
 
-/// Gives the key of a store's pseudonyms.
+/// Loads and caches a store's pseudonym key.
 pub struct Pseudonyms {
     store: Arc<dyn Store>,
     key: SecretKey,
 }
 
-/// Makes pseudonyms.
+/// The HMAC key from which pseudonyms are derived.
 pub struct PseudonymKey(hmac::Key);
 
 impl Pseudonyms {
@@ -20,7 +20,7 @@ impl Pseudonyms {
         Pseudonyms { store, key: SecretKey::new("pseudonyms/key") }
     }
 
-    /// The key. Only the first call asks the store.
+    /// Returns the key. Only the first call reads the store.
     pub async fn key(&self) -> Result<PseudonymKey, StoreError> {
         Ok(PseudonymKey(hmac::Key::new(hmac::HMAC_SHA256, self.key.get(&*self.store).await?)))
     }
@@ -28,17 +28,17 @@ impl Pseudonyms {
 
 impl PseudonymKey {
     /// The pseudonym of a customer's id.
-    pub fn of(&self, id: &str) -> String {
+    pub fn pseudonym(&self, id: &str) -> String {
         hex::encode(&hmac::sign(&self.0, id.as_bytes()).as_ref()[..16])
     }
 
-    /// What replaces an unkeyed pseudonym of release 0.1, whose id is not known. No id has a line break.
+    /// Rekeys an unkeyed pseudonym of release 0.1, whose id is unknown. The prefix prevents collisions, since no id contains a line break.
     pub(crate) fn rekeyed(&self, old: &str) -> String {
-        self.of(&format!("\n{old}"))
+        self.pseudonym(&format!("\n{old}"))
     }
 
     /// Both pseudonyms under which the audit may have entries of a customer.
-    pub(crate) fn all_of(&self, id: &CustomerId) -> [String; 2] {
-        [self.of(id.as_str()), self.rekeyed(&id.pseudonym())]
+    pub(crate) fn all_pseudonyms(&self, id: &CustomerId) -> [String; 2] {
+        [self.pseudonym(id.as_str()), self.rekeyed(&id.pseudonym())]
     }
 }

@@ -1,12 +1,12 @@
 //! The table of rights: what each role may do.
 //!
-//! A route names the right that it needs, and this is the only place that says who has it. Leaves out who has which role.
+//! Each route declares the right that it needs. This is the only place that maps rights to roles; callers get their roles from tokens.
 
 use compiler::text::suggestion_suffix;
 use playbook::Name;
 use std::fmt;
 
-/// Every kind of role, as it is written. A partner's has its name behind it: `partner:acme`.
+/// The names of all roles. A partner's role is followed by the partner's name: `partner:acme`.
 pub const ROLES: [&str; 12] = [
     WEB,
     "ingest",
@@ -22,40 +22,40 @@ pub const ROLES: [&str; 12] = [
     "admin",
 ];
 
-/// The role of keys that stand in web pages, where everybody can read them.
+/// The role of keys that are embedded in web pages, and are therefore public.
 pub const WEB: &str = "web";
 /// The roles whose tokens are secret.
-const OF_SECRETS: &[&str] = ROLES.split_at(1).1;
+const SECRET_ROLES: &[&str] = ROLES.split_at(1).1;
 
-/// Those of programs. What all others do is the work of people.
-const OF_PROGRAMS: &[&str] = &[WEB, "ingest", "channel", "gateway", "billing"];
+/// The roles for programs. All others are for people.
+const SERVICE_ROLES: &[&str] = &[WEB, "ingest", "channel", "gateway", "billing"];
 
 macro_rules! table_of_rights {
-    ($($(#[doc = $does:literal])+ $right:ident: $word:literal, $roles:expr;)+) => {
-        /// What a call needs.
+    ($($(#[doc = $description:literal])+ $right:ident: $name:literal, $roles:expr;)+) => {
+        /// A permission that a call requires.
         #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
         pub enum Right {
-            $($(#[doc = $does])+ $right,)+
+            $($(#[doc = $description])+ $right,)+
         }
 
         impl Right {
-            /// All that there are.
+            /// Every right.
             pub const ALL: &[Right] = &[$(Right::$right),+];
 
             const fn row(self) -> RightRow {
                 match self {
-                    $(Right::$right => RightRow { word: $word, does: concat!($($does),+), roles: $roles },)+
+                    $(Right::$right => RightRow { name: $name, description: concat!($($description),+), roles: $roles },)+
                 }
             }
         }
     };
 }
 
-/// What the table says of a right.
+/// One row of the table of rights.
 struct RightRow {
-    word: &'static str,
-    does: &'static str,
-    /// Who has it. `admin` has every right, and is not listed.
+    name: &'static str,
+    description: &'static str,
+    /// The roles that have the right. `admin` has every right, and is not listed.
     roles: &'static [&'static str],
 }
 
@@ -63,7 +63,7 @@ table_of_rights! {
     /// Call the liveness and readiness probes, which need no token.
     Health: "health", &ROLES;
     /// Read non-personal information, such as the OpenAPI document.
-    Describe: "describe", OF_SECRETS;
+    Describe: "describe", SECRET_ROLES;
     /// Send the calls of Segment's SDKs; `web` only what the playbook opens to it.
     Collect: "collect", &[WEB, "ingest"];
     /// Send events; a `channel` token too, of the types that it was created with.
@@ -137,29 +137,27 @@ table_of_rights! {
 }
 
 impl Right {
-    /// Its name.
-    pub fn word(self) -> &'static str {
-        self.row().word
+    pub fn as_str(self) -> &'static str {
+        self.row().name
     }
 
-    /// What it lets somebody do.
-    pub fn does(self) -> &'static str {
-        self.row().does.trim().trim_end_matches('.')
+    /// Describes what the right permits, without a final full stop.
+    pub fn description(self) -> &'static str {
+        self.row().description.trim().trim_end_matches('.')
     }
 
-    /// Who has it, as in a sentence.
-    pub fn holders(self) -> String {
+    /// The roles that have the right, as a comma-separated list.
+    pub fn allowed_roles(self) -> String {
         let others = self.row().roles.iter().filter(|role| **role != "admin");
         others.chain(&["admin"]).copied().collect::<Vec<_>>().join(", ")
     }
 
     /// Whether programs exercise this right unattended. Any other right counts as a user action, regardless of the caller.
-    pub fn is_of_programs(self) -> bool {
-        self.row().roles.iter().any(|role| OF_PROGRAMS.contains(role))
+    pub fn is_service_right(self) -> bool {
+        self.row().roles.iter().any(|role| SERVICE_ROLES.contains(role))
     }
 
-    /// Whether it shows persons.
-    pub fn shows_persons(self) -> bool {
+    pub fn exposes_personal_data(self) -> bool {
         matches!(
             self,
             Right::SeeCustomer
@@ -173,20 +171,20 @@ impl Right {
     }
 }
 
-/// What somebody is, and with it what they may do.
+/// A named set of rights.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Role {
     kind: &'static str,
-    /// Only a partner has one.
+    /// The partner's name, for the role `partner` only.
     partner: Option<Name>,
 }
 
 impl Role {
-    /// Reads a role: one of [`ROLES`], and behind `partner:` who that is.
+    /// Parses one of [`ROLES`], or `partner:NAME`.
     ///
     /// # Errors
-    /// There is none of this name; says which there are.
-    pub fn read(text: &str) -> Result<Role, String> {
+    /// The role is unknown. The message lists the valid roles.
+    pub fn parse(text: &str) -> Result<Role, String> {
         let (kind, partner) = match text.split_once(':') {
             Some((kind, name)) if kind == "partner" && !name.trim().is_empty() => {
                 (kind, Some(Name::from(name.trim())))
@@ -196,35 +194,33 @@ impl Role {
         match ROLES.iter().find(|role| **role == kind && (**role == "partner") == partner.is_some()) {
             Some(kind) => Ok(Role { kind, partner }),
             None => {
-                let known = ROLES.map(|role| if role == "partner" { "partner:NAME" } else { role });
-                let meant = suggestion_suffix(text, known.iter().copied());
-                Err(format!("there is no role {text}; there are {}{meant}", known.join(", ")))
+                let valid = ROLES.map(|role| if role == "partner" { "partner:NAME" } else { role });
+                let suggestion = suggestion_suffix(text, valid.iter().copied());
+                Err(format!("there is no role {text}; there are {}{suggestion}", valid.join(", ")))
             }
         }
     }
 
-    /// The one that may do everything.
+    /// The role that has every right.
     pub fn admin() -> Role {
         Role { kind: "admin", partner: None }
     }
 
-    /// Whether it may do everything.
     pub fn is_admin(&self) -> bool {
         self.kind == "admin"
     }
 
-    /// Whether people have it. What they do is kept in the audit.
-    pub fn is_of_people(&self) -> bool {
-        !OF_PROGRAMS.contains(&self.kind)
+    /// Whether the role is for people, whose actions are audited.
+    pub fn is_human(&self) -> bool {
+        !SERVICE_ROLES.contains(&self.kind)
     }
 
-    /// Which partner it is of; `None`: of none.
+    /// The partner's name, if this is a partner role.
     pub fn partner(&self) -> Option<&Name> {
         self.partner.as_ref()
     }
 
-    /// Whether it has a right.
-    pub fn may(&self, right: Right) -> bool {
+    pub fn has_right(&self, right: Right) -> bool {
         self.is_admin() || right.row().roles.contains(&self.kind)
     }
 }
@@ -243,29 +239,29 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_role_is_read_as_it_is_written() {
+    fn a_role_name_round_trips() {
         for text in ["ingest", "agent", "admin", "partner:acme"] {
-            assert_eq!(Role::read(text).expect("a role").to_string(), text);
+            assert_eq!(Role::parse(text).expect("a role").to_string(), text);
         }
-        for wrong in ["", "Admin", "partner", "partner:", "agent:ann", "root"] {
-            let error = Role::read(wrong).expect_err("no role");
+        for invalid in ["", "Admin", "partner", "partner:", "agent:ann", "root"] {
+            let error = Role::parse(invalid).expect_err("no role");
             assert!(error.contains("partner:NAME") && error.contains("operator"), "{error}");
         }
     }
 
     #[test]
-    fn an_admin_may_do_everything_and_a_partner_sees_nobody() {
-        let partner = Role::read("partner:acme").expect("a role");
+    fn an_admin_has_every_right_and_a_partner_sees_no_customers() {
+        let partner = Role::parse("partner:acme").expect("a role");
         for right in Right::ALL.iter().copied() {
-            assert!(Role::admin().may(right), "{right:?}");
-            assert!(!(partner.may(right) && right.shows_persons()), "{right:?}");
-            assert!(right.holders().contains("admin"), "{right:?}");
+            assert!(Role::admin().has_right(right), "{right:?}");
+            assert!(!(partner.has_right(right) && right.exposes_personal_data()), "{right:?}");
+            assert!(right.allowed_roles().contains("admin"), "{right:?}");
         }
     }
 
     #[test]
-    fn who_only_writes_reads_nothing_of_anybody() {
-        let ingest = Role::read("ingest").expect("a role");
-        assert!(Right::ALL.iter().all(|right| !(ingest.may(*right) && right.shows_persons())));
+    fn write_only_roles_cannot_read_customers() {
+        let ingest = Role::parse("ingest").expect("a role");
+        assert!(Right::ALL.iter().all(|right| !(ingest.has_right(*right) && right.exposes_personal_data())));
     }
 }

@@ -1,7 +1,7 @@
-//! People who sign in elsewhere: their tokens come from an OpenID provider, which says who they are and in which role.
+//! Single sign-on: an OpenID provider issues tokens that carry a user's identity and role.
 //!
-//! Such a token is a JWT that the provider has signed for us. Its keys are asked for when a token names an unknown one, and now and then,
-//! so that a key that the provider withdraws ends here as well. Programs bring a token; browsers get theirs by [`code_flow`].
+//! Such a token is a JWT signed by the provider. The provider's keys are fetched when a token names an unknown key, and periodically, so
+//! that withdrawn keys stop working. Programs present a token directly; browsers get theirs through [`code_flow`].
 
 pub mod code_flow;
 
@@ -27,26 +27,26 @@ use std::time::Duration;
 use tokio::time::Instant;
 use tracing::info;
 
-/// By how much the clocks of the provider and of this machine may differ, in seconds.
-const CLOCKS_APART_S: u64 = 60;
+/// The tolerated clock skew between the provider and this machine, in seconds.
+const CLOCK_SKEW_S: u64 = 60;
 /// Bounds of a request to the provider.
 const LIMITS: RequestLimits = RequestLimits { timeout: Duration::from_secs(5), body_bytes_max: 1 << 20 };
-/// How soon the provider is asked again because a token names an unknown key: made-up ones must not make us a nuisance.
-const ASK_AGAIN_AFTER: Duration = Duration::from_secs(10);
-/// How often the provider's keys are looked at anyway.
-const LOOK_EVERY: Duration = Duration::from_secs(300);
-/// How often tokens that are over are let go.
-const END_EVERY: Duration = Duration::from_secs(5);
-/// Tokens remembered at most, so that each is checked once.
-const REMEMBERED_MAX: usize = 10_000;
+/// The minimum interval between key fetches triggered by unknown key ids, so that forged ids can't flood the provider.
+const KEY_FETCH_INTERVAL_MIN: Duration = Duration::from_secs(10);
+/// The interval of the periodic key refresh.
+const KEY_REFRESH_INTERVAL: Duration = Duration::from_secs(300);
+/// How often expired tokens are evicted.
+const EVICTION_INTERVAL: Duration = Duration::from_secs(5);
+/// The capacity of the cache that saves verifying a token again.
+const CACHE_CAPACITY: usize = 10_000;
 
-/// The role of somebody whose token names none of ours.
+/// The role of a user whose token names no known role.
 pub(crate) const NO_ROLE: &str = "unknown";
 
-/// What a provider's token says of its owner.
+/// The claims of a JWT.
 type Claims = Map<String, Json>;
 
-/// An OpenID provider, as the options name it.
+/// A client for the configured OpenID provider.
 pub struct SignOn {
     issuer: String,
     audience: String,
@@ -58,15 +58,15 @@ pub struct SignOn {
     http: HttpClient,
     clock: Clock,
     keys: RwLock<Arc<JwkSet>>,
-    /// When the keys were last requested, and why that failed.
-    asked: tokio::sync::Mutex<Option<(Instant, Result<(), String>)>>,
+    /// The time and result of the last key fetch.
+    last_fetch: tokio::sync::Mutex<Option<(Instant, Result<(), String>)>>,
     refreshes: Mutex<code_flow::Refreshes>,
-    remembered: Mutex<HashMap<u64, Arc<KnownToken>>>,
+    cache: Mutex<HashMap<u64, Arc<KnownToken>>>,
 }
 
 impl SignOn {
-    /// The provider of the options; `None`: there is none.
-    pub fn of(options: &NodeOptions, clock: &Clock) -> Result<Option<SignOn>, NodeError> {
+    /// Returns `None` if no provider is configured.
+    pub fn from_options(options: &NodeOptions, clock: &Clock) -> Result<Option<SignOn>, NodeError> {
         let Some(issuer) = options.oidc_issuer.clone() else { return Ok(None) };
         let authorities = crate::authorities(options).map_err(NodeError::Options)?;
         Ok(Some(SignOn {
@@ -80,68 +80,71 @@ impl SignOn {
             http: HttpClient::new(&authorities, Proxies::from_env()),
             clock: Arc::clone(clock),
             keys: RwLock::new(Arc::new(JwkSet { keys: Vec::new() })),
-            asked: tokio::sync::Mutex::default(),
+            last_fetch: tokio::sync::Mutex::default(),
             refreshes: Mutex::default(),
-            remembered: Mutex::default(),
+            cache: Mutex::default(),
         }))
     }
 
-    /// Whose token this is.
-    pub async fn check(&self, token: &str) -> Result<Arc<KnownToken>, TokenError> {
+    /// Verifies a token, or finds it in the cache, and returns its identity.
+    pub async fn authenticate(&self, token: &str) -> Result<Arc<KnownToken>, TokenError> {
         let (hash, now) = (hash_of(token), (self.clock)());
-        if let Some(known) = self.recall(&hash, now) {
-            known.note_use(now);
-            return Ok(known);
+        if let Some(cached) = self.get_cached(&hash, now) {
+            cached.note_use(now);
+            return Ok(cached);
         }
-        let stored = self.describe(&self.verify(token).await?, &hash, now);
+        let stored = self.token_from_claims(&self.verify(token).await?, &hash, now);
         if !stored.is_good(now) {
             return Err(TokenError::Refused("it has expired; sign in again".to_owned()));
         }
-        let known = KnownToken::of(stored, None).ok_or(TokenError::Unknown)?;
-        known.note_use(now);
-        Ok(self.remember(known, now))
+        let verified = KnownToken::of(stored, None).ok_or(TokenError::Unknown)?;
+        verified.note_use(now);
+        Ok(self.insert_cached(verified, now))
     }
 
-    /// Whether the provider issued this token, and its time is over.
+    /// Whether the provider issued this token and it has expired.
     pub(crate) async fn needs_refresh(&self, token: &str) -> bool {
         let (hash, now) = (hash_of(token), (self.clock)());
-        let expires_at = match self.recall(&hash, now) {
-            Some(known) => known.stored.expires_at,
-            None => {
-                self.verify(token).await.ok().and_then(|claims| self.describe(&claims, &hash, now).expires_at)
-            }
+        let expires_at = match self.get_cached(&hash, now) {
+            Some(cached) => cached.stored.expires_at,
+            None => self
+                .verify(token)
+                .await
+                .ok()
+                .and_then(|claims| self.token_from_claims(&claims, &hash, now).expires_at),
         };
-        expires_at.is_some_and(|at| at <= now.plus_ms(CLOCKS_APART_S as i64 * 1_000))
+        expires_at.is_some_and(|at| at <= now.plus_ms(CLOCK_SKEW_S as i64 * 1_000))
     }
 
     /// The claims of a token that the provider has issued for this node, expired or not.
     async fn verify(&self, token: &str) -> Result<Claims, TokenError> {
-        let head = decode_header(token).map_err(|_| TokenError::Unknown)?;
-        let key = match self.key(&head) {
+        let header = decode_header(token).map_err(|_| TokenError::Unknown)?;
+        let key = match self.key(&header) {
             Some(key) => key,
             None => {
-                self.ask_for_keys(ASK_AGAIN_AFTER).await.map_err(TokenError::NotNow)?;
-                let why = || {
+                self.refresh_keys(KEY_FETCH_INTERVAL_MIN).await.map_err(TokenError::NotNow)?;
+                let unknown_key = || {
                     TokenError::Refused("it is signed with a key that the provider does not have".to_owned())
                 };
-                self.key(&head).ok_or_else(why)?
+                self.key(&header).ok_or_else(unknown_key)?
             }
         };
-        let mut rules = Validation::new(head.alg);
-        rules.leeway = CLOCKS_APART_S;
-        rules.validate_nbf = true;
-        (rules.validate_exp, rules.validate_aud) = (false, false);
-        rules.set_required_spec_claims(&["exp", "iss"]);
-        let claims = decode::<Claims>(token, &key, &rules).map_err(|error| refusal(error.kind()))?.claims;
-        self.check_parties(&claims).map(|()| claims).map_err(TokenError::Refused)
+        let mut validation = Validation::new(header.alg);
+        validation.leeway = CLOCK_SKEW_S;
+        validation.validate_nbf = true;
+        (validation.validate_exp, validation.validate_aud) = (false, false);
+        validation.set_required_spec_claims(&["exp", "iss"]);
+        let claims =
+            decode::<Claims>(token, &key, &validation).map_err(|error| token_error(error.kind()))?.claims;
+        self.check_issuer_and_audience(&claims).map(|()| claims).map_err(TokenError::Refused)
     }
 
-    fn check_parties(&self, claims: &Claims) -> Result<(), String> {
+    fn check_issuer_and_audience(&self, claims: &Claims) -> Result<(), String> {
         let text = |name: &str| claims.get(name).and_then(Json::as_str).unwrap_or_default();
         if text("iss") != self.issuer {
             return Err(format!("its issuer is {}, and oidc_issuer is {}", text("iss"), self.issuer));
         }
-        let audiences = words(claims, "aud");
+        let audiences = claim_values(claims, "aud");
         let is_for_us =
             audiences.iter().any(|audience| [&self.audience, &self.client_id].contains(&audience));
         // Keycloak's access tokens, of type `Bearer`, name their client as `azp` and leave it out of `aud`.
@@ -155,47 +158,47 @@ impl SignOn {
         }
     }
 
-    /// Keeps the provider's keys fresh, and ends tokens that have expired.
+    /// Starts the jobs that refresh the provider's keys and evict expired tokens.
     pub(crate) fn start_jobs(core: &Arc<Core>) {
-        core.on_every_node(Job::periodic("sign_on_keys", LOOK_EVERY), async |core, _| {
+        core.on_every_node(Job::periodic("sign_on_keys", KEY_REFRESH_INTERVAL), async |core, _| {
             let Some(sign_on) = &core.sign_on else { return Ok(()) };
-            let asked = sign_on.ask_for_keys(LOOK_EVERY / 2).await;
-            Ok(asked.map_err(|why| format!("{} did not return its keys: {why}", sign_on.issuer))?)
+            let result = sign_on.refresh_keys(KEY_REFRESH_INTERVAL / 2).await;
+            Ok(result.map_err(|error| format!("{} did not return its keys: {error}", sign_on.issuer))?)
         });
-        let expiry = Job::periodic("sign_on_expiry", END_EVERY).stops(StopPhase::AfterRequests);
+        let expiry = Job::periodic("sign_on_expiry", EVICTION_INTERVAL).stops(StopPhase::AfterRequests);
         core.on_every_node(expiry, async |core, _| {
             if let Some(sign_on) = &core.sign_on {
                 let now = (core.clock)();
-                sign_on.forget(|token| !token.stored.is_good(now));
+                sign_on.evict(|token| !token.stored.is_good(now));
             }
             Ok(())
         });
     }
 
-    fn key(&self, head: &Header) -> Option<DecodingKey> {
+    fn key(&self, header: &Header) -> Option<DecodingKey> {
         let keys = Arc::clone(&self.keys.read());
-        let mut fitting = keys.keys.iter().filter(|key| {
-            // A shared secret is no signature.
+        let mut matching = keys.keys.iter().filter(|key| {
+            // Symmetric keys are not accepted for signatures.
             !matches!(key.algorithm, AlgorithmParameters::OctetKey(_))
-                && (head.kid.is_none() || key.common.key_id == head.kid)
+                && (header.kid.is_none() || key.common.key_id == header.kid)
         });
-        fitting.next().and_then(|key| DecodingKey::from_jwk(key).ok())
+        matching.next().and_then(|key| DecodingKey::from_jwk(key).ok())
     }
 
-    /// Asks the provider, unless that was done a moment ago: then the result is that of the last time.
-    async fn ask_for_keys(&self, not_within: Duration) -> Result<(), String> {
-        let mut asked = self.asked.lock().await;
-        if let Some((_, result)) = asked.as_ref().filter(|(at, _)| at.elapsed() < not_within) {
+    /// Fetches the provider's keys. Within `min_interval` of the last fetch, returns that result instead.
+    async fn refresh_keys(&self, min_interval: Duration) -> Result<(), String> {
+        let mut last_fetch = self.last_fetch.lock().await;
+        if let Some((_, result)) = last_fetch.as_ref().filter(|(at, _)| at.elapsed() < min_interval) {
             return result.clone();
         }
         let fetched = self.fetch_keys().await;
-        *asked = Some((Instant::now(), fetched.as_ref().map(drop).map_err(String::clone)));
+        *last_fetch = Some((Instant::now(), fetched.as_ref().map(drop).map_err(String::clone)));
         let keys = fetched?;
-        let before = std::mem::replace(&mut *self.keys.write(), Arc::new(keys.clone()));
-        if *before != keys {
+        let previous = std::mem::replace(&mut *self.keys.write(), Arc::new(keys.clone()));
+        if *previous != keys {
             info!(issuer = self.issuer, keys = keys.keys.len(), "the single sign-on provider has new keys");
-            // Who signed them may be gone: they are checked again.
-            self.forget(|_| true);
+            // A signing key may have been withdrawn, so all cached tokens have to be verified again.
+            self.evict(|_| true);
         }
         Ok(())
     }
@@ -203,9 +206,9 @@ impl SignOn {
     /// The provider's current signing keys.
     async fn fetch_keys(&self) -> Result<JwkSet, String> {
         let mut keys = self.get_json(endpoint(&self.discover().await?, "jwks_uri")?).await?;
-        // One key of an unknown type must not cost the others.
-        if let Some(Json::Array(all)) = keys.get_mut("keys") {
-            all.retain(|key| serde_json::from_value::<jsonwebtoken::jwk::Jwk>(key.clone()).is_ok());
+        // Skip keys of unknown types, so that they don't invalidate the whole set.
+        if let Some(Json::Array(jwks)) = keys.get_mut("keys") {
+            jwks.retain(|key| serde_json::from_value::<jsonwebtoken::jwk::Jwk>(key.clone()).is_ok());
         }
         serde_json::from_value(keys).map_err(|error| format!("its keys can't be read: {error}"))
     }
@@ -227,62 +230,59 @@ impl SignOn {
         read_json(url, &response.map_err(|error| format!("{url}: {error}"))?)
     }
 
-    fn recall(&self, hash: &SecretHash, now: Timestamp) -> Option<Arc<KnownToken>> {
-        let remembered = self.remembered.lock();
-        remembered
-            .get(&key_of(hash))
-            .filter(|token| token.has_hash(hash) && token.stored.is_good(now))
-            .cloned()
+    fn get_cached(&self, hash: &SecretHash, now: Timestamp) -> Option<Arc<KnownToken>> {
+        let cache = self.cache.lock();
+        cache.get(&key_of(hash)).filter(|token| token.has_hash(hash) && token.stored.is_good(now)).cloned()
     }
 
-    fn remember(&self, known: KnownToken, now: Timestamp) -> Arc<KnownToken> {
-        let known = Arc::new(known);
-        let mut remembered = self.remembered.lock();
-        if remembered.len() >= REMEMBERED_MAX {
-            remembered.retain(|_, token| token.stored.is_good(now));
+    fn insert_cached(&self, verified: KnownToken, now: Timestamp) -> Arc<KnownToken> {
+        let verified = Arc::new(verified);
+        let mut cache = self.cache.lock();
+        if cache.len() >= CACHE_CAPACITY {
+            cache.retain(|_, token| token.stored.is_good(now));
         }
-        if remembered.len() < REMEMBERED_MAX {
-            remembered.insert(known.key(), Arc::clone(&known));
+        if cache.len() < CACHE_CAPACITY {
+            cache.insert(verified.key(), Arc::clone(&verified));
         }
-        known
+        verified
     }
 
-    /// Ends tokens: what is under way by them is broken off.
-    fn forget(&self, is_over: impl Fn(&KnownToken) -> bool) {
-        let mut remembered = self.remembered.lock();
-        remembered.retain(|_, token| {
-            let is_over = is_over(token);
-            if is_over {
+    /// Evicts matching tokens and aborts their in-flight requests.
+    fn evict(&self, should_evict: impl Fn(&KnownToken) -> bool) {
+        let mut cache = self.cache.lock();
+        cache.retain(|_, token| {
+            let should_evict = should_evict(token);
+            if should_evict {
                 token.end();
             }
-            !is_over
+            !should_evict
         });
     }
 
-    /// The person as a token of ours. Of several roles the one counts that stands last in the list of roles.
-    fn describe(&self, claims: &Claims, hash: &SecretHash, now: Timestamp) -> StoredToken {
+    /// Converts claims to a token record. Of several roles, the last in `ROLES` wins.
+    fn token_from_claims(&self, claims: &Claims, hash: &SecretHash, now: Timestamp) -> StoredToken {
         let text = |name: &str| claims.get(name).and_then(Json::as_str).filter(|text| !text.is_empty());
         let subject = text("sub").unwrap_or("somebody");
         let name = ["preferred_username", "email", "name", "client_id"].into_iter().find_map(text);
-        let roles = words(claims, &self.role_claim);
-        let place = |role: &String| {
-            Role::read(role).ok()?;
-            ROLES.iter().position(|known| role.split(':').next() == Some(*known))
+        let roles = claim_values(claims, &self.role_claim);
+        let rank = |role: &String| {
+            Role::parse(role).ok()?;
+            ROLES.iter().position(|role_name| role.split(':').next() == Some(*role_name))
         };
-        let role = roles.iter().filter(|role| place(role).is_some()).max_by_key(|role| place(role));
-        let ends = claims.get("exp").and_then(Json::as_i64).unwrap_or_default();
-        let ends = ends.saturating_add(CLOCKS_APART_S as i64).saturating_mul(1_000);
+        let role = roles.iter().filter(|role| rank(role).is_some()).max_by_key(|role| rank(role));
+        let expires_s = claims.get("exp").and_then(Json::as_i64).unwrap_or_default();
+        let expires_ms = expires_s.saturating_add(CLOCK_SKEW_S as i64).saturating_mul(1_000);
         StoredToken {
             id: format!("sign-on {subject}"),
             name: name.unwrap_or(subject).into(),
             role: role.cloned().unwrap_or_else(|| NO_ROLE.to_owned()),
             hash: write_hash(hash),
             channels: None,
-            team: words(claims, &self.team_claim).first().map(|team| Name::from(team.as_str())),
+            team: claim_values(claims, &self.team_claim).first().map(|team| Name::from(team.as_str())),
             rate: None,
             created_at: now,
             created_by: self.issuer.as_str().into(),
-            expires_at: Some(Timestamp::from_ms(ends)),
+            expires_at: Some(Timestamp::from_ms(expires_ms)),
             revoked_at: None,
             site_secret: None,
             events: None,
@@ -291,8 +291,8 @@ impl SignOn {
     }
 }
 
-fn refusal(why: &ErrorKind) -> TokenError {
-    TokenError::Refused(match why {
+fn token_error(kind: &ErrorKind) -> TokenError {
+    TokenError::Refused(match kind {
         ErrorKind::ImmatureSignature => "it is not valid yet: compare the clocks of both machines".to_owned(),
         ErrorKind::MissingRequiredClaim(claim) => format!("it has no claim {claim}"),
         _ => "its signature is invalid".to_owned(),
@@ -314,16 +314,16 @@ fn read_json(url: &str, response: &HttpResponse) -> Result<Json, String> {
     }
 }
 
-/// What a claim says, a text or a list of them. It is found by its whole name, or by a path such as `realm_access.roles`.
-fn words(claims: &Claims, name: &str) -> Vec<String> {
+/// The values of a string or list claim, found by its full name or by a path such as `realm_access.roles`.
+fn claim_values(claims: &Claims, name: &str) -> Vec<String> {
     let by_path = || {
-        let mut steps = name.split('.');
-        let first = claims.get(steps.next()?)?;
-        steps.try_fold(first, |value, step| value.get(step))
+        let mut segments = name.split('.');
+        let first = claims.get(segments.next()?)?;
+        segments.try_fold(first, |value, segment| value.get(segment))
     };
     match claims.get(name).or_else(by_path) {
         Some(Json::String(text)) => vec![text.clone()],
-        Some(Json::Array(all)) => all.iter().filter_map(Json::as_str).map(str::to_owned).collect(),
+        Some(Json::Array(values)) => values.iter().filter_map(Json::as_str).map(str::to_owned).collect(),
         _ => Vec::new(),
     }
 }
@@ -340,7 +340,8 @@ mod tests {
         }) else {
             panic!("an object")
         };
-        let check = |name: &str, expected: &[&str]| assert_eq!(words(&claims, name), expected, "{name}");
+        let check =
+            |name: &str, expected: &[&str]| assert_eq!(claim_values(&claims, name), expected, "{name}");
         check("role", &["agent"]);
         check("https://telco.example/role", &["marketer", "publisher"]);
         check("realm_access.roles", &["operator"]);

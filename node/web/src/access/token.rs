@@ -102,7 +102,12 @@ impl KnownToken {
             Arc::new(TokenLife { limiter, is_over: AtomicBool::new(false), used_at_ms: AtomicI64::new(0) })
         };
         let life = before.map_or_else(fresh, |known| Arc::clone(&known.life));
-        Some(KnownToken { role: Role::read(&stored.role).ok(), hash: read_hash(&stored.hash)?, stored, life })
+        Some(KnownToken {
+            role: Role::parse(&stored.role).ok(),
+            hash: read_hash(&stored.hash)?,
+            stored,
+            life,
+        })
     }
 
     /// Its place in a table of tokens.

@@ -114,12 +114,12 @@ impl TokenRegistry {
             Some(list) => list.is_closed,
             None => store.playbooks().await?.is_empty(),
         };
-        Ok(AuthMode::of(mode, is_closed, false) != AuthMode::Open)
+        Ok(AuthMode::new(mode, is_closed, false) != AuthMode::Open)
     }
 
     /// Who may come without a token.
     pub fn auth_mode(&self) -> AuthMode {
-        AuthMode::of(self.mode, self.known().list.is_closed, self.is_loopback)
+        AuthMode::new(self.mode, self.known().list.is_closed, self.is_loopback)
     }
 
     /// A warning for operators about the auth mode, if any.
@@ -451,11 +451,11 @@ mod tests {
             (open(&old, AccessMode::Auto, false).await, open(&old, AccessMode::Auto, false).await);
         one.close().await.expect("closed");
         other.look().await.expect("read");
-        assert_eq!((one.auth_mode(), other.auth_mode()), (AuthMode::Closed, AuthMode::Closed));
+        assert_eq!((one.auth_mode(), other.auth_mode()), (AuthMode::Required, AuthMode::Required));
 
         let new: Arc<dyn Store> = Arc::new(Memory::default());
-        assert_eq!(open(&new, AccessMode::Auto, true).await.auth_mode(), AuthMode::Machine);
-        assert_eq!(open(&new, AccessMode::Auto, false).await.auth_mode(), AuthMode::Closed);
+        assert_eq!(open(&new, AccessMode::Auto, true).await.auth_mode(), AuthMode::Loopback);
+        assert_eq!(open(&new, AccessMode::Auto, false).await.auth_mode(), AuthMode::Required);
     }
 
     #[tokio::test]

@@ -33,7 +33,7 @@ pub async fn create(
 ) -> ApiResult<MadeTokenAnswer> {
     let body = body.read(&core).await?;
     let mut wish = body.into_wish((core.clock)())?;
-    if let Err(detail) = Role::read(&wish.role) {
+    if let Err(detail) = Role::parse(&wish.role) {
         return Err(Problem::invalid("unknown_role", detail));
     }
     if let (Some(channels), Some(active)) = (&mut wish.channels, core.node.playbook()) {

@@ -34,7 +34,8 @@ pub async fn list(core: web::Data<Core>, query: web::Query<AuditQuery>) -> ApiRe
     let between = (from.map(|at| at.0), to.map(|at| at.0));
     let operations = (changes == Some(true))
         .then(|| core.routes.iter().filter(|route| is_change(route)).map(|route| route.operation).collect());
-    let wish = AuditFilter { between, who, customer, operations, before: cursor, entries_max };
+    let wish =
+        AuditFilter { time_range: between, actor: who, customer, operations, before: cursor, entries_max };
     Ok(reply::json(&core.audit.read(wish, (core.clock)()).await?))
 }
 

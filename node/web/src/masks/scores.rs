@@ -57,7 +57,7 @@ impl TagMask {
 
     /// Channels need the real scores, and can't read the playbook.
     fn masks_scores(&self) -> bool {
-        !self.caller.may(Right::SeePrivate) && self.caller.may(Right::SeePlaybooks)
+        !self.caller.has_right(Right::SeePrivate) && self.caller.has_right(Right::SeePlaybooks)
     }
 
     fn item(&self, item: &mut ItemAnswer, channel: &str, playbook: &Playbook) {

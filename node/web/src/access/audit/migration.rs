@@ -9,17 +9,17 @@ use storage::StoreError;
 
 /// The record with the names of all nodes that wrote entries, one a line. It is deleted last.
 const NODES: &str = "audit nodes";
-/// The record with the first day that was still kept.
-const KEPT_SINCE: &str = "audit kept since";
+/// The record with the oldest retained day.
+const RETAINED_SINCE: &str = "audit kept since";
 
 impl AuditLog {
-    /// Does so, unless it is done. Safe to repeat and to interrupt.
+    /// Migrates any remaining entries. Safe to repeat and to interrupt.
     pub async fn migrate(&self, now: Timestamp) -> Result<(), StoreError> {
         let record = |key: &str| Document::with_format(&*self.rows.store, key, Format::TEXT);
         let Some(nodes) = record(NODES).get().await? else { return Ok(()) };
         let (key, today) = (self.pseudonyms.key().await?, now.ms() / DAY_MS);
-        let kept_since = record(KEPT_SINCE).get().await?.and_then(|day| day.parse::<i64>().ok());
-        let first = kept_since.unwrap_or(today - self.rows.kept_ms / DAY_MS) - 1;
+        let retained_since = record(RETAINED_SINCE).get().await?.and_then(|day| day.parse::<i64>().ok());
+        let first = retained_since.unwrap_or(today - self.rows.retention_ms / DAY_MS) - 1;
         for (day, node) in
             (first..=today + 1).rev().flat_map(|day| nodes.lines().map(move |node| (day, node)))
         {
@@ -37,12 +37,12 @@ impl AuditLog {
                 self.rows.write(&entries, now.ms()).await?;
                 pages += 1;
             }
-            // From the last, so that an interrupted run finds the rest.
+            // Delete in reverse order, so that a rerun after an interruption finds the remaining pages.
             for number in (0..pages).rev() {
                 record(&name(number)).delete().await?;
             }
         }
-        record(KEPT_SINCE).delete().await?;
+        record(RETAINED_SINCE).delete().await?;
         record(NODES).delete().await
     }
 }

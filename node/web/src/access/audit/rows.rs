@@ -1,7 +1,7 @@
-//! Where entries are stored: plain rows that expire.
+//! Stores audit entries as plain rows that expire.
 //!
-//! An entry is a row in the partition of its five minutes (its *slot*), and another in that of its customer's pseudonym. An index lists
-//! the slots that have entries, so a quiet year is read in a moment.
+//! An entry is a row in the partition of its five-minute *slot*, and another in that of its customer's pseudonym. An index lists the
+//! non-empty slots, so that long quiet periods are skipped quickly.
 
 use super::AuditFilter;
 use futures_util::future::try_join_all;
@@ -12,21 +12,20 @@ use playbook::base::timestamp::{DAY_MS, MINUTE_MS};
 use std::sync::Arc;
 use storage::{Row, RowRange, Store, StoreError};
 
-/// A slot has 100,000 rows at 330 entries a second. Part of the stored format, like the next.
+/// A slot has 100,000 rows at 330 entries a second. Part of the stored format, as is `INDEX_MS`.
 const SLOT_MS: i64 = 5 * MINUTE_MS;
 /// The time that a partition of the index covers: 52,000 slots.
 const INDEX_MS: i64 = 180 * DAY_MS;
 /// Digits of the milliseconds with which an id begins: enough until the year 2286.
 const TIME_DIGITS: usize = 13;
-/// Rows of a partition that are read at once when some may not be wanted.
-const ROWS_AT_ONCE: usize = 500;
+/// The page size for reading a partition when the filter may skip rows.
+const FILTERED_PAGE_ROWS: usize = 500;
 
 /// The rows of all nodes.
 #[derive(Clone)]
 pub(super) struct AuditRows {
     pub store: Arc<dyn Store>,
-    /// How long an entry is kept.
-    pub kept_ms: i64,
+    pub retention_ms: i64,
 }
 
 impl AuditRows {
@@ -38,17 +37,19 @@ impl AuditRows {
             key,
             version: 1,
             value,
-            expires_at_ms: Some(ms + self.kept_ms),
+            expires_at_ms: Some(ms + self.retention_ms),
         };
         for entry in entries {
-            let ms = time_of(&entry.id).unwrap_or(entry.at.0.ms());
+            let ms = parse_time_prefix(&entry.id).unwrap_or(entry.at.0.ms());
             let value = serde_json::to_vec(entry).map_err(|error| StoreError::Corrupt(error.to_string()))?;
             let slot = ms - ms % SLOT_MS;
-            for partition in entry.customer.as_deref().map(of_customer).into_iter().chain([of_slot(slot)]) {
+            for partition in
+                entry.customer.as_deref().map(customer_partition).into_iter().chain([slot_partition(slot)])
+            {
                 rows.push(row(partition, entry.id.clone(), value.clone(), ms));
             }
             if slots.insert(slot) {
-                rows.push(row(of_index(slot), place_of(slot), vec![1], slot + SLOT_MS));
+                rows.push(row(index_partition(slot), time_prefix(slot), vec![1], slot + SLOT_MS));
             }
         }
         self.store.write_rows(rows, now_ms).await
@@ -61,13 +62,15 @@ impl AuditRows {
         count: usize,
         now_ms: i64,
     ) -> Result<Vec<i64>, StoreError> {
-        let (from, to) = (place_of(start_ms - start_ms % SLOT_MS), place_of(end_ms));
+        let (from, to) = (time_prefix(start_ms - start_ms % SLOT_MS), time_prefix(end_ms));
         let mut slots = Vec::new();
-        for part in (start_ms / INDEX_MS..=end_ms / INDEX_MS).rev() {
-            let (partition, limit) = (of_index(part * INDEX_MS), count - slots.len());
+        for partition_ix in (start_ms / INDEX_MS..=end_ms / INDEX_MS).rev() {
+            let (partition, limit) = (index_partition(partition_ix * INDEX_MS), count - slots.len());
             let range =
                 RowRange { partition: &partition, from: &from, to: Some(&to), descending: true, limit };
-            slots.extend(self.store.rows(range, now_ms).await?.iter().filter_map(|row| time_of(&row.key)));
+            slots.extend(
+                self.store.rows(range, now_ms).await?.iter().filter_map(|row| parse_time_prefix(&row.key)),
+            );
             if slots.len() == count {
                 break;
             }
@@ -75,7 +78,7 @@ impl AuditRows {
         Ok(slots)
     }
 
-    /// Of each partition, the newest `count` entries that the filter wants.
+    /// The newest `count` matching entries of each partition.
     pub async fn newest(
         &self,
         partitions: &[String],
@@ -83,55 +86,56 @@ impl AuditRows {
         count: usize,
         now_ms: i64,
     ) -> Result<Vec<AuditEntry>, StoreError> {
-        let reads = partitions.iter().map(|partition| self.newest_of(partition, filter, count, now_ms));
+        let reads =
+            partitions.iter().map(|partition| self.newest_in_partition(partition, filter, count, now_ms));
         Ok(try_join_all(reads).await?.concat())
     }
 
-    async fn newest_of(
+    async fn newest_in_partition(
         &self,
         partition: &str,
         filter: &AuditFilter,
         count: usize,
         now_ms: i64,
     ) -> Result<Vec<AuditEntry>, StoreError> {
-        let (from, mut to) = filter.ids();
-        let skips_rows = filter.who.is_some() || filter.operations.is_some();
-        let (mut found, limit) = (Vec::new(), if skips_rows { ROWS_AT_ONCE } else { count });
-        while found.len() < count {
+        let (from, mut to) = filter.id_range();
+        let skips_rows = filter.actor.is_some() || filter.operations.is_some();
+        let (mut entries, limit) = (Vec::new(), if skips_rows { FILTERED_PAGE_ROWS } else { count });
+        while entries.len() < count {
             let range = RowRange { partition, from: &from, to: to.as_deref(), descending: true, limit };
             let mut rows = self.store.rows(range, now_ms).await?;
             for row in &rows {
                 let entry = serde_json::from_slice::<AuditEntry>(&row.value)
                     .map_err(|error| unreadable(&row.key, &error.to_string()));
-                found.extend(partial::skip_unreadable(entry)?.filter(|entry| filter.accepts(entry)));
+                entries.extend(partial::skip_unreadable(entry)?.filter(|entry| filter.accepts(entry)));
             }
             if rows.len() < limit {
                 break;
             }
             to = rows.pop().map(|row| row.key);
         }
-        Ok(found)
+        Ok(entries)
     }
 }
 
-pub(super) fn of_slot(slot_ms: i64) -> String {
+pub(super) fn slot_partition(slot_ms: i64) -> String {
     format!("audit/slot/{slot_ms}")
 }
 
-pub(super) fn of_customer(pseudonym: &str) -> String {
+pub(super) fn customer_partition(pseudonym: &str) -> String {
     format!("audit/customer/{pseudonym}")
 }
 
-fn of_index(ms: i64) -> String {
+fn index_partition(ms: i64) -> String {
     format!("audit/index/{}", ms / INDEX_MS)
 }
 
-/// The text that sorts before the ids of all entries of this moment.
-pub(super) fn place_of(ms: i64) -> String {
+/// The id prefix for a timestamp, which sorts before all ids with that timestamp.
+pub(super) fn time_prefix(ms: i64) -> String {
     format!("{:0TIME_DIGITS$}", ms.max(0))
 }
 
-/// The moment with which an id or a cursor begins.
-pub(super) fn time_of(place: &str) -> Option<i64> {
-    place.get(..TIME_DIGITS)?.parse().ok()
+/// Parses the timestamp prefix of an id or cursor.
+pub(super) fn parse_time_prefix(id: &str) -> Option<i64> {
+    id.get(..TIME_DIGITS)?.parse().ok()
 }

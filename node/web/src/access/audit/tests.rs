@@ -75,23 +75,23 @@ async fn entries_of_all_nodes_are_one_list_without_gap_or_repeat() {
     for number in 0..300 {
         let at = begin.plus_ms(i64::try_from(number).expect("small") * 600_000);
         let (log, who) = if number % 3 == 0 { (&first, "ann") } else { (&second, "bob") };
-        log.keep(entry(who, at, number)).await;
+        log.record(entry(who, at, number)).await;
     }
     let wish = AuditFilter { entries_max: 7, ..AuditFilter::default() };
     assert_eq!(read_all(&first, &wish, now.plus_ms(DAY_MS)).await, numbers(0..300));
-    let of_ann = AuditFilter { who: Some("ann".to_owned()), ..wish.clone() };
+    let of_ann = AuditFilter { actor: Some("ann".to_owned()), ..wish.clone() };
     assert_eq!(read_all(&second, &of_ann, now.plus_ms(DAY_MS)).await, numbers((0..300).step_by(3)));
     let of_customer = AuditFilter { customer: Some(vec![id("c1")]), ..wish.clone() };
     assert_eq!(read_all(&second, &of_customer, now.plus_ms(DAY_MS)).await, numbers((1..300).step_by(2)));
     let some_hours = (Some(begin.plus_ms(600_000 * 10)), Some(begin.plus_ms(600_000 * 20)));
-    let of_hours = AuditFilter { between: some_hours, ..wish.clone() };
+    let of_hours = AuditFilter { time_range: some_hours, ..wish.clone() };
     assert_eq!(read_all(&first, &of_hours, now.plus_ms(DAY_MS)).await, numbers(10..20));
 
     // A node that starts again goes on behind what it wrote.
     drop(first);
     let (again, mut writer) = AuditLog::new(&store, "n1", 30);
     tokio::spawn(async move { writer.run().await });
-    again.keep(entry("ann", begin.plus_ms(600_000 * 300), 300)).await;
+    again.record(entry("ann", begin.plus_ms(600_000 * 300), 300)).await;
     assert_eq!(read_all(&again, &wish, now.plus_ms(DAY_MS)).await, numbers(0..301));
     drop(second);
     for writer in writers {
@@ -105,7 +105,7 @@ async fn an_entry_is_kept_once_whatever_the_store_answers() {
     let (log, mut writer) = AuditLog::new(&(Arc::clone(&store) as Arc<dyn Store>), "n1", 30);
     tokio::spawn(async move { writer.run().await });
     let now = time(NOON);
-    log.keep(entry("ann", now, 0)).await;
+    log.record(entry("ann", now, 0)).await;
     let faults = [
         Fault::ApplyThenUnknown,
         Fault::SkipThenUnknown,
@@ -114,10 +114,10 @@ async fn an_entry_is_kept_once_whatever_the_store_answers() {
     ];
     for (number, fault) in (1..).zip(faults) {
         store.queue(Operation::WriteRows, fault);
-        log.keep(entry("ann", now, number)).await;
+        log.record(entry("ann", now, number)).await;
     }
     // The last ones may still wait for their next try.
-    log.keep(entry("ann", now, 5)).await;
+    log.record(entry("ann", now, 5)).await;
     tokio::time::sleep(Duration::from_secs(5)).await;
     let wish = AuditFilter { entries_max: 100, ..AuditFilter::default() };
     assert_eq!(read_all(&log, &wish, now).await, numbers(0..6));
@@ -132,7 +132,7 @@ async fn a_stop_waits_for_entries_whose_callers_have_their_answer_and_not_for_ev
     let (now, patience) = (time(NOON), Duration::from_secs(5));
     faulty.decide_by(|_| Fault::Busy);
     for number in 0..2 {
-        log.keep(entry("ann", now, number)).await;
+        log.record(entry("ann", now, number)).await;
     }
     log.flush(patience).await;
     faulty.heal();
@@ -149,7 +149,7 @@ async fn entries_expire_and_a_shorter_retention_hides_them_at_once() {
     tokio::spawn(async move { writer.run().await });
     let first = time(NOON);
     for day in 0..5 {
-        log.keep(entry("ann", first.plus_ms(DAY_MS * i64::try_from(day).expect("small")), day)).await;
+        log.record(entry("ann", first.plus_ms(DAY_MS * i64::try_from(day).expect("small")), day)).await;
     }
     let now = first.plus_ms(12 * DAY_MS - 1);
     for (days, expected) in [(30, 2..5), (10, 2..5), (9, 3..5)] {
@@ -180,7 +180,7 @@ async fn old_entries_are_migrated_and_no_pseudonym_can_be_computed_without_the_k
         store.compare_and_set("audit kept since", None, &day.to_string()).await.unwrap();
         let (log, mut writer) = AuditLog::new(&store, "n1", 30);
         tokio::spawn(async move { writer.run().await });
-        log.keep(entry("ann", now, 2)).await;
+        log.record(entry("ann", now, 2)).await;
         faulty.queue(Operation::WriteRecord, Fault::Pass);
         faulty.queue(Operation::WriteRecord, Fault::Busy);
         assert!(log.migrate(now).await.is_err(), "interrupted between two deletions");

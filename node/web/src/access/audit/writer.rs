@@ -1,7 +1,7 @@
 //! Writes queued audit entries in batches.
 
-use super::rows::{AuditRows, place_of};
-use super::{WaitingEntry, log_lost};
+use super::rows::{AuditRows, time_prefix};
+use super::{QueuedEntry, log_lost};
 use crate::access::pseudonyms::Pseudonyms;
 use node_api::audit::AuditEntry;
 use node_runtime::random::random;
@@ -12,28 +12,27 @@ use tokio::sync::mpsc;
 use tokio::time::sleep;
 use tracing::{info, warn};
 
-/// Entries that are written at once.
-const AT_ONCE: usize = 64;
-/// The pause after a store has not taken entries.
-const RETRY_EVERY: Duration = Duration::from_secs(1);
+const BATCH_SIZE: usize = 64;
+/// The delay after a failed write.
+const RETRY_DELAY: Duration = Duration::from_secs(1);
 
-/// Writes the audit of one node.
+/// Writes one node's audit entries.
 pub struct AuditWriter {
     rows: AuditRows,
     pseudonyms: Arc<Pseudonyms>,
     /// The suffix of every id: the node's name, and random digits unique to this process.
     suffix: String,
-    entries: mpsc::Receiver<WaitingEntry>,
-    /// Taken from them, and not stored yet.
+    entries: mpsc::Receiver<QueuedEntry>,
+    /// Entries that were dequeued but are not stored yet.
     in_flight: Vec<AuditEntry>,
-    /// The latest moment of an id, and the ids that were made since.
+    /// The latest timestamp in an id, and the sequence number since then.
     last: (i64, u32),
 }
 
 impl Drop for AuditWriter {
     fn drop(&mut self) {
-        let waiting = std::iter::from_fn(|| self.entries.try_recv().ok()).filter_map(|waiting| waiting.entry);
-        for entry in self.in_flight.drain(..).chain(waiting) {
+        let queued = std::iter::from_fn(|| self.entries.try_recv().ok()).filter_map(|queued| queued.entry);
+        for entry in self.in_flight.drain(..).chain(queued) {
             log_lost(&entry, "the node is stopping, and the store has not accepted it");
         }
     }
@@ -44,35 +43,35 @@ impl AuditWriter {
         rows: AuditRows,
         pseudonyms: Arc<Pseudonyms>,
         node: &str,
-        entries: mpsc::Receiver<WaitingEntry>,
+        entries: mpsc::Receiver<QueuedEntry>,
     ) -> Self {
         let suffix = format!("{node}-{}", hex::encode(random::<2>().unwrap_or_default()));
         AuditWriter { rows, pseudonyms, suffix, entries, in_flight: Vec::new(), last: (0, 0) }
     }
 
-    /// Writes until the audit is dropped and nothing waits any more.
+    /// Writes until the log is dropped and the queue is empty.
     pub async fn run(&mut self) {
         loop {
-            let mut waiting = Vec::new();
-            if self.entries.recv_many(&mut waiting, AT_ONCE).await == 0 {
+            let mut batch = Vec::new();
+            if self.entries.recv_many(&mut batch, BATCH_SIZE).await == 0 {
                 return;
             }
             let (entries, callers): (Vec<_>, Vec<_>) =
-                waiting.into_iter().map(|waiting| (waiting.entry, waiting.stored)).unzip();
+                batch.into_iter().map(|queued| (queued.entry, queued.stored)).unzip();
             for entry in entries.into_iter().flatten() {
                 let id = self.next_id(entry.at.0.ms());
                 self.in_flight.push(AuditEntry { id, ..entry });
             }
-            let mut is_troubled = false;
+            let mut has_failed = false;
             while let Err(error) = self.write_in_flight().await {
-                if !is_troubled {
+                if !has_failed {
                     warn!(%error, entries = self.in_flight.len(), "the audit log is waiting for the store");
                 }
-                is_troubled = true;
-                sleep(RETRY_EVERY).await;
+                has_failed = true;
+                sleep(RETRY_DELAY).await;
             }
             self.in_flight.clear();
-            if is_troubled {
+            if has_failed {
                 info!("the audit log is being written again");
             }
             for caller in callers {
@@ -86,15 +85,15 @@ impl AuditWriter {
         let mut entries = self.in_flight.clone();
         let Some(now_ms) = entries.last().map(|entry| entry.at.0.ms()) else { return Ok(()) };
         for customer in entries.iter_mut().filter_map(|entry| entry.customer.as_mut()) {
-            *customer = self.pseudonyms.key().await?.of(customer);
+            *customer = self.pseudonyms.key().await?.pseudonym(customer);
         }
         self.rows.write(&entries, now_ms).await
     }
 
-    /// Unique, also when the clock was set back.
+    /// Returns a unique id, even if the clock was set back.
     fn next_id(&mut self, at_ms: i64) -> String {
         let (last_ms, number) = self.last;
         self.last = if at_ms > last_ms { (at_ms, 0) } else { (last_ms, number + 1) };
-        format!("{}-{:06}-{}", place_of(at_ms), self.last.1, self.suffix)
+        format!("{}-{:06}-{}", time_prefix(at_ms), self.last.1, self.suffix)
     }
 }

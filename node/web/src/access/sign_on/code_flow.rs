@@ -139,7 +139,7 @@ impl SignOn {
         let mut reasons = Vec::new();
         for kind in ["access_token", "id_token"] {
             let Some(token) = answer[kind].as_str() else { continue };
-            let reason = match self.check(token).await {
+            let reason = match self.authenticate(token).await {
                 Ok(known) if known.role.is_none() => {
                     format!("its claim {} (oidc_role_claim) names no role of this node", self.role_claim)
                 }
