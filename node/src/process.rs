@@ -97,7 +97,7 @@ impl Node {
         }
         let (wait, jobs, routes) = (StartWait::default(), Jobs::default(), Arc::clone(&ROUTES));
         let gate = StartGate::new(node_header(&options)?, wait.clone());
-        let tls = ApiTls::of(&options)?;
+        let tls = ApiTls::from_options(&options)?;
         let server = serve_http(&options, listener, &gate, Arc::clone(&routes), tls.clone())?;
 
         let node_store = match &environment.store {
@@ -308,7 +308,7 @@ fn notify_jobs_on_changes(core: &Arc<Core>) {
 /// Reads the tokens, provides the admin's, and logs who may call without one.
 async fn start_authentication(core: &Core) -> Result<(), NodeError> {
     let access = &core.access;
-    access.begin().await.map_err(access_error)?;
+    access.init().await.map_err(access_error)?;
     if let Some(token) = ensure_admin_token(access, core.options.admin_token_file.as_deref()).await? {
         show_once(&token);
     }

@@ -14,7 +14,7 @@ use node_api::campaign::CampaignReject;
 use node_outbound::signature::hmac_sha256;
 use node_runtime::call_error::CallError;
 use node_runtime::routing::{Priority, Router};
-use node_web::customer_rows::key;
+use node_web::customer_rows::storage_key;
 use playbook::Timestamp;
 use playbook::base::decision_request::DecisionRequest;
 use playbook::protocols::Alphabet;
@@ -111,7 +111,7 @@ impl Asker {
                 for id in std::iter::once(&answer.customer).chain(&member.ids) {
                     let row = self
                         .store
-                        .decision(&key(id), &decision_id)
+                        .decision(&storage_key(id), &decision_id)
                         .await
                         .map_err(|error| in_store(&error))?;
                     found = found.or_else(|| LoggedDecision::decode(&row?.body).ok());
@@ -138,7 +138,7 @@ impl Asker {
         for id in &member.ids {
             let mut page = Page { from_ms: since.ms(), to_ms: i64::MAX, after: None, rows_max: LOG_ROWS };
             loop {
-                let rows = self.store.decisions(&key(id), page.clone()).await?;
+                let rows = self.store.decisions(&storage_key(id), page.clone()).await?;
                 let logged = rows.iter().filter_map(|row| LoggedDecision::decode(&row.body).ok());
                 let same = logged.into_iter().find(|one| one.request.request_id == question.request_id);
                 if same.is_some() {
@@ -264,6 +264,6 @@ channels: {sms: {kind: webhook, url: \"http://127.0.0.1:9/sms\"}}
         time.fetch_add(5 * DAY_MS, Ordering::Relaxed);
         assert_eq!(asker.ask(&run, &member, Recall::Expired).await.expect("an outcome"), first);
         let all = Page { from_ms: i64::MIN, to_ms: i64::MAX, after: None, rows_max: 10 };
-        assert_eq!(store.decisions(&key(&ann), all).await.expect("read").len(), 1, "one decision");
+        assert_eq!(store.decisions(&storage_key(&ann), all).await.expect("read").len(), 1, "one decision");
     }
 }

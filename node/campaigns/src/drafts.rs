@@ -10,7 +10,7 @@ use node_api::proposal::RefusalBody;
 use node_api::time::Time;
 use node_runtime::store::kv::Document;
 use node_web::access::caller::Caller;
-use node_web::admission::note_summary;
+use node_web::admission::audit_summary;
 use node_web::error::Problem;
 use node_web::reply::{self, ApiResult};
 use node_web::request::Body;
@@ -43,11 +43,11 @@ pub async fn save(
 ) -> ApiResult<CampaignDraft> {
     let campaign = body.read(&core).await?;
     campaign.ask()?;
-    note_summary(&request, campaign.title.as_deref());
+    audit_summary(&request, campaign.title.as_deref());
     pace(&campaign, &core.node.require_playbook()?.playbook)?;
     cursor(&campaign)?;
     if serde_json::json!(campaign).to_string().len() > DRAFT_BYTES_MAX {
-        return Err(Problem::bad(
+        return Err(Problem::bad_request(
             "bad_campaign",
             format!("a draft has at most {DRAFT_BYTES_MAX} bytes; shorten its lists"),
         ));
@@ -58,7 +58,7 @@ pub async fn save(
     let save = |stored: &mut Option<CampaignDraft>| {
         let saved = match stored.take() {
             None if is_full => {
-                return Err(Problem::bad(
+                return Err(Problem::bad_request(
                     "bad_campaign",
                     format!("there are {DRAFTS_MAX} campaign drafts; discard one first"),
                 ));
@@ -116,7 +116,7 @@ async fn change(
 ) -> ApiResult<CampaignDraft> {
     let change = |stored: &mut Option<CampaignDraft>| {
         let unknown = || {
-            Problem::missing(
+            Problem::not_found(
                 "unknown_draft",
                 format!("there is no campaign draft {id}; it may have been launched or discarded"),
             )
@@ -126,7 +126,7 @@ async fn change(
         Ok::<_, Problem>(draft.clone())
     };
     let changed = document(core, id).update_option(change).await?;
-    note_summary(request, changed.campaign.title.as_deref());
+    audit_summary(request, changed.campaign.title.as_deref());
     Ok(reply::json(&changed))
 }
 

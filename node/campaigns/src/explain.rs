@@ -49,7 +49,7 @@ pub async fn explain(
     }
     let (served_by, view) = load_view(&core, &customer).await?;
     if run.question.journey.is_none()
-        && let Some(logged) = search_log(&core, &CustomerRows::of_customer(&view), &run).await?
+        && let Some(logged) = search_log(&core, &CustomerRows::from_view(&view), &run).await?
     {
         return Ok(reply::customer_json(served_by, &logged));
     }

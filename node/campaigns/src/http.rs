@@ -26,7 +26,7 @@ use node_delivery::gateway::Gateway;
 use node_delivery::gateway::holds::run_key;
 use node_runtime::jobs;
 use node_runtime::store::partial;
-use node_web::admission::{note_dry_run, note_summary};
+use node_web::admission::{audit_dry_run, audit_summary};
 use node_web::error::Problem;
 use node_web::masks::TagMask;
 use node_web::masks::runs::private_tags;
@@ -64,10 +64,10 @@ pub async fn begin(
     body: Body<CampaignBody>,
 ) -> ApiResult<CampaignAnswer> {
     if query.dry_run {
-        note_dry_run(&request);
+        audit_dry_run(&request);
     }
     let body = body.read(&core).await?;
-    note_summary(&request, Some(body.title.as_ref().unwrap_or(&body.run)));
+    audit_summary(&request, Some(body.title.as_ref().unwrap_or(&body.run)));
     let active = core.node.require_playbook()?;
     let now = (core.clock)();
     let ask = check_ask(body.ask()?, &active)?;
@@ -84,7 +84,7 @@ pub async fn begin(
     let purpose = journey.map(|journey| &journey.purpose).or(ask.question.purpose.as_ref());
     if let Some(purpose) = purpose.filter(|purpose| is_service(purpose) && pace.control_buckets > Some(0)) {
         let detail = format!("control_share: {purpose} messages reach every customer; omit it");
-        return Err(Problem::bad("bad_campaign", detail));
+        return Err(Problem::bad_request("bad_campaign", detail));
     }
     let has_control_group = has_control_group(&ask.question, &active.playbook, now);
     let question = RunQuestion {
@@ -175,7 +175,7 @@ pub async fn change(
     let verb = verb.as_str();
     if !["pause", "resume", "end", "cancel", "archive", "unarchive"].contains(&verb) {
         let detail = format!("unknown action {verb}; use pause, resume, end, cancel, archive or unarchive");
-        return Err(Problem::missing("unknown_verb", detail));
+        return Err(Problem::not_found("unknown_verb", detail));
     }
     let (active, now) = (core.node.require_playbook()?, (core.clock)());
     let edit = |run: &mut CampaignRun| {
@@ -255,7 +255,7 @@ pub(crate) fn check_ask(ask: CampaignAsk, active: &PlaybookState) -> Result<Camp
     if !offers.is_empty() && !playbook.offers.iter().any(can_leave) {
         let (purpose, channel) = (question.purpose.as_deref().unwrap_or_default(), &question.channel);
         let detail = format!("offers: none of {} is for {purpose} by {channel}", offers.join(", "));
-        return Err(Problem::bad("bad_campaign", detail));
+        return Err(Problem::bad_request("bad_campaign", detail));
     }
     if let Some((id, rule)) = ask.audience.as_ref().zip(audience_rule(ask.audience.as_deref(), None)) {
         let unknown = |why| Problem::invalid("unknown_audience", format!("audience {id}: {why}"));
@@ -468,11 +468,11 @@ impl From<RunError> for Problem {
     fn from(error: RunError) -> Self {
         let text = error.to_string();
         match error {
-            RunError::Unknown(_) => Problem::missing("unknown_run", text),
+            RunError::Unknown(_) => Problem::not_found("unknown_run", text),
             RunError::Taken(_) | RunError::Exists(_) => Problem::conflict("run_taken", text),
             RunError::Over(_) => Problem::conflict("run_over", text),
             RunError::UnderWay { .. } | RunError::Started(_) => Problem::conflict("run_under_way", text),
-            RunError::Invalid(_) => Problem::bad("bad_campaign", text),
+            RunError::Invalid(_) => Problem::bad_request("bad_campaign", text),
             RunError::TooMany => Problem::conflict("too_many_runs", text),
             RunError::Store(error) => error.into(),
         }

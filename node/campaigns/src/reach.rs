@@ -104,7 +104,10 @@ pub async fn begin(
 ) -> ApiResult<ReachCountAnswer> {
     let body = body.read(&core).await?;
     if body.limit.is_some() || body.cursor.is_some() {
-        return Err(Problem::bad("bad_request", "a count reads all customers; omit limit and cursor"));
+        return Err(Problem::bad_request(
+            "bad_request",
+            "a count reads all customers; omit limit and cursor",
+        ));
     }
     let dry_run = DryRun::from_request(&core, body.clone().read()?.0)?;
     dry_run.roundings(&request, &TagMask::of_request(&request, &core), None)?;
@@ -126,7 +129,7 @@ pub async fn show(
 /// Masked for this caller, who need not be the one who started it.
 fn answer(request: &HttpRequest, core: &Core, scan: &Scan) -> ApiResult<ReachCountAnswer> {
     let ScanParams { body, private_tags } = ScanParams::deserialize(&scan.params)
-        .map_err(|error| Problem::ours("internal", error.to_string()))?;
+        .map_err(|error| Problem::internal("internal", error.to_string()))?;
     let mask = TagMask::of_request(request, core);
     let question = RunRule { segment: body.segment.clone(), audience: body.audience.clone() };
     let at_start = mask.count_run(&RunSelection { question, round: 1, private_tags: Some(private_tags) });

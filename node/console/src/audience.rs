@@ -89,7 +89,7 @@ async fn all(visit: &Visit) -> Result<Vec<AudienceAnswer>, ApiRefusal> {
 async fn find(visit: &Visit, id: &str) -> Result<AudienceAnswer, ApiRefusal> {
     let found = all(visit).await?.into_iter().find(|audience| *audience.id == *id);
     let detail = format!("there is no audience {id}; choose one from the list of audiences");
-    found.ok_or_else(|| Problem::missing("unknown_audience", detail).into())
+    found.ok_or_else(|| Problem::not_found("unknown_audience", detail).into())
 }
 
 async fn list(visit: Visit) -> Result<HttpResponse, ApiRefusal> {

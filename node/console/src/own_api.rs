@@ -164,7 +164,7 @@ pub struct ApiRefusal {
 impl ApiRefusal {
     /// A fault of this program.
     pub fn ours(detail: &str) -> Self {
-        Problem::ours("internal", detail).into()
+        Problem::internal("internal", detail).into()
     }
 
     /// What is wrong, and what to do.
@@ -180,7 +180,7 @@ impl ApiRefusal {
 
 impl From<Problem> for ApiRefusal {
     fn from(problem: Problem) -> Self {
-        ApiRefusal { status: problem.status(), answer: Box::new(problem.answer()) }
+        ApiRefusal { status: problem.status(), answer: Box::new(problem.to_document()) }
     }
 }
 

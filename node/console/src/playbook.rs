@@ -87,5 +87,5 @@ pub(crate) fn journey_path(id: &str) -> String {
 pub(crate) fn active(visit: &Visit) -> Result<&Playbook, ApiRefusal> {
     visit.require(Right::SeePlaybooks)?;
     let detail = "no playbook is active yet; publish one with `rapport playbook apply DIR`";
-    visit.formatter.playbook().ok_or_else(|| Problem::missing("no_playbook", detail).into())
+    visit.formatter.playbook().ok_or_else(|| Problem::not_found("no_playbook", detail).into())
 }

@@ -10,7 +10,7 @@ use actix_web::{HttpRequest, HttpResponse, web};
 use maud::{Markup, html};
 use node_api::limits::shortened;
 use node_api::url::encode;
-use node_web::access::sign_on::code_flow::{BroughtCode, Session, TOKEN_BYTES_MAX, describe_error};
+use node_web::access::sign_on::code_flow::{AuthorizationCode, Session, TOKEN_BYTES_MAX, describe_error};
 use node_web::access::token::new_secret;
 use node_web::access::token_registry::TokenError;
 use node_web::admission::{identify, refuse_token};
@@ -62,7 +62,7 @@ pub async fn sign_in(request: HttpRequest, payload: web::Payload) -> Result<Http
             Ok(_) => {
                 return Ok(signed_in(&visit, Session { token: token.to_owned(), ..Session::default() }, to));
             }
-            Err(why @ (TokenError::Refused(_) | TokenError::NotNow(_))) => {
+            Err(why @ (TokenError::Refused(_) | TokenError::Unavailable(_))) => {
                 refuse_token(&why).await;
                 return Ok(failed(&visit, to, why));
             }
@@ -105,7 +105,7 @@ pub async fn depart(
     let (state, proof) = (secret()?, secret()?);
     let response = match sign_on.sign_in_url(&back_to(&visit), &state, &proof).await {
         Ok(url) => layout::lead_to(&url),
-        Err(why) => return Ok(failed(&visit, to, TokenError::NotNow(why))),
+        Err(why) => return Ok(failed(&visit, to, TokenError::Unavailable(why))),
     };
     Ok(visit.with_cookie(UNDER_WAY, &format!("{state}.{proof}.{}", encode(to)), response))
 }
@@ -121,7 +121,11 @@ pub async fn arrive(request: HttpRequest, query: web::Query<BackQuery>) -> Resul
     let session = match (code, &visit.core.sign_on, error) {
         (Some(code), Some(sign_on), _) if !state.is_empty() && brought.as_deref() == Some(state) => {
             sign_on
-                .session_for(&BroughtCode { code, proof: proof.to_owned(), back_to: back_to(&visit) })
+                .exchange_code(&AuthorizationCode {
+                    code,
+                    verifier: proof.to_owned(),
+                    redirect_uri: back_to(&visit),
+                })
                 .await
         }
         (.., Some(error)) => Err(TokenError::Refused(describe_error(&error, error_description.as_deref()))),
@@ -136,7 +140,7 @@ pub async fn arrive(request: HttpRequest, query: web::Query<BackQuery>) -> Resul
 /// The sign-in page with the reason why single sign-on failed.
 fn failed(visit: &Visit, to: &str, why: TokenError) -> HttpResponse {
     let (status, text) = match why {
-        TokenError::NotNow(why) => (StatusCode::SERVICE_UNAVAILABLE, outage_text(&why)),
+        TokenError::Unavailable(why) => (StatusCode::SERVICE_UNAVAILABLE, outage_text(&why)),
         TokenError::Refused(why) => (StatusCode::UNAUTHORIZED, format!("Single sign-on failed: {why}.")),
         TokenError::Unknown | TokenError::Expired(_) => {
             (StatusCode::UNAUTHORIZED, "Single sign-on failed.".to_owned())

@@ -113,7 +113,8 @@ async fn apply_receipt(
     let Some(word) = word else { return Ok(()) };
     let field = |name: &Option<Name>| name.as_ref().map(|name| callback.required(item, name)).transpose();
     let customer = field(&mapping.customer)?.map(|id| {
-        CustomerId::new(&id).ok_or_else(|| Problem::bad("bad_customer_id", "the customer's id is not valid"))
+        CustomerId::new(&id)
+            .ok_or_else(|| Problem::bad_request("bad_customer_id", "the customer's id is not valid"))
     });
     let (mut customer, mut contact_id) = (customer.transpose()?, field(&mapping.contact_id)?);
     let address = field(&mapping.address)?;
@@ -209,7 +210,7 @@ impl Callback {
         text_at(item, name).ok_or_else(|| {
             let detail =
                 format!("{name} is missing; send it, or correct the mapping of channel {}", self.channel);
-            Problem::bad("bad_request", detail)
+            Problem::bad_request("bad_request", detail)
         })
     }
 }
@@ -226,7 +227,7 @@ async fn find_message(core: &Core, callback: &Callback, id: &str) -> Result<(Cus
 }
 
 fn no_mapping(channel: &str, what: &str) -> Problem {
-    Problem::missing(
+    Problem::not_found(
         "no_mapping",
         format!("the active playbook has no mapping for {what} of channel {channel}"),
     )

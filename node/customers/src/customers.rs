@@ -74,12 +74,12 @@ pub async fn put_consents(
     let read = |body: &Bytes| request::parse_list::<ConsentBody>(body, CONSENTS_MAX);
     let notes = request::read_apart(&core, body, read).await?.filter(|notes| !notes.is_empty());
     let Some(notes) = notes else {
-        return Err(Problem::bad("bad_consents", format!("expected 1 to {CONSENTS_MAX} consents")));
+        return Err(Problem::bad_request("bad_consents", format!("expected 1 to {CONSENTS_MAX} consents")));
     };
     let now = (core.clock)();
     let record = |(place, note): (usize, ConsentBody)| {
         note.into_record(now)
-            .map_err(|error| Problem::bad("bad_consents", format!("[{place}].{}", error.detail)))
+            .map_err(|error| Problem::bad_request("bad_consents", format!("[{place}].{}", error.detail)))
     };
     let mut records = notes.into_iter().enumerate().map(record).collect::<Result<Vec<_>, _>>()?;
     let has_opt_out = records.iter().any(|record| record.state.is_opt_out());
@@ -91,19 +91,25 @@ pub async fn put_consents(
         }
         records.retain(|record| record.state.is_opt_out());
         record_consents(&core, &customer, records, Priority::Event).await?;
-        let detail = format!("the opt-outs are recorded, and nothing else: {}", forbidden.answer().detail);
+        let detail =
+            format!("the opt-outs are recorded, and nothing else: {}", forbidden.to_document().detail);
         return Err(forbidden.with_detail(detail));
     }
     let active = core.node.playbook();
     let understood = active
         .map(|active| UnderstoodWord::in_consents(&records, &active.playbook.vocabulary))
         .unwrap_or_default();
-    let RecordedConsents { origin, noted, outweighed, matched } =
+    let RecordedConsents { origin, recorded, prevailing_opt_outs, matched } =
         record_consents(&core, &customer, records, Priority::Event).await?;
-    let not_undone = outweighed.iter().map(StandingNoAnswer::of).collect();
+    let not_undone = prevailing_opt_outs.iter().map(StandingNoAnswer::of).collect();
     Ok(reply::customer_json(
         origin,
-        &PutConsentsAnswer { noted, matched: has_opt_out.then_some(matched), understood, not_undone },
+        &PutConsentsAnswer {
+            noted: recorded,
+            matched: has_opt_out.then_some(matched),
+            understood,
+            not_undone,
+        },
     ))
 }
 
@@ -134,7 +140,10 @@ pub async fn remove_override(
     customer: CustomerId,
 ) -> ApiResult<OverrideChangeAnswer> {
     let Some(offer) = query.into_inner().offer else {
-        return Err(Problem::bad("bad_query", "offer is missing: name the offer whose override is to end"));
+        return Err(Problem::bad_request(
+            "bad_query",
+            "offer is missing: name the offer whose override is to end",
+        ));
     };
     change_override(&core, &customer, Command::RemoveOverride(offer)).await
 }

@@ -132,7 +132,7 @@ pub async fn take_decision(
         Reply::Decision(decision) => (decision, false),
         Reply::DecidedBefore { decision_id } => {
             let (_, view) = load_view(core, &customer).await?;
-            let (_, logged) = find_decision(core, &CustomerRows::of_customer(&view), &decision_id).await?;
+            let (_, logged) = find_decision(core, &CustomerRows::from_view(&view), &decision_id).await?;
             (logged.decision, true)
         }
         other => return Err(reply::problem_of(other)),
@@ -152,7 +152,7 @@ pub async fn find_decision(
     check_remembered(decision_id)?;
     let found = rows.decision(&*core.store, decision_id).await?;
     let (id, logged) =
-        found.ok_or_else(|| Problem::missing("unknown_decision", "the customer has no such decision"))?;
+        found.ok_or_else(|| Problem::not_found("unknown_decision", "the customer has no such decision"))?;
     Ok((id, Box::pin(expand_decision(core, logged)).await?))
 }
 
@@ -173,7 +173,7 @@ pub async fn record_response(
     let mut answer = send(response.clone()).await?;
     if let Reply::DecisionNotRemembered { customer_ids } = answer.reply {
         let decision_id = response.decision_id.as_deref().unwrap_or_default();
-        let logged = logged_decision(core, CustomerRows::of_ids(customer_ids), decision_id).await?;
+        let logged = logged_decision(core, CustomerRows::from_ids(customer_ids), decision_id).await?;
         response.shown = Some(logged.decision.items.iter().map(|item| item.offer.clone()).collect());
         response.presentation = Some(Presentation::from(&logged));
         answer = send(response).await?;

@@ -34,7 +34,7 @@ pub async fn list(
     let (served_by, view) = load_view(&core, &customer).await?;
     let customer = load_customer(&core, &view.customer).await?;
     let waiting = waiting_of(&core, &customer);
-    let found = CustomerRows::of_customer(&view).contacts(&*core.store, &page).await?;
+    let found = CustomerRows::from_view(&view).contacts(&*core.store, &page).await?;
     let mut entries = BTreeMap::new();
     for row in &found.rows {
         let Some((stored, steps)) = partial::skip_unreadable(read_row_with_steps(&row.body))? else {

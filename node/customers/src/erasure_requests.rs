@@ -50,7 +50,7 @@ pub(crate) async fn add(
 ) -> ApiResult<ErasureRequestsAnswer> {
     let (_, view) = load_view(&core, &named).await?;
     if !is_customer(&view) {
-        return Err(Problem::missing("unknown_customer", "no customer has this id"));
+        return Err(Problem::not_found("unknown_customer", "no customer has this id"));
     }
     stop_marketing(&core, &view).await?;
     let ids = ids_of(&named, &view);
@@ -119,7 +119,7 @@ pub async fn apply(core: &Core, change: &ErasureRequestChange) -> Result<(), Pro
     let version = change.version.parse::<i64>().ok().filter(|version| *version > 0);
     let (version, customer) = version
         .zip(CustomerId::new(&change.customer))
-        .ok_or_else(|| Problem::bad("bad_request", "it lacks a valid version or customer"))?;
+        .ok_or_else(|| Problem::bad_request("bad_request", "it lacks a valid version or customer"))?;
     let request = ErasureRequest {
         customer: change.customer.to_string(),
         at: Time(Timestamp::from_ms(version / 1_000)),

@@ -41,7 +41,7 @@ pub async fn explain(
     IdPath(id): IdPath,
 ) -> ApiResult<TraceAnswer> {
     let (origin, view) = load_view(&core, &customer).await?;
-    let rows = CustomerRows::of_customer(&view);
+    let rows = CustomerRows::from_view(&view);
     let customer = load_customer(&core, &view.customer).await?;
     let mut decided = find_logged(&core, &rows, &id).await?;
     let found = match &decided {
@@ -60,7 +60,7 @@ pub async fn explain(
     if found.is_none() && decided.is_none() {
         let detail =
             format!("the customer has no contact, message or decision {id}, or its row was purged by age");
-        return Err(Problem::missing("unknown_id", detail));
+        return Err(Problem::not_found("unknown_id", detail));
     }
     let mut noted = found.as_ref().map_or_else(Vec::new, |found| found.steps.clone());
     if let Some((_, logged)) = &decided {
@@ -150,7 +150,7 @@ async fn explain_choice(
             Ok((Some(explained), None))
         }
         // The delivery history is useful even without the explanation.
-        Err(problem) if !problem.passes_by_itself() && problem.code() != "unknown_offer" => {
+        Err(problem) if !problem.is_transient() && problem.code() != "unknown_offer" => {
             Ok((None, Some(problem.to_string())))
         }
         Err(problem) => Err(problem),

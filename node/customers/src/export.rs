@@ -23,7 +23,7 @@ use node_delivery::content::read_decisions;
 use node_runtime::routing::Priority;
 use node_web::Core;
 use node_web::access::caller::Caller;
-use node_web::customer_rows::{CustomerRows, RowPage, first_page, key};
+use node_web::customer_rows::{CustomerRows, RowPage, first_page, storage_key};
 use node_web::error::Problem;
 use node_web::masks::TagMask;
 use node_web::reply;
@@ -68,7 +68,7 @@ pub async fn export(
         adapters,
     };
     let export_stream = ExportStream {
-        rows: CustomerRows::of_customer(view),
+        rows: CustomerRows::from_view(view),
         customer: view.customer.clone(),
         with_facts: if mask.hides_something() { Vec::new() } else { ids },
         core,
@@ -151,7 +151,7 @@ impl ExportStream {
         is_first: bool,
     ) -> Result<(String, NextPart), Problem> {
         while let Some(id) = self.with_facts.last() {
-            let turns = self.core.store.facts_of(&key(id), before, TURNS_AT_ONCE).await?;
+            let turns = self.core.store.facts_of(&storage_key(id), before, TURNS_AT_ONCE).await?;
             let mut facts = Vec::new();
             for turn in &turns {
                 for fact in lines_of(turn, None, &WantedFacts::of(&[]), usize::MAX)?.iter().rev() {
@@ -204,5 +204,5 @@ fn json(part: &impl Serialize) -> Result<String, Problem> {
 }
 
 fn unwritable(error: &serde_json::Error) -> Problem {
-    Problem::ours("internal", error.to_string())
+    Problem::internal("internal", error.to_string())
 }

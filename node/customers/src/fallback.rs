@@ -50,9 +50,9 @@ pub async fn decide_or_fall_back(
     };
     let problem = match timeout_at(until - (deadline / KEPT_SHARE).min(KEPT_MAX), answer).await {
         Ok(Ok(Ok(taken))) => return Ok(taken.response(core, mask)),
-        Ok(Ok(Err(problem))) if !problem.passes_by_itself() => return Err(problem),
+        Ok(Ok(Err(problem))) if !problem.is_transient() => return Err(problem),
         Ok(Ok(Err(problem))) => problem,
-        Ok(Err(_)) => return Err(Problem::ours("internal", "the decision ended without a result")),
+        Ok(Err(_)) => return Err(Problem::internal("internal", "the decision ended without a result")),
         Err(_) => Problem::new(StatusCode::SERVICE_UNAVAILABLE, "deadline_passed", "no decision in time"),
     };
     let decided = core.node.decide_without_turn(customer, &question, until).await;

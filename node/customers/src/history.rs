@@ -38,7 +38,7 @@ pub async fn contacts(
 ) -> ApiResult<ContactsPage> {
     let page = query.page()?;
     let (origin, view) = load_view(&core, &customer).await?;
-    let found = CustomerRows::of_customer(&view).contacts(&*core.store, &page).await?;
+    let found = CustomerRows::from_view(&view).contacts(&*core.store, &page).await?;
     let next_cursor = found.next.map(|(at_ms, id)| write_row_cursor(at_ms, &id));
     let contacts = partial::collect(found.rows.iter().map(|row| contact_answer(&core, row)))?;
     Ok(reply::customer_json(origin, &ContactsPage { contacts, next_cursor }))
@@ -53,7 +53,7 @@ pub async fn decisions(
 ) -> ApiResult<DecisionsPage> {
     let page = query.page()?;
     let (origin, view) = load_view(&core, &customer).await?;
-    let found = CustomerRows::of_customer(&view).decisions(&*core.store, &page).await?;
+    let found = CustomerRows::from_view(&view).decisions(&*core.store, &page).await?;
     let next_cursor = found.next.map(|(at_ms, id)| write_row_cursor(at_ms, &id));
     let mask = TagMask::of_request(&request, &core);
     let answer = |logged: &LoggedDecision| {
@@ -73,7 +73,7 @@ pub async fn explain(
     DecisionPath(decision_id): DecisionPath,
 ) -> ApiResult<ExplanationAnswer> {
     let (origin, view) = load_view(&core, &customer).await?;
-    let (customer, logged) = find_decision(&core, &CustomerRows::of_customer(&view), &decision_id).await?;
+    let (customer, logged) = find_decision(&core, &CustomerRows::from_view(&view), &decision_id).await?;
     let mask = TagMask::of_request(&request, &core);
     let answer = explain_logged(&core, mask, customer, logged, query.into_inner().offer).await?;
     Ok(reply::customer_json(origin, &answer))
@@ -97,7 +97,7 @@ pub(super) async fn explain_logged(
         return Ok(ExplanationAnswer { decision: with_titles(core, answer.decision), ..answer });
     }
     let priors = load_priors(core, &playbook, &logged).await.map_err(|error| match error {
-        storage::StoreError::Corrupt(detail) => Problem::missing("decision_unavailable", detail),
+        storage::StoreError::Corrupt(detail) => Problem::not_found("decision_unavailable", detail),
         error => Problem::from(error),
     })?;
     // Explaining every offer of a large catalogue takes a while: not on the thread that serves others.
@@ -107,9 +107,9 @@ pub(super) async fn explain_logged(
         let answer = answer.map(|answer| mask.explanation(answer, &playbook));
         let answer =
             answer.map(|answer| ExplanationAnswer { time_zones: logged.time_zones.clone(), ..answer });
-        answer.ok_or_else(|| Problem::missing("unknown_offer", "the decision's playbook has no such offer"))
+        answer.ok_or_else(|| Problem::not_found("unknown_offer", "the decision's playbook has no such offer"))
     });
-    explained.await.map_err(|error| Problem::ours("internal", error.to_string()))?
+    explained.await.map_err(|error| Problem::internal("internal", error.to_string()))?
 }
 
 /// The priors that a decision was taken with.

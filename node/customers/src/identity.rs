@@ -194,7 +194,7 @@ async fn erase_in_features(core: &Core, ids: &[CustomerId]) -> Result<(), Proble
 async fn all_ids(core: &Core, customer: &CustomerId) -> Result<Vec<CustomerId>, Problem> {
     match load_view(core, customer).await {
         Ok((_, view)) => Ok(ids_of(customer, &view)),
-        Err(problem) if !problem.passes_by_itself() => Ok(vec![customer.clone()]),
+        Err(problem) if !problem.is_transient() => Ok(vec![customer.clone()]),
         Err(problem) => Err(problem),
     }
 }

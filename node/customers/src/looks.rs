@@ -27,7 +27,7 @@ use node_web::access::caller::Caller;
 use node_web::access::rights::Right;
 use node_web::admission::require;
 use node_web::customer::load_view;
-use node_web::customer_rows::key;
+use node_web::customer_rows::storage_key;
 use node_web::error::Problem;
 use node_web::masks::TagMask;
 use node_web::reply::{self, ApiResult, Origin};
@@ -137,7 +137,7 @@ async fn look_by_draft(
     let question = DecisionRequest { line, ..question };
     let customer = view.customer;
     // Its last turn was saved before its view was given out.
-    let stored = core.store.load(&key(&customer)).await?;
+    let stored = core.store.load(&storage_key(&customer)).await?;
     let now = (core.clock)();
     let in_force = core.node.playbook();
     let look = move || {
@@ -157,7 +157,7 @@ async fn look_by_draft(
         let explanation = looked.explain(&customer, &active.playbook, &active.priors)?;
         ExplanationAnswer::of(&customer, &looked.request, &explanation, offer.as_deref())
             .map(|answer| mask.explanation(answer, &active.playbook))
-            .ok_or_else(|| Problem::missing("unknown_offer", "the draft has no such offer"))
+            .ok_or_else(|| Problem::not_found("unknown_offer", "the draft has no such offer"))
     };
     Ok((origin, core.long_work.run(look).await??))
 }

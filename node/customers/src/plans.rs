@@ -48,7 +48,7 @@ pub async fn rate(
         Some(since) if at < since => {
             let (_, view) = load_view(&core, &customer).await?;
             issued_from_ledger(
-                CustomerRows::of_customer(&view)
+                CustomerRows::from_view(&view)
                     .ledger(&*core.store)
                     .await?
                     .into_iter()
@@ -95,7 +95,7 @@ pub async fn ledger(core: web::Data<Core>, query: web::Query<LedgerQuery>) -> Ap
     let ((mut ledger_page, with_plans), next) =
         fold_rows(&core, page, (LedgerPage::default(), Vec::new()), count_customer).await?;
     for (id, due) in with_plans {
-        let entries = CustomerRows::of_id(id).ledger(&*core.store).await?;
+        let entries = CustomerRows::from_id(id).ledger(&*core.store).await?;
         ledger_page.missing += due.saturating_sub(entries.len() as u64);
         ledger_page.entries.extend(entries.iter().map(|(id, entry)| LedgerEntryAnswer::of(id, entry)));
     }

@@ -16,7 +16,7 @@ use node_delivery::gateway::bounce_surge::BounceCounts;
 use node_runtime::routing::Priority;
 use node_web::Core;
 use node_web::access::caller::Caller;
-use node_web::admission::{note_change, require_channel};
+use node_web::admission::{audit_change, require_channel};
 use node_web::customer::{load_view, record_consents};
 use node_web::error::Problem;
 use node_web::reply::{self, ApiResult};
@@ -37,7 +37,7 @@ pub async fn post_for_customer(
 ) -> ApiResult<ResponseAnswer> {
     let report = read_report(&request, body, &core).await?;
     let response = report.clone().into_response()?;
-    note_change(&request, None, Some(response.kind.as_str().to_owned()));
+    audit_change(&request, None, Some(response.kind.as_str().to_owned()));
     if report.address.is_some() || cause_of(&report).is_some() {
         return Ok(reply::json(&receipt(&core, &caller, Some(customer), report).await?));
     }
@@ -57,7 +57,7 @@ pub async fn post_by_address(
 ) -> ApiResult<ResponseAnswer> {
     let report = read_report(&request, body, &core).await?;
     required_address(report.address.as_deref(), &core.node.require_playbook()?.playbook)?;
-    note_change(&request, None, Some(report.clone().into_response()?.kind.as_str().to_owned()));
+    audit_change(&request, None, Some(report.clone().into_response()?.kind.as_str().to_owned()));
     Ok(reply::json(&receipt(&core, &caller, None, report).await?))
 }
 
@@ -112,7 +112,7 @@ pub(crate) async fn about_address(
                 )
             };
             let records = playbook.vocabulary.messaging_purposes.iter().map(withdrawal).collect();
-            protected = record_consents(core, customer, records, Priority::Event).await?.noted > 0;
+            protected = record_consents(core, customer, records, Priority::Event).await?.recorded > 0;
         }
         _ => {}
     }
@@ -126,7 +126,7 @@ pub(crate) async fn about_address(
     let outcome = match recorded {
         Ok((_, outcome)) => outcome,
         Err(refusal) if has_effect && refusal.status() == StatusCode::UNPROCESSABLE_ENTITY => {
-            ResponseOutcome { detail: Some(refusal.answer().detail), ..ResponseOutcome::default() }
+            ResponseOutcome { detail: Some(refusal.to_document().detail), ..ResponseOutcome::default() }
         }
         Err(problem) => return Err(problem),
     };

@@ -32,7 +32,7 @@ pub async fn post_for_customer(
 ) -> ApiResult<ReplyAnswer> {
     let report = body.read(&core).await?;
     if report.address.is_some() {
-        return Err(Problem::bad(
+        return Err(Problem::bad_request(
             "bad_request",
             "address: the path names the customer; omit it, or post to /v1/replies",
         ));
@@ -69,8 +69,12 @@ pub async fn post_by_address(
 
 /// The address of a report, normalized.
 pub(crate) fn required_address(written: Option<&str>, playbook: &Playbook) -> Result<String, Problem> {
-    let missing =
-        || Problem::bad("bad_request", "address is missing: the customer's phone number or e-mail address");
+    let missing = || {
+        Problem::bad_request(
+            "bad_request",
+            "address is missing: the customer's phone number or e-mail address",
+        )
+    };
     let written = written.map(str::trim).ok_or_else(missing)?;
     check_name("address", written, ADDRESS_BYTES_MAX)?;
     Ok(playbook.normalize_address(written).0)

@@ -129,7 +129,7 @@ pub async fn waiting(core: web::Data<Core>, query: web::Query<WaitingQuery>) -> 
     if let Some(channel) = query.channel.as_deref().filter(|name| playbook.adapter(name).is_none()) {
         let senders: Vec<&str> = playbook.adapters().map(|(name, _)| name).collect();
         let detail = format!("channel {channel} can't send; these can: {}", senders.join(", "));
-        return Err(Problem::bad("bad_query", detail));
+        return Err(Problem::bad_request("bad_query", detail));
     }
     let (gateways, holds) = (core.state::<Gateway>().health.statuses(&playbook, now), core.node.holds());
     let found = page.read(&core, move |customer: Customer| {

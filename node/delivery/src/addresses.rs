@@ -126,8 +126,8 @@ impl Addresses {
     pub async fn replay(&self, entries: &BlocklistEntries) -> Result<(), Problem> {
         let version =
             entries.version.parse().ok().filter(|version| *version > 0 && !entries.state.is_empty());
-        let version =
-            version.ok_or_else(|| Problem::bad("bad_request", "it lacks a valid version or state"))?;
+        let version = version
+            .ok_or_else(|| Problem::bad_request("bad_request", "it lacks a valid version or state"))?;
         let entry =
             AddressEntry { name: change_name(&entries.list), version, value: entries.state.to_string() };
         Ok(self

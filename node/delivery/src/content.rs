@@ -23,7 +23,7 @@ pub async fn expand_content(core: &Core, content: &mut Value) -> Result<(), Prob
         full = expand(content, &earlier);
     }
     let full = full
-        .ok_or_else(|| Problem::ours("internal", format!("playbook {id} lacks a message's template")))?
+        .ok_or_else(|| Problem::internal("internal", format!("playbook {id} lacks a message's template")))?
         .into_owned();
     *content = full;
     Ok(())

@@ -83,7 +83,10 @@ pub async fn change(
     let audience = find_list(&id, &core)?;
     let body = body.read(&core).await?;
     if body.add.is_empty() && body.remove.is_empty() {
-        return Err(Problem::bad("bad_request", "add and remove are both empty; name a customer in one"));
+        return Err(Problem::bad_request(
+            "bad_request",
+            "add and remove are both empty; name a customer in one",
+        ));
     }
     let current = last_load(&core, &audience).get().await?.unwrap_or(FIRST_LOAD);
     let mut changes = Vec::new();
@@ -93,12 +96,14 @@ pub async fn change(
             load,
             committed: committed_load(&core, &audience).get_or_default().await?,
         },
-        (true, None) => return Err(Problem::bad("bad_request", "staged needs load; start a load first")),
+        (true, None) => {
+            return Err(Problem::bad_request("bad_request", "staged needs load; start a load first"));
+        }
     };
     let remove = MembershipChange::RemoveBefore(i64::MAX);
     for (field, ids, change) in [("add", &body.add, add), ("remove", &body.remove, remove)] {
         if ids.len() > CUSTOMERS_MAX {
-            return Err(Problem::bad(
+            return Err(Problem::bad_request(
                 "bad_request",
                 format!("{field} has more than {CUSTOMERS_MAX} ids; send them in parts"),
             ));
@@ -106,7 +111,7 @@ pub async fn change(
         for (place, id) in ids.iter().enumerate() {
             let detail = || format!("{field}[{place}] must be 1 to 128 bytes without control characters");
             changes.push((
-                CustomerId::new(id).ok_or_else(|| Problem::bad("bad_customer_id", detail()))?,
+                CustomerId::new(id).ok_or_else(|| Problem::bad_request("bad_customer_id", detail()))?,
                 change,
             ));
         }
@@ -237,7 +242,7 @@ pub(crate) fn find_list(id: &str, core: &Core) -> Result<Name, Problem> {
             format!("the active playbook has no audience {id}; declare it under audiences, with `list: true`")
         }
     };
-    Err(Problem::missing("unknown_audience", detail))
+    Err(Problem::not_found("unknown_audience", detail))
 }
 
 /// The list, its newest load if that is the one named, and the id of that load's job.
@@ -249,7 +254,7 @@ async fn find_load(
     let audience = find_list(id, core)?;
     let load = load?.0.parse::<i64>();
     let load = load.map_err(|_| {
-        Problem::bad("bad_id", "the load must be the number that was returned when it was started")
+        Problem::bad_request("bad_id", "the load must be the number that was returned when it was started")
     })?;
     if last_load(core, &audience).get().await? != Some(load) {
         return Err(unknown_load(load));

@@ -59,12 +59,12 @@ impl ContentMode {
             }
             _ if headers.contains_key("ce-datacontenttype") => {
                 let detail = "ce-datacontenttype is not allowed in addition to content-type; omit it";
-                Err(Problem::bad("bad_request", detail))
+                Err(Problem::bad_request("bad_request", detail))
             }
             _ if headers.keys().any(|name| name.as_str().starts_with("ce-")) => Ok(ContentMode::Binary),
             _ => {
                 let detail = "the request holds no CloudEvent: send one as application/cloudevents+json, or its attributes as ce-* headers";
-                Err(Problem::bad("bad_request", detail))
+                Err(Problem::bad_request("bad_request", detail))
             }
         }
     }
@@ -94,7 +94,7 @@ pub async fn read_binary(core: &Core, headers: &HeaderMap, body: Bytes) -> Resul
 fn read_attributes(headers: &HeaderMap) -> Result<CloudEvent, Problem> {
     let attribute = |name: &str| -> Result<Option<ShortText>, Problem> {
         let Some(value) = headers.get(name) else { return Ok(None) };
-        let unfit = || Problem::bad("bad_request", format!("{name} is not percent-encoded UTF-8"));
+        let unfit = || Problem::bad_request("bad_request", format!("{name} is not percent-encoded UTF-8"));
         attribute_text(value).map(|text| Some(text.into())).ok_or_else(unfit)
     };
     let kind = content_type(headers);

@@ -573,7 +573,7 @@ pub(super) fn read_structured(body: &[u8]) -> Result<BodyEvent, Problem> {
     let event: &RawValue = strict::read(body)?;
     if !event.get().starts_with('{') {
         let detail = "expected one event; send several as application/cloudevents-batch+json";
-        return Err(Problem::bad("bad_request", detail));
+        return Err(Problem::bad_request("bad_request", detail));
     }
     Ok(BodyEvent::from_json(0, event.get().as_bytes()))
 }

@@ -129,7 +129,7 @@ impl ImportRows {
             }
             Ok::<_, io::Error>((part, self))
         });
-        let read = read.await.map_err(|error| Problem::ours("internal", error.to_string()))?;
+        let read = read.await.map_err(|error| Problem::internal("internal", error.to_string()))?;
         read.map_err(unclear_table)
     }
 }
@@ -162,5 +162,5 @@ fn first_byte(mut lines: FileLines) -> io::Result<Option<u8>> {
 
 /// 400 `unclear_table`.
 pub fn unclear_table(error: impl Into<TableError>) -> Problem {
-    Problem::bad("unclear_table", error.into().to_string())
+    Problem::bad_request("unclear_table", error.into().to_string())
 }

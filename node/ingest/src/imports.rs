@@ -205,7 +205,7 @@ async fn import_rows(
 
 fn mapping_of(text: Option<&str>) -> Result<Mapping, Problem> {
     let mapping = text.map_or_else(|| Ok(Mapping::default()), Mapping::parse);
-    mapping.map_err(|what| Problem::bad("bad_query", format!("mapping: {what}")))
+    mapping.map_err(|what| Problem::bad_request("bad_query", format!("mapping: {what}")))
 }
 
 /// Applies rows of a table, or of another body that was kept.

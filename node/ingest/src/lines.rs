@@ -114,7 +114,7 @@ impl LineReader {
             };
             match self.held.hold(length) {
                 Ok(()) => {}
-                Err(full) if lines.is_empty() => return Err(Problem::cut_short(full, index)),
+                Err(full) if lines.is_empty() => return Err(Problem::stream_overloaded(full, index)),
                 Err(_) => break,
             }
         }

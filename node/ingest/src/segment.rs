@@ -69,7 +69,7 @@ pub async fn post(
         let detail = format!(
             "there is no call {path}; there are identify, track, page, screen, group, alias and batch"
         );
-        return Err(Problem::missing("unknown_call", detail));
+        return Err(Problem::not_found("unknown_call", detail));
     };
     let body = body.bytes(&core).await?;
     if *kind == "metrics" {
@@ -125,7 +125,7 @@ fn split(body: &Bytes, kind: &'static str, calls_max: usize) -> Result<(Vec<Byte
         return Ok((vec![body.clone()], shared));
     }
     let Some(batch) = envelope.batch else {
-        return Err(Problem::bad("bad_request", "batch is missing: a list of calls"));
+        return Err(Problem::bad_request("bad_request", "batch is missing: a list of calls"));
     };
     let Some(calls) = strict::items(batch.get().as_bytes(), calls_max)? else {
         let detail = format!("the batch has more than {calls_max} calls; send it in parts");

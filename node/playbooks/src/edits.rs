@@ -86,11 +86,14 @@ pub(crate) fn check_sections(edits: &[ItemEdit]) -> Result<(), Problem> {
     check_edits(edits)?;
     if let Some(at) = edits.iter().position(|edit| !SECTIONS.contains(&edit.section)) {
         let detail = format!("edits[{at}].section must be one of {}", SECTIONS.join(", "));
-        return Err(Problem::bad("bad_request", detail));
+        return Err(Problem::bad_request("bad_request", detail));
     }
     let is_misnamed = |edit: &ItemEdit| WHOLE_SECTIONS.contains(&&*edit.section) && edit.id != edit.section;
     if let Some(at) = edits.iter().position(is_misnamed) {
-        return Err(Problem::bad("bad_request", format!("edits[{at}].id must be {}", edits[at].section)));
+        return Err(Problem::bad_request(
+            "bad_request",
+            format!("edits[{at}].id must be {}", edits[at].section),
+        ));
     }
     Ok(())
 }
@@ -266,7 +269,7 @@ fn write_item(
         Some(file) => with_item(file.to_json(), edit, wanted).and_then(|document| file.rewrite(&document)),
     };
     *text = rewritten.ok_or_else(|| {
-        Problem::bad(
+        Problem::bad_request(
             "bad_request",
             format!("{id} can't be edited in place in {name}; change the file itself"),
         )
@@ -380,7 +383,7 @@ pub(crate) async fn locate_problem(
     files: PlaybookFiles,
     edits: &[ItemEdit],
 ) -> Problem {
-    let (mut mistakes, edits) = (problem.answer().mistakes, edits.to_vec());
+    let (mut mistakes, edits) = (problem.to_document().mistakes, edits.to_vec());
     if mistakes.is_empty() {
         return problem;
     }

@@ -76,7 +76,7 @@ impl Draft {
 impl Playbooks {
     pub async fn draft(&self, id: &str) -> Result<Draft, PlaybookError> {
         let detail = "there is no such draft; it may have been published or discarded";
-        self.draft_document(id).get().await?.ok_or_else(|| Problem::missing("unknown_draft", detail).into())
+        self.draft_document(id).get().await?.ok_or_else(|| Problem::not_found("unknown_draft", detail).into())
     }
 
     pub(crate) async fn drafts(&self) -> Result<Vec<Draft>, PlaybookError> {
@@ -172,7 +172,7 @@ impl Playbooks {
     pub(crate) async fn kept_files(&self, id: &str) -> Result<PlaybookFiles, PlaybookError> {
         let detail = "only the canonical form of this playbook is stored; upload its files again";
         let sent = self.sent_files(id).await?;
-        Ok(sent.ok_or_else(|| Problem::missing("files_not_kept", detail))?.files)
+        Ok(sent.ok_or_else(|| Problem::not_found("files_not_kept", detail))?.files)
     }
 
     fn draft_document(&self, id: &str) -> Document<'_, Draft> {

@@ -14,7 +14,7 @@ use node_customers::identity::erase_customer;
 use node_delivery::addresses::Addresses;
 use node_delivery::vouchers::VoucherPools;
 use node_runtime::routing::Priority;
-use node_web::admission::note_change;
+use node_web::admission::audit_change;
 use node_web::customer::record_consents;
 use node_web::error::Problem;
 use node_web::reply::{self, ApiResult};
@@ -67,7 +67,7 @@ pub async fn replay(
 ) -> ApiResult<JournalAnswer> {
     let JournalLines { lines, since } = body.read(&core).await?;
     if !(1..=LINES_MAX).contains(&lines.len()) {
-        return Err(Problem::bad("bad_request", format!("lines must hold 1 to {LINES_MAX} facts")));
+        return Err(Problem::bad_request("bad_request", format!("lines must hold 1 to {LINES_MAX} facts")));
     }
     let applying = stream::iter(&lines).map(|line| apply(&core, line, since)).buffered(FACTS_AT_ONCE);
     let mut answer = JournalAnswer::default();
@@ -80,12 +80,14 @@ pub async fn replay(
             Ok(Applied::BlocklistEntries(count)) => answer.blocklist_entries += count as u64,
             Ok(Applied::Vouchers(count)) => answer.vouchers += count,
             Ok(Applied::Nothing) => {}
-            Err(problem) if problem.passes_by_itself() => return Err(problem),
-            Err(problem) => answer.rejected.push(RejectedFact { index, detail: problem.answer().detail }),
+            Err(problem) if problem.is_transient() => return Err(problem),
+            Err(problem) => {
+                answer.rejected.push(RejectedFact { index, detail: problem.to_document().detail })
+            }
         }
     }
     let JournalAnswer { consents, erased, revoked, .. } = answer;
-    note_change(&request, None, Some(format!("{consents} consents, {erased} erased, {revoked} revoked")));
+    audit_change(&request, None, Some(format!("{consents} consents, {erased} erased, {revoked} revoked")));
     Ok(reply::json(&answer))
 }
 
@@ -117,7 +119,7 @@ async fn apply(core: &Core, line: &str, since: Option<Time>) -> Result<Applied, 
                 Timestamp::parse(&ends_at).ok_or_else(|| unreadable("ends_at is not a valid time"))?;
             let tokens = core.access.list().await?;
             // A token that was created after the backup is unknown here.
-            if !tokens.iter().any(|(known, _)| *known.id == *token && known.is_good(ends_at)) {
+            if !tokens.iter().any(|(known, _)| *known.id == *token && known.is_valid(ends_at)) {
                 return Ok(Applied::Nothing);
             }
             core.access.revoke(&token).await?;
@@ -147,9 +149,10 @@ async fn consent(core: &Core, customer: &CustomerId, mut fact: FactAnswer) -> Re
         source,
         ..body.into_record(fact.time.0)?
     };
-    let mut noted = record_consents(core, customer, vec![record.clone()], Priority::Event).await?.noted;
+    let mut noted = record_consents(core, customer, vec![record.clone()], Priority::Event).await?.recorded;
     for id in merged.iter().filter(|_| record.state.is_opt_out()) {
-        noted += record_consents(core, &customer_id(id)?, vec![record.clone()], Priority::Event).await?.noted;
+        noted +=
+            record_consents(core, &customer_id(id)?, vec![record.clone()], Priority::Event).await?.recorded;
     }
     Ok(Applied::Consents(noted))
 }
@@ -163,5 +166,5 @@ fn customer_id(text: &str) -> Result<CustomerId, Problem> {
 }
 
 fn unreadable(why: impl std::fmt::Display) -> Problem {
-    Problem::bad("bad_request", format!("not a fact of this journal: {why}"))
+    Problem::bad_request("bad_request", format!("not a fact of this journal: {why}"))
 }

@@ -112,7 +112,7 @@ pub fn event_of(received: &Map<String, Json>) -> Result<(String, Option<Timestam
     let Some(id) =
         text("eventId").or_else(|| text("id")).filter(|id| !id.is_empty() && id.len() < ID_BYTES_MAX - 8)
     else {
-        return Err(Problem::bad(
+        return Err(Problem::bad_request(
             "bad_request",
             "eventId is missing, or too long: it identifies the event for deduplication",
         ));
@@ -120,7 +120,7 @@ pub fn event_of(received: &Map<String, Json>) -> Result<(String, Option<Timestam
     let at = match text("eventTime") {
         None => None,
         Some(time) => Some(Timestamp::parse(time).ok_or_else(|| {
-            Problem::bad(
+            Problem::bad_request(
                 "bad_request",
                 "eventTime must be a time with its offset, such as 2026-03-01T09:00:00Z",
             )
@@ -143,7 +143,7 @@ pub fn event_about(
     check_timestamp("eventTime", at.max(now), now)?;
     match received.get("event").and_then(|event| event.get(kind)?.as_object()) {
         Some(resource) => Ok((id, at, resource.clone())),
-        None => Err(Problem::bad("bad_request", format!("event.{kind} is missing: an object"))),
+        None => Err(Problem::bad_request("bad_request", format!("event.{kind} is missing: an object"))),
     }
 }
 
@@ -186,5 +186,5 @@ fn tmf_error(problem: &Json, status: StatusCode) -> Option<Json> {
 
 /// There is no such resource.
 pub fn missing(what: &str, id: &str) -> Problem {
-    Problem::missing("unknown_resource", format!("there is no {what} {id}"))
+    Problem::not_found("unknown_resource", format!("there is no {what} {id}"))
 }

@@ -13,7 +13,7 @@ use node_playbooks::Playbooks;
 use node_playbooks::catalogue::change::{CatalogueChange, ChangeRefusal, ChangeTerms, ResourceEdit};
 use node_playbooks::catalogue::resource::{ResourceKind, given_id};
 use node_playbooks::http::playbooks;
-use node_web::admission::note_change;
+use node_web::admission::audit_change;
 use node_web::error::Problem;
 use node_web::reply::{self, ApiResult};
 use node_web::request::Body;
@@ -109,7 +109,7 @@ pub async fn listen(
     let received = body.read(&core).await?;
     let (event_id, at, said) = answers::event_about(&received, kind.as_str(), (core.clock)())?;
     let Some(id) = id_in(&said)? else {
-        return Err(Problem::bad("bad_request", format!("event.{}.id is missing", kind.as_str())));
+        return Err(Problem::bad_request("bad_request", format!("event.{}.id is missing", kind.as_str())));
     };
     let edit = match what {
         "Create" => ResourceEdit::Replace(said),
@@ -147,7 +147,7 @@ async fn make(request: &HttpRequest, core: &Core, change: CatalogueChange) -> Re
     })?;
     let [before, after] = [made.before, made.after].map(|one| one.map(|resource| view.addressed(resource)));
     let (before, after) = (before.as_ref(), after.as_ref());
-    note_change(request, before.map(|_| id.to_string()), after.map(|_| id.to_string()));
+    audit_change(request, before.map(|_| id.to_string()), after.map(|_| id.to_string()));
     ResourceNews { collection: &collection(kind), customers: &[], before, after }.notify(core).await;
     Ok(standing.or_else(|| after.cloned()).unwrap_or_default())
 }
@@ -155,7 +155,7 @@ async fn make(request: &HttpRequest, core: &Core, change: CatalogueChange) -> Re
 fn refuse(kind: ResourceKind, id: &str, refusal: &ChangeRefusal) -> Problem {
     let detail = format!("{} {id}: {refusal}", kind.as_str());
     match refusal {
-        ChangeRefusal::Unsound(_) => Problem::bad("bad_request", detail),
+        ChangeRefusal::Unsound(_) => Problem::bad_request("bad_request", detail),
         ChangeRefusal::Unknown => answers::missing(kind.as_str(), id),
         ChangeRefusal::OfPlaybook => Problem::conflict("read_only", detail),
         ChangeRefusal::NeedsApproval => Problem::conflict("not_approved", detail),
@@ -165,10 +165,10 @@ fn refuse(kind: ResourceKind, id: &str, refusal: &ChangeRefusal) -> Problem {
 fn kind_of(word: &str) -> Result<ResourceKind, Problem> {
     ResourceKind::read(word).ok_or_else(|| {
         let known = ResourceKind::ALL.map(ResourceKind::as_str).join(", ");
-        Problem::missing("not_found", format!("the catalogue has no {word}; it has {known} and importJob"))
+        Problem::not_found("not_found", format!("the catalogue has no {word}; it has {known} and importJob"))
     })
 }
 
 fn id_in(said: &Map<String, Json>) -> Result<Option<Name>, Problem> {
-    Ok(given_id(said.get("id")).map_err(|why| Problem::bad("bad_request", why))?.map(Name::from))
+    Ok(given_id(said.get("id")).map_err(|why| Problem::bad_request("bad_request", why))?.map(Name::from))
 }

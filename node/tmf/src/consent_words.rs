@@ -33,11 +33,12 @@ pub fn records(
     let (at, expires_at) = (time_of(said, "startDateTime")?, time_of(said, "endDateTime")?);
     let Some(characteristics) = said.get(CHARACTERISTICS) else { return Ok(Vec::new()) };
     let Some(characteristics) = characteristics.as_array() else {
-        return Err(Problem::bad("bad_consents", format!("{CHARACTERISTICS} must be a list")));
+        return Err(Problem::bad_request("bad_consents", format!("{CHARACTERISTICS} must be a list")));
     };
     let mut records = Vec::new();
     for (place, one) in characteristics.iter().enumerate() {
-        let wrong = |what: &str| Problem::bad("bad_consents", format!("{CHARACTERISTICS}[{place}].{what}"));
+        let wrong =
+            |what: &str| Problem::bad_request("bad_consents", format!("{CHARACTERISTICS}[{place}].{what}"));
         let name =
             one["name"].as_str().filter(|name| !name.is_empty()).ok_or_else(|| wrong("name is missing"))?;
         if one.get("value").is_none() {
@@ -70,7 +71,7 @@ pub fn records(
 pub fn time_of(profile: &Map<String, Json>, name: &str) -> Result<Option<Time>, Problem> {
     let time = profile.get("validFor").and_then(|times| times.get(name)).cloned().unwrap_or_default();
     serde_json::from_value(time)
-        .map_err(|error| Problem::bad("bad_consents", format!("validFor.{name}: {error}")))
+        .map_err(|error| Problem::bad_request("bad_consents", format!("validFor.{name}: {error}")))
 }
 
 /// Whether the profile's status is one that permits nothing.

@@ -50,10 +50,13 @@ pub async fn create(
 ) -> ApiResult<Json> {
     let mut body = body.read(&core).await?;
     if body.get("name").and_then(Json::as_str).is_none_or(str::is_empty) {
-        return Err(Problem::bad("bad_request", "name is missing: a text"));
+        return Err(Problem::bad_request("bad_request", "name is missing: a text"));
     }
     let Some(party) = ids::party(body.get("engagedParty"), "engagedParty")? else {
-        return Err(Problem::bad("bad_request", "engagedParty.id is missing: it identifies the customer"));
+        return Err(Problem::bad_request(
+            "bad_request",
+            "engagedParty.id is missing: it identifies the customer",
+        ));
     };
     let customer = ids::party(Some(&Json::Object(body.clone())), KIND)?.unwrap_or(party);
     check_size(&body)?;
@@ -177,18 +180,18 @@ async fn note_characteristics(
     let characteristics = match body.get(TAGS) {
         None | Some(Json::Null) => return Ok(()),
         Some(Json::Array(characteristics)) => characteristics,
-        Some(_) => return Err(Problem::bad("bad_request", format!("{TAGS} must be a list"))),
+        Some(_) => return Err(Problem::bad_request("bad_request", format!("{TAGS} must be a list"))),
     };
     let playbook = core.node.require_playbook()?.playbook;
     let mut patch = TagPatch { source: SOURCE.to_owned(), as_of: None, set: Vec::new(), unset: Vec::new() };
     for (place, one) in characteristics.iter().enumerate() {
         let Some(name) = one["name"].as_str() else {
-            return Err(Problem::bad("bad_request", format!("{TAGS}[{place}].name is missing")));
+            return Err(Problem::bad_request("bad_request", format!("{TAGS}[{place}].name is missing")));
         };
         let Some(tag) = playbook.tag(name).map(|tag| tag.id.to_string()) else { continue };
         if patch.unset.contains(&tag) || patch.set.iter().any(|(known, _)| *known == tag) {
             let detail = format!("{TAGS}[{place}]: {tag} is named twice; keep one");
-            return Err(Problem::bad("bad_request", detail));
+            return Err(Problem::bad_request("bad_request", detail));
         }
         match strict::read::<EventData>(one["value"].to_string().as_bytes())?.0 {
             Value::Null => patch.unset.push(tag),

@@ -7,7 +7,7 @@ use actix_web::http::header::{HeaderValue, LOCATION};
 use actix_web::{HttpRequest, web};
 use node_facts::hubs;
 use node_facts::hubs::{HUBS_MAX, Hub};
-use node_web::admission::note_subject;
+use node_web::admission::audit_subject;
 use node_web::error::Problem;
 use node_web::reply::{self, ApiResult};
 use node_web::request::Body;
@@ -42,7 +42,7 @@ pub async fn create(
         origin: ids::origin(&request),
         since: None,
     };
-    note_subject(&request, format!("hub {} to {}", hub.id, hub.address()));
+    audit_subject(&request, format!("hub {} to {}", hub.id, hub.address()));
     core.require_allowed_host(callback)?;
     let Some(hub) = hubs::add(&*core.store, hub, (core.clock)()).await? else {
         let detail = format!("there are {HUBS_MAX} hubs already; delete one that nobody needs");
@@ -69,7 +69,7 @@ pub async fn remove(
 ) -> Result<(), Problem> {
     let hub = hubs::remove(&*core.store, Some(&api), &id).await?;
     let hub = hub.ok_or_else(|| super::answers::missing("hub", &id))?;
-    note_subject(&request, format!("hub to {}", hub.address()));
+    audit_subject(&request, format!("hub to {}", hub.address()));
     Ok(())
 }
 
@@ -94,6 +94,9 @@ fn chosen(query: Option<&str>, known: Vec<String>) -> Result<Vec<String>, Proble
     let chosen: Option<Vec<String>> =
         named.map(|word| known.iter().find(|name| name.eq_ignore_ascii_case(word)).cloned()).collect();
     chosen.filter(|chosen| !chosen.is_empty()).ok_or_else(|| {
-        Problem::bad("bad_request", format!("query must be eventType= and some of {}", known.join(",")))
+        Problem::bad_request(
+            "bad_request",
+            format!("query must be eventType= and some of {}", known.join(",")),
+        )
     })
 }

@@ -25,7 +25,7 @@ const ADDRESS_BYTES_MAX: usize = 2_000;
 /// # Errors
 /// 500 `internal` when the system gives no random numbers.
 pub fn fresh(prefix: &str) -> Result<String, Problem> {
-    Ok(new_id().map_err(|error| Problem::ours("internal", error))?.replacen('t', prefix, 1))
+    Ok(new_id().map_err(|error| Problem::internal("internal", error))?.replacen('t', prefix, 1))
 }
 
 /// The address that an attribute names.
@@ -33,7 +33,7 @@ pub fn address_in<'a>(body: &'a Map<String, Json>, attribute: &str) -> Result<&'
     let is_of_web = |uri: Uri| matches!(uri.scheme_str(), Some("http" | "https")) && uri.host().is_some();
     let fits = |text: &&str| text.len() <= ADDRESS_BYTES_MAX && text.parse().is_ok_and(is_of_web);
     body.get(attribute).and_then(Json::as_str).filter(fits).ok_or_else(|| {
-        Problem::bad(
+        Problem::bad_request(
             "bad_request",
             format!("{attribute} must be an address that begins with http:// or https://"),
         )
@@ -96,7 +96,7 @@ pub fn party(reference: Option<&Json>, attribute: &str) -> Result<Option<Custome
     CustomerId::new(&id).map(Some).ok_or_else(|| {
         let detail =
             format!("{attribute}.id must be a customer's id: 1 to 128 bytes without control characters");
-        Problem::bad("bad_customer_id", detail)
+        Problem::bad_request("bad_customer_id", detail)
     })
 }
 

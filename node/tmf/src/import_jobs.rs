@@ -17,7 +17,7 @@ use node_playbooks::Playbooks;
 use node_playbooks::catalogue::import_file::{ImportErrors, ImportFile};
 use node_runtime::call_error::CallError;
 use node_web::Core;
-use node_web::admission::note_subject;
+use node_web::admission::audit_subject;
 use node_web::error::Problem;
 use node_web::reply::ApiResult;
 use node_web::request::{self, Body};
@@ -54,7 +54,7 @@ pub async fn create(
 ) -> ApiResult<Json> {
     let said = body.read(&core).await?;
     let url = ids::address_in(&said, "url")?.to_owned();
-    note_subject(&request, address(&Destination::Webhook { url: url.as_str().into() }));
+    audit_subject(&request, address(&Destination::Webhook { url: url.as_str().into() }));
     core.require_allowed_host(&url)?;
     core.node.require_playbook()?;
     let Ok(place) = RUNNING.try_acquire() else {

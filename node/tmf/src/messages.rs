@@ -52,11 +52,11 @@ pub async fn create(
 ) -> ApiResult<Json> {
     let mut message = body.read(&core).await?;
     if let Some(name) = NEEDED.iter().find(|name| message.get(**name).is_none_or(Json::is_null)) {
-        return Err(Problem::bad("bad_request", format!("{name} is missing")));
+        return Err(Problem::bad_request("bad_request", format!("{name} is missing")));
     }
     for name in ["content", "messageType"] {
         if !message[name].is_string() {
-            return Err(Problem::bad("bad_request", format!("{name} must be a text")));
+            return Err(Problem::bad_request("bad_request", format!("{name} must be a text")));
         }
     }
     check_size(&message)?;
@@ -162,7 +162,10 @@ pub async fn update(
 ) -> ApiResult<Json> {
     let patch = body.read(&core).await?;
     if patch.get("state").is_some_and(|state| !STATES.iter().any(|known| state == known)) {
-        return Err(Problem::bad("bad_request", format!("state must be one of {}", STATES.join(", "))));
+        return Err(Problem::bad_request(
+            "bad_request",
+            format!("state must be one of {}", STATES.join(", ")),
+        ));
     }
     let stored = load(&core, &id).await?;
     let after = if let Some(before) = joined(&request, &stored) {
@@ -327,7 +330,7 @@ pub async fn stage_released(
     writes.expires_at_ms = writes_after(core, &[]).expires_at_ms;
     let resources = if old.exists() {
         let parts = match parts(core, &old.body, &old.name).await {
-            Err(problem) if problem.passes_by_itself() || problem.status().is_server_error() => {
+            Err(problem) if problem.is_transient() || problem.status().is_server_error() => {
                 return Err(problem);
             }
             // Earlier releases took receivers that are refused today.
@@ -463,7 +466,7 @@ async fn of_customer(
 /// The latest outbound contacts.
 async fn contacts_of(core: &Core, party: &Party) -> Result<Vec<ContactAnswer>, Problem> {
     let page = storage::Page { rows_max: OF_CUSTOMER_MAX, ..first_page() };
-    let rows = CustomerRows::of_customer(&party.view).contacts(&*core.store, &page).await?.rows;
+    let rows = CustomerRows::from_view(&party.view).contacts(&*core.store, &page).await?.rows;
     let mut contacts = Vec::with_capacity(rows.len());
     for row in &rows {
         contacts.extend(

@@ -52,7 +52,7 @@ pub async fn create(
     let submitted = body.read(&core).await?;
     for name in [CHARACTERISTICS, "partyPrivacyProfileSpecification"] {
         if submitted.get(name).is_none_or(Json::is_null) {
-            return Err(Problem::bad("bad_request", format!("{name} is missing")));
+            return Err(Problem::bad_request("bad_request", format!("{name} is missing")));
         }
     }
     let customer = party_of(&submitted)?;
@@ -276,8 +276,9 @@ pub(super) fn party_of(submitted: &Map<String, Json>) -> Result<CustomerId, Prob
     let about = submitted.get("applicableForParty").filter(|party| party.get("id").is_some());
     let party = ids::party(about.or(submitted.get("agreedByParty")), "agreedByParty")?;
     let party = party.or_else(|| customer_of(submitted.get("id")?.as_str()?));
-    party
-        .ok_or_else(|| Problem::bad("bad_request", "agreedByParty.id is missing: it identifies the customer"))
+    party.ok_or_else(|| {
+        Problem::bad_request("bad_request", "agreedByParty.id is missing: it identifies the customer")
+    })
 }
 
 fn customer_of(id: &str) -> Option<CustomerId> {

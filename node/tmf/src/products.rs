@@ -161,12 +161,15 @@ pub async fn listen(
         Some(one @ Json::Object(_)) => vec![one.clone()],
         _ => {
             let detail = format!("event.product is missing: a product, or a list of at most {BATCH_MAX}");
-            return Err(Problem::bad("bad_request", detail));
+            return Err(Problem::bad_request("bad_request", detail));
         }
     };
     for (place, product) in products.into_iter().enumerate() {
         let Json::Object(reported) = product else {
-            return Err(Problem::bad("bad_request", format!("event.product[{place}] is not a product")));
+            return Err(Problem::bad_request(
+                "bad_request",
+                format!("event.product[{place}] is not a product"),
+            ));
         };
         let known = match reported.get("id").and_then(Json::as_str) {
             Some(id) => find(&request, &core, id).await?,
@@ -192,7 +195,10 @@ async fn note(request: &HttpRequest, core: &Core, news: ProductNews) -> Result<J
         product["status"] = json!("terminated");
     }
     if !product["status"].as_str().is_some_and(|status| STATES.contains(&status.trim())) {
-        return Err(Problem::bad("bad_request", format!("status must be one of {}", STATES.join(", "))));
+        return Err(Problem::bad_request(
+            "bad_request",
+            format!("status must be one of {}", STATES.join(", ")),
+        ));
     }
     check_size(&product)?;
     check_timestamp("eventTime", at.unwrap_or(now).max(now), now)?;

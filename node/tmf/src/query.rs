@@ -126,7 +126,7 @@ impl ResourceQuery {
         let parties: Vec<CustomerId> =
             self.wanted(name).iter().filter_map(|id| CustomerId::new(id)).collect();
         if parties.len() > PARTIES_MAX {
-            return Err(Problem::bad(
+            return Err(Problem::bad_request(
                 "bad_query",
                 format!("{name} names more than {PARTIES_MAX} parties; split the request"),
             ));
@@ -138,7 +138,7 @@ impl ResourceQuery {
 
 fn decoded(text: &str) -> Result<String, Problem> {
     percent_decoded(&text.replace('+', " ")).ok_or_else(|| {
-        Problem::bad(
+        Problem::bad_request(
             "bad_query",
             format!("{text} in the query is not percent-encoded UTF-8; correct its encoding"),
         )
@@ -146,7 +146,8 @@ fn decoded(text: &str) -> Result<String, Problem> {
 }
 
 fn number(name: &str, text: &str) -> Result<usize, Problem> {
-    text.parse().map_err(|_| Problem::bad("bad_query", format!("{name} must be a whole number from 0")))
+    text.parse()
+        .map_err(|_| Problem::bad_request("bad_query", format!("{name} must be a whole number from 0")))
 }
 
 fn path(name: &str) -> Vec<String> {

@@ -64,7 +64,7 @@ pub async fn create(
     if customer.is_none() && asked.get("relatedParty").is_some_and(|party| *party != json!([])) {
         let detail =
             "relatedParty.id is missing: send the customer's id, or no relatedParty for an unknown visitor";
-        return Err(Problem::bad("bad_request", detail));
+        return Err(Problem::bad_request("bad_request", detail));
     }
     let question = question(&core, &asked)?;
     require_channel(&caller, &question.channel)?;
@@ -120,9 +120,9 @@ async fn about_nobody(
     asked: &Map<String, Json>,
     question: DecisionRequest,
 ) -> ApiResult<Json> {
-    let name = node_web::access::token::new_id().map_err(|error| Problem::ours("internal", error))?;
-    let visitor =
-        CustomerId::new(&format!("nobody-{name}")).ok_or_else(|| Problem::ours("internal", "a bad id"))?;
+    let name = node_web::access::token::new_id().map_err(|error| Problem::internal("internal", error))?;
+    let visitor = CustomerId::new(&format!("nobody-{name}"))
+        .ok_or_else(|| Problem::internal("internal", "a bad id"))?;
     let (_, _, looked) = look_in_turn(core, &visitor, question).await?;
     let mut resource = resource(request, core, &visitor, &looked.decision, asked);
     // Nobody remembers it, so it has no customer's log to lead to.
@@ -166,9 +166,9 @@ async fn find(request: &HttpRequest, core: &Core, id: &str) -> Result<Option<Jso
         return Ok(RECOMMENDATIONS.first(core, &[nobody(id)], id).await?.map(|kept| kept.body));
     };
     let (_, view) = load_view(core, &customer).await?;
-    match find_decision(core, &CustomerRows::of_customer(&view), decision_id).await {
+    match find_decision(core, &CustomerRows::from_view(&view), decision_id).await {
         Ok((_, logged)) => Ok(Some(of_log(request, core, &customer, &logged))),
-        Err(problem) if problem.status().is_client_error() && !problem.passes_by_itself() => Ok(None),
+        Err(problem) if problem.status().is_client_error() && !problem.is_transient() => Ok(None),
         Err(problem) => Err(problem),
     }
 }
@@ -180,7 +180,7 @@ async fn of_customer(
 ) -> Result<Vec<Json>, Problem> {
     let (_, view) = load_view(core, customer).await?;
     let page = storage::Page { rows_max: OF_CUSTOMER_MAX, ..first_page() };
-    let rows = CustomerRows::of_customer(&view).decisions(&*core.store, &page).await?.rows;
+    let rows = CustomerRows::from_view(&view).decisions(&*core.store, &page).await?.rows;
     Ok(read_decisions(core, &rows)
         .await?
         .iter()

@@ -46,7 +46,7 @@ enum Receiver {
 /// 400 `bad_request`, `bad_customer_id`; 413 `body_too_large` for too many; those of the calls.
 pub async fn parts(core: &Core, message: &Json, name: &str) -> Result<Vec<Part>, Problem> {
     let Some(receivers) = message["receiver"].as_array() else {
-        return Err(Problem::bad("bad_request", "receiver must be a list"));
+        return Err(Problem::bad_request("bad_request", "receiver must be a list"));
     };
     let is_mail = message["messageType"]
         .as_str()

@@ -6,7 +6,7 @@ use crate::access::auth_mode::AuthMode;
 use crate::access::caller::Caller;
 use crate::access::rights::Right;
 use crate::access::sign_on::NO_ROLE;
-use crate::access::token::KnownToken;
+use crate::access::token::LoadedToken;
 use crate::access::token_registry::TokenError;
 use crate::access::write_key;
 use crate::error::Problem;
@@ -35,8 +35,8 @@ use std::time::Duration;
 use tokio::sync::Semaphore;
 use tokio::time::sleep;
 
-/// What proxies add to a request.
-const OF_PROXIES: [HeaderName; 6] = [
+/// Headers that proxies add to a request.
+const PROXY_HEADERS: [HeaderName; 6] = [
     HeaderName::from_static("forwarded"),
     HeaderName::from_static("via"),
     HeaderName::from_static("x-forwarded-for"),
@@ -44,24 +44,24 @@ const OF_PROXIES: [HeaderName; 6] = [
     HeaderName::from_static("x-forwarded-proto"),
     HeaderName::from_static("x-real-ip"),
 ];
-/// Where SDKs send their calls.
-const SEGMENT: &str = "/segment/";
+/// The path prefix of the Segment API.
+const SEGMENT_PREFIX: &str = "/segment/";
 /// The routes that `rapport playbook rollback`, `apply` and `approve` need.
 const PLAYBOOK_REPAIR_PATHS: [&str; 4] =
     ["/v1/playbooks", "/v1/playbooks/active", "/v1/playbooks/{id}/activate", "/v1/playbooks/{id}/approve"];
 /// The delay before an invalid token is rejected.
-const REFUSAL_TAKES: Duration = Duration::from_millis(500);
-/// Refusals that wait at once; more are turned away unheard.
-static REFUSALS: Semaphore = Semaphore::const_new(64);
+const REJECTION_DELAY: Duration = Duration::from_millis(500);
+/// Limits concurrent delayed rejections. Further ones get 429 immediately.
+static DELAYED_REJECTIONS: Semaphore = Semaphore::const_new(64);
 
 const LIMIT: HeaderName = HeaderName::from_static("ratelimit-limit");
 const REMAINING: HeaderName = HeaderName::from_static("ratelimit-remaining");
 const RESET: HeaderName = HeaderName::from_static("ratelimit-reset");
 
-/// Finds out who sends a request, and notes it for its handler.
+/// Authenticates a request and stores the caller in its extensions.
 ///
 /// # Errors
-/// The answer to somebody who may not even ask.
+/// The response with which the request is rejected.
 pub async fn admit(core: &Core, request: &mut ServiceRequest) -> Result<(), Box<HttpResponse>> {
     let auth_mode = core.access.auth_mode();
     // A signed link is its own credential. Mail programs post to it from their origin, and its page from `null`.
@@ -72,16 +72,20 @@ pub async fn admit(core: &Core, request: &mut ServiceRequest) -> Result<(), Box<
         request.extensions_mut().insert(Caller::Unauthenticated);
         return Ok(());
     }
-    let needs_none = match auth_mode {
+    let allows_anonymous = match auth_mode {
         AuthMode::Open => true,
-        AuthMode::Loopback => !comes_from_elsewhere(request.headers()),
+        AuthMode::Loopback => !may_be_remote(request.headers()),
         AuthMode::Required => false,
     };
-    let is_key = request.path().starts_with(SEGMENT);
+    let is_segment_call = request.path().starts_with(SEGMENT_PREFIX);
     let is_page = page_session::is_page(request.path());
     let mut key = sdk_key(request.headers(), request.path());
-    if is_key && key.is_none() && bearer(request.headers()).is_none() && request.method().as_str() == "POST" {
-        key = Box::pin(write_key::in_body(core, request, needs_none)).await?;
+    if is_segment_call
+        && key.is_none()
+        && bearer(request.headers()).is_none()
+        && request.method().as_str() == "POST"
+    {
+        key = Box::pin(write_key::read_from_body(core, request, allows_anonymous)).await?;
     }
     let key = key.or_else(|| callback_token(request));
     let key = || key.map(Cow::Owned);
@@ -93,29 +97,31 @@ pub async fn admit(core: &Core, request: &mut ServiceRequest) -> Result<(), Box<
     let session = || refreshed.map(Cow::Owned).or_else(cookie);
     let caller = match bearer(request.headers()).map(Cow::Borrowed).or_else(key).or_else(session) {
         Some(secret) => match identify(core, &secret).await {
-            // A public key opens no page of the console.
+            // A public key gives no access to the console.
             Ok(token) if token.is_public() && page_session::is_page(request.match_info().as_str()) => {
                 Caller::Unauthenticated
             }
             Ok(token) => Caller::Authenticated(token),
-            // It may be meant for the proxy; and SDKs that know keys always show one.
-            Err(_) if auth_mode == AuthMode::Open || (is_key || is_page) && needs_none => Caller::Anonymous,
-            // The page asks its reader to sign in again. Who guesses has waited.
-            Err(why) if is_page => {
-                refuse_token(&why).await;
-                page_session::note_outage(request.request(), why);
+            // The token may be meant for a proxy, and Segment's SDKs always send a key.
+            Err(_) if auth_mode == AuthMode::Open || (is_segment_call || is_page) && allows_anonymous => {
+                Caller::Anonymous
+            }
+            // The page asks the user to sign in again. The delay against guessing still applies.
+            Err(error) if is_page => {
+                refuse_token(&error).await;
+                page_session::note_outage(request.request(), error);
                 Caller::Unauthenticated
             }
-            Err(why) => return Err(refuse_token(&why).await.into()),
+            Err(error) => return Err(refuse_token(&error).await.into()),
         },
-        None if needs_none => Caller::Anonymous,
+        None if allows_anonymous => Caller::Anonymous,
         None if is_page => Caller::Unauthenticated,
-        None => return Err(ask_for_token(auth_mode).into()),
+        None => return Err(missing_token_response(auth_mode).into()),
     };
     if let Some(token) = caller.token() {
         if let Some(allowance) = token.limit_rate(core.node.uptime_ms()) {
             if !allowance.is_allowed {
-                return Err(too_fast(allowance).into());
+                return Err(rate_limited_response(allowance).into());
             }
             request.extensions_mut().insert(allowance);
         }
@@ -126,25 +132,23 @@ pub async fn admit(core: &Core, request: &mut ServiceRequest) -> Result<(), Box<
     Ok(())
 }
 
-/// Such a request is redirected to the console, which asks for the token itself.
+/// Whether a browser requests `/`. It is redirected to the console, which prompts for a token.
 fn is_browser_at_root(request: &ServiceRequest) -> bool {
     let accepts_pages = |accept: &HeaderValue| accept.as_bytes().starts_with(b"text/html");
     request.path() == "/" && request.headers().get(ACCEPT).is_some_and(accepts_pages)
 }
 
-/// Whose token it is: one of the store's, or one that a provider of single sign-on has signed.
-pub async fn identify(core: &Core, secret: &str) -> Result<Arc<KnownToken>, TokenError> {
-    let is_signed = || secret.matches('.').count() == 2;
-    match (core.access.check(secret), &core.sign_on) {
-        (Err(TokenError::Unknown), Some(sign_on)) if is_signed() => {
-            Box::pin(sign_on.authenticate(secret)).await
-        }
-        (known, _) => known,
+/// Resolves a secret to a stored token, or verifies it as a single sign-on JWT.
+pub async fn identify(core: &Core, secret: &str) -> Result<Arc<LoadedToken>, TokenError> {
+    let is_jwt = || secret.matches('.').count() == 2;
+    match (core.access.authenticate(secret), &core.sign_on) {
+        (Err(TokenError::Unknown), Some(sign_on)) if is_jwt() => Box::pin(sign_on.authenticate(secret)).await,
+        (result, _) => result,
     }
 }
 
-/// Says how many calls are left, where they are counted, and ends an answer that goes on when its token is revoked.
-pub fn complete(response: ServiceResponse<BoxBody>) -> ServiceResponse<BoxBody> {
+/// Adds the rate limit headers, if any, and makes a streamed response abort when its token is revoked.
+pub fn finish_response(response: ServiceResponse<BoxBody>) -> ServiceResponse<BoxBody> {
     let (caller, allowance) = {
         let extensions = response.request().extensions();
         (extensions.get::<Caller>().cloned(), extensions.get::<Allowance>().copied())
@@ -157,8 +161,8 @@ pub fn complete(response: ServiceResponse<BoxBody>) -> ServiceResponse<BoxBody> 
     response
 }
 
-/// Lets a request pass to its route, if its sender has the right that the route needs and it is within the route's limits.
-pub async fn pass_right(
+/// Runs the route's handler if the caller has its right and the request is within its limits, then audits the request.
+pub async fn authorize_and_handle(
     route: &'static Route,
     mut request: ServiceRequest,
 ) -> Result<ServiceResponse<BoxBody>, actix_web::Error> {
@@ -166,15 +170,17 @@ pub async fn pass_right(
     let core = request.app_data::<web::Data<Core>>().cloned().expect("a node that answers has one");
     let admitted = match require(&caller, route.right).and_then(|()| require_loaded(&core, route)) {
         Ok(()) => route.limits.enforce(&core, &mut request).await,
-        refused => refused,
+        denied => denied,
     };
     let response = match admitted {
         Ok(()) => route.handle(request).await,
-        // Not `into_response`, which forgets the code that the audit keeps.
-        Err(refused) => ServiceResponse::new(request.into_parts().0, HttpResponse::from_error(refused)),
+        // Not `into_response`, which drops the error code that the audit entry needs.
+        Err(problem) => ServiceResponse::new(request.into_parts().0, HttpResponse::from_error(problem)),
     };
     let request = response.request();
-    if is_kept(&caller, route, request.query_string()) || request.extensions().contains::<AuditedSubject>() {
+    if should_audit(&caller, route, request.query_string())
+        || request.extensions().contains::<AuditedSubject>()
+    {
         let entry = end_entry(begin_entry(&core, &caller, route, request), &response, Time((core.clock)()));
         Box::pin(core.audit.record(entry)).await;
     }
@@ -195,19 +201,20 @@ fn require_loaded(core: &Core, route: &Route) -> Result<(), Problem> {
 /// Refuses a caller who lacks a right.
 ///
 /// # Errors
-/// 403 `forbidden`, with the right and who has it.
+/// 403 `forbidden`, naming the right and the roles that have it.
 pub fn require(caller: &Caller, right: Right) -> Result<(), Problem> {
     if caller.has_right(right) {
         return Ok(());
     }
     metrics::count_refused_access("forbidden");
-    let (role, word, holders) = (caller.role(), right.as_str(), right.allowed_roles());
+    let (role, right_name, allowed_roles) = (caller.role(), right.as_str(), right.allowed_roles());
     let hint = match role {
         NO_ROLE => ": it names no role of this node in the claim that oidc_role_claim names",
         _ => "",
     };
-    let detail =
-        format!("this needs the right {word}, which {holders} may use; this token's role is {role}{hint}");
+    let detail = format!(
+        "this needs the right {right_name}, which {allowed_roles} may use; this token's role is {role}{hint}"
+    );
     Err(Problem::forbidden("forbidden", detail))
 }
 
@@ -217,8 +224,8 @@ pub fn require_channel(caller: &Caller, channel: &str) -> Result<(), Problem> {
         return Ok(());
     }
     metrics::count_refused_access("forbidden");
-    let own = caller.channels().unwrap_or_default().join(", ");
-    let detail = shortened(format!("this token is for the channels {own}, and not for {channel}"));
+    let allowed = caller.channels().unwrap_or_default().join(", ");
+    let detail = shortened(format!("this token is for the channels {allowed}, and not for {channel}"));
     Err(Problem::forbidden("forbidden", detail))
 }
 
@@ -228,7 +235,7 @@ fn bearer(headers: &HeaderMap) -> Option<&str> {
     scheme.eq_ignore_ascii_case("bearer").then(|| secret.trim())
 }
 
-/// Many gateways can add no header to a callback. They show the token as the password of Basic authentication, or in the query.
+/// Many gateways can't add a header to a callback. They send the token as the Basic authentication password, or in the query.
 fn callback_token(request: &ServiceRequest) -> Option<String> {
     let (_, route) = request.path().strip_prefix("/v1/channels/")?.split_once('/')?;
     let in_query =
@@ -247,9 +254,9 @@ fn basic_login(headers: &HeaderMap) -> Option<String> {
     String::from_utf8(pair).ok()
 }
 
-/// SDKs that know keys show theirs as a name without a password, and those of web pages in the path.
+/// Segment's SDKs send their key as a Basic user name without a password. Browser SDKs put it in the path.
 fn sdk_key(headers: &HeaderMap, path: &str) -> Option<String> {
-    let parts: Vec<&str> = path.strip_prefix(SEGMENT)?.split('/').collect();
+    let parts: Vec<&str> = path.strip_prefix(SEGMENT_PREFIX)?.split('/').collect();
     if !headers.contains_key(AUTHORIZATION) {
         return match parts[..] {
             ["v1", "projects", key, "settings"] | [key, "v1", _] => percent_decoded(key),
@@ -259,10 +266,10 @@ fn sdk_key(headers: &HeaderMap, path: &str) -> Option<String> {
     basic_login(headers)?.strip_suffix(':').map(str::to_owned)
 }
 
-/// Whether somebody beyond this machine may stand behind a request that this machine sent: a proxy says so, or the caller knows the
-/// node by a name that others can know. A name without a dot is known in this machine's own network alone.
-fn comes_from_elsewhere(headers: &HeaderMap) -> bool {
-    if OF_PROXIES.iter().any(|name| headers.contains_key(name)) {
+/// Whether a loopback request may originate on another machine: it has proxy headers, or its `Host` may resolve publicly. A name without a
+/// dot resolves only in the local network.
+fn may_be_remote(headers: &HeaderMap) -> bool {
+    if PROXY_HEADERS.iter().any(|name| headers.contains_key(name)) {
         return true;
     }
     let Some(host) = headers.get(HOST) else { return false };
@@ -280,9 +287,9 @@ fn comes_from_elsewhere(headers: &HeaderMap) -> bool {
     }
 }
 
-fn ask_for_token(auth_mode: AuthMode) -> HttpResponse {
+fn missing_token_response(auth_mode: AuthMode) -> HttpResponse {
     metrics::count_refused_access("no_token");
-    let why = match auth_mode {
+    let reason = match auth_mode {
         AuthMode::Loopback => {
             "a request that comes through a proxy, or for a host of another name, needs a token here (or \
              set `access: open` if the proxy authenticates callers)"
@@ -290,27 +297,29 @@ fn ask_for_token(auth_mode: AuthMode) -> HttpResponse {
         AuthMode::Open | AuthMode::Required => "this needs a token",
     };
     let detail =
-        format!("{why}: send `authorization: Bearer TOKEN`; `rapport access token create` creates one");
+        format!("{reason}: send `authorization: Bearer TOKEN`; `rapport access token create` creates one");
     unauthorized(detail, "Bearer realm=\"rapport\"")
 }
 
 /// Delays the rejection to slow down guessing, with a bounded number of waiters. Valid tokens are never delayed.
-pub async fn refuse_token(why: &TokenError) -> HttpResponse {
-    if let TokenError::NotNow(why) = why {
-        let detail = format!("the single sign-on provider is unavailable to verify this token: {why}");
+pub async fn refuse_token(error: &TokenError) -> HttpResponse {
+    if let TokenError::Unavailable(reason) = error {
+        let detail = format!("the single sign-on provider is unavailable to verify this token: {reason}");
         return Problem::new(StatusCode::SERVICE_UNAVAILABLE, "unavailable", detail)
             .retry_after(5000)
             .response();
     }
     metrics::count_refused_access("bad_token");
-    let Ok(_waiting) = REFUSALS.try_acquire() else {
+    let Ok(_permit) = DELAYED_REJECTIONS.try_acquire() else {
         let detail = "too many invalid tokens are being refused; try again later with a valid one";
         return Problem::new(StatusCode::TOO_MANY_REQUESTS, "too_many_refused", detail).response();
     };
-    sleep(REFUSAL_TAKES).await;
-    let detail = match why {
-        TokenError::Refused(why) => shortened(format!("this single sign-on token can't be used: {why}")),
-        TokenError::NotNow(_) | TokenError::Unknown => {
+    sleep(REJECTION_DELAY).await;
+    let detail = match error {
+        TokenError::Refused(reason) => {
+            shortened(format!("this single sign-on token can't be used: {reason}"))
+        }
+        TokenError::Unavailable(_) | TokenError::Unknown => {
             "this token is unknown or was revoked; ask an admin for another one".to_owned()
         }
         TokenError::Expired(at) => format!("this token expired at {at}; ask an admin for another one"),
@@ -324,7 +333,7 @@ fn unauthorized(detail: String, challenge: &'static str) -> HttpResponse {
     response
 }
 
-fn too_fast(allowance: Allowance) -> HttpResponse {
+fn rate_limited_response(allowance: Allowance) -> HttpResponse {
     metrics::count_refused_access("rate_limited");
     let detail =
         format!("this token may make {} calls per second on each node; try again later", allowance.limit);
@@ -343,74 +352,74 @@ fn add_rate_limit_headers(headers: &mut HeaderMap, allowance: Allowance) {
 /// A handler's description of a change, for the audit log.
 #[derive(Clone, Debug, Default)]
 pub struct AuditedChange {
-    /// What was there before, where that is short. Never anything that says who a customer is.
+    /// The old value, if it is short. It must not identify a customer.
     pub before: Option<String>,
-    /// What is there now.
+    /// The new value.
     pub after: Option<String>,
 }
 
 /// Adds the old and new values to the request's audit entry.
-pub fn note_change(request: &HttpRequest, before: Option<String>, after: Option<String>) {
+pub fn audit_change(request: &HttpRequest, before: Option<String>, after: Option<String>) {
     request.extensions_mut().insert(AuditedChange { before, after });
 }
 
 struct AuditedSummary(Option<String>);
 
-/// Adds what people call the change to the request's audit entry.
-pub fn note_summary(request: &HttpRequest, summary: Option<&str>) {
+/// Adds a human-readable summary to the request's audit entry.
+pub fn audit_summary(request: &HttpRequest, summary: Option<&str>) {
     request.extensions_mut().insert(AuditedSummary(summary.map(|text| shortened(text.to_owned()))));
 }
 
 struct AuditedDryRun;
 
 /// Keeps the request's audit entry out of the list of changes.
-pub fn note_dry_run(request: &HttpRequest) {
+pub fn audit_dry_run(request: &HttpRequest) {
     request.extensions_mut().insert(AuditedDryRun);
 }
 
 /// The customer of a request that names one in its body.
 struct AuditedCustomer(String);
 
-/// Has the audit list a request under a customer whom its body names.
-pub fn note_customer(request: &HttpRequest, customer: &str) {
+/// Files the request's audit entry under a customer named in its body.
+pub fn audit_customer(request: &HttpRequest, customer: &str) {
     request.extensions_mut().insert(AuditedCustomer(customer.to_owned()));
 }
 
-/// What a handler adds to an entry's `about`.
+/// Text that a handler appends to an entry's `about`.
 struct AuditedSubject(String);
 
 /// Audits a request regardless of its caller, and appends to the entry's `about`. The text must not identify a customer.
-pub fn note_subject(request: &HttpRequest, subject: String) {
+pub fn audit_subject(request: &HttpRequest, subject: String) {
     request.extensions_mut().insert(AuditedSubject(subject));
 }
 
 /// Whether to audit a request: every change by a user, and the first read of personal data. Without tokens, users and programs
 /// are indistinguishable, so calls that programs make unattended or per customer are skipped.
-fn is_kept(caller: &Caller, route: &Route, query: &str) -> bool {
+fn should_audit(caller: &Caller, route: &Route, query: &str) -> bool {
     let is_change = !matches!(route.method, Method::Get | Method::Options);
     match caller {
         Caller::Unauthenticated => false,
         Caller::Anonymous => is_change && !route.right.is_service_right() && route.right != Right::Identify,
         Caller::Authenticated(token) => {
-            let goes_on =
+            let is_later_page =
                 query.split('&').any(|part| part.starts_with("cursor=") || part.starts_with("after="));
-            let is_look = route.right.exposes_personal_data() && !goes_on;
-            token.role.as_ref().is_some_and(|role| role.is_human()) && (is_change || is_look)
+            let reads_personal_data = route.right.exposes_personal_data() && !is_later_page;
+            token.role.as_ref().is_some_and(|role| role.is_human()) && (is_change || reads_personal_data)
         }
     }
 }
 
 fn begin_entry(core: &Core, caller: &Caller, route: &Route, request: &HttpRequest) -> AuditEntry {
-    let is_of_customer = route.path.starts_with("/v1/customers/{id}");
+    let is_customer_route = route.path.starts_with("/v1/customers/{id}");
     let segments = route.path.split('/').zip(request.path().split('/'));
-    // An id of a customer may stand anywhere in the path: of those only the pseudonym is kept.
-    let customer = match is_of_customer {
+    // A customer id may be anywhere in the path, so for such paths only the pseudonym is recorded.
+    let customer = match is_customer_route {
         true => customer_id(request, route.path).ok(),
         false => core.routes.features().iter().find_map(|feature| (feature.customer_in)(request.path())),
     };
-    let is_named = is_of_customer || customer.is_some();
-    let named = segments.filter(|(pattern, _)| pattern.starts_with('{') && !is_named);
-    let about: Vec<String> = named.filter_map(|(_, text)| percent_decoded(text)).collect();
+    let names_customer = is_customer_route || customer.is_some();
+    let parameters = segments.filter(|(pattern, _)| pattern.starts_with('{') && !names_customer);
+    let about: Vec<String> = parameters.filter_map(|(_, text)| percent_decoded(text)).collect();
     let header = |name: &str| Some(request.headers().get(name)?.to_str().ok()?.to_owned());
     let in_body = request.extensions().get::<AuditedCustomer>().map(|customer| customer.0.clone());
     let token = caller.token();
@@ -444,7 +453,11 @@ fn end_entry(entry: AuditEntry, response: &ServiceResponse<BoxBody>, at: Time) -
     AuditEntry {
         at,
         about: about.map(shortened),
-        summary: response.request().extensions().get::<AuditedSummary>().and_then(|own| own.0.clone()),
+        summary: response
+            .request()
+            .extensions()
+            .get::<AuditedSummary>()
+            .and_then(|summary| summary.0.clone()),
         before: change.before.map(shortened),
         after: change.after.map(shortened),
         status: response.status().as_u16(),
@@ -462,9 +475,9 @@ mod tests {
         let check = |name: &'static str, value: &'static str, expected: bool| {
             let mut headers = HeaderMap::new();
             headers.insert(HeaderName::from_static(name), HeaderValue::from_static(value));
-            assert_eq!(comes_from_elsewhere(&headers), expected, "{name}: {value}");
+            assert_eq!(may_be_remote(&headers), expected, "{name}: {value}");
         };
-        for own in [
+        for local_host in [
             "127.0.0.1:8080",
             "127.9.9.9",
             "[::1]:8080",
@@ -474,16 +487,16 @@ mod tests {
             "n1",
             "",
         ] {
-            check("host", own, false);
+            check("host", local_host, false);
         }
-        for other in [
+        for remote_host in [
             "10.0.0.7:8080",
             "rapport.example",
             "evil.example:8080",
             "[2001:db8::1]",
             "127.0.0.1.evil.example",
         ] {
-            check("host", other, true);
+            check("host", remote_host, true);
         }
         for name in ["forwarded", "x-forwarded-for", "via", "x-real-ip"] {
             check(name, "10.0.0.7", true);
@@ -492,7 +505,7 @@ mod tests {
     }
 
     #[test]
-    fn a_token_is_read_whatever_the_letters_of_its_scheme() {
+    fn the_bearer_scheme_is_case_insensitive() {
         let check = |value: &'static str, expected: Option<&str>| {
             let mut headers = HeaderMap::new();
             headers.insert(AUTHORIZATION, HeaderValue::from_static(value));
@@ -505,13 +518,13 @@ mod tests {
     }
 
     #[test]
-    fn a_key_is_read_where_sdks_show_it_and_nowhere_else() {
-        let check = |path: &str, shown: Option<&'static str>, expected: Option<&str>| {
+    fn a_write_key_is_read_only_where_sdks_send_it() {
+        let check = |path: &str, authorization: Option<&'static str>, expected: Option<&str>| {
             let mut headers = HeaderMap::new();
-            if let Some(shown) = shown {
-                headers.insert(AUTHORIZATION, HeaderValue::from_static(shown));
+            if let Some(authorization) = authorization {
+                headers.insert(AUTHORIZATION, HeaderValue::from_static(authorization));
             }
-            assert_eq!(sdk_key(&headers, path).as_deref(), expected, "{path} {shown:?}");
+            assert_eq!(sdk_key(&headers, path).as_deref(), expected, "{path} {authorization:?}");
         };
         check("/segment/v1/batch", Some("Basic YS1rZXk6"), Some("a-key"));
         check("/segment/v1/batch", Some("Basic YW5uOnNlY3JldA=="), None);

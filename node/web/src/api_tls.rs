@@ -1,7 +1,7 @@
-//! TLS between callers and this node: the certificate that it shows, and whose certificates it asks for.
+//! TLS for the HTTP API: the server certificate and optional client certificate verification.
 //!
-//! The files are followed while the node runs, as those for other nodes are ([`node_runtime::peer::renewal`]). Leaves out who may do what: a
-//! certificate lets somebody speak, a token says who that is.
+//! The files are reloaded while the node runs, like those for peers ([`node_runtime::peer::renewal`]). A client certificate only permits
+//! the connection; the caller's identity comes from a token.
 
 use crate::metrics;
 use actix_web::rt::net::TcpStream;
@@ -25,22 +25,21 @@ use tokio_rustls::rustls::server::WebPkiClientVerifier;
 use tokio_rustls::rustls::{RootCertStore, ServerConfig};
 use tokio_rustls::server::TlsStream;
 
-/// How long a caller may take to agree on a secret connection.
-const HANDSHAKE_MAX: Duration = Duration::from_secs(10);
-/// From so many days before the end on, the log says once a day that it is near.
+const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(10);
+/// A daily warning is logged from this many days before expiry.
 const WARN_DAYS: f64 = 30.0;
 
-/// The certificates for callers. Copies share them, also after they were renewed.
+/// The API's TLS configuration. Clones share it, including later renewals.
 #[derive(Clone)]
 pub struct ApiTls {
     paths: Arc<ApiTlsPaths>,
-    in_use: Arc<RwLock<Arc<ApiCredentials>>>,
+    current: Arc<RwLock<Arc<ApiCredentials>>>,
 }
 
 struct ApiTlsPaths {
     certificate: PathBuf,
     key: PathBuf,
-    /// Who signs the certificates of callers; `None`: they need none.
+    /// The CA of client certificates, or `None` if clients need none.
     client_authority: Option<PathBuf>,
 }
 
@@ -51,8 +50,8 @@ struct ApiCredentials {
 }
 
 impl ApiTls {
-    /// The certificates that the options name; `None`: callers speak without.
-    pub fn of(options: &NodeOptions) -> Result<Option<ApiTls>, NodeError> {
+    /// Loads the configured certificates. Returns `None` if TLS is not configured.
+    pub fn from_options(options: &NodeOptions) -> Result<Option<ApiTls>, NodeError> {
         let (Some(certificate), Some(key)) = (&options.http_tls_certificate, &options.http_tls_key) else {
             return Ok(None);
         };
@@ -63,50 +62,50 @@ impl ApiTls {
         };
         let credentials =
             paths.read().and_then(|files| paths.credentials(files)).map_err(NodeError::Options)?;
-        Ok(Some(ApiTls { paths: Arc::new(paths), in_use: Arc::new(RwLock::new(Arc::new(credentials))) }))
+        Ok(Some(ApiTls { paths: Arc::new(paths), current: Arc::new(RwLock::new(Arc::new(credentials))) }))
     }
 
-    /// Agrees with a caller on a secret connection.
+    /// Performs the TLS handshake.
     ///
     /// # Errors
-    /// The caller speaks without TLS, trusts another authority, or takes too long.
+    /// The client does not use TLS, does not trust the certificate, or times out.
     pub async fn accept(&self, socket: TcpStream) -> io::Result<TlsStream<TcpStream>> {
-        let acceptor = self.in_use().acceptor.clone();
-        timeout(HANDSHAKE_MAX, acceptor.accept(socket)).await?
+        let acceptor = self.current().acceptor.clone();
+        timeout(HANDSHAKE_TIMEOUT, acceptor.accept(socket)).await?
     }
 
-    fn in_use(&self) -> Arc<ApiCredentials> {
-        Arc::clone(&self.in_use.read())
+    fn current(&self) -> Arc<ApiCredentials> {
+        Arc::clone(&self.current.read())
     }
 }
 
 impl ApiTlsPaths {
     fn read(&self) -> Result<Vec<Vec<u8>>, String> {
-        let all = [&self.certificate, &self.key].into_iter().chain(&self.client_authority);
-        all.map(|path| std::fs::read(path).map_err(|error| named(path, &error))).collect()
+        let paths = [&self.certificate, &self.key].into_iter().chain(&self.client_authority);
+        paths.map(|path| std::fs::read(path).map_err(|error| named(path, &error))).collect()
     }
 
     fn credentials(&self, files: Vec<Vec<u8>>) -> Result<ApiCredentials, String> {
-        let ours = |error: &dyn std::fmt::Display| named(&self.certificate, error);
+        let certificate_error = |error: &dyn std::fmt::Display| named(&self.certificate, error);
         let chain = certificates(&self.certificate, &files[0])?;
         let key = PrivateKeyDer::from_pem_slice(&files[1]).map_err(|error| named(&self.key, &error))?;
         let provider = Arc::new(ring::default_provider());
         let config = ServerConfig::builder_with_provider(Arc::clone(&provider))
             .with_safe_default_protocol_versions()
-            .map_err(|error| ours(&error))?;
+            .map_err(|error| certificate_error(&error))?;
         let config = match &self.client_authority {
             None => config.with_no_client_auth(),
             Some(path) => {
                 let mut roots = RootCertStore::empty();
-                for one in certificates(path, &files[2])? {
-                    roots.add(one).map_err(|error| named(path, &error))?;
+                for certificate in certificates(path, &files[2])? {
+                    roots.add(certificate).map_err(|error| named(path, &error))?;
                 }
                 let verifier = WebPkiClientVerifier::builder_with_provider(Arc::new(roots), provider).build();
                 config.with_client_cert_verifier(verifier.map_err(|error| named(path, &error))?)
             }
         };
-        let expires_at = chain.iter().filter_map(|one| expires_at(one)).min();
-        let mut config = config.with_single_cert(chain, key).map_err(|error| ours(&error))?;
+        let expires_at = chain.iter().filter_map(|certificate| expires_at(certificate)).min();
+        let mut config = config.with_single_cert(chain, key).map_err(|error| certificate_error(&error))?;
         config.alpn_protocols = vec![b"http/1.1".to_vec()];
         Ok(ApiCredentials { files, acceptor: TlsAcceptor::from(Arc::new(config)), expires_at })
     }
@@ -120,7 +119,7 @@ impl Renewable for ApiTls {
     }
 
     fn uses(&self, files: &Self::Pem) -> bool {
-        self.in_use().files == *files
+        self.current().files == *files
     }
 
     fn renew(&self, files: Self::Pem, now: Timestamp) -> Result<(), String> {
@@ -128,12 +127,12 @@ impl Renewable for ApiTls {
         if next.expires_at.is_some_and(|end| end <= now) {
             return Err(named(&self.paths.certificate, &"it has expired"));
         }
-        *self.in_use.write() = Arc::new(next);
+        *self.current.write() = Arc::new(next);
         Ok(())
     }
 
     fn expires_at(&self) -> Option<Timestamp> {
-        self.in_use().expires_at
+        self.current().expires_at
     }
 
     fn certificate_path(&self) -> &Path {

@@ -20,33 +20,33 @@ use tokio_util::either::Either;
 pub struct ClientStream {
     stream: Either<TcpStream, Box<TlsStream<TcpStream>>>,
     node: HeaderValue,
-    worded: Option<WordedRefusal>,
+    replacement: Option<ReplacementResponse>,
 }
 
-/// An answer that is written in the place of a bare one.
-struct WordedRefusal {
-    /// What of it is not written yet.
+/// A problem response that is written in place of a bare status response.
+struct ReplacementResponse {
+    /// The bytes that remain to be written.
     rest: Vec<u8>,
-    /// How long the bare one is.
+    /// The length of the response that is replaced.
     bare_bytes: usize,
 }
 
 impl ClientStream {
-    /// Takes a connection to the node of this name.
+    /// Accepts a connection. `node` is this node's name, for the response header.
     ///
     /// # Errors
-    /// The client has gone, or the connection could not be encrypted.
+    /// The client disconnected, or the TLS handshake failed.
     pub async fn accept(stream: TcpStream, tls: Option<ApiTls>, node: HeaderValue) -> io::Result<Self> {
-        // Else the last piece of a long answer waits until the one before is acknowledged, which clients put off for 40 ms.
+        // Otherwise Nagle's algorithm holds back the end of a long response until the client's delayed ACK, for 40 ms.
         stream.set_nodelay(true)?;
         let stream = match tls {
             None => Either::Left(stream),
             Some(tls) => Either::Right(Box::new(tls.accept(stream).await?)),
         };
-        Ok(ClientStream { stream, node, worded: None })
+        Ok(ClientStream { stream, node, replacement: None })
     }
 
-    /// The connection as the system knows it.
+    /// The underlying socket.
     pub fn tcp(&self) -> &TcpStream {
         match &self.stream {
             Either::Left(socket) => socket,
@@ -58,19 +58,21 @@ impl ClientStream {
 impl AsyncWrite for ClientStream {
     fn poll_write(self: Pin<&mut Self>, cx: &mut Context<'_>, bytes: &[u8]) -> Poll<io::Result<usize>> {
         let this = self.get_mut();
-        if this.worded.is_none() {
-            this.worded = worded_refusal(bytes, &this.node);
+        if this.replacement.is_none() {
+            this.replacement = replacement_for(bytes, &this.node);
         }
-        let Some(worded) = &mut this.worded else { return Pin::new(&mut this.stream).poll_write(cx, bytes) };
-        while !worded.rest.is_empty() {
-            let written = ready!(Pin::new(&mut this.stream).poll_write(cx, &worded.rest))?;
+        let Some(replacement) = &mut this.replacement else {
+            return Pin::new(&mut this.stream).poll_write(cx, bytes);
+        };
+        while !replacement.rest.is_empty() {
+            let written = ready!(Pin::new(&mut this.stream).poll_write(cx, &replacement.rest))?;
             if written == 0 {
                 return Poll::Ready(Err(io::ErrorKind::WriteZero.into()));
             }
-            worded.rest.drain(..written);
+            replacement.rest.drain(..written);
         }
-        let bare_bytes = worded.bare_bytes;
-        this.worded = None;
+        let bare_bytes = replacement.bare_bytes;
+        this.replacement = None;
         Poll::Ready(Ok(bare_bytes))
     }
 
@@ -84,32 +86,32 @@ impl AsyncWrite for ClientStream {
 }
 
 impl AsyncRead for ClientStream {
-    fn poll_read(self: Pin<&mut Self>, cx: &mut Context<'_>, into: &mut ReadBuf<'_>) -> Poll<io::Result<()>> {
-        Pin::new(&mut self.get_mut().stream).poll_read(cx, into)
+    fn poll_read(self: Pin<&mut Self>, cx: &mut Context<'_>, buf: &mut ReadBuf<'_>) -> Poll<io::Result<()>> {
+        Pin::new(&mut self.get_mut().stream).poll_read(cx, buf)
     }
 }
 
-/// What to write in the place of a refusal without a body; `None` for anything else.
-fn worded_refusal(bytes: &[u8], node: &HeaderValue) -> Option<WordedRefusal> {
+/// The replacement for an error response without a body, or `None` for any other output.
+fn replacement_for(bytes: &[u8], node: &HeaderValue) -> Option<ReplacementResponse> {
     let status = bytes.strip_prefix(b"HTTP/1.1 ")?.get(..3).filter(|status| status[0] == b'4')?;
-    let bare_bytes = bytes.windows(4).position(|four| four == b"\r\n\r\n")? + 4;
+    let bare_bytes = bytes.windows(4).position(|window| window == b"\r\n\r\n")? + 4;
     let head = std::str::from_utf8(&bytes[..bare_bytes]).ok()?;
-    let problem = head.contains("\r\ncontent-length: 0\r\n").then(|| problem_of(status))??;
+    let problem = head.contains("\r\ncontent-length: 0\r\n").then(|| problem_for_status(status))??;
     let body = problem.body();
     let status = problem.status();
     let mut rest = format!("HTTP/1.1 {status}\r\ncontent-length: {}\r\n{NODE}: ", body.len()).into_bytes();
     rest.extend_from_slice(node.as_bytes());
     rest.extend_from_slice(b"\r\ncontent-type: application/problem+json\r\nconnection: close\r\n\r\n");
     rest.extend_from_slice(&body);
-    Some(WordedRefusal { rest, bare_bytes })
+    Some(ReplacementResponse { rest, bare_bytes })
 }
 
-fn problem_of(status: &[u8]) -> Option<Problem> {
+fn problem_for_status(status: &[u8]) -> Option<Problem> {
     match status {
         b"400" => {
             let detail = "the head of the request can't be read: HTTP/1.1 requires a request line, one Host \
                 header, and each header as `name: value`";
-            Some(Problem::bad("bad_http", detail))
+            Some(Problem::bad_request("bad_http", detail))
         }
         b"408" => {
             let detail = "the head of the request took too long to arrive; send it again without a pause";
@@ -130,7 +132,7 @@ mod tests {
     use tokio::net::TcpListener;
 
     #[tokio::test]
-    async fn no_piece_of_an_answer_waits_for_the_client_to_acknowledge_another() {
+    async fn accepted_connections_set_tcp_nodelay() {
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let _client = TcpStream::connect(listener.local_addr().unwrap()).await.unwrap();
         let (stream, _) = listener.accept().await.unwrap();
@@ -139,17 +141,17 @@ mod tests {
     }
 
     #[test]
-    fn only_a_refusal_without_words_gets_some() {
+    fn only_an_error_response_without_a_body_is_replaced() {
         let node = HeaderValue::from_static("n1");
-        let worded = |answer: &str| {
-            let worded = worded_refusal(answer.as_bytes(), &node)?;
-            Some((String::from_utf8(worded.rest).unwrap(), worded.bare_bytes))
+        let replace = |response: &str| {
+            let replacement = replacement_for(response.as_bytes(), &node)?;
+            Some((String::from_utf8(replacement.rest).unwrap(), replacement.bare_bytes))
         };
         let bare =
             "HTTP/1.1 431 Request Header Fields Too Large\r\ncontent-length: 0\r\nconnection: close\r\n\r\n";
-        let (answer, bare_bytes) = worded(&format!("{bare}and more")).unwrap();
-        assert!(answer.starts_with("HTTP/1.1 431 Request Header Fields Too Large\r\n"), "{answer}");
-        assert!(answer.contains("x-rapport-node: n1") && answer.contains("head_too_large"), "{answer}");
+        let (response, bare_bytes) = replace(&format!("{bare}and more")).unwrap();
+        assert!(response.starts_with("HTTP/1.1 431 Request Header Fields Too Large\r\n"), "{response}");
+        assert!(response.contains("x-rapport-node: n1") && response.contains("head_too_large"), "{response}");
         assert_eq!(bare_bytes, bare.len());
         for other in [
             "HTTP/1.1 200 OK\r\ncontent-length: 0\r\n\r\n",
@@ -157,7 +159,7 @@ mod tests {
             "{}",
             "",
         ] {
-            assert!(worded(other).is_none(), "{other}");
+            assert!(replace(other).is_none(), "{other}");
         }
     }
 }

@@ -1,7 +1,7 @@
 //! Calls to one customer that several features make.
 
 use crate::Core;
-use crate::customer_rows::key;
+use crate::customer_rows::storage_key;
 use crate::error::Problem;
 use crate::reply::{self, Origin};
 use crate::scan::open_customer;
@@ -16,56 +16,55 @@ use playbook::base::consent::ConsentRecord;
 use playbook::base::customer_id::CustomerId;
 use std::path::PathBuf;
 
-/// Everything known of a customer. Asking first makes every answer about the past follow the customer's last
-/// turn.
+/// Loads a customer's full view. Calling this before reading history ensures that the history includes the customer's last turn.
 pub async fn load_view(core: &Core, customer: &CustomerId) -> Result<(Origin, Box<CustomerView>), Problem> {
-    let answer = core.router.call(customer, Command::View, Priority::Care).await?;
-    let origin = Origin::from(&answer);
-    match answer.reply {
+    let response = core.router.call(customer, Command::View, Priority::Care).await?;
+    let origin = Origin::from(&response);
+    match response.reply {
         Reply::View(view) => Ok((origin, view)),
         other => Err(reply::problem_of(other)),
     }
 }
 
-/// The customer as the store has it: its last turn was saved before its view was given out.
+/// Loads the customer from the store. The state is at least as recent as any view returned before.
 pub async fn load_customer(core: &Core, id: &CustomerId) -> Result<Customer, Problem> {
-    let stored = core.store.load(&key(id)).await?;
+    let stored = core.store.load(&storage_key(id)).await?;
     Ok(stored.and_then(|stored| open_customer(id.as_str(), &stored)).unwrap_or_else(|| Customer::new(id)))
 }
 
-/// What a customer made of consent records.
+/// The result of recording consents.
 pub struct RecordedConsents {
-    /// Who answered.
+    /// The shard, epoch and revision that produced the reply.
     pub origin: Origin,
-    /// How many were news.
-    pub noted: usize,
+    /// The number of records that were new.
+    pub recorded: usize,
     /// Opt-outs that still apply because the grant had no timestamp.
-    pub outweighed: Vec<ConsentRecord>,
+    pub prevailing_opt_outs: Vec<ConsentRecord>,
     /// False for an opt-out of a customer who was not known before.
     pub matched: bool,
 }
 
-/// Records consents. An entry point translates what it was sent into records; the customer's turn decides what they mean.
+/// Records consents. The calling adapter converts its input to records, and the customer's turn applies them.
 ///
 /// # Errors
-/// Those of the call, and a refusal of the grants. The opt-outs beside them are recorded even then.
+/// The call failed, or the grants were rejected. Opt-outs in the same call are recorded even if grants are rejected.
 pub async fn record_consents(
     core: &Core,
     customer: &CustomerId,
     records: Vec<ConsentRecord>,
     priority: Priority,
 ) -> Result<RecordedConsents, Problem> {
-    let answer = core.router.call(customer, Command::PutConsents(records), priority).await?;
-    let origin = Origin::from(&answer);
-    match answer.reply {
+    let response = core.router.call(customer, Command::PutConsents(records), priority).await?;
+    let origin = Origin::from(&response);
+    match response.reply {
         Reply::Consents { recorded, prevailing_opt_outs, matched } => {
-            Ok(RecordedConsents { origin, noted: recorded, outweighed: prevailing_opt_outs, matched })
+            Ok(RecordedConsents { origin, recorded, prevailing_opt_outs, matched })
         }
         other => Err(reply::problem_of(other)),
     }
 }
 
-/// Erases a customer's lines from those of the destinations that are files on this node. For erase hooks.
+/// Erases a customer's lines from the file destinations on this node. For erase hooks.
 ///
 /// # Errors
 /// 500 `internal` when a file can't be rewritten.
@@ -84,8 +83,8 @@ pub async fn erase_from_files(
             erase_lines(file, &ids).map(drop).map_err(|error| format!("{}: {error}", file.display()))
         })
     });
-    let erased = erased.await.map_err(|error| Problem::ours("internal", error.to_string()))?;
-    erased.map_err(|why| {
-        Problem::ours("internal", format!("the customer's messages can't be erased from {why}"))
+    let erased = erased.await.map_err(|error| Problem::internal("internal", error.to_string()))?;
+    erased.map_err(|error| {
+        Problem::internal("internal", format!("the customer's messages can't be erased from {error}"))
     })
 }

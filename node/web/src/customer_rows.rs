@@ -1,7 +1,6 @@
-//! The stored rows of a customer, under all ids for which they were written: a customer that was merged in
-//! keeps the rows under its own id.
+//! Reads a customer's stored rows under all their ids. After a merge, the absorbed customer's rows stay under its original id.
 //!
-//! Pages of several ids are merged into one order, newest first. Leaves out what the rows say.
+//! Pages of several ids are merged into one sequence, newest first.
 
 use crate::error::Problem;
 use engine::command::view::CustomerView;
@@ -17,7 +16,7 @@ pub struct CustomerRows {
     ids: Vec<CustomerId>,
 }
 
-/// A page, and where the next one goes on.
+/// A page of rows, with the cursor for the next page.
 #[derive(Debug)]
 pub struct RowPage<R> {
     /// Newest first.
@@ -45,13 +44,13 @@ impl PagedRow for DecisionRow {
 
 impl CustomerRows {
     /// The rows of a customer, those of merged customers included.
-    pub fn of_customer(view: &CustomerView) -> Self {
+    pub fn from_view(view: &CustomerView) -> Self {
         let merged = view.links.iter().filter(|link| link.merged).map(|link| link.alias.clone());
         CustomerRows { ids: std::iter::once(view.customer.clone()).chain(merged).collect() }
     }
 
     /// The rows under several ids.
-    pub fn of_ids(ids: Vec<CustomerId>) -> Self {
+    pub fn from_ids(ids: Vec<CustomerId>) -> Self {
         CustomerRows { ids }
     }
 
@@ -59,7 +58,7 @@ impl CustomerRows {
     pub async fn contacts(&self, store: &dyn Store, page: &Page) -> Result<RowPage<ContactRow>, StoreError> {
         let mut pages = Vec::with_capacity(self.ids.len());
         for id in &self.ids {
-            pages.push(store.contacts(&key(id), page.clone()).await?);
+            pages.push(store.contacts(&storage_key(id), page.clone()).await?);
         }
         Ok(merge_pages(pages, page.rows_max))
     }
@@ -72,7 +71,7 @@ impl CustomerRows {
     ) -> Result<RowPage<DecisionRow>, StoreError> {
         let mut pages = Vec::with_capacity(self.ids.len());
         for id in &self.ids {
-            pages.push(store.decisions(&key(id), page.clone()).await?);
+            pages.push(store.decisions(&storage_key(id), page.clone()).await?);
         }
         let mut merged = merge_pages(pages, page.rows_max);
         merged.rows.retain(DecisionRow::is_available);
@@ -80,22 +79,22 @@ impl CustomerRows {
     }
 
     /// The rows under one id alone.
-    pub fn of_id(id: CustomerId) -> Self {
+    pub fn from_id(id: CustomerId) -> Self {
         CustomerRows { ids: vec![id] }
     }
 
-    /// The whole ledger of plans, with the ids that entries were written for: id by id, newest first.
+    /// The full price plan ledger, with each entry's customer id. Entries are grouped by id, newest first.
     ///
     /// # Errors
-    /// The store's, and 500 for an entry that can't be read.
+    /// A store error, or 500 for an unreadable entry.
     pub async fn ledger(&self, store: &dyn Store) -> Result<Vec<(CustomerId, LedgerEntry)>, Problem> {
-        let mut all = Vec::new();
+        let mut entries = Vec::new();
         for id in &self.ids {
             let mut page = first_page();
             loop {
-                let rows = store.plans(&key(id), page.clone()).await?;
+                let rows = store.plans(&storage_key(id), page.clone()).await?;
                 for row in &rows {
-                    all.push((id.clone(), LedgerEntry::from_row(&row.body)?));
+                    entries.push((id.clone(), LedgerEntry::from_row(&row.body)?));
                 }
                 match rows.last().filter(|_| rows.len() >= page.rows_max) {
                     Some(last) => page.after = Some((last.at_ms, last.entry_id.clone())),
@@ -103,23 +102,23 @@ impl CustomerRows {
                 }
             }
         }
-        Ok(all)
+        Ok(entries)
     }
 
     /// One decision, and the id it was taken for.
     ///
     /// # Errors
-    /// The store's, and 500 for a decision that can't be read.
+    /// A store error, or 500 for an unreadable decision.
     pub async fn decision(
         &self,
         store: &dyn Store,
         decision_id: &str,
     ) -> Result<Option<(CustomerId, LoggedDecision)>, Problem> {
         for id in &self.ids {
-            if let Some(row) = store.decision(&key(id), decision_id).await? {
+            if let Some(row) = store.decision(&storage_key(id), decision_id).await? {
                 if !row.is_available() {
                     let detail = format!("decision {decision_id} builds on an earlier one that is missing");
-                    return Err(Problem::missing("decision_unavailable", detail));
+                    return Err(Problem::not_found("decision_unavailable", detail));
                 }
                 return Ok(Some((id.clone(), LoggedDecision::decode(&row.body)?)));
             }
@@ -128,30 +127,30 @@ impl CustomerRows {
     }
 }
 
-/// Merges pages into one. Of rows with the same position the one of the earlier page is taken.
+/// Merges pages into one. If rows have the same position, the earlier page wins.
 fn merge_pages<R: PagedRow>(pages: Vec<Vec<R>>, rows_max: usize) -> RowPage<R> {
-    let mut full = pages.iter().any(|rows| rows.len() >= rows_max);
+    let mut has_more = pages.iter().any(|rows| rows.len() >= rows_max);
     let mut rows: Vec<R> = pages.into_iter().flatten().collect();
     rows.sort_by(|a, b| b.position().cmp(&a.position()));
     rows.dedup_by(|later, earlier| later.position() == earlier.position());
-    full |= rows.len() > rows_max;
+    has_more |= rows.len() > rows_max;
     rows.truncate(rows_max);
-    let last = rows.last().filter(|_| full).map(PagedRow::position);
+    let last = rows.last().filter(|_| has_more).map(PagedRow::position);
     let next = last.map(|(at_ms, id)| (at_ms, id.to_owned()));
     RowPage { rows, next }
 }
 
-/// Rows that are read at once when all of a customer's past is asked for.
-const ROWS_AT_ONCE: usize = 100;
+/// The page size for reading a customer's full history.
+const HISTORY_PAGE_ROWS: usize = 100;
 
-/// The first page of all of the past.
+/// The first page of the full history.
 pub fn first_page() -> Page {
     let last = Timestamp::from_ms(i64::MAX).ms();
-    Page { from_ms: i64::MIN, to_ms: last, after: None, rows_max: ROWS_AT_ONCE }
+    Page { from_ms: i64::MIN, to_ms: last, after: None, rows_max: HISTORY_PAGE_ROWS }
 }
 
-/// Under which a customer is stored.
-pub fn key(customer: &CustomerId) -> CustomerKey {
+/// A customer's storage key.
+pub fn storage_key(customer: &CustomerId) -> CustomerKey {
     CustomerKey { hash: customer.hash64(), id: customer.to_arc() }
 }
 
@@ -165,30 +164,31 @@ mod tests {
 
     #[test]
     fn pages_of_several_ids_merge_without_gaps_or_duplicates() {
-        let all = [
+        let rows_by_id = [
             vec![row(9, "a", 0), row(7, "b", 0), row(3, "c", 0), row(1, "d", 0)],
             vec![row(8, "e", 1), row(7, "b", 1), row(2, "f", 1)],
         ];
         for rows_max in 1..8 {
-            let (mut after, mut told) = (None::<(i64, String)>, Vec::new());
+            let (mut after, mut collected) = (None::<(i64, String)>, Vec::new());
             loop {
                 let page = |rows: &Vec<ContactRow>| -> Vec<ContactRow> {
-                    let later = |row: &&ContactRow| {
+                    let is_after_cursor = |row: &&ContactRow| {
                         after.as_ref().is_none_or(|(at_ms, id)| row.position() < (*at_ms, id.as_str()))
                     };
-                    rows.iter().filter(later).take(rows_max).cloned().collect()
+                    rows.iter().filter(is_after_cursor).take(rows_max).cloned().collect()
                 };
-                let merged = merge_pages(all.iter().map(page).collect(), rows_max);
+                let merged = merge_pages(rows_by_id.iter().map(page).collect(), rows_max);
                 assert!(merged.rows.len() <= rows_max);
-                told.extend(merged.rows.iter().map(|row| (row.contact_id.clone(), row.body[0])));
+                collected.extend(merged.rows.iter().map(|row| (row.contact_id.clone(), row.body[0])));
                 match merged.next {
                     Some(next) => after = Some(next),
                     None => break,
                 }
             }
-            let told: Vec<(&str, u8)> = told.iter().map(|(id, body)| (id.as_str(), *body)).collect();
+            let collected: Vec<(&str, u8)> =
+                collected.iter().map(|(id, body)| (id.as_str(), *body)).collect();
             let expected = [("a", 0), ("e", 1), ("b", 0), ("c", 0), ("f", 1), ("d", 0)];
-            assert_eq!(told, expected, "{rows_max} rows a page");
+            assert_eq!(collected, expected, "{rows_max} rows a page");
         }
     }
 }

@@ -1,4 +1,4 @@
-//! What a feature stores outside the playbook and depends on it, such as a campaign run.
+//! Objects that are stored outside the playbook but depend on it, such as campaign runs.
 
 use crate::Core;
 use crate::error::Problem;
@@ -11,23 +11,23 @@ pub type Dependents = Vec<Box<dyn Dependent>>;
 /// Reads a feature's dependents.
 pub type DependentsHook = for<'a> fn(&'a Core) -> LocalBoxFuture<'a, Result<Dependents, Problem>>;
 
-/// Something that a valid playbook can still break.
+/// An object that a valid playbook can still break.
 pub trait Dependent: Send {
-    /// How lists name it.
+    /// Identifies the object in usage lists.
     fn user(&self) -> ItemUser;
 
     /// The items of a section that it uses.
     fn references(&self, section: UsedSection, playbook: &Playbook) -> Vec<Name>;
 
-    /// What would go wrong from `now` on if this playbook were active.
+    /// The problems that would arise from `now` on if this playbook were active.
     fn problems(&self, playbook: &Playbook, now: Timestamp) -> Vec<Breakage>;
 }
 
-/// Those of all features.
+/// Reads the dependents of all features.
 pub async fn read_all(core: &Core) -> Result<Dependents, Problem> {
-    let mut all = Vec::new();
+    let mut dependents = Vec::new();
     for read in core.routes.features().iter().filter_map(|feature| feature.dependents) {
-        all.extend(read(core).await?);
+        dependents.extend(read(core).await?);
     }
-    Ok(all)
+    Ok(dependents)
 }

@@ -1,7 +1,7 @@
-//! Compressed bodies: what comes as gzip is inflated before anybody reads it, and answers leave as gzip where the caller asks.
+//! Decompresses gzip request bodies, and compresses responses for callers that accept gzip.
 //!
-//! A body is inflated piece by piece and counts in its inflated size, so that a small one can't fill the node. Leaves out which
-//! bodies are too large ([`super::limits`], `node_ingest::lines`).
+//! A body is inflated in chunks and counts with its inflated size, so that a small one can't exhaust memory. For size limits, see
+//! [`super::limits`] and `node_ingest::lines`.
 
 use crate::error::Problem;
 use actix_http::encoding::Encoder;
@@ -19,21 +19,21 @@ use flate2::write::MultiGzDecoder;
 use futures_util::{Stream, StreamExt, stream};
 use std::io::{self, Write};
 
-/// Compressed bytes inflated at once: they become 128 KiB at most, a thousand times as much.
-const INFLATED_AT_ONCE: usize = 128;
-/// Inflated bytes after which a piece is passed on. The allocator retains several times the size of large pieces.
-const PIECE_BYTES: usize = 64 << 10;
-/// How many times its compressed size a large body may have. Repetitive data reaches about 100, a decompression bomb 1,000.
+/// Compressed bytes per decoder call. They inflate to at most 128 KiB, a thousand times as much.
+const INPUT_STEP_BYTES: usize = 128;
+/// The inflated size at which a chunk is emitted. The allocator retains several times the size of large chunks.
+const CHUNK_BYTES: usize = 64 << 10;
+/// The maximum compression ratio of a large body. Repetitive data reaches about 100, a decompression bomb 1,000.
 pub const RATIO_MAX: u64 = 200;
 /// Up to this size a body may have any ratio.
 const ANY_RATIO_BYTES_MAX: u64 = 16 << 20;
-/// Answers up to this size leave as they are: compressed they would fill the same packet.
+/// Responses up to this size are not compressed, since they fit into one packet anyway.
 const PLAIN_BYTES_MAX: u64 = 1 << 10;
 
-/// Has everybody read the body as it was before it was compressed.
+/// Replaces a compressed payload with a decompressing stream.
 ///
 /// # Errors
-/// 415 for another encoding than gzip. The answer says which is read.
+/// 415, with an `Accept-Encoding` header, for any encoding other than gzip.
 pub fn inflate_body(request: &mut ServiceRequest) -> Result<(), Box<HttpResponse>> {
     let Some(encoding) = request.headers().get(CONTENT_ENCODING) else { return Ok(()) };
     let encoding = String::from_utf8_lossy(encoding.as_bytes()).trim().to_ascii_lowercase();
@@ -59,9 +59,9 @@ pub fn inflate_body(request: &mut ServiceRequest) -> Result<(), Box<HttpResponse
     Ok(())
 }
 
-struct Inflation {
+struct Inflater {
     compressed: Payload,
-    /// What has come and is not inflated yet.
+    /// Received bytes that are not inflated yet.
     rest: Bytes,
     decoder: MultiGzDecoder<Vec<u8>>,
     has_ended: bool,
@@ -71,7 +71,7 @@ struct Inflation {
 
 fn inflated(compressed: Payload) -> impl Stream<Item = Result<Bytes, PayloadError>> {
     let decoder = MultiGzDecoder::new(Vec::new());
-    let begun = Inflation {
+    let initial = Inflater {
         compressed,
         rest: Bytes::new(),
         decoder,
@@ -79,57 +79,57 @@ fn inflated(compressed: Payload) -> impl Stream<Item = Result<Bytes, PayloadErro
         read_bytes: 0,
         inflated_bytes: 0,
     };
-    stream::try_unfold(begun, |mut inflation| async move {
-        let piece = inflation.next_piece().await?;
-        Ok(piece.map(|piece| (piece, inflation)))
+    stream::try_unfold(initial, |mut inflater| async move {
+        let chunk = inflater.next_chunk().await?;
+        Ok(chunk.map(|chunk| (chunk, inflater)))
     })
 }
 
-impl Inflation {
-    async fn next_piece(&mut self) -> Result<Option<Bytes>, PayloadError> {
+impl Inflater {
+    async fn next_chunk(&mut self) -> Result<Option<Bytes>, PayloadError> {
         while !self.has_ended {
             if self.rest.is_empty() {
                 match self.compressed.next().await {
                     Some(bytes) => self.rest = bytes?,
                     None => {
                         self.has_ended = true;
-                        self.decoder.try_finish().map_err(|_| no_gzip())?;
+                        self.decoder.try_finish().map_err(|_| invalid_gzip())?;
                     }
                 }
             } else {
-                while !self.rest.is_empty() && self.decoder.get_ref().len() < PIECE_BYTES {
-                    let piece = self.rest.split_to(self.rest.len().min(INFLATED_AT_ONCE));
-                    self.read_bytes += piece.len() as u64;
-                    self.decoder.write_all(&piece).map_err(|_| no_gzip())?;
+                while !self.rest.is_empty() && self.decoder.get_ref().len() < CHUNK_BYTES {
+                    let chunk = self.rest.split_to(self.rest.len().min(INPUT_STEP_BYTES));
+                    self.read_bytes += chunk.len() as u64;
+                    self.decoder.write_all(&chunk).map_err(|_| invalid_gzip())?;
                 }
-                // Others have their turn: much may come of little.
+                // Yield to other tasks, since a small input can inflate for a long time.
                 rt::task::yield_now().await;
             }
-            let piece = std::mem::take(self.decoder.get_mut());
-            self.inflated_bytes += piece.len() as u64;
+            let chunk = std::mem::take(self.decoder.get_mut());
+            self.inflated_bytes += chunk.len() as u64;
             if self.inflated_bytes > ANY_RATIO_BYTES_MAX.max(self.read_bytes * RATIO_MAX) {
                 return Err(PayloadError::Overflow);
             }
-            if !piece.is_empty() {
-                return Ok(Some(piece.into()));
+            if !chunk.is_empty() {
+                return Ok(Some(chunk.into()));
             }
         }
         Ok(None)
     }
 }
 
-/// [`is_no_gzip`] distinguishes this error from a broken connection.
-fn no_gzip() -> PayloadError {
+/// [`is_invalid_gzip`] distinguishes this error from a broken connection.
+fn invalid_gzip() -> PayloadError {
     PayloadError::Io(io::ErrorKind::InvalidData.into())
 }
 
-/// Whether a body ended because it was no gzip, though its sender says so.
-pub fn is_no_gzip(error: &PayloadError) -> bool {
+/// Whether a body that was declared as gzip failed to decompress.
+pub fn is_invalid_gzip(error: &PayloadError) -> bool {
     matches!(error, PayloadError::Io(error) if error.kind() == io::ErrorKind::InvalidData)
 }
 
-/// Compresses an answer for a caller who asks for it.
-pub fn compress_answer(
+/// Compresses a response if the caller accepts gzip.
+pub fn compress_response(
     accepted: Option<AcceptEncoding>,
     response: ServiceResponse<BoxBody>,
 ) -> ServiceResponse<BoxBody> {
@@ -165,24 +165,24 @@ mod tests {
         encoder.finish().unwrap()
     }
 
-    async fn read(compressed: Vec<u8>, cut_at: usize) -> Result<Vec<Bytes>, bool> {
-        let (first, second) = compressed.split_at(cut_at.min(compressed.len()));
-        let pieces = [first, second].map(|piece| Ok(Bytes::copy_from_slice(piece)));
-        let payload: Payload = Payload::Stream { payload: Box::pin(stream::iter(pieces)) };
-        let pieces: Vec<_> = inflated(payload).collect().await;
-        pieces.into_iter().map(|piece| piece.map_err(|error| is_no_gzip(&error))).collect()
+    async fn read(compressed: Vec<u8>, split_at: usize) -> Result<Vec<Bytes>, bool> {
+        let (first, second) = compressed.split_at(split_at.min(compressed.len()));
+        let chunks = [first, second].map(|chunk| Ok(Bytes::copy_from_slice(chunk)));
+        let payload: Payload = Payload::Stream { payload: Box::pin(stream::iter(chunks)) };
+        let chunks: Vec<_> = inflated(payload).collect().await;
+        chunks.into_iter().map(|chunk| chunk.map_err(|error| is_invalid_gzip(&error))).collect()
     }
 
     #[actix_web::test]
-    async fn a_body_is_the_same_however_it_was_compressed_and_cut() {
+    async fn a_body_inflates_identically_in_any_chunking() {
         let text = "{\"channel\": \"app\"}".repeat(1_000);
-        let twice = [gzip(&text.as_bytes()[..500]), gzip(&text.as_bytes()[500..])].concat();
-        for compressed in [gzip(text.as_bytes()), twice] {
-            for cut_at in [0, 1, 15, usize::MAX] {
+        let two_members = [gzip(&text.as_bytes()[..500]), gzip(&text.as_bytes()[500..])].concat();
+        for compressed in [gzip(text.as_bytes()), two_members] {
+            for split_at in [0, 1, 15, usize::MAX] {
                 assert_eq!(
-                    read(compressed.clone(), cut_at).await.unwrap().concat(),
+                    read(compressed.clone(), split_at).await.unwrap().concat(),
                     text.as_bytes(),
-                    "{cut_at}"
+                    "{split_at}"
                 );
             }
         }
@@ -192,14 +192,14 @@ mod tests {
     #[actix_web::test]
     async fn invalid_or_truncated_gzip_is_reported() {
         assert_eq!(read(b"{}".to_vec(), 1).await, Err(true));
-        let whole = gzip(b"{\"channel\": \"app\"}");
-        assert_eq!(read(whole[..whole.len() - 4].to_vec(), 9).await, Err(true));
+        let compressed = gzip(b"{\"channel\": \"app\"}");
+        assert_eq!(read(compressed[..compressed.len() - 4].to_vec(), 9).await, Err(true));
     }
 
     #[actix_web::test]
-    async fn a_body_that_grows_without_end_comes_in_pieces() {
-        let pieces = read(gzip(&vec![b' '; 8 << 20]), 0).await.unwrap();
-        assert!(pieces.iter().all(|piece| piece.len() <= 2 << 20), "a reader can stop early");
-        assert_eq!(pieces.iter().map(Bytes::len).sum::<usize>(), 8 << 20);
+    async fn a_decompression_bomb_is_inflated_in_bounded_chunks() {
+        let chunks = read(gzip(&vec![b' '; 8 << 20]), 0).await.unwrap();
+        assert!(chunks.iter().all(|chunk| chunk.len() <= 2 << 20), "a reader can stop early");
+        assert_eq!(chunks.iter().map(Bytes::len).sum::<usize>(), 8 << 20);
     }
 }

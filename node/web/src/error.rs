@@ -26,24 +26,24 @@ pub struct Problem {
     detail: String,
     /// Sent with 429 and 503. `None` leaves the backoff to the caller.
     retry_after_s: Option<u64>,
-    mistakes: Vec<MistakeAnswer>,
+    diagnostics: Vec<MistakeAnswer>,
     rejected: Vec<RejectedEvent>,
 }
 
 impl Problem {
-    /// A problem. `code` is one of a closed list; `detail` says what to do.
+    /// `code` is one of the documented error codes; `detail` says what to do.
     pub fn new(status: StatusCode, code: &'static str, detail: impl Into<String>) -> Self {
-        let (mistakes, rejected) = (Vec::new(), Vec::new());
-        Problem { status, code, detail: detail.into(), retry_after_s: Some(1), mistakes, rejected }
+        let (diagnostics, rejected) = (Vec::new(), Vec::new());
+        Problem { status, code, detail: detail.into(), retry_after_s: Some(1), diagnostics, rejected }
     }
 
-    /// An invalid request.
-    pub fn bad(code: &'static str, detail: impl Into<String>) -> Self {
+    /// The request is malformed: 400.
+    pub fn bad_request(code: &'static str, detail: impl Into<String>) -> Self {
         Problem::new(StatusCode::BAD_REQUEST, code, detail)
     }
 
-    /// There is no such thing.
-    pub fn missing(code: &'static str, detail: impl Into<String>) -> Self {
+    /// The resource does not exist: 404.
+    pub fn not_found(code: &'static str, detail: impl Into<String>) -> Self {
         Problem::new(StatusCode::NOT_FOUND, code, detail)
     }
 
@@ -67,15 +67,15 @@ impl Problem {
         Problem::new(StatusCode::PAYLOAD_TOO_LARGE, code, detail)
     }
 
-    /// Something that an operator has to look at. Logged, since the caller can do nothing.
-    pub fn ours(code: &'static str, detail: impl Into<String>) -> Self {
+    /// An internal error: 500. It is logged, since only an operator can fix it.
+    pub fn internal(code: &'static str, detail: impl Into<String>) -> Self {
         let detail = detail.into();
         error!(code, detail, "answered with a server error");
         Problem::new(StatusCode::INTERNAL_SERVER_ERROR, code, detail)
     }
 
-    /// There is no room for the line of a stream with this number. Those before it were applied or rejected.
-    pub fn cut_short(error: TurnError, line: u64) -> Self {
+    /// A stream was aborted at `line` because of overload: 429. Earlier lines were applied or rejected.
+    pub fn stream_overloaded(error: TurnError, line: u64) -> Self {
         let error = CallError::from(error);
         let detail = format!("{error}; the lines before line {line} were accepted, send the others again");
         let problem = Problem::new(StatusCode::TOO_MANY_REQUESTS, error.code(), detail);
@@ -83,8 +83,8 @@ impl Problem {
     }
 
     /// Some events of a batch are invalid.
-    pub fn refused_events(answer: EventsAnswer) -> Self {
-        let EventsAnswer { accepted, duplicate, rejected_count, mut rejected, .. } = answer;
+    pub fn refused_events(summary: EventsAnswer) -> Self {
+        let EventsAnswer { accepted, duplicate, rejected_count, mut rejected, .. } = summary;
         rejected.sort_by_key(|event| event.index);
         let count = accepted + duplicate + rejected_count;
         let detail = format!(
@@ -101,17 +101,17 @@ impl Problem {
 
     /// Adds the diagnostics of a playbook.
     #[must_use]
-    pub fn with_diagnostics(self, mistakes: Vec<MistakeAnswer>) -> Self {
-        Problem { mistakes, ..self }
+    pub fn with_diagnostics(self, diagnostics: Vec<MistakeAnswer>) -> Self {
+        Problem { diagnostics, ..self }
     }
 
-    /// For programs: one of a closed list.
+    /// The machine-readable error code.
     pub fn code(&self) -> &'static str {
         self.code
     }
 
-    /// Whether the same request may succeed later, without anybody mending it.
-    pub fn passes_by_itself(&self) -> bool {
+    /// Whether the same request may succeed later without intervention.
+    pub fn is_transient(&self) -> bool {
         matches!(self.status, StatusCode::SERVICE_UNAVAILABLE | StatusCode::TOO_MANY_REQUESTS)
     }
 
@@ -125,28 +125,28 @@ impl Problem {
     }
 
     /// The problem document.
-    pub fn answer(&self) -> ProblemAnswer {
+    pub fn to_document(&self) -> ProblemAnswer {
         ProblemAnswer {
             kind: "about:blank".into(),
             title: self.status.canonical_reason().unwrap_or("Error").to_string(),
             status: self.status.as_u16(),
             detail: self.detail.clone(),
             code: self.code.to_string(),
-            mistakes: self.mistakes.clone(),
+            mistakes: self.diagnostics.clone(),
             rejected: self.rejected.clone(),
         }
     }
 
-    /// The same as JSON.
+    /// The problem document, as JSON.
     pub fn body(&self) -> Vec<u8> {
-        serde_json::to_vec(&self.answer()).unwrap_or_default()
+        serde_json::to_vec(&self.to_document()).unwrap_or_default()
     }
 
-    /// The same as a response.
+    /// The full HTTP response.
     pub fn response(&self) -> HttpResponse {
         let mut response = HttpResponse::build(self.status);
         response.content_type("application/problem+json");
-        if let Some(seconds) = self.retry_after_s.filter(|_| self.passes_by_itself()) {
+        if let Some(seconds) = self.retry_after_s.filter(|_| self.is_transient()) {
             response.insert_header((RETRY_AFTER, seconds));
         }
         response.body(self.body())
@@ -179,12 +179,12 @@ impl Responder for Problem {
     }
 }
 
-/// A call that got no answer: what the error says of itself.
+/// A failed call supplies its own status, code and remedy.
 impl From<CallError> for Problem {
     fn from(error: CallError) -> Self {
         let detail = format!("{error}; {}", error.duty());
         if error.needs_operator() {
-            return Problem::ours(error.code(), detail);
+            return Problem::internal(error.code(), detail);
         }
         let status = StatusCode::from_u16(error.http_status()).unwrap_or(StatusCode::SERVICE_UNAVAILABLE);
         let problem = Problem::new(status, error.code(), detail);
@@ -197,25 +197,25 @@ impl From<CallError> for Problem {
 
 /// Combines the status and code for callers with the advice for operators.
 impl From<NotReady> for Problem {
-    fn from(why: NotReady) -> Self {
-        Problem { detail: why.to_string(), ..why.call_error().into() }
+    fn from(reason: NotReady) -> Self {
+        Problem { detail: reason.to_string(), ..reason.call_error().into() }
     }
 }
 
 impl From<FieldError> for Problem {
     fn from(error: FieldError) -> Self {
-        Problem::bad(error.code, shortened(error.detail))
+        Problem::bad_request(error.code, shortened(error.detail))
     }
 }
 
-/// A customer that can't follow a command. Nothing was changed.
+/// The customer's turn rejected the command. Nothing was changed.
 impl From<CommandError> for Problem {
-    fn from(refusal: CommandError) -> Self {
-        Problem::invalid(refusal.code, shortened(refusal.detail))
+    fn from(error: CommandError) -> Self {
+        Problem::invalid(error.code, shortened(error.detail))
     }
 }
 
-/// The cluster did not agree. Its text says the right command.
+/// The cluster rejected a change. The message names the command to use instead.
 impl From<cluster::state::Refusal> for Problem {
     fn from(refusal: cluster::state::Refusal) -> Self {
         let status = match refusal.retryable() {
@@ -226,11 +226,11 @@ impl From<cluster::state::Refusal> for Problem {
     }
 }
 
-/// A store that was only read.
+/// For failed reads from the store.
 impl From<StoreError> for Problem {
     fn from(error: StoreError) -> Self {
         match &error {
-            StoreError::Corrupt(_) => Problem::ours("corrupt", error.to_string()),
+            StoreError::Corrupt(_) => Problem::internal("corrupt", error.to_string()),
             StoreError::Busy { .. } => {
                 Problem::new(StatusCode::TOO_MANY_REQUESTS, "overloaded", error.to_string())
             }
@@ -247,7 +247,7 @@ impl ReadError for Problem {
 
 impl From<Unreadable> for Problem {
     fn from(error: Unreadable) -> Self {
-        Problem::ours("corrupt", error.to_string())
+        Problem::internal("corrupt", error.to_string())
     }
 }
 

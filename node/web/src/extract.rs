@@ -1,4 +1,4 @@
-//! The arguments of a [handler](crate::handler), and what each tells its route.
+//! Extractors for the arguments of a [handler](crate::handler). Each also contributes to its route's description.
 //!
 //! Arguments are extracted from left to right, and the first error is the response. List the query before the path
 //! parameters. A [`Body`] is parsed only when the handler reads it.
@@ -24,7 +24,7 @@ pub trait Extract: Sized {
 /// The part of a request that an argument comes from.
 #[derive(Clone, Copy)]
 pub enum Source {
-    /// Nothing that the route describes.
+    /// Request context, which the route does not describe.
     Context,
     /// The path parameter with this name.
     Path(&'static str),
@@ -43,12 +43,14 @@ pub struct Input {
 
 impl Input {
     /// See [`path_parameter!`](crate::path_parameter).
-    pub fn path_id(&self, name: &str, what: &str) -> Result<String, Problem> {
-        let fits = |id: &String| (1..=ID_BYTES_MAX).contains(&id.len()) && !id.chars().any(char::is_control);
-        request::segment(&self.request, self.pattern, name).filter(fits).ok_or_else(|| {
-            let detail =
-                format!("{what} must be 1 to {ID_BYTES_MAX} bytes of UTF-8 without control characters");
-            Problem::bad("bad_id", detail)
+    pub fn path_id(&self, name: &str, description: &str) -> Result<String, Problem> {
+        let is_valid =
+            |id: &String| (1..=ID_BYTES_MAX).contains(&id.len()) && !id.chars().any(char::is_control);
+        request::segment(&self.request, self.pattern, name).filter(is_valid).ok_or_else(|| {
+            let detail = format!(
+                "{description} must be 1 to {ID_BYTES_MAX} bytes of UTF-8 without control characters"
+            );
+            Problem::bad_request("bad_id", detail)
         })
     }
 }
@@ -86,7 +88,7 @@ impl Extract for CustomerId {
     }
 }
 
-/// The alias named in `/v1/customers/{id}/aliases/{alias}`, read as the customer is.
+/// The alias in `/v1/customers/{id}/aliases/{alias}`, validated like a customer id.
 pub struct AliasPath(pub CustomerId);
 
 impl Extract for AliasPath {
@@ -95,7 +97,10 @@ impl Extract for AliasPath {
     fn extract(input: &mut Input) -> Result<Self, Problem> {
         let alias = request::segment(&input.request, input.pattern, "alias");
         alias.and_then(|id| CustomerId::new(&id)).map(AliasPath).ok_or_else(|| {
-            Problem::bad("bad_alias", "an alias must be 1 to 128 bytes of UTF-8 without control characters")
+            Problem::bad_request(
+                "bad_alias",
+                "an alias must be 1 to 128 bytes of UTF-8 without control characters",
+            )
         })
     }
 }
@@ -105,7 +110,7 @@ impl<T: DeserializeOwned + JsonSchema> Extract for web::Query<T> {
 
     fn extract(input: &mut Input) -> Result<Self, Problem> {
         Self::from_query(input.request.query_string())
-            .map_err(|error| Problem::bad("bad_query", error.to_string()))
+            .map_err(|error| Problem::bad_request("bad_query", error.to_string()))
     }
 }
 
@@ -121,7 +126,7 @@ impl<T: JsonSchema> Extract for Body<T> {
 impl Extract for web::Payload {
     fn extract(input: &mut Input) -> Result<Self, Problem> {
         let payload = Self::from_request(&input.request, &mut input.payload).into_inner();
-        payload.map_err(|error| Problem::ours("internal", error.to_string()))
+        payload.map_err(|error| Problem::internal("internal", error.to_string()))
     }
 }
 
@@ -140,7 +145,7 @@ impl Extract for web::Data<Core> {
     }
 }
 
-/// Who sent the request, for handlers that look closer.
+/// For handlers that make their own authorisation checks.
 impl Extract for Caller {
     fn extract(input: &mut Input) -> Result<Self, Problem> {
         Ok(input.request.extensions().get::<Caller>().cloned().unwrap_or(Caller::Unauthenticated))

@@ -16,7 +16,7 @@ const TOKENS_EVERY: Duration = Duration::from_secs(3);
 
 pub fn start(core: &Arc<Core>, audit_writer: AuditWriter) {
     let tokens = Job::periodic("tokens", TOKENS_EVERY).watching(ACCESS_KEY).stops(StopPhase::AfterRequests);
-    core.on_every_node(tokens, async |core, _| Ok(core.access.look().await?));
+    core.on_every_node(tokens, async |core, _| Ok(core.access.refresh().await?));
     if core.sign_on.is_some() {
         SignOn::start_jobs(core);
     }

@@ -301,7 +301,7 @@ pub async fn observe_request(
     let response = match admission::admit(&core, &mut request).await {
         Ok(()) => match encodings::inflate_body(&mut request) {
             Ok(()) => match limit_page(&core, &mut request).await {
-                Ok(()) => admission::complete(match trace_context::RequestTrace::of(&request) {
+                Ok(()) => admission::finish_response(match trace_context::RequestTrace::of(&request) {
                     None => next.call(request).await?.map_into_boxed_body(),
                     Some(trace) => {
                         let served = async move { Ok(next.call(request).await?.map_into_boxed_body()) };
@@ -316,7 +316,7 @@ pub async fn observe_request(
     };
     let maps = core.routes.features().iter().filter_map(|feature| feature.map_response);
     let response = maps.fold(response, |response, map| map(response));
-    let response = encodings::compress_answer(accepted, hold_answer(&core, response));
+    let response = encodings::compress_response(accepted, hold_answer(&core, response));
     let mut response = if wants_head_only { reply::without_body(response) } else { response };
     drop(in_flight);
     let route = match page_session::is_page(response.request().path()) {

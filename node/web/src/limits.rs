@@ -102,7 +102,7 @@ impl Limits {
             return Ok(());
         }
         let payload = web::Payload::from_request(head, payload).into_inner();
-        let payload = payload.map_err(|error| Problem::ours("internal", error.to_string()))?;
+        let payload = payload.map_err(|error| Problem::internal("internal", error.to_string()))?;
         let body: WholeBody = receive(head, core, payload, bytes_max, Some(shape)).await?;
         request.set_payload(Payload::from(body.bytes.clone()));
         request.extensions_mut().insert(body);
@@ -121,7 +121,7 @@ impl Limits {
         }
         let detail =
             format!("the query has more than {} items; split it into several requests", self.query_items_max);
-        Err(Problem::bad("bad_query", detail))
+        Err(Problem::bad_request("bad_query", detail))
     }
 }
 
@@ -185,7 +185,7 @@ impl ShapeCheck {
                 *fields += part.iter().filter(|byte| **byte == b'&').count();
                 match *fields <= FORM_FIELDS_MAX {
                     true => Ok(()),
-                    false => Err(Problem::bad(
+                    false => Err(Problem::bad_request(
                         "bad_request",
                         format!("the form has more than {FORM_FIELDS_MAX} fields"),
                     )),
@@ -223,13 +223,13 @@ impl JsonCounts {
     fn count_value(&mut self) -> Result<(), Problem> {
         self.values += 1;
         if self.open.len() > self.depth_max {
-            return Err(Problem::bad(
+            return Err(Problem::bad_request(
                 "bad_json",
                 format!("the body is nested deeper than {} levels", self.depth_max),
             ));
         }
         if self.values > self.values_max {
-            return Err(Problem::bad(
+            return Err(Problem::bad_request(
                 "bad_request",
                 format!("more than {} values; send it in parts", self.values_max),
             ));

@@ -29,6 +29,6 @@ impl LongWork {
             let _place = place;
             work()
         });
-        done.await.map_err(|error| Problem::ours("internal", error.to_string()))
+        done.await.map_err(|error| Problem::internal("internal", error.to_string()))
     }
 }

@@ -26,7 +26,7 @@ pub async fn check_report(
         require_channel(caller, &contact.channel)?;
     }
     let Some(decision_id) = decision_id else { return Ok(()) };
-    match CustomerRows::of_customer(&view).decision(&*core.store, decision_id).await? {
+    match CustomerRows::from_view(&view).decision(&*core.store, decision_id).await? {
         Some((_, logged)) => require_channel(caller, &logged.request.channel),
         None => Ok(()),
     }

@@ -62,7 +62,7 @@ pub(crate) async fn refresh(core: &Core, request: &HttpRequest) -> Option<String
 
 /// Records a [`ProviderOutage`], so that the page can distinguish it from an expired session.
 pub(crate) fn note_outage(request: &HttpRequest, why: TokenError) {
-    if let TokenError::NotNow(why) = why {
+    if let TokenError::Unavailable(why) = why {
         request.extensions_mut().insert(ProviderOutage(why));
     }
 }

@@ -81,7 +81,7 @@ fn untyped_json(written: serde_json::Result<Vec<u8>>) -> HttpResponse {
         Ok(bytes) => HttpResponse::Ok()
             .insert_header((CONTENT_TYPE, HeaderValue::from_static("application/json")))
             .body(bytes),
-        Err(error) => Problem::ours("internal", error.to_string()).response(),
+        Err(error) => Problem::internal("internal", error.to_string()).response(),
     }
 }
 
@@ -113,7 +113,7 @@ pub fn without_body(response: ServiceResponse<BoxBody>) -> ServiceResponse<BoxBo
 
 /// The customer replied to another command than the one it was given: a fault of this program.
 pub fn unexpected_reply() -> Problem {
-    Problem::ours("internal", "the customer replied to another command than the one it was given")
+    Problem::internal("internal", "the customer replied to another command than the one it was given")
 }
 
 /// The problem for any reply but the expected one: the customer's refusal, or a server error.

@@ -1,7 +1,7 @@
 //! How a request is read: bounded bodies, JSON with errors that say where, the customer named in the path.
 
 use crate::Core;
-use crate::encodings::{RATIO_MAX, is_no_gzip};
+use crate::encodings::{RATIO_MAX, is_invalid_gzip};
 use crate::error::Problem;
 use crate::limits::ShapeCheck;
 use crate::slow_clients::{HeldBytes, Pace, SMALL_BYTES, playbook_body_bytes_max};
@@ -67,10 +67,10 @@ impl ArrivingBody {
                 Ok(Some(bytes))
             }
             Ok(None) => Ok(None),
-            Ok(Some(Err(error))) if is_no_gzip(&error) => {
+            Ok(Some(Err(error))) if is_invalid_gzip(&error) => {
                 let detail = "the body is not a complete gzip stream, although content-encoding says so; \
                     compress it again, or send it uncompressed";
-                Err(Problem::bad("bad_encoding", detail))
+                Err(Problem::bad_request("bad_encoding", detail))
             }
             Ok(Some(Err(PayloadError::Overflow))) => {
                 let detail = format!(
@@ -80,7 +80,7 @@ impl ArrivingBody {
                 Err(Problem::too_large("body_too_large", detail))
             }
             Ok(Some(Err(error))) => {
-                Err(Problem::bad("body_cut_off", format!("the body ended early: {error}")))
+                Err(Problem::bad_request("body_cut_off", format!("the body ended early: {error}")))
             }
             Err(_) => {
                 let detail = match left {
@@ -344,7 +344,7 @@ impl<T: DeserializeOwned + Send + 'static> Body<T> {
         };
         let question = self.read_playbook(core, read).await?;
         match question.files().is_empty() {
-            true => Err(Problem::bad("bad_request", "files is empty; a playbook has at least one")),
+            true => Err(Problem::bad_request("bad_request", "files is empty; a playbook has at least one")),
             false => Ok(question),
         }
     }
@@ -365,7 +365,7 @@ pub fn parse_list<T: DeserializeOwned>(body: &[u8], items_max: usize) -> Result<
 
 impl From<JsonError> for Problem {
     fn from(error: JsonError) -> Self {
-        Problem::bad(json_code(&error), error.detail)
+        Problem::bad_request(json_code(&error), error.detail)
     }
 }
 
@@ -379,7 +379,7 @@ pub fn json_code(error: &JsonError) -> &'static str {
 /// Read from the path as it was sent, so that an id may hold any letter, a slash included, as `%2F`.
 pub fn customer_id(request: &HttpRequest, pattern: &str) -> Result<CustomerId, Problem> {
     segment(request, pattern, "id").and_then(|id| CustomerId::new(&id)).ok_or_else(|| {
-        Problem::bad(
+        Problem::bad_request(
             "bad_customer_id",
             "the customer's id must be 1 to 128 bytes of UTF-8 without control characters",
         )

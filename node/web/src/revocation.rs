@@ -2,7 +2,7 @@
 //!
 //! A revocation reaches all nodes within seconds, while a stream could otherwise continue for hours.
 
-use crate::access::token::KnownToken;
+use crate::access::token::LoadedToken;
 use actix_web::HttpMessage;
 use actix_web::body::{BodySize, BoxBody, MessageBody};
 use actix_web::dev::{Payload, ServiceRequest, ServiceResponse};
@@ -20,14 +20,14 @@ use std::task::{Context, Poll};
 const SMALL_BYTES: u64 = 1 << 20;
 
 /// Breaks the body of a request off when its token is over.
-pub fn end_body(request: &mut ServiceRequest, token: &Arc<KnownToken>) {
+pub fn end_body(request: &mut ServiceRequest, token: &Arc<LoadedToken>) {
     let headers = request.headers();
     let length = headers.get(CONTENT_LENGTH).and_then(|length| length.to_str().ok()?.parse::<u64>().ok());
     if !headers.contains_key(TRANSFER_ENCODING) && length.is_none_or(|bytes| bytes <= SMALL_BYTES) {
         return;
     }
     let token = Arc::clone(token);
-    let body = request.take_payload().map(move |chunk| match token.is_over() {
+    let body = request.take_payload().map(move |chunk| match token.is_invalidated() {
         true => Err(PayloadError::Io(over())),
         false => chunk,
     });
@@ -35,7 +35,7 @@ pub fn end_body(request: &mut ServiceRequest, token: &Arc<KnownToken>) {
 }
 
 /// Breaks an answer off that is written while it is read.
-pub fn end_answer(response: ServiceResponse<BoxBody>, token: &Arc<KnownToken>) -> ServiceResponse<BoxBody> {
+pub fn end_answer(response: ServiceResponse<BoxBody>, token: &Arc<LoadedToken>) -> ServiceResponse<BoxBody> {
     response.map_body(|_, body| match body.size() {
         BodySize::Stream => BoxBody::new(RevocableAnswer { body, token: Arc::clone(token) }),
         BodySize::None | BodySize::Sized(_) => body,
@@ -44,7 +44,7 @@ pub fn end_answer(response: ServiceResponse<BoxBody>, token: &Arc<KnownToken>) -
 
 struct RevocableAnswer {
     body: BoxBody,
-    token: Arc<KnownToken>,
+    token: Arc<LoadedToken>,
 }
 
 impl MessageBody for RevocableAnswer {
@@ -56,7 +56,7 @@ impl MessageBody for RevocableAnswer {
 
     fn poll_next(self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<Option<Result<Bytes, Self::Error>>> {
         let this = self.get_mut();
-        match this.token.is_over() {
+        match this.token.is_invalidated() {
             true => Poll::Ready(Some(Err(over().into()))),
             false => Pin::new(&mut this.body).poll_next(cx),
         }

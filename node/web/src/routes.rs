@@ -2,7 +2,7 @@
 //! so that the two cannot differ.
 
 use crate::access::rights::Right;
-use crate::admission::pass_right;
+use crate::admission::authorize_and_handle;
 use crate::error::Problem;
 use crate::extract::{Input, Source};
 use crate::feature::Feature;
@@ -278,7 +278,7 @@ impl RouteTable {
         // For pages, which are actix handlers.
         app.app_data(
             web::QueryConfig::default()
-                .error_handler(|error, _| Problem::bad("bad_query", error.to_string()).into()),
+                .error_handler(|error, _| Problem::bad_request("bad_query", error.to_string()).into()),
         );
         let mut registered = HashSet::new();
         for path in self.iter().map(|route| route.path).filter(|path| registered.insert(*path)) {
@@ -291,7 +291,8 @@ impl RouteTable {
                     None => handler.guard(guard::fn_guard(no_query)),
                     Some(_) => handler,
                 };
-                resource.route(handler.service(fn_service(move |request| pass_right(route, request))))
+                resource
+                    .route(handler.service(fn_service(move |request| authorize_and_handle(route, request))))
             });
             let methods = routes().flat_map(|route| match route.method {
                 // HEAD is read as GET (see `observe_request`).
@@ -328,7 +329,7 @@ impl RouteTable {
 
 async fn no_such_route(request: HttpRequest) -> Problem {
     let detail = format!("no route {} {}; /openapi.json lists all routes", request.method(), request.path());
-    Problem::missing("not_found", detail)
+    Problem::not_found("not_found", detail)
 }
 
 /// An id may be empty, so that it is refused as a bad one and not as an unknown route.
@@ -345,7 +346,7 @@ fn no_query(request: &GuardContext<'_>) -> bool {
 async fn other_method(request: HttpRequest, allowed: String) -> HttpResponse {
     if allowed.split(", ").any(|method| method == request.method().as_str()) {
         let detail = format!("{} takes no query; omit ?{}", request.path(), request.query_string());
-        return Problem::bad("bad_query", detail).response();
+        return Problem::bad_request("bad_query", detail).response();
     }
     let detail = format!("{} does not take {}; it takes {allowed}", request.path(), request.method());
     let mut response = Problem::new(StatusCode::METHOD_NOT_ALLOWED, "method_not_allowed", detail).response();

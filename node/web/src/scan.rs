@@ -74,7 +74,7 @@ pub async fn fold_rows<S: Send + 'static>(
             }
             (state, visit)
         });
-        (state, visit) = scanned.await.map_err(|error| Problem::ours("internal", error.to_string()))?;
+        (state, visit) = scanned.await.map_err(|error| Problem::internal("internal", error.to_string()))?;
         core.scan_pace.release(slot, core.router.live_call_total());
         (after, rows_left) = (next, rows_left - rows);
         if after.is_none() || rows_left == 0 {

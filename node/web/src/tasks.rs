@@ -79,7 +79,7 @@ impl<T: Clone + Send + Sync + Serialize + DeserializeOwned + 'static> TaskKind<T
         output: T,
         work: impl AsyncFnOnce(&Core, &Mutex<T>) -> Result<(), Problem> + 'static,
     ) -> Result<Task<T>, Problem> {
-        let id = new_id().map_err(|why| Problem::ours("internal", why))?;
+        let id = new_id().map_err(|why| Problem::internal("internal", why))?;
         self.save(&core, &id, output.clone()).await?;
         let admitted = self.admit(&core, &id).await;
         for unlisted in admitted.as_deref().unwrap_or(std::slice::from_ref(&id)) {
@@ -203,7 +203,7 @@ impl<T: Clone + Send + Sync + Serialize + DeserializeOwned + 'static> TaskKind<T
 
 impl TaskState {
     pub fn of(result: Result<(), Problem>) -> Self {
-        result.map_or_else(|problem| TaskState::Failed(problem.answer().detail), |()| TaskState::Done)
+        result.map_or_else(|problem| TaskState::Failed(problem.to_document().detail), |()| TaskState::Done)
     }
 }
 

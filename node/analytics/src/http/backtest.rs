@@ -56,11 +56,14 @@ pub async fn begin(
     let to = question.to.map_or(now, |time| time.0);
     let from = question.from.map_or_else(|| to.plus_ms(-DAYS * DAY_MS), |time| time.0);
     if from >= to {
-        return Err(Problem::bad("bad_date", "from must be before to"));
+        return Err(Problem::bad_request("bad_date", "from must be before to"));
     }
     let decisions_max = question.decisions_max.unwrap_or(DECISIONS_MAX);
     if !(1..=DECISIONS_MAX_MAX).contains(&decisions_max) {
-        return Err(Problem::bad("bad_limit", format!("decisions_max must be 1 to {DECISIONS_MAX_MAX}")));
+        return Err(Problem::bad_request(
+            "bad_limit",
+            format!("decisions_max must be 1 to {DECISIONS_MAX_MAX}"),
+        ));
     }
     let span = DecisionSpan { from, to, decisions_max: usize::try_from(decisions_max).unwrap_or(usize::MAX) };
     let files = question.files.into_iter().map(|file| (file.name, file.text)).collect();
@@ -88,7 +91,7 @@ pub async fn begin(
 pub async fn show(BacktestPath(id): BacktestPath, core: web::Data<Core>) -> ApiResult<BacktestAnswer> {
     let run = BACKTESTS.get(&core, &id).await?.ok_or_else(|| {
         let detail = format!("there is no backtest {id}; only the latest {KEPT_MAX} are kept");
-        Problem::missing("no_backtest", detail)
+        Problem::not_found("no_backtest", detail)
     })?;
     Ok(reply::json(&answer(run)))
 }

@@ -33,14 +33,14 @@ pub async fn report(
 ) -> ApiResult<ExperimentReport> {
     let PlaybookState { playbook, phases, .. } = core.node.require_playbook()?;
     let place = playbook.experiments.iter().position(|one| *one.id == *id).ok_or_else(|| {
-        Problem::missing("unknown_experiment", format!("the active playbook has no experiment {id}"))
+        Problem::not_found("unknown_experiment", format!("the active playbook has no experiment {id}"))
     })?;
     let experiment = &playbook.experiments[place];
     let control = control(experiment, query.control.as_deref())?;
     let progress = match &query.cursor {
         None => ReportProgress::begin(experiment.arms.len()),
         Some(cursor) => ReportProgress::read(cursor, experiment.arms.len()).ok_or_else(|| {
-            Problem::bad("bad_cursor", "cursor must be the next_cursor of the previous page")
+            Problem::bad_request("bad_cursor", "cursor must be the next_cursor of the previous page")
         })?,
     };
     let (page, playbook) = (ScanPage::of_all(progress.place(), PAGE_ROWS), Arc::clone(&playbook));
@@ -57,7 +57,10 @@ fn control(experiment: &Experiment, wanted: Option<&str>) -> Result<usize, Probl
     let place = experiment.arms.iter().position(|arm| *arm.id == *wanted);
     place.ok_or_else(|| {
         let arms: Vec<&str> = experiment.arms.iter().map(|arm| &*arm.id).collect();
-        Problem::bad("unknown_arm", format!("the experiment has no arm {wanted}; it has {}", arms.join(", ")))
+        Problem::bad_request(
+            "unknown_arm",
+            format!("the experiment has no arm {wanted}; it has {}", arms.join(", ")),
+        )
     })
 }
 

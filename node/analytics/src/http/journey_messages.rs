@@ -16,7 +16,8 @@ path_parameter!(JourneyPath, "journey", "the journey's id");
 /// `GET /v1/journeys/{journey}/messages`
 pub async fn show(core: web::Data<Core>, JourneyPath(id): JourneyPath) -> ApiResult<JourneyMessages> {
     let playbook = core.node.require_playbook()?.playbook;
-    let unknown = || Problem::missing("unknown_journey", format!("the active playbook has no journey {id}"));
+    let unknown =
+        || Problem::not_found("unknown_journey", format!("the active playbook has no journey {id}"));
     let journey = playbook.journeys.get(&id).ok_or_else(unknown)?;
     let read = async |step: Name| {
         let origin =

@@ -31,10 +31,10 @@ pub async fn show(core: web::Data<Core>, query: web::Query<LearningQuery>) -> Ap
     let query = query.into_inner();
     let limit = query.limit.unwrap_or(PAIRS_DEFAULT);
     if !(1..=PAIRS_MAX).contains(&limit) {
-        return Err(Problem::bad("bad_limit", format!("limit must be 1 to {PAIRS_MAX}")));
+        return Err(Problem::bad_request("bad_limit", format!("limit must be 1 to {PAIRS_MAX}")));
     }
     let Some(active) = core.node.playbook() else {
-        return Err(Problem::missing("no_playbook", "no playbook is active; post one to /v1/playbooks"));
+        return Err(Problem::not_found("no_playbook", "no playbook is active; post one to /v1/playbooks"));
     };
     let mut items = learned_priors(&active, &query, limit + 1);
     if items.is_empty() {
@@ -121,7 +121,7 @@ fn learned_model(active: &PlaybookState) -> LearnedModelAnswer {
 /// Nothing learned is an answer only of what there is.
 fn check_names(playbook: &Playbook, query: &LearningQuery) -> Result<(), Problem> {
     if let Some(offer) = query.offer.as_ref().filter(|offer| playbook.offer(offer).is_none()) {
-        return Err(Problem::missing("unknown_offer", format!("the active playbook has no offer {offer}")));
+        return Err(Problem::not_found("unknown_offer", format!("the active playbook has no offer {offer}")));
     }
     let channel = query.channel.as_deref().map(Name::from);
     channel.map_or(Ok(()), |channel| Ok(playbook.vocabulary.normalize_channel(&channel).map(drop)?))

@@ -51,7 +51,7 @@ pub async fn report(
 ) -> ApiResult<ResultsAnswer> {
     let kind = ReportKind::ALL.into_iter().find(|kind| kind.as_str() == word).ok_or_else(|| {
         let kinds = ReportKind::ALL.map(ReportKind::as_str).join(", ");
-        Problem::missing("unknown_report", format!("there are no reports of a {word}, only of {kinds}"))
+        Problem::not_found("unknown_report", format!("there are no reports of a {word}, only of {kinds}"))
     })?;
     let active = core.node.playbook();
     let playbook = active.as_ref().map(|active| &*active.playbook);
@@ -65,7 +65,7 @@ pub async fn report(
         match active.as_ref().filter(|active| kind == ReportKind::Experiment && has_phases(active, &id)) {
             Some(active) => phase_report(&core, active, &id, &query).await?,
             None if query.phase.is_some() => {
-                return Err(Problem::missing("unknown_report", format!("{id} has no phases; omit phase")));
+                return Err(Problem::not_found("unknown_report", format!("{id} has no phases; omit phase")));
             }
             None => report_of(&*core.store, (kind, &id), &query, playbook, today(&core), rounding).await?,
         };
@@ -89,7 +89,7 @@ async fn phase_report(
     let phase = phases.iter().rfind(|phase| query.phase.is_none_or(|number| number == phase.number));
     let phase = phase.ok_or_else(|| {
         let known = Vec::from_iter(phases.iter().map(|phase| phase.number.to_string())).join(", ");
-        Problem::missing(
+        Problem::not_found(
             "unknown_report",
             format!("experiment {id} has no such phase; choose one of {known}"),
         )
@@ -131,7 +131,7 @@ pub async fn kpis(
     let by = query.by.as_deref().unwrap_or(KpisBy::Day.as_str());
     let by = KpisBy::ALL.into_iter().find(|one| one.as_str() == by).ok_or_else(|| {
         let known = KpisBy::ALL.map(KpisBy::as_str).join(", ");
-        Problem::bad("bad_by", format!("by must be one of {known}, not {by:?}"))
+        Problem::bad_request("bad_by", format!("by must be one of {known}, not {by:?}"))
     })?;
     let (from, to) = days_asked(&core, query.from.as_deref(), query.to.as_deref())?;
     let counted_until = Progress::of_totals(&*core.store).await?.counted_until(&*core.store).await?;
@@ -231,7 +231,7 @@ fn days_asked(core: &Core, from: Option<&str>, to: Option<&str>) -> Result<(Day,
         return Ok((from, to));
     }
     let detail = format!("from {from} to {to} are {count} days; request 1 to {DAYS_MAX}");
-    Err(Problem::bad("bad_date", detail))
+    Err(Problem::bad_request("bad_date", detail))
 }
 
 fn today(core: &Core) -> Day {

@@ -60,5 +60,5 @@ pub async fn stop(
 
 async fn find(core: &Core, id: &str, caller: &Caller) -> Result<Task<WhatIf>, Problem> {
     let found = WHAT_IFS.get(core, id).await?.filter(|task| task.output.owner == caller.name());
-    found.ok_or_else(|| Problem::missing("unknown_what_if", "you have no such what-if; run it again"))
+    found.ok_or_else(|| Problem::not_found("unknown_what_if", "you have no such what-if; run it again"))
 }

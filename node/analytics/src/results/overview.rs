@@ -85,7 +85,7 @@ fn read_period(text: &str, today: Day) -> Result<Period, Problem> {
         Some(_) => format!("period {text} has not begun; today is {today}"),
         None => format!("period must be a month, quarter or year (2026-03, 2026-Q1, 2026), not {text:?}"),
     };
-    Err(Problem::bad("bad_date", detail))
+    Err(Problem::bad_request("bad_date", detail))
 }
 
 /// The month before a month, the quarter before a quarter, the year before a year.

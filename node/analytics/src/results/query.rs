@@ -46,7 +46,7 @@ pub async fn report_of(
         && !rounding.is_rounded()
         && !playbook.is_some_and(|playbook| has(playbook, kind, id))
     {
-        return Err(Problem::missing("unknown_report", why_missing(store, kind, id, playbook).await?));
+        return Err(Problem::not_found("unknown_report", why_missing(store, kind, id, playbook).await?));
     }
     let mut groups =
         add_up(&counted, &span, Filter { channel: query.channel.as_deref(), legacy: query.legacy });
@@ -85,7 +85,7 @@ pub async fn report_of(
     let order = reported.order(&groups);
     if let Some(unknown) = query.against.as_ref().filter(|against| !order.contains(against)) {
         let detail = format!("there is no group {unknown} here; there are {}", order.join(", "));
-        return Err(Problem::bad("unknown_group", detail));
+        return Err(Problem::bad_request("unknown_group", detail));
     }
     let against = query.against.clone().or_else(|| reported.control(&groups));
     let answers = reported.compare(&groups, against.as_deref());

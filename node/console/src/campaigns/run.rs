@@ -186,7 +186,11 @@ pub(super) async fn change(
         }
         "archive" => (LIST, "The campaign is archived."),
         "unarchive" => (&*page, "The campaign is back in the list."),
-        _ => return Err(Problem::bad("bad_request", "the form names no action; reload the page").into()),
+        _ => {
+            return Err(
+                Problem::bad_request("bad_request", "the form names no action; reload the page").into()
+            );
+        }
     };
     visit.api.post::<CampaignAnswer>(&format!("/v1/campaigns/{}/{verb}", encode(&id)), &()).await?;
     Ok(visit.done(next, message))

@@ -84,7 +84,11 @@ pub(super) async fn act(
             visit.api.send(Method::DELETE, &path, &()).await?;
             return Ok(visit.done(&format!("{PAGES}/customers"), "The customer has been erased."));
         }
-        _ => return Err(Problem::bad("bad_request", "the form names no action; reload the page").into()),
+        _ => {
+            return Err(
+                Problem::bad_request("bad_request", "the form names no action; reload the page").into()
+            );
+        }
     };
     result.map(|()| visit.done(visit.request.path(), message))
 }

@@ -130,7 +130,7 @@ async fn entries(visit: &Visit) -> Result<Vec<Entry>, ApiRefusal> {
 
 async fn find(visit: &Visit, id: &str) -> Result<Version, ApiRefusal> {
     let found = versions::load(visit).await?.into_iter().find(|one| one.entry.id == id);
-    found.ok_or_else(|| Problem::missing("unknown_playbook", "there is no such version").into())
+    found.ok_or_else(|| Problem::not_found("unknown_playbook", "there is no such version").into())
 }
 
 /// `GET /console/approvals/id/{id}`, and the same below the versions.

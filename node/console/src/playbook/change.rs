@@ -180,7 +180,7 @@ async fn send(visit: &Visit, form: &Form, change: Change) -> Result<HttpResponse
         return Ok(versions::file("playbook-change", &answer.patch));
     }
     if answer.items.is_empty() {
-        return Err(Problem::bad("bad_request", "nothing has been changed yet").into());
+        return Err(Problem::bad_request("bad_request", "nothing has been changed yet").into());
     }
     // The review does not show another draft's version of an item.
     let mut open = drafts::load(visit).await?;

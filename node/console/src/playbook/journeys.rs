@@ -52,7 +52,9 @@ pub(super) fn configure(pages: &mut web::ServiceConfig) {
 fn find(visit: &Visit, id: &str) -> Result<Arc<Journey>, ApiRefusal> {
     visit.require(Right::SeePlaybooks)?;
     let found = visit.formatter.playbook().and_then(|playbook| playbook.journeys.get(id)).cloned();
-    found.ok_or_else(|| Problem::missing("unknown_journey", "the active playbook has no such journey").into())
+    found.ok_or_else(|| {
+        Problem::not_found("unknown_journey", "the active playbook has no such journey").into()
+    })
 }
 
 /// `GET /console/journeys`

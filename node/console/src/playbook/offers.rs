@@ -123,7 +123,7 @@ async fn page(visit: &Visit, id: &str, form: Option<&Form>) -> Result<HttpRespon
     let playbook = active(visit)?;
     let offer = playbook
         .offer(id)
-        .ok_or_else(|| Problem::missing("unknown_offer", "the active playbook has no such offer"))?;
+        .ok_or_else(|| Problem::not_found("unknown_offer", "the active playbook has no such offer"))?;
     let state = status(offer, visit.formatter.now().timestamp().as_millisecond());
     let figures = recent::figures(visit, Listed::Offers, &[]).await.remove(id);
     let lift = Box::pin(results::lift_card(visit, "offer", id)).await;

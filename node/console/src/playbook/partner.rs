@@ -34,7 +34,7 @@ pub(super) async fn offers(visit: &Visit) -> Result<Vec<PartnerOffer>, ApiRefusa
 
 pub(super) fn find<'a>(offers: &'a [PartnerOffer], id: &str) -> Result<&'a PartnerOffer, ApiRefusal> {
     let found = offers.iter().find(|one| one.id == id);
-    found.ok_or_else(|| Problem::missing("unknown_offer", "there is no such offer of this partner").into())
+    found.ok_or_else(|| Problem::not_found("unknown_offer", "there is no such offer of this partner").into())
 }
 
 pub(super) fn title(offer: &PartnerOffer) -> &str {

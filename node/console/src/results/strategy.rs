@@ -58,7 +58,7 @@ impl Setting<'_> {
 pub(super) fn active(visit: &Visit) -> Result<&Playbook, ApiRefusal> {
     visit.require(Right::SeePlaybooks)?;
     let detail = "no playbook is active yet, so there is no strategy to show";
-    visit.formatter.playbook().ok_or_else(|| Problem::missing("no_playbook", detail).into())
+    visit.formatter.playbook().ok_or_else(|| Problem::not_found("no_playbook", detail).into())
 }
 
 fn objective(playbook: &Playbook) -> &'static str {

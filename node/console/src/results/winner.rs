@@ -34,8 +34,9 @@ pub(super) async fn adopt(
     let mut experiment = change::item(&visit, Some(&form), "experiments", &id).await?;
     let mut arms = experiment["arms"].as_array().into_iter().flatten();
     let arm = arms.find(|arm| node_api::value::plain_text(&arm["id"]) == form.text("variant"));
-    let arm = arm
-        .ok_or_else(|| Problem::bad("unknown_arm", "the experiment has no such variant; reload its page"))?;
+    let arm = arm.ok_or_else(|| {
+        Problem::bad_request("unknown_arm", "the experiment has no such variant; reload its page")
+    })?;
     let mut items = BTreeMap::new();
     for (language, content) in tested_text::by_language(arm) {
         for (key, texts) in content.as_object().into_iter().flatten() {
@@ -45,7 +46,7 @@ pub(super) async fn adopt(
                 Entry::Vacant(entry) => entry.insert(change::item(&visit, Some(&form), section, id).await?),
             };
             let owner = tested_text::owner(item, step, language).ok_or_else(|| {
-                Problem::bad("bad_request", "the journey has changed; reload the experiment's page")
+                Problem::bad_request("bad_request", "the journey has changed; reload the experiment's page")
             })?;
             for (channel, text) in texts.as_object().into_iter().flatten() {
                 match step {

@@ -42,13 +42,13 @@ impl Payload {
             let found: Vec<&Json> = items.iter().copied().filter_map(|item| item.get(step)).collect();
             if found.is_empty() && !items.is_empty() {
                 let detail = format!("{step} is missing; send it, or correct each in the channel's mapping");
-                return Err(Problem::bad("bad_request", detail));
+                return Err(Problem::bad_request("bad_request", detail));
             }
             items = found.into_iter().flat_map(elements).collect();
         }
         if items.len() > ITEMS_MAX {
             let detail = format!("the callback has {} items; send at most {ITEMS_MAX}", items.len());
-            return Err(Problem::bad("bad_request", detail));
+            return Err(Problem::bad_request("bad_request", detail));
         }
         Ok(items)
     }

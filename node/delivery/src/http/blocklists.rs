@@ -11,7 +11,7 @@ use node_api::blocklist::{
 };
 use node_api::time::Time;
 use node_runtime::store::kv::Document;
-use node_web::admission::note_change;
+use node_web::admission::audit_change;
 use node_web::error::Problem;
 use node_web::reply::{self, ApiResult};
 use node_web::request::Body;
@@ -40,7 +40,7 @@ impl NamedList {
         if declared.is_none() && id != SUPPRESSION {
             let meant =
                 suggestion_suffix(id, playbook.blocklists.iter().map(|list| &*list.id).chain([SUPPRESSION]));
-            return Err(Problem::missing(
+            return Err(Problem::not_found(
                 "unknown_blocklist",
                 format!("the playbook has no blocklist {id}{meant}"),
             ));
@@ -130,13 +130,13 @@ pub async fn change(
     let body = body.read(&core).await?;
     let (count, load) = (body.add.len() + body.remove.len(), body.load);
     if !(1..=ADDRESSES_MAX).contains(&count) {
-        return Err(Problem::bad(
+        return Err(Problem::bad_request(
             "bad_request",
             format!("add and remove must hold 1 to {ADDRESSES_MAX} addresses, and hold {count}"),
         ));
     }
     if load.is_some() && !body.remove.is_empty() {
-        return Err(Problem::bad(
+        return Err(Problem::bad_request(
             "bad_request",
             "a load takes only add: it removes whatever it does not name",
         ));
@@ -165,7 +165,7 @@ pub async fn change(
             addresses.lists.update(list.id(), &touch).await?;
         }
     }
-    note_change(&request, None, Some(format!("{} added, {} removed", add.len(), applied - add.len())));
+    audit_change(&request, None, Some(format!("{} added, {} removed", add.len(), applied - add.len())));
     Ok(reply::json(&BlocklistChangeAnswer { applied, rejected }))
 }
 
@@ -194,7 +194,7 @@ pub async fn begin_load(
 ) -> ApiResult<BlocklistLoadAnswer> {
     let (list, addresses) = (NamedList::find(&id, &core)?, Addresses::of(&core));
     if list.declared.is_none() {
-        return Err(Problem::bad(
+        return Err(Problem::bad_request(
             "bad_request",
             "replacing the built-in list would lose its bounces and complaints; add or remove addresses",
         ));
@@ -216,7 +216,7 @@ pub async fn commit_load(
     let (list, now) = (NamedList::find(&id, &core)?, (core.clock)());
     let load = load?.0.parse::<i64>().ok().filter(|load| *load > 0);
     let load = load.ok_or_else(|| {
-        Problem::bad("bad_id", "the load must be the number that was returned when it was started")
+        Problem::bad_request("bad_id", "the load must be the number that was returned when it was started")
     })?;
     let (counted_load, count) = load_size(&core, list.id()).get_or_default().await?;
     let commit = |state: &mut ListState| {
@@ -244,7 +244,7 @@ pub async fn look_up(
     let query = body.read(&core).await?;
     let address = list
         .normalize(&query.address)
-        .map_err(|why| Problem::bad("bad_request", format!("address: {why}")))?;
+        .map_err(|why| Problem::bad_request("bad_request", format!("address: {why}")))?;
     let record = Addresses::of(&core).look_up(&address, &list.playbook).await?;
     Ok(reply::json(&ListedAnswer {
         listed: record.blocklist_status.lists.iter().any(|id| **id == *list.id()),
@@ -262,14 +262,14 @@ pub async fn lift(
     let latest = (core.clock)().plus_ms(1);
     let to = to.map_or(latest, |Time(to)| to.min(latest));
     if from >= to {
-        return Err(Problem::bad("bad_request", "from must be in the past, and before to"));
+        return Err(Problem::bad_request("bad_request", "from must be in the past, and before to"));
     }
     let cause = match cause {
         LiftedCause::Bounced => Cause::Bounced,
         LiftedCause::Complained => Cause::Complained,
     };
     Addresses::of(&core).lists.lift(Lift { cause, from_ms: from.ms(), to_ms: to.ms() }).await?;
-    note_change(&request, None, Some(format!("{} from {from} to {to}", cause.as_str())));
+    audit_change(&request, None, Some(format!("{} from {from} to {to}", cause.as_str())));
     Ok(reply::json(&BlocklistLiftAnswer { from: Time(from), to: Time(to) }))
 }
 

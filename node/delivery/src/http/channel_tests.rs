@@ -9,7 +9,7 @@ use node_outbound::allowlist::address;
 use node_outbound::transport::Transport;
 use node_playbooks::edits::try_edits;
 use node_web::Core;
-use node_web::admission::note_subject;
+use node_web::admission::audit_subject;
 use node_web::error::Problem;
 use node_web::reply::{self, ApiResult};
 use node_web::request::Body;
@@ -36,7 +36,7 @@ pub async fn test(
     let adapter = playbook.adapter(&channel).ok_or_else(unknown)?;
     let destination = adapter.destination.as_ref().ok_or_else(unknown)?;
     let kind = Kinds::open(&core, &channel, destination).ok_or_else(unknown)?;
-    note_subject(&request, format!("channel {channel} to {}", address(destination)));
+    audit_subject(&request, format!("channel {channel} to {}", address(destination)));
     let timeout = Duration::from_millis(adapter.timeout_ms.unsigned_abs());
     let probe = Probe { channel, transport: Transport::new(Arc::clone(&core.outbound)), timeout };
     let result = tokio::time::timeout(timeout, kind.test_connection(&probe)).await;

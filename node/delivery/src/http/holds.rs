@@ -6,7 +6,7 @@ use compiler::text::suggestion_suffix;
 use engine::decision::holds::id_keys;
 use node_api::hold::{HeldAnswer, HeldCustomersAnswer, HeldCustomersBody, HoldAnswer, HoldBody, HoldsAnswer};
 use node_web::access::caller::Caller;
-use node_web::admission::note_change;
+use node_web::admission::audit_change;
 use node_web::error::Problem;
 use node_web::reply::{self, ApiResult};
 use node_web::request::Body;
@@ -48,7 +48,7 @@ pub async fn hold(
         check_subject(&wanted, &core.node.require_playbook()?.playbook)?;
     }
     let held = core.state::<HoldRegistry>().hold(&wanted, &core.node).await?;
-    note_change(&request, None, Some(held.id()));
+    audit_change(&request, None, Some(held.id()));
     let is_alone = core.node.ownership().decides_alone();
     let in_flight = is_alone.then(|| core.state::<HoldRegistry>().under_way.count(&held));
     Ok(reply::json(&HeldAnswer { hold: HoldAnswer::of(&held), in_flight }))
@@ -67,7 +67,7 @@ pub async fn name_customers(
     let body = body.read(&core).await?;
     if let Some(place) = body.customers.iter().position(|id| CustomerId::new(id.as_str()).is_none()) {
         let detail = format!("customers[{place}] must be 1 to 128 bytes without control characters");
-        return Err(Problem::bad("bad_customer_id", detail));
+        return Err(Problem::bad_request("bad_customer_id", detail));
     }
     let playbook = core.node.require_playbook()?.playbook;
     let part = core.long_work.run(move || HeldPart {
@@ -123,7 +123,7 @@ impl From<HoldError> for Problem {
     fn from(error: HoldError) -> Self {
         let text = error.to_string();
         match error {
-            HoldError::Unknown { .. } => Problem::missing("unknown_hold", text),
+            HoldError::Unknown { .. } => Problem::not_found("unknown_hold", text),
             HoldError::TooMany => Problem::conflict("too_many_holds", text),
             HoldError::PartMissing { .. } => Problem::conflict("part_missing", text),
             HoldError::TooManyCustomers => Problem::too_large("too_many_customers", text),

@@ -25,7 +25,7 @@ use node_playbooks::edits::try_edits;
 use node_web::Core;
 use node_web::access::caller::Caller;
 use node_web::access::rights::Right;
-use node_web::admission::{note_customer, require};
+use node_web::admission::{audit_customer, require};
 use node_web::customer::{load_customer, load_view};
 use node_web::error::Problem;
 use node_web::masks::TagMask;
@@ -74,19 +74,25 @@ pub async fn preview(
     }
     active.holds = Arc::default();
     let journey = active.playbook.journeys.get(&asked.journey).cloned().ok_or_else(|| {
-        Problem::missing("unknown_journey", format!("the playbook has no journey {}", asked.journey))
+        Problem::not_found("unknown_journey", format!("the playbook has no journey {}", asked.journey))
     })?;
     let is_declared = |path: &str| active.playbook.events.values().any(|event| event.data.contains_key(path));
     if let Some(path) = asked.data.keys().find(|path| !is_declared(path)) {
-        return Err(Problem::bad("bad_request", format!("data.{path} is no field of any event; remove it")));
+        return Err(Problem::bad_request(
+            "bad_request",
+            format!("data.{path} is no field of any event; remove it"),
+        ));
     }
     let mut customer = Box::new(test_customer(&active.playbook, &journey));
     if let Some(id) = &id {
-        note_customer(&request, id.as_str());
+        audit_customer(&request, id.as_str());
         let (_, view) = load_view(&core, id).await?;
         *customer = load_customer(&core, &view.customer).await?;
         if *customer == Customer::new(&view.customer) {
-            return Err(Problem::missing("not_found", "no customer has this id; check it, or leave it out"));
+            return Err(Problem::not_found(
+                "not_found",
+                "no customer has this id; check it, or leave it out",
+            ));
         }
         customer.refresh(&active.playbook, now);
         hidden.withhold(&mut customer, &active.playbook);

@@ -82,7 +82,7 @@ async fn open(
         return show(&request, &core, &link, false).await;
     }
     let target = core.state::<Gateway>().links.targets.get(&link.customer, link.purpose, (core.clock)());
-    let target = target.await?.ok_or_else(|| Problem::missing("unknown_link", "this link has expired"))?;
+    let target = target.await?.ok_or_else(|| Problem::not_found("unknown_link", "this link has expired"))?;
     if let Some(opened_at) = opened_at {
         // Nobody waits for us to count. The same click comes to nothing the second time.
         rt::spawn(async move {
@@ -140,7 +140,7 @@ async fn read(core: &Core, text: &str) -> Result<SignedLink, Problem> {
 }
 
 fn no_link() -> Problem {
-    Problem::missing("unknown_link", "this link is incomplete; open it from the message again")
+    Problem::not_found("unknown_link", "this link is incomplete; open it from the message again")
 }
 
 /// What a choice means. What it leaves open is taken from the message; if that is forgotten, an opt-out is about everything.
@@ -164,7 +164,7 @@ fn records_of(
     let record = |purpose: &str| ConsentRecord::withdrawal(purpose, &channel, SOURCE, now);
     if choice.may.as_deref() == Some("yes") {
         if choice.purpose.is_some() && named.is_none() {
-            return Err(Problem::bad(
+            return Err(Problem::bad_request(
                 "bad_request",
                 "this link can allow only the messages that its page lists",
             ));

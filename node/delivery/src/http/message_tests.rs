@@ -31,7 +31,7 @@ use node_runtime::call_error::CallError;
 use node_web::Core;
 use node_web::access::caller::Caller;
 use node_web::access::rights::Right;
-use node_web::admission::{note_customer, require};
+use node_web::admission::{audit_customer, require};
 use node_web::customer::{load_customer, load_view};
 use node_web::error::Problem;
 use node_web::masks::TagMask;
@@ -80,7 +80,7 @@ pub async fn preview(
     let mut sampler = Sampler::new(&request, &core, &asked.edits, &nobody).await?;
     if let Some(customer) = &customer {
         test_recipients::require_customer(&core, &caller, customer).await?;
-        note_customer(&request, customer.as_str());
+        audit_customer(&request, customer.as_str());
         sampler.load(&core, customer).await?;
         sampler.look_up_addresses(&core).await;
     }
@@ -314,7 +314,7 @@ impl Sampler {
             });
         }
         let unknown =
-            || Problem::missing("unknown_offer", format!("the playbook has no offer or message step {id}"));
+            || Problem::not_found("unknown_offer", format!("the playbook has no offer or message step {id}"));
         let (journey, _, step) = playbook.message_step(id).ok_or_else(unknown)?;
         let channels = playbook
             .sending_channels(&step.channel.clone().unwrap_or_else(|| PREFERRED.into()))
@@ -336,14 +336,14 @@ impl Sampler {
             });
             let found = arms.find(|one| format!("{}/{}", one.experiment.id, one.arm.id) == name);
             found.ok_or_else(|| {
-                Problem::missing(
+                Problem::not_found(
                     "unknown_experiment",
                     format!("there is no arm {name}; write EXPERIMENT/ARM"),
                 )
             })
         };
         let sample = self.customer.render_sample(subject, request, arm.map(find).transpose()?, self.turn());
-        sample.ok_or_else(|| Problem::ours("internal", "a message of the playbook is not in it"))
+        sample.ok_or_else(|| Problem::internal("internal", "a message of the playbook is not in it"))
     }
 
     /// For a channel, or a placement in one.
@@ -402,6 +402,6 @@ fn choose_channel(playbook: &Playbook, offer: &Subject<'_>, asked: Option<&Name>
         }
         (Some(name), _) => Ok(name),
         (None, [one]) => Ok(Name::clone(one)),
-        (None, _) => Err(Problem::bad("bad_channel", format!("name the channel: {list}"))),
+        (None, _) => Err(Problem::bad_request("bad_channel", format!("name the channel: {list}"))),
     }
 }

@@ -44,7 +44,7 @@ pub async fn add(core: web::Data<Core>, body: Body<TestRecipient>) -> ApiResult<
         // An alias may pass to somebody else, so the customer's own id is stored.
         let (origin, view) = load_view(&core, &asked).await?;
         if origin.revision() == 0 {
-            return Err(Problem::bad(
+            return Err(Problem::bad_request(
                 "bad_recipient",
                 "there is no such customer; check the id, or leave it out",
             ));
@@ -55,7 +55,7 @@ pub async fn add(core: web::Data<Core>, body: Body<TestRecipient>) -> ApiResult<
     let rows = rows(&core).await?;
     let known = rows.iter().find(|row| row.key == id);
     if known.is_none() && rows.len() >= RECIPIENTS_MAX {
-        return Err(Problem::bad(
+        return Err(Problem::bad_request(
             "bad_recipient",
             format!("there are {RECIPIENTS_MAX} test recipients; remove one first"),
         ));
@@ -129,7 +129,7 @@ fn normalize(playbook: &Playbook, typed: &str) -> Result<String, Problem> {
     let is_national =
         typed.trim_start_matches([' ', '(']).starts_with('0') && !typed.contains(char::is_alphabetic);
     match playbook.normalize_address(typed) {
-        (_, None) if is_national => Err(Problem::bad(
+        (_, None) if is_national => Err(Problem::bad_request(
             "bad_recipient",
             "write the number with its country code, such as +491705550123",
         )),

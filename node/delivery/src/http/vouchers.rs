@@ -40,7 +40,7 @@ pub async fn add(
     let Some(pool) = playbook.vouchers.get(&*id) else {
         let meant = suggestion_suffix(&id, playbook.vouchers.keys().map(|known| &**known));
         let detail = format!("the playbook has no voucher pool {id}{meant}");
-        return Err(Problem::missing("unknown_pool", detail));
+        return Err(Problem::not_found("unknown_pool", detail));
     };
     let stored = core.state::<VoucherPools>();
     let added = stored.add(&id, codes).await.map_err(|error| match error {

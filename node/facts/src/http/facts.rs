@@ -103,7 +103,8 @@ pub fn read_problem(error: FactReadError, facts_days: u32) -> Problem {
 }
 
 fn write_line(lines: &mut Vec<u8>, line: &FactAnswer) -> Result<(), Problem> {
-    serde_json::to_writer(&mut *lines, line).map_err(|error| Problem::ours("internal", error.to_string()))?;
+    serde_json::to_writer(&mut *lines, line)
+        .map_err(|error| Problem::internal("internal", error.to_string()))?;
     lines.push(b'\n');
     Ok(())
 }

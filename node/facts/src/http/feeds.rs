@@ -65,7 +65,7 @@ pub async fn replay_from(
 fn find<'a>(id: &str, playbook: &'a Playbook) -> Result<&'a Feed, Problem> {
     playbook.feeds.iter().find(|feed| *feed.id == *id).ok_or_else(|| {
         let meant = suggestion_suffix(id, playbook.feeds.iter().map(|feed| &*feed.id));
-        Problem::missing("unknown_feed", format!("the playbook has no feed {id}{meant}"))
+        Problem::not_found("unknown_feed", format!("the playbook has no feed {id}{meant}"))
     })
 }
 

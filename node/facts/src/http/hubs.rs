@@ -4,7 +4,7 @@ use crate::hubs::{self, Hub};
 use actix_web::{HttpRequest, web};
 use node_api::feed::{HubAnswer, HubsAnswer};
 use node_api::time::Time;
-use node_web::admission::note_subject;
+use node_web::admission::audit_subject;
 use node_web::error::Problem;
 use node_web::reply::{self, ApiResult};
 use node_web::{Core, path_parameter};
@@ -24,12 +24,12 @@ pub async fn remove(
     HubPath(id): HubPath,
 ) -> ApiResult<HubAnswer> {
     let Some(hub) = hubs::remove(&*core.store, None, &id).await? else {
-        return Err(Problem::missing(
+        return Err(Problem::not_found(
             "unknown_hub",
             format!("there is no hub {id}; GET /v1/hubs lists them"),
         ));
     };
-    note_subject(&request, format!("hub to {}", hub.address()));
+    audit_subject(&request, format!("hub to {}", hub.address()));
     Ok(reply::json(&answer(&core, hub)))
 }
 

@@ -111,7 +111,8 @@ impl Header {
 }
 
 fn read_columns(header: &str, active: Option<&PlaybookState>) -> Result<TagColumns, Problem> {
-    let bad = |detail: &str| Problem::bad("bad_request", shortened(format!("the header line: {detail}")));
+    let bad =
+        |detail: &str| Problem::bad_request("bad_request", shortened(format!("the header line: {detail}")));
     let TagHeader { columns, source } =
         strict::object(header.as_bytes(), "").map_err(|error| bad(&error.detail))?;
     let mut seen = HashSet::new();

@@ -250,9 +250,9 @@ impl Call {
 
 /// A problem as the reason why one call is dropped, unless it passes: then the body has to come again.
 fn permanent(problem: Problem) -> Result<FieldError, Problem> {
-    match problem.passes_by_itself() {
+    match problem.is_transient() {
         true => Err(problem),
-        false => Ok(FieldError { code: problem.code(), detail: problem.answer().detail }),
+        false => Ok(FieldError { code: problem.code(), detail: problem.to_document().detail }),
     }
 }
 

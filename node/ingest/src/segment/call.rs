@@ -159,7 +159,7 @@ impl Translator {
         };
         let Sender::Page(secret) = &self.sender else { return Ok((user, IdKind::Known)) };
         let proof = secret.as_ref().zip(self.context(json, "userHash").as_str());
-        match proof.is_some_and(|(secret, proof)| secret.has_signed(user.as_str(), proof)) {
+        match proof.is_some_and(|(secret, proof)| secret.verify(user.as_str(), proof)) {
             true => Ok((user, IdKind::Known)),
             false => Err(proof_needed()),
         }

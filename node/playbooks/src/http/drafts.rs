@@ -15,7 +15,7 @@ use node_api::playbook_edit::{EDITS_MAX, ItemEdit, Rejection, SUMMARY_BYTES_MAX}
 use node_api::time::Time;
 use node_web::access::caller::Caller;
 use node_web::access::rights::Right;
-use node_web::admission::{note_change, note_summary};
+use node_web::admission::{audit_change, audit_summary};
 use node_web::error::Problem;
 use node_web::reply::{self, ApiResult};
 use node_web::request::Body;
@@ -69,7 +69,9 @@ pub async fn edit(
         draft.name = name.clone().unwrap_or(draft.name);
         let base = draft.base.clone();
         match Box::pin(rebuild(&request, &core, &caller, draft, base)).await {
-            Err(problem) if problem.answer().detail == CHANGED_MEANWHILE && tries < TRIES_MAX => tries += 1,
+            Err(problem) if problem.to_document().detail == CHANGED_MEANWHILE && tries < TRIES_MAX => {
+                tries += 1
+            }
             saved => return saved,
         }
     }
@@ -90,7 +92,7 @@ pub(super) async fn with_edits(
     let mut draft = match all.into_iter().find(|draft| draft.id == id) {
         Some(draft) => draft,
         None if is_full => {
-            return Err(Problem::bad(
+            return Err(Problem::bad_request(
                 "bad_request",
                 format!("{DRAFTS_MAX} drafts exist; publish or discard one"),
             ));
@@ -128,7 +130,7 @@ pub(super) async fn with_edits(
     if draft.edits.len() > EDITS_MAX || bytes > EDITS_BYTES_MAX {
         let detail =
             format!("a draft holds {EDITS_MAX} items and {EDITS_BYTES_MAX} bytes; start another draft");
-        return Err(Problem::bad("bad_request", detail));
+        return Err(Problem::bad_request("bad_request", detail));
     }
     Ok(draft)
 }
@@ -158,7 +160,7 @@ pub async fn remove_item(
     let (section, item) = (section?.0, item?.0);
     draft.edits.retain(|edit| edit.section != section || edit.id != item);
     if draft.edits.is_empty() {
-        return Err(Problem::bad(
+        return Err(Problem::bad_request(
             "bad_request",
             "this is the draft's only change; discard the draft instead",
         ));
@@ -177,7 +179,7 @@ async fn rebuild(
     base: String,
 ) -> ApiResult<DraftAnswer> {
     let playbooks = core.state::<Playbooks>();
-    note_summary(request, Some(&draft.name));
+    audit_summary(request, Some(&draft.name));
     refuse_scheduled(core, &draft).await?;
     let files = playbooks.draft_files(&draft, &base).await?;
     // Edits that change nothing must not store the base as a draft of itself.
@@ -217,7 +219,7 @@ pub async fn submit(
     DraftPath(id): DraftPath,
 ) -> ApiResult<DraftAnswer> {
     let draft = core.state::<Playbooks>().draft(&id).await?;
-    note_summary(&request, Some(&draft.name));
+    audit_summary(&request, Some(&draft.name));
     save(&core, Some(draft.version.clone()), Draft { is_submitted: true, ..draft }).await
 }
 
@@ -229,7 +231,7 @@ pub async fn discard(
     DraftPath(id): DraftPath,
 ) -> ApiResult<DraftsAnswer> {
     let (draft, playbooks) = (core.state::<Playbooks>().draft(&id).await?, core.state::<Playbooks>());
-    note_summary(&request, Some(&draft.name));
+    audit_summary(&request, Some(&draft.name));
     refuse_scheduled(&core, &draft).await?;
     if !playbooks.swap_draft(&draft.id, Some(&draft.version), None).await? {
         return Err(changed_meanwhile());
@@ -254,7 +256,7 @@ pub async fn publish(
     DraftPath(id): DraftPath,
 ) -> ApiResult<DraftAnswer> {
     let (draft, playbooks) = (core.state::<Playbooks>().draft(&id).await?, core.state::<Playbooks>());
-    note_summary(&request, Some(&draft.name));
+    audit_summary(&request, Some(&draft.name));
     if query.version.as_ref().is_some_and(|version| *version != draft.version) {
         return Err(changed_meanwhile());
     }
@@ -273,8 +275,8 @@ pub async fn publish(
         after_activation(&core, &version).await;
         Ok::<_, Problem>(version)
     });
-    let version = task.await.map_err(|error| Problem::ours("internal", error.to_string()))??;
-    note_change(&request, Some(status.active.clone()), Some(version.clone()));
+    let version = task.await.map_err(|error| Problem::internal("internal", error.to_string()))??;
+    audit_change(&request, Some(status.active.clone()), Some(version.clone()));
     Ok(reply::json(&DraftAnswer {
         state: DraftState::Published,
         version,

@@ -36,7 +36,7 @@ pub async fn show(
     let find = move || match find_item(&files, &section, &item) {
         Some((at, item)) => Ok(ItemAnswer { playbook, file: files[at].0.clone(), item }),
         None => {
-            Err(Problem::missing("not_found", format!("the playbook's files have no {item} in {section}")))
+            Err(Problem::not_found("not_found", format!("the playbook's files have no {item} in {section}")))
         }
     };
     Ok(reply::json(&core.long_work.run(find).await??))

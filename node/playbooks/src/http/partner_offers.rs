@@ -58,13 +58,17 @@ pub async fn put(
     let playbook = core.node.require_playbook()?.playbook;
     let (view, id) = (view(&partner_id?.0, &playbook, &caller)?, offer?.0);
     let body = body.read(&core).await?;
-    let item = body.item.ok_or_else(|| Problem::bad("bad_request", "item is missing; send the offer"))?;
+    let item =
+        body.item.ok_or_else(|| Problem::bad_request("bad_request", "item is missing; send the offer"))?;
     if playbook.offer(&id).is_some() && !view.owns(&id) {
         return Err(Problem::conflict("item_exists", "this id is taken; choose another one"));
     }
     let keys = view.keys(&id);
     if item.as_object().is_some_and(|item| item.keys().any(|key| !keys.contains(&key.as_str()))) {
-        return Err(Problem::bad("bad_request", format!("item may only have the keys {}", keys.join(", "))));
+        return Err(Problem::bad_request(
+            "bad_request",
+            format!("item may only have the keys {}", keys.join(", ")),
+        ));
     }
     let published = published(&core, view).await?.remove(&id);
     let diagnostics = match Box::pin(try_edits(&core, &[edit(view, &id, published.as_ref(), &item)])).await {
@@ -76,7 +80,7 @@ pub async fn put(
             vec![MistakeAnswer { severity, file: String::new(), line: 1, what, fix, path: None }]
         }
         Ok(_) => Vec::new(),
-        Err(problem) if problem.code() == "invalid_playbook" => problem.answer().mistakes,
+        Err(problem) if problem.code() == "invalid_playbook" => problem.to_document().mistakes,
         Err(problem) => return Err(problem),
     };
     if !diagnostics.is_empty() {
@@ -93,7 +97,7 @@ pub async fn put(
         if all.len() > PROPOSALS_MAX || bytes > PROPOSAL_BYTES_MAX {
             let detail =
                 format!("a partner may have {PROPOSALS_MAX} proposals of 1 MiB in all; withdraw one");
-            return Err(Problem::bad("bad_request", detail));
+            return Err(Problem::bad_request("bad_request", detail));
         }
         Ok(())
     };
@@ -132,7 +136,8 @@ pub async fn refuse(
     let document = core.state::<Playbooks>().offer_proposals_document(&view.partner.id);
     let refused =
         document.update(|all| all.get_mut(&id).map(|one| one.refused = Some(reason.clone()))).await?;
-    refused.ok_or_else(|| Problem::missing("unknown_proposal", "the partner does not propose this offer"))?;
+    refused
+        .ok_or_else(|| Problem::not_found("unknown_proposal", "the partner does not propose this offer"))?;
     list(core, caller, Ok(PartnerPath(view.partner.id.to_string()))).await
 }
 

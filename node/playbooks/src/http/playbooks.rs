@@ -23,8 +23,8 @@ use node_api::time::Time;
 use node_api::uses::Breakage;
 use node_web::access::caller::Caller;
 use node_web::access::rights::Right;
-use node_web::access::token::KnownToken;
-use node_web::admission::{note_change, note_dry_run, note_subject, note_summary, require};
+use node_web::access::token::LoadedToken;
+use node_web::admission::{audit_change, audit_dry_run, audit_subject, audit_summary, require};
 use node_web::error::Problem;
 use node_web::reply::{self, ApiResult};
 use node_web::request::{self, Body};
@@ -86,11 +86,11 @@ pub async fn store(
     upload: Upload,
 ) -> Result<PlaybookAnswer, Problem> {
     let playbooks = core.state::<Playbooks>();
-    note_summary(request, upload.summary.as_deref());
+    audit_summary(request, upload.summary.as_deref());
     // An invalid time must leave nothing stored. Whether it is valid does not depend on the zone.
     check_time(&TimeZone::UTC, upload.at.as_deref())?;
     if upload.dry_run {
-        note_dry_run(request);
+        audit_dry_run(request);
         let checked = playbooks.check(upload.sent.files).await?;
         let breaks = report_breaks(core, Candidate::Compiled(&checked)).await;
         return Ok(PlaybookAnswer { breaks, ..playbook_answer(&checked, false, false) });
@@ -111,7 +111,7 @@ pub async fn store(
     };
     playbooks.note_submission(&submission).await?;
     note_addresses(request, core, &accepted.playbook);
-    note_change(request, active_id(core).filter(|_| upload.activate), Some(id.to_string()));
+    audit_change(request, active_id(core).filter(|_| upload.activate), Some(id.to_string()));
     let later = later(core, &accepted.playbook, upload.at.as_deref())?;
     if let Some(at) = later {
         playbooks.schedule(id, None, at, &core.node).await?;
@@ -128,13 +128,13 @@ pub async fn store(
 pub(super) fn note_addresses(request: &HttpRequest, core: &Core, playbook: &Playbook) {
     let active = core.node.playbook().map(|active| active.playbook);
     if let Some(addresses) = new_addresses(playbook, active.as_deref()) {
-        note_subject(request, addresses);
+        audit_subject(request, addresses);
     }
 }
 
 async fn note_version(request: &HttpRequest, core: &Core, id: &str) -> Result<(), PlaybookError> {
     let all = core.state::<Playbooks>().approvals(None, &[]).await?;
-    note_summary(request, all.people(written_id(id)).and_then(|version| version.summary.as_deref()));
+    audit_summary(request, all.people(written_id(id)).and_then(|version| version.summary.as_deref()));
     Ok(())
 }
 
@@ -143,7 +143,7 @@ pub(crate) async fn check_base(core: &Core, began_from: &str) -> Result<(), Prob
     match core.state::<Playbooks>().by_id(written_id(began_from)).await {
         Err(PlaybookError::Unknown(_)) => {
             let detail = "began_from names no stored playbook; `rapport playbook list` shows their ids";
-            Err(Problem::bad("bad_request", detail))
+            Err(Problem::bad_request("bad_request", detail))
         }
         known => Ok(known.map(drop)?),
     }
@@ -161,7 +161,7 @@ pub(super) fn later(
 fn check_time(zone: &TimeZone, at: Option<&str>) -> Result<Option<Timestamp>, Problem> {
     let read = |text: &str| {
         Timestamp::parse_in(text, zone).ok_or_else(|| {
-            Problem::bad(
+            Problem::bad_request(
                 "bad_request",
                 format!("at is {text:?}; send a time such as 2027-01-01T00:00 or 2027-01-01T00:00:00Z"),
             )
@@ -195,7 +195,7 @@ pub async fn activate(
         None => {
             let before = active_id(&core);
             let activated = activate_playbook(&core, &id).await?;
-            note_change(&request, before, Some(id.clone()));
+            audit_change(&request, before, Some(id.clone()));
             activated
         }
     };
@@ -225,7 +225,7 @@ pub async fn activate_playbook(core: &web::Data<Core>, id: &str) -> Result<Activ
             breaks: Vec::new(),
         })
     });
-    change.await.map_err(|error| Problem::ours("internal", error.to_string()))?
+    change.await.map_err(|error| Problem::internal("internal", error.to_string()))?
 }
 
 /// Returns the id of the preflight that follows.
@@ -297,7 +297,7 @@ pub async fn reject(
     let RefusalBody { reason } = body.read(&core).await?;
     check_name("reason", &reason, 256)?;
     if active_id(&core).as_deref() == Some(written_id(&id)) {
-        return Err(Problem::bad(
+        return Err(Problem::bad_request(
             "bad_request",
             "this playbook is active; activate an earlier one to undo it",
         ));
@@ -311,7 +311,7 @@ pub(crate) fn active_id(core: &Core) -> Option<String> {
     core.node.playbook().map(|active| written_id(&active.playbook.id).to_owned())
 }
 
-pub(super) fn person(token: &KnownToken) -> Person {
+pub(super) fn person(token: &LoadedToken) -> Person {
     Person { name: token.stored.name.clone(), token: token.stored.id.clone() }
 }
 
@@ -374,14 +374,14 @@ pub async fn scheduled(core: web::Data<Core>) -> ApiResult<ScheduledAnswer> {
 pub async fn unschedule(core: web::Data<Core>, PlaybookPath(id): PlaybookPath) -> ApiResult<ScheduledAnswer> {
     match core.state::<Playbooks>().unschedule(&id).await? {
         true => scheduled(core).await,
-        false => Err(Problem::missing("not_scheduled", format!("playbook {id} is not scheduled"))),
+        false => Err(Problem::not_found("not_scheduled", format!("playbook {id} is not scheduled"))),
     }
 }
 
 /// `GET /v1/playbooks/active`
 pub async fn active(core: web::Data<Core>) -> ApiResult<PlaybookSummary> {
     let Some(active) = core.node.playbook() else {
-        return Err(Problem::missing("no_playbook", "no playbook is active; post one to /v1/playbooks"));
+        return Err(Problem::not_found("no_playbook", "no playbook is active; post one to /v1/playbooks"));
     };
     playbook_summary(&core, written_id(&active.playbook.id), Activated::default()).await
 }
@@ -421,7 +421,7 @@ pub(crate) async fn sent_files(core: &Core, id: &str) -> Result<SentFiles, Probl
     core.state::<Playbooks>().by_id(id).await?;
     let detail =
         "only the canonical form of this playbook is stored; upload its files again to store them too";
-    Err(Problem::missing("files_not_kept", detail))
+    Err(Problem::not_found("files_not_kept", detail))
 }
 
 async fn playbook_summary(core: &Core, id: &str, activated: Activated) -> ApiResult<PlaybookSummary> {
@@ -462,12 +462,12 @@ fn read_upload(body: &[u8], query: UploadQuery) -> Result<(PlaybookUpload, usize
     if ["files", "activate", "at", "began_from"].iter().any(|key| fields.contains_key(*key)) {
         let upload: PlaybookUpload = request::parse_object(body)?;
         if upload.files.is_empty() {
-            return Err(Problem::bad("bad_request", "files is empty; a playbook has at least one"));
+            return Err(Problem::bad_request("bad_request", "files is empty; a playbook has at least one"));
         }
         let mut names = HashSet::new();
         if let Some(twice) = upload.files.iter().position(|file| !names.insert(&file.name)) {
             let detail = format!("files[{twice}].name: another file has this name; give it its own");
-            return Err(Problem::bad("bad_request", detail));
+            return Err(Problem::bad_request("bad_request", detail));
         }
         let bytes = upload.files.iter().map(|file| file.text.len()).sum();
         return Ok((PlaybookUpload { activate: upload.activate || query.activate, ..upload }, bytes));

@@ -138,7 +138,7 @@ fn mask_coverage(report: &mut PreflightReport, tags: &ReportTags, mask: &TagMask
 }
 
 fn no_preflight() -> Problem {
-    Problem::missing("no_preflight", "no preflight was started; post one to /v1/playbooks/preflight")
+    Problem::not_found("no_preflight", "no preflight was started; post one to /v1/playbooks/preflight")
 }
 
 fn pace(question: &PreflightQuestion) -> Result<ScanPace, FieldError> {

@@ -21,7 +21,7 @@ impl From<PlaybookError> for Problem {
             PlaybookError::NotBuilt(_) | PlaybookError::SourceNotBuilt(_) => {
                 Problem::invalid("not_built", text)
             }
-            PlaybookError::Unknown(_) => Problem::missing("unknown_playbook", text),
+            PlaybookError::Unknown(_) => Problem::not_found("unknown_playbook", text),
             PlaybookError::Refused(refusal) => Problem::from(refusal).with_detail(text),
             PlaybookError::NotAdmitted => Problem::from(cluster::state::Refusal::NoLeader).with_detail(text),
             PlaybookError::Unsettled(_) => {
@@ -29,7 +29,7 @@ impl From<PlaybookError> for Problem {
             }
             PlaybookError::Draft(problem) => problem,
             PlaybookError::Store(error) => error.into(),
-            PlaybookError::Unreadable(_) => Problem::ours("corrupt", text),
+            PlaybookError::Unreadable(_) => Problem::internal("corrupt", text),
         }
     }
 }

@@ -55,7 +55,7 @@ pub async fn put(
     let written: String = files.iter().flat_map(|(_, text)| [text, "\n"]).collect();
     let proposed = core.state::<Playbooks>().propose(&view.partner.id, files, &playbook).await;
     let (proposal, sound) = proposed.map_err(Problem::from).map_err(|problem| {
-        let mistakes = view.redact_all(problem.answer().mistakes, &written);
+        let mistakes = view.redact_all(problem.to_document().mistakes, &written);
         problem.with_diagnostics(mistakes)
     })?;
     let warnings = view.redact_all(sound.warnings.iter().map(MistakeAnswer::of).collect(), &written);
@@ -124,7 +124,7 @@ pub async fn refuse(
     core.state::<Playbooks>().refuse_proposal(&partner.id, &body.reason).await?;
     match core.state::<Playbooks>().proposal(&partner.id, &playbook).await? {
         Some((proposal, is_published)) => Ok(reply::json(&answer(partner, proposal, is_published))),
-        None => Err(Problem::missing("unknown_proposal", format!("{} proposes nothing", partner.id))),
+        None => Err(Problem::not_found("unknown_proposal", format!("{} proposes nothing", partner.id))),
     }
 }
 
@@ -188,7 +188,10 @@ fn partner<'p>(id: &str, playbook: &'p Playbook, caller: &Caller) -> Result<&'p 
         return Err(Problem::forbidden("forbidden", detail));
     }
     playbook.partners.iter().find(|partner| *partner.id == *id).ok_or_else(|| {
-        Problem::missing("unknown_partner", format!("the active playbook has no partner {id} under partners"))
+        Problem::not_found(
+            "unknown_partner",
+            format!("the active playbook has no partner {id} under partners"),
+        )
     })
 }
 

@@ -154,7 +154,7 @@ impl Incoming {
         let decode = |bytes: &[u8]| sms_text::decode(bytes, message.data_coding, self.account.alphabet);
         let (data, segment) = text::user_data(message);
         let Some(Segment { reference, count, number }) = segment else {
-            let id = random::<12>().map_err(|why| Problem::ours("internal", why))?;
+            let id = random::<12>().map_err(|why| Problem::internal("internal", why))?;
             return self.reply(&playbook, message, &address, &hex::encode(id), &decode(&data)).await;
         };
         let partition =

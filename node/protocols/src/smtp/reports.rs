@@ -37,7 +37,10 @@ async fn post(
     let mail = request::read_body(&request, &core, payload, core.options.body_bytes_max).await?;
     // The name of a header, or the `From` line that a local delivery agent puts first.
     if !mail.first().is_some_and(u8::is_ascii_alphabetic) {
-        return Err(Problem::bad("bad_request", "the body is not a mail; post it whole, with its headers"));
+        return Err(Problem::bad_request(
+            "bad_request",
+            "the body is not a mail; post it whole, with its headers",
+        ));
     }
     let Some(report) = Report::read(&String::from_utf8_lossy(&mail[..mail.len().min(READ_BYTES)])) else {
         return Ok(ignored("the mail is neither a failure report nor a complaint"));
@@ -62,7 +65,7 @@ async fn post(
         return match Box::pin(callbacks::receipt(&core, &caller, Some(sent.customer), response)).await {
             Ok(answer) => Ok(reply::json(&answer)),
             // The mail server would try again, in vain.
-            Err(problem) if problem.status().as_u16() == 422 => Ok(ignored(&problem.answer().detail)),
+            Err(problem) if problem.status().as_u16() == 422 => Ok(ignored(&problem.to_document().detail)),
             Err(problem) => Err(problem),
         };
     }

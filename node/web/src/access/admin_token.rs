@@ -32,7 +32,7 @@ pub async fn ensure_admin_token(
             return Ok(None);
         }
         let secret = new_secret().map_err(|error| NodeError::system("a token", &error))?;
-        let is_first = registry.admit_admin(&secret, "first admin", true).await.map_err(access_error)?;
+        let is_first = registry.register_admin(&secret, "first admin", true).await.map_err(access_error)?;
         return Ok(is_first.then_some(secret));
     };
     let (secret, is_generated) = match read_token(file)? {
@@ -55,7 +55,7 @@ pub async fn ensure_admin_token(
         }
     };
     match (
-        registry.admit_admin(&secret, FILE_TOKEN_NAME, is_generated).await.map_err(access_error)?,
+        registry.register_admin(&secret, FILE_TOKEN_NAME, is_generated).await.map_err(access_error)?,
         is_generated,
     ) {
         (true, true) => info!(file = %file.display(), "wrote a token for an admin"),
@@ -124,7 +124,7 @@ mod tests {
     async fn registry(store: &Arc<dyn Store>) -> TokenRegistry {
         let clock = Arc::new(|| Timestamp::from_ms(1));
         let registry = TokenRegistry::new(Arc::clone(store), clock, AccessMode::Tokens, false);
-        registry.begin().await.expect("read");
+        registry.init().await.expect("read");
         registry
     }
 
@@ -133,7 +133,7 @@ mod tests {
         let store: Arc<dyn Store> = Arc::new(Memory::default());
         let first = registry(&store).await;
         let secret = ensure_admin_token(&first, None).await.expect("a store").expect("a token");
-        assert!(first.check(&secret).expect("valid token").role.as_ref().expect("a role").is_admin());
+        assert!(first.authenticate(&secret).expect("valid token").role.as_ref().expect("a role").is_admin());
         assert!(ensure_admin_token(&registry(&store).await, None).await.expect("a store").is_none());
     }
 
@@ -145,7 +145,7 @@ mod tests {
         let first = registry(&store).await;
         assert_eq!(ensure_admin_token(&first, Some(&file)).await.expect("written"), None);
         let secret = fs::read_to_string(&file).expect("written");
-        assert!(first.check(secret.trim()).is_ok());
+        assert!(first.authenticate(secret.trim()).is_ok());
         assert_eq!(fs::metadata(&file).expect("written").permissions().mode() & 0o777, 0o600);
 
         let provided = dir.path().join("given");
@@ -154,12 +154,15 @@ mod tests {
         for _ in 0..2 {
             ensure_admin_token(&next, Some(&provided)).await.expect("read");
         }
-        let token = next.check("a-secret-that-somebody-made").expect("valid token");
+        let token = next.authenticate("a-secret-that-somebody-made").expect("valid token");
         assert_eq!(next.list().await.expect("read").len(), 2);
 
         next.revoke(&token.stored.id).await.expect("revoked");
         ensure_admin_token(&next, Some(&provided)).await.expect("read");
-        assert!(next.check("a-secret-that-somebody-made").is_err(), "a restart does not bring it back");
+        assert!(
+            next.authenticate("a-secret-that-somebody-made").is_err(),
+            "a restart does not bring it back"
+        );
 
         fs::write(&provided, "short\n").expect("written");
         let error = ensure_admin_token(&next, Some(&provided)).await.expect_err("no token").to_string();

@@ -1,7 +1,7 @@
 //! The identity and permissions of a request's caller.
 
 use crate::access::rights::Right;
-use crate::access::token::KnownToken;
+use crate::access::token::LoadedToken;
 use playbook::Name;
 use playbook::base::case_folding::is_same_name;
 use std::sync::Arc;
@@ -14,7 +14,7 @@ pub enum Caller {
     /// An anonymous caller on a node without authentication. It has every right.
     Anonymous,
     /// A caller with a valid token.
-    Authenticated(Arc<KnownToken>),
+    Authenticated(Arc<LoadedToken>),
 }
 
 impl Caller {
@@ -55,7 +55,7 @@ impl Caller {
     }
 
     /// The token that the caller presented.
-    pub fn token(&self) -> Option<&Arc<KnownToken>> {
+    pub fn token(&self) -> Option<&Arc<LoadedToken>> {
         match self {
             Caller::Unauthenticated | Caller::Anonymous => None,
             Caller::Authenticated(token) => Some(token),

@@ -7,7 +7,7 @@ pub mod code_flow;
 
 use crate::Core;
 use crate::access::rights::{ROLES, Role};
-use crate::access::token::{KnownToken, SecretHash, StoredToken, hash_of, key_of, write_hash};
+use crate::access::token::{LoadedToken, SecretHash, StoredToken, encode_hash, hash_secret, lookup_key};
 use crate::access::token_registry::TokenError;
 use actors::serving::options::Clock;
 use jsonwebtoken::errors::ErrorKind;
@@ -61,7 +61,7 @@ pub struct SignOn {
     /// The time and result of the last key fetch.
     last_fetch: tokio::sync::Mutex<Option<(Instant, Result<(), String>)>>,
     refreshes: Mutex<code_flow::Refreshes>,
-    cache: Mutex<HashMap<u64, Arc<KnownToken>>>,
+    cache: Mutex<HashMap<u64, Arc<LoadedToken>>>,
 }
 
 impl SignOn {
@@ -87,24 +87,24 @@ impl SignOn {
     }
 
     /// Verifies a token, or finds it in the cache, and returns its identity.
-    pub async fn authenticate(&self, token: &str) -> Result<Arc<KnownToken>, TokenError> {
-        let (hash, now) = (hash_of(token), (self.clock)());
+    pub async fn authenticate(&self, token: &str) -> Result<Arc<LoadedToken>, TokenError> {
+        let (hash, now) = (hash_secret(token), (self.clock)());
         if let Some(cached) = self.get_cached(&hash, now) {
-            cached.note_use(now);
+            cached.record_use(now);
             return Ok(cached);
         }
         let stored = self.token_from_claims(&self.verify(token).await?, &hash, now);
-        if !stored.is_good(now) {
+        if !stored.is_valid(now) {
             return Err(TokenError::Refused("it has expired; sign in again".to_owned()));
         }
-        let verified = KnownToken::of(stored, None).ok_or(TokenError::Unknown)?;
-        verified.note_use(now);
+        let verified = LoadedToken::new(stored, None).ok_or(TokenError::Unknown)?;
+        verified.record_use(now);
         Ok(self.insert_cached(verified, now))
     }
 
     /// Whether the provider issued this token and it has expired.
     pub(crate) async fn needs_refresh(&self, token: &str) -> bool {
-        let (hash, now) = (hash_of(token), (self.clock)());
+        let (hash, now) = (hash_secret(token), (self.clock)());
         let expires_at = match self.get_cached(&hash, now) {
             Some(cached) => cached.stored.expires_at,
             None => self
@@ -122,7 +122,7 @@ impl SignOn {
         let key = match self.key(&header) {
             Some(key) => key,
             None => {
-                self.refresh_keys(KEY_FETCH_INTERVAL_MIN).await.map_err(TokenError::NotNow)?;
+                self.refresh_keys(KEY_FETCH_INTERVAL_MIN).await.map_err(TokenError::Unavailable)?;
                 let unknown_key = || {
                     TokenError::Refused("it is signed with a key that the provider does not have".to_owned())
                 };
@@ -169,7 +169,7 @@ impl SignOn {
         core.on_every_node(expiry, async |core, _| {
             if let Some(sign_on) = &core.sign_on {
                 let now = (core.clock)();
-                sign_on.evict(|token| !token.stored.is_good(now));
+                sign_on.evict(|token| !token.stored.is_valid(now));
             }
             Ok(())
         });
@@ -230,16 +230,19 @@ impl SignOn {
         read_json(url, &response.map_err(|error| format!("{url}: {error}"))?)
     }
 
-    fn get_cached(&self, hash: &SecretHash, now: Timestamp) -> Option<Arc<KnownToken>> {
+    fn get_cached(&self, hash: &SecretHash, now: Timestamp) -> Option<Arc<LoadedToken>> {
         let cache = self.cache.lock();
-        cache.get(&key_of(hash)).filter(|token| token.has_hash(hash) && token.stored.is_good(now)).cloned()
+        cache
+            .get(&lookup_key(hash))
+            .filter(|token| token.has_hash(hash) && token.stored.is_valid(now))
+            .cloned()
     }
 
-    fn insert_cached(&self, verified: KnownToken, now: Timestamp) -> Arc<KnownToken> {
+    fn insert_cached(&self, verified: LoadedToken, now: Timestamp) -> Arc<LoadedToken> {
         let verified = Arc::new(verified);
         let mut cache = self.cache.lock();
         if cache.len() >= CACHE_CAPACITY {
-            cache.retain(|_, token| token.stored.is_good(now));
+            cache.retain(|_, token| token.stored.is_valid(now));
         }
         if cache.len() < CACHE_CAPACITY {
             cache.insert(verified.key(), Arc::clone(&verified));
@@ -248,12 +251,12 @@ impl SignOn {
     }
 
     /// Evicts matching tokens and aborts their in-flight requests.
-    fn evict(&self, should_evict: impl Fn(&KnownToken) -> bool) {
+    fn evict(&self, should_evict: impl Fn(&LoadedToken) -> bool) {
         let mut cache = self.cache.lock();
         cache.retain(|_, token| {
             let should_evict = should_evict(token);
             if should_evict {
-                token.end();
+                token.invalidate();
             }
             !should_evict
         });
@@ -276,7 +279,7 @@ impl SignOn {
             id: format!("sign-on {subject}"),
             name: name.unwrap_or(subject).into(),
             role: role.cloned().unwrap_or_else(|| NO_ROLE.to_owned()),
-            hash: write_hash(hash),
+            hash: encode_hash(hash),
             channels: None,
             team: claim_values(claims, &self.team_claim).first().map(|team| Name::from(team.as_str())),
             rate: None,

@@ -1,6 +1,6 @@
-//! A token: who may use it for what. Its secret is shown once, and only its hash is stored.
+//! Access tokens and their restrictions. A secret is shown once, and only its hash is stored.
 //!
-//! The secret is random and long, so one round of SHA-256 is as good as many. Leaves out where tokens are kept.
+//! Secrets are long and random, so a single round of SHA-256 suffices. For storage, see [`super::token_registry`].
 
 use crate::access::rights::Role;
 use crate::access::write_key::SiteSecret;
@@ -18,36 +18,34 @@ use subtle::ConstantTimeEq;
 
 /// Makes a leaked secret recognisable.
 const SECRET_PREFIX: &str = "rapport_";
-/// A token with a rate limit may make the calls of this much time at once.
+/// A rate-limited token may use this period's allowance in one burst.
 const BURST: Duration = Duration::from_secs(1);
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct StoredToken {
-    /// Names it in lists; not secret.
+    /// The public identifier.
     pub id: String,
     /// The holder's name, as given at creation.
     pub name: Name,
-    /// Its role, as written. One that only newer programs know has no right here.
+    /// The role's name. A role that only newer releases know has no rights here.
     pub role: String,
     /// SHA-256 of its secret, in hexadecimal.
     pub hash: String,
-    /// The channels for which it may ask and report; `None`: all.
+    /// The channels that the token is restricted to, or `None` for all.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub channels: Option<Vec<Name>>,
     /// For the role `channel`: the event types that it may send.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub events: Option<Vec<Name>>,
-    /// The team of its owner, as tags name it with `owner_team`.
+    /// The holder's team, matched against tags' `owner_team`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub team: Option<Name>,
-    /// Calls in a second at most, on each node.
+    /// Maximum calls per second on each node.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub rate: Option<u32>,
-    /// When it was made.
     pub created_at: Timestamp,
-    /// Who made it.
     pub created_by: Name,
-    /// When it ends; `None`: when it is revoked.
+    /// `None` if the token is valid until revoked.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub expires_at: Option<Timestamp>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -61,119 +59,119 @@ pub struct StoredToken {
 }
 
 impl StoredToken {
-    /// Whether it can be used.
-    pub fn is_good(&self, now: Timestamp) -> bool {
+    /// Whether the token is neither revoked nor expired.
+    pub fn is_valid(&self, now: Timestamp) -> bool {
         self.revoked_at.is_none() && self.expires_at.is_none_or(|end| end > now)
     }
 
-    /// Whether it may do everything, now.
-    pub fn is_good_admin(&self, now: Timestamp) -> bool {
-        self.role == Role::admin().to_string() && self.is_good(now)
+    pub fn is_valid_admin(&self, now: Timestamp) -> bool {
+        self.role == Role::admin().to_string() && self.is_valid(now)
     }
 }
 
 /// SHA-256 of a secret.
 pub type SecretHash = [u8; 32];
 
-/// A token as a node goes by it.
+/// A stored token with its parsed role and this node's runtime state.
 #[derive(Debug)]
-pub struct KnownToken {
+pub struct LoadedToken {
     pub stored: StoredToken,
-    /// `None`: a role that this program does not know.
+    /// `None` if this release does not know the role.
     pub role: Option<Role>,
     hash: SecretHash,
-    life: Arc<TokenLife>,
+    state: Arc<TokenState>,
 }
 
-/// What a node remembers of a token, also while what is stored of it changes.
+/// A token's per-node state, which survives changes to the stored record.
 #[derive(Debug)]
-struct TokenLife {
+struct TokenState {
     limiter: RateLimiter,
-    is_over: AtomicBool,
-    /// Milliseconds since 1970; 0: not since the node started.
+    is_invalidated: AtomicBool,
+    /// Unix time in milliseconds, or 0 if the token is unused since the node started.
     used_at_ms: AtomicI64,
 }
 
-impl KnownToken {
-    /// A stored token, and how it was known `before`. `None`: its hash is damaged.
-    pub fn of(stored: StoredToken, before: Option<&KnownToken>) -> Option<Self> {
+impl LoadedToken {
+    /// Loads a stored token, carrying over the state of its `previous` version. Returns `None` if its hash is corrupt.
+    pub fn new(stored: StoredToken, previous: Option<&LoadedToken>) -> Option<Self> {
         let fresh = || {
             let limiter = RateLimiter::full(BURST);
-            Arc::new(TokenLife { limiter, is_over: AtomicBool::new(false), used_at_ms: AtomicI64::new(0) })
+            Arc::new(TokenState {
+                limiter,
+                is_invalidated: AtomicBool::new(false),
+                used_at_ms: AtomicI64::new(0),
+            })
         };
-        let life = before.map_or_else(fresh, |known| Arc::clone(&known.life));
-        Some(KnownToken {
+        let state = previous.map_or_else(fresh, |token| Arc::clone(&token.state));
+        Some(LoadedToken {
             role: Role::parse(&stored.role).ok(),
-            hash: read_hash(&stored.hash)?,
+            hash: decode_hash(&stored.hash)?,
             stored,
-            life,
+            state,
         })
     }
 
-    /// Its place in a table of tokens.
+    /// The token's key in lookup tables.
     pub fn key(&self) -> u64 {
-        key_of(&self.hash)
+        lookup_key(&self.hash)
     }
 
-    /// Whether this is the hash of its secret. Takes the same time however much of it is right.
+    /// Compares the hash of the secret in constant time.
     pub fn has_hash(&self, hash: &SecretHash) -> bool {
         self.hash.ct_eq(hash).into()
     }
 
     /// Counts a call against the token's rate limit on this node. `None` if it has no limit.
     pub fn limit_rate(&self, uptime_ms: u64) -> Option<Allowance> {
-        Some(self.life.limiter.try_acquire(Duration::from_millis(uptime_ms), self.stored.rate?))
+        Some(self.state.limiter.try_acquire(Duration::from_millis(uptime_ms), self.stored.rate?))
     }
 
-    /// It is used at this moment.
-    pub fn note_use(&self, now: Timestamp) {
-        self.life.used_at_ms.store(now.ms(), Ordering::Relaxed);
+    pub fn record_use(&self, now: Timestamp) {
+        self.state.used_at_ms.store(now.ms(), Ordering::Relaxed);
     }
 
     /// When it was last used on this node.
     pub fn used_at(&self) -> Option<Timestamp> {
-        Some(self.life.used_at_ms.load(Ordering::Relaxed)).filter(|ms| *ms != 0).map(Timestamp::from_ms)
+        Some(self.state.used_at_ms.load(Ordering::Relaxed)).filter(|ms| *ms != 0).map(Timestamp::from_ms)
     }
 
-    /// It was revoked or has expired: what is still under way by it ends.
-    pub fn end(&self) {
-        self.life.is_over.store(true, Ordering::Release);
+    /// Marks the token as revoked or expired, which aborts its in-flight requests.
+    pub fn invalidate(&self) {
+        self.state.is_invalidated.store(true, Ordering::Release);
     }
 
-    /// Whether it has ended.
-    pub fn is_over(&self) -> bool {
-        self.life.is_over.load(Ordering::Acquire)
+    pub fn is_invalidated(&self) -> bool {
+        self.state.is_invalidated.load(Ordering::Acquire)
     }
 }
 
-/// A secret that nobody can guess.
+/// Generates a secret of 256 random bits.
 pub fn new_secret() -> Result<String, String> {
     Ok(format!("{SECRET_PREFIX}{}", BASE64_URL_SAFE_NO_PAD.encode(random::<32>()?)))
 }
 
-/// A name for a token that no other has.
+/// Generates a random token id.
 pub fn new_id() -> Result<String, String> {
     Ok(format!("t-{}", hex::encode(random::<6>()?)))
 }
 
-/// The hash under which a secret is known.
-pub fn hash_of(secret: &str) -> SecretHash {
+pub fn hash_secret(secret: &str) -> SecretHash {
     let mut hash = SecretHash::default();
     hash.copy_from_slice(digest(&SHA256, secret.as_bytes()).as_ref());
     hash
 }
 
-/// A hash as it is stored.
-pub fn write_hash(hash: &SecretHash) -> String {
+/// Encodes a hash for storage.
+pub fn encode_hash(hash: &SecretHash) -> String {
     hex::encode(hash)
 }
 
-fn read_hash(text: &str) -> Option<SecretHash> {
+fn decode_hash(text: &str) -> Option<SecretHash> {
     hex::decode(text).ok()?.try_into().ok()
 }
 
-/// Two of a thousand hashes that begin with the same eight bytes are not met in a lifetime.
-pub fn key_of(hash: &SecretHash) -> u64 {
+/// The first eight bytes of a hash. A collision among a thousand tokens is vanishingly unlikely.
+pub fn lookup_key(hash: &SecretHash) -> u64 {
     hash.iter().take(8).fold(0, |key, byte| (key << 8) | u64::from(*byte))
 }
 
@@ -182,15 +180,15 @@ mod tests {
     use super::*;
 
     #[test]
-    fn no_two_secrets_are_alike_and_each_is_found_by_its_hash_alone() {
-        let (one, other) = (new_secret().expect("chance"), new_secret().expect("chance"));
-        assert!(one.starts_with(SECRET_PREFIX) && one.len() > 40);
-        assert_ne!(one, other);
+    fn secrets_are_unique_and_match_only_their_own_hash() {
+        let (first, second) = (new_secret().expect("chance"), new_secret().expect("chance"));
+        assert!(first.starts_with(SECRET_PREFIX) && first.len() > 40);
+        assert_ne!(first, second);
         let stored = StoredToken {
-            id: new_id().expect("chance"),
+            id: new_id().expect("randomness"),
             name: "crm".into(),
             role: "ingest".into(),
-            hash: write_hash(&hash_of(&one)),
+            hash: encode_hash(&hash_secret(&first)),
             channels: None,
             team: None,
             rate: None,
@@ -202,13 +200,13 @@ mod tests {
             events: None,
             seen_in_browser_at: None,
         };
-        assert!(stored.is_good(Timestamp::from_ms(9)) && !stored.is_good(Timestamp::from_ms(10)));
-        let known = KnownToken::of(stored.clone(), None).expect("a hash");
-        assert!(known.has_hash(&hash_of(&one)) && !known.has_hash(&hash_of(&other)));
-        assert!(!format!("{known:?}").contains(&one));
-        for damaged in ["", "00", &"g".repeat(64), &"0".repeat(65), &"é".repeat(32)] {
-            let damaged = StoredToken { hash: damaged.to_owned(), ..stored.clone() };
-            assert!(KnownToken::of(damaged, None).is_none());
+        assert!(stored.is_valid(Timestamp::from_ms(9)) && !stored.is_valid(Timestamp::from_ms(10)));
+        let loaded = LoadedToken::new(stored.clone(), None).expect("a hash");
+        assert!(loaded.has_hash(&hash_secret(&first)) && !loaded.has_hash(&hash_secret(&second)));
+        assert!(!format!("{loaded:?}").contains(&first));
+        for corrupt in ["", "00", &"g".repeat(64), &"0".repeat(65), &"é".repeat(32)] {
+            let corrupt = StoredToken { hash: corrupt.to_owned(), ..stored.clone() };
+            assert!(LoadedToken::new(corrupt, None).is_none());
         }
     }
 }

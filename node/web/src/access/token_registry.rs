@@ -1,11 +1,11 @@
-//! The tokens of a store, as all its nodes know them.
+//! The registry of a store's tokens, shared by all its nodes.
 //!
-//! They are one document that is replaced by compare-and-set. Every node looks at it again and again, so that a token that is revoked at
-//! one of them ends everywhere within seconds. Leaves out what a token may do ([`super::rights`]).
+//! The tokens are one document, updated by compare-and-set. Every node polls it, so a revocation takes effect everywhere within seconds.
+//! For permissions, see [`super::rights`].
 
 use crate::access::auth_mode::AuthMode;
 use crate::access::token::{
-    KnownToken, SecretHash, StoredToken, hash_of, key_of, new_id, new_secret, write_hash,
+    LoadedToken, SecretHash, StoredToken, encode_hash, hash_secret, lookup_key, new_id, new_secret,
 };
 use crate::access::write_key::SiteSecret;
 use actors::serving::options::Clock;
@@ -21,67 +21,68 @@ use std::sync::Arc;
 use storage::{Store, StoreError};
 use tracing::info;
 
-/// Tokens at most, over ones included: what all nodes read every second stays below half a megabyte.
+/// Maximum tokens, including expired and revoked ones. Keeps the document that all nodes poll below half a megabyte.
 const TOKENS_MAX: usize = 1_000;
-/// How long a token that is replaced goes on beside its successor: a working day for every program to take the new one.
-pub const OVERLAP_MS: i64 = 24 * 3_600_000;
+/// How long a rotated token stays valid, so that clients have a day to switch.
+pub const ROTATION_OVERLAP_MS: i64 = 24 * 3_600_000;
 
-/// Why tokens were not changed or read.
+/// An error of the token registry.
 #[derive(Debug, thiserror::Error)]
 pub enum AccessError {
-    /// There is none of this id.
+    /// No token has this id.
     #[error("there is no token {0}; `rapport access token list` shows them")]
     Unknown(String),
-    /// There are as many as there can be.
+    /// The token limit is reached.
     #[error("there are {TOKENS_MAX} tokens in use already: revoke some that nobody needs")]
     TooMany,
-    /// Nobody could hand out tokens any more.
+    /// Revoking this token would leave no admin to issue tokens.
     #[error("{0} is the last admin token: create another one first, or nobody can issue tokens any more")]
     LastAdmin(String),
-    /// The system gives no random numbers.
+    /// The operating system's random number generator failed.
     #[error("{0}")]
     NoRandomness(String),
-    /// The store did not answer. The same again may make a second token.
+    /// The store failed. A retry may create a second token.
     #[error(transparent)]
     Store(#[from] StoreError),
 }
 
-/// A token that was just made. Nobody can read its secret again.
+/// A newly created token. Its secret can't be retrieved again.
 #[derive(Debug)]
 pub struct NewToken {
     pub stored: StoredToken,
-    /// What its owner shows.
+    /// The credential that the holder presents.
     pub secret: String,
 }
 
-/// Why a secret opens nothing.
+/// Why authentication failed.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum TokenError {
-    /// Nobody was given it, or it was revoked.
+    /// The token was never issued, or was revoked.
     Unknown,
-    /// It has ended, at this time.
+    /// The token expired at this time.
     Expired(Timestamp),
-    /// Another's token: what speaks against it.
+    /// A single sign-on token was rejected for this reason.
     Refused(String),
-    /// Nobody can say at this moment, and why.
-    NotNow(String),
+    /// The token can't be verified now, because the provider failed with this error.
+    Unavailable(String),
 }
 
-/// What all nodes share.
+/// The stored document.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 struct TokenList {
-    /// Counts the changes.
+    /// Incremented by every change.
     version: u64,
     /// Whether remote callers need a token. False for a store that predates tokens.
-    is_closed: bool,
+    #[serde(rename = "is_closed")]
+    requires_tokens: bool,
     tokens: Vec<StoredToken>,
 }
 
-/// The tokens as a node applies them.
+/// A node's indexed copy of the token list.
 #[derive(Default)]
-struct KnownTokens {
+struct TokenSnapshot {
     list: TokenList,
-    by_key: HashMap<u64, Arc<KnownToken>>,
+    by_key: HashMap<u64, Arc<LoadedToken>>,
 }
 
 /// The tokens of a store.
@@ -90,36 +91,35 @@ pub struct TokenRegistry {
     clock: Clock,
     mode: AccessMode,
     is_loopback: bool,
-    known: RwLock<Arc<KnownTokens>>,
+    snapshot: RwLock<Arc<TokenSnapshot>>,
 }
 
 impl TokenRegistry {
-    /// The tokens of this store; none is known before [`TokenRegistry::begin`].
+    /// Creates a registry, which is empty until [`TokenRegistry::init`].
     pub fn new(store: Arc<dyn Store>, clock: Clock, mode: AccessMode, is_loopback: bool) -> TokenRegistry {
-        TokenRegistry { store, clock, mode, is_loopback, known: RwLock::default() }
+        TokenRegistry { store, clock, mode, is_loopback, snapshot: RwLock::default() }
     }
 
-    /// Reads the tokens. A store without any playbook has never served anybody, and asks for tokens from the first day.
-    pub async fn begin(&self) -> Result<(), AccessError> {
+    /// Loads the tokens. A store without any playbook is new, and requires tokens from the start.
+    pub async fn init(&self) -> Result<(), AccessError> {
         let is_new = self.document().get().await?.is_none() && self.store.playbooks().await?.is_empty();
         match is_new || self.mode == AccessMode::Tokens {
-            true => self.close().await,
-            false => self.look().await,
+            true => self.enable_authentication().await,
+            false => self.refresh().await,
         }
     }
 
-    /// Whether a node with this mode asks anybody for a token once it has started on a store. Writes nothing.
-    pub async fn will_ask_for_tokens(store: &dyn Store, mode: AccessMode) -> Result<bool, StoreError> {
-        let is_closed = match Document::<TokenList>::new(store, ACCESS_KEY).get().await? {
-            Some(list) => list.is_closed,
+    /// Whether a node with this mode would require tokens after starting on the store. Writes nothing.
+    pub async fn will_require_tokens(store: &dyn Store, mode: AccessMode) -> Result<bool, StoreError> {
+        let requires_tokens = match Document::<TokenList>::new(store, ACCESS_KEY).get().await? {
+            Some(list) => list.requires_tokens,
             None => store.playbooks().await?.is_empty(),
         };
-        Ok(AuthMode::new(mode, is_closed, false) != AuthMode::Open)
+        Ok(AuthMode::new(mode, requires_tokens, false) != AuthMode::Open)
     }
 
-    /// Who may come without a token.
     pub fn auth_mode(&self) -> AuthMode {
-        AuthMode::new(self.mode, self.known().list.is_closed, self.is_loopback)
+        AuthMode::new(self.mode, self.snapshot().list.requires_tokens, self.is_loopback)
     }
 
     /// A warning for operators about the auth mode, if any.
@@ -127,24 +127,24 @@ impl TokenRegistry {
         self.auth_mode().warning(self.mode)
     }
 
-    /// Reads the tokens and goes by them.
-    pub(crate) async fn look(&self) -> Result<(), AccessError> {
-        self.go_by(self.document().peek_or_default().await?);
-        self.end_those_over();
+    /// Reloads the tokens from the store.
+    pub(crate) async fn refresh(&self) -> Result<(), AccessError> {
+        self.install(self.document().peek_or_default().await?);
+        self.invalidate_expired_and_revoked();
         Ok(())
     }
 
-    /// Whose secret this is.
-    pub fn check(&self, secret: &str) -> Result<Arc<KnownToken>, TokenError> {
-        let hash = hash_of(secret);
-        let known = self.known();
-        let found = known.by_key.get(&key_of(&hash)).filter(|token| token.has_hash(&hash));
+    /// Finds the valid token with this secret, and records its use.
+    pub fn authenticate(&self, secret: &str) -> Result<Arc<LoadedToken>, TokenError> {
+        let hash = hash_secret(secret);
+        let snapshot = self.snapshot();
+        let found = snapshot.by_key.get(&lookup_key(&hash)).filter(|token| token.has_hash(&hash));
         let token = found.filter(|token| token.stored.revoked_at.is_none()).ok_or(TokenError::Unknown)?;
         let now = (self.clock)();
-        match token.stored.expires_at.filter(|end| *end <= now) {
-            Some(end) => Err(TokenError::Expired(end)),
+        match token.stored.expires_at.filter(|expires_at| *expires_at <= now) {
+            Some(expires_at) => Err(TokenError::Expired(expires_at)),
             None => {
-                token.note_use(now);
+                token.record_use(now);
                 Ok(Arc::clone(token))
             }
         }
@@ -152,72 +152,77 @@ impl TokenRegistry {
 
     /// All tokens, oldest first, each with its last use on this node.
     pub async fn list(&self) -> Result<Vec<(StoredToken, Option<Timestamp>)>, AccessError> {
-        self.look().await?;
-        let known = self.known();
+        self.refresh().await?;
+        let snapshot = self.snapshot();
         let used_at = |token: &StoredToken| {
-            let known = known.by_key.values().find(|known| known.stored.id == token.id);
-            known.and_then(|known| known.used_at())
+            let loaded = snapshot.by_key.values().find(|loaded| loaded.stored.id == token.id);
+            loaded.and_then(|loaded| loaded.used_at())
         };
-        Ok(known.list.tokens.iter().map(|token| (token.clone(), used_at(token))).collect())
+        Ok(snapshot.list.tokens.iter().map(|token| (token.clone(), used_at(token))).collect())
     }
 
-    /// Whether somebody can hand out tokens.
+    /// Whether a valid admin token exists.
     pub fn has_admin(&self) -> bool {
         let now = (self.clock)();
-        self.known().list.tokens.iter().any(|token| token.is_good_admin(now))
+        self.snapshot().list.tokens.iter().any(|token| token.is_valid_admin(now))
     }
 
-    pub async fn create(&self, wish: TokenWish, by: &str) -> Result<NewToken, AccessError> {
+    pub async fn create(&self, spec: TokenWish, created_by: &str) -> Result<NewToken, AccessError> {
         let secret = new_secret().map_err(AccessError::NoRandomness)?;
-        let stored = self.stored_token(wish, by, &hash_of(&secret))?;
-        self.change(&mut |list, now| list.add(stored.clone(), now)).await?;
+        let stored = self.stored_token(spec, created_by, &hash_secret(&secret))?;
+        self.update(&mut |list, now| list.add(stored.clone(), now)).await?;
         info!(token = stored.id, role = stored.role, "created a token");
         Ok(NewToken { stored, secret })
     }
 
-    /// Makes a token like another one, for as long as that was made for. The old one goes on beside it for [`OVERLAP_MS`]: every
-    /// program has time to change over.
+    /// Creates a token with the same settings and lifetime as another. The old one stays valid for [`ROTATION_OVERLAP_MS`], so that clients
+    /// can switch.
     ///
     /// # Errors
-    /// [`AccessError::Unknown`] too for one that is over, and those of [`TokenRegistry::create`].
-    pub async fn rotate(&self, id: &str, by: &str) -> Result<NewToken, AccessError> {
-        self.look().await?;
+    /// [`AccessError::Unknown`] also for an expired or revoked token, and the errors of [`TokenRegistry::create`].
+    pub async fn rotate(&self, id: &str, created_by: &str) -> Result<NewToken, AccessError> {
+        self.refresh().await?;
         let now = (self.clock)();
         let found =
-            self.known().list.tokens.iter().find(|token| token.id == id && token.is_good(now)).cloned();
+            self.snapshot().list.tokens.iter().find(|token| token.id == id && token.is_valid(now)).cloned();
         let old = found.ok_or_else(|| AccessError::Unknown(id.to_owned()))?;
         let StoredToken { name, role, channels, events, team, rate, .. } = old;
         let expires_at = old.expires_at.map(|end| now.plus_ms(end.since_ms(old.created_at)));
         let secret = new_secret().map_err(AccessError::NoRandomness)?;
-        let wish = TokenWish { name, role, channels, events, team, rate, expires_at };
-        let stored = self.stored_token(wish, by, &hash_of(&secret))?;
+        let spec = TokenWish { name, role, channels, events, team, rate, expires_at };
+        let stored = self.stored_token(spec, created_by, &hash_secret(&secret))?;
         let mut change = |list: &mut TokenList, now: Timestamp| {
             list.add(stored.clone(), now)?;
-            let end = now.plus_ms(OVERLAP_MS);
+            let end = now.plus_ms(ROTATION_OVERLAP_MS);
             for old in list.tokens.iter_mut().filter(|token| token.id == id) {
                 old.expires_at = Some(old.expires_at.map_or(end, |before| before.min(end)));
             }
             Ok(())
         };
-        self.change(&mut change).await?;
+        self.update(&mut change).await?;
         info!(token = stored.id, replaced = id, "rotated a token");
         Ok(NewToken { stored, secret })
     }
 
-    fn stored_token(&self, wish: TokenWish, by: &str, hash: &SecretHash) -> Result<StoredToken, AccessError> {
-        let TokenWish { name, role, channels, events, team, rate, expires_at } = wish;
+    fn stored_token(
+        &self,
+        spec: TokenWish,
+        created_by: &str,
+        hash: &SecretHash,
+    ) -> Result<StoredToken, AccessError> {
+        let TokenWish { name, role, channels, events, team, rate, expires_at } = spec;
         let site_secret = SiteSecret::for_role(&role).map_err(AccessError::NoRandomness)?;
         Ok(StoredToken {
             id: new_id().map_err(AccessError::NoRandomness)?,
             name,
             role,
-            hash: write_hash(hash),
+            hash: encode_hash(hash),
             channels,
             events,
             team,
             rate,
             created_at: (self.clock)(),
-            created_by: by.into(),
+            created_by: created_by.into(),
             expires_at,
             revoked_at: None,
             site_secret,
@@ -225,30 +230,31 @@ impl TokenRegistry {
         })
     }
 
-    /// Ends a token: here at once, on every other node within seconds. Repeated, it does nothing more.
+    /// Revokes a token: immediately on this node, and within seconds on the others. Idempotent.
     pub async fn revoke(&self, id: &str) -> Result<StoredToken, AccessError> {
         let mut revoked = None;
         let mut change = |list: &mut TokenList, now: Timestamp| {
-            let is_other_admin = |token: &StoredToken| token.id != id && token.is_good_admin(now);
+            let is_other_admin = |token: &StoredToken| token.id != id && token.is_valid_admin(now);
             let has_other_admin = list.tokens.iter().any(is_other_admin);
             let found = list.tokens.iter_mut().find(|token| token.id == id);
             let token = found.ok_or_else(|| AccessError::Unknown(id.to_owned()))?;
-            if token.is_good_admin(now) && !has_other_admin {
+            if token.is_valid_admin(now) && !has_other_admin {
                 return Err(AccessError::LastAdmin(id.to_owned()));
             }
             token.revoked_at.get_or_insert(now);
             revoked = Some(token.clone());
             Ok(())
         };
-        self.change(&mut change).await?;
+        self.update(&mut change).await?;
         info!(token = id, "revoked a token");
         revoked.ok_or_else(|| AccessError::Unknown(id.to_owned()))
     }
 
-    /// Records for all nodes that a browser has used a token. Returns whether that is news; a token of single sign-on is not listed.
+    /// Records for all nodes that a browser has used a token. Returns `false` if it was already flagged, or is a single sign-on token,
+    /// which is not stored.
     pub(super) async fn flag_browser_use(&self, id: &str) -> Result<bool, AccessError> {
         let is_unflagged = |token: &StoredToken| token.id == id && token.seen_in_browser_at.is_none();
-        if !self.known().list.tokens.iter().any(is_unflagged) {
+        if !self.snapshot().list.tokens.iter().any(is_unflagged) {
             return Ok(false);
         }
         let mut flag = |list: &mut TokenList, now: Timestamp| {
@@ -257,12 +263,12 @@ impl TokenRegistry {
             }
             Ok(())
         };
-        self.change(&mut flag).await.map(|()| true)
+        self.update(&mut flag).await.map(|()| true)
     }
 
     /// A warning for each valid token that a browser has used although it should be secret.
     pub fn exposure_warnings(&self) -> Vec<String> {
-        let (known, now) = (self.known(), (self.clock)());
+        let (snapshot, now) = (self.snapshot(), (self.clock)());
         let warning = |token: &StoredToken| {
             let (at, StoredToken { id, name, role, .. }) = (token.seen_in_browser_at?, token);
             Some(format!(
@@ -270,13 +276,13 @@ impl TokenRegistry {
                  of the role web, and revoke this one"
             ))
         };
-        known.list.tokens.iter().filter(|token| token.is_good(now)).filter_map(warning).collect()
+        snapshot.list.tokens.iter().filter(|token| token.is_valid(now)).filter_map(warning).collect()
     }
 
-    /// Has every node ask for tokens from now on, as its options say.
-    pub async fn close(&self) -> Result<(), AccessError> {
-        self.change(&mut |list, _| {
-            list.is_closed = true;
+    /// Enables authentication on every node, subject to each node's `access` option.
+    pub async fn enable_authentication(&self) -> Result<(), AccessError> {
+        self.update(&mut |list, _| {
+            list.requires_tokens = true;
             Ok(())
         })
         .await
@@ -284,35 +290,35 @@ impl TokenRegistry {
 
     /// Registers this secret as an admin token, unless it was revoked; with `only_first`, only if no other admin token exists.
     /// Returns whether the secret is now valid.
-    pub(super) async fn admit_admin(
+    pub(super) async fn register_admin(
         &self,
         secret: &str,
         name: &str,
         only_first: bool,
     ) -> Result<bool, AccessError> {
-        let hash = hash_of(secret);
+        let hash = hash_secret(secret);
         let (name, role) = (name.into(), super::rights::Role::admin().to_string());
-        let wish =
+        let spec =
             TokenWish { name, role, channels: None, events: None, team: None, rate: None, expires_at: None };
-        let stored = self.stored_token(wish, "the start of a node", &hash)?;
-        let mut is_good = false;
+        let stored = self.stored_token(spec, "the start of a node", &hash)?;
+        let mut is_valid = false;
         let mut change = |list: &mut TokenList, now: Timestamp| {
-            let known = list.tokens.iter().find(|token| token.hash == stored.hash);
-            is_good = match known {
-                Some(known) => known.is_good_admin(now),
-                None => !(only_first && list.tokens.iter().any(|token| token.is_good_admin(now))),
+            let existing = list.tokens.iter().find(|token| token.hash == stored.hash);
+            is_valid = match existing {
+                Some(existing) => existing.is_valid_admin(now),
+                None => !(only_first && list.tokens.iter().any(|token| token.is_valid_admin(now))),
             };
-            match known.is_none() && is_good {
+            match existing.is_none() && is_valid {
                 true => list.add(stored.clone(), now),
                 false => Ok(()),
             }
         };
-        self.change(&mut change).await?;
-        Ok(is_good)
+        self.update(&mut change).await?;
+        Ok(is_valid)
     }
 
-    /// `edit` may be asked several times.
-    async fn change(
+    /// Updates the stored list by compare-and-set, so `edit` may run several times.
+    async fn update(
         &self,
         edit: &mut (dyn FnMut(&mut TokenList, Timestamp) -> Result<(), AccessError> + Send),
     ) -> Result<(), AccessError> {
@@ -322,8 +328,8 @@ impl TokenRegistry {
             tokens.version += u64::from(*tokens != before);
             Ok::<_, AccessError>(tokens.clone())
         };
-        self.go_by(self.document().try_update(change).await?);
-        self.end_those_over();
+        self.install(self.document().try_update(change).await?);
+        self.invalidate_expired_and_revoked();
         Ok(())
     }
 
@@ -331,39 +337,47 @@ impl TokenRegistry {
         Document::new(&*self.store, ACCESS_KEY)
     }
 
-    /// What was read earlier and arrives later changes nothing.
-    fn go_by(&self, list: TokenList) {
-        let mut known = self.known.write();
-        if list.version <= known.list.version {
+    /// Installs a list, unless this node already has the same or a newer version.
+    fn install(&self, list: TokenList) {
+        let mut snapshot = self.snapshot.write();
+        if list.version <= snapshot.list.version {
             return;
         }
-        let before: HashMap<&str, &Arc<KnownToken>> =
-            known.by_key.values().map(|token| (&*token.stored.id, token)).collect();
+        let previous: HashMap<&str, &Arc<LoadedToken>> =
+            snapshot.by_key.values().map(|token| (&*token.stored.id, token)).collect();
         let token = |stored: &StoredToken| {
-            KnownToken::of(stored.clone(), before.get(&*stored.id).map(|known| &***known)).map(Arc::new)
+            LoadedToken::new(stored.clone(), previous.get(&*stored.id).map(|loaded| &***loaded)).map(Arc::new)
         };
-        let by_key: HashMap<u64, Arc<KnownToken>> =
+        let by_key: HashMap<u64, Arc<LoadedToken>> =
             list.tokens.iter().filter_map(token).map(|token| (token.key(), token)).collect();
-        known.by_key.iter().filter(|(key, _)| !by_key.contains_key(key)).for_each(|(_, gone)| gone.end());
-        *known = Arc::new(KnownTokens { list, by_key });
+        snapshot
+            .by_key
+            .iter()
+            .filter(|(key, _)| !by_key.contains_key(key))
+            .for_each(|(_, removed)| removed.invalidate());
+        *snapshot = Arc::new(TokenSnapshot { list, by_key });
     }
 
-    /// What is under way by a token that is over ends.
-    fn end_those_over(&self) {
+    /// Aborts the in-flight requests of expired and revoked tokens.
+    fn invalidate_expired_and_revoked(&self) {
         let now = (self.clock)();
-        self.known().by_key.values().filter(|token| !token.stored.is_good(now)).for_each(|token| token.end());
+        self.snapshot()
+            .by_key
+            .values()
+            .filter(|token| !token.stored.is_valid(now))
+            .for_each(|token| token.invalidate());
     }
 
-    fn known(&self) -> Arc<KnownTokens> {
-        Arc::clone(&self.known.read())
+    fn snapshot(&self) -> Arc<TokenSnapshot> {
+        Arc::clone(&self.snapshot.read())
     }
 }
 
 impl TokenList {
     fn add(&mut self, token: StoredToken, now: Timestamp) -> Result<(), AccessError> {
         if self.tokens.len() >= TOKENS_MAX {
-            let over = self.tokens.iter().position(|known| !known.is_good(now));
-            self.tokens.remove(over.ok_or(AccessError::TooMany)?);
+            let evictable = self.tokens.iter().position(|existing| !existing.is_valid(now));
+            self.tokens.remove(evictable.ok_or(AccessError::TooMany)?);
         }
         self.tokens.push(token);
         Ok(())
@@ -382,61 +396,61 @@ mod tests {
 
     async fn open(store: &Arc<dyn Store>, mode: AccessMode, is_loopback: bool) -> TokenRegistry {
         let registry = TokenRegistry::new(Arc::clone(store), clock(), mode, is_loopback);
-        registry.begin().await.expect("read");
+        registry.init().await.expect("read");
         registry
     }
 
-    fn wish(role: &str) -> TokenWish {
+    fn spec(role: &str) -> TokenWish {
         let (name, role) = ("crm".into(), role.to_owned());
         TokenWish { name, role, channels: None, events: None, team: None, rate: None, expires_at: None }
     }
 
     #[tokio::test]
-    async fn a_token_that_is_revoked_at_one_node_ends_at_the_others() {
+    async fn a_revocation_reaches_other_nodes() {
         let store: Arc<dyn Store> = Arc::new(Memory::default());
         let (first, second) =
             (open(&store, AccessMode::Auto, true).await, open(&store, AccessMode::Auto, true).await);
-        let made = first.create(wish("ingest"), "ann").await.expect("made");
-        assert_eq!(second.check(&made.secret).err(), Some(TokenError::Unknown), "not heard of yet");
-        second.look().await.expect("read");
-        let known = second.check(&made.secret).expect("known");
-        assert_eq!(known.role.as_ref().map(ToString::to_string).as_deref(), Some("ingest"));
-        first.revoke(&made.stored.id).await.expect("revoked");
-        first.revoke(&made.stored.id).await.expect("revoked already");
-        assert_eq!(first.check(&made.secret).err(), Some(TokenError::Unknown));
-        assert!(!known.is_over());
-        second.look().await.expect("read");
-        assert!(known.is_over(), "what is under way ends too");
-        assert_eq!(second.check(&made.secret).err(), Some(TokenError::Unknown));
+        let created = first.create(spec("ingest"), "ann").await.expect("created");
+        assert_eq!(second.authenticate(&created.secret).err(), Some(TokenError::Unknown), "not heard of yet");
+        second.refresh().await.expect("read");
+        let loaded = second.authenticate(&created.secret).expect("a valid token");
+        assert_eq!(loaded.role.as_ref().map(ToString::to_string).as_deref(), Some("ingest"));
+        first.revoke(&created.stored.id).await.expect("revoked");
+        first.revoke(&created.stored.id).await.expect("revoked already");
+        assert_eq!(first.authenticate(&created.secret).err(), Some(TokenError::Unknown));
+        assert!(!loaded.is_invalidated());
+        second.refresh().await.expect("read");
+        assert!(loaded.is_invalidated(), "what is under way ends too");
+        assert_eq!(second.authenticate(&created.secret).err(), Some(TokenError::Unknown));
         assert!(matches!(first.revoke("t-0").await, Err(AccessError::Unknown(_))));
     }
 
     #[tokio::test]
     async fn the_secret_is_nowhere_in_the_store() {
         let store: Arc<dyn Store> = Arc::new(Memory::default());
-        let made =
-            open(&store, AccessMode::Auto, true).await.create(wish("admin"), "ann").await.expect("made");
+        let created =
+            open(&store, AccessMode::Auto, true).await.create(spec("admin"), "ann").await.expect("created");
         let list = store.value(ACCESS_KEY).await.expect("read").expect("a list");
-        assert!(list.contains(&made.stored.id) && !list.contains(&made.secret));
+        assert!(list.contains(&created.stored.id) && !list.contains(&created.secret));
     }
 
     #[tokio::test]
     async fn a_token_is_replaced_without_a_gap_and_the_last_admin_stays() {
         let store: Arc<dyn Store> = Arc::new(Memory::default());
         let registry = open(&store, AccessMode::Auto, true).await;
-        let old = registry.create(wish("admin"), "ann").await.expect("made");
+        let old = registry.create(spec("admin"), "ann").await.expect("created");
         assert!(matches!(registry.revoke(&old.stored.id).await, Err(AccessError::LastAdmin(_))));
-        let new = registry.rotate(&old.stored.id, "ann").await.expect("made");
-        assert!(registry.check(&old.secret).is_ok() && registry.check(&new.secret).is_ok());
-        let all = registry.list().await.expect("read");
-        assert_eq!(all[0].0.expires_at, Some(clock()().plus_ms(OVERLAP_MS)));
-        assert!(all[1].0.expires_at.is_none() && all[1].1.is_some(), "it was used");
+        let new = registry.rotate(&old.stored.id, "ann").await.expect("created");
+        assert!(registry.authenticate(&old.secret).is_ok() && registry.authenticate(&new.secret).is_ok());
+        let tokens = registry.list().await.expect("read");
+        assert_eq!(tokens[0].0.expires_at, Some(clock()().plus_ms(ROTATION_OVERLAP_MS)));
+        assert!(tokens[1].0.expires_at.is_none() && tokens[1].1.is_some(), "it was used");
         registry.revoke(&old.stored.id).await.expect("another one is there");
         assert!(matches!(registry.rotate(&old.stored.id, "ann").await, Err(AccessError::Unknown(_))));
     }
 
     #[tokio::test]
-    async fn a_store_from_before_stays_open_until_somebody_closes_it() {
+    async fn an_old_store_stays_open_until_authentication_is_enabled() {
         let old: Arc<dyn Store> = Arc::new(Memory::default());
         let playbook = PlaybookRow { id: "p".into(), stored_at_ms: 0, body: b"p".as_slice().into() };
         old.put_playbook(playbook).await.expect("stored");
@@ -444,14 +458,14 @@ mod tests {
             let registry = open(&old, AccessMode::Auto, is_loopback).await;
             assert_eq!(registry.auth_mode(), AuthMode::Open);
             // Tokens are issued before authentication is enabled.
-            registry.create(wish("ingest"), "ann").await.expect("made");
+            registry.create(spec("ingest"), "ann").await.expect("created");
             assert_eq!(open(&old, AccessMode::Auto, is_loopback).await.auth_mode(), AuthMode::Open);
         }
-        let (one, other) =
+        let (first, second) =
             (open(&old, AccessMode::Auto, false).await, open(&old, AccessMode::Auto, false).await);
-        one.close().await.expect("closed");
-        other.look().await.expect("read");
-        assert_eq!((one.auth_mode(), other.auth_mode()), (AuthMode::Required, AuthMode::Required));
+        first.enable_authentication().await.expect("enabled");
+        second.refresh().await.expect("read");
+        assert_eq!((first.auth_mode(), second.auth_mode()), (AuthMode::Required, AuthMode::Required));
 
         let new: Arc<dyn Store> = Arc::new(Memory::default());
         assert_eq!(open(&new, AccessMode::Auto, true).await.auth_mode(), AuthMode::Loopback);
@@ -459,13 +473,13 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn a_token_whose_writing_nobody_confirmed_is_there_once() {
+    async fn an_unconfirmed_write_stores_the_token_once() {
         let store = Arc::new(Faulty::new(Arc::new(Memory::default())));
         let registry = open(&(Arc::clone(&store) as Arc<dyn Store>), AccessMode::Auto, true).await;
         for fault in [Fault::ApplyThenUnknown, Fault::SkipThenUnknown] {
             store.queue(Operation::WriteRecord, fault);
-            let made = registry.create(wish("ingest"), "ann").await.expect("made");
-            assert!(registry.check(&made.secret).is_ok());
+            let created = registry.create(spec("ingest"), "ann").await.expect("created");
+            assert!(registry.authenticate(&created.secret).is_ok());
         }
         assert_eq!(registry.list().await.expect("read").len(), 2);
     }

@@ -3,9 +3,9 @@
 use crate::access::caller::Caller;
 use crate::access::rights::Role;
 use crate::access::token::StoredToken;
-use crate::access::token_registry::{AccessError, NewToken, OVERLAP_MS};
+use crate::access::token_registry::{AccessError, NewToken, ROTATION_OVERLAP_MS};
 use crate::access::write_key::SiteSecret;
-use crate::admission::note_change;
+use crate::admission::audit_change;
 use crate::error::Problem;
 use crate::reply::{self, ApiResult};
 use crate::request::Body;
@@ -52,13 +52,13 @@ pub async fn rotate(
     TokenPath(id): TokenPath,
 ) -> ApiResult<MadeTokenAnswer> {
     let successor = core.access.rotate(&id, caller.name()).await?;
-    journal::record_revocation(&core, &id, (core.clock)().plus_ms(OVERLAP_MS)).await?;
+    journal::record_revocation(&core, &id, (core.clock)().plus_ms(ROTATION_OVERLAP_MS)).await?;
     made(&request, successor)
 }
 
 fn made(request: &HttpRequest, NewToken { stored, secret }: NewToken) -> ApiResult<MadeTokenAnswer> {
-    note_change(request, None, Some(format!("{}: {} of {}", stored.id, stored.role, stored.name)));
-    let site_secret = stored.site_secret.map(SiteSecret::into_text);
+    audit_change(request, None, Some(format!("{}: {} of {}", stored.id, stored.role, stored.name)));
+    let site_secret = stored.site_secret.map(SiteSecret::into_string);
     Ok(reply::json(&MadeTokenAnswer { id: stored.id, token: secret, site_secret }))
 }
 
@@ -69,7 +69,7 @@ pub async fn revoke(
     TokenPath(id): TokenPath,
 ) -> ApiResult<TokenAnswer> {
     let revoked = core.access.revoke(&id).await?;
-    note_change(&request, Some(format!("{} of {}", revoked.role, revoked.name)), None);
+    audit_change(&request, Some(format!("{} of {}", revoked.role, revoked.name)), None);
     journal::record_revocation(&core, &id, (core.clock)()).await?;
     Ok(reply::json(&token_answer(revoked, None)))
 }
@@ -81,7 +81,7 @@ pub async fn close(core: web::Data<Core>, caller: Caller) -> ApiResult<DoorAnswe
             access token create --role admin` creates one";
         return Err(Problem::conflict("needs_admin_token", detail));
     }
-    core.access.close().await?;
+    core.access.enable_authentication().await?;
     Ok(reply::json(&DoorAnswer { access: core.access.auth_mode().as_str() }))
 }
 
@@ -106,10 +106,10 @@ impl From<AccessError> for Problem {
     fn from(error: AccessError) -> Self {
         let text = error.to_string();
         match error {
-            AccessError::Unknown(_) => Problem::missing("unknown_token", text),
+            AccessError::Unknown(_) => Problem::not_found("unknown_token", text),
             AccessError::TooMany => Problem::conflict("too_many_tokens", text),
             AccessError::LastAdmin(_) => Problem::conflict("last_admin", text),
-            AccessError::NoRandomness(_) => Problem::ours("internal", text),
+            AccessError::NoRandomness(_) => Problem::internal("internal", text),
             AccessError::Store(error) => error.into(),
         }
     }

@@ -25,7 +25,10 @@ pub async fn list(core: web::Data<Core>, query: web::Query<AuditQuery>) -> ApiRe
     let is_place =
         |cursor: &String| cursor.len() <= 128 && cursor.get(..13).is_some_and(|ms| ms.parse::<u64>().is_ok());
     if cursor.as_ref().is_some_and(|cursor| !is_place(cursor)) {
-        return Err(Problem::bad("bad_cursor", "cursor must be the next_cursor of the previous page"));
+        return Err(Problem::bad_request(
+            "bad_cursor",
+            "cursor must be the next_cursor of the previous page",
+        ));
     }
     let customer = match customer {
         Some(id) => Some(all_ids(&core, &id).await?),
@@ -71,7 +74,7 @@ pub(crate) async fn export(core: &Core, ids: &[CustomerId]) -> Result<Json, Prob
 /// A request may have named any id of a customer.
 async fn all_ids(core: &Core, id: &str) -> Result<Vec<CustomerId>, Problem> {
     let detail = "customer must be 1 to 128 bytes without control characters";
-    let asked = CustomerId::new(id).ok_or_else(|| Problem::bad("bad_customer_id", detail))?;
+    let asked = CustomerId::new(id).ok_or_else(|| Problem::bad_request("bad_customer_id", detail))?;
     let (_, view) = load_view(core, &asked).await?;
     let others = view.links.iter().map(|link| link.alias.clone());
     Ok(others.chain([asked, view.customer.clone()]).collect())

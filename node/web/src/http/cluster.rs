@@ -48,7 +48,7 @@ pub async fn shards(core: web::Data<Core>, query: web::Query<ShardsQuery>) -> Ap
         let is_member = ownership.status().members.iter().any(|member| member.node.as_str() == name);
         if !is_member && name != ownership.node().as_str() {
             let detail = format!("{name} is not a node of this cluster; `rapport node list` shows them");
-            return Err(Problem::bad("bad_node", detail));
+            return Err(Problem::bad_request("bad_node", detail));
         }
     }
     Ok(reply::json(&answer))
@@ -116,17 +116,16 @@ pub async fn change_shard(
     VerbPath(verb): VerbPath,
 ) -> ApiResult<ClusterChangeAnswer> {
     let shard = shard.parse().map(ShardId).map_err(|_| {
-        Problem::bad(
+        Problem::bad_request(
             "bad_shard",
             format!("{shard} is not the number of a shard; `rapport shard list` shows them"),
         )
     })?;
     let ask = match verb.as_str() {
         "move" => {
-            let to = query
-                .to
-                .as_deref()
-                .ok_or_else(|| Problem::bad("bad_node", "specify the shard's new owner with ?to=NODE"))?;
+            let to = query.to.as_deref().ok_or_else(|| {
+                Problem::bad_request("bad_node", "specify the shard's new owner with ?to=NODE")
+            })?;
             Ask::Move { shard, to: node_id(to)? }
         }
         "pause" => Ask::Pause { shard },
@@ -153,10 +152,13 @@ async fn answer_change(core: &Core, ask: Ask, query: &ClusterChangeQuery) -> Api
 
 fn node_id(text: &str) -> Result<NodeId, Problem> {
     NodeId::new(text).ok_or_else(|| {
-        Problem::bad("bad_node", format!("{text} can't be a node's name; `rapport node list` shows them"))
+        Problem::bad_request(
+            "bad_node",
+            format!("{text} can't be a node's name; `rapport node list` shows them"),
+        )
     })
 }
 
 fn unknown_verb(verb: &str, known: &str) -> Problem {
-    Problem::missing("unknown_verb", format!("unknown action {verb}; the actions are {known}"))
+    Problem::not_found("unknown_verb", format!("unknown action {verb}; the actions are {known}"))
 }

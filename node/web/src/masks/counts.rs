@@ -4,7 +4,7 @@
 //! the chance of the next step by a tenth, so one yes or no about a person takes dozens of requests, each of them in the audit.
 
 use super::TagMask;
-use crate::admission::note_subject;
+use crate::admission::audit_subject;
 use crate::error::Problem;
 use actix_web::HttpRequest;
 use node_api::scan::ScanPage;
@@ -137,7 +137,7 @@ impl TagMask {
         if hidden.is_empty() {
             return Rounding::default();
         }
-        note_subject(request, format!("private tags: {}", Vec::from_iter(hidden).join(", ")));
+        audit_subject(request, format!("private tags: {}", Vec::from_iter(hidden).join(", ")));
         Rounding::of(question)
     }
 }

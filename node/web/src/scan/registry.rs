@@ -132,7 +132,7 @@ pub async fn start_count(core: &Core, kind: &'static str, params: Json) -> Resul
             return Err(Problem::conflict("too_many_counts", detail));
         }
         None => {
-            let bytes = random().map_err(|why| Problem::ours("internal", why))?;
+            let bytes = random().map_err(|why| Problem::internal("internal", why))?;
             format!("{kind}-{:016x}", u64::from_be_bytes(bytes))
         }
     };
@@ -186,7 +186,7 @@ pub fn notify_parts(core: &Core) {
 
 /// 404 `unknown_job`.
 pub fn unknown(id: &str) -> Problem {
-    Problem::missing("unknown_job", format!("there is no scan {id:?}; `rapport job list` shows the latest"))
+    Problem::not_found("unknown_job", format!("there is no scan {id:?}; `rapport job list` shows the latest"))
 }
 
 /// Ends a scan with the sums that it has, unless it has ended. It leaves the open scans last, so the nodes repeat what fails here.

@@ -30,7 +30,7 @@ pub async fn list(core: web::Data<Core>) -> ApiResult<ModelsAnswer> {
 pub async fn show(core: web::Data<Core>, ModelPath(id): ModelPath) -> ApiResult<ModelCard> {
     let card = cards(&core.node.require_playbook()?).into_iter().find(|card| *card.id == id);
     Ok(reply::json(
-        &card.ok_or_else(|| Problem::missing("unknown_model", format!("there is no model {id}")))?,
+        &card.ok_or_else(|| Problem::not_found("unknown_model", format!("there is no model {id}")))?,
     ))
 }
 

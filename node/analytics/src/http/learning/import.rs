@@ -10,7 +10,7 @@ use node_playbooks::{PlaybookFiles, Playbooks};
 use node_web::Core;
 use node_web::access::caller::Caller;
 use node_web::access::rights::Right;
-use node_web::admission::{note_dry_run, require};
+use node_web::admission::{audit_dry_run, require};
 use node_web::error::Problem;
 use node_web::reply::{self, ApiResult};
 use node_web::request::Body;
@@ -29,7 +29,7 @@ pub async fn import(
     let upload = body.read(&core).await?;
     let is_dry = upload.dry_run == Some(true);
     if is_dry {
-        note_dry_run(&request);
+        audit_dry_run(&request);
     } else {
         require(&caller, Right::Publish)?;
     }
@@ -43,7 +43,7 @@ pub async fn import(
     if files.is_empty() && !is_dry {
         let detail = "the files of the active playbook are not stored; write the model into its directory \
             with `rapport learning import --out DIR`, and apply that";
-        return Err(Problem::missing("files_not_kept", detail));
+        return Err(Problem::not_found("files_not_kept", detail));
     }
     if files.is_empty() || answer.active {
         return Ok(reply::json(&answer));
@@ -108,19 +108,22 @@ fn write_file(
 /// The tag that has the model's answer, and what it is in plain words.
 fn answer_tag(upload: &ModelUpload, playbook: &Playbook) -> Result<(String, String), Problem> {
     let is_odd = |letter: char| !letter.is_ascii_alphanumeric() && letter != '_';
-    let unknown =
-        |id| Problem::missing("unknown_offer", format!("no active offer {id:.128} to import the model for"));
+    let unknown = |id| {
+        Problem::not_found("unknown_offer", format!("no active offer {id:.128} to import the model for"))
+    };
     let offer =
         upload.offer.as_deref().map(|id| playbook.offer(id).ok_or_else(|| unknown(id))).transpose()?;
     match (&upload.tag, offer) {
         (Some(tag), _) if tag.contains(is_odd) => {
-            Err(Problem::bad("bad_request", "tag may contain only letters, digits and _"))
+            Err(Problem::bad_request("bad_request", "tag may contain only letters, digits and _"))
         }
         (Some(tag), _) => Ok((tag.clone(), tag.replace('_', " "))),
         (None, Some(offer)) => Ok((
             format!("propensity_{}", offer.id.replace(is_odd, "_")),
             format!("interest in {}", offer.title),
         )),
-        (None, None) => Err(Problem::bad("bad_request", "specify the model's output: a tag or an offer")),
+        (None, None) => {
+            Err(Problem::bad_request("bad_request", "specify the model's output: a tag or an offer"))
+        }
     }
 }

@@ -70,8 +70,9 @@ pub(super) async fn save(visit: Visit, payload: web::Payload) -> Result<HttpResp
         item["steps"].as_array().is_some_and(|all| all.len() <= STEPS_MAX && all.iter().all(Json::is_object))
     };
     let item = serde_json::from_str(form.text("journey")).ok().filter(is_journey);
-    editor.item =
-        item.ok_or_else(|| Problem::bad("bad_request", "this form has no journey; open the editor again"))?;
+    editor.item = item.ok_or_else(|| {
+        Problem::bad_request("bad_request", "this form has no journey; open the editor again")
+    })?;
     form.text("panel").clone_into(&mut editor.panel);
     if let Some(panel) = editor.fields(&mut form).filter(|_| form.text("do") != "remove") {
         let item = panel.apply(&form);

@@ -78,7 +78,7 @@ struct Editor<'a> {
 impl<'a> Editor<'a> {
     async fn open(visit: &'a Visit, target: &'a Target, form: &mut Form) -> Result<Self, ApiRefusal> {
         visit.require(Right::Draft)?;
-        let missing = || Problem::missing("not_found", "the playbook has no such setting");
+        let missing = || Problem::not_found("not_found", "the playbook has no such setting");
         let (section, id) = (target.section.as_str(), target.id.as_deref());
         let setting = Setting::of(section).ok_or_else(missing)?;
         let whole = match section {

@@ -100,7 +100,7 @@ impl LinkTargets {
         let row = |url: &String| self.row(partition.clone(), name(number_of(url)), url, now);
         self.store.write_rows(urls.iter().map(row).collect(), now.ms()).await?;
         // After the write: an erasure that this read misses deletes the rows itself.
-        if self.store.load(&customer_rows::key(customer)).await?.is_none() {
+        if self.store.load(&customer_rows::storage_key(customer)).await?.is_none() {
             self.store.delete_partition(&partition, now.ms() * 1_000).await?;
             return Ok(Vec::new());
         }

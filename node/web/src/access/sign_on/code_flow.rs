@@ -1,10 +1,10 @@
-//! Signing in with a browser: it goes to the provider, comes back with a code, and the node gets a token for the code.
+//! The OAuth authorization code flow: the browser visits the provider and returns with a code, which the node exchanges for a token.
 //!
-//! Only the browser that began can finish it, by PKCE (RFC 7636). The client is public, or has `oidc_client_secret`. A refresh token
-//! then extends the session. Leaves out the browser and its cookies ([`crate::page_session`]).
+//! PKCE (RFC 7636) ensures that only the browser that started a sign-in can finish it. The client is public, or has `oidc_client_secret`. A
+//! refresh token then extends the session. For cookies, see [`crate::page_session`].
 
 use super::{LIMITS, SignOn, endpoint, read_json};
-use crate::access::token::{SecretHash, hash_of};
+use crate::access::token::{SecretHash, hash_secret};
 use crate::access::token_registry::TokenError;
 use base64::prelude::{BASE64_STANDARD, BASE64_URL_SAFE_NO_PAD, Engine};
 use node_api::url::encode;
@@ -18,60 +18,66 @@ use tokio::sync::OnceCell;
 use tokio::time::Instant;
 use tracing::{debug, warn};
 
-/// Browsers keep no larger cookie.
+/// Keeps a token within browsers' cookie size limit.
 pub const TOKEN_BYTES_MAX: usize = 3_800;
 /// How long the result of a refresh serves other requests of the same browser. A provider may accept each refresh token only once.
 const REFRESH_SHARED_FOR: Duration = Duration::from_secs(10);
-/// Refreshes that are remembered for that long.
+/// Maximum number of cached refresh results.
 const REFRESHES_MAX: usize = 1_000;
 
 /// Recent refreshes, by the hash of the session that they replace.
 pub(super) type Refreshes = HashMap<SecretHash, (Instant, Arc<OnceCell<Session>>)>;
 
-/// What a browser keeps while it is signed in. The default is signed out.
+/// The tokens that a signed-in browser stores. The default is signed out.
 #[derive(Clone, Default)]
 pub struct Session {
-    /// The token that its requests are made with.
+    /// The token that authenticates requests.
     pub token: String,
-    /// Gets the next one from the provider; empty if there is none.
+    /// Empty if the provider issued none.
     pub refresh_token: String,
 }
 
-/// What a browser brings back from the provider.
-pub struct BroughtCode {
+/// An authorization code, with the values needed to redeem it.
+pub struct AuthorizationCode {
     pub code: String,
     /// The PKCE verifier.
-    pub proof: String,
-    /// Where the provider sent the browser.
-    pub back_to: String,
+    pub verifier: String,
+    /// The redirect URI of the authorization request.
+    pub redirect_uri: String,
 }
 
-/// What the provider may know of a proof beforehand.
-fn challenge(proof: &str) -> String {
-    BASE64_URL_SAFE_NO_PAD.encode(digest(&SHA256, proof.as_bytes()))
+/// The PKCE `S256` challenge for a verifier.
+fn challenge(verifier: &str) -> String {
+    BASE64_URL_SAFE_NO_PAD.encode(digest(&SHA256, verifier.as_bytes()))
 }
 
 impl SignOn {
-    /// The provider, as people know it: its host.
+    /// The provider's host name, for display.
     pub fn host(&self) -> &str {
         let rest = self.issuer.split_once("://").map_or(self.issuer.as_str(), |(_, rest)| rest);
         rest.split(['/', ':']).next().unwrap_or_default()
     }
 
-    /// Where a browser signs in.
-    pub async fn sign_in_url(&self, back_to: &str, state: &str, proof: &str) -> Result<String, String> {
+    /// The provider's authorization URL.
+    pub async fn sign_in_url(
+        &self,
+        redirect_uri: &str,
+        state: &str,
+        verifier: &str,
+    ) -> Result<String, String> {
         let discovery = self.discover().await?;
-        // Keycloak issues refresh tokens without the scope, and with it ones that outlive the person's session there.
-        let is_offline =
-            lists(&discovery["scopes_supported"], "offline_access") && !self.issuer.contains("/realms/");
-        let usual = if is_offline { "openid profile email offline_access" } else { "openid profile email" };
+        // Keycloak issues refresh tokens without this scope. With it, they would outlive the user's Keycloak session.
+        let is_offline = array_contains(&discovery["scopes_supported"], "offline_access")
+            && !self.issuer.contains("/realms/");
+        let default_scopes =
+            if is_offline { "openid profile email offline_access" } else { "openid profile email" };
         let query = [
             ("response_type", "code"),
             ("client_id", &self.client_id),
-            ("redirect_uri", back_to),
-            ("scope", self.scopes.as_deref().unwrap_or(usual)),
+            ("redirect_uri", redirect_uri),
+            ("scope", self.scopes.as_deref().unwrap_or(default_scopes)),
             ("state", state),
-            ("code_challenge", &challenge(proof)),
+            ("code_challenge", &challenge(verifier)),
             ("code_challenge_method", "S256"),
         ]
         .map(|(name, value)| format!("{name}={}", encode(value)));
@@ -79,21 +85,21 @@ impl SignOn {
         Ok(format!("{url}{}{}", if url.contains('?') { '&' } else { '?' }, query.join("&")))
     }
 
-    /// The session for a code.
+    /// Exchanges an authorization code for a session.
     ///
     /// # Errors
-    /// [`TokenError::Refused`] with the reason, or [`TokenError::NotNow`] if the provider does not answer.
-    pub async fn session_for(&self, brought: &BroughtCode) -> Result<Session, TokenError> {
-        self.grant(&[
+    /// [`TokenError::Refused`] with the reason, or [`TokenError::Unavailable`] if the provider is unreachable.
+    pub async fn exchange_code(&self, authorization: &AuthorizationCode) -> Result<Session, TokenError> {
+        self.request_tokens(&[
             ("grant_type", "authorization_code"),
-            ("code", &brought.code),
-            ("redirect_uri", &brought.back_to),
-            ("code_verifier", &brought.proof),
+            ("code", &authorization.code),
+            ("redirect_uri", &authorization.redirect_uri),
+            ("code_verifier", &authorization.verifier),
         ])
         .await
     }
 
-    /// The session that follows an expired one. Fails as [`SignOn::session_for`].
+    /// Renews an expired session. Errors are as for [`SignOn::exchange_code`].
     pub(crate) async fn refresh(&self, expired: &Session) -> Result<Session, TokenError> {
         let shared = {
             let mut recent = self.refreshes.lock();
@@ -101,11 +107,11 @@ impl SignOn {
             if recent.len() >= REFRESHES_MAX {
                 recent.clear();
             }
-            let key = hash_of(&format!("{} {}", expired.token, expired.refresh_token));
+            let key = hash_secret(&format!("{} {}", expired.token, expired.refresh_token));
             Arc::clone(&recent.entry(key).or_insert_with(|| (Instant::now(), Arc::default())).1)
         };
         let form = [("grant_type", "refresh_token"), ("refresh_token", &expired.refresh_token)];
-        let mut next = shared.get_or_try_init(|| self.grant(&form)).await?.clone();
+        let mut next = shared.get_or_try_init(|| self.request_tokens(&form)).await?.clone();
         if next.refresh_token.is_empty() {
             next.refresh_token.clone_from(&expired.refresh_token);
         }
@@ -115,21 +121,21 @@ impl SignOn {
     /// Revokes a refresh token, where the provider offers that (RFC 7009). Signing out does not depend on it.
     pub async fn revoke(&self, refresh_token: &str) {
         let form = [("token", refresh_token), ("token_type_hint", "refresh_token")];
-        if let Err(why) = self.post("revocation_endpoint", &form).await {
-            debug!(why, "could not revoke a refresh token");
+        if let Err(error) = self.post("revocation_endpoint", &form).await {
+            debug!(why = error, "could not revoke a refresh token");
         }
     }
 
     /// Requests tokens, and takes the first that names a role: Keycloak's access token, or Entra's ID token.
-    async fn grant(&self, form: &[(&str, &str)]) -> Result<Session, TokenError> {
-        let response = self.post("token_endpoint", form).await.map_err(TokenError::NotNow)?;
+    async fn request_tokens(&self, form: &[(&str, &str)]) -> Result<Session, TokenError> {
+        let response = self.post("token_endpoint", form).await.map_err(TokenError::Unavailable)?;
         if response.status.is_client_error() && response.status != 429 {
             let body: Json = serde_json::from_slice(&response.body).unwrap_or_default();
             let error = body["error"].as_str().unwrap_or(response.status.as_str());
             return Err(TokenError::Refused(describe_error(error, body["error_description"].as_str())));
         }
-        let answer = read_json("its token endpoint", &response).map_err(TokenError::NotNow)?;
-        let mut refresh_token = answer["refresh_token"].as_str().unwrap_or_default();
+        let tokens = read_json("its token endpoint", &response).map_err(TokenError::Unavailable)?;
+        let mut refresh_token = tokens["refresh_token"].as_str().unwrap_or_default();
         if encode(refresh_token).len() >= TOKEN_BYTES_MAX {
             warn!(
                 "the provider's refresh token is too long for a cookie, so the session ends with its token"
@@ -138,9 +144,9 @@ impl SignOn {
         }
         let mut reasons = Vec::new();
         for kind in ["access_token", "id_token"] {
-            let Some(token) = answer[kind].as_str() else { continue };
+            let Some(token) = tokens[kind].as_str() else { continue };
             let reason = match self.authenticate(token).await {
-                Ok(known) if known.role.is_none() => {
+                Ok(verified) if verified.role.is_none() => {
                     format!("its claim {} (oidc_role_claim) names no role of this node", self.role_claim)
                 }
                 Ok(_) if token.len() >= TOKEN_BYTES_MAX => {
@@ -149,9 +155,9 @@ impl SignOn {
                 Ok(_) => {
                     return Ok(Session { token: token.to_owned(), refresh_token: refresh_token.to_owned() });
                 }
-                Err(TokenError::Refused(why)) => why,
+                Err(TokenError::Refused(reason)) => reason,
                 Err(TokenError::Unknown | TokenError::Expired(_)) => "it is not a JWT".to_owned(),
-                Err(outage @ TokenError::NotNow(_)) => return Err(outage),
+                Err(outage @ TokenError::Unavailable(_)) => return Err(outage),
             };
             reasons.push(format!("{kind}: {reason}"));
         }
@@ -168,15 +174,17 @@ impl SignOn {
         let url = endpoint(&discovery, field)?;
         let fields = [fields, &[("client_id", &self.client_id)]].concat();
         let Some(secret) = &self.client_secret else { return self.post_form(url, &fields, None).await };
-        // The provider lists its methods, but not the one of our client. The default is Basic (OpenID Connect Core, section 9).
-        let offers = |method| lists(&discovery["token_endpoint_auth_methods_supported"], method);
-        let offers_post = offers("client_secret_post");
-        if offers("client_secret_basic") || !offers_post {
-            let pair = BASE64_STANDARD.encode(format!("{}:{}", encode(&self.client_id), encode(secret)));
-            let response = self.post_form(url, &fields, Some(&pair)).await?;
+        // Discovery lists the supported methods, but not which one this client is registered with. The default is Basic (OpenID Connect
+        // Core, section 9).
+        let supports = |method| array_contains(&discovery["token_endpoint_auth_methods_supported"], method);
+        let supports_post = supports("client_secret_post");
+        if supports("client_secret_basic") || !supports_post {
+            let credentials =
+                BASE64_STANDARD.encode(format!("{}:{}", encode(&self.client_id), encode(secret)));
+            let response = self.post_form(url, &fields, Some(&credentials)).await?;
             let body: Json = serde_json::from_slice(&response.body).unwrap_or_default();
             let is_client_refused = response.status == 401 || body["error"] == "invalid_client";
-            if !is_client_refused || !offers_post {
+            if !is_client_refused || !supports_post {
                 return Ok(response);
             }
         }
@@ -190,8 +198,8 @@ impl SignOn {
         basic: Option<&str>,
     ) -> Result<HttpResponse, String> {
         let mut request = Request::post(url).header("content-type", "application/x-www-form-urlencoded");
-        if let Some(pair) = basic {
-            request = request.header("authorization", format!("Basic {pair}"));
+        if let Some(credentials) = basic {
+            request = request.header("authorization", format!("Basic {credentials}"));
         }
         let form = form_urlencoded::Serializer::new(String::new()).extend_pairs(fields).finish();
         self.http.send(request, form.as_bytes(), LIMITS).await.map_err(|error| format!("{url}: {error}"))
@@ -203,8 +211,8 @@ pub fn describe_error(error: &str, description: Option<&str>) -> String {
     description.map_or_else(|| error.to_owned(), |description| format!("{description} ({error})"))
 }
 
-fn lists(list: &Json, wanted: &str) -> bool {
-    list.as_array().is_some_and(|items| items.iter().any(|item| item == wanted))
+fn array_contains(list: &Json, needle: &str) -> bool {
+    list.as_array().is_some_and(|items| items.iter().any(|item| item == needle))
 }
 
 #[cfg(test)]
@@ -212,9 +220,9 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_challenge_is_made_as_the_standard_has_it() {
+    fn the_pkce_challenge_follows_rfc_7636() {
         // The example of RFC 7636, appendix B.
-        let made = challenge("dBjftJeZ4CVP-mB92K27uhbUJU1p1r_wW1gFWFOEjXk");
-        assert_eq!(made, "E9Melhoa2OwvFrEMTJguCHaoeK1t8URWbuGJSstw-cM");
+        let actual = challenge("dBjftJeZ4CVP-mB92K27uhbUJU1p1r_wW1gFWFOEjXk");
+        assert_eq!(actual, "E9Melhoa2OwvFrEMTJguCHaoeK1t8URWbuGJSstw-cM");
     }
 }
