@@ -26,7 +26,7 @@ use node_web::access::admin_token::{access_error, ensure_admin_token};
 use node_web::access::auth_mode::AuthMode;
 use node_web::feature::{Setup, States};
 use node_web::server::serve_http;
-use node_web::{Parts, node_header};
+use node_web::{CoreDependencies, node_header};
 
 use actix_web::dev::ServerHandle;
 use actix_web::rt;
@@ -141,7 +141,7 @@ impl Node {
         let node = Arc::new(node_state(&options, &ownership, &store, &clock, environment.uptime, &states));
         let is_loopback = address.ip().is_loopback();
         let (core, audit_writer) =
-            Core::new(Parts { options, node, store, clock, jobs, routes, states, is_loopback })?;
+            Core::new(CoreDependencies { options, node, store, clock, jobs, routes, states, is_loopback })?;
         let core = Arc::new(core);
         start_authentication(&core).await?;
         gate.open(&core);

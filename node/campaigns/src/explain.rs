@@ -41,7 +41,7 @@ pub async fn explain(
     RunPath(name): RunPath,
 ) -> ApiResult<RunExplanation> {
     let run = registry(&core).get(&name).await?;
-    let mask = TagMask::of_request(&request, &core);
+    let mask = TagMask::from_request(&request, &core);
     if rounding_of(&run, &mask).is_rounded() {
         let detail =
             format!("run {name} selects by a private tag; ask with a token that may see private tags");

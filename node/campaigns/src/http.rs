@@ -72,8 +72,8 @@ pub async fn begin(
     let now = (core.clock)();
     let ask = check_ask(body.ask()?, &active)?;
     let segment = ask.segment.as_deref().map(|text| read_segment(text, &active)).transpose()?;
-    let mask = TagMask::of_request(&request, &core);
-    mask.count(&request, segment.as_ref(), None)?;
+    let mask = TagMask::from_request(&request, &core);
+    mask.rounding_for_rule(&request, segment.as_ref(), None)?;
     let mut pace = pace(&body, &active.playbook)?;
     pace.money = body
         .budget_amount
@@ -129,7 +129,7 @@ pub async fn begin(
 /// `GET /v1/campaigns`
 pub async fn list(request: HttpRequest, core: web::Data<Core>) -> ApiResult<CampaignsAnswer> {
     let active = core.node.require_playbook()?;
-    let mask = TagMask::of_request(&request, &core);
+    let mask = TagMask::from_request(&request, &core);
     let runs = registry(&core).all().await?;
     let campaigns =
         partial::collect(join_all(runs.into_iter().map(|run| answer(&core, &active, &mask, run))).await)?;
@@ -143,7 +143,7 @@ pub async fn show(
     run: Result<RunPath, Problem>,
 ) -> ApiResult<CampaignAnswer> {
     let active = core.node.require_playbook()?;
-    let mask = TagMask::of_request(&request, &core);
+    let mask = TagMask::from_request(&request, &core);
     let run = registry(&core).get(&run?.0).await?;
     Ok(reply::json(&answer(&core, &active, &mask, run).await?))
 }
@@ -155,7 +155,7 @@ pub async fn rejects(
     RunPath(name): RunPath,
 ) -> ApiResult<CampaignRejects> {
     let run = registry(&core).get(&name).await?;
-    if rounding_of(&run, &TagMask::of_request(&request, &core)).is_rounded() {
+    if rounding_of(&run, &TagMask::from_request(&request, &core)).is_rounded() {
         let detail = format!(
             "run {name} selects by a private tag that this token may not see; use a token of the tag's team"
         );
@@ -192,7 +192,7 @@ pub async fn change(
         }
         Ok(())
     };
-    let mask = TagMask::of_request(&request, &core);
+    let mask = TagMask::from_request(&request, &core);
     let changed = rounds::change(&core, &name, &edit).await?;
     Ok(reply::json(&answer(&core, &active, &mask, changed).await?))
 }

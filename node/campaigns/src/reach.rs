@@ -79,7 +79,7 @@ pub async fn page(
 ) -> ApiResult<ReachPage> {
     let (ask, page) = body.read(&core).await?.read()?;
     let dry_run = DryRun::from_request(&core, ask)?;
-    let mask = TagMask::of_request(&request, &core);
+    let mask = TagMask::from_request(&request, &core);
     let roundings = dry_run.roundings(&request, &mask, page.after.as_ref().map(ScanCursor::as_str))?;
     // A pseudonym, or the number of examples, would undo the rounding.
     let examples_max = if roundings.segment.is_rounded() { 0 } else { EXAMPLES_MAX };
@@ -110,7 +110,7 @@ pub async fn begin(
         ));
     }
     let dry_run = DryRun::from_request(&core, body.clone().read()?.0)?;
-    dry_run.roundings(&request, &TagMask::of_request(&request, &core), None)?;
+    dry_run.roundings(&request, &TagMask::from_request(&request, &core), None)?;
     let private_tags = private_tags(dry_run.segment.as_ref(), &dry_run.active.playbook);
     let scan = scan::start_count(&core, KIND.name, json!(ScanParams { body, private_tags })).await?;
     answer(&request, &core, &scan)
@@ -130,9 +130,10 @@ pub async fn show(
 fn answer(request: &HttpRequest, core: &Core, scan: &Scan) -> ApiResult<ReachCountAnswer> {
     let ScanParams { body, private_tags } = ScanParams::deserialize(&scan.params)
         .map_err(|error| Problem::internal("internal", error.to_string()))?;
-    let mask = TagMask::of_request(request, core);
+    let mask = TagMask::from_request(request, core);
     let question = RunRule { segment: body.segment.clone(), audience: body.audience.clone() };
-    let at_start = mask.count_run(&RunSelection { question, round: 1, private_tags: Some(private_tags) });
+    let at_start =
+        mask.rounding_for_run(&RunSelection { rule: question, round: 1, private_tags: Some(private_tags) });
     let dry_run = DryRun::new(core, body.read()?.0, core.node.require_playbook()?)?;
     let mut roundings = dry_run.roundings(request, &mask, None)?;
     if at_start.is_rounded() && !roundings.segment.is_rounded() {
@@ -230,11 +231,11 @@ impl DryRun {
         mask: &TagMask,
         cursor: Option<&str>,
     ) -> Result<Roundings, Problem> {
-        let segment = mask.count(request, self.segment.as_ref(), cursor)?;
+        let segment = mask.rounding_for_rule(request, self.segment.as_ref(), cursor)?;
         let terms = self.question.run.as_ref().filter(|terms| terms.control_buckets > 0);
         let control_group = terms.map(|terms| (&*terms.run, terms.control_buckets));
         let offers =
-            mask.count_offers(request, self.segment.as_ref(), self.tags_read(), control_group, cursor);
+            mask.rounding_for_offers(request, self.segment.as_ref(), self.tags_read(), control_group, cursor);
         Ok(Roundings { segment, offers: if offers.is_rounded() { offers } else { segment } })
     }
 }

@@ -9,8 +9,8 @@ use node_web::masks::runs::{RunRule, RunSelection};
 use std::collections::BTreeMap;
 
 pub(crate) fn rounding_of(run: &CampaignRun, mask: &TagMask) -> Rounding {
-    mask.count_run(&RunSelection {
-        question: RunRule { segment: run.question.segment.clone(), audience: run.question.audience.clone() },
+    mask.rounding_for_run(&RunSelection {
+        rule: RunRule { segment: run.question.segment.clone(), audience: run.question.audience.clone() },
         round: run.round,
         private_tags: run.private_tags.clone(),
     })

@@ -40,7 +40,7 @@ pub async fn begin(
     body.check()?;
     let active = core.node.require_playbook()?;
     let rule = body.segment.as_deref().map(|text| read_segment(text, &active)).transpose()?;
-    TagMask::of_request(&request, &core).count(&request, rule.as_ref(), None)?;
+    TagMask::from_request(&request, &core).rounding_for_rule(&request, rule.as_ref(), None)?;
     body.channel =
         body.channel.map(|channel| active.playbook.vocabulary.normalize_channel(&channel)).transpose()?;
 
@@ -65,7 +65,7 @@ pub async fn show(
 fn answer(request: &HttpRequest, core: &Core, scan: &Scan) -> ApiResult<CountAnswer> {
     let active = core.node.require_playbook()?;
     let rule = scan.params["segment"].as_str().map(|text| read_stored_segment(text, &active)).transpose()?;
-    let rounding = TagMask::of_request(request, core).count(request, rule.as_ref(), None)?;
+    let rounding = TagMask::from_request(request, core).rounding_for_rule(request, rule.as_ref(), None)?;
     let sum = |name: &str| scan.sums.get(name).copied().unwrap_or(0);
     // The steps of a growing count would undo its rounding.
     let is_shown = !rounding.is_rounded() || scan.state == ScanState::Complete;

@@ -32,7 +32,7 @@ const CONSENTS_MAX: usize = 1000;
 /// `GET /v1/customers/{id}`
 pub async fn show(core: web::Data<Core>, caller: Caller, customer: CustomerId) -> ApiResult<CustomerAnswer> {
     let (origin, view) = load_view(&core, &customer).await?;
-    let mask = TagMask::of(caller, core.node.playbook().map(|active| active.playbook));
+    let mask = TagMask::new(caller, core.node.playbook().map(|active| active.playbook));
     Ok(reply::customer_json(origin, &mask.apply(CustomerAnswer::of(&view, origin.revision()))))
 }
 

@@ -21,11 +21,11 @@ use node_delivery::content::{expand_decision, sign_links};
 use node_runtime::routing::Priority;
 use node_web::access::caller::Caller;
 use node_web::admission::require_channel;
+use node_web::channel_access::check_report;
 use node_web::customer::load_view;
 use node_web::customer_rows::CustomerRows;
 use node_web::error::Problem;
 use node_web::masks::TagMask;
-use node_web::own_channels::check_report;
 use node_web::reply::{self, ApiResult, JsonResponse, Origin};
 use node_web::request::{self, Body};
 use node_web::{Core, path_parameter};
@@ -62,7 +62,7 @@ pub async fn decide(
     let (only_looks, may_fall_back) = (question.look == Some(true), question.fallback == Some(true));
     let question = question.into_request()?;
     require_channel(&caller, &question.channel)?;
-    let mask = TagMask::of_request(&request, &core);
+    let mask = TagMask::from_request(&request, &core);
     if only_looks {
         return look(&core, &mask, &customer, question).await;
     }
@@ -87,7 +87,8 @@ impl DecisionReply {
     /// The answer to the caller.
     pub fn response(&self, core: &Core, mask: &TagMask) -> JsonResponse<DecisionAnswer> {
         let understood = self.understood.clone();
-        let answer = with_titles(core, mask.decision(DecisionAnswer::of(&self.customer, &self.decision)));
+        let answer =
+            with_titles(core, mask.mask_decision(DecisionAnswer::of(&self.customer, &self.decision)));
         let answer = DecisionAnswer { understood, ..answer };
         let mut response = reply::customer_json(self.origin, &answer);
         if self.is_repeated {

@@ -68,7 +68,7 @@ pub async fn explain(
         noted.extend(customer.feedback.trace.steps_for(&logged.decision.decision_id).cloned());
     }
     let offer = query.into_inner().offer;
-    let mask = TagMask::of_request(&request, &core);
+    let mask = TagMask::from_request(&request, &core);
     let (decision, unexplained) = explain_choice(&core, mask, decided, found.as_ref(), offer).await?;
     let contact = found.as_ref().map(|found| &found.contact);
     let answer = TraceAnswer {

@@ -48,15 +48,15 @@ pub async fn export(
         other => return Err(reply::problem_of(other)),
     };
     let view = &export.view;
-    let mask = TagMask::of(caller, core.node.playbook().map(|active| active.playbook));
+    let mask = TagMask::new(caller, core.node.playbook().map(|active| active.playbook));
     // Kept by numbers, private tags among the others.
-    let state = match mask.hides_something() {
+    let state = match mask.hides_any() {
         true => serde_json::Value::Null,
         false => kept_state(&export.state).map_err(|error| unwritable(&error))?,
     };
     let (ids, mut adapters) = (ids_of(&customer, view), serde_json::Map::new());
     let hooks = core.routes.features().iter().filter_map(|feature| feature.export);
-    for (name, export) in hooks.filter(|_| !mask.hides_something()) {
+    for (name, export) in hooks.filter(|_| !mask.hides_any()) {
         adapters.insert(name.to_owned(), export(&core, &ids).await?);
     }
     let head = ExportHead {
@@ -70,7 +70,7 @@ pub async fn export(
     let export_stream = ExportStream {
         rows: CustomerRows::from_view(view),
         customer: view.customer.clone(),
-        with_facts: if mask.hides_something() { Vec::new() } else { ids },
+        with_facts: if mask.hides_any() { Vec::new() } else { ids },
         core,
         mask,
         next: NextPart::Head(json(&head)?),
@@ -192,7 +192,7 @@ fn kept_state(state: &ExportPayload) -> serde_json::Result<serde_json::Value> {
 
 fn exported_decision(customer: &CustomerId, mask: &TagMask, logged: &LoggedDecision) -> ExportedDecision {
     ExportedDecision {
-        decision: mask.decision(DecisionAnswer::of(customer, &logged.decision)),
+        decision: mask.mask_decision(DecisionAnswer::of(customer, &logged.decision)),
         placement: logged.request.placement.clone(),
         context: value::to_json(&logged.request.context),
         request_id: logged.request.request_id.clone(),

@@ -61,7 +61,7 @@ pub async fn decide_or_fall_back(
     debug!(code = problem.code(), "returned a fallback decision");
     metrics::count_fallback();
     let understood = understood_words(core, &question);
-    let answer = with_titles(core, mask.decision(DecisionAnswer::without_turn(&customer, &decision)));
+    let answer = with_titles(core, mask.mask_decision(DecisionAnswer::without_turn(&customer, &decision)));
     Ok(reply::json(&DecisionAnswer { understood, ..answer }))
 }
 

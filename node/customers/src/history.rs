@@ -55,9 +55,9 @@ pub async fn decisions(
     let (origin, view) = load_view(&core, &customer).await?;
     let found = CustomerRows::from_view(&view).decisions(&*core.store, &page).await?;
     let next_cursor = found.next.map(|(at_ms, id)| write_row_cursor(at_ms, &id));
-    let mask = TagMask::of_request(&request, &core);
+    let mask = TagMask::from_request(&request, &core);
     let answer = |logged: &LoggedDecision| {
-        with_titles(&core, mask.decision(DecisionAnswer::of(&view.customer, &logged.decision)))
+        with_titles(&core, mask.mask_decision(DecisionAnswer::of(&view.customer, &logged.decision)))
     };
     let decisions = read_decisions(&core, &found.rows).await?.iter().map(answer).collect();
     Ok(reply::customer_json(origin, &DecisionsPage { decisions, next_cursor }))
@@ -74,7 +74,7 @@ pub async fn explain(
 ) -> ApiResult<ExplanationAnswer> {
     let (origin, view) = load_view(&core, &customer).await?;
     let (customer, logged) = find_decision(&core, &CustomerRows::from_view(&view), &decision_id).await?;
-    let mask = TagMask::of_request(&request, &core);
+    let mask = TagMask::from_request(&request, &core);
     let answer = explain_logged(&core, mask, customer, logged, query.into_inner().offer).await?;
     Ok(reply::customer_json(origin, &answer))
 }
@@ -93,7 +93,7 @@ pub(super) async fn explain_logged(
     let playbook = core.state::<Playbooks>().by_id(&logged.decision.playbook).await?;
     if logged.inputs_expired {
         let logged = expand_decision(core, logged).await?;
-        let answer = mask.explanation(ExplanationAnswer::without_replay(&customer, &logged), &playbook);
+        let answer = mask.mask_explanation(ExplanationAnswer::without_replay(&customer, &logged), &playbook);
         return Ok(ExplanationAnswer { decision: with_titles(core, answer.decision), ..answer });
     }
     let priors = load_priors(core, &playbook, &logged).await.map_err(|error| match error {
@@ -104,7 +104,7 @@ pub(super) async fn explain_logged(
     let explained = web::block(move || {
         let explanation = logged.explain(&customer, &playbook, &priors)?;
         let answer = ExplanationAnswer::of(&customer, &logged.request, &explanation, offer.as_deref());
-        let answer = answer.map(|answer| mask.explanation(answer, &playbook));
+        let answer = answer.map(|answer| mask.mask_explanation(answer, &playbook));
         let answer =
             answer.map(|answer| ExplanationAnswer { time_zones: logged.time_zones.clone(), ..answer });
         answer.ok_or_else(|| Problem::not_found("unknown_offer", "the decision's playbook has no such offer"))

@@ -98,7 +98,7 @@ pub async fn end_alias(
 
 /// An id that has ended leaves no rows: its next owner would find them, and no erasure would.
 async fn hand_over(core: &Core, ids: [CustomerId; 2]) -> Result<(), Problem> {
-    for hand_over in core.routes.features().iter().filter_map(|feature| feature.hand_over) {
+    for hand_over in core.routes.features().iter().filter_map(|feature| feature.transfer_rows) {
         hand_over(core, &ids).await?;
     }
     Ok(personal_rows::erase(core, &ids[..1]).await?)

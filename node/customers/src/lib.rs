@@ -39,6 +39,6 @@ pub const FEATURE: Feature = Feature {
     describe_metrics: metrics::describe,
     erase: Some(|core, ids| Box::pin(message_index::erase(core, ids))),
     export: Some(("erasure_requests", |core, ids| Box::pin(erasure_requests::export(core, ids)))),
-    hand_over: Some(|core, ids| Box::pin(message_index::erase(core, &ids[..1]))),
+    transfer_rows: Some(|core, ids| Box::pin(message_index::erase(core, &ids[..1]))),
     ..Feature::NONE
 };

@@ -56,7 +56,7 @@ pub async fn look(
     let understood = understood_words(core, &question);
     let (origin, customer, looked) = look_in_turn(core, customer, question).await?;
     let answer =
-        with_titles(core, mask.decision(DecisionAnswer::of(&customer, &looked.decision)).into_look());
+        with_titles(core, mask.mask_decision(DecisionAnswer::of(&customer, &looked.decision)).into_look());
     let answer = DecisionAnswer { understood, ..answer };
     Ok(reply::customer_json(origin, &answer))
 }
@@ -81,7 +81,7 @@ pub async fn look_and_explain(
     let asked = body.read_playbook(&core, read).await?;
     let question = asked.to_request()?;
     let offer = asked.offer.map(|offer| offer.to_string());
-    let mask = TagMask::of_request(&request, &core);
+    let mask = TagMask::from_request(&request, &core);
     let (origin, explained) = match asked.files {
         None => {
             let (origin, customer, looked) = look_in_turn(&core, &customer, question).await?;
@@ -156,10 +156,10 @@ async fn look_by_draft(
         let looked = looked(outcome.reply)?;
         let explanation = looked.explain(&customer, &active.playbook, &active.priors)?;
         ExplanationAnswer::of(&customer, &looked.request, &explanation, offer.as_deref())
-            .map(|answer| mask.explanation(answer, &active.playbook))
+            .map(|answer| mask.mask_explanation(answer, &active.playbook))
             .ok_or_else(|| Problem::not_found("unknown_offer", "the draft has no such offer"))
     };
-    Ok((origin, core.long_work.run(look).await??))
+    Ok((origin, core.blocking_pool.run(look).await??))
 }
 
 /// Combines a draft with the current models, holds and running journeys, as activation would.

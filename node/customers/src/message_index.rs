@@ -88,7 +88,7 @@ impl IndexPage {
             stored.extend(try_join_all(keys.iter().map(|key| core.store.load_to_show(key))).await?);
         }
         let walked = ids.len();
-        let found = core.long_work.run(move || {
+        let found = core.blocking_pool.run(move || {
             let open = |(id, stored): (&CustomerId, Option<_>)| open_customer(id.as_str(), &stored?);
             ids.iter().zip(stored).filter_map(open).filter_map(describe).collect()
         });

@@ -50,8 +50,8 @@ pub async fn segment(
         None => None,
     };
     let may_list = caller.has_right(Right::List);
-    let mask = TagMask::of(caller, Some(Arc::clone(&active.playbook)));
-    let rounding = mask.count(&request, rule.as_ref(), query.cursor.as_deref())?;
+    let mask = TagMask::new(caller, Some(Arc::clone(&active.playbook)));
+    let rounding = mask.rounding_for_rule(&request, rule.as_ref(), query.cursor.as_deref())?;
     if let Some(rule) = rule.as_ref().filter(|_| may_list) {
         mask.check_rule(rule)?;
     }

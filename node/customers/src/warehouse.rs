@@ -24,11 +24,11 @@ pub async fn export_customers(
 ) -> ApiResult<CustomerExportPage> {
     let page = read_part_page(query.limit, query.cursor.as_ref(), query.part, query.parts)?;
     let playbook = Arc::clone(&core.node.require_playbook()?.playbook);
-    let mask = TagMask::of_request(&request, &core);
+    let mask = TagMask::from_request(&request, &core);
     let (hidden, shown): (Vec<&Tag>, _) = playbook.tags.values().partition(|tag| mask.hides(tag));
     let hidden_tags = hidden.iter().map(|tag| tag.id.clone()).collect();
     let tags: BTreeMap<_, _> = shown.iter().map(|tag| (tag.id.clone(), tag.kind.as_str().into())).collect();
-    let (key, now, shown) = (SubjectKey::read(&*core.store).await?, (core.clock)(), tags.clone());
+    let (key, now, shown) = (SubjectKey::load_or_create(&*core.store).await?, (core.clock)(), tags.clone());
     let found = scan_page(&core, page, move |mut customer: Customer| {
         customer.refresh(&playbook, now);
         let view = customer.view(&playbook, now);

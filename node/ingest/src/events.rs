@@ -62,7 +62,7 @@ pub async fn post(
     let mut tally = EventTally::of(caller);
     let mode = ContentMode::of(request.headers())?;
     if mode == ContentMode::Stream {
-        let mut lines = LineReader::new(payload, &core.options, &core.waiting_bytes);
+        let mut lines = LineReader::new(payload, &core.options, &core.buffer_budget);
         while let Some(batch) = lines.next_batch().await? {
             // Boxed, as all that a single event does without: it would carry room for them, and be moved with it.
             Box::pin(apply_events(&core, batch, &mut tally, None)).await?;

@@ -63,13 +63,13 @@ impl BegunBody {
         let begins = begun.trim_ascii_start().first();
         let has_lines = is_text && (is_named_lines || matches!(begins, None | Some(b'{')));
         let is_packed = begun.starts_with(&[0x1f, 0x8b]);
-        let held = HeldBytes::none(&core.waiting_bytes);
+        let held = HeldBytes::none(&core.buffer_budget);
         Ok(BegunBody { body, begun: begun.freeze(), ended, held, has_lines, is_packed })
     }
 
     /// Its lines, as they come.
     pub fn lines(self, core: &Core) -> LineReader {
-        LineReader::continuing(self.body, Some(self.begun), &core.options, &core.waiting_bytes)
+        LineReader::continuing(self.body, Some(self.begun), &core.options, &core.buffer_budget)
     }
 
     /// All of it.
@@ -88,7 +88,7 @@ impl BegunBody {
             let detail = format!("the body can't be buffered on disk: {error}");
             Problem::new(StatusCode::INSUFFICIENT_STORAGE, "no_room_on_disk", detail)
         };
-        let file = core.long_work.run(move || tempfile::tempfile_in(folder)).await?;
+        let file = core.blocking_pool.run(move || tempfile::tempfile_in(folder)).await?;
         let (mut file, mut hash, mut length) = (file.map_err(disk_problem)?, Context::new(&SHA256), 0);
         while !part.is_empty() {
             hash.update(&part);
@@ -97,7 +97,7 @@ impl BegunBody {
                 return Err(too_large());
             }
             let write = move || file.write_all(&part).map(|()| file);
-            file = core.long_work.run(write).await?.map_err(disk_problem)?;
+            file = core.blocking_pool.run(write).await?.map_err(disk_problem)?;
             part = self.next_part().await?;
         }
         Ok(KeptBody { place: BodyPlace::Disk(file, place), name: name_of(&hash.finish()) })
@@ -153,7 +153,7 @@ fn reveals_format(begun: &[u8]) -> bool {
 }
 
 fn take_place(core: &Core) -> Result<SemaphorePermit<'static>, Problem> {
-    PLACES.try_acquire().map_err(|_| CallError::from(core.waiting_bytes.overloaded()).into())
+    PLACES.try_acquire().map_err(|_| CallError::from(core.buffer_budget.overloaded()).into())
 }
 
 fn too_large() -> Problem {

@@ -59,7 +59,7 @@ pub async fn release_others(core: &Core, hold: &str, mut rows: ImportRows) -> Re
         let part;
         (part, rows) = rows.next_part().await?;
         let playbook = Arc::clone(&playbook);
-        let named = core.long_work.run(move || {
+        let named = core.blocking_pool.run(move || {
             let lines = part.lines.iter().filter_map(|line| line.text.as_ref().ok());
             let ids = lines.filter_map(|text| serde_json::from_slice::<Named>(text).ok());
             let ids: Vec<Name> = ids.map(|named| named.customer).collect();

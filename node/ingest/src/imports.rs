@@ -191,12 +191,12 @@ async fn import_rows(
         let body = Arc::clone(&body);
         move || ImportRows::of_kept(body, has_lines, &mapping, &subject).map_err(unclear_table)
     };
-    let mut rows = core.long_work.run(read.clone()).await??;
+    let mut rows = core.blocking_pool.run(read.clone()).await??;
     let mut hold = None;
     if is_long {
         let marketing = hold_marketing(core, &body.name).await?;
         release_others(core, &marketing, rows).await?;
-        rows = core.long_work.run(read).await??;
+        rows = core.blocking_pool.run(read).await??;
         hold = Some(marketing);
     }
     apply_all(core, rows, tally).await?;

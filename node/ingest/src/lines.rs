@@ -166,7 +166,7 @@ pub async fn read_lines<F: LineFormat>(
     let length: usize = lines.iter().map(Line::length).sum();
     match lines.len() <= BATCH_LINES && length <= SMALL_BYTES {
         true => Ok(sort_lines(&format, lines, listed_max)),
-        false => core.body_work.run(move || sort_lines(&format, lines, listed_max)).await,
+        false => core.body_pool.run(move || sort_lines(&format, lines, listed_max)).await,
     }
 }
 

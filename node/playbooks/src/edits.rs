@@ -78,7 +78,7 @@ pub(crate) async fn edit_files(
         None => edits.to_vec(),
     };
     let edit = move || Ok(EditedFiles { active, after: apply_all(before.clone(), &edits)?, before });
-    core.long_work.run(edit).await?
+    core.blocking_pool.run(edit).await?
 }
 
 /// Checks the form of edits.
@@ -108,7 +108,7 @@ pub(crate) async fn rebase(
 ) -> Result<Result<Vec<ItemEdit>, String>, Problem> {
     check_base(core, known).await?;
     let (known, edits) = (files_of(core, known).await?, edits.to_vec());
-    core.long_work
+    core.blocking_pool
         .run(move || edits.into_iter().map(|edit| rebase_edit(edit, &known, &current)).collect())
         .await
 }
@@ -387,7 +387,7 @@ pub(crate) async fn locate_problem(
     if mistakes.is_empty() {
         return problem;
     }
-    let located = core.long_work.run(move || {
+    let located = core.blocking_pool.run(move || {
         locate(&mut mistakes, &files, &edits);
         mistakes
     });

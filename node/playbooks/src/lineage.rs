@@ -10,7 +10,7 @@ use compiler::source::Source;
 use node_api::playbook_edit::ItemChange;
 use node_web::Core;
 use node_web::masks::TagMask;
-use node_web::masks::drafts::DraftUse;
+use node_web::masks::drafts::HiddenTagUsage;
 use serde_json::Value as Json;
 use std::sync::Arc;
 
@@ -107,11 +107,11 @@ pub async fn draft_use(
     core: &Core,
     mask: &TagMask,
     draft: &AcceptedPlaybook,
-) -> Result<DraftUse, PlaybookError> {
-    let Some(active) = core.node.playbook().filter(|_| mask.hides_something()) else {
-        return Ok(DraftUse::default());
+) -> Result<HiddenTagUsage, PlaybookError> {
+    let Some(active) = core.node.playbook().filter(|_| mask.hides_any()) else {
+        return Ok(HiddenTagUsage::default());
     };
     let before = core.state::<Playbooks>().document(&active.playbook.id).await?;
     let (after, mask) = (document_of(Arc::clone(&draft.canonical)).await?, mask.clone());
-    run_blocking(move || mask.draft_use(&before, &after)).await
+    run_blocking(move || mask.hidden_tag_usage(&before, &after)).await
 }

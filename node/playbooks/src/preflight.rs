@@ -96,12 +96,16 @@ impl ReportTags {
                 .iter()
                 .map(|offer| (Name::clone(&offer.id), reads_tags(offer).collect()))
                 .collect(),
-            access: playbook.tags.values().map(|tag| (Name::clone(&tag.id), TagAccess::of(tag))).collect(),
+            access: playbook
+                .tags
+                .values()
+                .map(|tag| (Name::clone(&tag.id), TagAccess::from_tag(tag)))
+                .collect(),
         }
     }
 
     pub fn rounding(&self, offer: &Name, mask: &TagMask) -> Rounding {
-        mask.count_offer_reading(
+        mask.rounding_for_offer_tags(
             offer,
             self.by_offer.get(offer).into_iter().flatten().copied(),
             &self.playbook,

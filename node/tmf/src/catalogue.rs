@@ -34,7 +34,7 @@ pub async fn list(
     KindPath(kind): KindPath,
 ) -> ApiResult<[Json]> {
     let view = CatalogueView::load(&request, &core, kind_of(&kind)?).await?;
-    let ((page, total), query) = core.long_work.run(move || (view.page(&query), query)).await?;
+    let ((page, total), query) = core.blocking_pool.run(move || (view.page(&query), query)).await?;
     Ok(answers::page(&request, &query, &page, total))
 }
 

@@ -36,7 +36,7 @@ use node_web::personal_rows::Upgrade;
 pub const FEATURE: Feature = Feature {
     routes: routes::TMF_ROUTES,
     is_described: false,
-    customer_in: ids::customer_in,
+    customer_from_path: ids::customer_in,
     map_response: Some(answers::with_reason),
     init: |setup| {
         setup.states.insert(resource_store::Listings::default());
@@ -50,6 +50,6 @@ pub const FEATURE: Feature = Feature {
     },
     erase: Some(|core, ids| Box::pin(party::erase(core, ids))),
     export: Some(("tmf", |core, ids| Box::pin(party::export(core, ids)))),
-    hand_over: Some(|core, ids| Box::pin(ownership::hand_over(core, ids))),
+    transfer_rows: Some(|core, ids| Box::pin(ownership::hand_over(core, ids))),
     ..Feature::NONE
 };

@@ -415,7 +415,9 @@ fn begin_entry(core: &Core, caller: &Caller, route: &Route, request: &HttpReques
     // A customer id may be anywhere in the path, so for such paths only the pseudonym is recorded.
     let customer = match is_customer_route {
         true => customer_id(request, route.path).ok(),
-        false => core.routes.features().iter().find_map(|feature| (feature.customer_in)(request.path())),
+        false => {
+            core.routes.features().iter().find_map(|feature| (feature.customer_from_path)(request.path()))
+        }
     };
     let names_customer = is_customer_route || customer.is_some();
     let parameters = segments.filter(|(pattern, _)| pattern.starts_with('{') && !names_customer);

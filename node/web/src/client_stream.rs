@@ -3,7 +3,7 @@
 //! The HTTP library rejects a malformed request head with a bare status, before any handler runs. This module gives that response
 //! the usual error format.
 
-use crate::NODE;
+use crate::NODE_HEADER;
 use crate::api_tls::ApiTls;
 use crate::error::Problem;
 use actix_web::http::StatusCode;
@@ -99,7 +99,8 @@ fn replacement_for(bytes: &[u8], node: &HeaderValue) -> Option<ReplacementRespon
     let problem = head.contains("\r\ncontent-length: 0\r\n").then(|| problem_for_status(status))??;
     let body = problem.body();
     let status = problem.status();
-    let mut rest = format!("HTTP/1.1 {status}\r\ncontent-length: {}\r\n{NODE}: ", body.len()).into_bytes();
+    let mut rest =
+        format!("HTTP/1.1 {status}\r\ncontent-length: {}\r\n{NODE_HEADER}: ", body.len()).into_bytes();
     rest.extend_from_slice(node.as_bytes());
     rest.extend_from_slice(b"\r\ncontent-type: application/problem+json\r\nconnection: close\r\n\r\n");
     rest.extend_from_slice(&body);

@@ -1,4 +1,4 @@
-//! What a feature crate contributes to a node. The process lists the features, and joins them.
+//! The interface through which a feature crate extends a node. The binary lists and combines the features.
 
 use crate::Core;
 use crate::dependents::DependentsHook;
@@ -18,32 +18,32 @@ use std::any::{Any, type_name};
 use std::sync::Arc;
 use storage::{Store, StoreError};
 
-/// Erases or exports what a feature stores about a customer, who is given by all of its ids, each once, its own last.
+/// Erases or exports a feature's data about a customer. It receives all of the customer's ids without duplicates, the primary id last.
 pub type CustomerHook<T> = for<'a> fn(&'a Core, &'a [CustomerId]) -> LocalBoxFuture<'a, Result<T, Problem>>;
 
-/// Works on a store that no node serves.
+/// Operates on an offline store.
 pub type StoreHook = for<'a> fn(&'a Arc<dyn Store>, &'a Clock) -> LocalBoxFuture<'a, Result<(), StoreError>>;
 
 /// A feature's routes, state, jobs, metrics and hooks. Start from [`Feature::NONE`].
 pub struct Feature {
-    /// Its API routes. Of two that match a path, the first is taken.
+    /// The API routes. If two match a path, the first wins.
     pub routes: &'static [Route],
-    /// Whether `/openapi.json` describes them. The routes of a standard have a description of their own.
+    /// Whether `/openapi.json` describes the routes. Standard APIs have their own specifications.
     pub is_described: bool,
-    /// Finds the customer whom one of its paths names, for the audit. Not needed below `/v1/customers/{id}`.
-    pub customer_in: fn(&str) -> Option<CustomerId>,
+    /// Extracts the customer from one of the feature's paths, for the audit log. Not needed below `/v1/customers/{id}`.
+    pub customer_from_path: fn(&str) -> Option<CustomerId>,
     /// Registers its web pages, which are not part of the API.
     pub pages: fn(&mut ServiceConfig),
     /// The prefix of paths that need no token, because the feature authenticates them itself.
     pub public_prefix: Option<&'static str>,
-    /// Rewrites responses before they leave. It sees those of all features.
+    /// Rewrites outgoing responses, including those of other features.
     pub map_response: Option<fn(ServiceResponse<BoxBody>) -> ServiceResponse<BoxBody>>,
     /// Creates its state, which handlers and jobs get from [`Core::state`].
     pub init: fn(&mut Setup<'_>) -> Result<(), NodeError>,
     pub start_jobs: fn(&Arc<Core>),
     /// The kinds of partitioned scan that it starts.
     pub scans: &'static [ScanKind],
-    /// Lists what it stores that a change of the playbook can break.
+    /// Lists the stored objects that a playbook change can break.
     pub dependents: Option<DependentsHook>,
     /// Describes its metrics to the recorder.
     pub describe_metrics: fn(),
@@ -51,8 +51,8 @@ pub struct Feature {
     pub erase: Option<CustomerHook<()>>,
     /// Adds such data to a customer's export, under this name.
     pub export: Option<(&'static str, CustomerHook<Json>)>,
-    /// Is given an id that has ended and its former customer, and moves the rows that stay the customer's. The id's other rows are erased.
-    pub hand_over: Option<CustomerHook<()>>,
+    /// Called with a released id and its former customer, to move the rows that remain the customer's. The id's other rows are erased.
+    pub transfer_rows: Option<CustomerHook<()>>,
     /// Makes its records and rows agree after they were restored from different times. Must be safe to repeat.
     pub reconcile: Option<StoreHook>,
 }
@@ -62,7 +62,7 @@ impl Feature {
     pub const NONE: Feature = Feature {
         routes: &[],
         is_described: true,
-        customer_in: |_| None,
+        customer_from_path: |_| None,
         pages: |_| {},
         public_prefix: None,
         map_response: None,
@@ -73,12 +73,12 @@ impl Feature {
         describe_metrics: || {},
         erase: None,
         export: None,
-        hand_over: None,
+        transfer_rows: None,
         reconcile: None,
     };
 }
 
-/// What [`Feature::init`] works with.
+/// The context of [`Feature::init`].
 pub struct Setup<'a> {
     pub options: &'a NodeOptions,
     pub store: &'a Arc<dyn Store>,
@@ -93,7 +93,6 @@ pub struct Setup<'a> {
 pub struct States(Vec<Box<dyn Any + Send + Sync>>);
 
 impl States {
-    /// Adds a value.
     pub fn insert(&mut self, state: impl Any + Send + Sync) {
         self.0.push(Box::new(state));
     }

@@ -1,4 +1,4 @@
-//! The background jobs of authentication, the audit and scans.
+//! The background jobs for authentication, the audit log and scans.
 
 use crate::Core;
 use crate::access::audit::AuditWriter;
@@ -12,10 +12,11 @@ use std::time::Duration;
 use tokio::sync::Mutex;
 
 /// The longest time for which a node that is cut off from its peers accepts a revoked token.
-const TOKENS_EVERY: Duration = Duration::from_secs(3);
+const TOKEN_REFRESH_INTERVAL: Duration = Duration::from_secs(3);
 
 pub fn start(core: &Arc<Core>, audit_writer: AuditWriter) {
-    let tokens = Job::periodic("tokens", TOKENS_EVERY).watching(ACCESS_KEY).stops(StopPhase::AfterRequests);
+    let tokens =
+        Job::periodic("tokens", TOKEN_REFRESH_INTERVAL).watching(ACCESS_KEY).stops(StopPhase::AfterRequests);
     core.on_every_node(tokens, async |core, _| Ok(core.access.refresh().await?));
     if core.sign_on.is_some() {
         SignOn::start_jobs(core);

@@ -1,6 +1,6 @@
 //! Writes the journal: the facts that a restored store must not lose, and that no customer's turn writes.
 //!
-//! Leaves out sending them (a feed does) and applying them again (`node_recovery`).
+//! A feed delivers them, and `node_recovery` replays them.
 
 use crate::Core;
 use crate::error::Problem;
@@ -19,9 +19,9 @@ use std::collections::BTreeSet;
 use storage::{Row, RowRange, Store, StoreError};
 
 /// The key of the row that says when an id was last erased.
-const ERASED: &str = "erased";
+const ERASED_KEY: &str = "erased";
 /// The fact and the row get their times from different nodes, whose clocks differ by less than this.
-const CLOCKS_DIFFER_MS: i64 = 1_000;
+const CLOCK_SKEW_MS: i64 = 1_000;
 
 /// The secret under which the ids of erased customers are hashed.
 #[derive(Clone, Copy)]
@@ -45,12 +45,12 @@ impl<'a> JournalKey<'a> {
     }
 }
 
-/// The key by which an erasure names a customer to a warehouse. It stays in the store, so it needs no setup and never changes.
+/// The key for the hashes that identify erased customers to a warehouse. It is kept in the store, so it needs no setup and never changes.
 pub struct SubjectKey(Vec<u8>);
 
 impl SubjectKey {
-    /// Reads it, or makes it.
-    pub async fn read(store: &dyn Store) -> Result<SubjectKey, StoreError> {
+    /// Loads the key, creating it on first use.
+    pub async fn load_or_create(store: &dyn Store) -> Result<SubjectKey, StoreError> {
         Ok(SubjectKey(SecretKey::new(secret_key::SUBJECTS).get(store).await?.to_vec()))
     }
 
@@ -65,20 +65,20 @@ fn keyed_hash(key: &[u8], id: &str) -> Name {
 }
 
 /// Whether facts of this kind are recorded.
-pub fn is_kept(router: &Router, kind: FactKind) -> bool {
+pub fn is_recorded(router: &Router, kind: FactKind) -> bool {
     router.node().playbook().is_some_and(|active| has_subscriber(&active.playbook.feeds, kind.as_str()))
 }
 
 /// Writes a record's fact, if a feed lists its kind.
 pub async fn record(router: &Router, record: JournalRecord) -> Result<(), CallError> {
-    if is_kept(router, record.kind()) { write(router, record).await } else { Ok(()) }
+    if is_recorded(router, record.kind()) { write(router, record).await } else { Ok(()) }
 }
 
 async fn write(router: &Router, record: JournalRecord) -> Result<(), CallError> {
     router.call(&record.entry(), Command::Journal(Box::new(record)), Priority::Event).await.map(drop)
 }
 
-/// Records when a token ends.
+/// Records the time at which a token stops being valid.
 pub(crate) async fn record_revocation(core: &Core, token: &str, ends_at: Timestamp) -> Result<(), CallError> {
     let revocation = Revocation { token: token.into(), ends_at: ends_at.to_string().as_str().into() };
     record(&core.router, JournalRecord::Revocation(revocation)).await
@@ -90,8 +90,8 @@ pub async fn begin_erasure(core: &Core, ids: &[CustomerId]) -> Result<Vec<Name>,
         Vec::from_iter(BTreeSet::from_iter(ids.iter().map(|id| hash(id.as_str()))))
     };
     let mut erasure = Erasure { key_id: "".into(), hashes: Vec::new(), subject_hashes: Vec::new() };
-    if is_kept(&core.router, FactKind::Erasure) {
-        let key = key_of(core)?;
+    if is_recorded(&core.router, FactKind::Erasure) {
+        let key = current_key(core)?;
         (erasure.key_id, erasure.hashes) = (key.id(), hashed(&|id| key.hash(id)));
     }
     if core
@@ -99,7 +99,7 @@ pub async fn begin_erasure(core: &Core, ids: &[CustomerId]) -> Result<Vec<Name>,
         .playbook()
         .is_some_and(|active| active.playbook.feeds.iter().any(|feed| feed.parquet_every_ms.is_some()))
     {
-        let key = SubjectKey::read(&*core.store).await?;
+        let key = SubjectKey::load_or_create(&*core.store).await?;
         erasure.subject_hashes = hashed(&|id| key.hash(id));
     }
     let hashes = erasure.hashes.clone();
@@ -114,7 +114,7 @@ pub async fn complete_erasure(core: &Core, hashes: &[Name]) -> Result<(), StoreE
     let now_ms = (core.clock)().ms();
     let row = |hash: &Name| {
         let (partition, version) = (partition(hash), now_ms * 1_000);
-        Row { partition, key: ERASED.into(), version, value: vec![1], expires_at_ms: None }
+        Row { partition, key: ERASED_KEY.into(), version, value: vec![1], expires_at_ms: None }
     };
     if hashes.is_empty() {
         Ok(())
@@ -126,9 +126,11 @@ pub async fn complete_erasure(core: &Core, hashes: &[Name]) -> Result<(), StoreE
 /// Whether this store has erased an id since a time, under any key: a replay marks it under the current one.
 pub async fn is_erased_since(core: &Core, id: &str, since: Timestamp) -> Result<bool, StoreError> {
     for key in JournalKey::all(&core.options) {
-        let rows =
-            core.store.rows(RowRange::one(&partition(&key.hash(id)), ERASED), (core.clock)().ms()).await?;
-        if rows.first().is_some_and(|row| row.version / 1_000 + CLOCKS_DIFFER_MS >= since.ms()) {
+        let rows = core
+            .store
+            .rows(RowRange::one(&partition(&key.hash(id)), ERASED_KEY), (core.clock)().ms())
+            .await?;
+        if rows.first().is_some_and(|row| row.version / 1_000 + CLOCK_SKEW_MS >= since.ms()) {
             return Ok(true);
         }
     }
@@ -136,7 +138,7 @@ pub async fn is_erased_since(core: &Core, id: &str, since: Timestamp) -> Result<
 }
 
 /// This node's key.
-fn key_of(core: &Core) -> Result<JournalKey<'_>, Problem> {
+fn current_key(core: &Core) -> Result<JournalKey<'_>, Problem> {
     core.options.journal_key.as_deref().map(JournalKey).ok_or_else(|| {
         let detail = "the journal records erasures, and this node has no journal_key to hash ids with; nothing was erased";
         Problem::conflict("no_journal_key", detail)

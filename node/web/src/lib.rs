@@ -1,4 +1,4 @@
-//! What the HTTP entry points of all features share: authentication and the audit, routes, reading requests, errors and limits.
+//! The HTTP infrastructure shared by all features: authentication, the audit log, routes, request parsing, errors and limits.
 //!
 //! A feature crate declares a [`Feature`], and its handlers and jobs work with the [`Core`]. Handlers are thin: a
 //! request becomes a command, the router takes it to its customer, and the reply becomes JSON.
@@ -13,7 +13,7 @@ pub mod page_session;
 pub mod admission;
 mod origins;
 mod revocation;
-pub mod own_channels;
+pub mod channel_access;
 pub mod masks;
 mod encodings;
 pub mod limits;
@@ -22,9 +22,9 @@ pub mod extract;
 pub mod request;
 pub mod reply;
 pub mod error;
-mod long_work;
+mod blocking_pool;
 pub mod slow_clients;
-mod taken_answer;
+mod buffered_response;
 mod trace_context;
 pub mod customer_rows;
 pub mod personal_rows;
@@ -47,10 +47,10 @@ use crate::access::audit::{AuditLog, AuditWriter};
 use crate::access::caller::Caller;
 use crate::access::sign_on::SignOn;
 use crate::access::token_registry::TokenRegistry;
+use crate::blocking_pool::BlockingPool;
 use crate::error::Problem;
 use crate::feature::{Feature, States};
 use crate::limits::Limits;
-use crate::long_work::LongWork;
 use crate::metrics::RouteMetrics;
 use crate::page_session::PAGES;
 use crate::routes::RouteTable;
@@ -81,11 +81,11 @@ use storage::Store;
 use storage::metrics::Stopwatch;
 
 /// The console's pages, counted together.
-static PAGE_METRICS: RouteMetrics = RouteMetrics::of(PAGES);
-/// The node that answered.
-pub const NODE: HeaderName = HeaderName::from_static("x-rapport-node");
+static PAGE_METRICS: RouteMetrics = RouteMetrics::new(PAGES);
+/// The response header that names the serving node.
+pub const NODE_HEADER: HeaderName = HeaderName::from_static("x-rapport-node");
 
-/// Authentication, the audit, and the operator's view of the cluster and of jobs.
+/// Authentication, the audit log, and cluster and job administration.
 pub const FEATURE: Feature = Feature {
     routes: http::ROUTES,
     describe_metrics: metrics::describe,
@@ -93,15 +93,15 @@ pub const FEATURE: Feature = Feature {
     ..Feature::NONE
 };
 
-/// In the extensions of a HEAD request, which handlers see as a GET.
+/// Marks a HEAD request in its extensions, since handlers see it as a GET.
 pub struct HeadRequest;
 
-/// What the handlers and jobs of every feature work with.
+/// The services shared by the handlers and jobs of all features.
 pub struct Core {
     pub options: NodeOptions,
-    /// Takes calls to their customers.
+    /// Routes calls to customers.
     pub router: Arc<Router>,
-    /// The active playbook, readiness and the stop.
+    /// The active playbook, readiness and shutdown state.
     pub node: Arc<NodeState>,
     pub store: Arc<dyn Store>,
     /// The wall clock.
@@ -116,12 +116,12 @@ pub struct Core {
     pub sign_on: Option<SignOn>,
     pub audit: AuditLog,
     /// Counts the bodies and responses in memory.
-    pub waiting_bytes: Arc<WaitingBytes>,
-    /// Runs what takes too long for the threads that serve requests.
-    pub long_work: LongWork,
-    /// The same for reading large bodies, so that events never queue behind a preview or an edit of the playbook.
-    pub body_work: LongWork,
-    scan_pace: scan::Pace,
+    pub buffer_budget: Arc<WaitingBytes>,
+    /// Runs work that is too slow for the HTTP worker threads.
+    pub blocking_pool: BlockingPool,
+    /// A separate pool for parsing large bodies, so that events never queue behind a preview or a playbook edit.
+    pub body_pool: BlockingPool,
+    scan_throttle: scan::Pace,
     states: States,
     requests_in_flight: AtomicUsize,
     /// For [`personal_rows`].
@@ -129,8 +129,8 @@ pub struct Core {
     node_header: HeaderValue,
 }
 
-/// What [`Core`] are made of.
-pub struct Parts {
+/// The arguments of [`Core::new`].
+pub struct CoreDependencies {
     pub options: NodeOptions,
     pub node: Arc<NodeState>,
     pub store: Arc<dyn Store>,
@@ -144,9 +144,10 @@ pub struct Parts {
 
 impl Core {
     /// The core, and the writer of its audit log for [`jobs::start`].
-    pub fn new(parts: Parts) -> Result<(Core, AuditWriter), NodeError> {
-        let Parts { options, node, store, clock, jobs, routes, states, is_loopback } = parts;
-        let bounds = CallBounds {
+    pub fn new(dependencies: CoreDependencies) -> Result<(Core, AuditWriter), NodeError> {
+        let CoreDependencies { options, node, store, clock, jobs, routes, states, is_loopback } =
+            dependencies;
+        let call_limits = CallBounds {
             in_flight_max: options.in_flight_max,
             deadline: Duration::from_millis(options.deadline_ms),
             retry_after_ms: options.retry_after_s.saturating_mul(1000),
@@ -159,14 +160,14 @@ impl Core {
         };
         let (audit, audit_writer) = AuditLog::new(&store, &options.node_id, options.audit_days);
         let core = Core {
-            router: Arc::new(Router::new(Arc::clone(&node), bounds)),
+            router: Arc::new(Router::new(Arc::clone(&node), call_limits)),
             outbound: Arc::new(TransportSettings::new(outbound)),
             access: TokenRegistry::new(Arc::clone(&store), Arc::clone(&clock), options.access, is_loopback),
             sign_on: SignOn::from_options(&options, &clock)?,
-            waiting_bytes: WaitingBytes::new(&options).into(),
-            long_work: LongWork::new(&options),
-            body_work: LongWork::new(&options),
-            scan_pace: scan::Pace::new(options.thread_count),
+            buffer_budget: WaitingBytes::new(&options).into(),
+            blocking_pool: BlockingPool::new(&options),
+            body_pool: BlockingPool::new(&options),
+            scan_throttle: scan::Pace::new(options.thread_count),
             requests_in_flight: AtomicUsize::new(0),
             row_versions: storage::Versions::default(),
             node_header: node_header(&options)?,
@@ -189,12 +190,12 @@ impl Core {
 
     /// Refuses a URL whose host is not in `allowed_hosts`.
     pub fn require_allowed_host(&self, url: &str) -> Result<(), Problem> {
-        let place = Place::of_url(url);
+        let target = Place::of_url(url);
         self.outbound
             .options()
             .allowlist
-            .check(&place)
-            .map_err(|refusal| Problem::forbidden("host_not_allowed", format!("{place} {refusal}")))
+            .check(&target)
+            .map_err(|refusal| Problem::forbidden("host_not_allowed", format!("{target} {refusal}")))
     }
 
     /// Requests whose response has not begun yet.
@@ -247,14 +248,14 @@ impl Core {
         list: impl AsyncFn(&Core) -> JobResult<BTreeMap<String, T>> + 'static,
         run: impl AsyncFn(&Core, &JobContext, &T) -> JobResult + 'static,
     ) {
-        let (listing, running) = (Arc::clone(self), Arc::clone(self));
-        let list = async move || list(&listing).await;
+        let (list_core, run_core) = (Arc::clone(self), Arc::clone(self));
+        let list = async move || list(&list_core).await;
         self.jobs
-            .per_key(job, &self.node, list, async move |job, settings| run(&running, job, settings).await);
+            .per_key(job, &self.node, list, async move |job, settings| run(&run_core, job, settings).await);
     }
 }
 
-/// Where a node with these options may write and call.
+/// The paths and hosts that a node with these options may access.
 pub fn allowlist(options: &NodeOptions) -> Allowlist {
     Allowlist::new(&options.data_dir, &options.allowed_paths, &options.allowed_hosts)
         .protecting(options.own_files())
@@ -266,7 +267,7 @@ pub fn authorities(options: &NodeOptions) -> Result<Authorities, String> {
     Ok(if options.channel_system_authorities { authorities.with_system() } else { authorities })
 }
 
-/// The same with the client certificate, which downloads and single sign-on do not present.
+/// Like [`authorities`], plus the client certificate, which downloads and single sign-on do not present.
 fn gateway_tls(options: &NodeOptions) -> Result<Authorities, String> {
     match (&options.channel_tls_certificate, &options.channel_tls_key) {
         (Some(chain), Some(key)) => authorities(options)?.with_client_certificate(chain, key),
@@ -275,32 +276,29 @@ fn gateway_tls(options: &NodeOptions) -> Result<Authorities, String> {
     }
 }
 
-/// The node's name as the value of the header [`NODE`].
+/// The node's name as the value of the header [`NODE_HEADER`].
 pub fn node_header(options: &NodeOptions) -> Result<HeaderValue, NodeError> {
     HeaderValue::from_str(&options.node_id).map_err(|error| NodeError::Options(format!("node_id: {error}")))
 }
 
-/// Wraps every request: counts it, measures it, and names this node in the answer. Bodies are compressed and inflated here,
-/// and HEAD is GET without its body.
-///
-/// # Errors
-/// None of its own: errors of handlers are answers by now.
+/// The outermost middleware. It records metrics, names this node in the response, handles compression, and serves HEAD as GET without a
+/// body. Handler errors have already become responses at this point.
 pub async fn observe_request(
     core: web::Data<Core>,
     mut request: ServiceRequest,
     next: Next<impl MessageBody + 'static>,
 ) -> Result<ServiceResponse<BoxBody>, actix_web::Error> {
-    let watch = Stopwatch::start();
+    let stopwatch = Stopwatch::start();
     let in_flight = RequestInFlight::new(Arc::clone(&core));
     let wants_head_only = request.method() == Method::HEAD;
     if wants_head_only {
         request.head_mut().method = Method::GET;
         request.extensions_mut().insert(HeadRequest);
     }
-    let accepted = request.get_header::<AcceptEncoding>();
+    let accept_encoding = request.get_header::<AcceptEncoding>();
     let response = match admission::admit(&core, &mut request).await {
         Ok(()) => match encodings::inflate_body(&mut request) {
-            Ok(()) => match limit_page(&core, &mut request).await {
+            Ok(()) => match enforce_page_limits(&core, &mut request).await {
                 Ok(()) => admission::finish_response(match trace_context::RequestTrace::of(&request) {
                     None => next.call(request).await?.map_into_boxed_body(),
                     Some(trace) => {
@@ -308,36 +306,36 @@ pub async fn observe_request(
                         Box::pin(trace.serve(Box::pin(served))).await?
                     }
                 }),
-                Err(refused) => request.into_response(refused.response()),
+                Err(problem) => request.into_response(problem.response()),
             },
-            Err(refused) => request.into_response(*refused),
+            Err(rejection) => request.into_response(*rejection),
         },
-        Err(refused) => request.into_response(*refused),
+        Err(rejection) => request.into_response(*rejection),
     };
     let maps = core.routes.features().iter().filter_map(|feature| feature.map_response);
     let response = maps.fold(response, |response, map| map(response));
-    let response = encodings::compress_response(accepted, hold_answer(&core, response));
+    let response = encodings::compress_response(accept_encoding, buffer_response(&core, response));
     let mut response = if wants_head_only { reply::without_body(response) } else { response };
     drop(in_flight);
     let route = match page_session::is_page(response.request().path()) {
         true => &PAGE_METRICS,
         false => core.routes.metrics_of(response.request().match_name()),
     };
-    route.count(response.status().as_u16(), watch.elapsed());
+    route.record(response.status().as_u16(), stopwatch.elapsed());
     page_session::set_cookies(&mut response, core.options.http_tls_certificate.is_some());
     let origin = response.request().headers().get(ORIGIN).cloned();
     let headers = response.headers_mut();
     origins::add_cors_headers(origin.as_ref(), &core.options.web_origins, headers);
-    headers.insert(NODE, core.node_header.clone());
+    headers.insert(NODE_HEADER, core.node_header.clone());
     if core.node.refuses_calls() {
         headers.insert(CONNECTION, HeaderValue::from_static("close"));
     }
     Ok(response)
 }
 
-/// Enforces the limits of pages, which are no rows of the route table.
-async fn limit_page(core: &Core, request: &mut ServiceRequest) -> Result<(), Problem> {
-    // As the router reads it, so that no spelling of a path escapes.
+/// Enforces the limits of pages, which are not in the route table.
+async fn enforce_page_limits(core: &Core, request: &mut ServiceRequest) -> Result<(), Problem> {
+    // Use the path as the router decodes it, so that no alternative encoding bypasses the limits.
     let path = request.match_info().as_str();
     if !page_session::is_page(path) && !core.routes.is_signed(path) {
         return Ok(());
@@ -347,14 +345,15 @@ async fn limit_page(core: &Core, request: &mut ServiceRequest) -> Result<(), Pro
     Box::pin(limits.enforce(core, request)).await
 }
 
-/// Counts an answer as long as its caller takes it. One that would not fit is left away if it can be asked for again.
-fn hold_answer(core: &Core, response: ServiceResponse<BoxBody>) -> ServiceResponse<BoxBody> {
+/// Charges a response to the buffer budget until the client has read it. If it does not fit and the request is safe to repeat, an error is
+/// returned instead.
+fn buffer_response(core: &Core, response: ServiceResponse<BoxBody>) -> ServiceResponse<BoxBody> {
     let (request, response) = response.into_parts();
     let is_read = request.method().is_safe();
-    let patience = Duration::from_millis(core.options.stall_ms);
+    let stall_timeout = Duration::from_millis(core.options.stall_ms);
     let (head, body) = response.into_parts();
-    let held = taken_answer::hold_answer(body, is_read, &core.waiting_bytes, patience);
-    let response = match held {
+    let buffered = buffered_response::hold_answer(body, is_read, &core.buffer_budget, stall_timeout);
+    let response = match buffered {
         Ok(body) => head.set_body(body),
         Err(error) => Problem::from(CallError::from(error)).response(),
     };

@@ -1,7 +1,7 @@
 //! The limits of a route: bytes of its body, values and nesting in it, and items in its query.
 //!
-//! They are enforced after decompression and before the handler runs, so a handler never parses what exceeds them. Leaves out how a
-//! body arrives ([`crate::request`]) and limits of single fields ([`node_api::limits`]).
+//! They are enforced after decompression and before the handler runs, so a handler never parses an oversized body. For receiving bodies,
+//! see [`crate::request`]; for the limits of single fields, [`node_api::limits`].
 
 use crate::Core;
 use crate::error::Problem;
@@ -13,20 +13,20 @@ use actix_web::{FromRequest, web};
 use node_api::limits::VALUES_MAX;
 use node_runtime::options::NodeOptions;
 
-/// Levels of nested lists and objects: as many as the JSON parser reads.
+/// Maximum nesting depth, equal to the JSON parser's limit.
 const DEPTH_MAX: usize = 128;
-/// The same for a batch, whose handler rejects a single event that is too deep and applies the others.
+/// Maximum nesting depth of a batch, whose handler rejects a single event that is too deep and applies the others.
 const BATCH_DEPTH_MAX: usize = 1_024;
-/// Fields of a form: far more than any page has.
+/// Maximum fields per form, far more than any page has.
 const FORM_FIELDS_MAX: usize = 10_000;
 
-/// What a route accepts. Every [`Route`](crate::routes::Route) has limits; [`Route::limits`](crate::routes::Route::limits) replaces its
-/// default.
+/// A route's request limits. Every [`Route`](crate::routes::Route) has a default, which [`Route::limits`](crate::routes::Route::limits)
+/// overrides.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Limits {
     /// The size and shape of the body.
     pub body: BodyLimit,
-    /// Parameters of the query and items of their lists, together.
+    /// Maximum query parameters and list items, combined.
     pub query_items_max: usize,
 }
 
@@ -35,11 +35,11 @@ pub struct Limits {
 pub enum BodyLimit {
     /// One JSON document.
     Json {
-        /// Its size.
+        /// Maximum size.
         bytes: ByteLimit,
-        /// Values in it, at any depth.
+        /// Maximum number of values, at any depth.
         values_max: usize,
-        /// Items in one of its lists or objects.
+        /// Maximum items per list or object.
         items_max: usize,
     },
     /// One JSON document with up to `batch_events_max` events.
@@ -57,7 +57,7 @@ pub enum ByteLimit {
     Fixed(usize),
     /// The option `body_bytes_max`.
     Body,
-    /// What a playbook of `playbook_bytes_max` takes in JSON.
+    /// The size of a playbook of `playbook_bytes_max`, encoded as JSON.
     Playbook,
 }
 
@@ -68,23 +68,23 @@ impl Limits {
     pub const DOCUMENT: Limits = Limits::json(ByteLimit::Body, VALUES_MAX);
     /// For a body that carries a playbook's files.
     pub const PLAYBOOK_FILES: Limits = Limits::json(ByteLimit::Playbook, VALUES_MAX);
-    /// The same where the playbook itself may be the document: a file of 32 MiB has at most about so many values.
+    /// For a body that may be the playbook itself. A file of 32 MiB has at most about this many values.
     pub const PLAYBOOK: Limits = Limits::json(ByteLimit::Playbook, 4 << 20);
     /// See [`BodyLimit::Batch`].
-    pub const BATCH: Limits = Limits::of(BodyLimit::Batch);
+    pub const BATCH: Limits = Limits::new(BodyLimit::Batch);
     /// See [`BodyLimit::Records`]. The default of routes that take lines.
-    pub const RECORDS: Limits = Limits::of(BodyLimit::Records);
+    pub const RECORDS: Limits = Limits::new(BodyLimit::Records);
     /// For pages that need no token.
-    pub const PUBLIC_FORM: Limits = Limits::of(BodyLimit::Form(64 << 10));
+    pub const PUBLIC_FORM: Limits = Limits::new(BodyLimit::Form(64 << 10));
     /// For the console's other pages.
-    pub const FORM: Limits = Limits::of(BodyLimit::Form(8 << 20));
+    pub const FORM: Limits = Limits::new(BodyLimit::Form(8 << 20));
 
     const fn json(bytes: ByteLimit, values_max: usize) -> Limits {
-        Limits::of(BodyLimit::Json { bytes, values_max, items_max: VALUES_MAX })
+        Limits::new(BodyLimit::Json { bytes, values_max, items_max: VALUES_MAX })
     }
 
     /// A query may hold a rule of 4,096 bytes with a list in it.
-    const fn of(body: BodyLimit) -> Limits {
+    const fn new(body: BodyLimit) -> Limits {
         Limits { body, query_items_max: 4_096 }
     }
 
@@ -115,7 +115,7 @@ impl Limits {
         }
         let query = query.to_ascii_uppercase();
         let separators: usize =
-            ["&", ",", ";", "%2C", "%3B"].iter().map(|sign| query.matches(sign).count()).sum();
+            ["&", ",", ";", "%2C", "%3B"].iter().map(|separator| query.matches(separator).count()).sum();
         if separators < self.query_items_max {
             return Ok(());
         }
@@ -151,7 +151,7 @@ impl BodyLimit {
     }
 }
 
-/// Counts what a body is made of, part by part and without building any of it. Syntax errors are left to the parser.
+/// Counts a body's values chunk by chunk, without parsing them. Syntax errors are left to the parser.
 pub(crate) enum ShapeCheck {
     Json(JsonCounts),
     Form { fields: usize },
@@ -164,7 +164,7 @@ pub(crate) struct JsonCounts {
     depth_max: usize,
     values: usize,
     /// Commas so far in each list or object that is open.
-    open: Vec<usize>,
+    comma_counts: Vec<usize>,
     is_in_string: bool,
     is_escaped: bool,
 }
@@ -174,15 +174,15 @@ impl ShapeCheck {
         ShapeCheck::Json(JsonCounts { values_max, items_max, depth_max, ..JsonCounts::default() })
     }
 
-    /// Counts the next part.
+    /// Scans the next chunk.
     ///
     /// # Errors
     /// 400 `bad_json` for too many levels, 400 `bad_request` for too many values, 413 `body_too_large` for too long a list.
-    pub(crate) fn scan(&mut self, part: &[u8]) -> Result<(), Problem> {
+    pub(crate) fn scan(&mut self, chunk: &[u8]) -> Result<(), Problem> {
         match self {
-            ShapeCheck::Json(counts) => part.iter().try_for_each(|byte| counts.add(*byte)),
+            ShapeCheck::Json(counts) => chunk.iter().try_for_each(|byte| counts.add(*byte)),
             ShapeCheck::Form { fields } => {
-                *fields += part.iter().filter(|byte| **byte == b'&').count();
+                *fields += chunk.iter().filter(|byte| **byte == b'&').count();
                 match *fields <= FORM_FIELDS_MAX {
                     true => Ok(()),
                     false => Err(Problem::bad_request(
@@ -205,13 +205,13 @@ impl JsonCounts {
         }
         match byte {
             b'"' => self.is_in_string = true,
-            b']' | b'}' => drop(self.open.pop()),
+            b']' | b'}' => drop(self.comma_counts.pop()),
             b'[' | b'{' => {
-                self.open.push(0);
+                self.comma_counts.push(0);
                 return self.count_value();
             }
             b',' => {
-                self.open.last_mut().into_iter().for_each(|commas| *commas += 1);
+                self.comma_counts.last_mut().into_iter().for_each(|commas| *commas += 1);
                 return self.count_value();
             }
             _ => {}
@@ -222,7 +222,7 @@ impl JsonCounts {
     /// A value begins after each opening bracket and each comma.
     fn count_value(&mut self) -> Result<(), Problem> {
         self.values += 1;
-        if self.open.len() > self.depth_max {
+        if self.comma_counts.len() > self.depth_max {
             return Err(Problem::bad_request(
                 "bad_json",
                 format!("the body is nested deeper than {} levels", self.depth_max),
@@ -234,7 +234,7 @@ impl JsonCounts {
                 format!("more than {} values; send it in parts", self.values_max),
             ));
         }
-        if self.open.last().is_some_and(|commas| *commas >= self.items_max) {
+        if self.comma_counts.last().is_some_and(|commas| *commas >= self.items_max) {
             let detail = format!("a list or object has more than {} items; send it in parts", self.items_max);
             return Err(Problem::too_large("body_too_large", detail));
         }
@@ -247,13 +247,13 @@ mod tests {
     use super::*;
 
     #[test]
-    fn values_items_and_levels_are_counted_wherever_the_body_is_cut() {
+    fn values_items_and_depth_are_counted_across_chunks() {
         let check = |body: &str, expected: Option<&str>| {
-            for cut in 0..body.len() {
+            for split in 0..body.len() {
                 let (mut shape, (first, second)) =
-                    (ShapeCheck::json(200, 3, DEPTH_MAX), body.as_bytes().split_at(cut));
+                    (ShapeCheck::json(200, 3, DEPTH_MAX), body.as_bytes().split_at(split));
                 let scanned = shape.scan(first).and_then(|()| shape.scan(second));
-                assert_eq!(scanned.err().map(|problem| problem.code()), expected, "{body} cut at {cut}");
+                assert_eq!(scanned.err().map(|problem| problem.code()), expected, "{body} cut at {split}");
             }
         };
         check("[1,2,[3,4,5]]", None);
@@ -267,7 +267,7 @@ mod tests {
     }
 
     #[test]
-    fn items_of_a_query_are_counted_in_any_spelling() {
+    fn query_items_are_counted_in_any_encoding() {
         let limits = Limits { query_items_max: 3, ..Limits::NO_BODY };
         for (query, is_accepted) in
             [("id=a,b,c", true), ("id=a,b&id=c;d", false), ("id=a%2cb%2Cc%3Bd", false)]

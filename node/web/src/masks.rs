@@ -1,8 +1,8 @@
-//! What a caller may learn of private tags and of persons. Handlers ask the [`TagMask`], and decide nothing themselves.
+//! Masks private tags and personal data for a caller. Handlers leave all such decisions to the [`TagMask`].
 //!
 //! A private tag is *hidden* from everybody but admins and the team that owns it. A `string` tag is *identifying*. Views, rules and
 //! examples are masked here, counts in [`counts`], the scores of decisions in `scores`, and drafts in [`drafts`]. Texts, scripts and
-//! reasons name no private tag to anybody: the engine leaves them out where they are made.
+//! reasons need no masking, because the engine omits private tags when it generates them.
 
 pub mod counts;
 pub mod drafts;
@@ -20,7 +20,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::Value as Json;
 use std::sync::Arc;
 
-/// What a caller may not see of a playbook's tags.
+/// Hides the playbook's tags that a caller may not see.
 #[derive(Clone)]
 pub struct TagMask {
     playbook: Option<Arc<Playbook>>,
@@ -36,46 +36,46 @@ pub struct TagAccess {
 }
 
 impl TagAccess {
-    pub fn of(tag: &Tag) -> Self {
+    pub fn from_tag(tag: &Tag) -> Self {
         let owner_team = tag.governance.as_ref().and_then(|governance| governance.owner_team.clone());
         TagAccess { number: tag.number, private: tag.private, owner_team }
     }
 }
 
 impl TagMask {
-    pub fn of(caller: Caller, playbook: Option<Arc<Playbook>>) -> Self {
+    pub fn new(caller: Caller, playbook: Option<Arc<Playbook>>) -> Self {
         TagMask { playbook, caller }
     }
 
-    /// The mask for the sender of a request, by the active playbook.
-    pub fn of_request(request: &HttpRequest, core: &Core) -> Self {
+    /// The mask for a request's caller under the active playbook.
+    pub fn from_request(request: &HttpRequest, core: &Core) -> Self {
         let caller = request.extensions().get::<Caller>().cloned().unwrap_or(Caller::Unauthenticated);
-        TagMask::of(caller, core.node.playbook().map(|active| active.playbook))
+        TagMask::new(caller, core.node.playbook().map(|active| active.playbook))
     }
 
     /// Whether there is anything that the caller may not see.
-    pub fn hides_something(&self) -> bool {
+    pub fn hides_any(&self) -> bool {
         self.tags().any(|tag| self.hides(tag))
     }
 
-    /// Takes the values of hidden tags out of a view.
-    pub fn apply(&self, mut answer: CustomerAnswer) -> CustomerAnswer {
+    /// Removes the values of hidden tags from a view.
+    pub fn apply(&self, mut view: CustomerAnswer) -> CustomerAnswer {
         for tag in self.tags().filter(|tag| self.hides(tag)) {
-            if let Some(shown) = answer.tags.get_mut(&tag.id) {
-                (shown.value, shown.hidden) = (Json::Null, Some(true));
+            if let Some(tag_view) = view.tags.get_mut(&tag.id) {
+                (tag_view.value, tag_view.hidden) = (Json::Null, Some(true));
             }
         }
-        answer
+        view
     }
 
-    /// Whether an example of a segment may hold this tag's value.
+    /// Whether a segment's sample customers may show this tag's value.
     pub fn shows_in_example(&self, tag: &Tag) -> bool {
         !tag.private && (!is_identifying(tag) || self.caller.has_right(Right::List))
     }
 
-    /// Refuses a rule that selects persons by a hidden tag: who matches it would reveal the tag.
+    /// Rejects a rule that selects customers by a hidden tag, since the matches would reveal the tag.
     pub fn check_rule(&self, rule: &Rule) -> Result<(), Problem> {
-        match self.declared(rule.reads_tags()).find(|tag| self.hides(tag)) {
+        match self.tags_by_number(rule.reads_tags()).find(|tag| self.hides(tag)) {
             None => Ok(()),
             Some(tag) => Err(forbidden(format!(
                 "the rule reads the private tag {}, which this token may not see; leave the tag out of the rule",
@@ -86,24 +86,25 @@ impl TagMask {
 
     /// Whether the caller may not see this tag. A partner sees only those that the playbook grants it, and no private one.
     pub fn hides(&self, tag: &Tag) -> bool {
-        self.denies(&TagAccess::of(tag))
+        self.denies(&TagAccess::from_tag(tag))
     }
 
     fn denies(&self, tag: &TagAccess) -> bool {
         if let Some(name) = self.caller.partner() {
             let mut partners = self.playbook.iter().flat_map(|playbook| &playbook.partners);
-            return tag.private || !partners.any(|it| it.id == *name && it.tags.contains(&tag.number));
+            return tag.private
+                || !partners.any(|partner| partner.id == *name && partner.tags.contains(&tag.number));
         }
         tag.private && !self.caller.may_see_private(tag.owner_team.as_ref())
     }
 
-    /// The same for a tag of a draft, which can't unhide what the active playbook hides.
+    /// Like `hides`, for a tag of a draft, which can't unhide what the active playbook hides.
     pub fn hides_in_draft(&self, tag: &TagAccess) -> bool {
-        self.denies(tag) || self.declared(std::iter::once(tag.number)).any(|tag| self.hides(tag))
+        self.denies(tag) || self.tags_by_number(std::iter::once(tag.number)).any(|tag| self.hides(tag))
     }
 
-    /// Refuses tags that one rule reads, if one is hidden and another can single out a person.
-    fn check_together(&self, tags: &[&Tag]) -> Result<(), Problem> {
+    /// Rejects a rule's tags if one is hidden and another can identify a person.
+    fn check_combination(&self, tags: &[&Tag]) -> Result<(), Problem> {
         for hidden in tags.iter().filter(|tag| self.hides(tag)) {
             if let Some(other) = tags.iter().find(|tag| is_identifying(tag) && tag.number != hidden.number) {
                 return Err(forbidden(format!(
@@ -119,7 +120,7 @@ impl TagMask {
         self.playbook.iter().flat_map(|playbook| playbook.tags.values())
     }
 
-    fn declared(&self, numbers: impl Iterator<Item = TagNumber>) -> impl Iterator<Item = &Tag> {
+    fn tags_by_number(&self, numbers: impl Iterator<Item = TagNumber>) -> impl Iterator<Item = &Tag> {
         numbers.filter_map(|number| self.playbook.as_ref()?.tags.get(&number))
     }
 }

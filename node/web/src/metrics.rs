@@ -1,4 +1,4 @@
-//! Metrics of requests, authentication and the audit.
+//! Metrics for requests, authentication and the audit log.
 
 use metrics::{Counter, Histogram, counter, gauge, histogram};
 use std::sync::OnceLock;
@@ -23,44 +23,43 @@ pub(crate) struct RouteMetrics {
 }
 
 impl RouteMetrics {
-    /// None yet.
-    pub(crate) const fn of(route: &'static str) -> Self {
+    /// The metrics are registered on first use.
+    pub(crate) const fn new(route: &'static str) -> Self {
         RouteMetrics { route, classes: [const { OnceLock::new() }; CLASSES.len()], seconds: OnceLock::new() }
     }
 
-    /// One request was answered.
-    pub(crate) fn count(&self, status: u16, took: Duration) {
+    /// Records one response.
+    pub(crate) fn record(&self, status: u16, elapsed: Duration) {
         let class = match status {
             200..=299 => 0,
             300..=399 => 1,
             400..=499 => 2,
             _ => 3,
         };
-        let look_up = || counter!(REQUESTS, "route" => self.route, "status" => CLASSES[class]);
-        self.classes[class].get_or_init(look_up).increment(1);
-        self.seconds.get_or_init(|| histogram!(SECONDS, "route" => self.route)).record(took);
+        let register = || counter!(REQUESTS, "route" => self.route, "status" => CLASSES[class]);
+        self.classes[class].get_or_init(register).increment(1);
+        self.seconds.get_or_init(|| histogram!(SECONDS, "route" => self.route)).record(elapsed);
     }
 }
 
-/// Classes of status.
+/// HTTP status classes.
 const CLASSES: [&str; 4] = ["2xx", "3xx", "4xx", "5xx"];
 
-/// Whether everybody may do everything.
+/// Records whether authentication is disabled.
 pub fn set_access_open(is_open: bool) {
     gauge!(ACCESS_OPEN).set(f64::from(u8::from(is_open)));
 }
 
-/// A request was refused for who sent it.
+/// Counts a request that access control rejected.
 pub(crate) fn count_refused_access(reason: &'static str) {
     counter!(ACCESS_REFUSED, "reason" => reason).increment(1);
 }
 
-/// An entry of the audit could not be stored.
+/// Counts an audit entry that could not be stored.
 pub(crate) fn count_lost_audit_entry() {
     counter!(AUDIT_LOST).increment(1);
 }
 
-/// How long the certificate for callers is good.
 pub(crate) fn set_http_certificate_days_left(days: f64) {
     gauge!(HTTP_CERTIFICATE).set(days);
 }

@@ -1,8 +1,8 @@
-//! The OpenAPI 3.1 description, written from the table of routes and the types of the wire.
+//! Generates the OpenAPI 3.1 description from the route table and the wire types.
 //!
-//! Generators of clients read it: it uses only what all of them understand (`plain`).
+//! It uses only the constructs that all client generators support (see `simplify`).
 
-mod plain;
+mod simplify;
 
 use crate::access::rights::Right;
 use crate::reply::{EPOCH, INCOMPLETE, REPEATED, REVISION, SHARD};
@@ -14,20 +14,20 @@ use node_api::order::OrderBody;
 use node_api::outbound::{InstructionBody, MessageBody};
 use node_api::problem::ProblemAnswer;
 use node_api::remedies;
-use plain::{make_plain, without_null};
 use schemars::SchemaGenerator;
 use schemars::generate::SchemaSettings;
 use serde_json::{Map, Value as Json, json};
+use simplify::{make_plain, without_null};
 
 const SCHEMAS: &str = "/components/schemas";
-/// As [`playbook::base::customer_id::CustomerId`] has it.
+/// The limit of [`playbook::base::customer_id::CustomerId`].
 const CUSTOMER_ID_BYTES_MAX: usize = 128;
 const PROBLEM: &str = "application/problem+json";
-const ABOUT: &str = "Customer state and the next best action. Times are RFC 3339, in UTC with Z in \
+const API_DESCRIPTION: &str = "Customer state and the next best action. Times are RFC 3339, in UTC with Z in \
     responses. Errors are RFC 9457 problem+json with a code. A decision or a response without an id of \
     its own takes the header Idempotency-Key as its id. The header traceparent is logged and passed on.";
 
-/// What a node posts to other systems: name, summary, content type and body.
+/// The outgoing webhooks: name, summary, content type and body.
 const WEBHOOKS: &[(&str, &str, &str, SchemaWriter)] = &[
     ("message", "A message for a customer, posted to a channel of kind webhook.", JSON, shape::<MessageBody>),
     ("order", "An order, posted to the channel that it names.", JSON, shape::<OrderBody>),
@@ -35,8 +35,7 @@ const WEBHOOKS: &[(&str, &str, &str, SchemaWriter)] = &[
     ("facts", "A batch of facts, posted to a feed of kind webhook.", LINES, shape::<FactAnswer>),
 ];
 
-/// Groups of routes, of which generators make a class each. A route is of the group whose path is the longest that its own begins
-/// with.
+/// Route groups, each of which becomes a class in generated clients. A route belongs to the group with the longest matching path prefix.
 const GROUPS: &[(&str, &str, &[&str])] = &[
     ("events", "Customer events.", &["/v1/events", "/v1/cloudevents"]),
     ("imports", "Bulk imports, as streams of lines.", &["/v1/imports/"]),
@@ -66,10 +65,10 @@ const GROUPS: &[(&str, &str, &[&str])] = &[
     ("node", "Status and metrics of this node.", &["/"]),
 ];
 
-/// Writes the schemas of types: what may be left out of a request is something else than what may be missing in an answer.
+/// Separate schema generators for requests and responses, since their optional fields differ.
 struct SchemaWriters {
     requests: SchemaGenerator,
-    answers: SchemaGenerator,
+    responses: SchemaGenerator,
 }
 
 impl SchemaWriters {
@@ -80,45 +79,46 @@ impl SchemaWriters {
         });
         SchemaWriters {
             requests: settings.clone().for_deserialize().into_generator(),
-            answers: settings.for_serialize().into_generator(),
+            responses: settings.for_serialize().into_generator(),
         }
     }
 
-    fn request(&mut self, shape: SchemaWriter) -> Json {
-        as_plain(shape(&mut self.requests).to_value())
+    fn request(&mut self, write_schema: SchemaWriter) -> Json {
+        simplified(write_schema(&mut self.requests).to_value())
     }
 
-    fn answer(&mut self, shape: SchemaWriter) -> Json {
-        as_plain(shape(&mut self.answers).to_value())
+    fn response(&mut self, write_schema: SchemaWriter) -> Json {
+        simplified(write_schema(&mut self.responses).to_value())
     }
 
-    /// All types that were named, by name.
+    /// The schemas of all referenced types, by name.
     fn definitions(mut self) -> Map<String, Json> {
         let mut definitions = self.requests.take_definitions(false);
-        for (name, schema) in self.answers.take_definitions(false) {
-            let same = definitions.insert(name.clone(), schema.clone()).is_none_or(|other| other == schema);
-            assert!(same, "{name} has one schema in requests and another one in answers");
+        for (name, schema) in self.responses.take_definitions(false) {
+            let is_consistent =
+                definitions.insert(name.clone(), schema.clone()).is_none_or(|other| other == schema);
+            assert!(is_consistent, "{name} has one schema in requests and another one in answers");
         }
         // Query types appear only as parameters.
         definitions.retain(|name, _| !name.ends_with("Query"));
-        definitions.into_iter().map(|(name, schema)| (name, as_plain(schema))).collect()
+        definitions.into_iter().map(|(name, schema)| (name, simplified(schema))).collect()
     }
 }
 
-fn as_plain(mut schema: Json) -> Json {
+fn simplified(mut schema: Json) -> Json {
     make_plain(&mut schema);
     schema
 }
 
-/// The description of everything a node answers.
-pub(crate) fn write(routes: &RouteTable) -> Json {
+/// Generates the OpenAPI document.
+pub(crate) fn document(routes: &RouteTable) -> Json {
     let mut writers = SchemaWriters::new();
-    let problem = writers.answer(|generator| generator.subschema_for::<ProblemAnswer>());
+    let problem = writers.response(|generator| generator.subschema_for::<ProblemAnswer>());
     let mut paths = Map::new();
     for route in routes.described() {
-        let described = operation(route, &mut writers);
+        let spec = operation(route, &mut writers);
         let path = paths.entry(route.path).or_insert_with(|| json!({}));
-        path[route.method.as_str().to_ascii_lowercase()] = described;
+        path[route.method.as_str().to_ascii_lowercase()] = spec;
     }
     let webhooks = webhooks(&mut writers);
     let mut schemas = writers.definitions();
@@ -130,7 +130,7 @@ pub(crate) fn write(routes: &RouteTable) -> Json {
         "info": {
             "title": "Rapport",
             "version": env!("CARGO_PKG_VERSION"),
-            "description": ABOUT,
+            "description": API_DESCRIPTION,
             "license": {"name": "Apache-2.0", "url": "https://www.apache.org/licenses/LICENSE-2.0"}
         },
         "externalDocs": {
@@ -167,7 +167,7 @@ fn operation(route: &Route, writers: &mut SchemaWriters) -> Json {
     let mut operation = json!({
         "operationId": route.operation,
         "summary": route.summary,
-        "description": errors(route.errors),
+        "description": describe_errors(route.errors),
         "x-right": {"name": route.right.as_str(), "roles": route.right.allowed_roles()},
         "tags": [group_of(route.path)],
         "parameters": parameters(route, writers),
@@ -183,13 +183,13 @@ fn operation(route: &Route, writers: &mut SchemaWriters) -> Json {
 }
 
 fn webhooks(writers: &mut SchemaWriters) -> Map<String, Json> {
-    let webhook = |(name, summary, kind, shape): &(&str, &str, &str, SchemaWriter)| {
+    let webhook = |(name, summary, content_type, write_schema): &(&str, &str, &str, SchemaWriter)| {
         let post = json!({
             "operationId": format!("{name}Webhook"),
             "summary": summary,
             "description": "It may arrive twice, under the same header Idempotency-Key. With a secret it is signed.",
             "security": [],
-            "requestBody": {"required": true, "content": {*kind: {"schema": body(kind, writers.answer(*shape))}}},
+            "requestBody": {"required": true, "content": {*content_type: {"schema": body(content_type, writers.response(*write_schema))}}},
             "responses": {"2XX": {"description": "Accepted"}, "4XX": {"description": "Not accepted"}},
         });
         ((*name).to_owned(), json!({"post": post}))
@@ -197,45 +197,49 @@ fn webhooks(writers: &mut SchemaWriters) -> Map<String, Json> {
     WEBHOOKS.iter().map(webhook).collect()
 }
 
-/// All errors have one shape, and so one answer: for a status of its own each would get a type of its own.
-fn errors(own: &[u16]) -> String {
+/// Lists a route's error statuses as text. All errors share one response, because generators would create a type per status.
+fn describe_errors(statuses: &[u16]) -> String {
     let title = |status: &u16| {
         let title = StatusCode::from_u16(*status).ok().and_then(|status| status.canonical_reason());
         format!("{status} {}", title.unwrap_or_default())
     };
-    match own {
+    match statuses {
         [] => String::new(),
-        _ => format!("Specific errors: {}.", own.iter().map(title).collect::<Vec<_>>().join(", ")),
+        _ => format!("Specific errors: {}.", statuses.iter().map(title).collect::<Vec<_>>().join(", ")),
     }
 }
 
 fn group_of(path: &str) -> &'static str {
     let paths =
-        GROUPS.iter().flat_map(|(name, _, paths)| paths.iter().map(|begin| (begin.len(), *name, *begin)));
-    paths.filter(|(.., begin)| path.starts_with(begin)).max().map_or("node", |(_, name, _)| name)
+        GROUPS.iter().flat_map(|(name, _, paths)| paths.iter().map(|prefix| (prefix.len(), *name, *prefix)));
+    paths.filter(|(.., prefix)| path.starts_with(prefix)).max().map_or("node", |(_, name, _)| name)
 }
 
-/// Of several ways to write the same in JSON only the first is for generators: some make clients of more that can't send at all.
+/// Only the first JSON content type is exposed to generators, since some produce broken clients when there are several.
 fn request_body(route: &Route, writers: &mut SchemaWriters) -> Json {
-    let (mut content, mut others) = (Map::new(), Map::new());
-    for (kind, shape) in route.takes {
-        let is_other = !matches!(*kind, LINES | FILE) && !content.is_empty();
-        let bodies = if is_other { &mut others } else { &mut content };
-        bodies.insert(kind.to_string(), json!({"schema": body(kind, writers.request(*shape))}));
+    let (mut content, mut alternatives) = (Map::new(), Map::new());
+    for (content_type, write_schema) in route.takes {
+        let is_alternative = !matches!(*content_type, LINES | FILE) && !content.is_empty();
+        let bodies = if is_alternative { &mut alternatives } else { &mut content };
+        bodies.insert(
+            content_type.to_string(),
+            json!({"schema": body(content_type, writers.request(*write_schema))}),
+        );
     }
-    let mut written = json!({"required": true, "content": content});
-    if !others.is_empty() {
-        let kinds: Vec<String> = others.keys().map(|kind| format!("`{kind}`")).collect();
-        written["description"] = json!(format!("Also accepted: {}.", kinds.join(", ")));
-        written["x-also"] = others.into();
+    let mut spec = json!({"required": true, "content": content});
+    if !alternatives.is_empty() {
+        let content_types: Vec<String> =
+            alternatives.keys().map(|content_type| format!("`{content_type}`")).collect();
+        spec["description"] = json!(format!("Also accepted: {}.", content_types.join(", ")));
+        spec["x-also"] = alternatives.into();
     }
-    written
+    spec
 }
 
-/// A stream of lines is a text, or a file, to those who send or read it: few generators know the format.
-fn body(kind: &str, schema: Json) -> Json {
+/// Describes JSON lines as a string or a file, since few generators support the format.
+fn body(content_type: &str, schema: Json) -> Json {
     let description = "One JSON object per line.";
-    match kind {
+    match content_type {
         LINES => json!({"type": "string", "description": description, "x-line": schema}),
         FILE => json!({"type": "string", "format": "binary", "description": description, "x-line": schema}),
         _ => schema,
@@ -260,9 +264,9 @@ fn path_segment(name: &str) -> Json {
 
 /// One parameter for each field of the query's type.
 fn query_parameters(query: SchemaWriter, writers: &mut SchemaWriters) -> Vec<Json> {
-    let named = writers.request(query);
-    let name = named["$ref"].as_str().and_then(|path| path.rsplit('/').next()).unwrap_or_default();
-    let schema = writers.requests.definitions().get(name).cloned().map_or(Json::Null, as_plain);
+    let reference = writers.request(query);
+    let name = reference["$ref"].as_str().and_then(|path| path.rsplit('/').next()).unwrap_or_default();
+    let schema = writers.requests.definitions().get(name).cloned().map_or(Json::Null, simplified);
     let required = schema["required"].as_array().cloned().unwrap_or_default();
     let parameter = |(name, schema): (&String, &Json)| {
         let description = schema["description"].clone();
@@ -277,8 +281,9 @@ fn query_parameters(query: SchemaWriter, writers: &mut SchemaWriters) -> Vec<Jso
 
 fn responses(route: &Route, writers: &mut SchemaWriters) -> Json {
     let mut success = json!({"description": "Done"});
-    if let Some((kind, shape)) = route.gives {
-        success["content"] = json!({kind: {"schema": body(kind, writers.answer(shape))}});
+    if let Some((content_type, write_schema)) = route.gives {
+        success["content"] =
+            json!({content_type: {"schema": body(content_type, writers.response(write_schema))}});
     }
     if route.path.starts_with("/v1/customers/") {
         let number = json!({"schema": {"type": "integer", "format": "int64"}});

@@ -144,10 +144,10 @@ pub(crate) async fn receive(
     if length > bytes_max {
         return Err(too_large(bytes_max));
     }
-    if !core.waiting_bytes.has_room(length) {
-        return Err(CallError::from(core.waiting_bytes.overloaded()).into());
+    if !core.buffer_budget.has_room(length) {
+        return Err(CallError::from(core.buffer_budget.overloaded()).into());
     }
-    let mut held = HeldBytes::none(&core.waiting_bytes);
+    let mut held = HeldBytes::none(&core.buffer_budget);
     let mut body = ArrivingBody::whole(payload, &core.options);
     let mut bytes = gather(&mut body, &mut held, bytes_max).await?;
     match shape {
@@ -174,12 +174,12 @@ async fn receive_parts(
     while large.parts.last().is_none_or(|part| part.len() > PART_BYTES) {
         if large.parts.iter().map(Bytes::len).sum::<usize>() > IN_MEMORY_BYTES_MAX {
             let folder = core.options.data_dir.clone();
-            large = core.body_work.run(move || large.spill(&folder).map(|()| large)).await??;
+            large = core.body_pool.run(move || large.spill(&folder).map(|()| large)).await??;
         }
         large.parts.push(gather(&mut body, held, bytes_max).await?);
     }
     let length = held.bytes();
-    core.body_work.run(move || large.join(length, shape)).await?
+    core.body_pool.run(move || large.join(length, shape)).await?
 }
 
 struct LargeBody {
@@ -272,7 +272,7 @@ pub async fn read_apart<T: Send + 'static>(
 ) -> Result<T, Problem> {
     match body.len() <= SMALL_BYTES {
         true => read(&body),
-        false => core.body_work.run(move || read(&body)).await?,
+        false => core.body_pool.run(move || read(&body)).await?,
     }
 }
 

@@ -244,7 +244,7 @@ impl RouteTable {
         let routes = || features.iter().flat_map(|feature| feature.routes);
         RouteTable {
             features,
-            metrics: routes().map(|route| (route.path, RouteMetrics::of(route.path))).collect(),
+            metrics: routes().map(|route| (route.path, RouteMetrics::new(route.path))).collect(),
             health_paths: routes()
                 .filter(|route| route.right == Right::Health)
                 .map(|route| route.path)
@@ -270,7 +270,7 @@ impl RouteTable {
 
     /// The OpenAPI document.
     pub fn description(&self) -> &serde_json::Value {
-        self.description.get_or_init(|| openapi::write(self))
+        self.description.get_or_init(|| openapi::document(self))
     }
 
     /// Registers every route. Another method on a known path is answered 405, a query where none is read 400.
@@ -322,7 +322,7 @@ impl RouteTable {
 
     /// The metrics of the route with this name.
     pub(crate) fn metrics_of(&self, name: Option<&str>) -> &RouteMetrics {
-        static UNMATCHED: RouteMetrics = RouteMetrics::of("unmatched");
+        static UNMATCHED: RouteMetrics = RouteMetrics::new("unmatched");
         name.and_then(|name| self.metrics.get(name)).unwrap_or(&UNMATCHED)
     }
 }

@@ -64,8 +64,8 @@ pub async fn fold_rows<S: Send + 'static>(
 ) -> Result<(S, Option<ScanCursor>), Problem> {
     let (mut after, mut rows_left) = (scan.after, scan.rows_max);
     loop {
-        let rows = rows_left.min(core.scan_pace.rows_at_once(scan.rows_max));
-        let slot = core.scan_pace.take_slot().await;
+        let rows = rows_left.min(core.scan_throttle.rows_at_once(scan.rows_max));
+        let slot = core.scan_throttle.take_slot().await;
         let CustomerPage { customers, next } =
             core.store.scan_range(scan.tokens.clone(), after, rows).await?;
         let scanned = web::block(move || {
@@ -75,7 +75,7 @@ pub async fn fold_rows<S: Send + 'static>(
             (state, visit)
         });
         (state, visit) = scanned.await.map_err(|error| Problem::internal("internal", error.to_string()))?;
-        core.scan_pace.release(slot, core.router.live_call_total());
+        core.scan_throttle.release(slot, core.router.live_call_total());
         (after, rows_left) = (next, rows_left - rows);
         if after.is_none() || rows_left == 0 {
             return Ok((state, after));

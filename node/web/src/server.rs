@@ -1,10 +1,10 @@
 //! The HTTP server: its threads, connections and middleware.
 
 use crate::api_tls::ApiTls;
+use crate::buffered_response::watch_connection;
 use crate::client_stream::ClientStream;
 use crate::routes::RouteTable;
 use crate::starting::{StartGate, ThreadGate, pass_gate};
-use crate::taken_answer::watch_connection;
 use actix_http::error::DispatchError;
 use actix_http::{HttpService, Protocol};
 use actix_service::{IntoServiceFactory, ServiceFactoryExt, fn_service, map_config};

@@ -1,6 +1,6 @@
 //! Limits on slow clients: a shared memory budget, and a minimum transfer rate for each.
 //!
-//! Applied to requests ([`super::request`], `node_ingest::lines`) and responses ([`super::taken_answer`]).
+//! Applied to requests ([`super::request`], `node_ingest::lines`) and responses ([`super::buffered_response`]).
 
 use actors::serving::error::TurnError;
 use node_runtime::options::NodeOptions;

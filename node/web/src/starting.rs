@@ -4,7 +4,7 @@
 
 use crate::error::Problem;
 use crate::reply;
-use crate::{Core, NODE};
+use crate::{Core, NODE_HEADER};
 use actix_web::body::{BoxBody, MessageBody};
 use actix_web::dev::{Extensions, ServiceRequest, ServiceResponse};
 use actix_web::http::header::HeaderValue;
@@ -85,6 +85,6 @@ pub async fn pass_gate(
         "/healthz" => reply::json(&StatusAnswer { status: "ok", jobs: None }).http,
         _ => gate.gate.not_ready().response(),
     };
-    response.headers_mut().insert(NODE, gate.gate.node.clone());
+    response.headers_mut().insert(NODE_HEADER, gate.gate.node.clone());
     Ok(request.into_response(response))
 }

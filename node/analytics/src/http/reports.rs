@@ -57,7 +57,9 @@ pub async fn report(
     let playbook = active.as_ref().map(|active| &*active.playbook);
     let rounding = match kind {
         ReportKind::Campaign => {
-            TagMask::of_request(&request, &core).count_stored_run(&*core.store, &run_key(&id)).await?
+            TagMask::from_request(&request, &core)
+                .rounding_for_stored_run(&*core.store, &run_key(&id))
+                .await?
         }
         _ => Rounding::default(),
     };
@@ -140,7 +142,7 @@ pub async fn kpis(
     let playbook = active.as_ref().map(|active| &*active.playbook);
     let ((total, mut items), all) = (figures(&days, by, playbook), kpis::total_of(&days));
     if by == KpisBy::Origin {
-        items = without_rounded_runs(&core, &TagMask::of_request(&request, &core), items).await?;
+        items = without_rounded_runs(&core, &TagMask::from_request(&request, &core), items).await?;
     }
     Ok(reply::json(&KpisAnswer {
         from: from.to_string(),
@@ -165,7 +167,7 @@ async fn without_rounded_runs(
     let (prefix, mut shown) = (campaign_key(""), Vec::new());
     for item in items {
         if let Some(run) = item.id.strip_prefix(&prefix)
-            && mask.count_stored_run(&*core.store, &run_key(run)).await?.is_rounded()
+            && mask.rounding_for_stored_run(&*core.store, &run_key(run)).await?.is_rounded()
         {
             continue;
         }

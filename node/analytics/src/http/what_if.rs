@@ -27,12 +27,13 @@ pub async fn begin(
 ) -> ApiResult<WhatIfAnswer> {
     let WhatIfRequest { edits } = body.read(&core).await?;
     let candidate = Box::pin(try_edits(&core, &edits)).await?;
-    let mask = TagMask::of_request(&request, &core);
+    let mask = TagMask::from_request(&request, &core);
     mask.check_draft(&draft_use(&core, &mask, &candidate).await?)?;
     let both = [core.node.require_playbook()?.playbook, candidate.playbook];
     // If one offer reads a hidden tag, so does the ranking of all.
     let offers = both.iter().flat_map(|playbook| &playbook.offers);
-    let rounding = offers.map(|offer| mask.count_offer(offer, &both[0].id)).find(|one| one.is_rounded());
+    let rounding =
+        offers.map(|offer| mask.rounding_for_offer(offer, &both[0].id)).find(|one| one.is_rounded());
     let both = both.map(|playbook| as_if_active(&core, playbook));
     let task = start(core.clone().into_inner(), caller.name(), both, rounding.unwrap_or_default()).await?;
     Ok(reply::json(&answer(task)))

@@ -89,7 +89,7 @@ async fn run(
         }
     }
     let complete = after.is_none();
-    let sample = core.long_work.run(move || summarise(&comparison, complete, rounding)).await?;
+    let sample = core.blocking_pool.run(move || summarise(&comparison, complete, rounding)).await?;
     output.lock().results.sample = Some(sample);
     for (hours, decisions_max) in BACKTESTS {
         let span = DecisionSpan {

@@ -219,7 +219,7 @@ impl<'a> Terms<'a> {
     pub fn of(visit: &'a Visit) -> Option<Terms<'a>> {
         Some(Terms {
             playbook: visit.formatter.playbook()?,
-            mask: TagMask::of_request(&visit.request, &visit.core),
+            mask: TagMask::from_request(&visit.request, &visit.core),
             is_partner: visit.caller.partner().is_some(),
         })
     }

@@ -26,7 +26,7 @@ fn with_terms(test: impl Fn(&Terms<'_>)) {
     test(&Terms {
         is_partner: false,
         playbook: &playbook,
-        mask: TagMask::of(Caller::Unauthenticated, Some(Arc::clone(&playbook))),
+        mask: TagMask::new(Caller::Unauthenticated, Some(Arc::clone(&playbook))),
     });
 }
 

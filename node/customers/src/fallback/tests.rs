@@ -7,7 +7,7 @@ use engine::command::Reply;
 use node_runtime::jobs::Jobs;
 use node_runtime::options::NodeOptions;
 use node_runtime::routing::test_node;
-use node_web::Parts;
+use node_web::CoreDependencies;
 use node_web::access::caller::Caller;
 use node_web::feature::States;
 use node_web::routes::RouteTable;
@@ -35,7 +35,8 @@ fn core(store: &Arc<Faulty>) -> web::Data<Core> {
     let shared: Arc<dyn Store> = Arc::clone(store) as _;
     let node = test_node::serving(&shared, &clock, PLAYBOOK);
     let (jobs, routes, states) = (Jobs::default(), Arc::new(RouteTable::new(&[])), States::default());
-    let parts = Parts { options, node, store: shared, clock, jobs, routes, states, is_loopback: true };
+    let parts =
+        CoreDependencies { options, node, store: shared, clock, jobs, routes, states, is_loopback: true };
     web::Data::new(Core::new(parts).expect("default options").0)
 }
 
@@ -65,7 +66,7 @@ async fn decided_too_late(core: &web::Data<Core>, store: &Faulty, question: Deci
     ask_customer(core, &customer, Command::PutConsents(vec![granted])).await;
     let gate = Gate::new();
     store.queue(Operation::Save, Fault::HoldBefore(gate.clone()));
-    let answer = decide_or_fall_back(core, &TagMask::of(Caller::Anonymous, None), &customer, question)
+    let answer = decide_or_fall_back(core, &TagMask::new(Caller::Anonymous, None), &customer, question)
         .await
         .expect("an answer");
     let body = to_bytes(answer.http.into_body()).await.unwrap_or_else(|_| panic!("a body"));
@@ -104,7 +105,7 @@ async fn a_wrong_question_is_refused_as_ever() {
         ..DecisionRequest::new("sms", Direction::Inbound)
     };
     let ann = CustomerId::new("ann").expect("an id");
-    let refused = decide_or_fall_back(&core, &TagMask::of(Caller::Anonymous, None), &ann, question)
+    let refused = decide_or_fall_back(&core, &TagMask::new(Caller::Anonymous, None), &ann, question)
         .await
         .expect_err("refused");
     assert_eq!(refused.code(), "not_outbound");

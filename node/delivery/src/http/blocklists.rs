@@ -142,7 +142,7 @@ pub async fn change(
         ));
     }
     let reader = list.clone();
-    let (add, remove, rejected) = core.long_work.run(move || normalized(&reader, &body)).await?;
+    let (add, remove, rejected) = core.blocking_pool.run(move || normalized(&reader, &body)).await?;
     let (addresses, state, applied) =
         (Addresses::of(&core), list.state(&core).await?, count - rejected.len());
     match load {

@@ -70,7 +70,7 @@ pub async fn name_customers(
         return Err(Problem::bad_request("bad_customer_id", detail));
     }
     let playbook = core.node.require_playbook()?.playbook;
-    let part = core.long_work.run(move || HeldPart {
+    let part = core.blocking_pool.run(move || HeldPart {
         after: body.after,
         ids: body.customers.len() as u64,
         keys: body.customers.iter().flat_map(|id| id_keys(id, &playbook)).collect(),

@@ -29,7 +29,7 @@ use node_web::admission::{audit_customer, require};
 use node_web::customer::{load_customer, load_view};
 use node_web::error::Problem;
 use node_web::masks::TagMask;
-use node_web::masks::drafts::DraftUse;
+use node_web::masks::drafts::HiddenTagUsage;
 use node_web::reply::{self, ApiResult};
 use node_web::request::Body;
 use playbook::arms::is_in_holdout;
@@ -65,11 +65,11 @@ pub async fn preview(
     if id.is_some() {
         require(&caller, Right::Look)?;
     }
-    let (mut active, mut hidden) = (core.node.require_playbook()?, DraftUse::default());
+    let (mut active, mut hidden) = (core.node.require_playbook()?, HiddenTagUsage::default());
     if !asked.edits.is_empty() {
         require(&caller, Right::Draft)?;
         let draft = Box::pin(try_edits(&core, &asked.edits)).await?;
-        hidden = draft_use(&core, &TagMask::of_request(&request, &core), &draft).await?;
+        hidden = draft_use(&core, &TagMask::from_request(&request, &core), &draft).await?;
         active = PlaybookState::new(draft.playbook, active.learning_since);
     }
     active.holds = Arc::default();
@@ -100,7 +100,7 @@ pub async fn preview(
     }
     let answer = JourneyPreviewAnswer::default();
     let run = Box::new(DryRun { asked, active, journey, customer, now, answer, offer_contact: None });
-    Ok(reply::json(&core.long_work.run(move || run.run()).await??))
+    Ok(reply::json(&core.blocking_pool.run(move || run.run()).await??))
 }
 
 /// One whom the journey's rollout reaches, and who is in no control group.

@@ -35,7 +35,7 @@ use node_web::admission::{audit_customer, require};
 use node_web::customer::{load_customer, load_view};
 use node_web::error::Problem;
 use node_web::masks::TagMask;
-use node_web::masks::drafts::DraftUse;
+use node_web::masks::drafts::HiddenTagUsage;
 use node_web::reply::{self, ApiResult, Origin};
 use node_web::request::Body;
 use playbook::arms::AssignedArm;
@@ -87,7 +87,7 @@ pub async fn preview(
     let link_chars = core.state::<Gateway>().links.link_chars(sampler.customer.customer_id());
     let render =
         move || render_previews(&sampler, &asked, link_chars).map(|answer| serde_json::to_vec(&answer));
-    Ok(reply::json_bytes(core.long_work.run(render).await??))
+    Ok(reply::json_bytes(core.blocking_pool.run(render).await??))
 }
 
 fn render_previews(
@@ -239,7 +239,7 @@ struct Subject<'a> {
 struct Sampler {
     active: PlaybookState,
     /// Private tags that the edits could print.
-    hidden: DraftUse,
+    hidden: HiddenTagUsage,
     customer: Customer,
     addresses: AddressLookups,
     line: Option<Name>,
@@ -254,10 +254,10 @@ impl Sampler {
         edits: &[ItemEdit],
         id: &CustomerId,
     ) -> Result<Self, Problem> {
-        let (mut active, mut hidden) = (core.node.require_playbook()?, DraftUse::default());
+        let (mut active, mut hidden) = (core.node.require_playbook()?, HiddenTagUsage::default());
         if !edits.is_empty() {
             let draft = Box::pin(try_edits(core, edits)).await?;
-            hidden = draft_use(core, &TagMask::of_request(request, core), &draft).await?;
+            hidden = draft_use(core, &TagMask::from_request(request, core), &draft).await?;
             active = PlaybookState {
                 holds: Arc::clone(&active.holds),
                 ..PlaybookState::new(draft.playbook, active.learning_since)

@@ -78,7 +78,7 @@ impl FeedRun<'_> {
         pause: &mut GrowingPause,
     ) -> Result<Infallible, Interruption> {
         let sender = self.sender;
-        let key = SubjectKey::read(&*sender.store).await?;
+        let key = SubjectKey::load_or_create(&*sender.store).await?;
         loop {
             self.begin_at_stored()?;
             let first = self.first_facts(every_ms).await?;

@@ -39,7 +39,7 @@ pub async fn show(
             Err(Problem::not_found("not_found", format!("the playbook's files have no {item} in {section}")))
         }
     };
-    Ok(reply::json(&core.long_work.run(find).await??))
+    Ok(reply::json(&core.blocking_pool.run(find).await??))
 }
 
 /// `POST /v1/playbooks/edits`
@@ -117,7 +117,7 @@ async fn edit(
         let (items, patch) = (item_changes(&before, &after), patch(&before, &after));
         (EditAnswer { playbook, items, patch, impact: None }, after)
     };
-    let (mut answer, files) = core.long_work.run(describe).await?;
+    let (mut answer, files) = core.blocking_pool.run(describe).await?;
     if effect == Effect::DryRun && answer.items.iter().any(ItemChange::has_impact) {
         answer.impact = super::impact::estimate(&request, &core, files).await.ok();
     }

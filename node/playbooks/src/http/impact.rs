@@ -40,8 +40,9 @@ pub(crate) async fn estimate(
 ) -> Result<ImpactAnswer, Problem> {
     let in_force = core.node.require_playbook()?.playbook;
     let changed = core.state::<Playbooks>().try_out(files).await?;
-    let mask = TagMask::of_request(request, core);
-    let rounding = mask.count_draft(request, draft_use(core, &mask, &changed).await?, &changed.playbook)?;
+    let mask = TagMask::from_request(request, core);
+    let rounding =
+        mask.rounding_for_draft(request, draft_use(core, &mask, &changed).await?, &changed.playbook)?;
     let before = core.state::<Playbooks>().document(&in_force.id).await?;
     let after = document_of(changed.canonical).await?;
     let compare = move || {
@@ -49,7 +50,7 @@ pub(crate) async fn estimate(
         let offers: Vec<Name> = offers.into_iter().take(COUNTED_MAX).map(Name::from).collect();
         (offers, changed_steps(&before["journeys"], &after["journeys"]))
     };
-    let (offers, steps) = core.long_work.run(compare).await?;
+    let (offers, steps) = core.blocking_pool.run(compare).await?;
     let impact = Impact::new([Arc::clone(&in_force), changed.playbook], offers, steps);
     let (impact, share) = match impact.offers.is_empty() && impact.steps.is_empty() {
         true => (impact, Some(0.0)),

@@ -145,7 +145,7 @@ pub async fn refuse(
 pub(super) async fn published(core: &Core, view: PartnerView<'_>) -> Result<BTreeMap<String, Json>, Problem> {
     let (files, name) =
         (files_of(core, &active_id(core).unwrap_or_default()).await?, view.partner.id.clone());
-    let mut offers = core.long_work.run(move || items_naming(&files, "offers", &name)).await?;
+    let mut offers = core.blocking_pool.run(move || items_naming(&files, "offers", &name)).await?;
     offers.retain(|id, _| view.owns(id));
     Ok(offers)
 }

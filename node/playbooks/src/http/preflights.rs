@@ -44,8 +44,8 @@ pub async fn begin(
     };
     let files = question.files.into_iter().map(|file| (file.name, file.text)).collect();
     let accepted = core.state::<Playbooks>().try_out(files).await?;
-    let mask = TagMask::of_request(&request, &core);
-    mask.count_draft(&request, draft_use(&core, &mask, &accepted).await?, &accepted.playbook)?;
+    let mask = TagMask::from_request(&request, &core);
+    mask.rounding_for_draft(&request, draft_use(&core, &mask, &accepted).await?, &accepted.playbook)?;
     let active = as_if_active(&core, accepted.playbook);
     let run = preflight::start(Arc::clone(&core), active, (pace, limits)).await?;
     Ok(reply::json(&masked(&request, &core, &run)))
@@ -62,7 +62,11 @@ pub async fn show(
         run => match activation_preflight::last(&core).await? {
             Some(mut stored) => {
                 let playbook = core.state::<Playbooks>().with_catalogue(&stored.playbook).await?;
-                round_counts(&mut stored, &ReportTags::of(&playbook), &TagMask::of_request(&request, &core));
+                round_counts(
+                    &mut stored,
+                    &ReportTags::of(&playbook),
+                    &TagMask::from_request(&request, &core),
+                );
                 Some(stored)
             }
             None => run.map(|run| masked(&request, &core, &run)),
@@ -80,7 +84,7 @@ pub async fn stop(request: HttpRequest, core: web::Data<Core>) -> ApiResult<Pref
 
 fn masked(request: &HttpRequest, core: &Core, run: &Task<PreflightOutput>) -> PreflightAnswer {
     let mut answer = preflight::answer(run);
-    round_counts(&mut answer, &run.output.tags, &TagMask::of_request(request, core));
+    round_counts(&mut answer, &run.output.tags, &TagMask::from_request(request, core));
     answer
 }
 

@@ -79,7 +79,7 @@ pub async fn withdraw(
 
 /// The edits that replace a partner's offers with those of its files.
 async fn edits(core: &Core, view: PartnerView<'_>, files: PlaybookFiles) -> Result<Vec<ItemEdit>, Problem> {
-    let proposed = core.long_work.run(move || items_naming(&files, "offers", "")).await?;
+    let proposed = core.blocking_pool.run(move || items_naming(&files, "offers", "")).await?;
     let own = view.playbook.offers.iter().filter(|it| *it.owner == *view.owner() && view.owns(&it.id));
     let gone = own.filter(|offer| !proposed.contains_key(&*offer.id));
     let mut edits = Vec::from_iter(gone.map(|offer| ItemEdit::remove("offers", &offer.id)));

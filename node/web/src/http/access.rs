@@ -1,4 +1,4 @@
-//! Tokens over HTTP: made, listed, revoked.
+//! Handlers that create, list, rotate and revoke tokens.
 
 use crate::access::caller::Caller;
 use crate::access::rights::Role;
@@ -20,7 +20,7 @@ path_parameter!(TokenPath, "id", "the token's id");
 /// `GET /v1/access/tokens`
 pub async fn list(core: web::Data<Core>) -> ApiResult<TokensAnswer> {
     let tokens = core.access.list().await?;
-    let tokens = tokens.into_iter().map(|(token, used_at)| token_answer(token, used_at)).collect();
+    let tokens = tokens.into_iter().map(|(token, used_at)| token_response(token, used_at)).collect();
     Ok(reply::json(&TokensAnswer { tokens }))
 }
 
@@ -32,16 +32,16 @@ pub async fn create(
     body: Body<TokenBody>,
 ) -> ApiResult<MadeTokenAnswer> {
     let body = body.read(&core).await?;
-    let mut wish = body.into_wish((core.clock)())?;
-    if let Err(detail) = Role::parse(&wish.role) {
+    let mut spec = body.into_wish((core.clock)())?;
+    if let Err(detail) = Role::parse(&spec.role) {
         return Err(Problem::invalid("unknown_role", detail));
     }
-    if let (Some(channels), Some(active)) = (&mut wish.channels, core.node.playbook()) {
+    if let (Some(channels), Some(active)) = (&mut spec.channels, core.node.playbook()) {
         for channel in channels {
             *channel = active.playbook.vocabulary.normalize_channel(channel)?;
         }
     }
-    made(&request, core.access.create(wish, caller.name()).await?)
+    created_response(&request, core.access.create(spec, caller.name()).await?)
 }
 
 /// `POST /v1/access/tokens/{id}/rotate`
@@ -53,10 +53,13 @@ pub async fn rotate(
 ) -> ApiResult<MadeTokenAnswer> {
     let successor = core.access.rotate(&id, caller.name()).await?;
     journal::record_revocation(&core, &id, (core.clock)().plus_ms(ROTATION_OVERLAP_MS)).await?;
-    made(&request, successor)
+    created_response(&request, successor)
 }
 
-fn made(request: &HttpRequest, NewToken { stored, secret }: NewToken) -> ApiResult<MadeTokenAnswer> {
+fn created_response(
+    request: &HttpRequest,
+    NewToken { stored, secret }: NewToken,
+) -> ApiResult<MadeTokenAnswer> {
     audit_change(request, None, Some(format!("{}: {} of {}", stored.id, stored.role, stored.name)));
     let site_secret = stored.site_secret.map(SiteSecret::into_string);
     Ok(reply::json(&MadeTokenAnswer { id: stored.id, token: secret, site_secret }))
@@ -71,11 +74,11 @@ pub async fn revoke(
     let revoked = core.access.revoke(&id).await?;
     audit_change(&request, Some(format!("{} of {}", revoked.role, revoked.name)), None);
     journal::record_revocation(&core, &id, (core.clock)()).await?;
-    Ok(reply::json(&token_answer(revoked, None)))
+    Ok(reply::json(&token_response(revoked, None)))
 }
 
-/// `POST /v1/access/close`: only for who can still get in afterwards.
-pub async fn close(core: web::Data<Core>, caller: Caller) -> ApiResult<DoorAnswer> {
+/// `POST /v1/access/close`: enables authentication. Requires a token, so that the caller is not locked out.
+pub async fn enable_authentication(core: web::Data<Core>, caller: Caller) -> ApiResult<DoorAnswer> {
     if caller.token().is_none() {
         let detail = "call this with an admin token, so that somebody still has access afterwards. `rapport \
             access token create --role admin` creates one";
@@ -85,7 +88,7 @@ pub async fn close(core: web::Data<Core>, caller: Caller) -> ApiResult<DoorAnswe
     Ok(reply::json(&DoorAnswer { access: core.access.auth_mode().as_str() }))
 }
 
-fn token_answer(token: StoredToken, used_at: Option<Timestamp>) -> TokenAnswer {
+fn token_response(token: StoredToken, used_at: Option<Timestamp>) -> TokenAnswer {
     TokenAnswer {
         id: token.id,
         name: token.name,

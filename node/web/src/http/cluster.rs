@@ -1,8 +1,7 @@
-//! The cluster for an operator: who owns which shard, what would move, and changes that all nodes have to
-//! agree on.
+//! Cluster administration: shard ownership, the rebalancing plan, and changes that need consensus.
 //!
-//! Reads show this node's view and say so. Changes go to the leader, whichever node was asked; a change that
-//! is not possible is refused with the reason and the right command.
+//! Reads return this node's view and name the node. Changes are forwarded to the leader. An impossible change is rejected with the reason
+//! and the command to use instead.
 
 use crate::error::Problem;
 use crate::reply::{self, ApiResult, JsonResponse};
@@ -25,7 +24,7 @@ path_parameter!(ShardPath, "shard");
 /// `GET /v1/cluster/plan`
 ///
 /// # Errors
-/// 400 `bad_node`, and refusals of the cluster's, when a drain is asked about.
+/// With `drain`: 400 `bad_node`, or a rejection by the cluster.
 pub async fn plan(core: web::Data<Core>, query: web::Query<MovePlanQuery>) -> ApiResult<MovePlanAnswer> {
     let ownership = core.node.ownership();
     let (version, plan) = match &query.drain {
@@ -38,20 +37,20 @@ pub async fn plan(core: web::Data<Core>, query: web::Query<MovePlanQuery>) -> Ap
 /// `GET /v1/cluster/shards`
 ///
 /// # Errors
-/// 400 `bad_node` for a node that is none of the cluster's.
+/// 400 `bad_node` for a node that is not a member.
 pub async fn shards(core: web::Data<Core>, query: web::Query<ShardsQuery>) -> ApiResult<ShardsAnswer> {
     let ownership = core.node.ownership();
     let state = &ownership.view().state;
     let owner = query.node.as_deref();
-    let answer = ShardsAnswer::of(ownership.node(), state.version, &state.placement, owner);
-    if let Some(name) = owner.filter(|_| answer.shards.is_empty()) {
+    let response = ShardsAnswer::of(ownership.node(), state.version, &state.placement, owner);
+    if let Some(name) = owner.filter(|_| response.shards.is_empty()) {
         let is_member = ownership.status().members.iter().any(|member| member.node.as_str() == name);
         if !is_member && name != ownership.node().as_str() {
             let detail = format!("{name} is not a node of this cluster; `rapport node list` shows them");
             return Err(Problem::bad_request("bad_node", detail));
         }
     }
-    Ok(reply::json(&answer))
+    Ok(reply::json(&response))
 }
 
 /// `GET /v1/cluster/version`
@@ -74,19 +73,19 @@ pub async fn change(
     query: web::Query<ClusterChangeQuery>,
     VerbPath(verb): VerbPath,
 ) -> ApiResult<ClusterChangeAnswer> {
-    let ask = match verb.as_str() {
+    let command = match verb.as_str() {
         "freeze" => Ask::Freeze,
         "thaw" => Ask::Thaw,
         "finalize" => return finalize(&core, &query).await,
         other => return Err(unknown_verb(other, "freeze, thaw and finalize")),
     };
-    answer_change(&core, ask, &query).await
+    apply_change(&core, command, &query).await
 }
 
 /// `POST /v1/cluster/nodes/{node}/{verb}`: drain, undrain, remove, cordon, uncordon.
 ///
 /// # Errors
-/// 404 `unknown_verb`, 400 `bad_node`, and refusals of the cluster's.
+/// 404 `unknown_verb`, 400 `bad_node`, or a rejection by the cluster.
 pub async fn change_node(
     core: web::Data<Core>,
     query: web::Query<ClusterChangeQuery>,
@@ -94,7 +93,7 @@ pub async fn change_node(
     VerbPath(verb): VerbPath,
 ) -> ApiResult<ClusterChangeAnswer> {
     let node = node_id(&node)?;
-    let ask = match verb.as_str() {
+    let command = match verb.as_str() {
         "drain" => Ask::Drain { node },
         "undrain" => Ask::Undrain { node },
         "remove" => Ask::Remove { node },
@@ -102,13 +101,13 @@ pub async fn change_node(
         "uncordon" => Ask::Uncordon { node },
         other => return Err(unknown_verb(other, "drain, undrain, remove, cordon and uncordon")),
     };
-    answer_change(&core, ask, &query).await
+    apply_change(&core, command, &query).await
 }
 
 /// `POST /v1/cluster/shards/{shard}/{verb}`: move, pause, unpause.
 ///
 /// # Errors
-/// 404 `unknown_verb`, 400 `bad_shard`, `bad_node`, and refusals of the cluster's.
+/// 404 `unknown_verb`, 400 `bad_shard` or `bad_node`, or a rejection by the cluster.
 pub async fn change_shard(
     core: web::Data<Core>,
     query: web::Query<ClusterChangeQuery>,
@@ -121,7 +120,7 @@ pub async fn change_shard(
             format!("{shard} is not the number of a shard; `rapport shard list` shows them"),
         )
     })?;
-    let ask = match verb.as_str() {
+    let command = match verb.as_str() {
         "move" => {
             let to = query.to.as_deref().ok_or_else(|| {
                 Problem::bad_request("bad_node", "specify the shard's new owner with ?to=NODE")
@@ -132,10 +131,10 @@ pub async fn change_shard(
         "unpause" => Ask::Unpause { shard },
         other => return Err(unknown_verb(other, "move, pause and unpause")),
     };
-    answer_change(&core, ask, &query).await
+    apply_change(&core, command, &query).await
 }
 
-/// Returns when the new version is active here. The other nodes follow by themselves, also if this one fails.
+/// Returns when the new version is active on this node. The other nodes follow automatically, even if this one fails.
 async fn finalize(core: &Core, query: &ClusterChangeQuery) -> ApiResult<ClusterChangeAnswer> {
     let ownership = core.node.ownership();
     if !ownership.decides_alone() {
@@ -145,9 +144,13 @@ async fn finalize(core: &Core, query: &ClusterChangeQuery) -> ApiResult<ClusterC
     Ok(reply::json(&ClusterChangeAnswer { state_version: ownership.view().state.version }))
 }
 
-async fn answer_change(core: &Core, ask: Ask, query: &ClusterChangeQuery) -> ApiResult<ClusterChangeAnswer> {
-    let done = change_cluster(core.node.ownership(), ask, query.seen).await?;
-    Ok(reply::json(&ClusterChangeAnswer { state_version: done.version }))
+async fn apply_change(
+    core: &Core,
+    command: Ask,
+    query: &ClusterChangeQuery,
+) -> ApiResult<ClusterChangeAnswer> {
+    let committed = change_cluster(core.node.ownership(), command, query.seen).await?;
+    Ok(reply::json(&ClusterChangeAnswer { state_version: committed.version }))
 }
 
 fn node_id(text: &str) -> Result<NodeId, Problem> {
@@ -159,6 +162,6 @@ fn node_id(text: &str) -> Result<NodeId, Problem> {
     })
 }
 
-fn unknown_verb(verb: &str, known: &str) -> Problem {
-    Problem::not_found("unknown_verb", format!("unknown action {verb}; the actions are {known}"))
+fn unknown_verb(verb: &str, valid_verbs: &str) -> Problem {
+    Problem::not_found("unknown_verb", format!("unknown action {verb}; the actions are {valid_verbs}"))
 }

@@ -11,11 +11,11 @@ use tokio::time::timeout;
 path_parameter!(JobPath, "id", "the job's id");
 
 /// How long the list waits for the store. Operators need the node's own jobs most when the store is down.
-const STORE_PATIENCE: Duration = Duration::from_secs(5);
+const STORE_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// `GET /v1/jobs`
 pub async fn list(core: web::Data<Core>) -> JsonResponse<JobsAnswer> {
-    let scans = timeout(STORE_PATIENCE, scan::list(&core)).await.ok().and_then(Result::ok);
+    let scans = timeout(STORE_TIMEOUT, scan::list(&core)).await.ok().and_then(Result::ok);
     let scans = scans.map(|scans| scans.iter().map(Scan::answer).collect());
     reply::json(&JobsAnswer { node: core.options.node_id.clone(), jobs: core.jobs.statuses(), scans })
 }

@@ -1,7 +1,7 @@
 //! Counts over hidden tags: rounded at random and audited.
 //!
-//! Plain rounding would not do: two rules that differ by one person can be padded to lie on both sides of a step. Here one person moves
-//! the chance of the next step by a tenth, so one yes or no about a person takes dozens of requests, each of them in the audit.
+//! Plain rounding is not enough: two rules that differ by one person can be padded to lie on both sides of a step. Here one person changes
+//! the probability of rounding up by a tenth, so learning one bit about a person takes dozens of requests, all of them audited.
 
 use super::TagMask;
 use crate::admission::audit_subject;
@@ -16,9 +16,9 @@ use std::sync::LazyLock;
 
 /// Rounded counts are multiples of this.
 const STEP: u64 = 10;
-/// The least rounded count but 0.
+/// Counts below this, after the offset is added, are reported as 0.
 const SHOWN_MIN: u64 = 15;
-/// Customers in a page whose counts are rounded, whatever the caller asks for. Pages are rounded one by one, and small ones would be 0.
+/// The fixed page size when counts are rounded. Pages are rounded separately, so small ones would all report 0.
 const PAGE_ROWS: usize = 10_000;
 
 /// The secret of this process from which offsets are derived.
@@ -29,17 +29,17 @@ static SECRET: LazyLock<RandomState> = LazyLock::new(RandomState::new);
 pub struct Rounding {
     /// Below [`STEP`]. Added before rounding down, so that sums over many pages have no bias.
     offset: Option<u64>,
-    /// How often one person may be counted again.
+    /// The number of rounds after the first, each of which may count the same person again.
     repeats: u64,
 }
 
 impl Rounding {
-    /// The same `question` has the same offset, so repeating it reveals nothing more.
-    pub(super) fn of(question: impl Hash) -> Rounding {
-        Rounding { offset: Some(SECRET.hash_one(question) % STEP), repeats: 0 }
+    /// Equal queries get the same offset, so repeating one reveals nothing more.
+    pub(super) fn for_query(query: impl Hash) -> Rounding {
+        Rounding { offset: Some(SECRET.hash_one(query) % STEP), repeats: 0 }
     }
 
-    /// For sums over the rounds of a run. The steps grow with them, or repetition would make one person visible.
+    /// Adapts the rounding to totals over a run's rounds. The step grows with the number of rounds, or repetition would reveal one person.
     pub(super) fn over_rounds(self, rounds: u32) -> Rounding {
         Rounding { repeats: u64::from(rounds.saturating_sub(1)), ..self }
     }
@@ -59,40 +59,41 @@ impl Rounding {
         }
     }
 
-    /// A sum over `count` items, as if there were as many as the caller may see.
+    /// Scales a sum over `count` items to the rounded count.
     pub fn scale(self, sum: f64, count: u64) -> f64 {
         match self.apply(count) {
             _ if !self.is_rounded() => sum,
             0 => 0.0,
-            shown => sum / count as f64 * shown as f64,
+            rounded => sum / count as f64 * rounded as f64,
         }
     }
 
-    /// The page to scan for the one that was asked for.
-    pub fn page(self, asked: ScanPage) -> ScanPage {
-        if self.is_rounded() { ScanPage { rows_max: PAGE_ROWS, ..asked } } else { asked }
+    /// The page to scan instead of the requested one.
+    pub fn page(self, requested: ScanPage) -> ScanPage {
+        if self.is_rounded() { ScanPage { rows_max: PAGE_ROWS, ..requested } } else { requested }
     }
 }
 
 impl TagMask {
-    /// How to report the count of a rule on the page behind `cursor`. Has the request audited if the rule reads a hidden tag.
+    /// The rounding for a rule's count on the page after `cursor`. Audits the request if the rule reads a hidden tag.
     ///
     /// # Errors
     /// 403 `forbidden` if it reads an identifying tag too.
-    pub fn count(
+    pub fn rounding_for_rule(
         &self,
         request: &HttpRequest,
         rule: Option<&Rule>,
         cursor: Option<&str>,
     ) -> Result<Rounding, Problem> {
-        let read: Vec<&Tag> = self.declared(rule.into_iter().flat_map(Rule::reads_tags)).collect();
-        let rounding = self.audited(request, read.iter().copied(), (rule.map(Rule::text), cursor));
-        self.check_together(&read).map(|()| rounding)
+        let tags_read: Vec<&Tag> = self.tags_by_number(rule.into_iter().flat_map(Rule::reads_tags)).collect();
+        let rounding =
+            self.audit_and_round(request, tags_read.iter().copied(), (rule.map(Rule::text), cursor));
+        self.check_combination(&tags_read).map(|()| rounding)
     }
 
-    /// How to report how many of a segment pass rules that read these `tags`: rounded if one is hidden and the request can single
-    /// out a person, by its segment or by a `control_group`, whose members follow from its name and size.
-    pub fn count_offers(
+    /// The rounding for the number of a segment's customers who pass rules that read `tags`. It is rounded if a tag is hidden and the
+    /// request can single out a person, by its segment or by a `control_group`, whose members follow from its name and size.
+    pub fn rounding_for_offers(
         &self,
         request: &HttpRequest,
         segment: Option<&Rule>,
@@ -100,45 +101,46 @@ impl TagMask {
         control_group: Option<(&str, u16)>,
         cursor: Option<&str>,
     ) -> Rounding {
-        let read: Vec<&Tag> = self.declared(segment.into_iter().flat_map(Rule::reads_tags)).collect();
-        if control_group.is_none() && !read.iter().copied().any(super::is_identifying) {
+        let tags_read: Vec<&Tag> =
+            self.tags_by_number(segment.into_iter().flat_map(Rule::reads_tags)).collect();
+        if control_group.is_none() && !tags_read.iter().copied().any(super::is_identifying) {
             return Rounding::default();
         }
-        let read = read.into_iter().chain(self.declared(tags.into_iter()));
-        self.audited(request, read, (segment.map(Rule::text), control_group, cursor))
+        let tags_read = tags_read.into_iter().chain(self.tags_by_number(tags.into_iter()));
+        self.audit_and_round(request, tags_read, (segment.map(Rule::text), control_group, cursor))
     }
 
-    /// How to report the counts of one offer in a preflight of a draft.
-    pub fn count_offer(&self, offer: &Offer, draft: &str) -> Rounding {
-        self.count_offer_reading(&offer.id, reads_tags(offer), draft)
+    /// The rounding for one offer's counts in a preflight of a draft.
+    pub fn rounding_for_offer(&self, offer: &Offer, draft: &str) -> Rounding {
+        self.rounding_for_offer_tags(&offer.id, reads_tags(offer), draft)
     }
 
-    /// Like [`TagMask::count_offer`], given the offer's id and its [`reads_tags`].
-    pub fn count_offer_reading(
+    /// Like [`TagMask::rounding_for_offer`], given the offer's id and its [`reads_tags`].
+    pub fn rounding_for_offer_tags(
         &self,
         offer: &str,
         tags: impl Iterator<Item = TagNumber>,
         draft: &str,
     ) -> Rounding {
-        match self.declared(tags).any(|tag| self.hides(tag)) {
-            true => Rounding::of((draft, offer)),
+        match self.tags_by_number(tags).any(|tag| self.hides(tag)) {
+            true => Rounding::for_query((draft, offer)),
             false => Rounding::default(),
         }
     }
 
-    /// Rounds and audits if one of the tags is hidden. The audit gets their names, since the rule may name a person.
-    pub(super) fn audited<'a>(
+    /// Rounds and audits if one of the tags is hidden. Only their names are logged, since the rule may identify a person.
+    pub(super) fn audit_and_round<'a>(
         &self,
         request: &HttpRequest,
-        read: impl Iterator<Item = &'a Tag>,
-        question: impl Hash,
+        tags_read: impl Iterator<Item = &'a Tag>,
+        query: impl Hash,
     ) -> Rounding {
-        let hidden: BTreeSet<&str> = read.filter(|tag| self.hides(tag)).map(|tag| &*tag.id).collect();
+        let hidden: BTreeSet<&str> = tags_read.filter(|tag| self.hides(tag)).map(|tag| &*tag.id).collect();
         if hidden.is_empty() {
             return Rounding::default();
         }
         audit_subject(request, format!("private tags: {}", Vec::from_iter(hidden).join(", ")));
-        Rounding::of(question)
+        Rounding::for_query(query)
     }
 }
 
@@ -160,6 +162,6 @@ mod tests {
         assert!((0..=5).all(|count| sum(count) == 0));
         assert!((15..200).all(|count| sum(count) == count * STEP));
         assert!((0..200).all(|count| sum(count + 1) - sum(count) <= STEP * 2), "no step is sharp");
-        assert_eq!([40, 1_200].map(|count| Rounding::of(0).over_rounds(40).apply(count)), [0, 1_200]);
+        assert_eq!([40, 1_200].map(|count| Rounding::for_query(0).over_rounds(40).apply(count)), [0, 1_200]);
     }
 }

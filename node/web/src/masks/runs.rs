@@ -8,10 +8,11 @@ use playbook::{Name, Playbook, Rule};
 use serde::{Deserialize, Serialize};
 use storage::{Store, StoreError};
 
-/// The fields of a run's record that decide about rounding.
+/// The fields of a run's record that determine rounding.
 #[derive(Serialize, Deserialize)]
 pub struct RunSelection {
-    pub question: RunRule,
+    #[serde(rename = "question")]
+    pub rule: RunRule,
     pub round: u32,
     /// The private tags that its rule has ever read: its audience may have changed since. `None`: not recorded.
     pub private_tags: Option<Vec<TagAccess>>,
@@ -25,34 +26,37 @@ pub struct RunRule {
 
 /// The private tags that a rule reads.
 pub fn private_tags(rule: Option<&Rule>, playbook: &Playbook) -> Vec<TagAccess> {
-    let read = rule.into_iter().flat_map(Rule::reads_tags).filter_map(|number| playbook.tags.get(&number));
-    read.filter(|tag| tag.private).map(TagAccess::of).collect()
+    let tags = rule.into_iter().flat_map(Rule::reads_tags).filter_map(|number| playbook.tags.get(&number));
+    tags.filter(|tag| tag.private).map(TagAccess::from_tag).collect()
 }
 
 impl TagMask {
-    /// How to report the figures of a run.
-    pub fn count_run(&self, run: &RunSelection) -> Rounding {
+    /// The rounding for a run's figures.
+    pub fn rounding_for_run(&self, run: &RunSelection) -> Rounding {
         let has_read_hidden = run.private_tags.iter().flatten().any(|tag| self.hides_in_draft(tag));
         match has_read_hidden || self.reads_hidden_now(run) {
-            true => Rounding::of((&run.question.segment, &run.question.audience)).over_rounds(run.round),
+            true => Rounding::for_query((&run.rule.segment, &run.rule.audience)).over_rounds(run.round),
             false => Rounding::default(),
         }
     }
 
-    /// The same for the run that is stored under `key`, if there is one.
-    pub async fn count_stored_run(&self, store: &dyn Store, key: &str) -> Result<Rounding, StoreError> {
+    /// The rounding for the run stored under `key`; exact if there is no such run.
+    pub async fn rounding_for_stored_run(
+        &self,
+        store: &dyn Store,
+        key: &str,
+    ) -> Result<Rounding, StoreError> {
         let run = Document::<RunSelection>::new(store, key).peek().await?;
-        Ok(run.map_or_else(Rounding::default, |run| self.count_run(&run)))
+        Ok(run.map_or_else(Rounding::default, |run| self.rounding_for_run(&run)))
     }
 
     fn reads_hidden_now(&self, run: &RunSelection) -> bool {
-        let text = audience_rule(run.question.audience.as_deref(), run.question.segment.as_deref());
-        let Some((text, playbook)) = text.zip(self.playbook.as_ref()).filter(|_| self.hides_something())
-        else {
+        let text = audience_rule(run.rule.audience.as_deref(), run.rule.segment.as_deref());
+        let Some((text, playbook)) = text.zip(self.playbook.as_ref()).filter(|_| self.hides_any()) else {
             return false;
         };
         match Rule::compile(&text, &playbook.scope()) {
-            Ok(rule) => self.declared(rule.reads_tags()).any(|tag| self.hides(tag)),
+            Ok(rule) => self.tags_by_number(rule.reads_tags()).any(|tag| self.hides(tag)),
             Err(_) => run.private_tags.is_none(),
         }
     }

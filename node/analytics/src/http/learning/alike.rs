@@ -49,7 +49,7 @@ pub async fn find(
     let playbook = Arc::clone(&active.playbook);
     let segment = question.segment.map(|text| read_segment(&text, &active)).transpose()?;
     if let Some(rule) = &segment {
-        TagMask::of(caller, Some(Arc::clone(&playbook))).check_rule(rule)?;
+        TagMask::new(caller, Some(Arc::clone(&playbook))).check_rule(rule)?;
     }
     let mut search =
         AlikeSearch { playbook, segment, listed: HashMap::new(), sampled: Vec::new(), walked: 0 };
@@ -60,7 +60,7 @@ pub async fn find(
         search.listed.extend(one.map(|one| (customer.id().to_owned(), one)));
     }
     let (search, share) = sample::look(&core, &active.playbook, search, AlikeSearch::note).await?;
-    Ok(reply::json(&AlikeAnswer { share, ..core.long_work.run(|| search.answer()).await? }))
+    Ok(reply::json(&AlikeAnswer { share, ..core.blocking_pool.run(|| search.answer()).await? }))
 }
 
 /// A customer by its own id or an alias, without a turn.

@@ -39,7 +39,7 @@ pub async fn import(
         core.state::<Playbooks>().sent_files(&playbook.id).await?.map(|sent| sent.files).unwrap_or_default();
     let write = move || write_file(upload, &playbook, &files, now).map(|answer| (answer, files));
     let mut answer;
-    (answer, files) = core.long_work.run(write).await??;
+    (answer, files) = core.blocking_pool.run(write).await??;
     if files.is_empty() && !is_dry {
         let detail = "the files of the active playbook are not stored; write the model into its directory \
             with `rapport learning import --out DIR`, and apply that";

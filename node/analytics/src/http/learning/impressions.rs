@@ -39,7 +39,7 @@ pub async fn list(query: web::Query<ShowingsQuery>, core: web::Data<Core>) -> Ap
         position: reader.position().map(|position| position.text()),
         outcome_windows_ms,
     };
-    Ok(reply::json_bytes(core.long_work.run(move || serde_json::to_vec(&page)).await?))
+    Ok(reply::json_bytes(core.blocking_pool.run(move || serde_json::to_vec(&page)).await?))
 }
 
 async fn impression(

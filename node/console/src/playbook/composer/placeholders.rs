@@ -13,7 +13,7 @@ const LINKS: [(&str, &str); 2] =
     [("Unsubscribe link", "unsubscribe_url"), ("Preferences link", "preferences_url")];
 
 pub(crate) fn picker(visit: &Visit, playbook: &Playbook, own: &[(&str, &str)]) -> Markup {
-    let (mask, form) = (TagMask::of_request(&visit.request, &visit.core), Form::default());
+    let (mask, form) = (TagMask::from_request(&visit.request, &visit.core), Form::default());
     let tags = playbook.tags.values().filter(|tag| !tag.private && !mask.hides(tag));
     let mut attributes = Vec::from_iter(tags.map(|tag| {
         (
