@@ -14,6 +14,6 @@ pub(crate) const ROUTES: &[Route] = &[
         .errors(&[503]),
     route!(Get, "/metrics", "metrics", Metrics, admin::metrics)
         .summary("Get metrics in the Prometheus text format.")
-        .gives_as::<String>("text/plain"),
+        .responds_with::<String>("text/plain"),
     route!(Get, "/openapi.json", "openapi", Describe, admin::openapi).summary("Get this OpenAPI document."),
 ];

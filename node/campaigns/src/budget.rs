@@ -4,7 +4,7 @@
 //! contacted or counted twice, however much later it starts.
 
 use crate::run::{CampaignRun, RunPace, RunState};
-use node_web::scan::Sums;
+use node_web::scan::ScanCounters;
 use serde::{Deserialize, Serialize};
 use storage::TokenRange;
 
@@ -54,12 +54,12 @@ impl CampaignRun {
 }
 
 /// Unread tokens as sums of a scan.
-pub fn unread_sums(ranges: impl IntoIterator<Item = TokenRange>) -> Sums {
+pub fn unread_sums(ranges: impl IntoIterator<Item = TokenRange>) -> ScanCounters {
     ranges.into_iter().map(|range| (format!("{UNREAD}{}/{}", range.start(), range.end()), 1)).collect()
 }
 
 /// The unread tokens of all parts, in ascending order, with adjacent ranges joined.
-pub fn unread_ranges(sums: &Sums) -> Vec<TokenRange> {
+pub fn unread_ranges(sums: &ScanCounters) -> Vec<TokenRange> {
     let parse = |name: &String| -> Option<TokenRange> {
         let (first, last) = name.strip_prefix(UNREAD)?.split_once('/')?;
         Some(first.parse().ok()?..=last.parse().ok()?)

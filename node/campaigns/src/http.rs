@@ -32,7 +32,7 @@ use node_web::masks::TagMask;
 use node_web::masks::runs::private_tags;
 use node_web::reply::{self, ApiResult};
 use node_web::request::Body;
-use node_web::scan::{self, Scan, compile_segment, read_segment, read_stored_segment};
+use node_web::scan::{self, Scan, compile_active_segment, compile_segment, read_stored_segment};
 use node_web::{Core, origin_totals, path_parameter};
 use playbook::arms::BUCKETS;
 use playbook::base::decision_request::OfferFilter;
@@ -71,7 +71,7 @@ pub async fn begin(
     let active = core.node.require_playbook()?;
     let now = (core.clock)();
     let ask = check_ask(body.ask()?, &active)?;
-    let segment = ask.segment.as_deref().map(|text| read_segment(text, &active)).transpose()?;
+    let segment = ask.segment.as_deref().map(|text| compile_active_segment(text, &active)).transpose()?;
     let mask = TagMask::from_request(&request, &core);
     mask.rounding_for_rule(&request, segment.as_ref(), None)?;
     let mut pace = pace(&body, &active.playbook)?;
@@ -376,7 +376,7 @@ async fn answer(
         (RunState::Running, _) => "running",
     };
     let (share, walked) = match (&scan, &run.cursor) {
-        (Some(scan), _) => (Some(scan.progress.max(run.progress)), run.round_walked + scan.walked),
+        (Some(scan), _) => (Some(scan.progress.max(run.progress)), run.round_walked + scan.scanned),
         _ if run.ended_by == Some(RunEnd::Done) => {
             (Some(1.0), if run.round == 1 { run.counts.walked } else { 0 })
         }

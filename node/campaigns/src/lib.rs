@@ -26,13 +26,13 @@ mod routes;
 mod metrics;
 
 use node_web::feature::Feature;
-use node_web::personal_rows::Upgrade;
+use node_web::personal_rows::RowMigration;
 
 /// Campaign runs.
 pub const FEATURE: Feature = Feature {
     routes: routes::ROUTES,
     init: |setup| {
-        setup.states.insert(rejects::RejectsUpgrade(Upgrade::new("upgraded/campaign-rejects")));
+        setup.states.insert(rejects::RejectsUpgrade(RowMigration::new("upgraded/campaign-rejects")));
         Ok(())
     },
     start_jobs: rounds::start_job,

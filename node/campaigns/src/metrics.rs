@@ -49,9 +49,9 @@ impl RunMonitor {
             Some(id) if now.since_ms(self.read_at).abs() >= READ_EVERY_MS => {
                 self.read_at = now;
                 if let Ok(Some(scan)) = scan::get(core, &id).await
-                    && scan.walked != self.walked
+                    && scan.scanned != self.walked
                 {
-                    (self.moved_at, self.progress, self.walked) = (now, scan.progress, scan.walked);
+                    (self.moved_at, self.progress, self.walked) = (now, scan.progress, scan.scanned);
                 }
                 // Parts record their failures without a notification.
                 if let Ok(stored) = registry(core).peek(&self.run).await {

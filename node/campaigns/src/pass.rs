@@ -23,7 +23,7 @@ use node_runtime::store::secret_key::{self, SecretKey};
 use node_web::Core;
 use node_web::masks::TagAccess;
 use node_web::masks::runs::private_tags;
-use node_web::scan::{Part, PartPage, ScanKind, Sums};
+use node_web::scan::{PartPage, ScanCounters, ScanKind, ScanPart};
 use playbook::base::timestamp::DAY_MS;
 use std::cell::RefCell;
 use std::sync::Arc;
@@ -69,12 +69,12 @@ const RECHECK_UNTIL: &str = "recheck_until";
 const HOPELESS: usize = 10;
 
 /// A closure in [`KIND`] would be compiled in the crate that joins the features, which the release profile does not optimise.
-fn start_part<'a>(core: &'a Core, part: &'a mut Part) -> LocalBoxFuture<'a, JobResult> {
+fn start_part<'a>(core: &'a Core, part: &'a mut ScanPart) -> LocalBoxFuture<'a, JobResult> {
     Box::pin(run_part(core, part))
 }
 
 /// Records a failure with the run, where `campaign show` finds it.
-async fn run_part(core: &Core, part: &mut Part) -> JobResult {
+async fn run_part(core: &Core, part: &mut ScanPart) -> JobResult {
     let name = run_of(part.scan()).to_owned();
     let outcome = async { Worker::new(core, part, &name).await?.work(part).await }.await;
     if let Err(error) = &outcome {
@@ -99,14 +99,14 @@ struct Worker<'a> {
 }
 
 impl<'a> Worker<'a> {
-    async fn new(core: &'a Core, part: &Part, name: &str) -> JobResult<Self> {
+    async fn new(core: &'a Core, part: &ScanPart, name: &str) -> JobResult<Self> {
         let key = SecretKey::new(secret_key::CAMPAIGNS).get(&*core.store).await?.into();
         let asker = Asker { router: Arc::clone(&core.router), store: Arc::clone(&core.store), key };
         let run = RefCell::new(Arc::new(registry(core).peek(name).await?));
         Ok(Worker { core, job: part.job().clone(), run, asker })
     }
 
-    async fn work(&self, part: &mut Part) -> JobResult {
+    async fn work(&self, part: &mut ScanPart) -> JobResult {
         let (limiter, began) = (RateLimiter::new(CATCH_UP), Instant::now());
         // The first slot stays empty, or all nodes would begin with a customer at the same moment.
         let _first = limiter.reserve(Duration::ZERO, self.rate(part.node_share()));
@@ -131,8 +131,8 @@ impl<'a> Worker<'a> {
                     let wanted = (self.rate(share) * PAGE_S).clamp(PAGE_MEMBERS.0, PAGE_MEMBERS.1);
                     let rows = ((wanted / density) as usize).min(PAGE_ROWS_MAX);
                     let Some(page) = self.read(part, rows).await? else { return Ok(()) };
-                    let members: Vec<&Member> = page.found.iter().filter_map(member).collect();
-                    density = (members.len() as f64 + 1.0) / (page.walked as f64 + 1.0);
+                    let members: Vec<&Member> = page.items.iter().filter_map(member).collect();
+                    density = (members.len() as f64 + 1.0) / (page.scanned as f64 + 1.0);
                     let (recall, mut sums) = self.recall(part);
                     let delay = || limiter.reserve(began.elapsed(), self.rate(share));
                     if let Some(outcomes) = self.ask_all(&members, recall, &delay).await? {
@@ -145,7 +145,7 @@ impl<'a> Worker<'a> {
     }
 
     /// After the run's end: counts the customers behind the checkpoint who were evaluated, and records the others' tokens as unread.
-    async fn count_interrupted_page(&self, part: &mut Part) -> JobResult {
+    async fn count_interrupted_page(&self, part: &mut ScanPart) -> JobResult {
         let (run, active) = (self.run(), self.core.node.require_playbook()?);
         // The run must end even if its rule no longer compiles.
         let rule = check_question(&run.question, &active.playbook).unwrap_or_default();
@@ -155,30 +155,30 @@ impl<'a> Worker<'a> {
         };
         let was_asked = |found: &Option<Finding>| Some(member(found.as_ref()?)?.was_asked);
         while let Some(ahead) = part.read(PAGE_ROWS_MAX, examine()).await?
-            && let Some(last) = ahead.found.iter().rposition(|one| was_asked(one) == Some(true))
+            && let Some(last) = ahead.items.iter().rposition(|one| was_asked(one) == Some(true))
         {
             // A member who was not evaluated gets a page of its own.
-            let rows = ahead.found[..=last].iter().take_while(|one| was_asked(one) != Some(false)).count();
+            let rows = ahead.items[..=last].iter().take_while(|one| was_asked(one) != Some(false)).count();
             let Some(page) = part.read(rows, examine()).await? else { break };
             let (asked, missed): (Vec<&Member>, Vec<&Member>) =
-                page.found.iter().flatten().filter_map(member).partition(|one| one.was_asked);
+                page.items.iter().flatten().filter_map(member).partition(|one| one.was_asked);
             let asks = stream::iter(asked).map(|member| self.asker.ask(&run, member, Recall::Reliable));
             let outcomes: Vec<AskOutcome> = asks.buffered(IN_FLIGHT_MAX).try_collect().await?;
             let mut counts = RunCounts {
-                walked: (page.walked - missed.len()) as u64,
-                not_looked_at: page.found.iter().filter(|one| matches!(one, Some(Finding::Hidden))).count()
+                walked: (page.scanned - missed.len()) as u64,
+                not_looked_at: page.items.iter().filter(|one| matches!(one, Some(Finding::Hidden))).count()
                     as u64,
                 ..RunCounts::default()
             };
             outcomes.iter().for_each(|outcome| outcome.count(&mut counts));
-            part.add_sums(&unread_sums(page.tokens.filter(|_| !missed.is_empty())));
+            part.add_counters(&unread_sums(page.tokens.filter(|_| !missed.is_empty())));
             part.commit(page.end, &counts.into_sums()).await?;
         }
-        part.add_sums(&unread_sums(part.unread()));
+        part.add_counters(&unread_sums(part.unread()));
         Ok(())
     }
 
-    async fn read(&self, part: &Part, rows: usize) -> JobResult<Option<PartPage<Finding>>> {
+    async fn read(&self, part: &ScanPart, rows: usize) -> JobResult<Option<PartPage<Finding>>> {
         let active = self.core.node.require_playbook()?;
         let rule = check_question(&self.run().question, &active.playbook)?;
         self.record_private_tags(private_tags(rule.as_deref(), &active.playbook)).await?;
@@ -213,15 +213,15 @@ impl<'a> Worker<'a> {
     }
 
     /// Whether the next page's customers may have forgotten an evaluation, and the sums that keep this in mind for the pages after it.
-    fn recall(&self, part: &Part) -> (Recall, Sums) {
-        let sum = |name: &str| part.sums().get(name).copied().unwrap_or(0);
+    fn recall(&self, part: &ScanPart) -> (Recall, ScanCounters) {
+        let sum = |name: &str| part.counters().get(name).copied().unwrap_or(0);
         let (walked, recheck_until) = (sum("walked"), sum(RECHECK_UNTIL));
         let moved_at_ms = if walked == 0 { self.run().moved_at.ms() } else { part.committed_at_ms() };
         if (self.core.clock)().ms() - moved_at_ms >= REMEMBERED_MS {
             let more = (walked + ROWS_IN_DOUBT).saturating_sub(recheck_until);
             return (Recall::Expired, [(RECHECK_UNTIL.to_owned(), more)].into());
         }
-        (if walked < recheck_until { Recall::Expired } else { Recall::Reliable }, Sums::new())
+        (if walked < recheck_until { Recall::Expired } else { Recall::Reliable }, ScanCounters::new())
     }
 
     /// Evaluates each customer after its `delay`. `None`: the run has stopped before all had an outcome.
@@ -313,10 +313,10 @@ impl<'a> Worker<'a> {
 
     async fn commit(
         &self,
-        part: &mut Part,
+        part: &mut ScanPart,
         page: PartPage<Finding>,
         outcomes: &[AskOutcome],
-        mut sums: Sums,
+        mut sums: ScanCounters,
     ) -> JobResult {
         let run = self.run();
         if let Some(why) = common_failure(outcomes) {
@@ -327,9 +327,9 @@ impl<'a> Worker<'a> {
         let rejected: Vec<CampaignReject> =
             outcomes.iter().filter_map(AskOutcome::rejected).cloned().collect();
         rejects::add(self.core, &run.run, &rejected).await?;
-        let mut counts = RunCounts { walked: page.walked as u64, ..RunCounts::default() };
+        let mut counts = RunCounts { walked: page.scanned as u64, ..RunCounts::default() };
         outcomes.iter().for_each(|outcome| outcome.count(&mut counts));
-        for finding in page.found {
+        for finding in page.items {
             match finding {
                 Finding::Hidden => counts.not_looked_at += 1,
                 Finding::Skipped(code) => AskOutcome::Nothing(code).count(&mut counts),

@@ -1,6 +1,6 @@
 //! Best first: a histogram of what the messages would cost by their priority, and the priority at which the budget runs out.
 
-use node_web::scan::Sums;
+use node_web::scan::ScanCounters;
 use serde::{Deserialize, Serialize};
 
 /// Bits of a priority's mantissa that choose its bucket. Priorities in one bucket differ by less than 0.8 %.
@@ -23,14 +23,14 @@ pub fn bucket(priority: f64) -> u32 {
 }
 
 /// Adds a message to the histogram.
-pub fn record(histogram: &mut Sums, priority: f64, parts: u32) {
+pub fn record(histogram: &mut ScanCounters, priority: f64, parts: u32) {
     if parts > 0 {
         *histogram.entry(format!("{PREFIX}{}", bucket(priority))).or_default() += u64::from(parts);
     }
 }
 
 /// Where a budget runs out; `None` if it pays for everybody.
-pub fn cutoff(histogram: &Sums, mut budget: u64) -> Option<Cutoff> {
+pub fn cutoff(histogram: &ScanCounters, mut budget: u64) -> Option<Cutoff> {
     let read = |(name, parts): (&String, &u64)| Some((name.strip_prefix(PREFIX)?.parse().ok()?, *parts));
     let buckets: std::collections::BTreeMap<u32, u64> = histogram.iter().filter_map(read).collect();
     for (bucket, parts) in buckets.into_iter().rev() {

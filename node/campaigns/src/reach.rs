@@ -19,7 +19,9 @@ use node_web::masks::runs::{RunRule, RunSelection, private_tags};
 use node_web::masks::{TagAccess, TagMask};
 use node_web::reply::{self, ApiResult};
 use node_web::request::Body;
-use node_web::scan::{self, Part, Scan, ScanKind, Sums, fold_page, read_segment, read_stored_segment};
+use node_web::scan::{
+    self, Scan, ScanCounters, ScanKind, ScanPart, compile_active_segment, fold_page, read_stored_segment,
+};
 use node_web::{Core, path_parameter};
 use playbook::base::customer_id::CustomerId;
 use playbook::base::decision_request::DecisionRequest;
@@ -123,7 +125,7 @@ pub async fn show(
     CountPath(id): CountPath,
 ) -> ApiResult<ReachCountAnswer> {
     let scan = scan::get(&core, &id).await?.filter(|scan| scan.kind == KIND.name);
-    answer(&request, &core, &scan.ok_or_else(|| scan::unknown(&id))?)
+    answer(&request, &core, &scan.ok_or_else(|| scan::not_found(&id))?)
 }
 
 /// Masked for this caller, who need not be the one who started it.
@@ -141,11 +143,11 @@ fn answer(request: &HttpRequest, core: &Core, scan: &Scan) -> ApiResult<ReachCou
     }
     // The steps of a growing count would undo its rounding.
     let is_shown = !roundings.offers.is_rounded() || scan.state == ScanState::Complete;
-    let reach = is_shown.then(|| roundings.report(&scan.sums, scan.walked as usize));
-    Ok(reply::json(&ReachCountAnswer { job: scan.answer(), reach }))
+    let reach = is_shown.then(|| roundings.report(&scan.counters, scan.scanned as usize));
+    Ok(reply::json(&ReachCountAnswer { job: scan.to_response(), reach }))
 }
 
-async fn count_part(core: &Core, part: &mut Part) -> JobResult {
+async fn count_part(core: &Core, part: &mut ScanPart) -> JobResult {
     let ScanParams { body, .. } = ScanParams::deserialize(&part.scan().params)?;
     let active = core.node.require_playbook()?;
     let Some(dry_run) = body.read().ok().and_then(|(ask, _)| DryRun::new(core, ask, active).ok()) else {
@@ -158,7 +160,7 @@ async fn count_part(core: &Core, part: &mut Part) -> JobResult {
         let dry_run = Arc::clone(&dry_run);
         let page = part.read(PAGE_ROWS, move |mut customer| dry_run.evaluate(&mut customer)).await?;
         let Some(page) = page else { return Ok(()) };
-        part.commit(page.end, &sums_of(&page.found)).await?;
+        part.commit(page.end, &sums_of(&page.items)).await?;
     }
 }
 
@@ -167,7 +169,7 @@ impl DryRun {
     fn from_request(core: &Core, ask: CampaignAsk) -> Result<DryRun, Problem> {
         let active = core.node.require_playbook()?;
         if let Some(segment) = &ask.segment {
-            read_segment(segment, &active)?;
+            compile_active_segment(segment, &active)?;
         }
         DryRun::new(core, ask, active)
     }
@@ -241,7 +243,7 @@ impl DryRun {
 }
 
 impl Roundings {
-    fn report(self, sums: &Sums, walked: usize) -> ReachPage {
+    fn report(self, sums: &ScanCounters, walked: usize) -> ReachPage {
         let sum = |name: &str| sums.get(name).copied().unwrap_or(0);
         let rounded = |name: &str| self.offers.apply(sum(name));
         let out = sums.keys().filter_map(|name| Some((name.strip_prefix(OUT)?.to_owned(), rounded(name))));
@@ -260,7 +262,7 @@ impl Roundings {
     }
 }
 
-fn sums_of(found: &[Reach]) -> Sums {
+fn sums_of(found: &[Reach]) -> ScanCounters {
     let mut all = Reach::default();
     found.iter().for_each(|reach| all.add(reach));
     let counts = [

@@ -5,7 +5,7 @@ use node_runtime::store::kv::Document;
 use node_runtime::store::partial;
 use node_web::Core;
 use node_web::error::Problem;
-use node_web::personal_rows::{RowWrites, Upgrade, decode, digest, encode, shared, with_prefix};
+use node_web::personal_rows::{RowMigration, RowWrites, decode, digest, encode, read_prefix, read_shared};
 use playbook::base::customer_id::CustomerId;
 use serde_json::{Value as Json, json};
 use storage::StoreError;
@@ -18,12 +18,12 @@ const PREFIX: &str = "campaigns/rejects/";
 const OLD_PREFIX: &str = "campaign rejects:";
 
 /// The feature's state.
-pub struct RejectsUpgrade(pub Upgrade);
+pub struct RejectsUpgrade(pub RowMigration);
 
 /// Those of a run, batch by batch.
 pub async fn of_run(core: &Core, run: &str) -> Result<Vec<CampaignReject>, Problem> {
     ensure_upgraded(core).await?;
-    let mut rows = with_prefix(core, &format!("{PREFIX}{run}"), "", REJECTS_MAX).await?;
+    let mut rows = read_prefix(core, &format!("{PREFIX}{run}"), "", REJECTS_MAX).await?;
     rows.sort_by_key(|row| row.version);
     Ok(partial::collect(rows.iter().map(decode))?)
 }
@@ -34,7 +34,7 @@ pub async fn add(core: &Core, run: &str, more: &[CampaignReject]) -> Result<(), 
         return Ok(());
     }
     let partition = format!("{PREFIX}{run}");
-    let known = with_prefix(core, &partition, "", REJECTS_MAX).await?;
+    let known = read_prefix(core, &partition, "", REJECTS_MAX).await?;
     let mut writes = RowWrites::new(core, 0);
     for one in more.iter().take(REJECTS_MAX - known.len()) {
         let key = digest(&format!("{}\n{}\n{}", one.customer, one.code, one.detail));
@@ -47,7 +47,7 @@ pub async fn add(core: &Core, run: &str, more: &[CampaignReject]) -> Result<(), 
 pub async fn export(core: &Core, ids: &[CustomerId]) -> Result<Json, Problem> {
     ensure_upgraded(core).await?;
     let mut exported = Vec::new();
-    for row in shared(core, ids, PREFIX).await? {
+    for row in read_shared(core, ids, PREFIX).await? {
         let CampaignReject { code, detail, .. } = decode(&row)?;
         exported.push(json!({"run": row.partition.strip_prefix(PREFIX), "code": code, "detail": detail}));
     }

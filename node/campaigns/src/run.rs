@@ -12,7 +12,7 @@ use engine::decision::place::{is_open, opens_at};
 use jiff::tz::TimeZone;
 use node_api::job::ScanState;
 use node_web::masks::TagAccess;
-use node_web::scan::{Scan, Sums};
+use node_web::scan::{Scan, ScanCounters};
 use playbook::base::decision_request::{DecisionRequest, Delivery, Direction, OfferFilter, RunParams};
 use playbook::base::hold::{Hold, HoldAttributes, HoldScope, Holds, RunDeadline};
 use playbook::base::origin::{Origin, RunRound};
@@ -176,7 +176,7 @@ pub struct RunCounts {
 
 impl RunCounts {
     /// Adds the sums of a scan.
-    pub fn add(&mut self, sums: &Sums) {
+    pub fn add(&mut self, sums: &ScanCounters) {
         for (name, count) in self.by_name() {
             *count = count.saturating_add(sums.get(name).copied().unwrap_or(0));
         }
@@ -187,8 +187,8 @@ impl RunCounts {
     }
 
     /// As the sums of a scan.
-    pub fn into_sums(mut self) -> Sums {
-        let mut sums: Sums =
+    pub fn into_sums(mut self) -> ScanCounters {
+        let mut sums: ScanCounters =
             self.by_name().into_iter().map(|(name, count)| (name.to_owned(), *count)).collect();
         sums.extend(self.reasons.into_iter().map(|(code, count)| (format!("{REASON}{code}"), count)));
         sums
@@ -526,8 +526,8 @@ impl CampaignRun {
 
     /// Adds what a sending pass has counted so far.
     pub fn count(&mut self, scan: &Scan) {
-        self.counts.add(&scan.sums);
-        let sum = |name: &str| scan.sums.get(name).copied().unwrap_or(0);
+        self.counts.add(&scan.counters);
+        let sum = |name: &str| scan.counters.get(name).copied().unwrap_or(0);
         let per_minute = sum("asked").saturating_mul(60_000).checked_div(sum(BUSY_MS));
         self.asked_per_minute = per_minute.unwrap_or(self.asked_per_minute);
     }
@@ -544,14 +544,14 @@ impl CampaignRun {
         if self.state == RunState::Ended {
             self.progress = if pass.is_ranking { 0.0 } else { scan.progress.max(self.progress) };
             if self.spent_budget.is_some() {
-                self.unread = Some(unread_ranges(&scan.sums));
-                self.round_walked += scan.walked;
+                self.unread = Some(unread_ranges(&scan.counters));
+                self.round_walked += scan.scanned;
             }
             return self.reopen_if_raised();
         }
         if pass.is_ranking {
             let left = self.pace.budget.unwrap_or(u64::MAX).saturating_sub(self.counts.parts);
-            self.pass = Some(Pass { is_ranking: false, cutoff: ranking::cutoff(&scan.sums, left) });
+            self.pass = Some(Pass { is_ranking: false, cutoff: ranking::cutoff(&scan.counters, left) });
             return;
         }
         (self.unread, self.progress) = (None, 0.0);

@@ -4,7 +4,7 @@
 use actix_web::http::header::{CACHE_CONTROL, CONTENT_TYPE};
 use actix_web::{HttpResponse, web};
 use maud::{Markup, html};
-use node_web::page_session::PAGES;
+use node_web::page_session::CONSOLE_PREFIX;
 use ring::digest::{Context, SHA256};
 use std::sync::LazyLock;
 
@@ -44,7 +44,7 @@ static VERSION: LazyLock<String> = LazyLock::new(|| {
 });
 
 pub fn address(name: &str) -> String {
-    format!("{PAGES}/assets/{name}?v={}", *VERSION)
+    format!("{CONSOLE_PREFIX}/assets/{name}?v={}", *VERSION)
 }
 
 /// What the head of a page needs to load them.

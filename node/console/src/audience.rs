@@ -23,7 +23,7 @@ use node_api::url::encode;
 use node_api::uses::UsedSection;
 use node_web::access::rights::Right;
 use node_web::error::Problem;
-use node_web::page_session::PAGES;
+use node_web::page_session::CONSOLE_PREFIX;
 use playbook::Playbook;
 
 /// Registers the pages of audiences.
@@ -65,7 +65,7 @@ pub fn title_in(playbook: &Playbook, id: &str) -> String {
 
 /// The address of an audience's page.
 pub fn path(id: &str) -> String {
-    format!("{PAGES}/audiences/id/{}", encode(id))
+    format!("{CONSOLE_PREFIX}/audiences/id/{}", encode(id))
 }
 
 fn membership(id: &str) -> String {
@@ -99,7 +99,7 @@ async fn list(visit: Visit) -> Result<HttpResponse, ApiRefusal> {
     let uses = used_by::load(&visit, UsedSection::Audiences, None).await?;
     let use_count = |one: &AudienceAnswer| uses.of(&one.id).map_or(0, |uses| uses.count);
     let new = html! {
-        @if visit.may(Right::Draft) { (ui::link_button(&format!("{PAGES}/audiences/new"), "New audience", "primary")) }
+        @if visit.may(Right::Draft) { (ui::link_button(&format!("{CONSOLE_PREFIX}/audiences/new"), "New audience", "primary")) }
     };
     let mut table = Table::new("audiences", &audiences)
         .column("Audience", |one| {
@@ -152,7 +152,7 @@ fn actions(visit: &Visit, audience: &AudienceAnswer) -> Markup {
         a href=(alike::path(&rule)) { "Find lookalikes" }
         @if visit.may(Right::Draft) {
             a href={ (path) "/edit" } { "Edit" }
-            a href={ (PAGES) "/audiences/new?from=" (encode(id)) } { "Duplicate" }
+            a href={ (CONSOLE_PREFIX) "/audiences/new?from=" (encode(id)) } { "Duplicate" }
             (visit.button(&format!("{path}/{verb}"), label, "quiet", &[]))
         }
     }
@@ -168,7 +168,7 @@ async fn page(visit: &Visit, id: &str, form: &Form, outcome: &Markup) -> Result<
     let (title, path) = (title(visit, id), path(id));
     let uses = used_by::load(visit, UsedSection::Audiences, Some(id)).await?;
     let (status, tone) = status(&audience, uses.of(id).is_some());
-    let with_audience = |page: &str| format!("{PAGES}/{page}/new?audience={}", encode(id));
+    let with_audience = |page: &str| format!("{CONSOLE_PREFIX}/{page}/new?audience={}", encode(id));
     let buttons = html! {
         (ui::menu("More", actions(visit, &audience)))
         @if audience.list && visit.may(Right::List) { (ui::link_button(&format!("{path}/members"), "View members", "")) }
@@ -189,7 +189,7 @@ async fn page(visit: &Visit, id: &str, form: &Form, outcome: &Markup) -> Result<
     let report = html! {
         @if is_tracked(visit, id) {
             p.quiet { "Reports break their figures down by this audience." }
-            div.actions { (ui::link_button(&format!("{PAGES}/reports?segment={}", encode(id)), "View report", "")) }
+            div.actions { (ui::link_button(&format!("{CONSOLE_PREFIX}/reports?segment={}", encode(id)), "View report", "")) }
         } @else if editor::can_track(visit, id) {
             p.quiet { "Reports count an audience from the moment that it is tracked." }
             @if visit.may(Right::Draft) { div.actions { (visit.button(&format!("{path}/track"), "Track in reports", "", &[])) } }
@@ -197,7 +197,8 @@ async fn page(visit: &Visit, id: &str, form: &Form, outcome: &Markup) -> Result<
             p.quiet { "Not tracked: reports already have as many segments as they can count, or one with this id." }
         }
     };
-    let header = Header::new(html! { bdi { (title) } }).back("Audiences", &format!("{PAGES}/audiences"));
+    let header =
+        Header::new(html! { bdi { (title) } }).back("Audiences", &format!("{CONSOLE_PREFIX}/audiences"));
     let body = html! {
         (header.badge(ui::badge(status, tone)).actions(buttons))
         (outcome)

@@ -25,7 +25,7 @@ use node_api::explanation::ExplanationAnswer;
 use node_api::history::{DecisionsPage, PageQuery};
 use node_api::look::LookQuestion;
 use node_api::url::customer_path;
-use node_web::page_session::PAGES;
+use node_web::page_session::CONSOLE_PREFIX;
 use playbook::Name;
 
 /// The channel through which an agent speaks.
@@ -114,7 +114,7 @@ async fn render(
 }
 
 fn is_framed(visit: &Visit) -> bool {
-    visit.request.path().starts_with(&format!("{PAGES}/frame/"))
+    visit.request.path().starts_with(&format!("{CONSOLE_PREFIX}/frame/"))
 }
 
 /// Lets the desk's own tool show a page in a frame, if its site is one of `web_origins`.
@@ -148,6 +148,6 @@ fn header(visit: &Visit, customer: &CustomerAnswer, title: &str) -> Header {
     if is_framed(visit) {
         header
     } else {
-        header.back("Find another customer", &format!("{PAGES}/customers"))
+        header.back("Find another customer", &format!("{CONSOLE_PREFIX}/customers"))
     }
 }

@@ -11,7 +11,7 @@ use node_api::delivery::{JourneyMessages, RunExplanation};
 use node_api::origin::MessageTotals;
 use node_api::url::{customer_path, encode};
 use node_web::access::rights::Right;
-use node_web::page_session::PAGES;
+use node_web::page_session::CONSOLE_PREFIX;
 
 /// What waits or was not sent, by reason; empty if everything was sent.
 pub fn unsent_card(messages: &MessageTotals) -> Markup {
@@ -39,7 +39,7 @@ pub async fn customer_lookup(visit: &Visit, run: &str) -> Markup {
             @if let Some(Ok(answer)) = &answer {
                 p role="status" {
                     (sentence(&answer.summary())) ". "
-                    a href={ (PAGES) "/customers/" (encode(&id)) "#history" } { "Contact history" }
+                    a href={ (CONSOLE_PREFIX) "/customers/" (encode(&id)) "#history" } { "Contact history" }
                 }
             }
         }

@@ -12,7 +12,7 @@ use actix_web::http::header::{CONTENT_TYPE, HeaderValue, LOCATION};
 use maud::{DOCTYPE, Markup, html};
 use node_web::access::caller::Caller;
 use node_web::access::rights::Right;
-use node_web::page_session::PAGES;
+use node_web::page_session::CONSOLE_PREFIX;
 
 /// The item of the menu that a page belongs to. Its name is its label, and in lower case its path.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -51,7 +51,7 @@ const MENU: [(Place, &[Right], &str); 12] = [
 
 impl Place {
     fn path(self) -> String {
-        format!("{PAGES}/{self:?}").to_lowercase()
+        format!("{CONSOLE_PREFIX}/{self:?}").to_lowercase()
     }
 }
 
@@ -101,7 +101,7 @@ pub fn page(visit: &Visit, title: &str, place: Place, body: &Markup) -> Markup {
             @if let Caller::Authenticated(token) = &visit.caller {
                 div.who {
                     div { strong { bdi { (token.stored.name) } } span { (sentence(&token.stored.role.replace(':', " "))) } }
-                    (visit.button(&format!("{PAGES}/sign-out"), "Sign out", "quiet small", &[]))
+                    (visit.button(&format!("{CONSOLE_PREFIX}/sign-out"), "Sign out", "quiet small", &[]))
                 }
             }
         }
@@ -112,7 +112,7 @@ pub fn page(visit: &Visit, title: &str, place: Place, body: &Markup) -> Markup {
 
 /// The product's name with its mark.
 pub fn brand() -> Markup {
-    html! { a.brand href=(PAGES) { img src=(assets::address("icon.svg")) alt="" width="26" height="26"; "Rapport" } }
+    html! { a.brand href=(CONSOLE_PREFIX) { img src=(assets::address("icon.svg")) alt="" width="26" height="26"; "Rapport" } }
 }
 
 fn document(title: &str, has_menu: bool, frame: &Markup, body: &Markup) -> Markup {
@@ -165,7 +165,7 @@ pub fn error_page(visit: &Visit, status: StatusCode, detail: &str) -> HttpRespon
             p.quiet.small { "Error " (status.as_u16()) }
             h1 { (title) }
             p { (marked(&sentence(detail))) }
-            div.actions { button.js-only type="button" data-back { "Go back" } (ui::link_button(PAGES, "Start page", "")) }
+            div.actions { button.js-only type="button" data-back { "Go back" } (ui::link_button(CONSOLE_PREFIX, "Start page", "")) }
         }
     };
     let mut response = visit.page(title, Place::Nowhere, &body);

@@ -42,7 +42,7 @@ use actix_web::http::header::{
 use actix_web::middleware::{Next, from_fn};
 use actix_web::{HttpResponse, web};
 use node_web::feature::Feature;
-use node_web::page_session::PAGES;
+use node_web::page_session::CONSOLE_PREFIX;
 use own_api::OwnApi;
 use std::rc::Rc;
 use visit::Visit;
@@ -57,7 +57,7 @@ pub const FEATURE: Feature = Feature { pages: configure, ..Feature::NONE };
 /// Registers every page.
 fn configure(app: &mut web::ServiceConfig) {
     app.app_data(Rc::new(OwnApi::default()));
-    let pages = web::scope(PAGES)
+    let pages = web::scope(CONSOLE_PREFIX)
         .route("", web::get().to(first_page))
         .route("/", web::get().to(first_page))
         .route("/assets/{name}", web::get().to(assets::show))
@@ -83,7 +83,7 @@ fn configure(app: &mut web::ServiceConfig) {
         .wrap(from_fn(show_errors))
         .wrap(from_fn(submission::redirect))
         .wrap(from_fn(protect));
-    app.service(pages).route("/", web::get().to(async || layout::lead_to(PAGES)));
+    app.service(pages).route("/", web::get().to(async || layout::lead_to(CONSOLE_PREFIX)));
 }
 
 /// Turns an error into a page.

@@ -3,7 +3,7 @@
 use crate::visit::Visit;
 use actix_web::http::header::LOCATION;
 use actix_web::{HttpResponse, web};
-use node_web::page_session::PAGES;
+use node_web::page_session::CONSOLE_PREFIX;
 
 /// Old and new path. The first match wins.
 const MOVED: &[(&str, &str)] = &[
@@ -46,7 +46,8 @@ async fn redirect(visit: Visit, old: &str, new: &str) -> HttpResponse {
     // The segments stay percent-encoded as they came.
     let segments = old.rsplit('/').zip(visit.request.path().rsplit('/'));
     let parameters = segments.filter(|(name, _)| name.starts_with('{'));
-    let path = parameters.fold(format!("{PAGES}{new}"), |path, (name, value)| path.replace(name, value));
+    let path =
+        parameters.fold(format!("{CONSOLE_PREFIX}{new}"), |path, (name, value)| path.replace(name, value));
     let query = visit.request.uri().query().map(|query| format!("?{query}")).unwrap_or_default();
     HttpResponse::PermanentRedirect().insert_header((LOCATION, path + &query)).finish()
 }

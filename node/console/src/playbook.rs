@@ -31,7 +31,7 @@ use actix_web::web;
 use node_api::url::encode;
 use node_web::access::rights::Right;
 use node_web::error::Problem;
-use node_web::page_session::PAGES;
+use node_web::page_session::CONSOLE_PREFIX;
 use playbook::Playbook;
 
 pub fn configure(pages: &mut web::ServiceConfig) {
@@ -76,11 +76,11 @@ pub fn configure(pages: &mut web::ServiceConfig) {
 }
 
 pub(crate) fn offer_path(id: &str) -> String {
-    format!("{PAGES}/offers/id/{}", encode(id))
+    format!("{CONSOLE_PREFIX}/offers/id/{}", encode(id))
 }
 
 pub(crate) fn journey_path(id: &str) -> String {
-    format!("{PAGES}/journeys/id/{}", encode(id))
+    format!("{CONSOLE_PREFIX}/journeys/id/{}", encode(id))
 }
 
 /// The active playbook, for a reader who may see it.

@@ -25,7 +25,7 @@ use actix_web::web;
 use maud::{Markup, html};
 use node_api::report::{KpisAnswer, KpisQuery, ResultsAnswer, ResultsQuery};
 use node_api::url::encode;
-use node_web::page_session::PAGES;
+use node_web::page_session::CONSOLE_PREFIX;
 use period::Period;
 
 const TABS: [&str; 7] = ["Programme", "Offers", "Campaigns", "Journeys", "Segments", "Audiences", "Learning"];
@@ -55,8 +55,8 @@ pub fn configure(pages: &mut web::ServiceConfig) {
 /// The page of a report, by the API's word for its kind.
 pub fn address(kind: &str, id: &str) -> String {
     match kind {
-        "experiment" => format!("{PAGES}/experiments/id/{}", encode(id)),
-        _ => format!("{PAGES}/reports/{}s/id/{}", encode(&kind.replace('_', "-")), encode(id)),
+        "experiment" => format!("{CONSOLE_PREFIX}/experiments/id/{}", encode(id)),
+        _ => format!("{CONSOLE_PREFIX}/reports/{}s/id/{}", encode(&kind.replace('_', "-")), encode(id)),
     }
 }
 
@@ -64,8 +64,8 @@ pub fn address(kind: &str, id: &str) -> String {
 fn reports_header(visit: &Visit, tab: &str) -> Markup {
     let query = Period::query(visit);
     let links = TABS.map(|label| match label {
-        "Programme" => format!("{PAGES}/reports{query}"),
-        _ => format!("{PAGES}/reports/{}{query}", label.to_lowercase()),
+        "Programme" => format!("{CONSOLE_PREFIX}/reports{query}"),
+        _ => format!("{CONSOLE_PREFIX}/reports/{}{query}", label.to_lowercase()),
     });
     let tabs = Vec::from_iter(TABS.into_iter().zip(links.iter().map(String::as_str)));
     html! { (Header::new("Reports")) (ui::tabs(&tabs, tab)) }

@@ -12,7 +12,7 @@ use maud::{Markup, html};
 use node_api::identity::MatchesAnswer;
 use node_api::url::{customer_path, encode};
 use node_web::access::rights::Right;
-use node_web::page_session::PAGES;
+use node_web::page_session::CONSOLE_PREFIX;
 use playbook::base::customer_id::CustomerId;
 
 /// Results that are listed of each kind.
@@ -30,7 +30,7 @@ struct Hit {
 pub fn field(visit: &Visit) -> Markup {
     html! {
         @if visit.may(Right::SeePlaybooks) {
-            form.search action={ (PAGES) "/search" } role="search" aria-label="Whole console" {
+            form.search action={ (CONSOLE_PREFIX) "/search" } role="search" aria-label="Whole console" {
                 input type="search" name="q" placeholder="Search" aria-label="Search everything" dir="auto";
             }
         }
@@ -73,8 +73,11 @@ async fn find(visit: &Visit, query: &str) -> Vec<(&'static str, Result<Vec<Hit>,
     let mut groups = Vec::new();
     if visit.may(Right::SeeCustomer) && CustomerId::new(query).is_some() {
         let found = visit.api.get::<MatchesAnswer>(&customer_path(query, "/matches")).await;
-        let hit =
-            |id: String| Hit { title: id.clone(), path: format!("{PAGES}/customers/{}", encode(&id)), id };
+        let hit = |id: String| Hit {
+            title: id.clone(),
+            path: format!("{CONSOLE_PREFIX}/customers/{}", encode(&id)),
+            id,
+        };
         groups.push(("Customers", found.map(|found| found.customers.into_iter().map(hit).collect())));
     }
     let offers = playbook.offers.iter().map(|offer| (&*offer.id, offer.title.to_string()));

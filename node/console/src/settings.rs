@@ -11,7 +11,7 @@ use crate::visit::Visit;
 use actix_web::{HttpResponse, web};
 use maud::{Markup, html};
 use node_web::access::rights::Right;
-use node_web::page_session::PAGES;
+use node_web::page_session::CONSOLE_PREFIX;
 use playbook::Playbook;
 
 /// Path below `/settings`, title and description.
@@ -46,7 +46,7 @@ async fn show(visit: Visit) -> Result<HttpResponse, ApiRefusal> {
         (Header::new("Settings").about("The rules that apply to every offer, campaign and journey.").actions(actions))
         div.halves {
             @for (path, title, about) in PARTS.iter().filter(|part| visit.may(right_for(part.0))) {
-                a.card href={ (PAGES) "/settings/" (path) } { strong { (title) } p.quiet { (about) } }
+                a.card href={ (CONSOLE_PREFIX) "/settings/" (path) } { strong { (title) } p.quiet { (about) } }
             }
         }
         @match visit.formatter.playbook() {

@@ -14,7 +14,7 @@ use node_web::access::sign_on::code_flow::{AuthorizationCode, Session, TOKEN_BYT
 use node_web::access::token::new_secret;
 use node_web::access::token_registry::TokenError;
 use node_web::admission::{identify, refuse_token};
-use node_web::page_session::{self, PAGES, cookie, is_page};
+use node_web::page_session::{self, CONSOLE_PREFIX, cookie, is_page};
 use node_web::request::percent_decoded;
 use serde::Deserialize;
 
@@ -77,7 +77,7 @@ pub async fn sign_in(request: HttpRequest, payload: web::Payload) -> Result<Http
 
 /// The error travels in a cookie, because nothing is stored for somebody who has not signed in.
 fn ask_again(visit: &Visit, to: &str, error: &str) -> HttpResponse {
-    visit.done(&format!("{PAGES}/sign-in?failed=true&to={}", encode(to)), error)
+    visit.done(&format!("{CONSOLE_PREFIX}/sign-in?failed=true&to={}", encode(to)), error)
 }
 
 /// `POST /console/sign-out`
@@ -88,7 +88,7 @@ pub async fn sign_out(request: HttpRequest, payload: web::Payload) -> Result<Htt
         sign_on.revoke(&session.refresh_token).await;
     }
     page_session::replace(&request, Session::default());
-    Ok(layout::lead_to(&format!("{PAGES}/sign-in")))
+    Ok(layout::lead_to(&format!("{CONSOLE_PREFIX}/sign-in")))
 }
 
 /// `GET /console/sign-in/provider`: sends the browser to the provider of single sign-on.
@@ -99,7 +99,7 @@ pub async fn depart(
     let visit = Visit::of_anybody(&request)?;
     let to = query.to.as_deref().unwrap_or_default();
     let Some(sign_on) = &visit.core.sign_on else {
-        return Ok(layout::lead_to(&format!("{PAGES}/sign-in")));
+        return Ok(layout::lead_to(&format!("{CONSOLE_PREFIX}/sign-in")));
     };
     let secret = || new_secret().map_err(|why| ApiRefusal::ours(&why));
     let (state, proof) = (secret()?, secret()?);
@@ -162,12 +162,12 @@ pub(crate) fn outage_text(why: &str) -> String {
 /// Where the provider sends browsers, as they know this node.
 fn back_to(visit: &Visit) -> String {
     let scheme = if visit.is_encrypted() { "https" } else { "http" };
-    format!("{scheme}://{}{PAGES}/sign-in/back", visit.request.connection_info().host())
+    format!("{scheme}://{}{CONSOLE_PREFIX}/sign-in/back", visit.request.connection_info().host())
 }
 
 fn signed_in(visit: &Visit, session: Session, to: &str) -> HttpResponse {
     // Never to another site.
-    let to = if is_page(to.split('?').next().unwrap_or_default()) { to } else { PAGES };
+    let to = if is_page(to.split('?').next().unwrap_or_default()) { to } else { CONSOLE_PREFIX };
     page_session::replace(&visit.request, session);
     layout::lead_to(to)
 }
@@ -180,10 +180,10 @@ fn form(visit: &Visit, to: &str, error: Option<&str>) -> Markup {
                 h1 { "Sign in" }
                 @if let Some(error) = error { (ui::notice(Tone::Bad, error)) }
                 @if let Some(sign_on) = &visit.core.sign_on {
-                    a.button.primary href={ (PAGES) "/sign-in/provider?to=" (encode(to)) } { "Sign in with " (sign_on.host()) }
+                    a.button.primary href={ (CONSOLE_PREFIX) "/sign-in/provider?to=" (encode(to)) } { "Sign in with " (sign_on.host()) }
                     p.quiet { "Or use an access token." }
                 }
-                form method="post" action={ (PAGES) "/sign-in" } data-transient {
+                form method="post" action={ (CONSOLE_PREFIX) "/sign-in" } data-transient {
                     (visit.form_fields())
                     input type="hidden" name="to" value=(to);
                     div.field {

@@ -21,7 +21,7 @@ use node_web::access::rights::Right;
 use node_web::access::token::new_secret;
 use node_web::admission::require;
 use node_web::error::Problem;
-use node_web::page_session::{PAGES, ProviderOutage, cookie, is_encrypted, set_cookie};
+use node_web::page_session::{CONSOLE_PREFIX, ProviderOutage, cookie, is_encrypted, set_cookie};
 use node_web::{Core, request};
 use playbook::base::customer_id::CustomerId;
 use ring::hmac;
@@ -159,7 +159,7 @@ impl Visit {
 
     /// The user comes back to this page afterwards.
     pub fn lead_to_sign_in(&self) -> HttpResponse {
-        layout::lead_to(&format!("{PAGES}/sign-in?to={}", encode(&self.request.uri().to_string())))
+        layout::lead_to(&format!("{CONSOLE_PREFIX}/sign-in?to={}", encode(&self.request.uri().to_string())))
     }
 
     /// A signature that can be computed only for this user in this browser.

@@ -9,7 +9,9 @@ use node_runtime::jobs::JobResult;
 use node_web::masks::TagMask;
 use node_web::reply::{self, ApiResult};
 use node_web::request::Body;
-use node_web::scan::{self, Part, Scan, ScanKind, Sums, read_segment, read_stored_segment};
+use node_web::scan::{
+    self, Scan, ScanCounters, ScanKind, ScanPart, compile_active_segment, read_stored_segment,
+};
 use node_web::{Core, path_parameter};
 use playbook::{Name, Playbook, Rule, Timestamp};
 use serde::Deserialize;
@@ -39,7 +41,7 @@ pub async fn begin(
     let mut body = body.read(&core).await?;
     body.check()?;
     let active = core.node.require_playbook()?;
-    let rule = body.segment.as_deref().map(|text| read_segment(text, &active)).transpose()?;
+    let rule = body.segment.as_deref().map(|text| compile_active_segment(text, &active)).transpose()?;
     TagMask::from_request(&request, &core).rounding_for_rule(&request, rule.as_ref(), None)?;
     body.channel =
         body.channel.map(|channel| active.playbook.vocabulary.normalize_channel(&channel)).transpose()?;
@@ -58,7 +60,7 @@ pub async fn show(
     CountPath(id): CountPath,
 ) -> ApiResult<CountAnswer> {
     let scan = scan::get(&core, &id).await?.filter(|scan| scan.kind == KIND.name);
-    answer(&request, &core, &scan.ok_or_else(|| scan::unknown(&id))?)
+    answer(&request, &core, &scan.ok_or_else(|| scan::not_found(&id))?)
 }
 
 /// Masked for this caller, who need not be the one who started it.
@@ -66,18 +68,18 @@ fn answer(request: &HttpRequest, core: &Core, scan: &Scan) -> ApiResult<CountAns
     let active = core.node.require_playbook()?;
     let rule = scan.params["segment"].as_str().map(|text| read_stored_segment(text, &active)).transpose()?;
     let rounding = TagMask::from_request(request, core).rounding_for_rule(request, rule.as_ref(), None)?;
-    let sum = |name: &str| scan.sums.get(name).copied().unwrap_or(0);
+    let sum = |name: &str| scan.counters.get(name).copied().unwrap_or(0);
     // The steps of a growing count would undo its rounding.
     let is_shown = !rounding.is_rounded() || scan.state == ScanState::Complete;
     Ok(reply::json(&CountAnswer {
-        job: scan.answer(),
+        job: scan.to_response(),
         count: is_shown.then(|| rounding.apply(sum(MEMBERS))),
         not_looked_at: sum(HIDDEN),
         rounded: rounding.is_rounded(),
     }))
 }
 
-async fn count(core: &Core, part: &mut Part) -> JobResult {
+async fn count(core: &Core, part: &mut ScanPart) -> JobResult {
     let CountBody { segment, channel } = CountBody::deserialize(&part.scan().params)?;
     let active = core.node.require_playbook()?;
     let Ok(rule) = segment.map(|text| read_stored_segment(&text, &active)).transpose() else {
@@ -92,9 +94,10 @@ async fn count(core: &Core, part: &mut Part) -> JobResult {
         let segment = Arc::clone(&segment);
         let page = part.read(PAGE_ROWS, move |mut customer| segment.has(&mut customer)).await?;
         let Some(page) = page else { return Ok(()) };
-        let members = page.found.iter().filter(|is_member| **is_member).count();
-        let sums = [(MEMBERS, members), (HIDDEN, page.found.len() - members)];
-        part.commit(page.end, &Sums::from(sums.map(|(name, count)| (name.to_owned(), count as u64)))).await?;
+        let members = page.items.iter().filter(|is_member| **is_member).count();
+        let sums = [(MEMBERS, members), (HIDDEN, page.items.len() - members)];
+        part.commit(page.end, &ScanCounters::from(sums.map(|(name, count)| (name.to_owned(), count as u64))))
+            .await?;
     }
 }
 

@@ -19,7 +19,7 @@ use node_web::admission::require;
 use node_web::customer::{RecordedConsents, load_customer, load_view, record_consents};
 use node_web::error::Problem;
 use node_web::masks::TagMask;
-use node_web::reply::{self, ApiResult, Origin};
+use node_web::reply::{self, ApiResult, ReplyOrigin};
 use node_web::request::{self, Body};
 use playbook::base::consent::ANY_CHANNEL;
 use playbook::base::customer_id::CustomerId;
@@ -72,7 +72,7 @@ pub async fn put_consents(
 ) -> ApiResult<PutConsentsAnswer> {
     let body = body.bytes(&core).await?;
     let read = |body: &Bytes| request::parse_list::<ConsentBody>(body, CONSENTS_MAX);
-    let notes = request::read_apart(&core, body, read).await?.filter(|notes| !notes.is_empty());
+    let notes = request::parse_body(&core, body, read).await?.filter(|notes| !notes.is_empty());
     let Some(notes) = notes else {
         return Err(Problem::bad_request("bad_consents", format!("expected 1 to {CONSENTS_MAX} consents")));
     };
@@ -154,10 +154,10 @@ async fn change_override(
     command: Command,
 ) -> ApiResult<OverrideChangeAnswer> {
     let answer = core.router.call(customer, command, Priority::Care).await?;
-    let origin = Origin::from(&answer);
+    let origin = ReplyOrigin::from(&answer);
     match answer.reply {
         Reply::Overridden { applied } => Ok(reply::customer_json(origin, &OverrideChangeAnswer { applied })),
-        other => Err(reply::problem_of(other)),
+        other => Err(reply::into_problem(other)),
     }
 }
 
@@ -184,12 +184,12 @@ pub async fn patch_customer_tags(
     core: &Core,
     customer: &CustomerId,
     patch: TagPatch,
-) -> Result<(Origin, PatchOutcome), Problem> {
+) -> Result<(ReplyOrigin, PatchOutcome), Problem> {
     let answer = core.router.call(customer, Command::PatchTags(patch), Priority::Event).await?;
-    let origin = Origin::from(&answer);
+    let origin = ReplyOrigin::from(&answer);
     match answer.reply {
         Reply::Tags(outcome) => Ok((origin, outcome)),
-        other => Err(reply::problem_of(other)),
+        other => Err(reply::into_problem(other)),
     }
 }
 
@@ -209,6 +209,6 @@ pub async fn move_journey(
     let origin = (&answer).into();
     match answer.reply {
         Reply::JourneyMoved { moved } => Ok(reply::customer_json(origin, &MoveJourneyAnswer { moved })),
-        other => Err(reply::problem_of(other)),
+        other => Err(reply::into_problem(other)),
     }
 }

@@ -26,7 +26,7 @@ use node_web::customer::load_view;
 use node_web::customer_rows::CustomerRows;
 use node_web::error::Problem;
 use node_web::masks::TagMask;
-use node_web::reply::{self, ApiResult, JsonResponse, Origin};
+use node_web::reply::{self, ApiResult, JsonResponse, ReplyOrigin};
 use node_web::request::{self, Body};
 use node_web::{Core, path_parameter};
 use playbook::base::case_folding::is_same_name;
@@ -79,7 +79,7 @@ pub struct DecisionReply {
     understood: Vec<UnderstoodWord>,
     /// The customer that the id stands for.
     pub customer: CustomerId,
-    origin: Origin,
+    origin: ReplyOrigin,
     is_repeated: bool,
 }
 
@@ -136,7 +136,7 @@ pub async fn take_decision(
             let (_, logged) = find_decision(core, &CustomerRows::from_view(&view), &decision_id).await?;
             (logged.decision, true)
         }
-        other => return Err(reply::problem_of(other)),
+        other => return Err(reply::into_problem(other)),
     };
     if is_sent_by_caller {
         sign_links(core, &customer, &mut decision).await?;
@@ -166,7 +166,7 @@ pub async fn record_response(
     caller: &Caller,
     customer: &CustomerId,
     mut response: Response,
-) -> Result<(Origin, ResponseOutcome), Problem> {
+) -> Result<(ReplyOrigin, ResponseOutcome), Problem> {
     response.decision_id.as_deref().map_or(Ok(()), check_remembered)?;
     let about = (response.contact_id.as_deref(), response.decision_id.as_deref());
     check_report(core, caller, customer, about.0, about.1).await?;
@@ -182,7 +182,7 @@ pub async fn record_response(
     let origin = (&answer).into();
     match answer.reply {
         Reply::Response(outcome) => Ok((origin, outcome)),
-        other => Err(reply::problem_of(other)),
+        other => Err(reply::into_problem(other)),
     }
 }
 
@@ -245,13 +245,13 @@ pub async fn note_external(
     core: &Core,
     customer: &CustomerId,
     contact: ExternalContact,
-) -> Result<(Origin, String, bool), Problem> {
+) -> Result<(ReplyOrigin, String, bool), Problem> {
     let command = Command::RecordExternalContact(Box::new(contact));
     let answer = core.router.call(customer, command, Priority::Event).await?;
     let origin = (&answer).into();
     match answer.reply {
         Reply::ContactRecorded { contact_id, applied } => Ok((origin, contact_id, applied)),
-        other => Err(reply::problem_of(other)),
+        other => Err(reply::into_problem(other)),
     }
 }
 
@@ -268,7 +268,7 @@ pub async fn retry(
     let origin = (&answer).into();
     match answer.reply {
         Reply::SentAgain { contact_id } => Ok(reply::customer_json(origin, &ResendAnswer { contact_id })),
-        other => Err(reply::problem_of(other)),
+        other => Err(reply::into_problem(other)),
     }
 }
 
@@ -290,6 +290,6 @@ pub async fn clearance(
         Reply::Clearance(objections) => {
             Ok(reply::customer_json(origin, &ClearanceAnswer::of(contact_id, &objections)))
         }
-        other => Err(reply::problem_of(other)),
+        other => Err(reply::into_problem(other)),
     }
 }

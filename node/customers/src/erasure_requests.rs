@@ -17,7 +17,7 @@ use node_web::access::caller::Caller;
 use node_web::access::rights::Right;
 use node_web::customer::{load_view, record_consents};
 use node_web::error::Problem;
-use node_web::personal_rows::{RowWrites, decode, digest, encode, shared, with_prefix};
+use node_web::personal_rows::{RowWrites, decode, digest, encode, read_prefix, read_shared};
 use node_web::reply::{self, ApiResult};
 use playbook::base::consent::{ANY_CHANNEL, ConsentRecord, ConsentState};
 use playbook::base::customer_id::CustomerId;
@@ -54,13 +54,13 @@ pub(crate) async fn add(
     }
     stop_marketing(&core, &view).await?;
     let ids = ids_of(&named, &view);
-    let rows = shared(&core, &ids, PARTITION).await?;
+    let rows = read_shared(&core, &ids, PARTITION).await?;
     if !rows.iter().any(is_open) {
         let known_version = rows.iter().map(|row| row.version).max().unwrap_or(0);
         record(&core, &view.customer, &opening(&core, &caller, view.customer.as_str(), known_version))
             .await?;
     }
-    let mut requests = read(&core, &shared(&core, &ids, PARTITION).await?)?;
+    let mut requests = read(&core, &read_shared(&core, &ids, PARTITION).await?)?;
     for request in requests.iter_mut().filter(|_| !caller.has_right(Right::SeeCustomer)) {
         named.as_str().clone_into(&mut request.customer);
     }
@@ -93,7 +93,7 @@ pub(crate) async fn list(core: web::Data<Core>) -> ApiResult<ErasureRequestsAnsw
 }
 
 pub(crate) async fn export(core: &Core, ids: &[CustomerId]) -> Result<Json, Problem> {
-    Ok(json!(read(core, &shared(core, ids, PARTITION).await?)?))
+    Ok(json!(read(core, &read_shared(core, ids, PARTITION).await?)?))
 }
 
 /// Reports overdue requests from one node. The job runs on all, so that a former owner resets its gauge.
@@ -162,11 +162,11 @@ async fn record(core: &Core, named: &CustomerId, change: &ErasureRequestChange) 
 
 async fn rows_of(core: &Core, named: &CustomerId) -> Result<Vec<Row>, Problem> {
     let (_, view) = load_view(core, named).await?;
-    Ok(shared(core, &ids_of(named, &view), PARTITION).await?)
+    Ok(read_shared(core, &ids_of(named, &view), PARTITION).await?)
 }
 
 async fn read_all(core: &Core) -> Result<Vec<ErasureRequest>, StoreError> {
-    read(core, &with_prefix(core, PARTITION, "", READ_MAX).await?)
+    read(core, &read_prefix(core, PARTITION, "", READ_MAX).await?)
 }
 
 fn is_open(row: &Row) -> bool {

@@ -27,7 +27,7 @@ use node_web::customer_rows::{CustomerRows, RowPage, first_page, storage_key};
 use node_web::error::Problem;
 use node_web::masks::TagMask;
 use node_web::reply;
-use node_web::reply::Origin;
+use node_web::reply::ReplyOrigin;
 use playbook::base::customer_id::CustomerId;
 use serde::Serialize;
 use storage::{FactPlace, Page};
@@ -42,10 +42,10 @@ pub async fn export(
     customer: CustomerId,
 ) -> Result<HttpResponse, Problem> {
     let answer = core.router.call(&customer, Command::Export, Priority::Care).await?;
-    let origin = Origin::from(&answer);
+    let origin = ReplyOrigin::from(&answer);
     let export = match answer.reply {
         Reply::Export(export) => export,
-        other => return Err(reply::problem_of(other)),
+        other => return Err(reply::into_problem(other)),
     };
     let view = &export.view;
     let mask = TagMask::new(caller, core.node.playbook().map(|active| active.playbook));

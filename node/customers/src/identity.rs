@@ -14,7 +14,7 @@ use node_runtime::routing::router::AdmittedCall;
 use node_web::customer::load_view;
 use node_web::error::Problem;
 use node_web::extract::AliasPath;
-use node_web::reply::{self, ApiResult, JsonResponse, Origin};
+use node_web::reply::{self, ApiResult, JsonResponse, ReplyOrigin};
 use node_web::request::{self, Body};
 use node_web::{Core, journal, personal_rows};
 use playbook::base::customer_id::CustomerId;
@@ -35,7 +35,7 @@ pub async fn add_alias(
         true => Ok(AliasBody::default()),
         false => request::parse_object(body),
     };
-    let body = request::read_apart(&core, body, read).await?;
+    let body = request::parse_body(&core, body, read).await?;
     let line = body.into_line()?;
     let admitted = core.router.admit(Priority::Event)?;
     let (customer, alias) = (admitted.find_id(&customer).await?, admitted.find_id(&alias).await?);
@@ -110,7 +110,7 @@ fn alias_answer(aliased: &AliasOutcome, alias: &CustomerId) -> JsonResponse<Alia
         alias: alias.as_str().to_owned(),
         applied: aliased.applied,
     };
-    reply::customer_json(Origin::from(&aliased.response), &answer)
+    reply::customer_json(ReplyOrigin::from(&aliased.response), &answer)
 }
 
 /// `POST /v1/customers/{id}/merge`
@@ -151,7 +151,7 @@ fn merge_answer(outcome: &MergeOutcome, merge_id: Name) -> JsonResponse<MergeAns
         merge_id,
         applied: outcome.applied,
     };
-    reply::customer_json(Origin::from(&outcome.response), &answer)
+    reply::customer_json(ReplyOrigin::from(&outcome.response), &answer)
 }
 
 /// `DELETE /v1/customers/{id}`, and what other places of this node know: its rows, and files of channels and feeds.
@@ -164,7 +164,7 @@ pub async fn erase(core: web::Data<Core>, customer: CustomerId) -> ApiResult<Rec
 }
 
 /// Erases a customer under all ids.
-pub async fn erase_customer(core: &Core, customer: &CustomerId) -> Result<(Origin, Receipt), Problem> {
+pub async fn erase_customer(core: &Core, customer: &CustomerId) -> Result<(ReplyOrigin, Receipt), Problem> {
     let ids = all_ids(core, customer).await?;
     let journaled = journal::begin_erasure(core, &ids).await?;
     // Do this first, while the aliases still resolve: the retry of an interrupted call may name one of them.
@@ -175,7 +175,7 @@ pub async fn erase_customer(core: &Core, customer: &CustomerId) -> Result<(Origi
     // What left meanwhile.
     erase_in_features(core, &ids).await?;
     journal::complete_erasure(core, &journaled).await?;
-    let origin = Origin::from(&answer);
+    let origin = ReplyOrigin::from(&answer);
     match answer.reply {
         Reply::Erased(receipt) => Ok((origin, receipt)),
         _ => Err(reply::unexpected_reply()),

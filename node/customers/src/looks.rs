@@ -30,7 +30,7 @@ use node_web::customer::load_view;
 use node_web::customer_rows::storage_key;
 use node_web::error::Problem;
 use node_web::masks::TagMask;
-use node_web::reply::{self, ApiResult, Origin};
+use node_web::reply::{self, ApiResult, ReplyOrigin};
 use node_web::request::{self, Body};
 use playbook::base::customer_id::CustomerId;
 use playbook::base::decision_request::DecisionRequest;
@@ -102,7 +102,7 @@ pub async fn look_in_turn(
     core: &Core,
     customer: &CustomerId,
     question: DecisionRequest,
-) -> Result<(Origin, CustomerId, LoggedDecision), Problem> {
+) -> Result<(ReplyOrigin, CustomerId, LoggedDecision), Problem> {
     let command = Command::DryRun(Box::new(question));
     let answer = core.router.call(customer, command, Priority::Decision).await?;
     let origin = (&answer).into();
@@ -112,7 +112,7 @@ pub async fn look_in_turn(
 fn looked(reply: Reply) -> Result<LoggedDecision, Problem> {
     match reply {
         Reply::DryRun(looked) => Ok(*looked),
-        other => Err(reply::problem_of(other)),
+        other => Err(reply::into_problem(other)),
     }
 }
 
@@ -124,7 +124,7 @@ async fn look_by_draft(
     question: DecisionRequest,
     files: PlaybookFiles,
     offer: Option<String>,
-) -> Result<(Origin, ExplanationAnswer), Problem> {
+) -> Result<(ReplyOrigin, ExplanationAnswer), Problem> {
     let Ok(_place) = DRAFTS.try_acquire() else {
         let overloaded = TurnError::Overloaded { queue: "drafts", retry_after_ms: RETRY_AFTER_MS };
         return Err(CallError::from(overloaded).into());

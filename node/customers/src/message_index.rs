@@ -14,7 +14,7 @@ use node_api::scan::{ScanPage, read_part_page};
 use node_runtime::jobs::{Job, JobResult};
 use node_web::Core;
 use node_web::error::Problem;
-use node_web::scan::{self, NewScan, Part, Scan, ScanKind, Sums, open_customer, scan_page};
+use node_web::scan::{self, NewScan, Scan, ScanCounters, ScanKind, ScanPart, decode_customer, scan_page};
 use playbook::base::customer_id::CustomerId;
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -89,7 +89,7 @@ impl IndexPage {
         }
         let walked = ids.len();
         let found = core.blocking_pool.run(move || {
-            let open = |(id, stored): (&CustomerId, Option<_>)| open_customer(id.as_str(), &stored?);
+            let open = |(id, stored): (&CustomerId, Option<_>)| decode_customer(id.as_str(), &stored?);
             ids.iter().zip(stored).filter_map(open).filter_map(describe).collect()
         });
         let cursor = |(bucket, hash): Position| write_row_cursor(bucket.into(), &hash.to_string());
@@ -193,16 +193,16 @@ pub(crate) fn start_job(core: &Arc<Core>) {
     });
 }
 
-async fn backfill(core: &Core, part: &mut Part) -> JobResult {
+async fn backfill(core: &Core, part: &mut ScanPart) -> JobResult {
     let with_unsent =
         |customer: Customer| CustomerId::new(customer.id()).filter(|_| !customer.outbox.unsent().is_empty());
     while let Some(page) = part.read(BACKFILL_ROWS, with_unsent).await? {
-        if !page.found.is_empty() {
+        if !page.items.is_empty() {
             let now_ms = (core.clock)().ms();
-            let rows = page.found.iter().map(|id| unsent_index::row(id, now_ms)).collect();
+            let rows = page.items.iter().map(|id| unsent_index::row(id, now_ms)).collect();
             core.store.write_rows(rows, now_ms).await?;
         }
-        part.commit(page.end, &Sums::new()).await?;
+        part.commit(page.end, &ScanCounters::new()).await?;
     }
     Ok(())
 }

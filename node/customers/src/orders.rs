@@ -4,7 +4,7 @@ use actix_web::web;
 use engine::command::{Command, Reply};
 use node_api::order::{OrderResult, OrderResultAnswer};
 use node_runtime::routing::Priority;
-use node_web::reply::{self, ApiResult, Origin};
+use node_web::reply::{self, ApiResult, ReplyOrigin};
 use node_web::request::Body;
 use node_web::{Core, path_parameter};
 use playbook::base::customer_id::CustomerId;
@@ -24,11 +24,11 @@ pub async fn report(
     let result = body.read(&core).await?;
     let report = result.into_report(order)?;
     let answer = core.router.call(&customer, Command::ReportOrder(report), Priority::Event).await?;
-    let origin = Origin::from(&answer);
+    let origin = ReplyOrigin::from(&answer);
     match answer.reply {
         Reply::OrderReported { applied, order } => {
             Ok(reply::customer_json(origin, &OrderResultAnswer { applied, order: order.into() }))
         }
-        other => Err(reply::problem_of(other)),
+        other => Err(reply::into_problem(other)),
     }
 }

@@ -17,7 +17,7 @@ use node_api::time::Time;
 use node_runtime::routing::Priority;
 use node_web::customer::load_view;
 use node_web::customer_rows::CustomerRows;
-use node_web::reply::{self, ApiResult, Origin};
+use node_web::reply::{self, ApiResult, ReplyOrigin};
 use node_web::scan::fold_rows;
 use node_web::{Core, path_parameter};
 use playbook::Name;
@@ -36,10 +36,10 @@ pub async fn rate(
     customer: CustomerId,
 ) -> ApiResult<RatesAnswer> {
     let answer = core.router.call(&customer, Command::Plans, Priority::Event).await?;
-    let (origin, customer) = (Origin::from(&answer), answer.customer);
+    let (origin, customer) = (ReplyOrigin::from(&answer), answer.customer);
     let plans = match answer.reply {
         Reply::Plans(plans) => plans,
-        other => return Err(reply::problem_of(other)),
+        other => return Err(reply::into_problem(other)),
     };
     let IssuedPlans { issued, complete_since, billing } = *plans;
     let billing = BillingAnswer::of(billing);
@@ -78,12 +78,12 @@ pub async fn cancel(
     let cancel = query.into_inner().into_cancel(instance.clone());
     let cancel = cancel?;
     let answer = core.router.call(&customer, Command::CancelPlan(cancel), Priority::Event).await?;
-    let origin = Origin::from(&answer);
+    let origin = ReplyOrigin::from(&answer);
     match answer.reply {
         Reply::PlanCancelled { applied } => {
             Ok(reply::customer_json(origin, &CancelAnswer { instance, applied }))
         }
-        other => Err(reply::problem_of(other)),
+        other => Err(reply::into_problem(other)),
     }
 }
 

@@ -16,7 +16,7 @@ use node_web::access::caller::Caller;
 use node_web::admission::require_channel;
 use node_web::customer::load_view;
 use node_web::error::Problem;
-use node_web::reply::{self, ApiResult, JsonResponse, Origin};
+use node_web::reply::{self, ApiResult, JsonResponse, ReplyOrigin};
 use node_web::request::Body;
 use playbook::Playbook;
 use playbook::addresses::ADDRESS_BYTES_MAX;
@@ -105,7 +105,7 @@ pub(crate) async fn from_address(
     address: &str,
     named: Option<CustomerId>,
     text: TextReply,
-) -> Result<(Option<Origin>, TextOutcome), Problem> {
+) -> Result<(Option<ReplyOrigin>, TextOutcome), Problem> {
     let customer = customer_at(core, address, playbook).await?;
     let means = playbook.replies.classify(&text.text, text.language.as_deref());
     let stranger = || CustomerId::new(address).filter(|_| means == ReplyIntent::Stop);
@@ -126,13 +126,13 @@ async fn apply_reply(
     playbook: &Playbook,
     customer: &CustomerId,
     text: TextReply,
-) -> Result<(Origin, TextOutcome), Problem> {
+) -> Result<(ReplyOrigin, TextOutcome), Problem> {
     let is_garbled = sms_text::is_garbled(&text.text);
     let answer = core.router.call(customer, Command::ReceiveText(Box::new(text)), Priority::Event).await?;
     let origin = (&answer).into();
     let mut heard = match answer.reply {
         Reply::TextReceived(heard) => heard,
-        other => return Err(reply::problem_of(other)),
+        other => return Err(reply::into_problem(other)),
     };
     if is_garbled && heard.meaning == ReplyIntent::Unknown {
         heard.detail = Some(report_undecodable());
@@ -170,6 +170,6 @@ pub(crate) fn report_undecodable() -> String {
     "the text could not be decoded; configure the gateway to send UTF-8".to_owned()
 }
 
-fn answer(origin: Option<Origin>, body: &ReplyAnswer) -> JsonResponse<ReplyAnswer> {
+fn answer(origin: Option<ReplyOrigin>, body: &ReplyAnswer) -> JsonResponse<ReplyAnswer> {
     origin.map_or_else(|| reply::json(body), |origin| reply::customer_json(origin, body))
 }

@@ -88,7 +88,7 @@ pub(crate) const ROUTES: &[Route] = &[
         .summary("Report a receipt in the query, as the channel's mapping `receipts` describes it.")
         .raw_query::<node_api::callback::CallbackQuery>()
         .limits(CALLBACK)
-        .gives_as::<String>("text/plain")
+        .responds_with::<String>("text/plain")
         .errors(&[400, 404, 413, 422, 429, 503]),
     route!(
         Post,
@@ -100,19 +100,19 @@ pub(crate) const ROUTES: &[Route] = &[
     .summary("Report a receipt as a form or JSON, as the channel's mapping `receipts` describes it.")
     .raw_query::<node_api::callback::CallbackQuery>()
     .limits(CALLBACK)
-    .gives_as::<String>("text/plain")
+    .responds_with::<String>("text/plain")
     .errors(&[400, 404, 413, 422, 429, 503]),
     route!(Get, "/v1/channels/{id}/replies", "getMappedReply", Reply, crate::callbacks::mapped_reply)
         .summary("Report a reply in the query, as the channel's mapping `replies` describes it.")
         .raw_query::<node_api::callback::CallbackQuery>()
         .limits(CALLBACK)
-        .gives_as::<String>("text/plain")
+        .responds_with::<String>("text/plain")
         .errors(&[400, 404, 413, 422, 429, 503]),
     route!(Post, "/v1/channels/{id}/replies", "postMappedReply", Reply, crate::callbacks::mapped_reply)
         .summary("Report a reply as a form or JSON, as the channel's mapping `replies` describes it.")
         .raw_query::<node_api::callback::CallbackQuery>()
         .limits(CALLBACK)
-        .gives_as::<String>("text/plain")
+        .responds_with::<String>("text/plain")
         .errors(&[400, 404, 413, 422, 429, 503]),
     route!(Post, "/v1/customers/{id}/contacts", "noteContact", Ingest, decisions::note_contact)
         .summary("Record a contact that another tool made, with its original time.")
@@ -146,7 +146,7 @@ pub(crate) const ROUTES: &[Route] = &[
         .errors(&[400, 503]),
     route!(Get, "/v1/customers/{id}/export", "exportCustomer", SeeCustomer, export::export)
         .summary("Export all data about a customer in one document.")
-        .gives_as::<ExportAnswer>(JSON)
+        .responds_with::<ExportAnswer>(JSON)
         .errors(&[400, 429, 503]),
     route!(Get, "/v1/customers/{id}/matches", "findCustomer", SeeCustomer, search::find)
         .summary("Find known customers by an id, or by any spelling of a phone number or e-mail address.")

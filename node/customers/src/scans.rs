@@ -26,7 +26,7 @@ use node_web::access::rights::Right;
 use node_web::error::Problem;
 use node_web::masks::TagMask;
 use node_web::reply::{self, ApiResult};
-use node_web::scan::{read_segment, scan_page};
+use node_web::scan::{compile_active_segment, scan_page};
 use playbook::Name;
 use playbook::base::customer_id::CustomerId;
 use std::collections::BTreeMap;
@@ -46,7 +46,7 @@ pub async fn segment(
     let query = query.into_inner();
     let active = core.node.require_playbook()?;
     let rule = match &query.segment {
-        Some(text) => Some(read_segment(text, &active)?),
+        Some(text) => Some(compile_active_segment(text, &active)?),
         None => None,
     };
     let may_list = caller.has_right(Right::List);

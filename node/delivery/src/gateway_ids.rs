@@ -35,7 +35,7 @@ impl SentMessage {
         writes.put(&self.customer, format!("{prefix}{}", digest(id)), vec![1]);
         writes.commit().await?;
         let partition = customer_partition(self.customer.as_str());
-        Ok(personal_rows::with_prefix(core, &partition, &prefix, count).await?.len() == count)
+        Ok(personal_rows::read_prefix(core, &partition, &prefix, count).await?.len() == count)
     }
 }
 

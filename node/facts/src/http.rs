@@ -6,7 +6,7 @@ pub(crate) mod hubs;
 
 use node_api::fact::FactAnswer;
 use node_web::route;
-use node_web::routes::{LINES, Route};
+use node_web::routes::{NDJSON, Route};
 
 pub(crate) const ROUTES: &[Route] = &[
     route!(Get, "/v1/facts", "listFacts", Facts, facts::facts)
@@ -14,7 +14,7 @@ pub(crate) const ROUTES: &[Route] = &[
             "Read the fact log (outbound events) in order from a position: decisions, contacts, responses, \
              consents, journeys. One CloudEvent per line.",
         )
-        .gives_as::<FactAnswer>(LINES)
+        .responds_with::<FactAnswer>(NDJSON)
         .errors(&[400, 410, 429, 503]),
     route!(Get, "/v1/feeds", "listFeeds", Operate, feeds::list)
         .summary("List the playbook's feeds with their position, lag and last error.")

@@ -21,7 +21,7 @@ use node_runtime::store::kv::Document;
 use node_web::error::Problem;
 use node_web::reply::{self, ApiResult, JsonResponse};
 use node_web::request::Body;
-use node_web::scan::{self, NewScan, Part, Scan, ScanKind, Sums};
+use node_web::scan::{self, NewScan, Scan, ScanCounters, ScanKind, ScanPart};
 use node_web::{Core, path_parameter};
 use playbook::Name;
 use playbook::audiences::{Audience, AudienceLabel};
@@ -155,7 +155,7 @@ pub async fn show_load(
     Ok(load_answer(load, scan::get(&core, &id).await?))
 }
 
-async fn sweep(core: &Core, part: &mut Part) -> JobResult {
+async fn sweep(core: &Core, part: &mut ScanPart) -> JobResult {
     let (audience, load): (Name, i64) = serde_json::from_value(part.scan().params.clone())?;
     let playbook = core.node.require_playbook()?.playbook;
     let Some(tag) = playbook.audiences.get(&audience).and_then(Audience::list_tag) else { return Ok(()) };
@@ -165,10 +165,10 @@ async fn sweep(core: &Core, part: &mut Part) -> JobResult {
         (change.apply(stored) != stored).then(|| (customer.customer_id().clone(), stored > Some(0)))
     };
     while let Some(page) = part.read(PAGE_ROWS, affected).await? {
-        let removed = page.found.iter().filter(|(_, is_member)| *is_member).count() as u64;
-        let changes = page.found.into_iter().map(|(customer, _)| (customer, change)).collect();
+        let removed = page.items.iter().filter(|(_, is_member)| *is_member).count() as u64;
+        let changes = page.items.into_iter().map(|(customer, _)| (customer, change)).collect();
         apply(core, &audience, changes).await.map_err(|problem| problem.to_string())?;
-        part.commit(page.end, &Sums::from([(REMOVED.to_owned(), removed)])).await?;
+        part.commit(page.end, &ScanCounters::from([(REMOVED.to_owned(), removed)])).await?;
     }
     Ok(())
 }
@@ -201,7 +201,7 @@ async fn apply(
                 answer.changed += u64::from(changed);
             }
             Reply::Membership { .. } => answer.unknown_indexes.push(index),
-            other => return Err(reply::problem_of(other)),
+            other => return Err(reply::into_problem(other)),
         }
     }
     answer.unknown_indexes.sort_unstable();
@@ -272,7 +272,7 @@ fn committed_load<'a>(core: &'a Core, audience: &str) -> Document<'a, i64> {
 }
 
 fn load_answer(load: i64, scan: Option<Scan>) -> JsonResponse<AudienceLoadAnswer> {
-    let removed = scan.as_ref().and_then(|scan| scan.sums.get(REMOVED).copied()).unwrap_or(0);
+    let removed = scan.as_ref().and_then(|scan| scan.counters.get(REMOVED).copied()).unwrap_or(0);
     let (job, state) = scan.map(|scan| (scan.id, scan.state)).unzip();
     reply::json(&AudienceLoadAnswer { load, job, state, removed })
 }

@@ -87,7 +87,7 @@ fn content_type(headers: &HeaderMap) -> String {
 /// 400 for a header that can't be read, 415 for data that is no JSON.
 pub async fn read_binary(core: &Core, headers: &HeaderMap, body: Bytes) -> Result<CloudEvent, Problem> {
     let attributes = read_attributes(headers)?;
-    let data = request::read_apart(core, body, |body| read_data(body)).await?;
+    let data = request::parse_body(core, body, |body| read_data(body)).await?;
     Ok(CloudEvent { data, ..attributes })
 }
 

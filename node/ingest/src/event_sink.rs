@@ -38,7 +38,7 @@ pub async fn post(
     let event = match mode {
         ContentMode::Binary => BodyEvent::from_event(0, read_binary(&core, request.headers(), body).await?),
         ContentMode::Structured | ContentMode::Stream => {
-            request::read_apart(&core, body, |body| read_structured(body)).await?
+            request::parse_body(&core, body, |body| read_structured(body)).await?
         }
         ContentMode::Batch => {
             let mut tally = EventTally::of(caller);
@@ -86,7 +86,7 @@ async fn apply_event(core: &Core, customer: &CustomerId, event: Event) -> Result
             Some(heard) => Ok(heard),
             None => Err(reply::unexpected_reply()),
         },
-        other => Err(reply::problem_of(other)),
+        other => Err(reply::into_problem(other)),
     }
 }
 

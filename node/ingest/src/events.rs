@@ -77,7 +77,7 @@ pub async fn post(
             apply_event(&core, BodyEvent::from_event(0, event), &mut tally).await;
         }
         ContentMode::Structured | ContentMode::Stream => {
-            let event = request::read_apart(&core, body, |body| read_structured(body)).await?;
+            let event = request::parse_body(&core, body, |body| read_structured(body)).await?;
             apply_event(&core, event, &mut tally).await;
         }
     }
@@ -91,7 +91,7 @@ pub async fn post(
 pub(super) async fn apply_batch(core: &Core, body: Bytes, tally: &mut EventTally) -> Result<(), Problem> {
     let events_max = core.options.batch_events_max;
     let read = move |body: &Bytes| read_batch(body, events_max);
-    let mut events = request::read_apart(core, body, read).await?.into_iter().peekable();
+    let mut events = request::parse_body(core, body, read).await?.into_iter().peekable();
     let mut failures = HashMap::new();
     while events.peek().is_some() {
         let part = lines::next_part(&mut events);

@@ -10,7 +10,7 @@ use bytes::{Buf, Bytes, BytesMut};
 use node_runtime::call_error::CallError;
 use node_web::Core;
 use node_web::error::Problem;
-use node_web::request::ArrivingBody;
+use node_web::request::BodyReader;
 use node_web::slow_clients::HeldBytes;
 use ring::digest::{Context, Digest, SHA256, digest};
 use std::fs::File;
@@ -32,7 +32,7 @@ const CHUNKS_WAITING_MAX: usize = 4;
 
 /// A body whose beginning has been seen.
 pub struct BegunBody {
-    body: ArrivingBody,
+    body: BodyReader,
     begun: Bytes,
     ended: bool,
     held: HeldBytes,
@@ -45,7 +45,7 @@ pub struct BegunBody {
 impl BegunBody {
     /// Reads enough to detect the format. `is_named_lines`: the content type is NDJSON.
     pub async fn read(payload: web::Payload, core: &Core, is_named_lines: bool) -> Result<Self, Problem> {
-        let mut body = ArrivingBody::stream(payload, &core.options);
+        let mut body = BodyReader::stream(payload, &core.options);
         let (mut begun, mut ended) = (BytesMut::new(), false);
         while !reveals_format(&begun) && !ended {
             match body.next_chunk().await? {

@@ -7,7 +7,7 @@ use bytes::{Bytes, BytesMut};
 use node_runtime::options::NodeOptions;
 use node_web::Core;
 use node_web::error::Problem;
-use node_web::request::{ArrivingBody, without_mark};
+use node_web::request::{BodyReader, strip_bom};
 use node_web::slow_clients::{HeldBytes, SMALL_BYTES, WaitingBytes};
 use playbook::base::customer_id::CustomerId;
 use std::collections::HashMap;
@@ -51,7 +51,7 @@ pub struct LineTooLong {
 
 /// The lines of a body.
 pub struct LineReader {
-    body: ArrivingBody,
+    body: BodyReader,
     splitter: LineSplitter,
     /// The lines of the last batch, and what has come of the next.
     held: HeldBytes,
@@ -63,12 +63,12 @@ pub struct LineReader {
 impl LineReader {
     /// Reads `payload`; lines longer than `line_bytes_max` are skipped and reported.
     pub fn new(payload: web::Payload, options: &NodeOptions, waiting: &Arc<WaitingBytes>) -> Self {
-        LineReader::continuing(ArrivingBody::stream(payload, options), None, options, waiting)
+        LineReader::continuing(BodyReader::stream(payload, options), None, options, waiting)
     }
 
     /// Reads on in a body that has `begun`.
     pub fn continuing(
-        body: ArrivingBody,
+        body: BodyReader,
         begun: Option<Bytes>,
         options: &NodeOptions,
         waiting: &Arc<WaitingBytes>,
@@ -106,7 +106,7 @@ impl LineReader {
             let index = self.splitter.next_index;
             self.splitter.push(&bytes, &mut lines);
             if self.splitter.next_index > index {
-                self.body.note_progress();
+                self.body.record_progress();
             }
             let length = match lines.is_empty() {
                 true => self.splitter.pending.len(),
@@ -248,7 +248,7 @@ impl LineSplitter {
         let index = self.next_index;
         self.next_index += 1;
         let text = self.pending.split().freeze();
-        let text = if index == 0 { without_mark(text) } else { text };
+        let text = if index == 0 { strip_bom(text) } else { text };
         if std::mem::take(&mut self.skipping) {
             lines.push(Line { index, text: Err(LineTooLong { line_bytes_max: self.line_bytes_max }) });
         } else if !text.trim_ascii().is_empty() {

@@ -12,7 +12,7 @@ use node_runtime::jobs::JobResult;
 use node_runtime::store::kv::Document;
 use node_web::Core;
 use node_web::reply::{self, ApiResult};
-use node_web::scan::{self, NewScan, Part, Scan, ScanKind, Sums};
+use node_web::scan::{self, NewScan, Scan, ScanCounters, ScanKind, ScanPart};
 use playbook::Timestamp;
 use playbook::base::timestamp::DAY_MS;
 use serde::{Deserialize, Serialize};
@@ -56,7 +56,7 @@ pub async fn show(core: web::Data<Core>, AudiencePath(id): AudiencePath) -> ApiR
     let shown = if counting { scan::get(&core, &scan_id(number.saturating_sub(1))).await? } else { current };
     let shown = shown.filter(|scan| scan.state == ScanState::Complete);
     Ok(reply::json(&AudienceSizeAnswer {
-        size: shown.as_ref().map(|scan| scan.sums.get(&id).copied().unwrap_or(0)),
+        size: shown.as_ref().map(|scan| scan.counters.get(&id).copied().unwrap_or(0)),
         counted_at: shown.map(|scan| Time(Timestamp::from_ms(scan.started_at_ms))),
         counting,
     }))
@@ -94,18 +94,18 @@ async fn current_or_start(core: &Core) -> Result<(u64, Option<Scan>), StoreError
 }
 
 fn is_valid(scan: &Scan, now: Timestamp) -> bool {
-    let valid_ms = (scan.walked as i64).clamp(VALID_MS.0, VALID_MS.1);
+    let valid_ms = (scan.scanned as i64).clamp(VALID_MS.0, VALID_MS.1);
     scan.state == ScanState::Complete && scan.ended_at_ms.is_some_and(|end_ms| now.ms() - end_ms <= valid_ms)
 }
 
-async fn count(core: &Core, part: &mut Part) -> JobResult {
+async fn count(core: &Core, part: &mut ScanPart) -> JobResult {
     let playbook = core.node.require_playbook()?.playbook;
     loop {
         let playbook = Arc::clone(&playbook);
         let page = part.read(PAGE_ROWS, move |customer: Customer| Some(customer.lists(&playbook))).await?;
         let Some(page) = page else { return Ok(()) };
-        let mut sums = Sums::new();
-        for list in page.found.iter().flatten() {
+        let mut sums = ScanCounters::new();
+        for list in page.items.iter().flatten() {
             *sums.entry(list.to_string()).or_default() += 1;
         }
         part.commit(page.end, &sums).await?;

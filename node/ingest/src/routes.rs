@@ -5,16 +5,16 @@ use node_api::event::CloudEvent;
 use node_api::import::{AliasLine, ConsentLine, ContactLine, TagLine};
 use node_web::limits::Limits;
 use node_web::route;
-use node_web::routes::{FILE, JSON, LINES, Route, shape};
+use node_web::routes::{JSON, NDJSON, OCTET_STREAM, Route, schema_of};
 
 pub(crate) const ROUTES: &[Route] = &[
     route!(Post, "/v1/events", "postEvents", Events, events::post, hot)
         .summary("Send events: one, a batch, or a stream of lines. Returns once the data is durable.")
-        .takes_any(&[
-            ("application/cloudevents+json", shape::<CloudEvent>),
-            ("application/cloudevents-batch+json", shape::<Vec<CloudEvent>>),
-            (LINES, shape::<CloudEvent>),
-            (JSON, shape::<CloudEvent>),
+        .accepts(&[
+            ("application/cloudevents+json", schema_of::<CloudEvent>),
+            ("application/cloudevents-batch+json", schema_of::<Vec<CloudEvent>>),
+            (NDJSON, schema_of::<CloudEvent>),
+            (JSON, schema_of::<CloudEvent>),
         ])
         .errors(&[400, 413, 415, 429, 503]),
     route!(Get, "/v1/events/recent", "listRecentEvents", Metrics, recent_events::list)
@@ -27,9 +27,9 @@ pub(crate) const ROUTES: &[Route] = &[
     route!(Post, "/v1/cloudevents", "postCloudEvents", Events, event_sink::post)
         .limits(Limits::RECORDS)
         .summary("A sink for senders of CloudEvents: the status says whether each event is durable.")
-        .takes_any(&[
-            ("application/cloudevents+json", shape::<CloudEvent>),
-            ("application/cloudevents-batch+json", shape::<Vec<CloudEvent>>),
+        .accepts(&[
+            ("application/cloudevents+json", schema_of::<CloudEvent>),
+            ("application/cloudevents-batch+json", schema_of::<Vec<CloudEvent>>),
         ])
         .errors(&[400, 413, 415, 422, 429, 503]),
     route!(Options, "/v1/cloudevents", "admitSender", Events, event_sink::admit_sender)
@@ -48,34 +48,42 @@ pub(crate) const ROUTES: &[Route] = &[
         .summary(
             "Set tags of many customers: a stream of lines, or a table. Returns once the data is durable.",
         )
-        .takes_any(&[(LINES, shape::<TagLine>), (FILE, shape::<TagLine>), ("text/csv", shape::<String>)])
+        .accepts(&[
+            (NDJSON, schema_of::<TagLine>),
+            (OCTET_STREAM, schema_of::<TagLine>),
+            ("text/csv", schema_of::<String>),
+        ])
         .errors(&[400, 413, 429, 503, 507]),
     route!(Post, "/v1/imports/events", "importEvents", Ingest, imports::events, hot)
         .summary(
             "Import events of many customers: a stream of lines, or a table. Returns once the data is \
              durable.",
         )
-        .takes_any(&[
-            (LINES, shape::<CloudEvent>),
-            (FILE, shape::<CloudEvent>),
-            ("text/csv", shape::<String>),
+        .accepts(&[
+            (NDJSON, schema_of::<CloudEvent>),
+            (OCTET_STREAM, schema_of::<CloudEvent>),
+            ("text/csv", schema_of::<String>),
         ])
         .errors(&[400, 413, 429, 503, 507]),
     route!(Post, "/v1/imports/aliases", "importAliases", Ingest, imports::aliases)
         .summary(
             "Add aliases to many customers: a stream of lines, or a table. Returns once the data is durable.",
         )
-        .takes_any(&[(LINES, shape::<AliasLine>), (FILE, shape::<AliasLine>), ("text/csv", shape::<String>)])
+        .accepts(&[
+            (NDJSON, schema_of::<AliasLine>),
+            (OCTET_STREAM, schema_of::<AliasLine>),
+            ("text/csv", schema_of::<String>),
+        ])
         .errors(&[400, 413, 429, 503, 507]),
     route!(Post, "/v1/imports/contacts", "importContacts", Ingest, imports::contacts)
         .summary(
             "Record contacts that another tool made: a stream of lines, or a table. Returns once the data \
              is durable.",
         )
-        .takes_any(&[
-            (LINES, shape::<ContactLine>),
-            (FILE, shape::<ContactLine>),
-            ("text/csv", shape::<String>),
+        .accepts(&[
+            (NDJSON, schema_of::<ContactLine>),
+            (OCTET_STREAM, schema_of::<ContactLine>),
+            ("text/csv", schema_of::<String>),
         ])
         .errors(&[400, 413, 429, 503, 507]),
     route!(Post, "/v1/imports/consents", "importConsents", LoadConsents, imports::consents)
@@ -83,10 +91,10 @@ pub(crate) const ROUTES: &[Route] = &[
             "Import consents and opt-outs: a stream of lines, or a table. Messages that need consent are \
              held meanwhile.",
         )
-        .takes_any(&[
-            (LINES, shape::<ConsentLine>),
-            (FILE, shape::<ConsentLine>),
-            ("text/csv", shape::<String>),
+        .accepts(&[
+            (NDJSON, schema_of::<ConsentLine>),
+            (OCTET_STREAM, schema_of::<ConsentLine>),
+            ("text/csv", schema_of::<String>),
         ])
         .errors(&[400, 409, 413, 429, 503, 507]),
     route!(Get, "/v1/audiences", "listAudiences", SeePlaybooks, audiences::list)

@@ -77,7 +77,7 @@ pub async fn post(
     }
     let calls_max = core.options.batch_events_max;
     let read = move |body: &Bytes| split(body, kind, calls_max);
-    let (calls, shared) = request::read_apart(&core, body.clone(), read).await?;
+    let (calls, shared) = request::parse_body(&core, body.clone(), read).await?;
     let sender = match caller.token().filter(|token| token.is_public()) {
         Some(token) => Sender::Page(token.stored.site_secret.clone()),
         None => Sender::Server,
@@ -90,7 +90,7 @@ pub async fn post(
         let translate = move |_: &Bytes| {
             Ok((first..).zip(&part).map(|(index, call)| translator.translate(index, call)).collect())
         };
-        applier.apply(request::read_apart(&core, body.clone(), translate).await?).await?;
+        applier.apply(request::parse_body(&core, body.clone(), translate).await?).await?;
     }
     Ok(reply::json(&applier.into_answer()))
 }

@@ -131,7 +131,7 @@ pub(crate) const ROUTES: &[Route] = &[
         .errors(&[400, 413, 422, 503]),
     route!(Get, "/v1/playbooks/schema", "showPlaybookSchema", Describe, playbooks::schema)
         .summary("JSON Schema of a playbook's files.")
-        .gives_as::<JsonObject>("application/schema+json"),
+        .responds_with::<JsonObject>("application/schema+json"),
     route!(Get, "/v1/playbooks/{id}", "showPlaybook", SeePlaybooks, playbooks::show)
         .summary("Get a summary of a playbook.")
         .errors(&[404, 503]),

@@ -16,7 +16,7 @@ use node_runtime::routing::spelling::other_spelling;
 use node_runtime::store::kv::Document;
 use node_web::Core;
 use node_web::access::token::new_id;
-use node_web::scan::{self, NewScan, Part, Scan, ScanKind, Sums};
+use node_web::scan::{self, NewScan, Scan, ScanCounters, ScanKind, ScanPart};
 use playbook::base::customer_id::CustomerId;
 use playbook::{AliasKind, Playbook};
 use serde::{Deserialize, Serialize};
@@ -103,7 +103,7 @@ async fn ensure_scan(core: &Core, kinds: &[String]) -> JobResult {
     Ok(())
 }
 
-async fn link_part(core: &Core, part: &mut Part) -> JobResult {
+async fn link_part(core: &Core, part: &mut ScanPart) -> JobResult {
     loop {
         let playbook = core.node.require_playbook()?.playbook;
         if json!(kinds_of(&playbook)) != part.scan().params {
@@ -113,7 +113,7 @@ async fn link_part(core: &Core, part: &mut Part) -> JobResult {
         }
         let missing = move |customer: Customer| Some(missing_spellings(&playbook, &customer));
         let Some(page) = part.read(PAGE_ROWS, missing).await? else { return Ok(()) };
-        let links = page.found.into_iter().flatten().map(|(id, spelling)| link(&core.router, id, spelling));
+        let links = page.items.into_iter().flatten().map(|(id, spelling)| link(&core.router, id, spelling));
         let results: Vec<_> = stream::iter(links).buffer_unordered(LINKED_IN_PARALLEL).collect().await;
         let mut linked = 0;
         for result in results {
@@ -123,14 +123,17 @@ async fn link_part(core: &Core, part: &mut Part) -> JobResult {
                 result => linked += u64::from(result.map_err(|error| error.to_string())?),
             }
         }
-        part.commit(page.end, &Sums::from([(LINKED.to_owned(), linked)])).await?;
+        part.commit(page.end, &ScanCounters::from([(LINKED.to_owned(), linked)])).await?;
     }
 }
 
 async fn record_completion(core: &Core, scan: &Scan) -> JobResult {
     if scan.state == ScanState::Complete {
         record(core).update(|last| last.pending.take_if(|id| *id == scan.id)).await?;
-        info!(aliases = scan.sums.get(LINKED).copied(), "customers are now indexed by their normalised ids");
+        info!(
+            aliases = scan.counters.get(LINKED).copied(),
+            "customers are now indexed by their normalised ids"
+        );
     }
     Ok(())
 }

@@ -190,7 +190,9 @@ fn every_body_that_a_route_takes_is_written_down_with_all_its_fields() {
     let bodies = bodies::all(&client);
     let document = client.get("/openapi.json").json();
     for route in ROUTES.described().filter(|route| {
-        !route.takes.is_empty() && !route.path.starts_with("/segment/") && route.path != "/v1/bounces"
+        !route.request_bodies.is_empty()
+            && !route.path.starts_with("/segment/")
+            && route.path != "/v1/bounces"
     }) {
         let body = bodies.iter().find(|body| body.operation == route.operation);
         let body = body.unwrap_or_else(|| panic!("write down a body for {}", route.operation));

@@ -155,7 +155,7 @@ async fn run(core: &Core, id: &str, url: String, mut job: Json) {
 async fn import(core: &Core, url: String, progress: &mut JobProgress) -> Result<(), Box<dyn Error>> {
     let authorities = node_web::authorities(&core.options)?;
     let bytes = download(&url, &authorities, core.options.playbook_bytes_max).await?;
-    let read = move || ImportFile::read(&request::without_mark(bytes.into()));
+    let read = move || ImportFile::read(&request::strip_bom(bytes.into()));
     // `RUNNING` bounds this. In `long_work`, requests would queue behind it.
     let mut file = web::block(read).await??;
     progress.errors = std::mem::take(&mut file.errors);

@@ -30,7 +30,7 @@ mod hubs;
 
 use node_runtime::jobs::Job;
 use node_web::feature::Feature;
-use node_web::personal_rows::Upgrade;
+use node_web::personal_rows::RowMigration;
 
 /// The TM Forum adapter.
 pub const FEATURE: Feature = Feature {
@@ -40,7 +40,7 @@ pub const FEATURE: Feature = Feature {
     map_response: Some(answers::with_reason),
     init: |setup| {
         setup.states.insert(resource_store::Listings::default());
-        setup.states.insert(upgrade::ResourceUpgrade(Upgrade::new("upgraded/tmf")));
+        setup.states.insert(upgrade::ResourceUpgrade(RowMigration::new("upgraded/tmf")));
         Ok(())
     },
     start_jobs: |core| {

@@ -6,7 +6,7 @@ use actix_web::http::StatusCode;
 use node_web::error::Problem;
 use node_web::extract::{Extract, Input, Source};
 use node_web::request::percent_decoded;
-use node_web::routes::{JsonObject, shape};
+use node_web::routes::{JsonObject, schema_of};
 use playbook::base::customer_id::CustomerId;
 
 /// Resources of a page at most, and when the client does not say.
@@ -61,7 +61,7 @@ pub enum Comparison {
 }
 
 impl Extract for ResourceQuery {
-    const SOURCE: Source = Source::Query(shape::<JsonObject>);
+    const SOURCE: Source = Source::Query(schema_of::<JsonObject>);
 
     fn extract(input: &mut Input) -> Result<Self, Problem> {
         ResourceQuery::read(input.request.query_string())

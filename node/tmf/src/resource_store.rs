@@ -10,7 +10,7 @@ use futures_util::future::try_join_all;
 use node_runtime::store::partial;
 use node_web::Core;
 use node_web::error::Problem;
-use node_web::personal_rows::{RowWrites, decode, digest, encode, with_prefix};
+use node_web::personal_rows::{RowWrites, decode, digest, encode, read_prefix};
 use parking_lot::{Mutex, MutexGuard};
 use playbook::base::customer_id::CustomerId;
 use serde::{Deserialize, Serialize};
@@ -179,7 +179,7 @@ impl ResourceStore {
     /// The resources of this name whose [`Resource::index`] is the digest of `indexed`: by part, and then newest first.
     pub async fn find(self, core: &Core, indexed: &str, name: &str) -> Result<Vec<Resource>, Problem> {
         ensure_upgraded(core).await?;
-        let rows = with_prefix(core, &self.index(&digest(indexed)), "", LATEST_MAX).await?;
+        let rows = read_prefix(core, &self.index(&digest(indexed)), "", LATEST_MAX).await?;
         let holders: Vec<CustomerId> = partial::collect(rows.iter().map(decode))?;
         let mut found = self.get(core, &holders, name).await?;
         found.sort_by_key(|one| (one.part, -one.version));
@@ -196,7 +196,7 @@ impl ResourceStore {
         ensure_upgraded(core).await?;
         let (prefix, mut all) = (format!("tmf/{}/", self.0), Vec::new());
         for holder in holders {
-            for row in with_prefix(core, &customer_partition(holder.as_str()), &prefix, limit).await? {
+            for row in read_prefix(core, &customer_partition(holder.as_str()), &prefix, limit).await? {
                 all.extend(partial::skip_unreadable(Resource::of_row(&row))?);
             }
         }
@@ -207,7 +207,7 @@ impl ResourceStore {
     /// Holder and name of the resources that were written last, newest first.
     pub async fn latest_names(self, core: &Core, limit: usize) -> Result<Vec<(CustomerId, String)>, Problem> {
         ensure_upgraded(core).await?;
-        let rows = with_prefix(core, &self.list(), "", limit).await?;
+        let rows = read_prefix(core, &self.list(), "", limit).await?;
         Ok(partial::collect(rows.iter().map(decode))?)
     }
 

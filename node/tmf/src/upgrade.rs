@@ -8,13 +8,13 @@ use node_facts::notices;
 use node_runtime::store::kv::Document;
 use node_web::Core;
 use node_web::error::Problem;
-use node_web::personal_rows::{RowWrites, Upgrade, digest};
+use node_web::personal_rows::{RowMigration, RowWrites, digest};
 use playbook::base::customer_id::CustomerId;
 use serde::{Deserialize, Serialize};
 use serde_json::Value as Json;
 
 /// The feature's state.
-pub struct ResourceUpgrade(pub Upgrade);
+pub struct ResourceUpgrade(pub RowMigration);
 
 #[derive(PartialEq, Serialize, Deserialize)]
 struct OldResource {

@@ -12,7 +12,7 @@ use crate::access::write_key;
 use crate::error::Problem;
 use crate::metrics;
 use crate::page_session;
-use crate::page_session::SESSION;
+use crate::page_session::SESSION_COOKIE;
 use crate::request::{customer_id, percent_decoded};
 use crate::routes::{Method, Route};
 use crate::{Core, origins, revocation};
@@ -93,7 +93,8 @@ pub async fn admit(core: &Core, request: &mut ServiceRequest) -> Result<(), Box<
         true => Box::pin(page_session::refresh(core, request.request())).await,
         false => None,
     };
-    let cookie = || page_session::cookie(request.headers(), SESSION).filter(|_| is_page).map(Cow::Borrowed);
+    let cookie =
+        || page_session::cookie(request.headers(), SESSION_COOKIE).filter(|_| is_page).map(Cow::Borrowed);
     let session = || refreshed.map(Cow::Owned).or_else(cookie);
     let caller = match bearer(request.headers()).map(Cow::Borrowed).or_else(key).or_else(session) {
         Some(secret) => match identify(core, &secret).await {
@@ -109,7 +110,7 @@ pub async fn admit(core: &Core, request: &mut ServiceRequest) -> Result<(), Box<
             // The page asks the user to sign in again. The delay against guessing still applies.
             Err(error) if is_page => {
                 refuse_token(&error).await;
-                page_session::note_outage(request.request(), error);
+                page_session::record_outage(request.request(), error);
                 Caller::Unauthenticated
             }
             Err(error) => return Err(refuse_token(&error).await.into()),
@@ -126,7 +127,7 @@ pub async fn admit(core: &Core, request: &mut ServiceRequest) -> Result<(), Box<
             request.extensions_mut().insert(allowance);
         }
         write_key::flag_browser_use(core, request, token).await;
-        revocation::end_body(request, token);
+        revocation::guard_request_body(request, token);
     }
     request.extensions_mut().insert(caller);
     Ok(())
@@ -154,7 +155,7 @@ pub fn finish_response(response: ServiceResponse<BoxBody>) -> ServiceResponse<Bo
         (extensions.get::<Caller>().cloned(), extensions.get::<Allowance>().copied())
     };
     let Some(token) = caller.as_ref().and_then(Caller::token) else { return response };
-    let mut response = revocation::end_answer(response, token);
+    let mut response = revocation::guard_response_body(response, token);
     if let Some(allowance) = allowance {
         add_rate_limit_headers(response.headers_mut(), allowance);
     }

@@ -1,6 +1,6 @@
-//! Tokens that are for some channels alone: what they report has to be about a message or a decision of these.
+//! Ensures that a channel-restricted token reports only on messages and decisions of its channels.
 //!
-//! Only such tokens cost the look at the customer.
+//! Only such tokens incur the extra read of the customer.
 
 use crate::Core;
 use crate::access::caller::Caller;
@@ -10,7 +10,7 @@ use crate::customer_rows::CustomerRows;
 use crate::error::Problem;
 use playbook::base::customer_id::CustomerId;
 
-/// Refuses a report about something of another channel. What the customer does not know is the customer's to refuse.
+/// Rejects a report about another channel's contact or decision. Unknown ids are left for the customer's turn to reject.
 pub async fn check_report(
     core: &Core,
     caller: &Caller,

@@ -3,8 +3,8 @@
 use crate::Core;
 use crate::customer_rows::storage_key;
 use crate::error::Problem;
-use crate::reply::{self, Origin};
-use crate::scan::open_customer;
+use crate::reply::{self, ReplyOrigin};
+use crate::scan::decode_customer;
 use actix_web::web;
 use engine::command::view::CustomerView;
 use engine::command::{Command, Reply};
@@ -17,25 +17,28 @@ use playbook::base::customer_id::CustomerId;
 use std::path::PathBuf;
 
 /// Loads a customer's full view. Calling this before reading history ensures that the history includes the customer's last turn.
-pub async fn load_view(core: &Core, customer: &CustomerId) -> Result<(Origin, Box<CustomerView>), Problem> {
+pub async fn load_view(
+    core: &Core,
+    customer: &CustomerId,
+) -> Result<(ReplyOrigin, Box<CustomerView>), Problem> {
     let response = core.router.call(customer, Command::View, Priority::Care).await?;
-    let origin = Origin::from(&response);
+    let origin = ReplyOrigin::from(&response);
     match response.reply {
         Reply::View(view) => Ok((origin, view)),
-        other => Err(reply::problem_of(other)),
+        other => Err(reply::into_problem(other)),
     }
 }
 
 /// Loads the customer from the store. The state is at least as recent as any view returned before.
 pub async fn load_customer(core: &Core, id: &CustomerId) -> Result<Customer, Problem> {
     let stored = core.store.load(&storage_key(id)).await?;
-    Ok(stored.and_then(|stored| open_customer(id.as_str(), &stored)).unwrap_or_else(|| Customer::new(id)))
+    Ok(stored.and_then(|stored| decode_customer(id.as_str(), &stored)).unwrap_or_else(|| Customer::new(id)))
 }
 
 /// The result of recording consents.
 pub struct RecordedConsents {
     /// The shard, epoch and revision that produced the reply.
-    pub origin: Origin,
+    pub origin: ReplyOrigin,
     /// The number of records that were new.
     pub recorded: usize,
     /// Opt-outs that still apply because the grant had no timestamp.
@@ -55,12 +58,12 @@ pub async fn record_consents(
     priority: Priority,
 ) -> Result<RecordedConsents, Problem> {
     let response = core.router.call(customer, Command::PutConsents(records), priority).await?;
-    let origin = Origin::from(&response);
+    let origin = ReplyOrigin::from(&response);
     match response.reply {
         Reply::Consents { recorded, prevailing_opt_outs, matched } => {
             Ok(RecordedConsents { origin, recorded, prevailing_opt_outs, matched })
         }
-        other => Err(reply::problem_of(other)),
+        other => Err(reply::into_problem(other)),
     }
 }
 

@@ -7,7 +7,7 @@ use crate::Core;
 use crate::access::caller::Caller;
 use crate::error::Problem;
 use crate::request::{self, Body};
-use crate::routes::{JSON, SchemaWriter, shape};
+use crate::routes::{JSON, SchemaWriter, schema_of};
 use actix_web::{FromRequest, HttpMessage, HttpRequest, dev, web};
 use node_api::limits::ID_BYTES_MAX;
 use playbook::base::customer_id::CustomerId;
@@ -106,7 +106,7 @@ impl Extract for AliasPath {
 }
 
 impl<T: DeserializeOwned + JsonSchema> Extract for web::Query<T> {
-    const SOURCE: Source = Source::Query(shape::<T>);
+    const SOURCE: Source = Source::Query(schema_of::<T>);
 
     fn extract(input: &mut Input) -> Result<Self, Problem> {
         Self::from_query(input.request.query_string())
@@ -115,14 +115,14 @@ impl<T: DeserializeOwned + JsonSchema> Extract for web::Query<T> {
 }
 
 impl<T: JsonSchema> Extract for Body<T> {
-    const SOURCE: Source = Source::Body(&[(JSON, shape::<T>)]);
+    const SOURCE: Source = Source::Body(&[(JSON, schema_of::<T>)]);
 
     fn extract(input: &mut Input) -> Result<Self, Problem> {
         Ok(Body::new(input.request.clone(), Extract::extract(input)?))
     }
 }
 
-/// A raw or streamed body. Its route describes it with [`takes_any`](crate::routes::Route::takes_any).
+/// A raw or streamed body. Its route describes it with [`takes_any`](crate::routes::Route::accepts).
 impl Extract for web::Payload {
     fn extract(input: &mut Input) -> Result<Self, Problem> {
         let payload = Self::from_request(&input.request, &mut input.payload).into_inner();

@@ -14,7 +14,7 @@
 use crate::error::Problem;
 use crate::extract::{Extract, Input, Source};
 use crate::reply::JsonResponse;
-use crate::routes::{JSON, SchemaWriter, shape};
+use crate::routes::{JSON, SchemaWriter, schema_of};
 use actix_web::HttpResponse;
 use schemars::JsonSchema;
 use std::pin::Pin;
@@ -65,7 +65,7 @@ pub trait IntoResponse {
 }
 
 impl<T: JsonSchema + ?Sized> IntoResponse for JsonResponse<T> {
-    const CONTENT: Option<(&'static str, SchemaWriter)> = Some((JSON, shape::<T>));
+    const CONTENT: Option<(&'static str, SchemaWriter)> = Some((JSON, schema_of::<T>));
 
     fn into_response(self) -> HttpResponse {
         self.http
@@ -78,7 +78,7 @@ impl IntoResponse for () {
     }
 }
 
-/// A raw or streamed response. Its route describes it with [`gives_as`](crate::routes::Route::gives_as).
+/// A raw or streamed response. Its route describes it with [`gives_as`](crate::routes::Route::responds_with).
 impl IntoResponse for HttpResponse {
     fn into_response(self) -> HttpResponse {
         self

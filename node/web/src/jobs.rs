@@ -4,7 +4,7 @@ use crate::Core;
 use crate::access::audit::AuditWriter;
 use crate::access::sign_on::SignOn;
 use crate::error::Problem;
-use crate::personal_rows::Upgrade;
+use crate::personal_rows::RowMigration;
 use node_runtime::jobs::{Job, StopPhase};
 use node_runtime::store::ACCESS_KEY;
 use std::sync::Arc;
@@ -28,7 +28,7 @@ pub fn start(core: &Arc<Core>, audit_writer: AuditWriter) {
         Ok(())
     });
     core.singleton(Job::continuous("audit_migration"), async |core, _| {
-        Ok(Upgrade::new("upgraded/audit").ensure(core, |core| Box::pin(migrate_audit(core))).await?)
+        Ok(RowMigration::new("upgraded/audit").ensure(core, |core| Box::pin(migrate_audit(core))).await?)
     });
 }
 

@@ -52,7 +52,7 @@ use crate::error::Problem;
 use crate::feature::{Feature, States};
 use crate::limits::Limits;
 use crate::metrics::RouteMetrics;
-use crate::page_session::PAGES;
+use crate::page_session::CONSOLE_PREFIX;
 use crate::routes::RouteTable;
 use crate::slow_clients::WaitingBytes;
 use actix_web::body::{BoxBody, MessageBody};
@@ -81,7 +81,7 @@ use storage::Store;
 use storage::metrics::Stopwatch;
 
 /// The console's pages, counted together.
-static PAGE_METRICS: RouteMetrics = RouteMetrics::new(PAGES);
+static PAGE_METRICS: RouteMetrics = RouteMetrics::new(CONSOLE_PREFIX);
 /// The response header that names the serving node.
 pub const NODE_HEADER: HeaderName = HeaderName::from_static("x-rapport-node");
 
@@ -121,7 +121,7 @@ pub struct Core {
     pub blocking_pool: BlockingPool,
     /// A separate pool for parsing large bodies, so that events never queue behind a preview or a playbook edit.
     pub body_pool: BlockingPool,
-    scan_throttle: scan::Pace,
+    scan_throttle: scan::ScanThrottle,
     states: States,
     requests_in_flight: AtomicUsize,
     /// For [`personal_rows`].
@@ -167,7 +167,7 @@ impl Core {
             buffer_budget: WaitingBytes::new(&options).into(),
             blocking_pool: BlockingPool::new(&options),
             body_pool: BlockingPool::new(&options),
-            scan_throttle: scan::Pace::new(options.thread_count),
+            scan_throttle: scan::ScanThrottle::new(options.thread_count),
             requests_in_flight: AtomicUsize::new(0),
             row_versions: storage::Versions::default(),
             node_header: node_header(&options)?,

@@ -5,7 +5,7 @@
 
 use crate::Core;
 use crate::error::Problem;
-use crate::request::{WholeBody, read_apart, receive};
+use crate::request::{BufferedBody, parse_body, receive};
 use crate::slow_clients::playbook_body_bytes_max;
 use actix_web::HttpMessage;
 use actix_web::dev::{Payload, ServiceRequest};
@@ -93,9 +93,9 @@ impl Limits {
         self.check_query(request.query_string())?;
         let Some((bytes_max, mut shape)) = self.body.resolve(&core.options) else { return Ok(()) };
         // Authentication may have read the body for its key.
-        let received = request.extensions().get::<WholeBody>().map(|body| body.bytes.clone());
+        let received = request.extensions().get::<BufferedBody>().map(|body| body.bytes.clone());
         if let Some(bytes) = received.filter(|bytes| bytes.len() <= bytes_max) {
-            return read_apart(core, bytes, move |bytes| shape.scan(bytes)).await;
+            return parse_body(core, bytes, move |bytes| shape.scan(bytes)).await;
         }
         let (head, payload) = request.parts_mut();
         if matches!(payload, Payload::None) {
@@ -103,7 +103,7 @@ impl Limits {
         }
         let payload = web::Payload::from_request(head, payload).into_inner();
         let payload = payload.map_err(|error| Problem::internal("internal", error.to_string()))?;
-        let body: WholeBody = receive(head, core, payload, bytes_max, Some(shape)).await?;
+        let body: BufferedBody = receive(head, core, payload, bytes_max, Some(shape)).await?;
         request.set_payload(Payload::from(body.bytes.clone()));
         request.extensions_mut().insert(body);
         Ok(())

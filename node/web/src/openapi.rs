@@ -6,7 +6,7 @@ mod simplify;
 
 use crate::access::rights::Right;
 use crate::reply::{EPOCH, INCOMPLETE, REPEATED, REVISION, SHARD};
-use crate::routes::{FILE, JSON, LINES, Route, RouteTable, SchemaWriter, shape};
+use crate::routes::{JSON, NDJSON, OCTET_STREAM, Route, RouteTable, SchemaWriter, schema_of};
 use actix_web::http::StatusCode;
 use node_api::fact::FactAnswer;
 use node_api::limits::ID_BYTES_MAX;
@@ -17,7 +17,7 @@ use node_api::remedies;
 use schemars::SchemaGenerator;
 use schemars::generate::SchemaSettings;
 use serde_json::{Map, Value as Json, json};
-use simplify::{make_plain, without_null};
+use simplify::{simplify_schema, without_null};
 
 const SCHEMAS: &str = "/components/schemas";
 /// The limit of [`playbook::base::customer_id::CustomerId`].
@@ -29,10 +29,15 @@ const API_DESCRIPTION: &str = "Customer state and the next best action. Times ar
 
 /// The outgoing webhooks: name, summary, content type and body.
 const WEBHOOKS: &[(&str, &str, &str, SchemaWriter)] = &[
-    ("message", "A message for a customer, posted to a channel of kind webhook.", JSON, shape::<MessageBody>),
-    ("order", "An order, posted to the channel that it names.", JSON, shape::<OrderBody>),
-    ("billingInstruction", "A price plan that was issued or cancelled.", JSON, shape::<InstructionBody>),
-    ("facts", "A batch of facts, posted to a feed of kind webhook.", LINES, shape::<FactAnswer>),
+    (
+        "message",
+        "A message for a customer, posted to a channel of kind webhook.",
+        JSON,
+        schema_of::<MessageBody>,
+    ),
+    ("order", "An order, posted to the channel that it names.", JSON, schema_of::<OrderBody>),
+    ("billingInstruction", "A price plan that was issued or cancelled.", JSON, schema_of::<InstructionBody>),
+    ("facts", "A batch of facts, posted to a feed of kind webhook.", NDJSON, schema_of::<FactAnswer>),
 ];
 
 /// Route groups, each of which becomes a class in generated clients. A route belongs to the group with the longest matching path prefix.
@@ -106,7 +111,7 @@ impl SchemaWriters {
 }
 
 fn simplified(mut schema: Json) -> Json {
-    make_plain(&mut schema);
+    simplify_schema(&mut schema);
     schema
 }
 
@@ -176,7 +181,7 @@ fn operation(route: &Route, writers: &mut SchemaWriters) -> Json {
     if route.right == Right::Health {
         operation["security"] = json!([]);
     }
-    if !route.takes.is_empty() {
+    if !route.request_bodies.is_empty() {
         operation["requestBody"] = request_body(route, writers);
     }
     operation
@@ -218,8 +223,8 @@ fn group_of(path: &str) -> &'static str {
 /// Only the first JSON content type is exposed to generators, since some produce broken clients when there are several.
 fn request_body(route: &Route, writers: &mut SchemaWriters) -> Json {
     let (mut content, mut alternatives) = (Map::new(), Map::new());
-    for (content_type, write_schema) in route.takes {
-        let is_alternative = !matches!(*content_type, LINES | FILE) && !content.is_empty();
+    for (content_type, write_schema) in route.request_bodies {
+        let is_alternative = !matches!(*content_type, NDJSON | OCTET_STREAM) && !content.is_empty();
         let bodies = if is_alternative { &mut alternatives } else { &mut content };
         bodies.insert(
             content_type.to_string(),
@@ -240,8 +245,10 @@ fn request_body(route: &Route, writers: &mut SchemaWriters) -> Json {
 fn body(content_type: &str, schema: Json) -> Json {
     let description = "One JSON object per line.";
     match content_type {
-        LINES => json!({"type": "string", "description": description, "x-line": schema}),
-        FILE => json!({"type": "string", "format": "binary", "description": description, "x-line": schema}),
+        NDJSON => json!({"type": "string", "description": description, "x-line": schema}),
+        OCTET_STREAM => {
+            json!({"type": "string", "format": "binary", "description": description, "x-line": schema})
+        }
         _ => schema,
     }
 }
@@ -281,7 +288,7 @@ fn query_parameters(query: SchemaWriter, writers: &mut SchemaWriters) -> Vec<Jso
 
 fn responses(route: &Route, writers: &mut SchemaWriters) -> Json {
     let mut success = json!({"description": "Done"});
-    if let Some((content_type, write_schema)) = route.gives {
+    if let Some((content_type, write_schema)) = route.response_body {
         success["content"] =
             json!({content_type: {"schema": body(content_type, writers.response(write_schema))}});
     }
@@ -298,7 +305,7 @@ fn responses(route: &Route, writers: &mut SchemaWriters) -> Json {
         success["headers"][INCOMPLETE.as_str()] =
             json!({"description": "Unreadable records were omitted.", "schema": {"type": "boolean"}});
     }
-    let status = if route.gives.is_some() { StatusCode::OK } else { StatusCode::NO_CONTENT };
+    let status = if route.response_body.is_some() { StatusCode::OK } else { StatusCode::NO_CONTENT };
     let mut responses = Map::from_iter([(status.as_str().to_owned(), success)]);
     responses.insert("default".into(), json!({"$ref": "#/components/responses/Problem"}));
     Json::Object(responses)

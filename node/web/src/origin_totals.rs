@@ -4,7 +4,7 @@ use node_api::origin::MessageTotals;
 use playbook::base::msgpack;
 use storage::{RowRange, Store, StoreError};
 
-/// Its keys are those of [`playbook::base::origin::Origin`].
+/// The partition of the totals, keyed by [`playbook::base::origin::Origin`].
 pub const PARTITION: &str = "reports/origins";
 
 /// The totals of an origin, by its key. They are zero until something is counted.

@@ -1,8 +1,7 @@
-//! Requests that browsers send for pages of other sites: refused, unless `web_origins` lists the site.
+//! Rejects cross-origin browser requests, unless `web_origins` lists the origin.
 //!
-//! A browser says in `origin` whose page asks. Without this, any page that somebody opens could talk to a node that listens on the
-//! same machine. Listed sites get the headers by which browsers let them read the answers (CORS). A node that is open to everybody
-//! leaves this to its proxy, as before.
+//! Without this check, any web page could call a node that listens on the visitor's machine. Listed origins get CORS headers. A node
+//! without authentication leaves the check to its proxy.
 
 use crate::access::auth_mode::AuthMode;
 use crate::error::Problem;
@@ -21,7 +20,7 @@ const METHODS: HeaderValue = HeaderValue::from_static("GET, HEAD, POST, PUT, PAT
 const HEADERS: HeaderValue = HeaderValue::from_static(
     "authorization, content-type, content-encoding, idempotency-key, traceparent, tracestate",
 );
-/// What a page may read beside the body.
+/// The response headers that scripts may read.
 const EXPOSED: HeaderValue = HeaderValue::from_static(
     "retry-after, ratelimit-limit, ratelimit-remaining, ratelimit-reset, x-rapport-node, x-rapport-shard, x-rapport-epoch, \
      x-rapport-revision, x-rapport-repeated, x-rapport-position, x-rapport-incomplete",
@@ -29,18 +28,22 @@ const EXPOSED: HeaderValue = HeaderValue::from_static(
 /// How long a browser may cache a CORS preflight response, in seconds.
 const MAX_AGE: HeaderValue = HeaderValue::from_static("600");
 
-/// Lets a request pass that no browser sent for a foreign page.
+/// Accepts same-origin requests, those from allowed origins, and those without an `Origin`.
 ///
 /// # Errors
-/// The answer to a foreign page, and to a browser that asks beforehand what a listed one may do.
-pub fn check(request: &ServiceRequest, listed: &str, door: AuthMode) -> Result<(), Box<HttpResponse>> {
+/// The response to send instead: a rejection, or the reply to a CORS preflight.
+pub fn check(
+    request: &ServiceRequest,
+    allowed_origins: &str,
+    auth_mode: AuthMode,
+) -> Result<(), Box<HttpResponse>> {
     let Some(origin) = request.headers().get(ORIGIN) else { return Ok(()) };
-    if is_listed(origin, listed) {
-        let asks_first = request.method() == Method::OPTIONS
+    if is_allowed(origin, allowed_origins) {
+        let is_preflight = request.method() == Method::OPTIONS
             && request.headers().contains_key(ACCESS_CONTROL_REQUEST_METHOD);
-        return if asks_first { Err(HttpResponse::NoContent().finish().into()) } else { Ok(()) };
+        return if is_preflight { Err(HttpResponse::NoContent().finish().into()) } else { Ok(()) };
     }
-    if door == AuthMode::Open || is_own(origin, request.headers()) {
+    if auth_mode == AuthMode::Open || is_same_origin(origin, request.headers()) {
         return Ok(());
     }
     metrics::count_refused_access("foreign_origin");
@@ -50,23 +53,25 @@ pub fn check(request: &ServiceRequest, listed: &str, door: AuthMode) -> Result<(
     Err(Problem::forbidden("foreign_origin", detail).response().into())
 }
 
-/// Lets the pages of a listed site read an answer.
-pub fn add_cors_headers(origin: Option<&HeaderValue>, listed: &str, answer: &mut HeaderMap) {
-    let Some(origin) = origin.filter(|origin| is_listed(origin, listed)) else { return };
-    answer.insert(ACCESS_CONTROL_ALLOW_ORIGIN, origin.clone());
-    answer.append(VARY, HeaderValue::from_static("origin"));
-    answer.insert(ACCESS_CONTROL_ALLOW_METHODS, METHODS);
-    answer.insert(ACCESS_CONTROL_ALLOW_HEADERS, HEADERS);
-    answer.insert(ACCESS_CONTROL_EXPOSE_HEADERS, EXPOSED);
-    answer.insert(ACCESS_CONTROL_MAX_AGE, MAX_AGE);
+/// Adds the CORS headers if the origin is allowed.
+pub fn add_cors_headers(origin: Option<&HeaderValue>, allowed_origins: &str, headers: &mut HeaderMap) {
+    let Some(origin) = origin.filter(|origin| is_allowed(origin, allowed_origins)) else { return };
+    headers.insert(ACCESS_CONTROL_ALLOW_ORIGIN, origin.clone());
+    headers.append(VARY, HeaderValue::from_static("origin"));
+    headers.insert(ACCESS_CONTROL_ALLOW_METHODS, METHODS);
+    headers.insert(ACCESS_CONTROL_ALLOW_HEADERS, HEADERS);
+    headers.insert(ACCESS_CONTROL_EXPOSE_HEADERS, EXPOSED);
+    headers.insert(ACCESS_CONTROL_MAX_AGE, MAX_AGE);
 }
 
-fn is_listed(origin: &HeaderValue, listed: &str) -> bool {
-    listed.split(',').map(str::trim).any(|site| !site.is_empty() && site.as_bytes() == origin.as_bytes())
+fn is_allowed(origin: &HeaderValue, allowed_origins: &str) -> bool {
+    allowed_origins
+        .split(',')
+        .map(str::trim)
+        .any(|site| !site.is_empty() && site.as_bytes() == origin.as_bytes())
 }
 
-/// Whether a page comes from this node itself.
-fn is_own(origin: &HeaderValue, headers: &HeaderMap) -> bool {
+fn is_same_origin(origin: &HeaderValue, headers: &HeaderMap) -> bool {
     let site = origin.to_str().ok().and_then(|origin| origin.split_once("://")).map(|(_, site)| site);
     site.is_some() && site == headers.get(HOST).and_then(|host| host.to_str().ok())
 }
@@ -77,16 +82,20 @@ mod tests {
     use actix_web::test::TestRequest;
 
     #[test]
-    fn a_page_may_ask_its_own_node_or_one_that_lists_its_site() {
-        const LISTED: &str = "https://shop.example, https://app.example";
-        let check = |origin: &str, door: AuthMode, expected: bool| {
+    fn only_the_same_origin_and_listed_origins_are_allowed() {
+        const ALLOWED_ORIGINS: &str = "https://shop.example, https://app.example";
+        let check = |origin: &str, auth_mode: AuthMode, expected: bool| {
             let request = TestRequest::post().insert_header((HOST, "127.0.0.1:8080"));
             let request = request.insert_header((ORIGIN, origin)).to_srv_request();
-            assert_eq!(check(&request, LISTED, door).is_ok(), expected, "{origin} {door:?}");
+            assert_eq!(
+                check(&request, ALLOWED_ORIGINS, auth_mode).is_ok(),
+                expected,
+                "{origin} {auth_mode:?}"
+            );
         };
-        for door in [AuthMode::Loopback, AuthMode::Required] {
-            check("http://127.0.0.1:8080", door, true);
-            check("https://app.example", door, true);
+        for auth_mode in [AuthMode::Loopback, AuthMode::Required] {
+            check("http://127.0.0.1:8080", auth_mode, true);
+            check("https://app.example", auth_mode, true);
             for foreign in [
                 "https://evil.example",
                 "null",
@@ -94,7 +103,7 @@ mod tests {
                 "https://app.example.evil.example",
                 "",
             ] {
-                check(foreign, door, false);
+                check(foreign, auth_mode, false);
             }
         }
         check("https://evil.example", AuthMode::Open, true);

@@ -1,8 +1,8 @@
-//! The session of somebody who reads the console's pages: a cookie that holds their token, and after single sign-on another
-//! with the refresh token. Nodes keep nothing of it, so any of them can serve the next page.
+//! Console sessions: one cookie holds the user's token, and with single sign-on another holds the refresh token. Nodes keep no session
+//! state, so any of them can serve the next page.
 //!
-//! The cookie is sent to the pages alone, never to the API, and no script can read it. So a page of another site can do nothing with
-//! it: forms come with a token of their own beside it. Leaves out the pages.
+//! The cookies are sent only to the console, never to the API, and scripts can't read them. Forms carry a separate CSRF token, so other
+//! sites can't use the session.
 
 use crate::Core;
 use crate::access::sign_on::code_flow::Session;
@@ -14,27 +14,27 @@ use actix_web::{HttpMessage, HttpRequest};
 use node_api::url::encode;
 use tracing::info;
 
-/// Where the pages are.
-pub const PAGES: &str = "/console";
+/// The console's path prefix.
+pub const CONSOLE_PREFIX: &str = "/console";
 /// The cookie that holds the token.
-pub const SESSION: &str = "rapport_session";
+pub const SESSION_COOKIE: &str = "rapport_session";
 /// The cookie that holds the refresh token.
-const REFRESH: &str = "rapport_refresh";
+const REFRESH_COOKIE: &str = "rapport_refresh";
 
 /// Why the provider of single sign-on could not confirm the session of a request.
 pub struct ProviderOutage(pub String);
 
-/// The session of a request, if it has a refresh token: as it was refreshed, or else as the cookies have it.
+/// The request's session, if it has a refresh token. A session that was just refreshed takes precedence over the cookies.
 pub fn refreshable(request: &HttpRequest) -> Option<Session> {
     let refreshed = request.extensions().get::<Session>().cloned();
     refreshed.or_else(|| {
         let (token, refresh_token) =
-            (cookie(request.headers(), SESSION)?, cookie(request.headers(), REFRESH)?);
+            (cookie(request.headers(), SESSION_COOKIE)?, cookie(request.headers(), REFRESH_COOKIE)?);
         Some(Session { token: token.to_owned(), refresh_token: percent_decoded(refresh_token)? })
     })
 }
 
-/// Has the response to a request replace the browser's session.
+/// Makes the response replace the browser's session.
 pub fn replace(request: &HttpRequest, session: Session) {
     request.extensions_mut().insert(session);
 }
@@ -47,12 +47,12 @@ pub(crate) async fn refresh(core: &Core, request: &HttpRequest) -> Option<String
     }
     let next = match sign_on.refresh(&session).await {
         Ok(next) => next,
-        Err(TokenError::Refused(why)) => {
-            info!(why, "the single sign-on provider ended a session");
+        Err(TokenError::Refused(reason)) => {
+            info!(why = reason, "the single sign-on provider ended a session");
             Session::default()
         }
-        Err(why) => {
-            note_outage(request, why);
+        Err(error) => {
+            record_outage(request, error);
             return None;
         }
     };
@@ -61,9 +61,9 @@ pub(crate) async fn refresh(core: &Core, request: &HttpRequest) -> Option<String
 }
 
 /// Records a [`ProviderOutage`], so that the page can distinguish it from an expired session.
-pub(crate) fn note_outage(request: &HttpRequest, why: TokenError) {
-    if let TokenError::Unavailable(why) = why {
-        request.extensions_mut().insert(ProviderOutage(why));
+pub(crate) fn record_outage(request: &HttpRequest, error: TokenError) {
+    if let TokenError::Unavailable(reason) = error {
+        request.extensions_mut().insert(ProviderOutage(reason));
     }
 }
 
@@ -71,40 +71,42 @@ pub(crate) fn note_outage(request: &HttpRequest, why: TokenError) {
 pub(crate) fn set_cookies(response: &mut ServiceResponse, has_tls: bool) {
     let Some(session) = response.request().extensions_mut().remove::<Session>() else { return };
     let is_encrypted = is_encrypted(response.request().head(), has_tls);
-    let had_refresh_token = cookie(response.request().headers(), REFRESH).is_some();
-    let refresh = Some((REFRESH, encode(&session.refresh_token)))
+    let had_refresh_token = cookie(response.request().headers(), REFRESH_COOKIE).is_some();
+    let refresh = Some((REFRESH_COOKIE, encode(&session.refresh_token)))
         .filter(|(_, value)| had_refresh_token || !value.is_empty());
-    for (name, value) in [(SESSION, session.token)].into_iter().chain(refresh) {
+    for (name, value) in [(SESSION_COOKIE, session.token)].into_iter().chain(refresh) {
         if let Ok(cookie) = set_cookie(name, &value, is_encrypted).parse() {
             response.headers_mut().append(SET_COOKIE, cookie);
         }
     }
 }
 
-/// Whether a path leads to a page.
+/// Whether a path belongs to the console.
 pub fn is_page(path: &str) -> bool {
-    path.strip_prefix(PAGES).is_some_and(|rest| rest.is_empty() || rest.starts_with('/'))
+    path.strip_prefix(CONSOLE_PREFIX).is_some_and(|rest| rest.is_empty() || rest.starts_with('/'))
 }
 
 /// The value of a cookie.
 pub fn cookie<'a>(headers: &'a HeaderMap, name: &str) -> Option<&'a str> {
     let lines = headers.get_all(COOKIE).filter_map(|line| line.to_str().ok());
     let pairs = lines.flat_map(|line| line.split(';')).filter_map(|pair| pair.trim().split_once('='));
-    pairs.filter(|(own, value)| *own == name && !value.is_empty()).map(|(_, value)| value).next()
+    pairs.filter(|(key, value)| *key == name && !value.is_empty()).map(|(_, value)| value).next()
 }
 
-/// A cookie for the pages, as a header sets it; an empty value removes it. Links from elsewhere bring it along, forms and frames of
-/// other sites do not.
+/// The `Set-Cookie` value for a console cookie; an empty value removes it. Browsers send it when following links from other sites, but not
+/// with their forms or frames.
 pub fn set_cookie(name: &str, value: &str, is_encrypted: bool) -> String {
     let secure = if is_encrypted { "; Secure" } else { "" };
-    let end = if value.is_empty() { "; Max-Age=0" } else { "" };
-    format!("{name}={value}; Path={PAGES}; HttpOnly; SameSite=Lax{secure}{end}")
+    let expiry = if value.is_empty() { "; Max-Age=0" } else { "" };
+    format!("{name}={value}; Path={CONSOLE_PREFIX}; HttpOnly; SameSite=Lax{secure}{expiry}")
 }
 
-/// Whether the reader's browser speaks TLS, with this node or with a proxy before it.
+/// Whether the browser uses TLS, to this node or to a proxy in front of it.
 pub fn is_encrypted(head: &RequestHead, has_tls: bool) -> bool {
-    let told = head.headers().get("x-forwarded-proto").and_then(|proto| proto.to_str().ok());
-    has_tls || told.is_some_and(|proto| proto.split(',').next().is_some_and(|first| first.trim() == "https"))
+    let forwarded_proto = head.headers().get("x-forwarded-proto").and_then(|proto| proto.to_str().ok());
+    has_tls
+        || forwarded_proto
+            .is_some_and(|proto| proto.split(',').next().is_some_and(|first| first.trim() == "https"))
 }
 
 #[cfg(test)]
@@ -117,7 +119,7 @@ mod tests {
         let check = |line: &'static str, expected: Option<&str>| {
             let mut headers = HeaderMap::new();
             headers.insert(COOKIE, HeaderValue::from_static(line));
-            assert_eq!(cookie(&headers, SESSION), expected, "{line}");
+            assert_eq!(cookie(&headers, SESSION_COOKIE), expected, "{line}");
         };
         check("rapport_session=abc", Some("abc"));
         check("theme=dark; rapport_session=a.b-c=; x=1", Some("a.b-c="));

@@ -15,29 +15,28 @@ use storage::{Row, RowRange, StoreError, customer_partition};
 use tokio::sync::OnceCell;
 
 /// The key of a reference is this, the target's partition, a tab, and the target's key.
-const REFERENCE: &str = "ref/";
-/// A reference outlives its target by this long, in which the store purges the expired target.
+const REFERENCE_PREFIX: &str = "ref/";
+/// A reference outlives its target by this long, which gives the store time to purge the expired target.
 const REFERENCE_GRACE_MS: i64 = 86_400_000;
-/// Rows read at once.
 const PAGE_ROWS: usize = 500;
 
 /// Rows that are written together, with one version.
 pub struct RowWrites<'a> {
     core: &'a Core,
-    /// Microseconds since 1970, or a little more.
+    /// Unix time in microseconds, raised if necessary to exceed earlier versions.
     pub version: i64,
     /// When the rows that are added from now on expire.
     pub expires_at_ms: Option<i64>,
-    /// In this order, so that no failure leaves a shared row without its reference.
+    /// Written in this order, so that no failure leaves a shared row without its reference.
     phases: [Vec<Row>; 3],
 }
 
 impl<'a> RowWrites<'a> {
-    /// Writes that replace rows up to the version `known`, whatever the nodes' clocks say.
-    pub fn new(core: &'a Core, known: i64) -> Self {
+    /// The writes supersede rows up to `last_version`, regardless of clock skew.
+    pub fn new(core: &'a Core, last_version: i64) -> Self {
         RowWrites {
             core,
-            version: next_version(core, known),
+            version: next_version(core, last_version),
             expires_at_ms: None,
             phases: Default::default(),
         }
@@ -53,10 +52,10 @@ impl<'a> RowWrites<'a> {
         self.phases[2].push(self.row(customer_partition(customer.as_str()), key, Vec::new()));
     }
 
-    /// Writes a row that goes when one of these customers is erased. An empty value deletes it. `key` has no tab.
+    /// Writes a row that is deleted when one of these customers is erased. An empty value deletes it. `key` must not contain a tab.
     pub fn put_shared(&mut self, customers: &[CustomerId], partition: &str, key: &str, value: Vec<u8>) {
         for customer in customers {
-            let reference = format!("{REFERENCE}{partition}\t{key}");
+            let reference = format!("{REFERENCE_PREFIX}{partition}\t{key}");
             if value.is_empty() {
                 self.delete_last(customer, reference);
             } else {
@@ -68,10 +67,10 @@ impl<'a> RowWrites<'a> {
         self.phases[1].push(self.row(partition.to_owned(), key.to_owned(), value));
     }
 
-    /// Writes them.
+    /// Writes all rows.
     ///
     /// # Errors
-    /// Those of the store. Some rows may have been written.
+    /// The store failed. Some rows may have been written.
     pub async fn commit(self) -> Result<(), StoreError> {
         for rows in self.phases.into_iter().filter(|rows| !rows.is_empty()) {
             self.core.store.write_rows(rows, (self.core.clock)().ms()).await?;
@@ -86,7 +85,7 @@ impl<'a> RowWrites<'a> {
 }
 
 /// The first `limit` rows of a partition whose keys have a prefix.
-pub async fn with_prefix(
+pub async fn read_prefix(
     core: &Core,
     partition: &str,
     prefix: &str,
@@ -95,10 +94,10 @@ pub async fn with_prefix(
     let (to, mut rows) = (format!("{prefix}\u{7f}"), Vec::<Row>::new());
     loop {
         let from = rows.last().map_or_else(|| prefix.to_owned(), |last| format!("{}\u{1}", last.key));
-        let wanted = PAGE_ROWS.min(limit - rows.len());
-        let range = RowRange { partition, from: &from, to: Some(&to), descending: false, limit: wanted };
+        let page_size = PAGE_ROWS.min(limit - rows.len());
+        let range = RowRange { partition, from: &from, to: Some(&to), descending: false, limit: page_size };
         let page = core.store.rows(range, (core.clock)().ms()).await?;
-        let is_last = page.len() < wanted;
+        let is_last = page.len() < page_size;
         rows.extend(page);
         if is_last || rows.len() == limit {
             return Ok(rows);
@@ -107,10 +106,10 @@ pub async fn with_prefix(
 }
 
 /// The shared rows that name these customers, in partitions with this prefix.
-pub async fn shared(core: &Core, ids: &[CustomerId], prefix: &str) -> Result<Vec<Row>, StoreError> {
-    let (prefix, mut rows) = (format!("{REFERENCE}{prefix}"), Vec::new());
+pub async fn read_shared(core: &Core, ids: &[CustomerId], prefix: &str) -> Result<Vec<Row>, StoreError> {
+    let (prefix, mut rows) = (format!("{REFERENCE_PREFIX}{prefix}"), Vec::new());
     for id in ids {
-        let references = with_prefix(core, &customer_partition(id.as_str()), &prefix, usize::MAX).await?;
+        let references = read_prefix(core, &customer_partition(id.as_str()), &prefix, usize::MAX).await?;
         for (partition, key) in references.iter().filter_map(target_of) {
             rows.extend(core.store.rows(RowRange::one(partition, key), (core.clock)().ms()).await?);
         }
@@ -121,11 +120,11 @@ pub async fn shared(core: &Core, ids: &[CustomerId], prefix: &str) -> Result<Vec
 /// Deletes the rows of these ids, and the shared rows that name them.
 ///
 /// # Errors
-/// Those of the store. Repeating the call completes it.
+/// The store failed. A retry completes the erasure.
 pub async fn erase(core: &Core, ids: &[CustomerId]) -> Result<(), StoreError> {
     let erase_one = async |id: &CustomerId| {
         let partition = customer_partition(id.as_str());
-        let rows = with_prefix(core, &partition, "", usize::MAX).await?;
+        let rows = read_prefix(core, &partition, "", usize::MAX).await?;
         let Some(newest) = rows.iter().map(|row| row.version).max() else { return Ok(()) };
         let deletion = |reference: &Row| {
             let (partition, key) = target_of(reference)?;
@@ -141,12 +140,12 @@ pub async fn erase(core: &Core, ids: &[CustomerId]) -> Result<(), StoreError> {
     try_join_all(ids.iter().map(erase_one)).await.map(drop)
 }
 
-/// Stands for a text in a key or in the name of a partition, which outlast a deletion as tombstones.
+/// Hashes personal data for use in a key or partition name, since those survive deletion in tombstones.
 pub fn digest(text: &str) -> String {
     hex::encode(&ring::digest::digest(&SHA256, text.as_bytes()).as_ref()[..16])
 }
 
-/// The value of a row.
+/// Encodes a row's value as JSON.
 pub fn encode(value: &impl Serialize) -> Vec<u8> {
     serde_json::to_vec(value).expect("plain data")
 }
@@ -156,17 +155,16 @@ pub fn decode<T: DeserializeOwned>(row: &Row) -> Result<T, StoreError> {
     serde_json::from_slice(&row.value).map_err(|error| unreadable(&row.key, &error.to_string()))
 }
 
-/// Moves into rows what an earlier release kept in shared documents, before a node first reads or erases those rows.
-pub struct Upgrade {
-    /// The record that says that it is done.
+/// A one-time migration from an earlier release's shared documents to rows. It runs before a node first reads or erases those rows.
+pub struct RowMigration {
+    /// The key of the record that marks completion.
     marker: &'static str,
     done: OnceCell<()>,
 }
 
-impl Upgrade {
-    /// One that is recorded under this key.
+impl RowMigration {
     pub fn new(marker: &'static str) -> Self {
-        Upgrade { marker, done: OnceCell::new() }
+        RowMigration { marker, done: OnceCell::new() }
     }
 
     /// Runs `work` unless some node has completed it. Several nodes may run it at once.
@@ -186,10 +184,10 @@ impl Upgrade {
     }
 }
 
-fn next_version(core: &Core, known: i64) -> i64 {
-    core.row_versions.next((core.clock)().ms(), known)
+fn next_version(core: &Core, last_version: i64) -> i64 {
+    core.row_versions.next((core.clock)().ms(), last_version)
 }
 
 fn target_of(reference: &Row) -> Option<(&str, &str)> {
-    reference.key.strip_prefix(REFERENCE)?.rsplit_once('\t')
+    reference.key.strip_prefix(REFERENCE_PREFIX)?.rsplit_once('\t')
 }

@@ -1,4 +1,4 @@
-//! How an answer is written: JSON, and the headers that say where a customer's answer came from.
+//! Builds JSON responses, and the headers that identify the shard, epoch and revision behind a customer's reply.
 
 use crate::error::Problem;
 use actix_web::HttpResponse;
@@ -17,23 +17,23 @@ use std::marker::PhantomData;
 pub const SHARD: HeaderName = HeaderName::from_static("x-rapport-shard");
 /// The epoch of the shard's owner.
 pub const EPOCH: HeaderName = HeaderName::from_static("x-rapport-epoch");
-/// The customer's saved turns so far.
+/// The number of the customer's saved turns.
 pub const REVISION: HeaderName = HeaderName::from_static("x-rapport-revision");
-/// `true` when a decision is the answer to an earlier request with the same id.
+/// `true` if a decision repeats the response to an earlier request with the same id.
 pub const REPEATED: HeaderName = HeaderName::from_static("x-rapport-repeated");
 /// `true` when unreadable records were omitted.
 pub const INCOMPLETE: HeaderName = HeaderName::from_static("x-rapport-incomplete");
 
-/// Where a customer's answer came from.
+/// The shard, epoch and revision that produced a customer's reply.
 #[derive(Clone, Copy, Debug)]
-pub struct Origin {
+pub struct ReplyOrigin {
     shard: u32,
     epoch: u64,
     revision: u64,
 }
 
-impl Origin {
-    /// The customer's saved turns so far.
+impl ReplyOrigin {
+    /// The number of the customer's saved turns.
     pub fn revision(self) -> u64 {
         self.revision
     }
@@ -44,13 +44,13 @@ impl Origin {
     }
 }
 
-impl From<&CallResponse> for Origin {
-    fn from(answer: &CallResponse) -> Self {
-        Origin { shard: answer.shard, epoch: answer.epoch, revision: answer.revision }
+impl From<&CallResponse> for ReplyOrigin {
+    fn from(response: &CallResponse) -> Self {
+        ReplyOrigin { shard: response.shard, epoch: response.epoch, revision: response.revision }
     }
 }
 
-/// What a handler that responds with JSON returns.
+/// The return type of a JSON handler.
 pub type ApiResult<T> = Result<JsonResponse<T>, Problem>;
 
 /// A response whose body is a serialised `T`.
@@ -70,14 +70,14 @@ pub fn json<T: Serialize + ?Sized>(body: &T) -> JsonResponse<T> {
     json_bytes(serde_json::to_vec(body))
 }
 
-/// A body that was written as JSON elsewhere.
-pub fn json_bytes<T: ?Sized>(written: serde_json::Result<Vec<u8>>) -> JsonResponse<T> {
-    JsonResponse::new(untyped_json(written))
+/// A response from already serialised JSON.
+pub fn json_bytes<T: ?Sized>(serialized: serde_json::Result<Vec<u8>>) -> JsonResponse<T> {
+    JsonResponse::new(untyped_json(serialized))
 }
 
 /// Not generic, so that it is compiled once.
-fn untyped_json(written: serde_json::Result<Vec<u8>>) -> HttpResponse {
-    match written {
+fn untyped_json(serialized: serde_json::Result<Vec<u8>>) -> HttpResponse {
+    match serialized {
         Ok(bytes) => HttpResponse::Ok()
             .insert_header((CONTENT_TYPE, HeaderValue::from_static("application/json")))
             .body(bytes),
@@ -85,13 +85,13 @@ fn untyped_json(written: serde_json::Result<Vec<u8>>) -> HttpResponse {
     }
 }
 
-/// A customer's answer in JSON.
-pub fn customer_json<T: Serialize>(origin: Origin, body: &T) -> JsonResponse<T> {
+/// A JSON response with the origin headers.
+pub fn customer_json<T: Serialize>(origin: ReplyOrigin, body: &T) -> JsonResponse<T> {
     JsonResponse::new(with_origin(origin, json(body).http))
 }
 
-/// A response that says where a customer's answer came from.
-pub fn with_origin(origin: Origin, mut response: HttpResponse) -> HttpResponse {
+/// Adds the shard, epoch and revision headers.
+pub fn with_origin(origin: ReplyOrigin, mut response: HttpResponse) -> HttpResponse {
     let numbers = [(SHARD, u64::from(origin.shard)), (EPOCH, origin.epoch), (REVISION, origin.revision)];
     for (name, number) in numbers {
         response.headers_mut().insert(name, number.into());
@@ -99,7 +99,7 @@ pub fn with_origin(origin: Origin, mut response: HttpResponse) -> HttpResponse {
     response
 }
 
-/// The head of an answer: what `HEAD` gets of what `GET` would get.
+/// Strips the body of a `GET` response, for `HEAD`.
 pub fn without_body(response: ServiceResponse<BoxBody>) -> ServiceResponse<BoxBody> {
     response.map_body(|head, body| {
         if let BodySize::Sized(bytes) = body.size() {
@@ -111,15 +111,15 @@ pub fn without_body(response: ServiceResponse<BoxBody>) -> ServiceResponse<BoxBo
     })
 }
 
-/// The customer replied to another command than the one it was given: a fault of this program.
+/// The reply does not match the command, which is a bug.
 pub fn unexpected_reply() -> Problem {
     Problem::internal("internal", "the customer replied to another command than the one it was given")
 }
 
-/// The problem for any reply but the expected one: the customer's refusal, or a server error.
-pub fn problem_of(reply: Reply) -> Problem {
+/// Converts an unexpected reply to a problem: the command's rejection, or else a server error.
+pub fn into_problem(reply: Reply) -> Problem {
     match reply {
-        Reply::Refused(refusal) => refusal.into(),
+        Reply::Refused(error) => error.into(),
         _ => unexpected_reply(),
     }
 }

@@ -1,4 +1,4 @@
-//! How a request is read: bounded bodies, JSON with errors that say where, the customer named in the path.
+//! Request parsing: bounded bodies, JSON with error locations, and the customer id in the path.
 
 use crate::Core;
 use crate::encodings::{RATIO_MAX, is_invalid_gzip};
@@ -32,24 +32,28 @@ const PART_BYTES: usize = 128 << 10;
 /// How much of a body is kept in memory while it arrives. The allocator retains several times this for each thread.
 const IN_MEMORY_BYTES_MAX: usize = 4 << 20;
 
-/// A body while it arrives, as long as its sender keeps up.
-pub struct ArrivingBody {
+/// Reads a request body, and times out if the sender is too slow.
+pub struct BodyReader {
     payload: web::Payload,
-    pace: Pace,
-    /// When all of it has to be there.
-    until: Option<Instant>,
+    stall_timer: Pace,
+    /// The deadline for the complete body.
+    deadline: Option<Instant>,
 }
 
-impl ArrivingBody {
-    /// A body that is read piece by piece, and may take as long as it likes.
+impl BodyReader {
+    /// Reads a streamed body, without an overall deadline.
     pub fn stream(payload: web::Payload, options: &NodeOptions) -> Self {
-        ArrivingBody { payload, pace: Pace::new(Duration::from_millis(options.stall_ms)), until: None }
+        BodyReader {
+            payload,
+            stall_timer: Pace::new(Duration::from_millis(options.stall_ms)),
+            deadline: None,
+        }
     }
 
-    /// A body that is of use only when all of it is there.
-    fn whole(payload: web::Payload, options: &NodeOptions) -> Self {
-        let until = Instant::now().checked_add(Duration::from_millis(options.body_ms_max));
-        ArrivingBody { until, ..ArrivingBody::stream(payload, options) }
+    /// Reads a body that has to arrive completely within `body_ms_max`.
+    fn with_deadline(payload: web::Payload, options: &NodeOptions) -> Self {
+        let deadline = Instant::now().checked_add(Duration::from_millis(options.body_ms_max));
+        BodyReader { deadline, ..BodyReader::stream(payload, options) }
     }
 
     /// The next chunk; `None` at the end.
@@ -57,13 +61,14 @@ impl ArrivingBody {
     /// # Errors
     /// `body_timeout` when the sender is too slow, `body_cut_off` when the connection broke.
     pub async fn next_chunk(&mut self) -> Result<Option<Bytes>, Problem> {
-        let asked_at = Instant::now();
-        let left = self.until.map(|until| until.saturating_duration_since(asked_at));
-        let patience = left.map_or(self.pace.left(), |left| left.min(self.pace.left()));
-        let next = timeout(patience, self.payload.next()).await;
+        let started_at = Instant::now();
+        let remaining = self.deadline.map(|deadline| deadline.saturating_duration_since(started_at));
+        let max_wait =
+            remaining.map_or(self.stall_timer.left(), |remaining| remaining.min(self.stall_timer.left()));
+        let next = timeout(max_wait, self.payload.next()).await;
         match next {
             Ok(Some(Ok(bytes))) => {
-                self.pace.pass(bytes.len(), asked_at.elapsed());
+                self.stall_timer.pass(bytes.len(), started_at.elapsed());
                 Ok(Some(bytes))
             }
             Ok(None) => Ok(None),
@@ -83,8 +88,8 @@ impl ArrivingBody {
                 Err(Problem::bad_request("body_cut_off", format!("the body ended early: {error}")))
             }
             Err(_) => {
-                let detail = match left {
-                    Some(left) if left <= patience => {
+                let detail = match remaining {
+                    Some(remaining) if remaining <= max_wait => {
                         "the body took too long to arrive; send it in parts or as a stream"
                     }
                     _ => "the body stopped or came too slowly; send it again without a pause",
@@ -94,30 +99,29 @@ impl ArrivingBody {
         }
     }
 
-    /// Something of use has come, however small: the sender is not slow.
-    pub fn note_progress(&mut self) {
-        self.pace.reset_timeout();
+    /// Resets the stall timeout after useful data has arrived, however little.
+    pub fn record_progress(&mut self) {
+        self.stall_timer.reset_timeout();
     }
 }
 
-/// A body that has arrived. Its bytes are counted until it is dropped.
-pub(crate) struct WholeBody {
+/// A fully received body. It counts against the buffer budget until dropped.
+pub(crate) struct BufferedBody {
     pub bytes: Bytes,
-    _held: HeldBytes,
+    _reservation: HeldBytes,
 }
 
-/// The whole body, within the [`Limits`](crate::limits::Limits) of its route. Its bytes are counted until the request is answered.
+/// Reads the whole body, within its route's [`Limits`](crate::limits::Limits). It counts against the buffer budget until the request ends.
 ///
 /// # Errors
-/// 413 `body_too_large` beyond `bytes_max`, 429 `overloaded` when there is no room for it, and those of
-/// [`ArrivingBody::next_chunk`].
+/// 413 `body_too_large` beyond `bytes_max`, 429 `overloaded` if the budget is exhausted, and the errors of [`BodyReader::next_chunk`].
 pub async fn read_body(
     request: &HttpRequest,
     core: &Core,
     payload: web::Payload,
     bytes_max: usize,
 ) -> Result<Bytes, Problem> {
-    let received = request.extensions().get::<WholeBody>().map(|body| body.bytes.clone());
+    let received = request.extensions().get::<BufferedBody>().map(|body| body.bytes.clone());
     let bytes = match received {
         Some(bytes) if bytes.len() > bytes_max => return Err(too_large(bytes_max)),
         Some(bytes) => bytes,
@@ -128,7 +132,7 @@ pub async fn read_body(
             bytes
         }
     };
-    Ok(without_mark(bytes))
+    Ok(strip_bom(bytes))
 }
 
 /// Receives a body and checks its shape.
@@ -138,7 +142,7 @@ pub(crate) async fn receive(
     payload: web::Payload,
     bytes_max: usize,
     shape: Option<ShapeCheck>,
-) -> Result<WholeBody, Problem> {
+) -> Result<BufferedBody, Problem> {
     let length = request.headers().get(CONTENT_LENGTH).and_then(|length| length.to_str().ok()?.parse().ok());
     let length: usize = length.unwrap_or_default();
     if length > bytes_max {
@@ -147,26 +151,26 @@ pub(crate) async fn receive(
     if !core.buffer_budget.has_room(length) {
         return Err(CallError::from(core.buffer_budget.overloaded()).into());
     }
-    let mut held = HeldBytes::none(&core.buffer_budget);
-    let mut body = ArrivingBody::whole(payload, &core.options);
-    let mut bytes = gather(&mut body, &mut held, bytes_max).await?;
+    let mut reservation = HeldBytes::none(&core.buffer_budget);
+    let mut body = BodyReader::with_deadline(payload, &core.options);
+    let mut bytes = read_part(&mut body, &mut reservation, bytes_max).await?;
     match shape {
         // Boxed, so that small requests do not carry its state.
         _ if bytes.len() > PART_BYTES => {
-            bytes = Box::pin(receive_parts(core, bytes, (body, &mut held), bytes_max, shape)).await?;
+            bytes = Box::pin(receive_parts(core, bytes, (body, &mut reservation), bytes_max, shape)).await?;
         }
-        Some(mut shape) => read_apart(core, bytes.clone(), move |bytes| shape.scan(bytes)).await?,
+        Some(mut shape) => parse_body(core, bytes.clone(), move |bytes| shape.scan(bytes)).await?,
         None => {}
     }
-    Ok(WholeBody { bytes, _held: held })
+    Ok(BufferedBody { bytes, _reservation: reservation })
 }
 
-/// Receives the rest of a large body. Its parts are joined only when all of it has passed the limits, and beyond
-/// [`IN_MEMORY_BYTES_MAX`] they wait in a temporary file: a body that is refused costs little memory.
+/// Receives the rest of a large body. Parts beyond [`IN_MEMORY_BYTES_MAX`] spill to a temporary file, and are joined only after the whole
+/// body has passed the limits, so a rejected body costs little memory.
 async fn receive_parts(
     core: &Core,
     first: Bytes,
-    (mut body, held): (ArrivingBody, &mut HeldBytes),
+    (mut body, reservation): (BodyReader, &mut HeldBytes),
     bytes_max: usize,
     shape: Option<ShapeCheck>,
 ) -> Result<Bytes, Problem> {
@@ -176,14 +180,14 @@ async fn receive_parts(
             let folder = core.options.data_dir.clone();
             large = core.body_pool.run(move || large.spill(&folder).map(|()| large)).await??;
         }
-        large.parts.push(gather(&mut body, held, bytes_max).await?);
+        large.parts.push(read_part(&mut body, reservation, bytes_max).await?);
     }
-    let length = held.bytes();
+    let length = reservation.bytes();
     core.body_pool.run(move || large.join(length, shape)).await?
 }
 
 struct LargeBody {
-    /// What has arrived since the last spill.
+    /// The parts received since the last spill.
     parts: Vec<Bytes>,
     file: Option<File>,
 }
@@ -191,34 +195,34 @@ struct LargeBody {
 impl LargeBody {
     fn spill(&mut self, folder: &Path) -> Result<(), Problem> {
         let file = self.file.take().map_or_else(|| tempfile::tempfile_in(folder), Ok);
-        let written = file.and_then(|mut file| {
+        let result = file.and_then(|mut file| {
             self.parts.drain(..).try_for_each(|part| file.write_all(&part)).map(|()| file)
         });
-        self.file = Some(written.map_err(|error| disk_problem(&error))?);
+        self.file = Some(result.map_err(|error| disk_problem(&error))?);
         Ok(())
     }
 
     fn join(self, length: usize, shape: Option<ShapeCheck>) -> Result<Bytes, Problem> {
         if let Some(mut shape) = shape {
-            self.each_part(&mut |part| shape.scan(part))?;
+            self.for_each_part(&mut |part| shape.scan(part))?;
         }
-        let mut whole = Vec::with_capacity(length);
-        self.each_part(&mut |part| {
-            whole.extend_from_slice(part);
+        let mut joined = Vec::with_capacity(length);
+        self.for_each_part(&mut |part| {
+            joined.extend_from_slice(part);
             Ok(())
         })?;
-        Ok(whole.into())
+        Ok(joined.into())
     }
 
-    fn each_part(&self, read: &mut dyn FnMut(&[u8]) -> Result<(), Problem>) -> Result<(), Problem> {
+    fn for_each_part(&self, visit: &mut dyn FnMut(&[u8]) -> Result<(), Problem>) -> Result<(), Problem> {
         if let Some(mut file) = self.file.as_ref() {
             let mut part = vec![0; SMALL_BYTES];
             file.rewind().map_err(|error| disk_problem(&error))?;
             while let length @ 1.. = file.read(&mut part).map_err(|error| disk_problem(&error))? {
-                read(&part[..length])?;
+                visit(&part[..length])?;
             }
         }
-        self.parts.iter().try_for_each(|part| read(part))
+        self.parts.iter().try_for_each(|part| visit(part))
     }
 }
 
@@ -227,26 +231,30 @@ fn disk_problem(error: &io::Error) -> Problem {
     Problem::new(StatusCode::INSUFFICIENT_STORAGE, "no_room_on_disk", detail)
 }
 
-/// Text without the mark that some systems put before UTF-8.
-pub fn without_mark(mut text: Bytes) -> Bytes {
+/// Strips a UTF-8 byte order mark.
+pub fn strip_bom(mut text: Bytes) -> Bytes {
     if text.starts_with(BYTE_ORDER_MARK) {
         text.advance(BYTE_ORDER_MARK.len());
     }
     text
 }
 
-/// The rest of a body, or its next part if that has more than [`PART_BYTES`].
-async fn gather(body: &mut ArrivingBody, held: &mut HeldBytes, bytes_max: usize) -> Result<Bytes, Problem> {
+/// Reads until the body ends or more than [`PART_BYTES`] have arrived.
+async fn read_part(
+    body: &mut BodyReader,
+    reservation: &mut HeldBytes,
+    bytes_max: usize,
+) -> Result<Bytes, Problem> {
     // Most bodies come in one chunk, which need not be copied.
     let (mut first, mut joined) = (Bytes::new(), BytesMut::new());
     while first.len().max(joined.len()) <= PART_BYTES
         && let Some(bytes) = body.next_chunk().await?
     {
-        let length = held.bytes() + bytes.len();
+        let length = reservation.bytes() + bytes.len();
         if length > bytes_max {
             return Err(too_large(bytes_max));
         }
-        held.hold(length).map_err(CallError::from)?;
+        reservation.hold(length).map_err(CallError::from)?;
         if first.is_empty() {
             first = bytes;
             continue;
@@ -264,15 +272,15 @@ fn too_large(bytes_max: usize) -> Problem {
     Problem::too_large("body_too_large", detail)
 }
 
-/// Reads what a body says: beside the threads that answer, if it is not a small one.
-pub async fn read_apart<T: Send + 'static>(
+/// Runs `parse` on a body: inline if it is small, otherwise off the HTTP worker threads.
+pub async fn parse_body<T: Send + 'static>(
     core: &Core,
     body: Bytes,
-    read: impl FnOnce(&Bytes) -> Result<T, Problem> + Send + 'static,
+    parse: impl FnOnce(&Bytes) -> Result<T, Problem> + Send + 'static,
 ) -> Result<T, Problem> {
     match body.len() <= SMALL_BYTES {
-        true => read(&body),
-        false => core.body_pool.run(move || read(&body)).await?,
+        true => parse(&body),
+        false => core.body_pool.run(move || parse(&body)).await?,
     }
 }
 
@@ -298,28 +306,27 @@ impl<T: DeserializeOwned + Send + 'static> Body<T> {
     /// The whole body as a JSON object of the given shape.
     ///
     /// # Errors
-    /// 400 `bad_json` when it is no JSON, 400 `bad_request` when it has another shape, and those of
-    /// [`read_body`].
+    /// 400 `bad_json` for malformed JSON, 400 `bad_request` for the wrong shape, and the errors of [`read_body`].
     pub async fn read(self, core: &Core) -> Result<T, Problem> {
         let body = read_body(&self.request, core, self.payload, core.options.body_bytes_max).await?;
-        read_apart(core, body, |body| parse_object(body)).await
+        parse_body(core, body, |body| parse_object(body)).await
     }
 
-    /// A body that carries a playbook. `read` gives what it makes of the body, and how many bytes the playbook has.
+    /// Reads a body that carries a playbook. `parse` returns the parsed body and the playbook's size in bytes.
     ///
     /// # Errors
-    /// 413 `body_too_large` beyond `playbook_bytes_max`, those of [`read_body`] and of `read`.
+    /// 413 `body_too_large` beyond `playbook_bytes_max`, and the errors of [`read_body`] and `parse`.
     pub async fn read_playbook(
         self,
         core: &Core,
-        read: impl FnOnce(&Bytes) -> Result<(T, usize), Problem> + Send + 'static,
+        parse: impl FnOnce(&Bytes) -> Result<(T, usize), Problem> + Send + 'static,
     ) -> Result<T, Problem> {
         let bytes_max = core.options.playbook_bytes_max;
         let body =
             read_body(&self.request, core, self.payload, playbook_body_bytes_max(&core.options)).await?;
-        let (made, bytes) = read_apart(core, body, read).await?;
+        let (parsed, bytes) = parse_body(core, body, parse).await?;
         match bytes <= bytes_max {
-            true => Ok(made),
+            true => Ok(parsed),
             false => {
                 let detail = format!(
                     "the playbook has {bytes} bytes; this node accepts {bytes_max} (playbook_bytes_max)"
@@ -329,23 +336,23 @@ impl<T: DeserializeOwned + Send + 'static> Body<T> {
         }
     }
 
-    /// A question that brings the playbook it is about.
+    /// Reads a request that includes a playbook's files.
     ///
     /// # Errors
     /// 400 `bad_request` without a file, and those of [`Self::read_playbook`].
-    pub async fn read_question(self, core: &Core) -> Result<T, Problem>
+    pub async fn read_with_files(self, core: &Core) -> Result<T, Problem>
     where
         T: BringsPlaybook,
     {
-        let read = |body: &Bytes| {
-            let question: T = parse_object(body)?;
-            let bytes = question.files().iter().map(|file| file.text.len()).sum();
-            Ok((question, bytes))
+        let parse = |body: &Bytes| {
+            let parsed: T = parse_object(body)?;
+            let bytes = parsed.files().iter().map(|file| file.text.len()).sum();
+            Ok((parsed, bytes))
         };
-        let question = self.read_playbook(core, read).await?;
-        match question.files().is_empty() {
+        let parsed = self.read_playbook(core, parse).await?;
+        match parsed.files().is_empty() {
             true => Err(Problem::bad_request("bad_request", "files is empty; a playbook has at least one")),
-            false => Ok(question),
+            false => Ok(parsed),
         }
     }
 }
@@ -359,8 +366,8 @@ pub fn parse_object<'a, T: Deserialize<'a>>(body: &'a [u8]) -> Result<T, Problem
 pub fn parse_list<T: DeserializeOwned>(body: &[u8], items_max: usize) -> Result<Option<Vec<T>>, Problem> {
     let Some(items) = strict::items(body, items_max)? else { return Ok(None) };
     let items = items.into_iter().enumerate();
-    let read = items.map(|(place, item)| strict::object(item.get().as_bytes(), &format!("[{place}]")));
-    Ok(Some(read.collect::<Result<_, JsonError>>()?))
+    let parsed = items.map(|(index, item)| strict::object(item.get().as_bytes(), &format!("[{index}]")));
+    Ok(Some(parsed.collect::<Result<_, JsonError>>()?))
 }
 
 impl From<JsonError> for Problem {
@@ -369,14 +376,14 @@ impl From<JsonError> for Problem {
     }
 }
 
-/// Whether bytes were no JSON, or JSON of another shape.
+/// The error code for malformed JSON, or for JSON of the wrong shape.
 pub fn json_code(error: &JsonError) -> &'static str {
     if error.is_malformed { "bad_json" } else { "bad_request" }
 }
 
 /// The customer named in `/v1/customers/{id}/...`.
 ///
-/// Read from the path as it was sent, so that an id may hold any letter, a slash included, as `%2F`.
+/// It is read from the raw path, so that an id may contain any character, including a slash as `%2F`.
 pub fn customer_id(request: &HttpRequest, pattern: &str) -> Result<CustomerId, Problem> {
     segment(request, pattern, "id").and_then(|id| CustomerId::new(&id)).ok_or_else(|| {
         Problem::bad_request(
@@ -394,7 +401,7 @@ pub(crate) fn segment(request: &HttpRequest, pattern: &str, name: &str) -> Optio
     percent_decoded(text)
 }
 
-/// Text with its `%XX` read; `None` when one is not two hexadecimal digits, or the result is no UTF-8.
+/// Decodes percent escapes. Returns `None` for a malformed escape or invalid UTF-8.
 pub fn percent_decoded(text: &str) -> Option<String> {
     // The library passes a malformed escape through unchanged.
     let is_escape =
@@ -403,7 +410,7 @@ pub fn percent_decoded(text: &str) -> Option<String> {
     text.split('%').skip(1).all(is_escape).then(|| decoded.into_owned())
 }
 
-/// The header `Idempotency-Key`, with or without quotes. It stands in for an id that the body leaves out, and is checked as that.
+/// The `Idempotency-Key` header, with or without quotes. It substitutes for an id that the body omits, and is validated like one.
 pub fn idempotency_key(request: &HttpRequest) -> Option<String> {
     let key = String::from_utf8_lossy(request.headers().get("idempotency-key")?.as_bytes());
     Some(key.trim().trim_matches('"').to_owned()).filter(|key| !key.is_empty())
@@ -418,22 +425,24 @@ mod tests {
     use futures_util::stream;
     use std::sync::Arc;
 
-    async fn whole_of(pieces: &[&'static str], bytes_max: usize) -> Option<Bytes> {
-        let pieces: Vec<_> = pieces.iter().map(|piece| Ok(Bytes::from_static(piece.as_bytes()))).collect();
-        let mut payload: dev::Payload = dev::Payload::Stream { payload: Box::pin(stream::iter(pieces)) };
+    async fn receive_chunks(chunks: &[&'static str], bytes_max: usize) -> Option<Bytes> {
+        let chunks: Vec<_> = chunks.iter().map(|chunk| Ok(Bytes::from_static(chunk.as_bytes()))).collect();
+        let mut payload: dev::Payload = dev::Payload::Stream { payload: Box::pin(stream::iter(chunks)) };
         let request = TestRequest::default().to_http_request();
         let payload = web::Payload::from_request(&request, &mut payload).await.unwrap();
         let options = NodeOptions::default();
-        let mut held = HeldBytes::none(&Arc::new(WaitingBytes::new(&options)));
-        let body = gather(&mut ArrivingBody::whole(payload, &options), &mut held, bytes_max).await.ok()?;
-        assert_eq!(held.bytes(), body.len());
+        let mut reservation = HeldBytes::none(&Arc::new(WaitingBytes::new(&options)));
+        let body = read_part(&mut BodyReader::with_deadline(payload, &options), &mut reservation, bytes_max)
+            .await
+            .ok()?;
+        assert_eq!(reservation.bytes(), body.len());
         Some(body)
     }
 
     #[actix_web::test]
     async fn a_body_is_the_same_in_one_chunk_and_in_several() {
-        let check = async |pieces: &[&'static str], expected: Option<&str>| {
-            assert_eq!(whole_of(pieces, 5).await.as_deref(), expected.map(str::as_bytes), "{pieces:?}");
+        let check = async |chunks: &[&'static str], expected: Option<&str>| {
+            assert_eq!(receive_chunks(chunks, 5).await.as_deref(), expected.map(str::as_bytes), "{chunks:?}");
         };
         check(&[], Some("")).await;
         check(&["12345"], Some("12345")).await;
@@ -447,8 +456,8 @@ mod tests {
     fn a_customer_is_read_from_the_path_as_it_was_sent() {
         let check = |segment: &str, expected: Option<&str>| {
             let request = TestRequest::with_uri(&format!("/v1/customers/{segment}/tags")).to_http_request();
-            let read = customer_id(&request, "/v1/customers/{id}/tags");
-            assert_eq!(read.as_ref().ok().map(CustomerId::as_str), expected, "{segment}");
+            let parsed = customer_id(&request, "/v1/customers/{id}/tags");
+            assert_eq!(parsed.as_ref().ok().map(CustomerId::as_str), expected, "{segment}");
         };
         check("c-1", Some("c-1"));
         check("%2B49%20170%2F1", Some("+49 170/1"));
@@ -456,8 +465,8 @@ mod tests {
         check("%C3%BC", Some("ü"));
         check("%252F", Some("%2F"));
         check(&"a".repeat(128), Some(&"a".repeat(128)));
-        for wrong in ["", "%FF", "%0A", "%4", "%zz", &"a".repeat(129)] {
-            check(wrong, None);
+        for invalid in ["", "%FF", "%0A", "%4", "%zz", &"a".repeat(129)] {
+            check(invalid, None);
         }
     }
 

@@ -16,11 +16,11 @@ use std::pin::Pin;
 use std::sync::Arc;
 use std::task::{Context, Poll};
 
-/// A body up to this size is here in a moment, and not looked after.
+/// Bodies up to this size arrive too quickly to need monitoring.
 const SMALL_BYTES: u64 = 1 << 20;
 
-/// Breaks the body of a request off when its token is over.
-pub fn end_body(request: &mut ServiceRequest, token: &Arc<LoadedToken>) {
+/// Aborts a request body when its token is revoked or expires.
+pub fn guard_request_body(request: &mut ServiceRequest, token: &Arc<LoadedToken>) {
     let headers = request.headers();
     let length = headers.get(CONTENT_LENGTH).and_then(|length| length.to_str().ok()?.parse::<u64>().ok());
     if !headers.contains_key(TRANSFER_ENCODING) && length.is_none_or(|bytes| bytes <= SMALL_BYTES) {
@@ -28,26 +28,29 @@ pub fn end_body(request: &mut ServiceRequest, token: &Arc<LoadedToken>) {
     }
     let token = Arc::clone(token);
     let body = request.take_payload().map(move |chunk| match token.is_invalidated() {
-        true => Err(PayloadError::Io(over())),
+        true => Err(PayloadError::Io(revoked_error())),
         false => chunk,
     });
     request.set_payload(Payload::Stream { payload: Box::pin(body) });
 }
 
-/// Breaks an answer off that is written while it is read.
-pub fn end_answer(response: ServiceResponse<BoxBody>, token: &Arc<LoadedToken>) -> ServiceResponse<BoxBody> {
+/// Aborts a streamed response when its token is revoked or expires.
+pub fn guard_response_body(
+    response: ServiceResponse<BoxBody>,
+    token: &Arc<LoadedToken>,
+) -> ServiceResponse<BoxBody> {
     response.map_body(|_, body| match body.size() {
-        BodySize::Stream => BoxBody::new(RevocableAnswer { body, token: Arc::clone(token) }),
+        BodySize::Stream => BoxBody::new(RevocableBody { body, token: Arc::clone(token) }),
         BodySize::None | BodySize::Sized(_) => body,
     })
 }
 
-struct RevocableAnswer {
+struct RevocableBody {
     body: BoxBody,
     token: Arc<LoadedToken>,
 }
 
-impl MessageBody for RevocableAnswer {
+impl MessageBody for RevocableBody {
     type Error = Box<dyn Error>;
 
     fn size(&self) -> BodySize {
@@ -57,12 +60,12 @@ impl MessageBody for RevocableAnswer {
     fn poll_next(self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<Option<Result<Bytes, Self::Error>>> {
         let this = self.get_mut();
         match this.token.is_invalidated() {
-            true => Poll::Ready(Some(Err(over().into()))),
+            true => Poll::Ready(Some(Err(revoked_error().into()))),
             false => Pin::new(&mut this.body).poll_next(cx),
         }
     }
 }
 
-fn over() -> io::Error {
+fn revoked_error() -> io::Error {
     io::Error::new(io::ErrorKind::PermissionDenied, "the token was revoked or has expired")
 }

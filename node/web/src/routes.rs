@@ -1,5 +1,4 @@
-//! The table of routes, joined from those of the features. Routes are registered and the OpenAPI document is written from the same rows,
-//! so that the two cannot differ.
+//! The route table, combined from all features. Both the router and the OpenAPI document are built from it, so they cannot diverge.
 
 use crate::access::rights::Right;
 use crate::admission::authorize_and_handle;
@@ -22,7 +21,7 @@ use std::collections::{HashMap, HashSet};
 use std::sync::OnceLock;
 
 playbook::word_enum! {
-    /// A method of a route.
+    /// An HTTP method.
     #[derive(Clone, Copy, Debug, PartialEq, Eq)]
     pub enum Method {
         Get = "GET",
@@ -34,31 +33,29 @@ playbook::word_enum! {
     }
 }
 
-/// Writes the schema of a type.
+/// Generates the schema of a type.
 pub type SchemaWriter = fn(&mut SchemaGenerator) -> Schema;
 
 /// One route.
 #[must_use]
 pub struct Route {
-    /// Its method.
     pub method: Method,
-    /// Its path; `{name}` stands for a segment.
+    /// The path pattern, in which `{name}` matches one segment.
     pub path: &'static str,
-    /// Its name in the description.
+    /// The OpenAPI operation id.
     pub operation: &'static str,
-    /// What its caller must be allowed to do.
+    /// The right that the caller needs.
     pub right: Right,
-    /// What it does.
+    /// The OpenAPI summary.
     pub summary: &'static str,
-    /// Its query parameters.
+    /// The schema of the query parameters.
     pub query: Option<SchemaWriter>,
-    /// What it takes, by content type.
-    pub takes: &'static [(&'static str, SchemaWriter)],
-    /// What it gives on success.
-    pub gives: Option<(&'static str, SchemaWriter)>,
-    /// Errors of its own, beside those of every route.
+    /// The request body schemas, by content type.
+    pub request_bodies: &'static [(&'static str, SchemaWriter)],
+    /// The content type and schema of a successful response.
+    pub response_body: Option<(&'static str, SchemaWriter)>,
+    /// Route-specific error statuses, in addition to the common ones.
     pub errors: &'static [u16],
-    /// What it accepts at most.
     pub limits: Limits,
     /// See [`Route::partial`].
     pub is_partial: bool,
@@ -68,16 +65,16 @@ pub struct Route {
 /// One JSON document.
 pub const JSON: &str = "application/json";
 /// A stream of lines.
-pub const LINES: &str = "application/x-ndjson";
-/// The same for clients that know no media type of lines.
-pub const FILE: &str = "application/octet-stream";
+pub const NDJSON: &str = "application/x-ndjson";
+/// A stream of lines, for clients that don't support the NDJSON media type.
+pub const OCTET_STREAM: &str = "application/octet-stream";
 
-/// Has a type's schema written.
-pub fn shape<T: JsonSchema + ?Sized>(generator: &mut SchemaGenerator) -> Schema {
+/// The [`SchemaWriter`] for `T`.
+pub fn schema_of<T: JsonSchema + ?Sized>(generator: &mut SchemaGenerator) -> Schema {
     generator.subschema_for::<T>()
 }
 
-/// Any document.
+/// A free-form JSON object.
 pub type JsonObject = serde_json::Map<String, serde_json::Value>;
 
 /// A [`Route`] with its method, path, operation id, the right that it needs, and its handler.
@@ -121,8 +118,8 @@ impl Route {
             right,
             summary: "",
             query: None,
-            takes: &[],
-            gives: <H::Response as IntoResponse>::CONTENT,
+            request_bodies: &[],
+            response_body: <H::Response as IntoResponse>::CONTENT,
             errors: &[],
             limits: match method {
                 Method::Get | Method::Delete | Method::Options => Limits::NO_BODY,
@@ -142,7 +139,7 @@ impl Route {
                     assert!(has_parameter(self.path, name), "the path lacks a parameter of its handler");
                 }
                 Source::Query(schema) => self.query = Some(schema),
-                Source::Body(takes) => self.takes = takes,
+                Source::Body(request_bodies) => self.request_bodies = request_bodies,
             }
             sources = rest;
         }
@@ -162,26 +159,26 @@ impl Route {
         ServiceResponse::new(input.request, response)
     }
 
-    /// Says what it does.
+    /// Sets the OpenAPI summary.
     pub const fn summary(self, summary: &'static str) -> Route {
         Route { summary, ..self }
     }
 
     /// Accepts a free-form query, which the handler parses itself.
     pub const fn raw_query<T: JsonSchema>(self) -> Route {
-        Route { query: Some(shape::<T>), ..self }
+        Route { query: Some(schema_of::<T>), ..self }
     }
 
-    /// Takes a body of one of these content types. With [`LINES`] among them, its limits are [`Limits::RECORDS`].
-    pub const fn takes_any(self, takes: &'static [(&'static str, SchemaWriter)]) -> Route {
-        let (mut limits, mut rest) = (self.limits, takes);
-        while let [(kind, _), others @ ..] = rest {
-            if kind.as_bytes().eq_ignore_ascii_case(LINES.as_bytes()) {
+    /// Takes a body of one of these content types. With [`NDJSON`] among them, its limits are [`Limits::RECORDS`].
+    pub const fn accepts(self, request_bodies: &'static [(&'static str, SchemaWriter)]) -> Route {
+        let (mut limits, mut rest) = (self.limits, request_bodies);
+        while let [(content_type, _), tail @ ..] = rest {
+            if content_type.as_bytes().eq_ignore_ascii_case(NDJSON.as_bytes()) {
                 limits = Limits::RECORDS;
             }
-            rest = others;
+            rest = tail;
         }
-        Route { takes, limits, ..self }
+        Route { request_bodies, limits, ..self }
     }
 
     /// Replaces its default limits.
@@ -190,8 +187,8 @@ impl Route {
     }
 
     /// Describes a raw or streamed response.
-    pub const fn gives_as<T: JsonSchema>(self, content_type: &'static str) -> Route {
-        Route { gives: Some((content_type, shape::<T>)), ..self }
+    pub const fn responds_with<T: JsonSchema>(self, content_type: &'static str) -> Route {
+        Route { response_body: Some((content_type, schema_of::<T>)), ..self }
     }
 
     /// Omits unreadable records from the lists that it reads, and then sets the header [`INCOMPLETE`].
@@ -217,11 +214,11 @@ async fn respond_partially(call: ResponseFuture) -> HttpResponse {
 const fn has_parameter(path: &str, name: &str) -> bool {
     let (mut path, name) = (path.as_bytes(), name.as_bytes());
     while let [first, rest @ ..] = path {
-        let mut same = 0;
-        while same < name.len() && same < rest.len() && rest[same] == name[same] {
-            same += 1;
+        let mut matched = 0;
+        while matched < name.len() && matched < rest.len() && rest[matched] == name[matched] {
+            matched += 1;
         }
-        if *first == b'{' && same == name.len() && same < rest.len() && rest[same] == b'}' {
+        if *first == b'{' && matched == name.len() && matched < rest.len() && rest[matched] == b'}' {
             return true;
         }
         path = rest;
@@ -232,7 +229,7 @@ const fn has_parameter(path: &str, name: &str) -> bool {
 /// The routes of all features of a node.
 pub struct RouteTable {
     features: &'static [Feature],
-    /// By path, under which a route is registered as its name.
+    /// Keyed by path, which is also the name under which a route is registered.
     metrics: HashMap<&'static str, RouteMetrics>,
     health_paths: Vec<&'static str>,
     description: OnceLock<serde_json::Value>,
@@ -253,7 +250,6 @@ impl RouteTable {
         }
     }
 
-    /// The features.
     pub fn features(&self) -> &'static [Feature] {
         self.features
     }
@@ -273,7 +269,7 @@ impl RouteTable {
         self.description.get_or_init(|| openapi::document(self))
     }
 
-    /// Registers every route. Another method on a known path is answered 405, a query where none is read 400.
+    /// Registers every route. An unsupported method on a known path gets 405, and an unexpected query 400.
     pub fn register(&self, app: &mut web::ServiceConfig) {
         // For pages, which are actix handlers.
         app.app_data(
@@ -301,7 +297,9 @@ impl RouteTable {
             });
             let allowed = methods.collect::<Vec<_>>().join(", ");
             app.service(
-                resource.default_service(web::to(move |request| other_method(request, allowed.clone()))),
+                resource.default_service(web::to(move |request| {
+                    reject_method_or_query(request, allowed.clone())
+                })),
             );
         }
         app.default_service(web::to(no_such_route));
@@ -332,18 +330,17 @@ async fn no_such_route(request: HttpRequest) -> Problem {
     Problem::not_found("not_found", detail)
 }
 
-/// An id may be empty, so that it is refused as a bad one and not as an unknown route.
+/// The router's pattern for a path. It matches an empty id, so that the error is a bad id rather than an unknown route.
 fn pattern(path: &str) -> String {
     path.replace("/{id}", "/{id:[^/]*}")
 }
 
-/// What a query asks of a route that reads none would not be done: to try an erasure with `?dry_run=true`
-/// must not erase.
+/// Rejects a query on a route that would ignore it: an erasure with `?dry_run=true` must not erase.
 fn no_query(request: &GuardContext<'_>) -> bool {
     request.head().uri.query().is_none_or(str::is_empty)
 }
 
-async fn other_method(request: HttpRequest, allowed: String) -> HttpResponse {
+async fn reject_method_or_query(request: HttpRequest, allowed: String) -> HttpResponse {
     if allowed.split(", ").any(|method| method == request.method().as_str()) {
         let detail = format!("{} takes no query; omit ?{}", request.path(), request.query_string());
         return Problem::bad_request("bad_query", detail).response();

@@ -11,45 +11,45 @@ use std::time::Duration;
 use storage::ScanCursor;
 use tokio::time::Instant;
 
-/// How long customers are looked at.
-const LOOK_MAX: Duration = Duration::from_millis(600);
-/// A sample that would cover all customers within this time goes on, so that a small base gets exact figures.
+/// The default sampling time.
+const SAMPLE_TIME: Duration = Duration::from_millis(600);
+/// A sample continues if it can cover all customers within this time, so that a small customer base gets exact figures.
 const FULL_COUNT_MAX: Duration = Duration::from_secs(3);
-/// Customers looked at between two looks at the clock.
-const PAGE: usize = 200;
+/// The number of customers read between two checks of the time.
+const PAGE_ROWS: usize = 200;
 
-/// Has `note` look at customer after customer until the time is over. Returns the share of all customers that it has seen.
-pub async fn look<T: Send + 'static>(
+/// Folds customers into `state` for the default sampling time. Also returns the share of all customers covered.
+pub async fn fold<T: Send + 'static>(
     core: &Core,
     playbook: &Arc<Playbook>,
-    found: T,
-    note: fn(&mut T, &Customer, Timestamp),
+    state: T,
+    accumulate: fn(&mut T, &Customer, Timestamp),
 ) -> Result<(T, Option<f64>), Problem> {
-    look_for(core, LOOK_MAX, playbook, found, note).await
+    fold_for(core, SAMPLE_TIME, playbook, state, accumulate).await
 }
 
-/// The same for another time.
-pub async fn look_for<T: Send + 'static>(
+/// Like [`fold`], with a custom sampling time.
+pub async fn fold_for<T: Send + 'static>(
     core: &Core,
-    time: Duration,
+    sample_time: Duration,
     playbook: &Arc<Playbook>,
-    mut found: T,
-    note: fn(&mut T, &Customer, Timestamp),
+    mut state: T,
+    accumulate: fn(&mut T, &Customer, Timestamp),
 ) -> Result<(T, Option<f64>), Problem> {
-    let (begun, now) = (Instant::now(), (core.clock)());
+    let (started, now) = (Instant::now(), (core.clock)());
     let mut after: Option<ScanCursor> = None;
-    while should_continue(begun.elapsed(), time, after.as_ref().and_then(ScanCursor::share)) {
+    while should_continue(started.elapsed(), sample_time, after.as_ref().and_then(ScanCursor::share)) {
         let playbook = Arc::clone(playbook);
-        let visit = move |found: &mut T, mut customer: Customer| {
+        let visit = move |state: &mut T, mut customer: Customer| {
             customer.refresh(&playbook, now);
-            note(found, &customer, now);
+            accumulate(state, &customer, now);
         };
         let next;
-        (found, _, next) = fold_page(core, ScanPage::of_all(after, PAGE), found, visit).await?;
-        let Some(next) = next else { return Ok((found, Some(1.0))) };
+        (state, _, next) = fold_page(core, ScanPage::of_all(after, PAGE_ROWS), state, visit).await?;
+        let Some(next) = next else { return Ok((state, Some(1.0))) };
         after = Some(next.into());
     }
-    Ok((found, after.and_then(|place| place.share())))
+    Ok((state, after.and_then(|cursor| cursor.share())))
 }
 
 /// Whether a sample that has covered this share of all customers reads another page.
@@ -62,9 +62,9 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_base_that_can_be_counted_in_time_is_counted() {
-        let goes_on = |(ms, share)| should_continue(Duration::from_millis(ms), LOOK_MAX, share);
+    fn a_small_customer_base_is_counted_exactly() {
+        let continues = |(ms, share)| should_continue(Duration::from_millis(ms), SAMPLE_TIME, share);
         let cases = [(100, None), (700, Some(0.3)), (700, Some(0.1)), (700, None), (3_000, Some(0.99))];
-        assert_eq!(cases.map(goes_on), [true, true, false, false, false]);
+        assert_eq!(cases.map(continues), [true, true, false, false, false]);
     }
 }

@@ -1,19 +1,20 @@
-//! Scans of the stored customers, and the segments that select among them. A scan takes no turns: it sees what was saved.
+//! Scans of the stored customers, and the segments that filter them. A scan runs no turns: it reads saved state.
 //!
-//! [`scan_page`] reads one page, for a paged route or for a [`Part`]. A partitioned [`Scan`] is a job whose parts run on all nodes.
+//! [`scan_page`] reads one page, for a paged route or for a [`ScanPart`]. A partitioned [`Scan`] is a job whose parts run on all nodes.
 
-mod pace;
+mod throttle;
 mod part;
 mod registry;
 mod runner;
 
-pub(crate) use pace::Pace;
-pub use part::{PageEnd, Part, PartPage};
+pub use part::{PageEnd, PartPage, ScanPart};
 pub use registry::{
-    NewScan, Scan, Sums, add, cancel, get, list, notify_parts, running, start, start_count, unknown,
+    NewScan, Scan, ScanCounters, cancel, get, list, merge_counters, not_found, notify_parts, running, start,
+    start_count,
 };
 pub use runner::ScanKind;
 pub(crate) use runner::start_job;
+pub(crate) use throttle::ScanThrottle;
 
 use crate::Core;
 use crate::error::Problem;
@@ -27,32 +28,31 @@ use playbook::rules::parse::check_version;
 use playbook::{Playbook, Rule};
 use storage::{CustomerPage, ScanCursor, StoredCustomer};
 
-/// Reads one page of the store and describes each customer in it. Returns the descriptions, the number of customers, and the cursor of
-/// the next page.
+/// Reads one page of the store and applies `map` to each customer. Returns the results, the number of customers, and the cursor of the next
+/// page.
 pub async fn scan_page<T: Send + 'static>(
     core: &Core,
     scan: ScanPage,
-    describe: impl Fn(Customer) -> Option<T> + Send + 'static,
+    map: impl Fn(Customer) -> Option<T> + Send + 'static,
 ) -> Result<(Vec<T>, usize, Option<String>), Problem> {
-    fold_page(core, scan, Vec::new(), move |found, customer| found.extend(describe(customer))).await
+    fold_page(core, scan, Vec::new(), move |items, customer| items.extend(map(customer))).await
 }
 
-/// The same with one value that `visit` adds each customer to. It runs on no thread that serves others, at a pace that yields to live
-/// traffic.
+/// Folds the customers of one page into `state`. `visit` runs on a blocking thread, throttled in favour of live traffic.
 pub async fn fold_page<S: Send + 'static>(
     core: &Core,
     scan: ScanPage,
     state: S,
     visit: impl Fn(&mut S, Customer) + Send + 'static,
 ) -> Result<(S, usize, Option<String>), Problem> {
-    let open = move |(state, count): &mut (S, usize), id: &str, stored: &StoredCustomer| {
-        if let Some(customer) = open_customer(id, stored) {
+    let decode_and_visit = move |(state, count): &mut (S, usize), id: &str, stored: &StoredCustomer| {
+        if let Some(customer) = decode_customer(id, stored) {
             *count += 1;
             visit(state, customer);
         }
     };
-    let ((state, count), next) = fold_rows(core, scan, (state, 0), open).await?;
-    Ok((state, count, next.map(|place| place.as_str().to_owned())))
+    let ((state, count), next) = fold_rows(core, scan, (state, 0), decode_and_visit).await?;
+    Ok((state, count, next.map(|cursor| cursor.as_str().to_owned())))
 }
 
 /// Like [`fold_page`], but visits undecoded rows, including aliases and unreadable customers.
@@ -64,7 +64,7 @@ pub async fn fold_rows<S: Send + 'static>(
 ) -> Result<(S, Option<ScanCursor>), Problem> {
     let (mut after, mut rows_left) = (scan.after, scan.rows_max);
     loop {
-        let rows = rows_left.min(core.scan_throttle.rows_at_once(scan.rows_max));
+        let rows = rows_left.min(core.scan_throttle.slice_rows(scan.rows_max));
         let slot = core.scan_throttle.take_slot().await;
         let CustomerPage { customers, next } =
             core.store.scan_range(scan.tokens.clone(), after, rows).await?;
@@ -83,9 +83,9 @@ pub async fn fold_rows<S: Send + 'static>(
     }
 }
 
-/// A stored customer. `None` for an alias, whose customer has a row of its own, and for a customer that can't
-/// be read: a preflight counts those.
-pub fn open_customer(id: &str, stored: &StoredCustomer) -> Option<Customer> {
+/// Decodes a stored customer. Returns `None` for an alias, whose customer has its own row, and for an unreadable customer, which a
+/// preflight counts.
+pub fn decode_customer(id: &str, stored: &StoredCustomer) -> Option<Customer> {
     let id = CustomerId::new(id)?;
     if stored.snapshot.is_empty() {
         return Some(Customer::new(&id));
@@ -95,7 +95,7 @@ pub fn open_customer(id: &str, stored: &StoredCustomer) -> Option<Customer> {
 }
 
 /// Compiles the segment of a request, which every node must be able to compile too.
-pub fn read_segment(text: &str, active: &PlaybookState) -> Result<Rule, Problem> {
+pub fn compile_active_segment(text: &str, active: &PlaybookState) -> Result<Rule, Problem> {
     check_version(text, ClusterVersion::active()).map_err(|fault| {
         Problem::invalid("bad_segment", format!("segment: {}; {}", fault.message, fault.fix))
     })?;
@@ -104,18 +104,18 @@ pub fn read_segment(text: &str, active: &PlaybookState) -> Result<Rule, Problem>
 
 /// Compiles a segment that a node has accepted, perhaps under a cluster version that is not active here yet.
 pub fn read_stored_segment(text: &str, active: &PlaybookState) -> Result<Rule, Problem> {
-    let unclear = |why| Problem::invalid("bad_segment", format!("segment: {why}"));
-    compile_segment(text, &active.playbook).map_err(unclear)
+    let to_problem = |message| Problem::invalid("bad_segment", format!("segment: {message}"));
+    compile_segment(text, &active.playbook).map_err(to_problem)
 }
 
-/// A segment as a rule over the tags of a playbook.
+/// Compiles a segment against a playbook's tags.
 ///
 /// # Errors
-/// What is wrong with it, and what to do.
+/// The compile errors, each with its suggested fix.
 pub fn compile_segment(text: &str, playbook: &Playbook) -> Result<Rule, String> {
-    Rule::compile(text, &playbook.scope()).map_err(|faults| {
+    Rule::compile(text, &playbook.scope()).map_err(|errors| {
         let problems: Vec<String> =
-            faults.into_iter().map(|fault| format!("{}; {}", fault.message, fault.fix)).collect();
+            errors.into_iter().map(|error| format!("{}; {}", error.message, error.fix)).collect();
         problems.join(". ")
     })
 }

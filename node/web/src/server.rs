@@ -21,14 +21,13 @@ use std::time::Duration;
 
 /// Seconds that open connections get to receive their last responses once no request is in flight.
 const CONNECTIONS_LINGER_S: u64 = 1;
-/// How long a connection is kept open between two requests. Longer than load balancers and clients keep
-/// theirs (a minute, by most defaults), so that it is they who let go: a request is never sent into a
-/// connection that is just being closed.
+/// The keep-alive timeout. It exceeds that of load balancers and clients (usually a minute), so that they close first and never send a
+/// request on a closing connection.
 const IDLE_CONNECTION_MAX: Duration = Duration::from_secs(75);
-/// Connections that wait to be taken; the system's usual bound.
+/// The listen backlog, at the usual system limit.
 const BACKLOG: u32 = 1024;
 
-/// Serves the routes to whom the gate lets pass.
+/// Starts the server. Requests reach the routes once `gate` is open.
 pub fn serve_http(
     options: &NodeOptions,
     listener: TcpListener,
@@ -36,14 +35,14 @@ pub fn serve_http(
     routes: Arc<RouteTable>,
     tls: Option<ApiTls>,
 ) -> Result<ServerHandle, NodeError> {
-    let (gate, patience) = (gate.clone(), Duration::from_millis(options.stall_ms));
+    let (gate, stall_timeout) = (gate.clone(), Duration::from_millis(options.stall_ms));
     let server = Server::build()
         .workers(options.thread_count)
         .backlog(BACKLOG)
         .disable_signals()
         .shutdown_timeout(CONNECTIONS_LINGER_S);
     let stopping = server.graceful_shutdown_signal();
-    let connections = move || {
+    let service_factory = move || {
         run_turns_on_current_thread();
         let (node, stopping) = (gate.node(), stopping.clone());
         let app = App::new()
@@ -55,27 +54,27 @@ pub fn serve_http(
             .wrap(middleware::from_fn(crate::observe_request))
             .wrap(middleware::from_fn(pass_gate));
         let app = app.into_factory().map_err(|error: actix_web::Error| error.error_response());
-        let watch = watch_connection(patience);
-        let requests = HttpService::build()
+        let set_timeout = watch_connection(stall_timeout);
+        let http_service = HttpService::build()
             .graceful_shutdown_signal(move || {
                 let stopping = stopping.clone();
                 async move { stopping.notified().await }
             })
             .keep_alive(IDLE_CONNECTION_MAX)
             .client_disconnect_timeout(Duration::from_secs(CONNECTIONS_LINGER_S))
-            .on_connect_ext(move |client: &ClientStream, _| watch(client.tcp()))
+            .on_connect_ext(move |client: &ClientStream, _| set_timeout(client.tcp()))
             .finish(map_config(app, |()| AppConfig::default()));
         let tls = tls.clone();
-        let stream = move |stream: TcpStream| {
+        let accept = move |stream: TcpStream| {
             let (peer, node, tls) = (stream.peer_addr().ok(), node.clone(), tls.clone());
             async move {
                 let stream = ClientStream::accept(stream, tls, node).await.map_err(DispatchError::Io)?;
                 Ok((stream, Protocol::Http1, peer))
             }
         };
-        fn_service(stream).and_then(requests)
+        fn_service(accept).and_then(http_service)
     };
-    let server = server.listen("http", listener, connections);
+    let server = server.listen("http", listener, service_factory);
     let server = server.map_err(|error| NodeError::not_listening("--http", &options.http, &error))?.run();
     let handle = server.handle();
     rt::spawn(server);

@@ -51,7 +51,7 @@ pub async fn begin(
     core: web::Data<Core>,
     body: Body<BacktestQuestion>,
 ) -> ApiResult<BacktestAnswer> {
-    let question = body.read_question(&core).await?;
+    let question = body.read_with_files(&core).await?;
     let now = (core.clock)();
     let to = question.to.map_or(now, |time| time.0);
     let from = question.from.map_or_else(|| to.plus_ms(-DAYS * DAY_MS), |time| time.0);

@@ -12,10 +12,10 @@ use learning::lookalike::SEEDS_MIN;
 use maud::html;
 use node_api::alike::{AlikeAnswer, AlikeQuestion};
 use node_api::url::encode;
-use node_web::page_session::PAGES;
+use node_web::page_session::CONSOLE_PREFIX;
 
 pub(super) fn path(rule: &str) -> String {
-    format!("{PAGES}/audiences/lookalikes?rule={}", encode(rule))
+    format!("{CONSOLE_PREFIX}/audiences/lookalikes?rule={}", encode(rule))
 }
 
 /// `GET /console/audiences/lookalikes?rule=RULE`
@@ -24,7 +24,7 @@ pub(super) async fn show(visit: Visit) -> Result<HttpResponse, ApiRefusal> {
     let question = AlikeQuestion { segment: Some(rule.clone()), customers: None };
     let found: AlikeAnswer = visit.api.post("/v1/learning/alike", &question).await?;
     let (looked, these) = (Looked { walked: found.walked, share: found.share }, found.these);
-    let builder = |rule: &str| format!("{PAGES}/audiences/new?rule={}", encode(rule));
+    let builder = |rule: &str| format!("{CONSOLE_PREFIX}/audiences/new?rule={}", encode(rule));
     let about = html! { "Customers who resemble these: " bdi { (rules::sentence(&visit, &rule)) } };
     let body = html! {
         (Header::new("Lookalikes").back("Change the conditions", &builder(&rule)).about(about))

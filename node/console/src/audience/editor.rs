@@ -14,7 +14,7 @@ use actix_web::{HttpResponse, web};
 use maud::{Markup, html};
 use node_api::playbook_edit::ItemEdit;
 use node_web::access::rights::Right;
-use node_web::page_session::PAGES;
+use node_web::page_session::CONSOLE_PREFIX;
 use playbook::Playbook;
 use playbook::outcomes::SEGMENTS_MAX;
 use serde_json::{Value as Json, json};
@@ -149,7 +149,7 @@ fn tracking(id: &str) -> ItemEdit {
 }
 
 async fn page(visit: &Visit, id: Option<&str>, form: &Form, rule: &RuleField, base: Markup) -> HttpResponse {
-    let (list, new) = (format!("{PAGES}/audiences"), format!("{PAGES}/audiences/new"));
+    let (list, new) = (format!("{CONSOLE_PREFIX}/audiences"), format!("{CONSOLE_PREFIX}/audiences/new"));
     let (is_list, may_save) = (form.text("kind") == "list", visit.may(Right::Draft));
     let heading = id.map_or("New audience".to_owned(), |id| format!("Edit {}", title(visit, id)));
     let header = match id {

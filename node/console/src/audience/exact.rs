@@ -8,7 +8,7 @@ use maud::html;
 use node_api::count::{CountAnswer, CountBody};
 use node_api::job::ScanState;
 use node_api::url::encode;
-use node_web::page_session::PAGES;
+use node_web::page_session::CONSOLE_PREFIX;
 use serde::Deserialize;
 use std::time::Duration;
 use tokio::time::sleep;
@@ -39,7 +39,7 @@ pub(super) async fn show(visit: Visit, query: web::Query<ExactQuery>) -> Result<
         }
     }
     let CountAnswer { job, count, rounded, .. } = answer;
-    let next = format!("{PAGES}/audiences/count?rule={}&count={}", encode(&rule), encode(&job.id));
+    let next = format!("{CONSOLE_PREFIX}/audiences/count?rule={}&count={}", encode(&rule), encode(&job.id));
     let text = html! {
         p data-next=[(job.state == ScanState::Running).then_some(&next)] role="status" {
             @match (job.state, count) {

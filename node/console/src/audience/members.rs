@@ -15,7 +15,7 @@ use node_api::scan::EngagedQuery;
 use node_api::url::encode;
 use node_tables::cells::csv_line;
 use node_web::access::rights::Right;
-use node_web::page_session::PAGES;
+use node_web::page_session::CONSOLE_PREFIX;
 use serde_json::json;
 use std::time::Duration;
 use tokio::time::Instant;
@@ -39,7 +39,7 @@ pub(super) async fn show(visit: Visit, id: web::Path<String>) -> Result<HttpResp
     let list = html! {
         @if members.is_empty() { p.quiet { "None of the customers read for this page is a member." } }
         ul.chips { @for member in &members { li.chip {
-            @if visit.may(Right::SeeCustomer) { a href={ (PAGES) "/customers/" (encode(member)) } { bdi { (member) } } }
+            @if visit.may(Right::SeeCustomer) { a href={ (CONSOLE_PREFIX) "/customers/" (encode(member)) } { bdi { (member) } } }
             @else { bdi { (member) } }
         } } }
         @if let Some(cursor) = &cursor { div.actions { (ui::link_button(&format!("?cursor={}", encode(cursor)), "Next", "")) } }

@@ -13,7 +13,7 @@ use node_api::estimate::{about, bounds};
 use node_api::plain_words::reason;
 use node_api::scan::{SegmentPage, SegmentQuery};
 use node_api::url::encode;
-use node_web::page_session::PAGES;
+use node_web::page_session::CONSOLE_PREFIX;
 use playbook::channels::PREFERRED;
 use playbook::statistics::shares::Share;
 use std::time::Duration;
@@ -187,7 +187,7 @@ pub fn panel(visit: &Visit, sample: &Sample) -> Markup {
                 }
             }
             @if let Some(rule) = rule.as_ref().filter(|_| !sample.is_all()) {
-                div data-count { a.button.small href={ (PAGES) "/audiences/count?rule=" (encode(rule)) } { "Count exactly" } }
+                div data-count { a.button.small href={ (CONSOLE_PREFIX) "/audiences/count?rule=" (encode(rule)) } { "Count exactly" } }
             }
             @if found.examples.iter().any(|example| !example.tags.is_empty()) {
                 details {

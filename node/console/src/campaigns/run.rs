@@ -19,7 +19,7 @@ use node_api::plain_words::reason;
 use node_api::url::encode;
 use node_web::access::rights::Right;
 use node_web::error::Problem;
-use node_web::page_session::PAGES;
+use node_web::page_session::CONSOLE_PREFIX;
 
 /// How often the page of a run that has not ended is loaded again: while it works, and while it is scheduled or paused.
 const REFRESH_S: [u32; 2] = [3, 30];
@@ -62,7 +62,7 @@ pub(super) async fn show(visit: Visit, id: web::Path<String>) -> Result<HttpResp
             }
             @if run.rounded { (ui::notice(Tone::Info, node_api::campaign::ROUNDED)) }
             @if run.held_by.is_some() {
-                (ui::notice(Tone::Warn, html! { "Sending is paused under " a href={ (PAGES) "/operations" } { "Operations" } ", so the campaign waits." }))
+                (ui::notice(Tone::Warn, html! { "Sending is paused under " a href={ (CONSOLE_PREFIX) "/operations" } { "Operations" } ", so the campaign waits." }))
             }
             @if let Some(draft) = changes.iter().find(|draft| draft.id == run.run) {
                 (ui::notice(Tone::Info, html! { "There are " a href=(drafts::path(draft)) { "changes" } " that are not in effect yet." }))

@@ -20,7 +20,7 @@ use node_api::response::{ResponseAnswer, ResponseReport, ResponseWord};
 use node_api::time::Time;
 use node_api::url::with_query;
 use node_web::error::Problem;
-use node_web::page_session::PAGES;
+use node_web::page_session::CONSOLE_PREFIX;
 use playbook::Name;
 use playbook::base::timestamp::DAY_MS;
 
@@ -82,7 +82,7 @@ pub(super) async fn act(
         "keep" => (visit.api.send(Method::DELETE, &erasure, &()).await, "The erasure request is withdrawn."),
         "erase" => {
             visit.api.send(Method::DELETE, &path, &()).await?;
-            return Ok(visit.done(&format!("{PAGES}/customers"), "The customer has been erased."));
+            return Ok(visit.done(&format!("{CONSOLE_PREFIX}/customers"), "The customer has been erased."));
         }
         _ => {
             return Err(

@@ -17,7 +17,7 @@ use node_api::export_text;
 use node_api::identity::{ErasureRequest, ErasureRequestsAnswer};
 use node_api::url::{customer_path, encode};
 use node_web::access::rights::Right;
-use node_web::page_session::PAGES;
+use node_web::page_session::CONSOLE_PREFIX;
 use playbook::base::consent::ANY_CHANNEL;
 use serde_json::value::RawValue;
 
@@ -103,8 +103,8 @@ pub(super) async fn data(visit: &Visit, customer: &CustomerAnswer) -> Markup {
             @else { "If private attributes exist, only an administrator's download is complete." }
         }
         div.actions {
-            a.button download href={ (PAGES) "/customers/" (encode(id)) "/data?as=text" } { "Download data" }
-            a.button.quiet download href={ (PAGES) "/customers/" (encode(id)) "/data" } { "As JSON" }
+            a.button download href={ (CONSOLE_PREFIX) "/customers/" (encode(id)) "/data?as=text" } { "Download data" }
+            a.button.quiet download href={ (CONSOLE_PREFIX) "/customers/" (encode(id)) "/data" } { "As JSON" }
             @if visit.may(Right::Consents) {
                 @if request.is_some() { (button(visit, "keep", "Withdraw request", "", &[])) }
                 @else { (button(visit, "request_erasure", "Request erasure", "", &[])) }

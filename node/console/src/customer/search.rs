@@ -15,7 +15,7 @@ use node_api::customer::CustomerAnswer;
 use node_api::identity::MatchesAnswer;
 use node_api::url::encode;
 use node_web::access::rights::Right;
-use node_web::page_session::PAGES;
+use node_web::page_session::CONSOLE_PREFIX;
 use playbook::base::customer_id::CustomerId;
 
 /// `GET /console/customers`
@@ -66,14 +66,14 @@ pub(super) async fn resolve(visit: &Visit) -> Result<Result<CustomerAnswer, Http
 
 /// A customer's page, within the frame if the reader is.
 pub(super) fn address(visit: &Visit, id: &str) -> String {
-    format!("{PAGES}/{}/{}", if is_framed(visit) { "frame" } else { "customers" }, encode(id))
+    format!("{CONSOLE_PREFIX}/{}/{}", if is_framed(visit) { "frame" } else { "customers" }, encode(id))
 }
 
 fn search(visit: &Visit, form: &Form) -> Markup {
     let field = form.field("id", "Phone number, e-mail address or customer ID");
     html! {
         (Header::new("Customers").about("Find a caller to see their best offer, history and consent.").actions(import::link(visit)))
-        form.card.narrow action={ (PAGES) "/customers" } role="search" {
+        form.card.narrow action={ (CONSOLE_PREFIX) "/customers" } role="search" {
             (field.hint("Spaces, dashes and capital letters do not matter.").required().input("search"))
             div.actions { button.primary { "Search" } }
         }

@@ -13,7 +13,7 @@ use node_api::plain_words::waiting;
 use node_api::url::encode;
 use node_api::waiting::{WaitingDispatch, WaitingPage, WaitingQuery};
 use node_web::access::rights::Right;
-use node_web::page_session::PAGES;
+use node_web::page_session::CONSOLE_PREFIX;
 use std::collections::BTreeMap;
 use std::time::Duration;
 
@@ -44,7 +44,9 @@ pub async fn show(visit: Visit) -> Result<HttpResponse, ApiRefusal> {
     let messages = Table::new("messages", &all)
         .title("Messages")
         .column("Customer", |one| match visit.may(Right::SeeCustomer) {
-            true => Cell::link(&one.customer, format!("{PAGES}/customers/{}", encode(&one.customer))),
+            true => {
+                Cell::link(&one.customer, format!("{CONSOLE_PREFIX}/customers/{}", encode(&one.customer)))
+            }
             false => Cell::text(&one.customer),
         })
         .column("Channel", |one| Cell::text(sentence(&channel(&one.channel))))

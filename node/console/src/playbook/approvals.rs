@@ -25,7 +25,7 @@ use node_api::url::{encode, with_query};
 use node_api::uses::BreaksAnswer;
 use node_web::access::rights::Right;
 use node_web::error::Problem;
-use node_web::page_session::PAGES;
+use node_web::page_session::CONSOLE_PREFIX;
 use playbook::Name;
 
 /// A row of the inbox: a draft, a campaign, a partner's proposal, or a version that was submitted through the API.
@@ -84,7 +84,8 @@ async fn entries(visit: &Visit) -> Result<Vec<Entry>, ApiRefusal> {
         for (title, partner, offer, at, reason) in files.chain(single) {
             let draft = at.map(|at| proposal::draft_id(partner, at));
             if !drafts.iter().any(|one| Some(&one.id) == draft.as_ref() && one.state != DraftState::Open) {
-                let path = format!("{PAGES}/approvals/proposals/{}", proposal::subpath(partner, offer));
+                let path =
+                    format!("{CONSOLE_PREFIX}/approvals/proposals/{}", proposal::subpath(partner, offer));
                 let (kind, status, author) =
                     ("Partner proposal", State::Waiting.badge(), partner.to_string());
                 entries.push(Entry { title, kind, path, status, author, at, rejection: reason.clone() });
@@ -108,7 +109,7 @@ async fn entries(visit: &Visit) -> Result<Vec<Entry>, ApiRefusal> {
     entries.extend(versions::load(visit).await?.into_iter().filter(is_open).map(|one| Entry {
         title: one.title(),
         kind: "Version",
-        path: format!("{PAGES}/approvals/id/{}", one.entry.id),
+        path: format!("{CONSOLE_PREFIX}/approvals/id/{}", one.entry.id),
         status: one.state.badge(),
         author: one.entry.handed_in_by.as_deref().unwrap_or_default().to_owned(),
         at: one.entry.submitted_at.or(Some(one.entry.stored_at)),
@@ -182,8 +183,11 @@ pub(super) async fn update(
         Some(item) => ItemEdit::replace(&one.section, &one.id, item),
         None => ItemEdit::remove(&one.section, &one.id),
     });
-    let change =
-        Change { summary: version.title(), edits: edits.collect(), done: format!("{PAGES}/approvals") };
+    let change = Change {
+        summary: version.title(),
+        edits: edits.collect(),
+        done: format!("{CONSOLE_PREFIX}/approvals"),
+    };
     let response = change::submit_or_fail(&visit, &form, change).await?;
     if matches!(form.text("do"), "publish" | "submit" | "draft") && visit.may(Right::Publish) {
         let body = RefusalBody { reason: "Replaced by an updated version".into() };
@@ -225,7 +229,7 @@ async fn page(visit: &Visit, id: &str, form: &Form) -> Result<HttpResponse, ApiR
     };
     let badge = ui::badge(state.badge().0, state.badge().1);
     let body = html! {
-        (Header::new(version.title()).back(list, &format!("{PAGES}/{list_path}")).badge(badge).about(about))
+        (Header::new(version.title()).back(list, &format!("{CONSOLE_PREFIX}/{list_path}")).badge(badge).about(about))
         (form.errors())
         (version.schedule_notice(visit))
         @if let Some(rejection) = entry.rejection.as_ref().filter(|_| state == State::Rejected) {

@@ -10,7 +10,7 @@ use actix_web::{HttpResponse, web};
 use compiler::compile::with_builtin_layout;
 use maud::{DOCTYPE, Markup, html};
 use node_api::value::{plain_text, to_json};
-use node_web::page_session::PAGES;
+use node_web::page_session::CONSOLE_PREFIX;
 use playbook::Playbook;
 use playbook::channels::Destination;
 use playbook::text_message::Coding;
@@ -158,6 +158,6 @@ pub(super) fn changed_mails(visit: &Visit, before: &Json, after: &Json) -> Marku
 }
 
 fn frame(title: &str, markup: &str, images: RemoteImages) -> Markup {
-    let source = format!("{PAGES}/preview-frame/{images:?}").to_lowercase();
+    let source = format!("{CONSOLE_PREFIX}/preview-frame/{images:?}").to_lowercase();
     html! { div.viewport.js-only { iframe title=(title) sandbox="allow-same-origin" src=(source) data-html=(markup) {} } }
 }

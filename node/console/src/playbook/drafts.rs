@@ -18,10 +18,10 @@ use node_api::playbook_edit::{ItemChange, ItemEdit};
 use node_api::proposal::RefusalBody;
 use node_api::url::{encode, with_query};
 use node_web::access::rights::Right;
-use node_web::page_session::PAGES;
+use node_web::page_session::CONSOLE_PREFIX;
 
 pub(super) fn path(id: &str) -> String {
-    format!("{PAGES}/drafts/id/{}", encode(id))
+    format!("{CONSOLE_PREFIX}/drafts/id/{}", encode(id))
 }
 
 pub(super) fn api_path(id: &str, rest: &str) -> String {
@@ -80,7 +80,7 @@ pub(super) async fn act(
     id: web::Path<String>,
     payload: web::Payload,
 ) -> Result<HttpResponse, ApiRefusal> {
-    let (form, own, list) = (visit.read_form(payload).await?, path(&id), format!("{PAGES}/drafts"));
+    let (form, own, list) = (visit.read_form(payload).await?, path(&id), format!("{CONSOLE_PREFIX}/drafts"));
     let (action, version) = (form.text("do"), encode(form.text("version")));
     let (section, item) = (form.text("section"), form.text("item"));
     let mut calls = Vec::new();
@@ -94,7 +94,7 @@ pub(super) async fn act(
     };
     let (call, message) = match action {
         "continue" => {
-            let editor = editor_path(section, item).unwrap_or_else(|| format!("{PAGES}/offers"));
+            let editor = editor_path(section, item).unwrap_or_else(|| format!("{CONSOLE_PREFIX}/offers"));
             return Ok(working_draft::set(&visit, &id, lead_to(&editor)));
         }
         "leave" => return Ok(working_draft::set(&visit, "", lead_to(&own))),
@@ -146,9 +146,11 @@ pub(super) async fn act(
 
 fn editor_path(section: &str, id: &str) -> Option<String> {
     match section {
-        "offers" | "journeys" | "audiences" => Some(format!("{PAGES}/{section}/id/{}/edit", encode(id))),
+        "offers" | "journeys" | "audiences" => {
+            Some(format!("{CONSOLE_PREFIX}/{section}/id/{}/edit", encode(id)))
+        }
         "caps" | "holdouts" | "calendar" | "experiments" | "tags" | "events" | "outcomes" | "partners"
-        | "layouts" => Some(format!("{PAGES}/settings/edit/{section}/{}", encode(id))),
+        | "layouts" => Some(format!("{CONSOLE_PREFIX}/settings/edit/{section}/{}", encode(id))),
         _ => None,
     }
 }
@@ -181,8 +183,9 @@ async fn page(visit: &Visit, id: &str, form: &Form) -> Result<HttpResponse, ApiR
         @if !draft.approved_by.is_empty() { ", approved by " bdi { (draft.approved_by.join(", ")) } }
     };
     let (label, tone) = status(&draft);
-    let header =
-        Header::new(&draft.name).back("Drafts", &format!("{PAGES}/drafts")).badge(ui::badge(label, tone));
+    let header = Header::new(&draft.name)
+        .back("Drafts", &format!("{CONSOLE_PREFIX}/drafts"))
+        .badge(ui::badge(label, tone));
     let body = html! {
         (header.about(about).actions(actions))
         (form.errors())

@@ -15,26 +15,26 @@ use node_api::playbook_edit::ItemEdit;
 use node_api::url::encode;
 use node_api::value::plain_text;
 use node_web::access::rights::Right;
-use node_web::page_session::PAGES;
+use node_web::page_session::CONSOLE_PREFIX;
 use playbook::Timestamp;
 use serde_json::Value as Json;
 
 /// The button that creates a setting, for those who may.
 pub(super) fn new_link(visit: &Visit, section: &str, class: &str) -> Markup {
-    html! { @if visit.may(Right::Draft) { a.button.(class) href={ (PAGES) "/settings/new/" (section) } { "New " (noun(section)) } } }
+    html! { @if visit.may(Right::Draft) { a.button.(class) href={ (CONSOLE_PREFIX) "/settings/new/" (section) } { "New " (noun(section)) } } }
 }
 
 /// The link to an item's editor, for those who may use it.
 pub(crate) fn link(visit: &Visit, section: &str, id: &str) -> Markup {
-    html! { @if visit.may(Right::Draft) { a href={ (PAGES) "/settings/edit/" (section) "/" (encode(id)) } { "Edit" } } }
+    html! { @if visit.may(Right::Draft) { a href={ (CONSOLE_PREFIX) "/settings/edit/" (section) "/" (encode(id)) } { "Edit" } } }
 }
 
 /// Duplicate and Archive, for the menu of an offer or a journey.
 pub(super) fn actions(visit: &Visit, section: &str, id: &str, is_archived: bool) -> Markup {
     let (action, label) = if is_archived { ("restore", "Restore") } else { ("archive", "Archive") };
     html! {
-        a href={ (PAGES) "/" (section) "/new?from=" (encode(id)) } { "Duplicate" }
-        (visit.button(&format!("{PAGES}/{section}/id/{}/{action}", encode(id)), label, "", &[]))
+        a href={ (CONSOLE_PREFIX) "/" (section) "/new?from=" (encode(id)) } { "Duplicate" }
+        (visit.button(&format!("{CONSOLE_PREFIX}/{section}/id/{}/{action}", encode(id)), label, "", &[]))
     }
 }
 

@@ -29,7 +29,7 @@ use node_api::journey::{JourneyPositionsPage, JourneyPositionsQuery};
 use node_api::uses::UsedSection;
 use node_web::access::rights::Right;
 use node_web::error::Problem;
-use node_web::page_session::PAGES;
+use node_web::page_session::CONSOLE_PREFIX;
 use playbook::Journey;
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -65,7 +65,7 @@ async fn list(visit: Visit) -> Result<HttpResponse, ApiRefusal> {
     let figures =
         recent::figures(&visit, Listed::Journeys, &Vec::from_iter(rows.iter().map(|one| &*one.id))).await;
     let may_edit = visit.may(Right::Draft) && playbook.is_some();
-    let new = html! { @if may_edit { (ui::link_button(&format!("{PAGES}/journeys/new"), "New journey", "primary")) } };
+    let new = html! { @if may_edit { (ui::link_button(&format!("{CONSOLE_PREFIX}/journeys/new"), "New journey", "primary")) } };
     let count = |id: &str, pick: fn(&recent::Figures) -> u64| {
         figures.get(id).map_or_else(Cell::none, |it| Cell::count(pick(it)))
     };
@@ -158,7 +158,7 @@ async fn page(visit: &Visit, id: &str, form: &Form) -> Result<HttpResponse, ApiR
     let used = Box::pin(used_by::card(visit, UsedSection::Journeys, id)).await;
     let lift = Box::pin(results::lift_card(visit, "journey", id)).await;
     let body = html! {
-        (Header::new(&title).back("Journeys", &format!("{PAGES}/journeys")).badge(ui::badge(state.0, state.1))
+        (Header::new(&title).back("Journeys", &format!("{CONSOLE_PREFIX}/journeys")).badge(ui::badge(state.0, state.1))
             .actions(actions))
         @if let Some(hold) = pauses::of_journey(visit, id).filter(|_| visit.may(Right::Hold)) {
             (ui::notice(Tone::Warn, html! {

@@ -11,7 +11,7 @@ use crate::visit::Visit;
 use actix_web::HttpResponse;
 use maud::html;
 use node_api::time::Time;
-use node_web::page_session::PAGES;
+use node_web::page_session::CONSOLE_PREFIX;
 use playbook::Rule;
 use playbook::contact_rules::{CalendarUnit, Cap, CapSubject, CapWindow, CountedContacts, SuppressScope};
 
@@ -89,7 +89,7 @@ pub(super) async fn show(visit: Visit) -> Result<HttpResponse, ApiRefusal> {
         @for section in ["holdouts", "suppress", "quiet_hours"] { (edit::new_link(&visit, section, "")) }
         (edit::new_link(&visit, "caps", "primary"))
     };
-    let header = Header::new("Contact policy").back("Settings", &format!("{PAGES}/settings"));
+    let header = Header::new("Contact policy").back("Settings", &format!("{CONSOLE_PREFIX}/settings"));
     let body = html! {
         (header.about("These rules apply to every offer, campaign and journey.").actions(actions))
         (caps.show(&visit)) (quiet.show(&visit)) (suppression.show(&visit)) (groups.show(&visit))

@@ -15,7 +15,7 @@ use node_api::message_test::{
 };
 use node_api::url::encode;
 use node_web::access::rights::Right;
-use node_web::page_session::PAGES;
+use node_web::page_session::CONSOLE_PREFIX;
 
 const CAMPAIGN_OFFERS_MAX: usize = 3;
 
@@ -142,7 +142,7 @@ fn previews(
 
 /// Leads to a new experiment on the text of an offer or of a `JOURNEY/STEP`.
 pub(super) fn variant_link(key: &str, channel: &str) -> Markup {
-    html! { a.small href={ (PAGES) "/experiments/new?offer=" (encode(key)) "&channel=" (encode(channel)) } { "Add variant" } }
+    html! { a.small href={ (CONSOLE_PREFIX) "/experiments/new?offer=" (encode(key)) "&channel=" (encode(channel)) } { "Add variant" } }
 }
 
 /// One entry of `div.previews`.

@@ -20,7 +20,7 @@ use node_api::uses::UsedSection;
 use node_api::value::to_json;
 use node_web::access::rights::Right;
 use node_web::error::Problem;
-use node_web::page_session::PAGES;
+use node_web::page_session::CONSOLE_PREFIX;
 use playbook::Playbook;
 use playbook::offer::{Offer, OfferKind};
 use std::collections::BTreeMap;
@@ -38,8 +38,7 @@ pub(super) async fn list(visit: Visit) -> Result<HttpResponse, ApiRefusal> {
     let rows = playbook.map_or_else(Vec::new, |playbook| best_first(playbook, &figures));
     let now_ms = visit.formatter.now().timestamp().as_millisecond();
     let may_edit = visit.may(Right::Draft) && playbook.is_some();
-    let new =
-        html! { @if may_edit { (ui::link_button(&format!("{PAGES}/offers/new"), "New offer", "primary")) } };
+    let new = html! { @if may_edit { (ui::link_button(&format!("{CONSOLE_PREFIX}/offers/new"), "New offer", "primary")) } };
     let mut table = Table::new("offers", &rows)
         .search("Search offers")
         .key(|(offer, _)| format!("{}\n{} {} {}", offer.title, offer.id, offer.group, offer.family))
@@ -147,7 +146,7 @@ async fn page(visit: &Visit, id: &str, form: Option<&Form>) -> Result<HttpRespon
         }
     };
     let header = Header::new(&*offer.title)
-        .back("Offers", &format!("{PAGES}/offers"))
+        .back("Offers", &format!("{CONSOLE_PREFIX}/offers"))
         .badge(ui::badge(state.0, state.1));
     let toned = offer
         .extras

@@ -21,7 +21,7 @@ use node_api::proposal::{
 use node_api::url::encode;
 use node_api::value::plain_text;
 use node_web::error::Problem;
-use node_web::page_session::PAGES;
+use node_web::page_session::CONSOLE_PREFIX;
 use serde_json::Value as Json;
 
 fn api_path(visit: &Visit, rest: &str) -> String {
@@ -74,7 +74,7 @@ pub(super) async fn list(visit: &Visit) -> Result<HttpResponse, ApiRefusal> {
     let counted: PartnerLeadsAnswer = visit.api.get(&api_path(visit, "/leads")).await?;
     let mut files = visit.api.get::<ProposalsAnswer>("/v1/proposals").await?.proposals;
     files.retain(|one| one.state != ProposalState::InForce);
-    let new = ui::link_button(&format!("{PAGES}/offers/new"), "Propose an offer", "primary");
+    let new = ui::link_button(&format!("{CONSOLE_PREFIX}/offers/new"), "Propose an offer", "primary");
     let table = Table::new("offers", &offers)
         .search("Search offers")
         .column("Offer", |one| Cell::link(title(one), offer_path(&one.id)))
@@ -96,7 +96,7 @@ pub(super) async fn list(visit: &Visit) -> Result<HttpResponse, ApiRefusal> {
             (ui::card_with("Proposed as files", ui::badge(status(one.state).0, status(one.state).1), html! {
                 p { (many(one.offers.len() as u64, "offer")) ": " bdi { (one.offers.join(", ")) } }
                 @if let Some(reason) = &one.reason { blockquote { (reason) } }
-                (visit.button(&format!("{PAGES}/offers/withdraw"), "Withdraw proposal", "danger", &[]))
+                (visit.button(&format!("{CONSOLE_PREFIX}/offers/withdraw"), "Withdraw proposal", "danger", &[]))
             }))
         }
     };
@@ -128,8 +128,9 @@ pub(super) async fn show(visit: &Visit, id: &str) -> Result<HttpResponse, ApiRef
     let money = |key: &str| html! { (item[key].as_f64().map_or_else(|| "None".to_owned(), |it| visit.formatter.money(it))) };
     let day = |key: &str| html! { (item["valid"][key].as_str().unwrap_or("Open")) };
     let facts = [("Price", money("price")), ("First day", day("from")), ("Last day", day("to"))];
-    let header =
-        Header::new(title(offer)).back("Offers", &format!("{PAGES}/offers")).badge(ui::badge(label, tone));
+    let header = Header::new(title(offer))
+        .back("Offers", &format!("{CONSOLE_PREFIX}/offers"))
+        .badge(ui::badge(label, tone));
     let body = html! {
         (header.about(about).actions(actions))
         @if let Some(reason) = &offer.reason { (ui::notice(Tone::Bad, html! { "Rejected: " bdi { (reason) } })) }
@@ -211,7 +212,7 @@ pub(super) async fn withdraw(
     request: HttpRequest,
     payload: web::Payload,
 ) -> Result<HttpResponse, ApiRefusal> {
-    let (form, list) = (visit.read_form(payload).await?, format!("{PAGES}/offers"));
+    let (form, list) = (visit.read_form(payload).await?, format!("{CONSOLE_PREFIX}/offers"));
     if !form.is_confirmed() {
         let body =
             html! { p { "What you have proposed is deleted. Offers that are published stay as they are." } };

@@ -19,7 +19,7 @@ use node_api::proposal::{PartnerOffersAnswer, ProposalState, ProposalsAnswer, Re
 use node_api::time::Time;
 use node_api::url::encode;
 use node_web::access::rights::Right;
-use node_web::page_session::PAGES;
+use node_web::page_session::CONSOLE_PREFIX;
 use serde::Deserialize;
 
 /// Which proposal; without an offer, the partner's files.
@@ -88,7 +88,7 @@ pub(super) async fn decide(
 }
 
 async fn respond(visit: &Visit, target: &Target, mut form: Form) -> Result<HttpResponse, ApiRefusal> {
-    let inbox = format!("{PAGES}/approvals");
+    let inbox = format!("{CONSOLE_PREFIX}/approvals");
     let Some(proposal) = load(visit, target).await? else {
         return Ok(visit.done(&inbox, "This proposal has already been decided or withdrawn."));
     };
@@ -198,9 +198,10 @@ async fn approve(
         .send(Method::POST, &drafts::api_path(id, if is_final { "/publish" } else { "/submit" }), &())
         .await?;
     Ok(Some(match is_final {
-        true => {
-            visit.done(&format!("{PAGES}/approvals"), &format!("Approved and published: {}", proposal.title))
-        }
+        true => visit.done(
+            &format!("{CONSOLE_PREFIX}/approvals"),
+            &format!("Approved and published: {}", proposal.title),
+        ),
         false => {
             visit.done(&drafts::path(id), "Approved. It is published when somebody else approves it too.")
         }

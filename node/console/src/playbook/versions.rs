@@ -13,7 +13,7 @@ use maud::{Markup, html};
 use node_api::playbook::{ChangesAnswer, PlaybookEntry, PlaybooksAnswer, ScheduledAnswer, ScheduledEntry};
 use node_api::time::Time;
 use node_api::url::encode;
-use node_web::page_session::PAGES;
+use node_web::page_session::CONSOLE_PREFIX;
 use std::collections::HashMap;
 
 /// Where a version stands.
@@ -114,7 +114,7 @@ pub(super) async fn list(visit: Visit) -> Result<HttpResponse, ApiRefusal> {
         findings::section(&visit, visit.formatter.playbook().map_or("", |playbook| &playbook.id)).await;
     let table = Table::new("versions", &versions)
         .column("Change", |one| {
-            Cell::link(one.title(), format!("{PAGES}/settings/versions/id/{}", one.entry.id))
+            Cell::link(one.title(), format!("{CONSOLE_PREFIX}/settings/versions/id/{}", one.entry.id))
         })
         .status("Status", |one| one.state.badge())
         .column("Author", |one| Cell::text(one.entry.handed_in_by.as_deref().unwrap_or_default()))
@@ -125,7 +125,7 @@ pub(super) async fn list(visit: Visit) -> Result<HttpResponse, ApiRefusal> {
         .column("Published", |one| Cell::time(&visit.formatter, one.published_at))
         .column("Version", |one| Cell::text(short(&one.entry.id)))
         .empty(ui::empty("No playbook yet", "Publish the first one with “rapport playbook apply DIR”.", ""));
-    let header = Header::new("Versions").back("Settings", &format!("{PAGES}/settings"));
+    let header = Header::new("Versions").back("Settings", &format!("{CONSOLE_PREFIX}/settings"));
     let body = html! {
         (header.about("Every change makes a new version of the playbook. Open an earlier one to roll back to it."))
         @for version in &versions { (version.schedule_notice(&visit)) }

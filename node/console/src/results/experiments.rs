@@ -23,7 +23,7 @@ use node_api::report::{GroupAnswer, ResultWord, ResultsAnswer};
 use node_api::url::encode;
 use node_api::value::to_json;
 use node_web::access::rights::Right;
-use node_web::page_session::PAGES;
+use node_web::page_session::CONSOLE_PREFIX;
 use playbook::arms::BUCKETS;
 use playbook::experiments::Experiment;
 use std::collections::BTreeMap;
@@ -59,7 +59,7 @@ pub(super) async fn list(visit: Visit) -> Result<HttpResponse, ApiRefusal> {
     visit.require(Right::Report)?;
     let rows = all(&visit).await?;
     let new = html! { @if visit.may(Right::Draft) {
-        (ui::link_button(&format!("{PAGES}/experiments/new"), "New experiment", "primary"))
+        (ui::link_button(&format!("{CONSOLE_PREFIX}/experiments/new"), "New experiment", "primary"))
     } };
     let name = |(one, _): &Reported<'_>| {
         let link = Cell::link(label(&one.id), address("experiment", &one.id));
@@ -91,8 +91,8 @@ pub(super) async fn list(visit: Visit) -> Result<HttpResponse, ApiRefusal> {
 fn actions(visit: &Visit, experiment: &Experiment, report: Option<&ResultsAnswer>) -> Markup {
     let (path, id) = (address("experiment", &experiment.id), encode(&experiment.id));
     html! { @if visit.may(Right::Draft) {
-        a.button href={ (PAGES) "/settings/edit/experiments/" (id) } { "Edit" }
-        @if experiment.is_content_test() { a.button href={ (PAGES) "/experiments/new?from=" (id) } { "Duplicate" } }
+        a.button href={ (CONSOLE_PREFIX) "/settings/edit/experiments/" (id) } { "Edit" }
+        @if experiment.is_content_test() { a.button href={ (CONSOLE_PREFIX) "/experiments/new?from=" (id) } { "Duplicate" } }
         @if is_running(visit, experiment, report) { (visit.button(&format!("{path}/stop"), "Stop", "", &[])) }
         @else { (visit.button(&format!("{path}/archive"), "Archive", "", &[])) }
     } }
@@ -145,7 +145,7 @@ pub(super) async fn show(visit: Visit, id: web::Path<String>) -> Result<HttpResp
     let has_ended = report.phases.iter().any(|one| Some(one.phase) == report.phase && one.ended_at.is_some());
     let experiment = experiments.find(|one| *one.id == **id && !has_ended);
     let (title, baseline) = (label(&id), report.against.as_deref().filter(|_| report.phase.is_some()));
-    let mut header = Header::new(&title).back("Experiments", &format!("{PAGES}/experiments"));
+    let mut header = Header::new(&title).back("Experiments", &format!("{CONSOLE_PREFIX}/experiments"));
     if let Some(experiment) = experiment {
         let (word, tone) = status(&visit, experiment, Some(&report));
         header = header.badge(ui::badge(word, tone)).actions(actions(&visit, experiment, Some(&report)));
@@ -340,7 +340,7 @@ pub(super) async fn end(
     item["enabled"] = false.into();
     let (edit, done) = match verb.as_str() {
         "stop" => (ItemEdit::replace("experiments", &id, item), address("experiment", &id)),
-        _ => (ItemEdit::remove("experiments", &id), format!("{PAGES}/experiments")),
+        _ => (ItemEdit::remove("experiments", &id), format!("{CONSOLE_PREFIX}/experiments")),
     };
     let summary = format!("{} the experiment {}", label(&verb), label(&id));
     change::submit_or_fail(&visit, &form, Change { summary, edits: vec![edit], done }).await

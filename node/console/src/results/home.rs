@@ -17,7 +17,7 @@ use node_api::report::{
     EstimateAnswer, KpiAnswer, NetValueAnswer, OverviewAnswer, OverviewQuery, PeriodAnswer, ProgrammeAnswer,
 };
 use node_web::access::rights::Right;
-use node_web::page_session::PAGES;
+use node_web::page_session::CONSOLE_PREFIX;
 use playbook::offer::OfferKind;
 
 /// Until this day of a month, Home opens with the month before.
@@ -99,7 +99,7 @@ fn dashboard(visit: &Visit, overview: &OverviewAnswer, key: &str) -> Markup {
     }
     if overview.days.is_empty() && overview.months.is_empty() {
         let offers = html! { @if visit.may(Right::SeePlaybooks) {
-            (ui::link_button(&format!("{PAGES}/offers"), "Go to offers", "primary"))
+            (ui::link_button(&format!("{CONSOLE_PREFIX}/offers"), "Go to offers", "primary"))
         } };
         let text = "Once customers get offers, this page shows what they earned against the control group.";
         return ui::card("", ui::empty("No results in this period", text, offers));
@@ -114,7 +114,7 @@ fn dashboard(visit: &Visit, overview: &OverviewAnswer, key: &str) -> Markup {
         }
         p.quiet.small {
             @if overview.counted_until.is_some() { "Counted until " (visit.formatter.moment(overview.counted_until)) ". " }
-            a href={ (PAGES) "/reports?period=" (key) } { "Figures by day, channel and outcome" }
+            a href={ (CONSOLE_PREFIX) "/reports?period=" (key) } { "Figures by day, channel and outcome" }
         }
     }
 }

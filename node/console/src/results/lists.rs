@@ -17,7 +17,7 @@ use node_api::campaign::CampaignsAnswer;
 use node_api::report::{GroupAnswer, KpiAnswer, NetValueAnswer};
 use node_api::url::encode;
 use node_web::access::rights::Right;
-use node_web::page_session::PAGES;
+use node_web::page_session::CONSOLE_PREFIX;
 use std::cmp::Reverse;
 
 type Body = Result<Markup, ApiRefusal>;
@@ -130,7 +130,7 @@ pub(super) async fn segments(visit: Visit, kind: web::Path<String>) -> Result<Ht
             (id, figures, report.as_ref().and_then(|report| treated_net(report.segments.get(id)?)))
         }));
         let query = Period::query(&visit).replacen('?', "&", 1);
-        let link = |id: &str| format!("{PAGES}/reports?segment={}{query}", encode(id));
+        let link = |id: &str| format!("{CONSOLE_PREFIX}/reports?segment={}{query}", encode(id));
         let hint = match of_audiences {
             true => "Open an audience and choose “Track in reports”. It is counted from then on.",
             false => "Segments are declared in the playbook, and counted from then on.",

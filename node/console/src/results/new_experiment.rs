@@ -19,7 +19,7 @@ use maud::{Markup, html};
 use node_api::message_test::MessagePreview;
 use node_api::playbook_edit::ItemEdit;
 use node_web::access::rights::Right;
-use node_web::page_session::PAGES;
+use node_web::page_session::CONSOLE_PREFIX;
 use playbook::Playbook;
 use playbook::arms::BUCKETS;
 use playbook::contents::ANY_CHANNEL;
@@ -225,7 +225,7 @@ fn item(form: &Form, tested: &Tested, id: &str) -> Json {
 }
 
 fn header() -> Header {
-    Header::new("New experiment").back("Experiments", &format!("{PAGES}/experiments"))
+    Header::new("New experiment").back("Experiments", &format!("{CONSOLE_PREFIX}/experiments"))
 }
 
 fn choice_page(visit: &Visit, playbook: &Playbook, form: &Form) -> HttpResponse {
@@ -246,7 +246,7 @@ fn choice_page(visit: &Visit, playbook: &Playbook, form: &Form) -> HttpResponse 
     };
     let body = html! {
         (header())
-        form.narrow action={ (PAGES) "/experiments/new" } {
+        form.narrow action={ (CONSOLE_PREFIX) "/experiments/new" } {
             (form.errors()) (ui::card("Which text to test", fields))
             div.actions { button.primary { "Continue" } }
         }
@@ -301,7 +301,7 @@ async fn page(visit: &Visit, form: &Form, tested: &Tested) -> Result<HttpRespons
     let picker = placeholders::picker(visit, active(visit)?, own);
     let review = html! { button.primary name="do" value="review" { "Review" } };
     let body = html! {
-        form method="post" action={ (PAGES) "/experiments/new" } {
+        form method="post" action={ (CONSOLE_PREFIX) "/experiments/new" } {
             (header().about(about).actions(&review))
             (visit.form_fields()) (change::base_field(visit, Some(form))) (form.errors())
             @for name in ["offer", "channel"] { input type="hidden" name=(name) value=(form.text(name)); }

@@ -18,7 +18,7 @@ use node_api::campaign::CampaignAnswer;
 use node_api::report::{GroupAnswer, ResultsAnswer};
 use node_api::url::encode;
 use node_web::access::rights::Right;
-use node_web::page_session::PAGES;
+use node_web::page_session::CONSOLE_PREFIX;
 
 /// `GET /console/reports`
 pub(super) async fn programme(visit: Visit) -> Result<HttpResponse, ApiRefusal> {
@@ -130,7 +130,7 @@ pub(super) async fn show(visit: Visit, path: web::Path<ReportPath>) -> Result<Ht
     let about =
         format!("Report of the {}. Customers count on the day on which it first reached them.", plain(&kind));
     let body = html! {
-        (Header::new(&title).back("Reports", &format!("{PAGES}/reports/{tab}")).about(about))
+        (Header::new(&title).back("Reports", &format!("{CONSOLE_PREFIX}/reports/{tab}")).about(about))
         (period.picker(&visit, LIFETIME))
         @match &report {
             Some(Err(why)) => { (refusal("The report", why)) }

@@ -36,7 +36,7 @@ use node_web::customer::{load_customer, load_view};
 use node_web::error::Problem;
 use node_web::masks::TagMask;
 use node_web::masks::drafts::HiddenTagUsage;
-use node_web::reply::{self, ApiResult, Origin};
+use node_web::reply::{self, ApiResult, ReplyOrigin};
 use node_web::request::Body;
 use playbook::arms::AssignedArm;
 use playbook::base::customer_id::CustomerId;
@@ -273,7 +273,7 @@ impl Sampler {
         })
     }
 
-    async fn load(&mut self, core: &Core, asked: &CustomerId) -> Result<Origin, Problem> {
+    async fn load(&mut self, core: &Core, asked: &CustomerId) -> Result<ReplyOrigin, Problem> {
         let (origin, view) = load_view(core, asked).await?;
         self.customer = load_customer(core, &view.customer).await?;
         self.customer.refresh(&self.active.playbook, self.now);

@@ -9,7 +9,7 @@ use node_web::access::rights::Right;
 use node_web::admission::require;
 use node_web::customer::load_view;
 use node_web::error::Problem;
-use node_web::personal_rows::{RowWrites, decode, digest, encode, shared, with_prefix};
+use node_web::personal_rows::{RowWrites, decode, digest, encode, read_prefix, read_shared};
 use node_web::reply::{self, ApiResult};
 use node_web::request::Body;
 use node_web::{Core, path_parameter};
@@ -78,7 +78,7 @@ pub async fn remove(core: web::Data<Core>, RecipientPath(id): RecipientPath) -> 
 
 /// The entries that name a customer.
 pub(crate) async fn export(core: &Core, ids: &[CustomerId]) -> Result<Json, Problem> {
-    let rows = shared(core, ids, PARTITION).await?;
+    let rows = read_shared(core, ids, PARTITION).await?;
     Ok(Json::Array(rows.iter().map(decode).collect::<Result<_, _>>()?))
 }
 
@@ -149,5 +149,5 @@ async fn load(core: &Core) -> Result<TestRecipients, StoreError> {
 
 async fn rows(core: &Core) -> Result<Vec<Row>, StoreError> {
     // Concurrent additions can exceed the limit a little.
-    with_prefix(core, PARTITION, "", 2 * RECIPIENTS_MAX).await
+    read_prefix(core, PARTITION, "", 2 * RECIPIENTS_MAX).await
 }

@@ -11,7 +11,7 @@ use futures_util::stream;
 use node_api::fact::{FACTS_PAGE, FactAnswer, FactsQuery};
 use node_web::Core;
 use node_web::error::Problem;
-use node_web::routes::LINES;
+use node_web::routes::NDJSON;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::{Semaphore, SemaphorePermit};
@@ -42,7 +42,7 @@ pub async fn facts(query: web::Query<FactsQuery>, core: web::Data<Core>) -> Resu
         let lines_max = lines_max.unwrap_or(FACTS_PAGE);
         let (lines, until) = (lines.page(lines_max).await?, lines.reader.position().unwrap_or_default());
         let answer =
-            HttpResponse::Ok().content_type(LINES).insert_header((POSITION, until.text())).body(lines);
+            HttpResponse::Ok().content_type(NDJSON).insert_header((POSITION, until.text())).body(lines);
         return Ok(answer);
     }
     let permit = FOLLOWERS.try_acquire().map_err(|_| {
@@ -57,7 +57,7 @@ pub async fn facts(query: web::Query<FactsQuery>, core: web::Data<Core>) -> Resu
     let first = lines.some(&mut lines_left).await?;
     let following = Following { lines, lines_left, next: first, _permit: permit };
     let body = stream::try_unfold(following, Following::next_lines);
-    Ok(HttpResponse::Ok().content_type(LINES).streaming(body))
+    Ok(HttpResponse::Ok().content_type(NDJSON).streaming(body))
 }
 
 struct FactLines {

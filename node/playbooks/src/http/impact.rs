@@ -28,7 +28,7 @@ pub async fn show(
     core: web::Data<Core>,
     body: Body<ImpactQuestion>,
 ) -> ApiResult<ImpactAnswer> {
-    let question = body.read_question(&core).await?;
+    let question = body.read_with_files(&core).await?;
     let files = question.files.into_iter().map(|file| (file.name, file.text)).collect();
     Ok(reply::json(&estimate(&request, &core, files).await?))
 }
@@ -54,7 +54,7 @@ pub(crate) async fn estimate(
     let impact = Impact::new([Arc::clone(&in_force), changed.playbook], offers, steps);
     let (impact, share) = match impact.offers.is_empty() && impact.steps.is_empty() {
         true => (impact, Some(0.0)),
-        false => sample::look(core, &in_force, impact, Impact::count).await?,
+        false => sample::fold(core, &in_force, impact, Impact::count).await?,
     };
     Ok(answer(impact, share, rounding))
 }

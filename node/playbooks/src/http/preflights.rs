@@ -36,7 +36,7 @@ pub async fn begin(
     core: web::Data<Core>,
     body: Body<PreflightQuestion>,
 ) -> ApiResult<PreflightAnswer> {
-    let question = body.read_question(&core).await?;
+    let question = body.read_with_files(&core).await?;
     let pace = pace(&question)?;
     let limits = ScanLimits {
         counts: PreflightLimits { reach_min: question.reach_min, starved_max: question.starved_max },

@@ -45,7 +45,7 @@ pub async fn put(
 ) -> ApiResult<ProposalAnswer> {
     let playbook = core.node.require_playbook()?.playbook;
     let view = view(&partner_id?.0, &playbook, &caller)?;
-    let body = body.read_question(&core).await?;
+    let body = body.read_with_files(&core).await?;
     let files: Vec<(String, String)> = body.files.into_iter().map(|file| (file.name, file.text)).collect();
     let bytes: usize = files.iter().map(|(name, text)| name.len() + text.len()).sum();
     if bytes > PROPOSAL_BYTES_MAX {
@@ -160,7 +160,7 @@ pub async fn audience(
         return Err(Problem::forbidden("forbidden", detail));
     }
     let counted = (0_u64, rule, Arc::clone(&active.playbook));
-    let sample = sample::look_for(&core, PATIENCE, &active.playbook, counted, |counted, customer, now| {
+    let sample = sample::fold_for(&core, PATIENCE, &active.playbook, counted, |counted, customer, now| {
         counted.0 += u64::from(is_member(&counted.1, customer, &counted.2, &"".into(), now));
     });
     let ((matched, ..), share) = sample.await?;

@@ -165,7 +165,7 @@ impl Incoming {
         // The number comes first, because an empty value would delete the row.
         writes.put_shared(&customers, &partition, &format!("{number:03}"), [&[number], &*data].concat());
         writes.commit().await?;
-        let parts = personal_rows::with_prefix(core, &partition, "", count.into()).await?;
+        let parts = personal_rows::read_prefix(core, &partition, "", count.into()).await?;
         let version = parts.iter().map(|part| part.version).max().unwrap_or(0);
         // Two nodes that both find the text complete give it the same id.
         let id = digest(&format!("{partition} {version} {}", parts.len()));

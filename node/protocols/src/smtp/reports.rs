@@ -12,7 +12,7 @@ use node_web::access::caller::Caller;
 use node_web::error::Problem;
 use node_web::limits::Limits;
 use node_web::reply::{self, ApiResult, JsonResponse};
-use node_web::routes::{Route, shape};
+use node_web::routes::{Route, schema_of};
 use node_web::{Core, request, route};
 use playbook::Destination;
 
@@ -24,7 +24,7 @@ pub(crate) const ROUTES: &[Route] = &[route!(Post, "/v1/bounces", "postBounce", 
         "Forward a mail that was returned to a channel of kind smtp. A delivery report of a failure counts \
          as a bounce, a feedback report as a complaint, and any other mail has no effect.",
     )
-    .takes_any(&[("message/rfc822", shape::<String>)])
+    .accepts(&[("message/rfc822", schema_of::<String>)])
     .limits(Limits::RECORDS)
     .errors(&[400, 413, 429, 503])];
 

@@ -80,7 +80,7 @@ pub(crate) async fn read_from_body(
     let find = |body: &Bytes| {
         Ok(SegmentEnvelope::read(&repaired(body)).ok().and_then(|envelope| envelope.write_key()))
     };
-    request::read_apart(core, body, find).await.map_err(to_response)
+    request::parse_body(core, body, find).await.map_err(to_response)
 }
 
 /// Flags an `ingest` token the first time that a browser uses it. The request proceeds either way.

@@ -16,16 +16,16 @@ const STORE_TIMEOUT: Duration = Duration::from_secs(5);
 /// `GET /v1/jobs`
 pub async fn list(core: web::Data<Core>) -> JsonResponse<JobsAnswer> {
     let scans = timeout(STORE_TIMEOUT, scan::list(&core)).await.ok().and_then(Result::ok);
-    let scans = scans.map(|scans| scans.iter().map(Scan::answer).collect());
+    let scans = scans.map(|scans| scans.iter().map(Scan::to_response).collect());
     reply::json(&JobsAnswer { node: core.options.node_id.clone(), jobs: core.jobs.statuses(), scans })
 }
 
 /// `GET /v1/jobs/{id}`
 pub async fn show(core: web::Data<Core>, JobPath(id): JobPath) -> ApiResult<ScanAnswer> {
-    Ok(reply::json(&scan::get(&core, &id).await?.ok_or_else(|| scan::unknown(&id))?.answer()))
+    Ok(reply::json(&scan::get(&core, &id).await?.ok_or_else(|| scan::not_found(&id))?.to_response()))
 }
 
 /// `POST /v1/jobs/{id}/cancel`
 pub async fn cancel(core: web::Data<Core>, JobPath(id): JobPath) -> ApiResult<ScanAnswer> {
-    Ok(reply::json(&scan::cancel(&core, &id).await?.ok_or_else(|| scan::unknown(&id))?.answer()))
+    Ok(reply::json(&scan::cancel(&core, &id).await?.ok_or_else(|| scan::not_found(&id))?.to_response()))
 }

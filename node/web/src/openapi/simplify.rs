@@ -2,21 +2,22 @@
 
 use serde_json::{Map, Value as Json, json};
 
-/// Rewrites a schema and all that lie within.
-pub fn make_plain(schema: &mut Json) {
+/// Rewrites a schema and its subschemas.
+pub fn simplify_schema(schema: &mut Json) {
     match schema {
         Json::Bool(true) => *schema = json!({}),
         Json::Object(fields) => {
-            // Whether there may be other fields is a truth in OpenAPI as well.
-            let others = fields.get_mut("additionalProperties").filter(|others| !others.is_boolean());
-            others.into_iter().for_each(make_plain);
-            fields.get_mut("items").into_iter().for_each(make_plain);
-            for several in ["anyOf", "oneOf", "allOf"] {
-                let ways = fields.get_mut(several).and_then(Json::as_array_mut);
-                ways.into_iter().flatten().for_each(make_plain);
+            // A boolean `additionalProperties` is valid in OpenAPI too.
+            let additional =
+                fields.get_mut("additionalProperties").filter(|additional| !additional.is_boolean());
+            additional.into_iter().for_each(simplify_schema);
+            fields.get_mut("items").into_iter().for_each(simplify_schema);
+            for combinator in ["anyOf", "oneOf", "allOf"] {
+                let subschemas = fields.get_mut(combinator).and_then(Json::as_array_mut);
+                subschemas.into_iter().flatten().for_each(simplify_schema);
             }
             let properties = fields.get_mut("properties").and_then(Json::as_object_mut);
-            properties.into_iter().flat_map(Map::values_mut).for_each(make_plain);
+            properties.into_iter().flat_map(Map::values_mut).for_each(simplify_schema);
             rewrite(fields);
         }
         _ => {}
@@ -24,42 +25,42 @@ pub fn make_plain(schema: &mut Json) {
 }
 
 fn rewrite(fields: &mut Map<String, Json>) {
-    // A default makes a field look as if it were always there.
+    // A default makes a field look as if it were always present.
     fields.remove("default");
-    if let Some(word) = fields.remove("const") {
-        fields.insert("enum".into(), json!([word]));
+    if let Some(constant) = fields.remove("const") {
+        fields.insert("enum".into(), json!([constant]));
     }
-    join_words(fields);
-    write_width(fields);
+    merge_string_variants(fields);
+    normalise_integer_format(fields);
 }
 
-/// Words that are described one by one are one list of words.
-fn join_words(fields: &mut Map<String, Json>) {
-    let Some(Json::Array(ways)) = fields.get("oneOf") else { return };
-    let is_word = |way: &Json| way["type"] == "string" && way["enum"].is_array();
-    if !ways.iter().all(is_word) {
+/// Merges a `oneOf` of individually documented strings into one `enum`.
+fn merge_string_variants(fields: &mut Map<String, Json>) {
+    let Some(Json::Array(variants)) = fields.get("oneOf") else { return };
+    let is_string_enum = |variant: &Json| variant["type"] == "string" && variant["enum"].is_array();
+    if !variants.iter().all(is_string_enum) {
         return;
     }
-    let words: Vec<Json> =
-        ways.iter().flat_map(|way| way["enum"].as_array().cloned().unwrap_or_default()).collect();
-    let meanings = ways.iter().filter_map(|way| {
-        let meaning = way["description"].as_str()?;
-        Some(format!("\n* `{}`: {meaning}", way["enum"][0].as_str()?))
+    let values: Vec<Json> =
+        variants.iter().flat_map(|variant| variant["enum"].as_array().cloned().unwrap_or_default()).collect();
+    let variant_docs = variants.iter().filter_map(|variant| {
+        let doc = variant["description"].as_str()?;
+        Some(format!("\n* `{}`: {doc}", variant["enum"][0].as_str()?))
     });
     let description = fields.get("description").and_then(Json::as_str).unwrap_or_default();
-    let description = format!("{description}{}", meanings.collect::<String>());
+    let description = format!("{description}{}", variant_docs.collect::<String>());
     fields.remove("oneOf");
     fields.insert("type".into(), json!("string"));
-    fields.insert("enum".into(), Json::Array(words));
+    fields.insert("enum".into(), Json::Array(values));
     fields.insert("description".into(), json!(description.trim()));
 }
 
-/// The schema of something, from that of the same or null.
+/// Removes `null` from a nullable schema.
 pub fn without_null(schema: &Json) -> Json {
-    if let Some([something, null]) = schema["anyOf"].as_array().map(Vec::as_slice)
+    if let Some([inner, null]) = schema["anyOf"].as_array().map(Vec::as_slice)
         && null["type"] == "null"
     {
-        return something.clone();
+        return inner.clone();
     }
     let mut schema = schema.clone();
     if let Some([kind, null]) = schema["type"].as_array().map(Vec::as_slice)
@@ -70,15 +71,15 @@ pub fn without_null(schema: &Json) -> Json {
     schema
 }
 
-/// OpenAPI knows whole numbers of 32 and of 64 bits, with a sign.
-fn write_width(fields: &mut Map<String, Json>) {
+/// OpenAPI has only signed 32-bit and 64-bit integers.
+fn normalise_integer_format(fields: &mut Map<String, Json>) {
     let format = fields.get("format").and_then(Json::as_str);
-    let plain = match format {
+    let supported = match format {
         Some("int8" | "int16" | "int32" | "uint8" | "uint16") => "int32",
         Some("int" | "int64" | "uint" | "uint32" | "uint64") => "int64",
         _ => return,
     };
-    fields.insert("format".into(), json!(plain));
+    fields.insert("format".into(), json!(supported));
 }
 
 #[cfg(test)]
@@ -86,9 +87,9 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_can_be_said_in_several_ways_is_said_in_the_plain_one() {
+    fn schemas_are_rewritten_to_the_portable_subset() {
         let check = |mut schema: Json, expected: Json| {
-            make_plain(&mut schema);
+            simplify_schema(&mut schema);
             assert_eq!(schema, expected);
         };
         check(json!(true), json!({}));
@@ -113,9 +114,9 @@ mod tests {
 
     #[test]
     fn values_are_distinguished_from_null() {
-        let word = json!({"$ref": "#/components/schemas/StageWord"});
-        assert_eq!(without_null(&json!({"anyOf": [word, {"type": "null"}]})), word);
-        assert_eq!(without_null(&word), word);
+        let reference = json!({"$ref": "#/components/schemas/StageWord"});
+        assert_eq!(without_null(&json!({"anyOf": [reference, {"type": "null"}]})), reference);
+        assert_eq!(without_null(&reference), reference);
         let text = json!({"type": "string", "minLength": 1});
         assert_eq!(without_null(&json!({"type": ["string", "null"], "minLength": 1})), text);
         assert_eq!(without_null(&text), text);

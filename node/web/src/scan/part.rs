@@ -1,9 +1,9 @@
 //! One part of a scan: a token range with a checkpoint.
 //!
-//! A checkpoint is one plain row with the cursor and the sums up to it, so whichever write stays counts nobody twice. Its version
-//! begins with the epoch of the part's shard, so a former owner can't move it back.
+//! A checkpoint is one plain row with the cursor and the counters up to it, so no customer is counted twice, whichever write wins. Its
+//! version begins with the epoch of the part's shard, so a former owner can't move it back.
 
-use super::registry::{Scan, Sums, add};
+use super::registry::{Scan, ScanCounters, merge_counters};
 use super::scan_page;
 use crate::Core;
 use cluster::Epoch;
@@ -22,36 +22,36 @@ use tokio::time::Instant;
 const PARTS_PER_PARTITION: usize = 64;
 /// The bits of a checkpoint's version below the epoch.
 const SEQUENCE_BITS: u32 = 30;
-/// How often a read-only scan stores a checkpoint: so much work is repeated after a failure.
-const STORE_EVERY: Duration = Duration::from_secs(1);
+/// How often a read-only scan stores a checkpoint, which bounds the work repeated after a failure.
+const CHECKPOINT_INTERVAL: Duration = Duration::from_secs(1);
 
-/// A part, as the node that runs it holds it.
-pub struct Part {
+/// A part that this node is running.
+pub struct ScanPart {
     core: Arc<Core>,
     job: JobContext,
     scan: Arc<Scan>,
     epoch: Epoch,
     checkpoint: Checkpoint,
-    /// When the checkpoint was last stored; `None` if every commit is.
+    /// When the checkpoint was last stored, or `None` if every commit is stored.
     stored_at: Option<Instant>,
     /// The tokens to read, in ascending order. Those of other parts are ignored.
     ranges: Vec<TokenRange>,
 }
 
 pub struct PartPage<T> {
-    /// What was found in it.
-    pub found: Vec<T>,
-    /// The customers in it.
-    pub walked: usize,
+    /// The results of `map` for this page.
+    pub items: Vec<T>,
+    /// The number of customers in the page.
+    pub scanned: usize,
     /// The tokens that it covers; `None` if there were none left.
     pub tokens: Option<TokenRange>,
-    /// For [`Part::commit`].
+    /// For [`ScanPart::commit`].
     pub end: PageEnd,
 }
 
 pub struct PageEnd {
     next: Option<String>,
-    walked: usize,
+    scanned: usize,
 }
 
 #[derive(Clone, Default, Serialize, Deserialize)]
@@ -63,8 +63,10 @@ pub(super) struct Checkpoint {
     pub is_at_end: bool,
     /// Whether the kind's function has returned, which it may do before the end.
     pub is_done: bool,
-    pub walked: u64,
-    pub sums: Sums,
+    #[serde(rename = "walked")]
+    pub scanned: u64,
+    #[serde(rename = "sums")]
+    pub counters: ScanCounters,
     pub committed_at_ms: Option<i64>,
     /// The node that wrote it.
     pub node: String,
@@ -72,7 +74,7 @@ pub(super) struct Checkpoint {
     version: i64,
 }
 
-impl Part {
+impl ScanPart {
     /// The scan, as it was when this node began to work on it.
     pub fn scan(&self) -> &Scan {
         &self.scan
@@ -83,9 +85,9 @@ impl Part {
         self.checkpoint.number
     }
 
-    /// What this part has committed.
-    pub fn sums(&self) -> &Sums {
-        &self.checkpoint.sums
+    /// The counters that this part has committed.
+    pub fn counters(&self) -> &ScanCounters {
+        &self.checkpoint.counters
     }
 
     /// When this part last committed, or else when the scan was started: no customer after the cursor was visited before that.
@@ -98,7 +100,7 @@ impl Part {
         self.scan.owned_parts(&self.core).len().max(1) as f64 / self.scan.part_count() as f64
     }
 
-    /// The job that runs the scan on this node. A part that waits calls [`JobContext::idle`], and [`super::notify_parts`] ends that.
+    /// The job that runs the scan on this node. A part waits with [`JobContext::idle`], and [`super::notify_parts`] wakes it.
     pub fn job(&self) -> &JobContext {
         &self.job
     }
@@ -110,27 +112,28 @@ impl Part {
 
     /// The part's tokens after the last commit.
     pub fn unread(&self) -> Vec<TokenRange> {
-        let own = token_range(self.number(), self.scan.part_count());
+        let part_range = token_range(self.number(), self.scan.part_count());
         let first = self
             .cursor()
             .and_then(|cursor| cursor.token())
             .map_or(Some(i64::MIN), |last| last.checked_add(1));
         let Some(first) = first.filter(|_| !self.checkpoint.is_at_end) else { return Vec::new() };
-        let overlap =
-            |range: &TokenRange| first.max(*own.start()).max(*range.start())..=*own.end().min(range.end());
+        let overlap = |range: &TokenRange| {
+            first.max(*part_range.start()).max(*range.start())..=*part_range.end().min(range.end())
+        };
         self.ranges.iter().map(overlap).filter(|range| !range.is_empty()).collect()
     }
 
-    /// Adds sums without moving the cursor. They are stored with the next commit, or when the part is finished.
-    pub fn add_sums(&mut self, sums: &Sums) {
-        add(&mut self.checkpoint.sums, sums);
+    /// Adds to the counters without moving the cursor. They are stored with the next commit, or when the part is finished.
+    pub fn add_counters(&mut self, counters: &ScanCounters) {
+        merge_counters(&mut self.checkpoint.counters, counters);
     }
 
     /// The page after the last commit, as [`scan_page`] reads it; `None` at the end of the part.
     pub async fn read<T: Send + 'static>(
         &self,
         rows_max: usize,
-        describe: impl Fn(Customer) -> Option<T> + Send + 'static,
+        map: impl Fn(Customer) -> Option<T> + Send + 'static,
     ) -> JobResult<Option<PartPage<T>>> {
         if self.checkpoint.is_at_end {
             return Ok(None);
@@ -138,33 +141,33 @@ impl Part {
         self.require_ownership().await;
         let unread = self.unread();
         let Some(range) = unread.first() else {
-            let end = PageEnd { next: None, walked: 0 };
-            return Ok(Some(PartPage { found: Vec::new(), walked: 0, tokens: None, end }));
+            let end = PageEnd { next: None, scanned: 0 };
+            return Ok(Some(PartPage { items: Vec::new(), scanned: 0, tokens: None, end }));
         };
         let page = ScanPage { tokens: range.clone(), after: self.cursor(), rows_max: rows_max.max(1) };
-        let (found, walked, next) = scan_page(&self.core, page, describe).await?;
+        let (items, scanned, next) = scan_page(&self.core, page, map).await?;
         let last = next.clone().and_then(|next| ScanCursor::from(next).token()).unwrap_or(*range.end());
         let next = next.or_else(|| (unread.len() > 1).then(|| last.to_string()));
         Ok(Some(PartPage {
-            found,
-            walked,
+            items,
+            scanned,
             tokens: Some(*range.start()..=last),
-            end: PageEnd { next, walked },
+            end: PageEnd { next, scanned },
         }))
     }
 
-    /// Moves the cursor behind a page and adds the page's sums, atomically.
+    /// Atomically moves the cursor past a page and adds the page's counters.
     ///
     /// # Errors
-    /// Those of the store. Return them: the part is then resumed from its stored checkpoint.
-    pub async fn commit(&mut self, end: PageEnd, sums: &Sums) -> JobResult {
-        add(&mut self.checkpoint.sums, sums);
-        self.checkpoint.walked += end.walked as u64;
+    /// The store failed. Propagate the error: the part is then resumed from its stored checkpoint.
+    pub async fn commit(&mut self, end: PageEnd, counters: &ScanCounters) -> JobResult {
+        merge_counters(&mut self.checkpoint.counters, counters);
+        self.checkpoint.scanned += end.scanned as u64;
         self.checkpoint.is_at_end = end.next.is_none();
         self.checkpoint.cursor = end.next;
         self.checkpoint.committed_at_ms = Some((self.core.clock)().ms());
         match self.stored_at {
-            Some(at) if at.elapsed() < STORE_EVERY => Ok(()),
+            Some(at) if at.elapsed() < CHECKPOINT_INTERVAL => Ok(()),
             _ => self.store().await,
         }
     }
@@ -176,7 +179,7 @@ impl Part {
         scan: &Arc<Scan>,
         (number, epoch): (usize, Epoch),
         is_read_only: bool,
-    ) -> Result<Option<Part>, StoreError> {
+    ) -> Result<Option<ScanPart>, StoreError> {
         let (partition, key) = (partition(scan, number), number.to_string());
         let rows = core.store.rows(RowRange::one(&partition, &key), (core.clock)().ms()).await?;
         let mut checkpoint = match rows.first() {
@@ -187,7 +190,7 @@ impl Part {
         checkpoint.node.clone_from(&core.options.node_id);
         let (core, job, scan) = (Arc::clone(core), job.clone(), Arc::clone(scan));
         let (stored_at, ranges) = (is_read_only.then(Instant::now), vec![token_range(0, 1)]);
-        let part = Part { core, job, scan, epoch, checkpoint, stored_at, ranges };
+        let part = ScanPart { core, job, scan, epoch, checkpoint, stored_at, ranges };
         Ok((!part.checkpoint.is_done).then_some(part))
     }
 
@@ -253,7 +256,7 @@ impl Checkpoint {
     }
 }
 
-/// Has the start time, because an id may be used again after its partitions were deleted.
+/// The name includes the start time, because an id may be reused after its partitions were deleted.
 fn partition(scan: &Scan, number: usize) -> String {
     format!("scan/{}/{}/{}", scan.id, scan.started_at_ms, number / PARTS_PER_PARTITION)
 }

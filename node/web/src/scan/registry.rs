@@ -18,26 +18,26 @@ use serde_json::Value as Json;
 use std::collections::BTreeMap;
 use storage::{ScanCursor, StoreError, Ttl};
 
-/// The key of the list.
-pub(super) const LIST: &str = "scans";
+/// The key of the scan list.
+pub(super) const LIST_KEY: &str = "scans";
 /// How long a scan is kept after its end.
-const KEPT_MS: i64 = 7 * DAY_MS;
-/// Ended scans in the list.
+const RETENTION_MS: i64 = 7 * DAY_MS;
+/// Maximum ended scans in the list.
 const ENDED_LISTED_MAX: usize = 20;
-/// Parts of a scan in all, unless that leaves a node fewer than [`PARTS_PER_NODE`] allows.
+/// Maximum parts per scan, unless that leaves a node fewer than [`PARTS_PER_NODE`] allows.
 const PARTS_MAX: usize = 1_024;
-/// The least and the most parts of a node. It needs several, so that those of a lost node are shared out.
+/// The minimum and maximum parts per node. A node needs several, so that a lost node's work is spread over the others.
 const PARTS_PER_NODE: (usize, usize) = (4, 16);
 
-/// Counts of one kind that run at once in a cluster. They share one pace, so more would only be slower.
+/// Maximum concurrent counts of one kind in a cluster. They share one throttle, so more would only be slower.
 const COUNTS_MAX: usize = 8;
 
-/// A result that adds up: counters, or the buckets of a histogram, by name.
-pub type Sums = BTreeMap<String, u64>;
+/// Named counters or histogram buckets, which can be summed across parts.
+pub type ScanCounters = BTreeMap<String, u64>;
 
-pub fn add(sums: &mut Sums, more: &Sums) {
-    for (name, count) in more {
-        let sum = sums.entry(name.clone()).or_default();
+pub fn merge_counters(counters: &mut ScanCounters, other: &ScanCounters) {
+    for (name, count) in other {
+        let sum = counters.entry(name.clone()).or_default();
         *sum = sum.saturating_add(*count);
     }
 }
@@ -47,31 +47,34 @@ pub struct NewScan<'a> {
     pub id: &'a str,
     /// The name of its [`ScanKind`](super::ScanKind).
     pub kind: &'static str,
-    /// For the kind's functions.
+    /// Parameters for the kind's functions.
     pub params: Json,
-    /// Customers up to this place are skipped.
+    /// Customers up to this cursor are skipped.
     pub after: Option<ScanCursor>,
 }
 
-/// A partitioned scan. Its sums and progress are stored at its end; until then [`get`] adds them up from the checkpoints.
+/// A partitioned scan. Its counters and progress are stored at its end; until then [`get`] sums them from the checkpoints.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct Scan {
     pub id: String,
     /// The name of its kind.
     pub kind: String,
-    /// For the kind's functions.
+    /// Parameters for the kind's functions.
     pub params: Json,
     /// Whether it has ended, and how.
     pub state: ScanState,
     pub started_at_ms: i64,
     pub ended_at_ms: Option<i64>,
-    /// The sums of all parts.
-    pub sums: Sums,
+    /// The counters, summed over all parts.
+    #[serde(rename = "sums")]
+    pub counters: ScanCounters,
     /// Customers read.
-    pub walked: u64,
+    #[serde(rename = "walked")]
+    pub scanned: u64,
     /// The share of all tokens that was read.
     pub progress: f64,
-    walked_by_node: Sums,
+    #[serde(rename = "walked_by_node")]
+    scanned_by_node: ScanCounters,
     parts_done: usize,
     /// For each part, the shard whose owner runs it.
     shards: Vec<u32>,
@@ -88,7 +91,7 @@ pub(super) struct ScanList {
 /// Starts a scan on all nodes. If one with this id is running or has ended lately, returns that instead.
 ///
 /// # Errors
-/// Those of the store. Safe to repeat.
+/// The store failed. Safe to retry.
 pub async fn start(core: &Core, new: NewScan<'_>) -> Result<Scan, StoreError> {
     let fresh = Scan {
         id: new.id.to_owned(),
@@ -97,13 +100,15 @@ pub async fn start(core: &Core, new: NewScan<'_>) -> Result<Scan, StoreError> {
         state: ScanState::Running,
         started_at_ms: (core.clock)().ms(),
         ended_at_ms: None,
-        sums: Sums::new(),
-        walked: 0,
+        counters: ScanCounters::new(),
+        scanned: 0,
         progress: 0.0,
-        walked_by_node: Sums::new(),
+        scanned_by_node: ScanCounters::new(),
         parts_done: 0,
-        shards: spread(core.node.ownership().placement().owners().map(|(shard, node, _)| (shard, node))),
-        after: new.after.map(|place| place.as_str().to_owned()),
+        shards: assign_shards(
+            core.node.ownership().placement().owners().map(|(shard, node, _)| (shard, node)),
+        ),
+        after: new.after.map(|cursor| cursor.as_str().to_owned()),
     };
     let create = |stored: &mut Option<Scan>| Ok::<_, StoreError>(stored.get_or_insert(fresh.clone()).clone());
     let scan = record(core, new.id).update_option(create).await?;
@@ -121,25 +126,25 @@ pub async fn start(core: &Core, new: NewScan<'_>) -> Result<Scan, StoreError> {
 /// Starts a scan that a caller asks for, or joins the running one with the same parameters.
 ///
 /// # Errors
-/// 409 `too_many_counts`, and those of the store.
+/// 409 `too_many_counts`, or a store error.
 pub async fn start_count(core: &Core, kind: &'static str, params: Json) -> Result<Scan, Problem> {
     let mut running = running(core).await?;
     running.retain(|scan| scan.kind == kind);
     let id = match running.iter().find(|scan| scan.params == params) {
-        Some(equal) => equal.id.clone(),
+        Some(existing) => existing.id.clone(),
         None if running.len() >= COUNTS_MAX => {
             let detail = format!("{COUNTS_MAX} counts are running; wait for one, or cancel one");
             return Err(Problem::conflict("too_many_counts", detail));
         }
         None => {
-            let bytes = random().map_err(|why| Problem::internal("internal", why))?;
+            let bytes = random().map_err(|error| Problem::internal("internal", error))?;
             format!("{kind}-{:016x}", u64::from_be_bytes(bytes))
         }
     };
     Ok(start(core, NewScan { id: &id, kind, params, after: None }).await?)
 }
 
-/// A scan with its current sums and progress.
+/// A scan with its current counters and progress.
 pub async fn get(core: &Core, id: &str) -> Result<Option<Scan>, StoreError> {
     let running = match record(core, id).peek().await? {
         Some(scan) if scan.state == ScanState::Running => scan,
@@ -149,7 +154,7 @@ pub async fn get(core: &Core, id: &str) -> Result<Option<Scan>, StoreError> {
     // Checkpoints are deleted after the end, so they were complete only if the scan is still running.
     let Some(mut scan) = record(core, id).peek().await? else { return Ok(None) };
     if scan.state == ScanState::Running {
-        checkpoints.iter().for_each(|checkpoint| scan.include(checkpoint));
+        checkpoints.iter().for_each(|checkpoint| scan.add_checkpoint(checkpoint));
     }
     Ok(Some(scan))
 }
@@ -161,17 +166,17 @@ pub async fn list(core: &Core) -> Result<Vec<Scan>, StoreError> {
     Ok(scans.into_iter().flatten().collect())
 }
 
-/// The running scans, without their sums and progress.
+/// The running scans, without their counters and progress.
 pub async fn running(core: &Core) -> Result<Vec<Scan>, StoreError> {
     let open = list_record(core).peek_or_default().await?.open;
     let scans = try_join_all(open.iter().map(|id| record(core, id).peek())).await?;
     Ok(scans.into_iter().flatten().filter(|scan| scan.state == ScanState::Running).collect())
 }
 
-/// Stops a scan on all nodes, and keeps what its parts have committed. One that has ended stays as it is.
+/// Stops a scan on all nodes, and keeps its committed results. Has no effect on a scan that has ended.
 ///
 /// # Errors
-/// Those of the store and of the kind's `on_end`. Safe to repeat.
+/// The store or the kind's `on_end` failed. Safe to retry.
 pub async fn cancel(core: &Core, id: &str) -> Result<Option<Scan>, StoreError> {
     match get(core, id).await? {
         Some(scan) => end(core, scan, ScanState::Cancelled).await.map(Some),
@@ -181,15 +186,16 @@ pub async fn cancel(core: &Core, id: &str) -> Result<Option<Scan>, StoreError> {
 
 /// Notifies the waiting parts of all scans on all nodes.
 pub fn notify_parts(core: &Core) {
-    core.announce_change(LIST);
+    core.announce_change(LIST_KEY);
 }
 
 /// 404 `unknown_job`.
-pub fn unknown(id: &str) -> Problem {
+pub fn not_found(id: &str) -> Problem {
     Problem::not_found("unknown_job", format!("there is no scan {id:?}; `rapport job list` shows the latest"))
 }
 
-/// Ends a scan with the sums that it has, unless it has ended. It leaves the open scans last, so the nodes repeat what fails here.
+/// Ends a scan with its current counters, unless it has already ended. It is removed from the open list last, so that nodes retry any step
+/// that fails.
 pub(super) async fn end(core: &Core, mut scan: Scan, state: ScanState) -> Result<Scan, StoreError> {
     if scan.state == ScanState::Running {
         let now_ms = (core.clock)().ms();
@@ -198,7 +204,7 @@ pub(super) async fn end(core: &Core, mut scan: Scan, state: ScanState) -> Result
             stored.take_if(|stored| stored.state == ScanState::Running);
             Ok::<_, StoreError>(stored.get_or_insert(ended.clone()).clone())
         };
-        let expiring = record(core, &ended.id).with_ttl(Ttl { now_ms, duration_ms: KEPT_MS });
+        let expiring = record(core, &ended.id).with_ttl(Ttl { now_ms, duration_ms: RETENTION_MS });
         scan = expiring.update_option(store_end).await?;
     }
     if let Some(on_end) = kind_of(core, &scan).and_then(|kind| kind.on_end) {
@@ -209,12 +215,12 @@ pub(super) async fn end(core: &Core, mut scan: Scan, state: ScanState) -> Result
     Ok(scan)
 }
 
-/// Moves a scan from the open ones to the ended.
+/// Moves a scan from the open list to the ended list.
 pub(super) async fn close(core: &Core, id: &str) -> Result<(), StoreError> {
     let close = |list: &mut ScanList| {
-        if let Some(place) = list.open.iter().position(|open| open == id) {
+        if let Some(index) = list.open.iter().position(|open| open == id) {
             list.ended.retain(|ended| ended != id);
-            list.ended.insert(0, list.open.remove(place));
+            list.ended.insert(0, list.open.remove(index));
             list.ended.truncate(ENDED_LISTED_MAX);
         }
     };
@@ -226,7 +232,7 @@ pub(super) fn record<'a>(core: &'a Core, id: &str) -> Document<'a, Scan> {
 }
 
 pub(super) fn list_record(core: &Core) -> Document<'_, ScanList> {
-    Document::new(&*core.store, LIST)
+    Document::new(&*core.store, LIST_KEY)
 }
 
 impl Scan {
@@ -235,8 +241,8 @@ impl Scan {
         self.shards.len()
     }
 
-    /// For the API. Leaves out the parameters and the sums, which may be private.
-    pub fn answer(&self) -> ScanAnswer {
+    /// The API representation. It omits the parameters and the counters, which may be private.
+    pub fn to_response(&self) -> ScanAnswer {
         let time = |ms| Time(Timestamp::from_ms(ms));
         ScanAnswer {
             id: self.id.clone(),
@@ -245,8 +251,8 @@ impl Scan {
             started_at: time(self.started_at_ms),
             ended_at: self.ended_at_ms.map(time),
             progress: (self.progress * 1e4).round() / 1e4,
-            walked: self.walked,
-            walked_by_node: self.walked_by_node.clone(),
+            walked: self.scanned,
+            walked_by_node: self.scanned_by_node.clone(),
             parts: self.part_count(),
             parts_done: self.parts_done,
         }
@@ -267,10 +273,10 @@ impl Scan {
         core.node.ownership().owned(shard_id(core, self.shards[number])) == Some(epoch)
     }
 
-    fn include(&mut self, checkpoint: &Checkpoint) {
-        add(&mut self.sums, &checkpoint.sums);
-        self.walked += checkpoint.walked;
-        *self.walked_by_node.entry(checkpoint.node.clone()).or_default() += checkpoint.walked;
+    fn add_checkpoint(&mut self, checkpoint: &Checkpoint) {
+        merge_counters(&mut self.counters, &checkpoint.counters);
+        self.scanned += checkpoint.scanned;
+        *self.scanned_by_node.entry(checkpoint.node.clone()).or_default() += checkpoint.scanned;
         let part_count = self.part_count();
         self.progress = (self.progress + checkpoint.progress(part_count) / part_count as f64).min(1.0);
         self.parts_done += usize::from(checkpoint.is_done);
@@ -283,11 +289,11 @@ fn shard_id(core: &Core, stored: u32) -> ShardId {
 }
 
 /// Chooses a shard for each part, so that all nodes get the same number of parts. Hashing would not achieve that for so few.
-fn spread<'a>(owners: impl Iterator<Item = (ShardId, &'a NodeId)>) -> Vec<u32> {
+fn assign_shards<'a>(owners: impl Iterator<Item = (ShardId, &'a NodeId)>) -> Vec<u32> {
     let mut by_node: BTreeMap<&NodeId, Vec<u32>> = BTreeMap::new();
     owners.for_each(|(shard, node)| by_node.entry(node).or_default().push(shard.0));
-    let (least, most) = PARTS_PER_NODE;
-    let each = if by_node.len() > 1 { (PARTS_MAX / by_node.len()).clamp(least, most) } else { least };
-    let round = |turn: usize| by_node.values().map(move |shards| shards[turn * shards.len() / each]);
-    (0..each).flat_map(round).collect()
+    let (min, max) = PARTS_PER_NODE;
+    let per_node = if by_node.len() > 1 { (PARTS_MAX / by_node.len()).clamp(min, max) } else { min };
+    let round = |index: usize| by_node.values().map(move |shards| shards[index * shards.len() / per_node]);
+    (0..per_node).flat_map(round).collect()
 }

@@ -1,7 +1,7 @@
 //! The job that runs this node's parts of each open scan. There is no coordinator: the node that finishes last ends the scan.
 
-use super::part::Part;
-use super::registry::{self, LIST, Scan};
+use super::part::ScanPart;
+use super::registry::{self, LIST_KEY, Scan};
 use crate::Core;
 use cluster::Epoch;
 use futures_util::future::LocalBoxFuture;
@@ -13,11 +13,11 @@ use std::time::Duration;
 use tokio::time::sleep;
 
 /// How often a node compares its parts with its view of the cluster. This reads only memory.
-const PLACEMENT_EVERY: Duration = Duration::from_millis(250);
+const PLACEMENT_CHECK_INTERVAL: Duration = Duration::from_millis(250);
 /// The delay before a failed part is resumed.
 const RETRY_AFTER: Duration = Duration::from_secs(2);
 
-/// What the scans of one kind do. A [`Feature`](crate::feature::Feature) lists its kinds.
+/// The behaviour of one kind of scan. A [`Feature`](crate::feature::Feature) lists its kinds.
 pub struct ScanKind {
     /// Its name, which is stored with each scan.
     pub name: &'static str,
@@ -26,7 +26,7 @@ pub struct ScanKind {
     pub is_read_only: bool,
     /// Reads and commits the pages of one part, which is finished when this returns `Ok`. It may be dropped at any point, and is then
     /// called again from the stored checkpoint, perhaps on another node. So its side effects must be idempotent.
-    pub run: for<'a> fn(&'a Core, &'a mut Part) -> LocalBoxFuture<'a, JobResult>,
+    pub run: for<'a> fn(&'a Core, &'a mut ScanPart) -> LocalBoxFuture<'a, JobResult>,
     /// Called at least once after a scan was completed or cancelled.
     pub on_end: Option<EndHook>,
 }
@@ -34,7 +34,8 @@ pub struct ScanKind {
 type EndHook = for<'a> fn(&'a Core, &'a Scan) -> LocalBoxFuture<'a, JobResult>;
 
 pub(crate) fn start_job(core: &Arc<Core>) {
-    let job = Job::periodic("scans", PLACEMENT_EVERY).watching(LIST).local().retry_after(RETRY_AFTER);
+    let job =
+        Job::periodic("scans", PLACEMENT_CHECK_INTERVAL).watching(LIST_KEY).local().retry_after(RETRY_AFTER);
     let shared = Arc::clone(core);
     core.per_key(
         job.stops(StopPhase::BeforeHandover),
@@ -59,12 +60,13 @@ async fn run_scan(core: &Arc<Core>, job: &JobContext, id: &str) -> JobResult {
         let owned = scan.owned_parts(core);
         if !owned.is_empty() {
             let kind = kind_of(core, &scan).ok_or("this release lacks the scan's kind; cancel the scan")?;
-            let at_once = if kind.is_read_only { core.options.thread_count.max(1) } else { 1 };
+            let concurrency = if kind.is_read_only { core.options.thread_count.max(1) } else { 1 };
             let parts = stream::iter(&owned).map(|part| run_part(core, job, kind, &scan, *part));
-            parts.buffer_unordered(at_once).try_collect::<()>().await?;
+            parts.buffer_unordered(concurrency).try_collect::<()>().await?;
             let current = registry::get(core, id).await?;
-            if let Some(over) = current.filter(|scan| scan.is_done() || scan.state != ScanState::Running) {
-                registry::end(core, over, ScanState::Complete).await?;
+            if let Some(finished) = current.filter(|scan| scan.is_done() || scan.state != ScanState::Running)
+            {
+                registry::end(core, finished, ScanState::Complete).await?;
                 return Ok(());
             }
         }
@@ -85,14 +87,18 @@ async fn run_part(
 ) -> JobResult {
     let moved = async {
         while scan.is_owned(core, number, epoch) {
-            sleep(PLACEMENT_EVERY).await;
+            sleep(PLACEMENT_CHECK_INTERVAL).await;
         }
     };
     let work = async {
-        let part = Part::resume(core, job, scan, (number, epoch), kind.is_read_only).await?;
+        let part = ScanPart::resume(core, job, scan, (number, epoch), kind.is_read_only).await?;
         let Some(mut part) = part else { return Ok(()) };
-        // In this order: a checkpoint is also missing after the scan's end.
-        if registry::record(core, &scan.id).peek().await?.is_none_or(|now| now.state != ScanState::Running) {
+        // Check the state after loading the checkpoint, since checkpoints are deleted when a scan ends.
+        if registry::record(core, &scan.id)
+            .peek()
+            .await?
+            .is_none_or(|current| current.state != ScanState::Running)
+        {
             return Ok(());
         }
         (kind.run)(core, &mut part).await?;

@@ -15,7 +15,7 @@ use node_web::error::Problem;
 use node_web::masks::TagMask;
 use node_web::reply::{self, ApiResult};
 use node_web::request::Body;
-use node_web::scan::read_segment;
+use node_web::scan::compile_active_segment;
 use node_web::{Core, sample};
 use playbook::base::consent::ANY_CHANNEL;
 use playbook::base::customer_id::CustomerId;
@@ -47,7 +47,7 @@ pub async fn find(
     let ids = question.ids()?;
     let (active, now) = (core.node.require_playbook()?, (core.clock)());
     let playbook = Arc::clone(&active.playbook);
-    let segment = question.segment.map(|text| read_segment(&text, &active)).transpose()?;
+    let segment = question.segment.map(|text| compile_active_segment(&text, &active)).transpose()?;
     if let Some(rule) = &segment {
         TagMask::new(caller, Some(Arc::clone(&playbook))).check_rule(rule)?;
     }
@@ -59,7 +59,7 @@ pub async fn find(
         let one = search.compared(&customer, now).map(|one| LookalikeExample { is_seed: true, ..one });
         search.listed.extend(one.map(|one| (customer.id().to_owned(), one)));
     }
-    let (search, share) = sample::look(&core, &active.playbook, search, AlikeSearch::note).await?;
+    let (search, share) = sample::fold(&core, &active.playbook, search, AlikeSearch::note).await?;
     Ok(reply::json(&AlikeAnswer { share, ..core.blocking_pool.run(|| search.answer()).await? }))
 }
 

@@ -5,7 +5,7 @@ use crate::ui::Header;
 use crate::visit::Visit;
 use actix_web::HttpResponse;
 use maud::html;
-use node_web::page_session::PAGES;
+use node_web::page_session::CONSOLE_PREFIX;
 use playbook::{Playbook, Rule};
 use serde_json::{Value as Json, json};
 
@@ -22,10 +22,10 @@ const TEMPLATES: [(&str, &str, &str); 4] = [
 
 pub(super) fn page(visit: &Visit) -> HttpResponse {
     let body = html! {
-        (Header::new("New journey").back("Journeys", &format!("{PAGES}/journeys")).about("Choose a template to start from."))
+        (Header::new("New journey").back("Journeys", &format!("{CONSOLE_PREFIX}/journeys")).about("Choose a template to start from."))
         div.grid {
             @for (id, title, about) in TEMPLATES {
-                a.card href={ (PAGES) "/journeys/new?template=" (id) } { h2 { (title) } p.quiet { (about) } }
+                a.card href={ (CONSOLE_PREFIX) "/journeys/new?template=" (id) } { h2 { (title) } p.quiet { (about) } }
             }
         }
     };

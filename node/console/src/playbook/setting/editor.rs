@@ -21,7 +21,7 @@ use node_api::playbook_edit::ItemEdit;
 use node_api::url::encode;
 use node_web::access::rights::Right;
 use node_web::error::Problem;
-use node_web::page_session::PAGES;
+use node_web::page_session::CONSOLE_PREFIX;
 use serde::Deserialize;
 use serde_json::{Value as Json, json};
 
@@ -254,7 +254,7 @@ impl<'a> Editor<'a> {
         if form.has("setup") {
             ("Setup", first_run::PATH.to_owned())
         } else {
-            (title, format!("{PAGES}/{path}"))
+            (title, format!("{CONSOLE_PREFIX}/{path}"))
         }
     }
 

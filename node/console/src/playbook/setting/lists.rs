@@ -16,7 +16,7 @@ use node_api::url::encode;
 use node_api::uses::{UsedSection, UsesAnswer};
 use node_outbound::allowlist::address;
 use node_web::access::rights::Right;
-use node_web::page_session::PAGES;
+use node_web::page_session::CONSOLE_PREFIX;
 use playbook::Playbook;
 
 /// `GET /console/settings/{attributes|events|outcomes|partners|layouts|channels}`
@@ -32,7 +32,7 @@ pub(crate) async fn show(visit: Visit, list: web::Path<String>) -> Result<HttpRe
         "layouts" => layouts(&visit, playbook),
         _ => channels(&visit, playbook, &used_by::load(&visit, UsedSection::Channels, None).await?),
     };
-    let header = Header::new(setting.list.0).back("Settings", &format!("{PAGES}/settings"));
+    let header = Header::new(setting.list.0).back("Settings", &format!("{CONSOLE_PREFIX}/settings"));
     let body = html! { (header.actions(edit::new_link(&visit, setting.section, "primary"))) (table) };
     Ok(visit.page(setting.list.0, Place::Settings, &body))
 }

@@ -13,7 +13,7 @@ use node_api::identity::MatchesAnswer;
 use node_api::plain_words::reason;
 use node_api::url::{customer_path, encode};
 use node_web::access::rights::Right;
-use node_web::page_session::PAGES;
+use node_web::page_session::CONSOLE_PREFIX;
 use serde_json::json;
 
 pub(super) async fn show(visit: Visit) -> Result<HttpResponse, ApiRefusal> {
@@ -62,9 +62,9 @@ async fn request(visit: &Visit, form: &Form) -> Result<Markup, ApiRefusal> {
             p.quiet { "Your channel gets the same with this request:" }
             pre { (call) }
             div.actions {
-                (ui::link_button(&format!("{PAGES}/offers"), "Edit the offers", "primary"))
+                (ui::link_button(&format!("{CONSOLE_PREFIX}/offers"), "Edit the offers", "primary"))
                 @if visit.may(Right::SeeCustomer) {
-                    (ui::link_button(&format!("{PAGES}/customers/{}", encode(&id)), "Open the customer", ""))
+                    (ui::link_button(&format!("{CONSOLE_PREFIX}/customers/{}", encode(&id)), "Open the customer", ""))
                 }
             }
         },

@@ -7,7 +7,7 @@ use super::token::LinkPurpose;
 use bytes::Buf;
 use node_runtime::jobs::JobResult;
 use node_web::error::Problem;
-use node_web::personal_rows::Upgrade;
+use node_web::personal_rows::RowMigration;
 use node_web::{Core, customer_rows};
 use parking_lot::{Mutex, MutexGuard};
 use playbook::Timestamp;
@@ -137,7 +137,7 @@ impl LinkTargets {
 
 /// Moves the targets that releases stored, once. They name no customer, so they can only expire.
 pub(crate) async fn move_released(core: &Core) -> JobResult {
-    Ok(Upgrade::new(MOVED).ensure(core, |core| Box::pin(move_to_rows(core))).await?)
+    Ok(RowMigration::new(MOVED).ensure(core, |core| Box::pin(move_to_rows(core))).await?)
 }
 
 async fn move_to_rows(core: &Core) -> Result<(), Problem> {

@@ -1,5 +1,5 @@
-//! The pace of all scans on a node. Each page takes a slot; beside live traffic the slot then rests, so that scans get a bounded share
-//! of the processors and of the store. A slower store makes pages, and so the rests, longer.
+//! Throttles all scans on a node. Each page takes a slot. Under live traffic the slot then cools down, so that scans get a bounded share of
+//! the CPUs and the store. A slower store lengthens pages, and with them the cooldowns.
 
 use parking_lot::Mutex;
 use std::sync::Arc;
@@ -7,36 +7,35 @@ use std::time::Duration;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tokio::time::{Instant, sleep};
 
-/// Beside live traffic a slot rests this many times as long as its page took, so it works a quarter of the time.
-const REST_FACTOR: u32 = 3;
-/// The longest rest.
-const REST_MAX: Duration = Duration::from_secs(1);
+/// The cooldown as a multiple of the page's duration, so that a slot works a quarter of the time.
+const COOLDOWN_FACTOR: u32 = 3;
+const COOLDOWN_MAX: Duration = Duration::from_secs(1);
 /// A node has live traffic for this long after a call was noticed.
-const LIVE_FOR: Duration = Duration::from_secs(1);
+const LIVE_TRAFFIC_WINDOW: Duration = Duration::from_secs(1);
 
-/// Customers in memory at once, of a page that has more.
-const ROWS_AT_ONCE: usize = 1_000;
-/// Beside live traffic a page is read in this many slices, since a decision that meets a read waits for all of it.
+/// Maximum customers of a page in memory at once.
+const SLICE_ROWS_MAX: usize = 1_000;
+/// Under live traffic a page is read in this many slices, since a concurrent decision has to wait for a whole read.
 const LIVE_SLICES: usize = 8;
-/// Below this, a read costs the store no less.
+/// Smaller reads are no cheaper for the store.
 const SLICE_ROWS_MIN: usize = 25;
 
-pub(crate) struct Pace {
+pub(crate) struct ScanThrottle {
     slots: Arc<Semaphore>,
     /// The router's total of live calls, and when it last changed.
     traffic: Mutex<(usize, Option<Instant>)>,
 }
 
-/// The right to read one page.
+/// A permit to read one page.
 pub(super) struct Slot {
     permit: Option<OwnedSemaphorePermit>,
     taken_at: Instant,
 }
 
-impl Pace {
-    pub(crate) fn new(slot_count: usize) -> Pace {
+impl ScanThrottle {
+    pub(crate) fn new(slot_count: usize) -> ScanThrottle {
         let slots = Arc::new(Semaphore::new(slot_count.clamp(1, Semaphore::MAX_PERMITS)));
-        Pace { slots, traffic: Mutex::default() }
+        ScanThrottle { slots, traffic: Mutex::default() }
     }
 
     pub(super) async fn take_slot(&self) -> Slot {
@@ -45,22 +44,22 @@ impl Pace {
     }
 
     /// How many rows to read at once, of a page of `page_rows`.
-    pub(super) fn rows_at_once(&self, page_rows: usize) -> usize {
+    pub(super) fn slice_rows(&self, page_rows: usize) -> usize {
         let (_, noticed_at) = *self.traffic.lock();
         let slices = if is_live(noticed_at) { LIVE_SLICES } else { 1 };
-        page_rows.div_ceil(slices).clamp(SLICE_ROWS_MIN, ROWS_AT_ONCE)
+        page_rows.div_ceil(slices).clamp(SLICE_ROWS_MIN, SLICE_ROWS_MAX)
     }
 
-    /// The rest delays the next page, not the caller.
+    /// Releases a slot. The cooldown delays the next page, not the caller.
     pub(super) fn release(&self, slot: Slot, live_call_total: usize) {
         let mut traffic = self.traffic.lock();
         if traffic.0 != live_call_total {
             *traffic = (live_call_total, Some(Instant::now()));
         }
         if is_live(traffic.1) {
-            let rest = sleep((slot.taken_at.elapsed() * REST_FACTOR).min(REST_MAX));
+            let cooldown = sleep((slot.taken_at.elapsed() * COOLDOWN_FACTOR).min(COOLDOWN_MAX));
             tokio::spawn(async move {
-                rest.await;
+                cooldown.await;
                 drop(slot.permit);
             });
         }
@@ -68,7 +67,7 @@ impl Pace {
 }
 
 fn is_live(noticed_at: Option<Instant>) -> bool {
-    noticed_at.is_some_and(|at| at.elapsed() < LIVE_FOR)
+    noticed_at.is_some_and(|at| at.elapsed() < LIVE_TRAFFIC_WINDOW)
 }
 
 #[cfg(test)]
@@ -78,15 +77,15 @@ mod tests {
     #[tokio::test(start_paused = true)]
     async fn scans_get_a_quarter_of_the_time_beside_live_traffic_and_all_of_it_otherwise() {
         for (calls_per_page, expected_ms, rows) in [(0, 100, 400), (1, 400, 50)] {
-            let (pace, began) = (Pace::new(1), Instant::now());
+            let (throttle, started) = (ScanThrottle::new(1), Instant::now());
             for page in 1..=10 {
-                let slot = pace.take_slot().await;
+                let slot = throttle.take_slot().await;
                 sleep(Duration::from_millis(10)).await;
-                pace.release(slot, page * calls_per_page);
+                throttle.release(slot, page * calls_per_page);
             }
-            drop(pace.take_slot().await);
-            assert_eq!(began.elapsed().as_millis(), expected_ms);
-            assert_eq!((pace.rows_at_once(400), pace.rows_at_once(20_000)), (rows, 1_000));
+            drop(throttle.take_slot().await);
+            assert_eq!(started.elapsed().as_millis(), expected_ms);
+            assert_eq!((throttle.slice_rows(400), throttle.slice_rows(20_000)), (rows, 1_000));
         }
     }
 }
