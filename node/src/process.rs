@@ -202,7 +202,7 @@ impl Node {
     /// Stops accepting work, drains the turns in flight, then flushes and closes the store.
     ///
     /// # Errors
-    /// [`NodeError::CutShort`] if calls remain after `drain_ms`; [`NodeError::Store`].
+    /// [`NodeError::DrainTimeout`] if calls remain after `drain_ms`; [`NodeError::Store`].
     pub async fn stop(self) -> Result<(), NodeError> {
         let drain_ms = self.core.options.drain_ms;
         let until = Instant::now() + Duration::from_millis(drain_ms);
@@ -237,7 +237,7 @@ impl Node {
                 info!(address = %self.address, "stopped");
                 Ok(())
             }
-            calls => Err(NodeError::CutShort { address: self.address, calls, drain_ms }),
+            calls => Err(NodeError::DrainTimeout { address: self.address, calls, drain_ms }),
         }
     }
 

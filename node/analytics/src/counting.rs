@@ -74,7 +74,7 @@ async fn count_log(core: &Core, job: &JobContext, log: u32) -> JobResult {
     };
     loop {
         let mut consumer =
-            Consumer::of_log(COUNTER, log, progress.position(log)).reporting_to(job, &core.clock);
+            Consumer::for_log(COUNTER, log, progress.position(log)).reporting_to(job, &core.clock);
         let mut submission = loop {
             let (active, now) = (core.node.require_playbook()?, (core.clock)());
             match Submission::read(store, &mut consumer, log, &active.playbook, now).await? {

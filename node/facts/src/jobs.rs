@@ -5,7 +5,7 @@ use crate::feed_state::{REPLAYS_KEY, log_reader_name, reader_name};
 use crate::hubs::{self, Hub};
 use crate::{metrics, notices};
 use node_outbound::transport::Transport;
-use node_runtime::consumer::own_logs;
+use node_runtime::consumer::assigned_logs;
 use node_runtime::jobs::{Job, JobContext, JobResult};
 use node_runtime::store::kv::Document;
 use node_web::Core;
@@ -96,7 +96,7 @@ async fn parallel_streams(core: &Core) -> JobResult<BTreeMap<String, (Feed, u32)
     let (active, mut streams) = (core.node.playbook(), BTreeMap::new());
     for feed in active.iter().flat_map(|active| &active.playbook.feeds).filter(|feed| feed.is_parallel) {
         let feed = Feed { destination: own_destination(core, feed), ..feed.clone() };
-        for log in own_logs(&*core.store, &core.router).await? {
+        for log in assigned_logs(&*core.store, &core.router).await? {
             streams.insert(log_reader_name(&feed.id, log), (feed.clone(), log));
         }
     }

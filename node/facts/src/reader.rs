@@ -98,7 +98,7 @@ impl FactReader {
         let from = self.position;
         let checkpoint = Checkpoint::at(from.map(FactPosition::after));
         let mut consumer = match self.log {
-            Some(log) => Consumer::of_log("reader", log, checkpoint.position_in(log)),
+            Some(log) => Consumer::for_log("reader", log, checkpoint.position_in(log)),
             None => Consumer::new("reader", checkpoint),
         };
         if let Some((job, clock)) = &self.reporting {
@@ -121,7 +121,7 @@ impl FactReader {
         }
         if *consumer.checkpoint() != began {
             let of_log = self.log.zip(consumer.position_us()).map(|(log, at_us)| FactPlace { at_us, log });
-            self.position = of_log.or(consumer.checkpoint().place()).map(FactPosition::behind);
+            self.position = of_log.or(consumer.checkpoint().offset()).map(FactPosition::behind);
         }
         Ok(facts)
     }

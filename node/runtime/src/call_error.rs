@@ -6,8 +6,7 @@
 use actors::serving::error::TurnError;
 use engine::command::Command;
 
-/// Why a call got no answer. Nodes send it to each other: variants and fields keep the names under which it
-/// travels.
+/// Why a call failed. It is sent between nodes, so the serialised names of variants and fields must not change.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error, serde::Serialize, serde::Deserialize)]
 pub enum CallError {
     /// The customer's turn did not happen, or may not have.
@@ -16,12 +15,12 @@ pub enum CallError {
     /// Certainly not applied: this node has never had a playbook. Post one, then send the call again.
     #[error("no playbook is active; post one to /v1/playbooks")]
     NoPlaybook,
-    /// Certainly not applied: this node has not read its playbook yet. Send the call again. Never sent to another node, which
-    /// is not asked before.
+    /// Certainly not applied: this node has not loaded its playbook yet. Retry the call. It is never sent between nodes, since no calls are
+    /// forwarded to a starting node.
     #[error("the node is starting")]
     Starting,
-    /// Certainly not applied: the store does not answer, or has not confirmed for too long that this node
-    /// owns its customers. Send the call again later: the node serves again when the store answers.
+    /// Certainly not applied: the store is unreachable, or has not confirmed this node's ownership for too long. Retry later: the node
+    /// recovers with the store.
     #[error("the store does not answer this node")]
     #[serde(rename = "StoreAway")]
     StoreUnavailable,
@@ -44,48 +43,48 @@ pub enum CallError {
     #[serde(rename = "Unreached")]
     OwnerUnreachable {
         shard: u32,
-        /// What the connection said.
+        /// The connection error.
         detail: String,
     },
 }
 
-/// What an error means: to the router, to a program that called, and to the people behind it.
+/// How the router, the caller and the operator should handle an error.
 struct Advice {
     code: &'static str,
     http_status: u16,
     applied: Applied,
-    /// Whether the owner of the call's shard is likely to serve it before the caller's deadline. If not, the
-    /// caller comes back later, or an operator looks first.
-    is_short: bool,
+    /// Whether the shard's owner is likely to serve the call before the caller's deadline. If not, the caller retries later, or an operator
+    /// has to investigate.
+    is_short_lived: bool,
     /// When the caller may send the call again, in milliseconds; `None`: another node or an operator has to
     /// act first.
     retry_after_ms: Option<u64>,
-    duty: &'static str,
+    caller_action: &'static str,
     remedy: &'static str,
 }
 
 /// Whether a call that failed has changed anything.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Applied {
-    /// Certainly not.
+    /// The call had no effect.
     No,
-    /// Nobody knows.
+    /// The outcome is unknown.
     Maybe,
 }
 
-/// Most errors: this node can't serve the call now, and nothing was applied.
-const NOT_NOW: Advice = Advice {
+/// The default advice: this node can't serve the call now, and nothing was applied.
+const UNAVAILABLE: Advice = Advice {
     code: "unavailable",
     http_status: 503,
     applied: Applied::No,
-    is_short: true,
+    is_short_lived: true,
     retry_after_ms: Some(1_000),
-    duty: "not applied; send it again",
+    caller_action: "not applied; send it again",
     remedy: "Look for disk errors in the log of the node, or of the CQL servers.",
 };
 
 impl CallError {
-    /// For programs: one of a closed list.
+    /// The machine-readable error code.
     pub fn code(&self) -> &'static str {
         self.advice().code
     }
@@ -104,11 +103,10 @@ impl CallError {
         matches!(self, CallError::Turn(TurnError::Corrupt(_)))
     }
 
-    /// Whether the router may send the same call again at once: it was not applied, or a second time changes
-    /// nothing.
+    /// Whether the router may retry immediately: the error is short-lived, and the call was not applied or is idempotent.
     pub fn is_safe_to_retry(&self, command: &Command) -> bool {
-        let Advice { is_short, applied, .. } = self.advice();
-        is_short && (applied == Applied::No || command.is_idempotent())
+        let Advice { is_short_lived, applied, .. } = self.advice();
+        is_short_lived && (applied == Applied::No || command.is_idempotent())
     }
 
     /// When the caller may send the call again, in milliseconds.
@@ -116,9 +114,9 @@ impl CallError {
         self.advice().retry_after_ms
     }
 
-    /// What the caller has to do.
-    pub fn duty(&self) -> &'static str {
-        self.advice().duty
+    /// Advice for the caller.
+    pub fn caller_action(&self) -> &'static str {
+        self.advice().caller_action
     }
 
     /// Advice for the operator if the error persists.
@@ -131,77 +129,77 @@ impl CallError {
             CallError::NoPlaybook => Advice {
                 code: "no_playbook",
                 retry_after_ms: Some(5_000),
-                duty: "nothing was applied",
+                caller_action: "nothing was applied",
                 remedy: "Activate a playbook: `rapport playbook apply DIR`.",
-                ..NOT_NOW
+                ..UNAVAILABLE
             },
             CallError::Starting => Advice {
                 code: "no_playbook",
                 retry_after_ms: Some(5_000),
-                duty: "nothing was applied",
+                caller_action: "nothing was applied",
                 remedy: "The node is starting. `GET /readyz` says what it waits for.",
-                ..NOT_NOW
+                ..UNAVAILABLE
             },
             CallError::Stopping => Advice {
                 code: "stopping",
                 remedy: "Use another node, or this one after it restarts.",
-                ..NOT_NOW
+                ..UNAVAILABLE
             },
             CallError::NotAdmitted => Advice {
                 remedy: "Use another node. For this one to join, the nodes of `--join` must be running and \
                     reachable.",
-                ..NOT_NOW
+                ..UNAVAILABLE
             },
             CallError::CutOff => Advice {
                 remedy: "Use another node. This one recovers automatically when it reaches a majority of \
                     the voters.",
-                ..NOT_NOW
+                ..UNAVAILABLE
             },
             CallError::OwnerUnreachable { .. } => Advice {
                 remedy: "Another node takes the owner's place within seconds. Then start the owner again.",
-                ..NOT_NOW
+                ..UNAVAILABLE
             },
             CallError::StoreUnavailable | CallError::Turn(TurnError::Unavailable(_)) => {
-                Advice { is_short: false, ..NOT_NOW }
+                Advice { is_short_lived: false, ..UNAVAILABLE }
             }
             CallError::Turn(TurnError::NotOwner { .. }) => Advice {
                 code: "not_owner",
                 retry_after_ms: None,
-                duty: "not applied; ask the owner",
+                caller_action: "not applied; ask the owner",
                 remedy: "The shard is moving, which takes seconds. `rapport cluster status` shows the moves \
                     in progress.",
-                ..NOT_NOW
+                ..UNAVAILABLE
             },
             CallError::Turn(TurnError::DeadlinePassed) => Advice {
                 code: "deadline_passed",
-                is_short: false,
+                is_short_lived: false,
                 remedy: "The node is falling behind: proceed as for `overloaded`, or raise `deadline_ms`.",
-                ..NOT_NOW
+                ..UNAVAILABLE
             },
             CallError::Turn(TurnError::Overloaded { retry_after_ms, .. }) => Advice {
                 code: "overloaded",
                 http_status: 429,
-                is_short: false,
+                is_short_lived: false,
                 retry_after_ms: Some(*retry_after_ms),
-                duty: "nothing was applied",
+                caller_action: "nothing was applied",
                 remedy: "Check `storage_commit_seconds` and the disk. If both are healthy, add CPUs or a node.",
-                ..NOT_NOW
+                ..UNAVAILABLE
             },
             CallError::Turn(TurnError::MaybeApplied(_)) => Advice {
                 code: "maybe_applied",
                 applied: Applied::Maybe,
-                duty: "repeat it with the same ids, or read before writing again",
-                ..NOT_NOW
+                caller_action: "repeat it with the same ids, or read before writing again",
+                ..UNAVAILABLE
             },
             CallError::Turn(TurnError::Corrupt(_)) => Advice {
                 code: "corrupt",
                 http_status: 500,
-                is_short: false,
+                is_short_lived: false,
                 retry_after_ms: None,
-                duty: "retrying does not help; an operator has to inspect the store",
+                caller_action: "retrying does not help; an operator has to inspect the store",
                 remedy: "The log names the shard and the customer's pseudonym. Restore a backup, or start the newer \
                          program that wrote the state. Report a turn that panicked.",
-                ..NOT_NOW
+                ..UNAVAILABLE
             },
         }
     }
@@ -212,12 +210,12 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_call_goes_out_again_only_if_it_was_not_applied_or_a_second_time_changes_nothing() {
-        let (repeatable, unrepeatable) = (Command::View, Command::Erase);
-        assert!(repeatable.is_idempotent() && !unrepeatable.is_idempotent());
-        let check = |error: CallError, repeatable_again: bool, unrepeatable_again: bool| {
-            let again = (error.is_safe_to_retry(&repeatable), error.is_safe_to_retry(&unrepeatable));
-            assert_eq!(again, (repeatable_again, unrepeatable_again), "{error:?}");
+    fn a_call_is_retried_only_if_unapplied_or_idempotent() {
+        let (idempotent, non_idempotent) = (Command::View, Command::Erase);
+        assert!(idempotent.is_idempotent() && !non_idempotent.is_idempotent());
+        let check = |error: CallError, retries_idempotent: bool, retries_non_idempotent: bool| {
+            let actual = (error.is_safe_to_retry(&idempotent), error.is_safe_to_retry(&non_idempotent));
+            assert_eq!(actual, (retries_idempotent, retries_non_idempotent), "{error:?}");
         };
         check(CallError::NoPlaybook, true, true);
         check(CallError::Starting, true, true);
@@ -235,8 +233,8 @@ mod tests {
     }
 
     #[test]
-    fn only_what_may_be_applied_says_so() {
-        let lost = CallError::from(TurnError::MaybeApplied("the connection broke".into()));
-        assert_eq!((lost.applied(), CallError::Stopping.applied()), (Applied::Maybe, Applied::No));
+    fn only_uncertain_outcomes_report_maybe_applied() {
+        let uncertain = CallError::from(TurnError::MaybeApplied("the connection broke".into()));
+        assert_eq!((uncertain.applied(), CallError::Stopping.applied()), (Applied::Maybe, Applied::No));
     }
 }

@@ -10,16 +10,16 @@ use std::sync::Arc;
 use std::time::{SystemTime, UNIX_EPOCH};
 use tracing::warn;
 
-/// By more than this a clock is set, not adjusted: 10 s.
-const LEAP_MS: i64 = 10_000;
+/// A larger change of the system clock counts as a jump rather than an adjustment.
+const JUMP_THRESHOLD_MS: i64 = 10_000;
 /// A clock jump is accepted only after this long, which leaves time to correct a mistyped date.
-const LEAP_LASTS_MS: i64 = 60_000;
+const JUMP_GRACE_MS: i64 = 60_000;
 
 /// The wall clock of this machine.
 ///
-/// Small corrections never make time go backwards: it stands still until the system's clock has caught up. A leap of
-/// the system's clock is not followed at once, in either direction: what is booked in another month stays there. Time
-/// goes on as it did, and follows when the leap has lasted for a minute.
+/// Small corrections never make time go backwards: it stands still until the system clock has caught up. A jump in either direction is not
+/// followed at once, because data recorded in the wrong month would stay there. Time continues steadily, and follows the jump once it has
+/// lasted a minute.
 pub fn wall() -> Clock {
     let uptime = uptime();
     steady(move || Reading { system_ms: system_ms(), uptime_ms: uptime.ms() as i64 })
@@ -38,8 +38,8 @@ pub fn uptime() -> Uptime {
         let now = clock_gettime(COUNTS_IN_SLEEP);
         now.tv_sec as u64 * 1_000 + now.tv_nsec as u64 / 1_000_000
     };
-    let began_ms = now_ms();
-    Uptime::new(move || now_ms().saturating_sub(began_ms))
+    let started_ms = now_ms();
+    Uptime::new(move || now_ms().saturating_sub(started_ms))
 }
 
 /// Both clocks at one moment.
@@ -50,63 +50,63 @@ struct Reading {
 }
 
 impl Reading {
-    /// When the uptime began, by the system's clock. The same at all times, unless the clock is set.
-    fn began_ms(self) -> i64 {
+    /// The system time at which uptime was zero. It is constant unless the clock is set.
+    fn origin_ms(self) -> i64 {
         self.system_ms.saturating_sub(self.uptime_ms)
     }
 }
 
-/// The time that the process goes by.
+/// The process's wall time, which is shielded from brief clock jumps.
 struct SteadyTime {
     latest_ms: i64,
-    /// When the uptime began, by the time that the process goes by.
-    began_ms: i64,
-    /// The first reading after a leap of the system's clock.
-    leap: Option<Reading>,
+    /// The steady time at which uptime was zero.
+    origin_ms: i64,
+    /// The first reading after a jump of the system clock.
+    jump: Option<Reading>,
 }
 
 impl SteadyTime {
-    fn at(&mut self, now: Reading) -> i64 {
-        let leap_ms = now.began_ms().saturating_sub(self.began_ms);
-        if leap_ms.saturating_abs() <= LEAP_MS {
-            if self.leap.take().is_some() {
+    fn advance(&mut self, now: Reading) -> i64 {
+        let leap_ms = now.origin_ms().saturating_sub(self.origin_ms);
+        if leap_ms.saturating_abs() <= JUMP_THRESHOLD_MS {
+            if self.jump.take().is_some() {
                 warn!("the system clock is back to normal: its jump had no effect");
             }
-            self.began_ms = now.began_ms();
-        } else if self.has_lasted(now) {
+            self.origin_ms = now.origin_ms();
+        } else if self.jump_has_persisted(now) {
             warn!(leap_ms, "the system clock's jump has persisted: the node now follows it");
-            *self = SteadyTime { latest_ms: i64::MIN, began_ms: now.began_ms(), leap: None };
-        } else if self.leap.is_none_or(|leap| !is_same_leap(leap, now)) {
+            *self = SteadyTime { latest_ms: i64::MIN, origin_ms: now.origin_ms(), jump: None };
+        } else if self.jump.is_none_or(|jump| !is_same_jump(jump, now)) {
             warn!(
                 leap_ms,
-                follows_after_ms = LEAP_LASTS_MS,
+                follows_after_ms = JUMP_GRACE_MS,
                 "the system clock jumped, and the node continues on its own time: correct the clock if it \
                  is wrong"
             );
-            self.leap = Some(now);
+            self.jump = Some(now);
         }
-        self.latest_ms = self.latest_ms.max(self.began_ms.saturating_add(now.uptime_ms));
+        self.latest_ms = self.latest_ms.max(self.origin_ms.saturating_add(now.uptime_ms));
         self.latest_ms
     }
 
-    fn has_lasted(&self, now: Reading) -> bool {
-        self.leap.is_some_and(|leap| {
-            is_same_leap(leap, now) && now.uptime_ms.saturating_sub(leap.uptime_ms) >= LEAP_LASTS_MS
+    fn jump_has_persisted(&self, now: Reading) -> bool {
+        self.jump.is_some_and(|jump| {
+            is_same_jump(jump, now) && now.uptime_ms.saturating_sub(jump.uptime_ms) >= JUMP_GRACE_MS
         })
     }
 }
 
-fn is_same_leap(one: Reading, other: Reading) -> bool {
-    one.began_ms().saturating_sub(other.began_ms()).saturating_abs() <= LEAP_MS
+fn is_same_jump(first: Reading, second: Reading) -> bool {
+    first.origin_ms().saturating_sub(second.origin_ms()).saturating_abs() <= JUMP_THRESHOLD_MS
 }
 
 fn steady(read: impl Fn() -> Reading + Send + Sync + 'static) -> Clock {
     let first = read();
-    let time = SteadyTime { latest_ms: i64::MIN, began_ms: first.began_ms(), leap: None };
+    let time = SteadyTime { latest_ms: i64::MIN, origin_ms: first.origin_ms(), jump: None };
     let time = Mutex::new(time);
     Arc::new(move || {
         let mut time = time.lock();
-        Timestamp::from_ms(time.at(read()))
+        Timestamp::from_ms(time.advance(read()))
     })
 }
 
@@ -121,13 +121,13 @@ fn system_ms() -> i64 {
 mod tests {
     use super::*;
 
-    /// What the time is after readings of the system's clock, each at an uptime.
+    /// Checks the steady time after each `(uptime_ms, system_ms)` reading.
     #[track_caller]
     fn check(readings: &[(i64, i64)], expected: &[i64]) {
-        let mut time = SteadyTime { latest_ms: i64::MIN, began_ms: 1_000_000, leap: None };
-        let at = |&(uptime_ms, system_ms): &(i64, i64)| time.at(Reading { system_ms, uptime_ms });
-        let seen: Vec<i64> = readings.iter().map(at).collect();
-        assert_eq!(seen, expected);
+        let mut time = SteadyTime { latest_ms: i64::MIN, origin_ms: 1_000_000, jump: None };
+        let advance = |&(uptime_ms, system_ms): &(i64, i64)| time.advance(Reading { system_ms, uptime_ms });
+        let actual: Vec<i64> = readings.iter().map(advance).collect();
+        assert_eq!(actual, expected);
     }
 
     #[test]
@@ -137,26 +137,26 @@ mod tests {
     }
 
     #[test]
-    fn a_leap_that_is_taken_back_leaves_no_mark() {
-        let days = 40 * 86_400_000;
+    fn a_reverted_clock_jump_has_no_effect() {
+        let jump_ms = 40 * 86_400_000;
         check(
-            &[(10, 1_000_010), (20, 1_000_020 + days), (900, 1_000_900 + days), (1_000, 1_001_000)],
+            &[(10, 1_000_010), (20, 1_000_020 + jump_ms), (900, 1_000_900 + jump_ms), (1_000, 1_001_000)],
             &[1_000_010, 1_000_020, 1_000_900, 1_001_000],
         );
     }
 
     #[test]
     fn a_lasting_clock_jump_is_followed_and_can_be_corrected() {
-        let days = 40 * 86_400_000;
+        let jump_ms = 40 * 86_400_000;
         check(
             &[
-                (0, 1_000_000 + days),
-                (59_999, 1_059_999 + days),
-                (60_000, 1_060_000 + days),
+                (0, 1_000_000 + jump_ms),
+                (59_999, 1_059_999 + jump_ms),
+                (60_000, 1_060_000 + jump_ms),
                 (70_000, 1_070_000),
                 (130_000, 1_130_000),
             ],
-            &[1_000_000, 1_059_999, 1_060_000 + days, 1_070_000 + days, 1_130_000],
+            &[1_000_000, 1_059_999, 1_060_000 + jump_ms, 1_070_000 + jump_ms, 1_130_000],
         );
     }
 }

@@ -1,8 +1,8 @@
-//! The one way to read the fact log: pages from a checkpoint on, with one treatment of facts that retention has removed.
+//! The shared reader of the fact log. It pages from a checkpoint, and handles facts removed by retention uniformly.
 //!
 //! A consumer reads one log, on the node that is [responsible](per_log) for it, or all logs in order.
 //!
-//! Leaves out where a checkpoint is stored: a consumer keeps it in the same record as the results that it stands for.
+//! Each consumer stores its own checkpoint, in the same record as the results that it covers.
 
 pub mod lag;
 
@@ -27,16 +27,20 @@ pub fn per_log(
     node: &Arc<NodeState>,
     run: impl AsyncFn(&JobContext, &u32) -> JobResult + 'static,
 ) {
-    let (store, listing) = (Arc::clone(store), Arc::clone(router));
+    let (store, list_router) = (Arc::clone(store), Arc::clone(router));
     let list = async move || {
-        Ok(own_logs(&*store, &listing).await?.into_iter().map(|log| (LogInfo::key(log), log)).collect())
+        Ok(assigned_logs(&*store, &list_router)
+            .await?
+            .into_iter()
+            .map(|log| (LogInfo::key(log), log))
+            .collect())
     };
     jobs.per_key(job.local(), node, list, run);
 }
 
-/// The logs that this node consumes: the one that it writes, and its share of those without a writer. Two nodes may both name a log
-/// for a moment.
-pub async fn own_logs(store: &dyn Store, router: &Router) -> Result<Vec<u32>, StoreError> {
+/// The logs that this node consumes: the one that it writes, and its share of those without a writer. Two nodes may briefly both claim a
+/// log.
+pub async fn assigned_logs(store: &dyn Store, router: &Router) -> Result<Vec<u32>, StoreError> {
     let node = router.node().ownership().node().as_str();
     let logs = log_consumers(store, router).await?;
     Ok(logs.into_iter().filter(|(_, consumer)| consumer == node).map(|(log, _)| log).collect())
@@ -59,48 +63,50 @@ pub struct Checkpoint {
 }
 
 impl Checkpoint {
-    /// All logs are consumed up to and including this place.
-    pub fn at(place: Option<FactPlace>) -> Self {
-        Checkpoint { all_logs: place, ahead: BTreeMap::new() }
+    /// A checkpoint at which all logs are consumed up to and including `offset`.
+    pub fn at(offset: Option<FactPlace>) -> Self {
+        Checkpoint { all_logs: offset, ahead: BTreeMap::new() }
     }
 
-    /// Up to where all logs are consumed.
-    pub fn place(&self) -> Option<FactPlace> {
+    /// The offset up to which all logs are consumed.
+    pub fn offset(&self) -> Option<FactPlace> {
         self.all_logs
     }
 
-    /// Up to where one log is consumed.
+    /// The position up to which one log is consumed.
     pub fn position_in(&self, log: u32) -> Option<i64> {
-        self.all_logs.max(self.ahead.get(&log).copied()).map(|place| place.position_in(log))
+        self.all_logs.max(self.ahead.get(&log).copied()).map(|offset| offset.position_in(log))
     }
 
-    /// Whether the turn at this place has been consumed.
-    pub fn covers(&self, place: FactPlace) -> bool {
-        Some(place) <= self.all_logs.max(self.ahead.get(&place.log).copied())
+    /// Whether the turn at `offset` has been consumed.
+    pub fn covers(&self, offset: FactPlace) -> bool {
+        Some(offset) <= self.all_logs.max(self.ahead.get(&offset.log).copied())
     }
 
-    /// Records that the log of this place is consumed up to it.
-    pub fn advance_log(&mut self, place: FactPlace) {
-        if !self.covers(place) {
-            self.ahead.insert(place.log, place);
+    /// Records that the offset's log is consumed up to it.
+    pub fn advance_log(&mut self, offset: FactPlace) {
+        if !self.covers(offset) {
+            self.ahead.insert(offset.log, offset);
         }
     }
 
-    /// Records that all logs are consumed up to this place.
-    pub fn advance_all(&mut self, place: FactPlace) {
-        self.all_logs = self.all_logs.max(Some(place));
-        self.ahead.retain(|_, ahead| *ahead > place);
+    /// Records that all logs are consumed up to `offset`.
+    pub fn advance_all(&mut self, offset: FactPlace) {
+        self.all_logs = self.all_logs.max(Some(offset));
+        self.ahead.retain(|_, ahead| *ahead > offset);
     }
 }
 
-/// The position in all logs, as releases stored it, and then one for each log that is ahead; separated by spaces.
+/// Space-separated positions: first the one for all logs, in the format of earlier releases, then one for each log that is ahead.
 #[derive(Serialize, Deserialize)]
 struct StoredCheckpoint(String);
 
 impl From<Checkpoint> for StoredCheckpoint {
     fn from(Checkpoint { all_logs, ahead }: Checkpoint) -> Self {
-        let places = [all_logs.unwrap_or_default()].into_iter().chain(ahead.into_values());
-        StoredCheckpoint(places.map(|place| FactPosition::behind(place).text()).collect::<Vec<_>>().join(" "))
+        let offsets = [all_logs.unwrap_or_default()].into_iter().chain(ahead.into_values());
+        StoredCheckpoint(
+            offsets.map(|offset| FactPosition::behind(offset).text()).collect::<Vec<_>>().join(" "),
+        )
     }
 }
 
@@ -110,12 +116,12 @@ impl TryFrom<StoredCheckpoint> for Checkpoint {
     fn try_from(StoredCheckpoint(text): StoredCheckpoint) -> Result<Self, String> {
         let mut checkpoint = Checkpoint::default();
         for (index, position) in text.split(' ').enumerate() {
-            let place = FactPosition::read_text(position)
+            let offset = FactPosition::read_text(position)
                 .map_err(|_| format!("{position:?} is not a valid position"))?
                 .after();
             match index {
-                0 => checkpoint.all_logs = Some(place).filter(|place| *place != FactPlace::default()),
-                _ => checkpoint.advance_log(place),
+                0 => checkpoint.all_logs = Some(offset).filter(|offset| *offset != FactPlace::default()),
+                _ => checkpoint.advance_log(offset),
             }
         }
         Ok(checkpoint)
@@ -124,13 +130,13 @@ impl TryFrom<StoredCheckpoint> for Checkpoint {
 
 /// Reads the fact log in order, each turn once.
 pub struct Consumer {
-    /// For the log.
+    /// The name used in log messages.
     name: &'static str,
     /// `None`: all logs.
     log: Option<u32>,
     checkpoint: Checkpoint,
     has_gap: bool,
-    /// From when facts could not be read yet at the last poll.
+    /// The watermark at the last poll.
     watermark_us: Option<i64>,
     reporting: Option<(JobContext, Clock)>,
 }
@@ -141,24 +147,24 @@ impl Consumer {
         Consumer { name, log: None, checkpoint, has_gap: false, watermark_us: None, reporting: None }
     }
 
-    /// A consumer of one log that resumes after a position in it; `None`: from the first fact that is kept.
-    pub fn of_log(name: &'static str, log: u32, after_us: Option<i64>) -> Self {
+    /// A consumer of one log that resumes after `after_us`, or starts at the oldest retained fact.
+    pub fn for_log(name: &'static str, log: u32, after_us: Option<i64>) -> Self {
         let ahead = after_us.map(|at_us| (log, FactPlace { at_us, log })).into_iter().collect();
         Consumer { log: Some(log), ..Consumer::new(name, Checkpoint { all_logs: None, ahead }) }
     }
 
-    /// Has each poll report the job's lag, which grows with the clock in between.
+    /// Makes each poll report the job's lag, which grows with the clock between polls.
     #[must_use]
     pub fn reporting_to(self, job: &JobContext, clock: &Clock) -> Self {
         Consumer { reporting: Some((job.clone(), Arc::clone(clock))), ..self }
     }
 
-    /// For a consumer [of one log](Consumer::of_log): its checkpoint. It stands still while no facts are written.
+    /// The checkpoint of a [single-log](Consumer::for_log) consumer. It does not advance while no facts are written.
     pub fn position_us(&self) -> Option<i64> {
         self.checkpoint.position_in(self.log?)
     }
 
-    /// The time from which facts could not be read yet at the last poll, in microseconds; `None`: all could.
+    /// The watermark at the last poll, from which facts were not yet readable. `None` if all were readable.
     pub fn watermark_us(&self) -> Option<i64> {
         self.watermark_us
     }
@@ -176,7 +182,7 @@ impl Consumer {
     /// The next turns, at most `turns_max`; none when it has caught up. Continues after a gap, with one warning.
     ///
     /// # Errors
-    /// The store's; the checkpoint stays.
+    /// The store failed. The checkpoint is unchanged.
     pub async fn poll(
         &mut self,
         store: &dyn Store,
@@ -190,7 +196,7 @@ impl Consumer {
         Ok(turns)
     }
 
-    /// The same for a consumer that must miss nothing: `None` from a gap on.
+    /// Like `poll`, for a consumer that must miss nothing: returns `None` once there is a gap.
     pub async fn poll_complete(
         &mut self,
         store: &dyn Store,
@@ -203,7 +209,7 @@ impl Consumer {
         loop {
             let mut page = match self.log {
                 Some(log) => store.facts_of_log(log, self.position_us(), turns_max).await?,
-                None => store.facts(self.checkpoint.place(), turns_max).await?,
+                None => store.facts(self.checkpoint.offset(), turns_max).await?,
             };
             let is_at_end = page.turns.is_empty();
             if let Some((job, clock)) = &self.reporting {
@@ -214,7 +220,7 @@ impl Consumer {
             page.turns.retain(|turn| !self.checkpoint.covers(turn.place));
             (self.has_gap, self.watermark_us) = (self.has_gap || page.has_gap, page.watermark_us);
             match self.log {
-                // An empty log has no place to name.
+                // An empty log has no offset to advance to.
                 _ if page.next.at_us <= 0 => {}
                 Some(_) => self.checkpoint.advance_log(page.next),
                 None => self.checkpoint.advance_all(page.next),
@@ -231,13 +237,13 @@ mod tests {
     use super::*;
     use storage::{DecisionLog, FactLog, Memory, RowsBefore};
 
-    fn place(at_ms: i64, log: u32) -> FactPlace {
+    fn offset_at(at_ms: i64, log: u32) -> FactPlace {
         FactPlace { at_us: at_ms * 1_000, log }
     }
 
     async fn store() -> Memory {
         let turn = |at_ms| StoredFacts {
-            place: place(at_ms, 0),
+            place: offset_at(at_ms, 0),
             customer: None,
             personal: [].into(),
             body: [].into(),
@@ -253,28 +259,28 @@ mod tests {
 
     #[test]
     fn a_released_position_is_a_checkpoint_of_all_logs() {
-        let released = format!("{:?}", FactPosition::behind(place(5, 2)).text());
+        let released = format!("{:?}", FactPosition::behind(offset_at(5, 2)).text());
         let mut checkpoint: Checkpoint = serde_json::from_str(&released).unwrap();
         assert_eq!(serde_json::to_string(&checkpoint).unwrap(), released);
-        checkpoint.advance_log(place(9, 1));
+        checkpoint.advance_log(offset_at(9, 1));
         let mut checkpoint: Checkpoint = serde_json::from_value(serde_json::json!(checkpoint)).unwrap();
         let covered =
-            [(5, 2), (5, 3), (9, 1), (10, 1), (6, 2)].map(|(at, log)| checkpoint.covers(place(at, log)));
+            [(5, 2), (5, 3), (9, 1), (10, 1), (6, 2)].map(|(at, log)| checkpoint.covers(offset_at(at, log)));
         assert_eq!(covered, [true, false, true, false, false]);
-        checkpoint.advance_all(place(9, 1));
-        assert_eq!(checkpoint, Checkpoint::at(Some(place(9, 1))));
+        checkpoint.advance_all(offset_at(9, 1));
+        assert_eq!(checkpoint, Checkpoint::at(Some(offset_at(9, 1))));
         assert!(serde_json::from_str::<Checkpoint>("\"17\"").is_err());
     }
 
     #[tokio::test]
     async fn turns_of_a_log_that_is_ahead_are_skipped() {
         let (store, mut checkpoint) = (store().await, Checkpoint::default());
-        checkpoint.advance_log(place(3, 0));
+        checkpoint.advance_log(offset_at(3, 0));
         let mut consumer = Consumer::new("test", checkpoint);
         for expected in [&[4][..], &[5], &[]] {
             assert_eq!(times(&consumer.poll(&store, 2).await.unwrap()), expected);
         }
-        assert_eq!(consumer.checkpoint(), &Checkpoint::at(Some(place(5, 0))));
+        assert_eq!(consumer.checkpoint(), &Checkpoint::at(Some(offset_at(5, 0))));
     }
 
     #[tokio::test]
@@ -284,9 +290,9 @@ mod tests {
         let other =
             first.into_iter().map(|turn| StoredFacts { place: FactPlace { log: 2, ..turn.place }, ..turn });
         store.restore_facts(other.collect()).await.unwrap();
-        let checkpoint = Checkpoint::at(Some(place(3, 1)));
+        let checkpoint = Checkpoint::at(Some(offset_at(3, 1)));
         for (log, expected) in [(0, &[4, 5][..]), (2, &[3, 4, 5])] {
-            let mut consumer = Consumer::of_log("test", log, checkpoint.position_in(log));
+            let mut consumer = Consumer::for_log("test", log, checkpoint.position_in(log));
             assert_eq!(times(&consumer.poll(&store, 9).await.unwrap()), expected);
             assert_eq!(
                 (consumer.poll(&store, 9).await.unwrap().len(), consumer.position_us()),
@@ -299,7 +305,8 @@ mod tests {
     async fn expired_facts_are_a_gap_only_after_a_checkpoint() {
         let store = store().await;
         store.forget(RowsBefore { facts_ms: 4, ..RowsBefore::default() }).await.unwrap();
-        for (from, has_gap) in [(None, false), (Some(place(1, 0)), true), (Some(place(3, 0)), false)] {
+        for (from, has_gap) in [(None, false), (Some(offset_at(1, 0)), true), (Some(offset_at(3, 0)), false)]
+        {
             let mut consumer = Consumer::new("test", Checkpoint::at(from));
             assert_eq!(
                 (times(&consumer.poll(&store, 9).await.unwrap()), consumer.has_gap()),

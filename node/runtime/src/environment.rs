@@ -1,4 +1,4 @@
-//! What a node takes from the world around it: clocks, the store and the peer network.
+//! A node's external dependencies: clocks, the store and the peer network.
 
 use crate::clock;
 use crate::peer::in_process::InProcessNetwork;
@@ -9,7 +9,7 @@ use storage::Store;
 /// A node's dependencies. Tests replace them to run whole nodes in one process.
 #[derive(Clone)]
 pub struct Environment {
-    /// The wall clock, by which caps, schedules, timers and expiry go.
+    /// The wall clock, for caps, schedules, timers and expiry.
     pub clock: Clock,
     /// The monotonic clock of leases.
     pub uptime: Uptime,

@@ -15,17 +15,16 @@ pub enum NodeError {
         flag: &'static str,
         /// As given in the options.
         address: String,
-        /// What the system said.
+        /// The operating system's error.
         detail: String,
     },
     /// The shards can't be claimed.
     #[error(transparent)]
     Cluster(#[from] cluster::ClusterError),
-    /// The cluster does not admit this node. Do what the text says.
+    /// The cluster does not admit this node. The message gives the remedy.
     #[error("could not join the cluster: {0}")]
     NotAdmitted(cluster::state::Refusal),
-    /// The node could not go on as a member, so it has ended. Others own its shards; do what the text says,
-    /// then start it again.
+    /// The node could not remain a member, and has stopped. Other nodes own its shards. Apply the remedy in the message, then restart it.
     #[error("this node no longer participates in the cluster: {0}; then start it again")]
     LeftCluster(String),
     /// The store can't be opened, read or closed.
@@ -37,33 +36,33 @@ pub enum NodeError {
     /// The initial playbook is invalid, with one diagnostic per line. Nothing was changed.
     #[error("the playbook is invalid:\n{0}")]
     Playbook(String),
-    /// What is stored can't be understood. Restore a backup, or start the version that wrote it.
+    /// The stored data can't be decoded. Restore a backup, or start the version that wrote it.
     #[error("the stored data can't be used: {0}")]
     Unreadable(String),
     /// The operating system refused a thread, a signal handler or a runtime.
-    #[error("the operating system refused {what}: {detail}")]
+    #[error("the operating system refused {resource}: {detail}")]
     System {
-        /// What was asked for.
-        what: &'static str,
-        /// What the system said.
+        /// The resource that was requested.
+        resource: &'static str,
+        /// The operating system's error.
         detail: String,
     },
     /// Calls were still in flight at the drain timeout. Their callers got no response.
     #[error("stopped at {address} with {calls} calls still in flight after {drain_ms} ms")]
-    CutShort {
-        /// Where the node listened.
+    DrainTimeout {
+        /// The node's listen address.
         address: SocketAddr,
-        /// Calls without an answer.
+        /// The number of calls without a response.
         calls: u64,
-        /// The time for draining.
+        /// The drain timeout.
         drain_ms: u64,
     },
 }
 
 impl NodeError {
     /// The system refused a thread, a runtime or something like it.
-    pub fn system(what: &'static str, error: &dyn std::fmt::Display) -> NodeError {
-        NodeError::System { what, detail: error.to_string() }
+    pub fn system(resource: &'static str, error: &dyn std::fmt::Display) -> NodeError {
+        NodeError::System { resource, detail: error.to_string() }
     }
 
     /// An address can't be listened on.

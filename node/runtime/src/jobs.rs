@@ -30,7 +30,7 @@ use tokio::time::{Instant, sleep};
 /// The bounds of the default delay before a failed job is restarted.
 const RETRY_RANGE: (Duration, Duration) = (Duration::from_millis(500), Duration::from_secs(60));
 /// How often a caller that waits for jobs checks them.
-const POLL_EVERY: Duration = Duration::from_millis(5);
+const POLL_INTERVAL: Duration = Duration::from_millis(5);
 
 /// The outcome of one run of a job. After an error the job is restarted.
 pub type JobResult<T = ()> = Result<T, Box<dyn std::error::Error>>;
@@ -132,8 +132,8 @@ impl JobContext {
         self.instance.idle().await;
     }
 
-    /// Whether the [watched](Job::watching) record is to be read again: at the start, after a notification or a failure, and once a
-    /// minute, in case a notification was lost. Says so once for each reason.
+    /// Whether the [watched](Job::watching) record should be read again: at the start, after a notification or a failure, and once a minute
+    /// in case a notification was lost. Returns `true` once per trigger.
     pub fn record_may_have_changed(&self) -> bool {
         self.instance.take_change()
     }
@@ -209,20 +209,20 @@ impl Jobs {
             if job.record.is_none() || context.record_may_have_changed() {
                 listed.replace(list().await?);
             }
-            let wanted = listed.borrow().clone();
+            let desired = listed.borrow().clone();
             let mut running = running.borrow_mut();
             running.retain(|key, (settings, instance)| {
-                let stays = wanted.get(key) == Some(settings) && !instance.is_finished();
-                if !stays {
+                let keep = desired.get(key) == Some(settings) && !instance.is_finished();
+                if !keep {
                     jobs.remove(instance);
                 }
-                stays
+                keep
             });
-            for (key, settings) in wanted {
+            for (key, settings) in desired {
                 running.entry(key).or_insert_with_key(|key| {
                     let placement = Placement { key: key.clone(), node: Arc::clone(&node) };
-                    let (run, own) = (Rc::clone(&run), settings.clone());
-                    let run = boxed(async move |context: &JobContext| run(context, &own).await);
+                    let (run, instance_settings) = (Rc::clone(&run), settings.clone());
+                    let run = boxed(async move |context: &JobContext| run(context, &instance_settings).await);
                     (settings, jobs.start(job, JobScope::PerKey, Some(placement), run))
                 });
             }
@@ -256,15 +256,15 @@ impl Jobs {
         self.instances().iter().for_each(|instance| instance.wake());
         let is_behind = |instance: &Instance| !instance.has_completed(round);
         while self.instances().iter().any(|instance| is_behind(instance)) && Instant::now() < deadline {
-            sleep(POLL_EVERY).await;
+            sleep(POLL_INTERVAL).await;
         }
         let describe = |instance: &Arc<Instance>| {
             let JobAnswer { name, key, state, last_error, .. } = instance.status();
-            let why = match state {
+            let reason = match state {
                 JobState::Failing => last_error?,
                 _ => is_behind(instance).then(|| "still busy".to_owned())?,
             };
-            Some(format!("{}: {why}", key.unwrap_or(name)))
+            Some(format!("{}: {reason}", key.unwrap_or(name)))
         };
         let problems: Vec<String> = self.instances().iter().filter_map(describe).collect();
         if problems.is_empty() { Ok(()) } else { Err(problems.join("; ")) }
@@ -285,7 +285,7 @@ impl Jobs {
     pub fn statuses(&self) -> Vec<JobAnswer> {
         let mut statuses: Vec<JobAnswer> =
             self.instances().iter().map(|instance| instance.status()).collect();
-        statuses.sort_by(|one, other| (&one.name, &one.key).cmp(&(&other.name, &other.key)));
+        statuses.sort_by(|a, b| (&a.name, &a.key).cmp(&(&b.name, &b.key)));
         statuses
     }
 
@@ -298,7 +298,7 @@ impl Jobs {
 
     /// Sets the gauges of all jobs.
     pub fn update_metrics(&self) {
-        for instances in self.statuses().chunk_by(|one, other| one.name == other.name) {
+        for instances in self.statuses().chunk_by(|a, b| a.name == b.name) {
             let failing = instances.iter().filter(|job| job.state == JobState::Failing).count();
             let lag_ms = instances.iter().filter_map(|job| job.lag_ms).max().unwrap_or(0);
             metrics::set_job_gauges(&instances[0].name, failing, lag_ms);
@@ -309,8 +309,9 @@ impl Jobs {
 
     /// Cancels a job until the node restarts.
     pub fn cancel(&self, name: &str) {
-        let named = Vec::from_iter(self.instances().iter().filter(|one| one.job.name == name).cloned());
-        named.iter().for_each(|instance| self.remove(instance));
+        let matching =
+            Vec::from_iter(self.instances().iter().filter(|instance| instance.job.name == name).cloned());
+        matching.iter().for_each(|instance| self.remove(instance));
     }
 
     /// Ends the jobs of this phase and of earlier ones. Draining jobs have until `deadline`.
@@ -321,7 +322,7 @@ impl Jobs {
             if instance.job.drains { instance.begin_stop() } else { self.remove(instance) }
         }
         while ending.iter().any(|instance| !instance.is_finished()) && Instant::now() < deadline {
-            sleep(POLL_EVERY).await;
+            sleep(POLL_INTERVAL).await;
         }
         ending.iter().for_each(|instance| self.remove(instance));
     }

@@ -1,6 +1,6 @@
 //! The base of every feature of a node: options, clocks, the store, the peer network, the routing of calls, and background jobs.
 //!
-//! Knows no HTTP and no feature.
+//! It is independent of HTTP and of the features.
 
 pub mod options;
 pub mod error;

@@ -13,7 +13,7 @@ use storage::Forgotten;
 storage::declare_metrics! {
     counter REFUSED = "node_calls_refused_total", "calls rejected because of in_flight_max";
     counter FORWARDED = "node_calls_forwarded_total", "calls forwarded to the customer's owner";
-    counter TRIED_AGAIN = "node_calls_tried_again_total",
+    counter RETRIED = "node_calls_tried_again_total",
         "calls retried for a moving shard or unavailable owner";
     counter PURGED_ROWS = "node_rows_forgotten_total", "expired rows purged: contact, decision, plan or fact";
     counter PURGE_ROUNDS = "node_forgetting_rounds_total", "completed purge passes over all rows";
@@ -47,56 +47,52 @@ pub(crate) fn count_skipped_record() {
     counter!(SKIPPED_RECORDS).increment(1);
 }
 
-/// Expired rows were purged.
-pub(crate) fn count_purged_rows(step: &Forgotten) {
+pub(crate) fn count_purged_rows(purged: &Forgotten) {
     let kinds = [
-        ("contact", step.contacts),
-        ("decision", step.decisions),
-        ("plan", step.plans),
-        ("fact", step.facts),
+        ("contact", purged.contacts),
+        ("decision", purged.decisions),
+        ("plan", purged.plans),
+        ("fact", purged.facts),
     ];
     for (kind, count) in kinds {
         counter!(PURGED_ROWS, "kind" => kind).increment(count);
     }
 }
 
-/// Turns of which only their customers know whether they happened.
-pub(crate) fn set_doubtful_facts(count: usize) {
+/// Sets the number of in-doubt turns, whose outcome only the customer's stored state can confirm.
+pub(crate) fn set_in_doubt_turns(count: usize) {
     gauge!(DOUBTFUL_FACTS).set(count as f64);
 }
 
-/// Whether unused space of the store may hold something of erased customers.
-pub(crate) fn set_traces_left(are_left: bool) {
-    gauge!(TRACES).set(if are_left { 1.0 } else { 0.0 });
+/// Records whether the store's free space may still hold data of erased customers.
+pub(crate) fn set_erased_data_remains(remains: bool) {
+    gauge!(TRACES).set(if remains { 1.0 } else { 0.0 });
 }
 
-/// All rows were looked through for expired ones.
+/// Counts a completed purge pass over all rows.
 pub(crate) fn count_purge_round() {
     counter!(PURGE_ROUNDS).increment(1);
 }
 
 pub(crate) fn count_refused_call() {
-    static KEPT: LazyLock<Counter> = LazyLock::new(|| counter!(REFUSED));
-    KEPT.increment(1);
+    static COUNTER: LazyLock<Counter> = LazyLock::new(|| counter!(REFUSED));
+    COUNTER.increment(1);
 }
 
-/// Calls were sent to another node.
 pub(crate) fn count_forwarded_calls(count: usize) {
-    static KEPT: LazyLock<Counter> = LazyLock::new(|| counter!(FORWARDED));
-    KEPT.increment(count as u64);
+    static COUNTER: LazyLock<Counter> = LazyLock::new(|| counter!(FORWARDED));
+    COUNTER.increment(count as u64);
 }
 
-/// One call went out again.
 pub(crate) fn count_retried_call() {
-    counter!(TRIED_AGAIN).increment(1);
+    counter!(RETRIED).increment(1);
 }
 
-/// How long the certificate for other nodes is good.
+/// Sets the days until the peer certificate expires.
 pub(crate) fn set_certificate_days_left(days: f64) {
     gauge!(CERTIFICATE).set(days);
 }
 
-/// The state of the node at this moment.
 pub fn set_node_gauges(residency: Residency, in_flight: usize, ready: bool) {
     gauge!(CUSTOMERS).set(residency.customers as f64);
     gauge!(BYTES).set(residency.bytes as f64);
@@ -110,7 +106,7 @@ pub fn set_playbook_failing(is_failing: bool) {
     gauge!(PLAYBOOK_FAILING).set(f64::from(u8::from(is_failing)));
 }
 
-/// The state of a cluster's member at this moment.
+/// Sets the member count and this member's free disk space.
 pub fn set_member_gauges(ownership: &cluster::Handle, data_dir: &std::path::Path) {
     let view = ownership.view();
     let members =
@@ -121,7 +117,7 @@ pub fn set_member_gauges(ownership: &cluster::Handle, data_dir: &std::path::Path
     }
 }
 
-/// A job returned an error, or panicked.
+/// Counts a job's error or panic.
 pub(crate) fn count_job_failure(job: &'static str, kind: &'static str) {
     counter!(JOB_FAILURES, "name" => job, "kind" => kind).increment(1);
 }
@@ -131,7 +127,7 @@ pub(crate) fn set_consumer_lag(job: &str, lag_ms: u64) {
     gauge!(CONSUMER_LAG, "name" => job.to_owned()).set(lag_ms as f64 / 1_000.0);
 }
 
-/// The state of a job's instances at this moment.
+/// Sets the gauges that summarise a job's instances.
 pub(crate) fn set_job_gauges(job: &str, failing_count: usize, lag_ms: u64) {
     gauge!(JOB_FAILING, "name" => job.to_owned()).set(failing_count as f64);
     gauge!(JOB_LAG, "name" => job.to_owned()).set(lag_ms as f64 / 1_000.0);

@@ -51,7 +51,7 @@ pub fn start(options: &NodeOptions, describe: &dyn Fn()) -> Result<PrometheusHan
         return Ok(handle.clone());
     }
     let refused = |error: metrics_exporter_prometheus::BuildError| NodeError::System {
-        what: "a recorder of metrics",
+        resource: "a recorder of metrics",
         detail: error.to_string(),
     };
     let handle = PrometheusBuilder::new()

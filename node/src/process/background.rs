@@ -105,5 +105,5 @@ fn join(thread: JoinHandle<Result<(), NodeError>>) -> Result<(), NodeError> {
 }
 
 fn thread_panicked() -> NodeError {
-    NodeError::System { what: "to go on", detail: "the node's thread ended".into() }
+    NodeError::System { resource: "to go on", detail: "the node's thread ended".into() }
 }

@@ -182,7 +182,7 @@ impl Responder for Problem {
 /// A failed call supplies its own status, code and remedy.
 impl From<CallError> for Problem {
     fn from(error: CallError) -> Self {
-        let detail = format!("{error}; {}", error.duty());
+        let detail = format!("{error}; {}", error.caller_action());
         if error.needs_operator() {
             return Problem::internal(error.code(), detail);
         }

@@ -56,7 +56,7 @@ pub(super) async fn move_released(
         let Some(released) = Document::<ReleasedRow>::new(store, &key).get().await? else { continue };
         let rows = convert(&key, released.counts, expires_at_ms)
             .map_err(|why| node_runtime::store::kv::unreadable(&key, &why))?;
-        if released.until.place() > until.place() {
+        if released.until.offset() > until.offset() {
             ahead.extend(
                 rows.iter().map(|row| ((row.partition.clone(), row.key.clone()), released.until.clone())),
             );
@@ -124,7 +124,7 @@ async fn catch_up(
     zone: &TimeZone,
 ) -> Result<(Checkpoint, Delta), StoreError> {
     let mut sum = Delta::default();
-    let Some(end) = ahead.values().max_by_key(|until| until.place()) else { return Ok((until, sum)) };
+    let Some(end) = ahead.values().max_by_key(|until| until.offset()) else { return Ok((until, sum)) };
     let mut consumer = Consumer::new(RELEASED_STATE, until);
     loop {
         let turns = consumer.poll(store, 500).await?;
@@ -140,7 +140,7 @@ async fn catch_up(
             one.groups.iter_mut().for_each(|(partition, days)| days.retain(|day, _| lacks(partition, day)));
             sum.merge(&one);
         }
-        let is_held_up = |at_us| end.place().is_some_and(|end| at_us < end.at_us);
+        let is_held_up = |at_us| end.offset().is_some_and(|end| at_us < end.at_us);
         if turns.is_empty() && consumer.watermark_us().is_some_and(is_held_up) {
             return Err(StoreError::Unavailable(
                 "a fact log of the earlier release is still being recovered".into(),

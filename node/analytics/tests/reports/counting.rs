@@ -96,7 +96,8 @@ async fn begin(store: &Arc<dyn Store>, now: Timestamp) -> Result<Option<Merger>,
 }
 
 async fn read(store: &dyn Store, log: u32, playbook: &Playbook) -> Option<Submission> {
-    let mut consumer = Consumer::of_log("test", log, Progress::of_totals(store).await.unwrap().position(log));
+    let mut consumer =
+        Consumer::for_log("test", log, Progress::of_totals(store).await.unwrap().position(log));
     Submission::read(store, &mut consumer, log, playbook, time(0)).await.unwrap()
 }
 

@@ -252,7 +252,7 @@ impl Tenant {
         let merger = Merger::begin(Arc::clone(&self.store), 1_830, &TimeZone::UTC, now).await;
         let mut merger = merger.expect("a store").expect("the only merger");
         let position = Progress::of_totals(store).await.expect("a store").position(0);
-        let mut consumer = Consumer::of_log("test", 0, position);
+        let mut consumer = Consumer::for_log("test", 0, position);
         while let Some(mut delta) =
             Submission::read(store, &mut consumer, 0, &self.active.playbook, now).await.expect("facts")
         {

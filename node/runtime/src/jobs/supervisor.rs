@@ -17,11 +17,11 @@ use tokio::time::{Instant, sleep, timeout};
 use tracing::{error, info, warn};
 
 /// How often a node compares a job's placement with its view of the cluster. This reads only memory.
-const PLACEMENT_EVERY: Duration = Duration::from_millis(250);
+const PLACEMENT_CHECK_INTERVAL: Duration = Duration::from_millis(250);
 /// A restarted job that has run this long counts as healthy, even if it has not completed a pass.
 const RECOVERED_AFTER: Duration = Duration::from_secs(30);
 /// How often a watched record is read without a notification.
-const REREAD_EVERY: Duration = Duration::from_secs(60);
+const REREAD_INTERVAL: Duration = Duration::from_secs(60);
 
 /// Ties an instance to the owner of a key.
 pub(super) struct Placement {
@@ -30,7 +30,7 @@ pub(super) struct Placement {
 }
 
 impl Placement {
-    /// The epoch under which this node is to run the instance; `None`: it is not.
+    /// The epoch under which this node should run the instance, or `None` if it should not.
     fn epoch(&self, job: &Job) -> Option<u64> {
         let ownership = self.node.ownership();
         let owner = owner(&self.key, ownership);
@@ -56,8 +56,8 @@ pub(super) struct Instance {
 struct Progress {
     state: JobState,
     /// The round in which the current pass began.
-    round_begun: u64,
-    /// The same for the last pass that ended.
+    round_started: u64,
+    /// The round in which the last completed pass began.
     round_completed: u64,
     /// When the job began the work that it has not completed yet.
     behind_since: Option<Instant>,
@@ -80,7 +80,7 @@ impl Instance {
     ) -> Arc<Instance> {
         let progress = Mutex::new(Progress {
             state: JobState::Running,
-            round_begun: 0,
+            round_started: 0,
             round_completed: 0,
             behind_since: None,
             record_read_at: None,
@@ -103,12 +103,12 @@ impl Instance {
             let Some(epoch) = placement.epoch(&self.job) else {
                 self.progress().is_failing = false;
                 self.progress().consumer_lag = None;
-                self.wait(JobState::Standby, PLACEMENT_EVERY).await;
+                self.wait(JobState::Standby, PLACEMENT_CHECK_INTERVAL).await;
                 continue;
             };
             let moved = async {
                 while placement.epoch(&self.job) == Some(epoch) {
-                    sleep(PLACEMENT_EVERY).await;
+                    sleep(PLACEMENT_CHECK_INTERVAL).await;
                 }
             };
             tokio::select! {
@@ -168,13 +168,13 @@ impl Instance {
         if progress.state != JobState::Standby {
             progress.state = JobState::Running;
         }
-        progress.round_begun = self.round.load(Ordering::Acquire);
+        progress.round_started = self.round.load(Ordering::Acquire);
         progress.behind_since.get_or_insert_with(Instant::now);
     }
 
     fn end_pass(&self, state: JobState) {
         let mut progress = self.progress();
-        (progress.state, progress.round_completed) = (state, progress.round_begun);
+        (progress.state, progress.round_completed) = (state, progress.round_started);
         if state != JobState::Failing {
             progress.behind_since = None;
         }
@@ -206,7 +206,7 @@ impl Instance {
     pub fn take_change(&self) -> bool {
         let is_awaited = self.is_awaited();
         let mut progress = self.progress();
-        let is_due = is_awaited || progress.record_read_at.is_none_or(|at| at.elapsed() >= REREAD_EVERY);
+        let is_due = is_awaited || progress.record_read_at.is_none_or(|at| at.elapsed() >= REREAD_INTERVAL);
         if is_due {
             progress.record_read_at = Some(Instant::now());
         }
@@ -246,9 +246,9 @@ impl Instance {
     }
 
     pub fn status(&self) -> JobAnswer {
-        let owner = |it: &Placement| match self.job.is_local {
-            true => it.node.ownership().node().to_string(),
-            false => owner(&it.key, it.node.ownership()).node.to_string(),
+        let owner = |placement: &Placement| match self.job.is_local {
+            true => placement.node.ownership().node().to_string(),
+            false => owner(&placement.key, placement.node.ownership()).node.to_string(),
         };
         let millis = |time: Duration| u64::try_from(time.as_millis()).unwrap_or(u64::MAX);
         let progress = self.progress();

@@ -62,11 +62,11 @@ async fn a_job_is_woken_by_its_record_and_otherwise_by_its_interval() {
         sleep(time).await;
         passes.get()
     };
-    assert_eq!(passes_after(POLL_EVERY).await, 1);
+    assert_eq!(passes_after(POLL_INTERVAL).await, 1);
     assert!(!jobs.record_changed("holds"));
-    assert_eq!(passes_after(POLL_EVERY).await, 1);
+    assert_eq!(passes_after(POLL_INTERVAL).await, 1);
     assert!(jobs.record_changed("tokens"));
-    assert_eq!(passes_after(POLL_EVERY).await, 2);
+    assert_eq!(passes_after(POLL_INTERVAL).await, 2);
     assert_eq!(passes_after(HOUR).await, 3);
 }
 
@@ -85,7 +85,7 @@ async fn a_watched_record_is_read_after_a_notification_or_a_failure_and_otherwis
     };
     assert_eq!(reads_after(second * 30).await, 1);
     jobs.record_changed("schedule");
-    assert_eq!(reads_after(POLL_EVERY).await, 2);
+    assert_eq!(reads_after(POLL_INTERVAL).await, 2);
     jobs.any_record_changed();
     assert_eq!(reads_after(second * 30).await, 4, "the third read failed");
     assert_eq!(reads_after(second * 60).await, 5);
@@ -179,7 +179,7 @@ async fn a_stop_ends_its_phase_and_lets_draining_jobs_finish_until_the_deadline(
     });
     jobs.on_every_node(Job::continuous("deaf").draining(), async |_| std::future::pending().await);
     jobs.on_every_node(Job::periodic("audit", HOUR).stops(StopPhase::AfterRequests), counting().1);
-    sleep(POLL_EVERY).await;
+    sleep(POLL_INTERVAL).await;
     jobs.stop(StopPhase::AfterHandover, soon()).await;
     assert!(is_flushed.get());
     assert_eq!(jobs.statuses().into_iter().map(|job| job.name).collect::<Vec<_>>(), ["audit"]);
