@@ -11,7 +11,7 @@ use node_runtime::call_error::CallError;
 use node_web::Core;
 use node_web::error::Problem;
 use node_web::request::BodyReader;
-use node_web::slow_clients::HeldBytes;
+use node_web::slow_clients::BufferReservation;
 use ring::digest::{Context, Digest, SHA256, digest};
 use std::fs::File;
 use std::io::{self, Cursor, Read, Write};
@@ -35,7 +35,7 @@ pub struct BegunBody {
     body: BodyReader,
     begun: Bytes,
     ended: bool,
-    held: HeldBytes,
+    held: BufferReservation,
     /// Lines of JSON in UTF-8.
     pub has_lines: bool,
     /// Compressed by gzip.
@@ -63,7 +63,7 @@ impl BegunBody {
         let begins = begun.trim_ascii_start().first();
         let has_lines = is_text && (is_named_lines || matches!(begins, None | Some(b'{')));
         let is_packed = begun.starts_with(&[0x1f, 0x8b]);
-        let held = HeldBytes::none(&core.buffer_budget);
+        let held = BufferReservation::empty(&core.buffer_budget);
         Ok(BegunBody { body, begun: begun.freeze(), ended, held, has_lines, is_packed })
     }
 
@@ -137,7 +137,7 @@ impl BegunBody {
                 Some(bytes) => part.extend_from_slice(&bytes),
                 None => self.ended = true,
             }
-            self.held.hold(part.len()).map_err(CallError::from)?;
+            self.held.try_resize(part.len()).map_err(CallError::from)?;
         }
         Ok(part.freeze())
     }
@@ -178,7 +178,7 @@ pub struct KeptBody {
 }
 
 enum BodyPlace {
-    Memory(Bytes, #[allow(dead_code, reason = "counts the bytes until it is dropped")] HeldBytes),
+    Memory(Bytes, #[allow(dead_code, reason = "counts the bytes until it is dropped")] BufferReservation),
     /// The file has no name, and is gone when the node ends.
     Disk(File, #[allow(dead_code, reason = "keeps the place until it is dropped")] SemaphorePermit<'static>),
     /// The first so many bytes of a file that somebody else may append to.

@@ -8,7 +8,7 @@ use node_runtime::options::NodeOptions;
 use node_web::Core;
 use node_web::error::Problem;
 use node_web::request::{BodyReader, strip_bom};
-use node_web::slow_clients::{HeldBytes, SMALL_BYTES, WaitingBytes};
+use node_web::slow_clients::{BufferBudget, BufferReservation, SMALL_BYTES};
 use playbook::base::customer_id::CustomerId;
 use std::collections::HashMap;
 use std::iter::Peekable;
@@ -54,7 +54,7 @@ pub struct LineReader {
     body: BodyReader,
     splitter: LineSplitter,
     /// The lines of the last batch, and what has come of the next.
-    held: HeldBytes,
+    held: BufferReservation,
     /// What was read of the body before.
     begun: Option<Bytes>,
     ended: bool,
@@ -62,7 +62,7 @@ pub struct LineReader {
 
 impl LineReader {
     /// Reads `payload`; lines longer than `line_bytes_max` are skipped and reported.
-    pub fn new(payload: web::Payload, options: &NodeOptions, waiting: &Arc<WaitingBytes>) -> Self {
+    pub fn new(payload: web::Payload, options: &NodeOptions, waiting: &Arc<BufferBudget>) -> Self {
         LineReader::continuing(BodyReader::stream(payload, options), None, options, waiting)
     }
 
@@ -71,9 +71,9 @@ impl LineReader {
         body: BodyReader,
         begun: Option<Bytes>,
         options: &NodeOptions,
-        waiting: &Arc<WaitingBytes>,
+        waiting: &Arc<BufferBudget>,
     ) -> Self {
-        let (splitter, held) = (LineSplitter::new(options.line_bytes_max), HeldBytes::none(waiting));
+        let (splitter, held) = (LineSplitter::new(options.line_bytes_max), BufferReservation::empty(waiting));
         LineReader { body, splitter, held, begun, ended: false }
     }
 
@@ -84,7 +84,7 @@ impl LineReader {
     /// The body stalled or was cut off, so no response will be read. 429 `overloaded` if not even one line fits.
     pub async fn next_batch(&mut self) -> Result<Option<Vec<Line>>, Problem> {
         let mut lines = Vec::new();
-        self.held.set(self.splitter.pending.len());
+        self.held.force_resize(self.splitter.pending.len());
         while !self.ended
             && (lines.is_empty() || (lines.len() < BATCH_LINES && self.held.bytes() < BATCH_BYTES))
         {
@@ -112,7 +112,7 @@ impl LineReader {
                 true => self.splitter.pending.len(),
                 false => self.held.bytes() + bytes.len(),
             };
-            match self.held.hold(length) {
+            match self.held.try_resize(length) {
                 Ok(()) => {}
                 Err(full) if lines.is_empty() => return Err(Problem::stream_overloaded(full, index)),
                 Err(_) => break,
@@ -327,7 +327,7 @@ mod tests {
         let mut payload: dev::Payload = dev::Payload::Stream { payload: Box::pin(pieces) };
         let request = TestRequest::default().to_http_request();
         let payload = web::Payload::from_request(&request, &mut payload).await.unwrap();
-        let waiting = Arc::new(WaitingBytes::new(&options));
+        let waiting = Arc::new(BufferBudget::new(&options));
         let (mut lines, mut batches) = (LineReader::new(payload, &options, &waiting), Vec::new());
         loop {
             match lines.next_batch().await {

@@ -68,7 +68,8 @@ pub(crate) async fn run_requested(core: &Core) -> JobResult {
     let playbook = core.state::<Playbooks>().with_catalogue(&requested.playbook).await?;
     let output = Mutex::default();
     let result = scan(core, as_if_active(core, playbook), (PACE, ScanLimits::default()), &output).await;
-    let run = Task { id: requested.preflight, state: TaskState::of(result), output: output.into_inner() };
+    let run =
+        Task { id: requested.preflight, state: TaskState::from_result(result), output: output.into_inner() };
     let mut ended = PreflightAnswer { playbook: requested.playbook, ..answer(&run) };
     if let Some(report) = &mut ended.report {
         report.findings.truncate(LISTED_MAX);

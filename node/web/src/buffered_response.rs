@@ -1,9 +1,9 @@
 //! Accounts for buffered responses, and aborts those that the client does not read.
 //!
-//! The operating system detects a client that reads nothing ([`watch_connection`]); the response body detects one that reads too
-//! slowly ([`hold_answer`]).
+//! The operating system detects a client that reads nothing ([`write_timeout_hook`]); the response body detects one that reads too
+//! slowly ([`track_body`]).
 
-use crate::slow_clients::{HeldBytes, Pace, WaitingBytes};
+use crate::slow_clients::{BufferBudget, BufferReservation, StallTimer};
 use actix_web::body::{BodySize, BoxBody, MessageBody};
 use actix_web::rt::net::TcpStream;
 use actors::serving::error::TurnError;
@@ -16,66 +16,65 @@ use std::time::Duration;
 use tokio::time::Instant;
 use tracing::warn;
 
-/// Bytes handed to the connection at a time: as large as an answer that need not be cut, and small enough to notice
-/// soon that a caller takes them slowly.
-const PIECE_BYTES: usize = 16 << 10;
+/// Bytes passed to the connection at a time: large enough that most responses are not split, and small enough to detect a slow reader soon.
+const CHUNK_BYTES: usize = 16 << 10;
 
-/// Has the system close each connection whose client takes nothing of what is sent for so long.
-pub fn watch_connection(patience: Duration) -> impl Fn(&TcpStream) {
-    let patience_ms = u32::try_from(patience.as_millis()).unwrap_or(u32::MAX);
+/// Returns a hook that makes the operating system close a connection whose client reads nothing for `timeout`.
+pub fn write_timeout_hook(timeout: Duration) -> impl Fn(&TcpStream) {
+    let timeout_ms = u32::try_from(timeout.as_millis()).unwrap_or(u32::MAX);
     move |stream| {
         #[cfg(target_os = "linux")]
-        if let Err(error) = rustix::net::sockopt::set_tcp_user_timeout(stream, patience_ms) {
+        if let Err(error) = rustix::net::sockopt::set_tcp_user_timeout(stream, timeout_ms) {
             warn!(%error, "could not set a write timeout on a connection");
         }
     }
 }
 
-/// The body of an answer, handed out piece by piece.
-struct TakenAnswer {
+/// A response body that is emitted in chunks, so that the client's progress can be timed.
+struct TimedBody {
     body: BoxBody,
-    /// What of the body's last chunk was not handed out yet.
+    /// The unsent remainder of the inner body's last chunk.
     rest: Bytes,
-    held: HeldBytes,
-    pace: Pace,
-    /// When the last piece was handed out.
-    given_at: Option<Instant>,
+    reservation: BufferReservation,
+    stall_timer: StallTimer,
+    /// When the last chunk was emitted.
+    emitted_at: Option<Instant>,
 }
 
 /// The client read too slowly. The connection is closed without an error response.
 #[derive(Debug, thiserror::Error)]
 #[error("the client reads its response too slowly")]
-struct AnswerNotTaken;
+struct SlowClientError;
 
-/// Counts and paces an answer that is longer than a piece.
+/// Charges a response longer than one chunk to the budget, and applies the stall timeout.
 ///
 /// # Errors
-/// There is no room for the answer, and `is_read`: nothing was changed, so that it may be asked for again.
-pub fn hold_answer(
+/// The budget is exhausted and `is_read` is set, so the client can safely retry.
+pub fn track_body(
     body: BoxBody,
     is_read: bool,
-    waiting: &Arc<WaitingBytes>,
-    patience: Duration,
+    budget: &Arc<BufferBudget>,
+    timeout: Duration,
 ) -> Result<BoxBody, TurnError> {
-    let mut held = HeldBytes::none(waiting);
+    let mut reservation = BufferReservation::empty(budget);
     match body.size() {
         BodySize::None => return Ok(body),
-        BodySize::Sized(bytes) if bytes <= PIECE_BYTES as u64 => return Ok(body),
+        BodySize::Sized(bytes) if bytes <= CHUNK_BYTES as u64 => return Ok(body),
         BodySize::Sized(bytes) => {
             let bytes = usize::try_from(bytes).unwrap_or(usize::MAX);
-            match held.hold(bytes) {
+            match reservation.try_resize(bytes) {
                 Err(error) if is_read => return Err(error),
-                Err(_) => held.set(bytes),
+                Err(_) => reservation.force_resize(bytes),
                 Ok(()) => {}
             }
         }
         BodySize::Stream => {}
     }
-    let pace = Pace::new(patience);
-    Ok(BoxBody::new(TakenAnswer { body, rest: Bytes::new(), held, pace, given_at: None }))
+    let stall_timer = StallTimer::new(timeout);
+    Ok(BoxBody::new(TimedBody { body, rest: Bytes::new(), reservation, stall_timer, emitted_at: None }))
 }
 
-impl MessageBody for TakenAnswer {
+impl MessageBody for TimedBody {
     type Error = Box<dyn Error>;
 
     fn size(&self) -> BodySize {
@@ -84,10 +83,10 @@ impl MessageBody for TakenAnswer {
 
     fn poll_next(self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<Option<Result<Bytes, Self::Error>>> {
         let this = self.get_mut();
-        if let Some(given_at) = this.given_at.take() {
-            this.pace.pass(0, given_at.elapsed());
-            if this.pace.left().is_zero() {
-                return Poll::Ready(Some(Err(AnswerNotTaken.into())));
+        if let Some(emitted_at) = this.emitted_at.take() {
+            this.stall_timer.record(0, emitted_at.elapsed());
+            if this.stall_timer.remaining().is_zero() {
+                return Poll::Ready(Some(Err(SlowClientError.into())));
             }
         }
         while this.rest.is_empty() {
@@ -96,12 +95,12 @@ impl MessageBody for TakenAnswer {
                 end => return Poll::Ready(end),
             }
             if this.body.size() == BodySize::Stream {
-                this.held.set(this.rest.len());
+                this.reservation.force_resize(this.rest.len());
             }
         }
-        let piece = this.rest.split_to(this.rest.len().min(PIECE_BYTES));
-        this.pace.pass(piece.len(), Duration::ZERO);
-        this.given_at = Some(Instant::now());
-        Poll::Ready(Some(Ok(piece)))
+        let chunk = this.rest.split_to(this.rest.len().min(CHUNK_BYTES));
+        this.stall_timer.record(chunk.len(), Duration::ZERO);
+        this.emitted_at = Some(Instant::now());
+        Poll::Ready(Some(Ok(chunk)))
     }
 }

@@ -54,7 +54,7 @@ use crate::limits::Limits;
 use crate::metrics::RouteMetrics;
 use crate::page_session::CONSOLE_PREFIX;
 use crate::routes::RouteTable;
-use crate::slow_clients::WaitingBytes;
+use crate::slow_clients::BufferBudget;
 use actix_web::body::{BoxBody, MessageBody};
 use actix_web::dev::{ServiceRequest, ServiceResponse};
 use actix_web::http::Method;
@@ -116,7 +116,7 @@ pub struct Core {
     pub sign_on: Option<SignOn>,
     pub audit: AuditLog,
     /// Counts the bodies and responses in memory.
-    pub buffer_budget: Arc<WaitingBytes>,
+    pub buffer_budget: Arc<BufferBudget>,
     /// Runs work that is too slow for the HTTP worker threads.
     pub blocking_pool: BlockingPool,
     /// A separate pool for parsing large bodies, so that events never queue behind a preview or a playbook edit.
@@ -164,7 +164,7 @@ impl Core {
             outbound: Arc::new(TransportSettings::new(outbound)),
             access: TokenRegistry::new(Arc::clone(&store), Arc::clone(&clock), options.access, is_loopback),
             sign_on: SignOn::from_options(&options, &clock)?,
-            buffer_budget: WaitingBytes::new(&options).into(),
+            buffer_budget: BufferBudget::new(&options).into(),
             blocking_pool: BlockingPool::new(&options),
             body_pool: BlockingPool::new(&options),
             scan_throttle: scan::ScanThrottle::new(options.thread_count),
@@ -299,13 +299,15 @@ pub async fn observe_request(
     let response = match admission::admit(&core, &mut request).await {
         Ok(()) => match encodings::inflate_body(&mut request) {
             Ok(()) => match enforce_page_limits(&core, &mut request).await {
-                Ok(()) => admission::finish_response(match trace_context::RequestTrace::of(&request) {
-                    None => next.call(request).await?.map_into_boxed_body(),
-                    Some(trace) => {
-                        let served = async move { Ok(next.call(request).await?.map_into_boxed_body()) };
-                        Box::pin(trace.serve(Box::pin(served))).await?
-                    }
-                }),
+                Ok(()) => {
+                    admission::finish_response(match trace_context::RequestTrace::from_request(&request) {
+                        None => next.call(request).await?.map_into_boxed_body(),
+                        Some(trace) => {
+                            let served = async move { Ok(next.call(request).await?.map_into_boxed_body()) };
+                            Box::pin(trace.serve(Box::pin(served))).await?
+                        }
+                    })
+                }
                 Err(problem) => request.into_response(problem.response()),
             },
             Err(rejection) => request.into_response(*rejection),
@@ -352,7 +354,7 @@ fn buffer_response(core: &Core, response: ServiceResponse<BoxBody>) -> ServiceRe
     let is_read = request.method().is_safe();
     let stall_timeout = Duration::from_millis(core.options.stall_ms);
     let (head, body) = response.into_parts();
-    let buffered = buffered_response::hold_answer(body, is_read, &core.buffer_budget, stall_timeout);
+    let buffered = buffered_response::track_body(body, is_read, &core.buffer_budget, stall_timeout);
     let response = match buffered {
         Ok(body) => head.set_body(body),
         Err(error) => Problem::from(CallError::from(error)).response(),

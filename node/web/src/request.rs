@@ -4,7 +4,7 @@ use crate::Core;
 use crate::encodings::{RATIO_MAX, is_invalid_gzip};
 use crate::error::Problem;
 use crate::limits::ShapeCheck;
-use crate::slow_clients::{HeldBytes, Pace, SMALL_BYTES, playbook_body_bytes_max};
+use crate::slow_clients::{BufferReservation, SMALL_BYTES, StallTimer, playbook_body_bytes_max};
 use actix_web::error::PayloadError;
 use actix_web::http::StatusCode;
 use actix_web::http::header::CONTENT_LENGTH;
@@ -35,7 +35,7 @@ const IN_MEMORY_BYTES_MAX: usize = 4 << 20;
 /// Reads a request body, and times out if the sender is too slow.
 pub struct BodyReader {
     payload: web::Payload,
-    stall_timer: Pace,
+    stall_timer: StallTimer,
     /// The deadline for the complete body.
     deadline: Option<Instant>,
 }
@@ -45,7 +45,7 @@ impl BodyReader {
     pub fn stream(payload: web::Payload, options: &NodeOptions) -> Self {
         BodyReader {
             payload,
-            stall_timer: Pace::new(Duration::from_millis(options.stall_ms)),
+            stall_timer: StallTimer::new(Duration::from_millis(options.stall_ms)),
             deadline: None,
         }
     }
@@ -63,12 +63,12 @@ impl BodyReader {
     pub async fn next_chunk(&mut self) -> Result<Option<Bytes>, Problem> {
         let started_at = Instant::now();
         let remaining = self.deadline.map(|deadline| deadline.saturating_duration_since(started_at));
-        let max_wait =
-            remaining.map_or(self.stall_timer.left(), |remaining| remaining.min(self.stall_timer.left()));
+        let max_wait = remaining
+            .map_or(self.stall_timer.remaining(), |remaining| remaining.min(self.stall_timer.remaining()));
         let next = timeout(max_wait, self.payload.next()).await;
         match next {
             Ok(Some(Ok(bytes))) => {
-                self.stall_timer.pass(bytes.len(), started_at.elapsed());
+                self.stall_timer.record(bytes.len(), started_at.elapsed());
                 Ok(Some(bytes))
             }
             Ok(None) => Ok(None),
@@ -108,7 +108,7 @@ impl BodyReader {
 /// A fully received body. It counts against the buffer budget until dropped.
 pub(crate) struct BufferedBody {
     pub bytes: Bytes,
-    _reservation: HeldBytes,
+    _reservation: BufferReservation,
 }
 
 /// Reads the whole body, within its route's [`Limits`](crate::limits::Limits). It counts against the buffer budget until the request ends.
@@ -148,10 +148,10 @@ pub(crate) async fn receive(
     if length > bytes_max {
         return Err(too_large(bytes_max));
     }
-    if !core.buffer_budget.has_room(length) {
+    if !core.buffer_budget.has_capacity(length) {
         return Err(CallError::from(core.buffer_budget.overloaded()).into());
     }
-    let mut reservation = HeldBytes::none(&core.buffer_budget);
+    let mut reservation = BufferReservation::empty(&core.buffer_budget);
     let mut body = BodyReader::with_deadline(payload, &core.options);
     let mut bytes = read_part(&mut body, &mut reservation, bytes_max).await?;
     match shape {
@@ -170,7 +170,7 @@ pub(crate) async fn receive(
 async fn receive_parts(
     core: &Core,
     first: Bytes,
-    (mut body, reservation): (BodyReader, &mut HeldBytes),
+    (mut body, reservation): (BodyReader, &mut BufferReservation),
     bytes_max: usize,
     shape: Option<ShapeCheck>,
 ) -> Result<Bytes, Problem> {
@@ -242,7 +242,7 @@ pub fn strip_bom(mut text: Bytes) -> Bytes {
 /// Reads until the body ends or more than [`PART_BYTES`] have arrived.
 async fn read_part(
     body: &mut BodyReader,
-    reservation: &mut HeldBytes,
+    reservation: &mut BufferReservation,
     bytes_max: usize,
 ) -> Result<Bytes, Problem> {
     // Most bodies come in one chunk, which need not be copied.
@@ -254,7 +254,7 @@ async fn read_part(
         if length > bytes_max {
             return Err(too_large(bytes_max));
         }
-        reservation.hold(length).map_err(CallError::from)?;
+        reservation.try_resize(length).map_err(CallError::from)?;
         if first.is_empty() {
             first = bytes;
             continue;
@@ -419,7 +419,7 @@ pub fn idempotency_key(request: &HttpRequest) -> Option<String> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::slow_clients::WaitingBytes;
+    use crate::slow_clients::BufferBudget;
     use actix_web::test::TestRequest;
     use actix_web::{FromRequest, dev};
     use futures_util::stream;
@@ -431,7 +431,7 @@ mod tests {
         let request = TestRequest::default().to_http_request();
         let payload = web::Payload::from_request(&request, &mut payload).await.unwrap();
         let options = NodeOptions::default();
-        let mut reservation = HeldBytes::none(&Arc::new(WaitingBytes::new(&options)));
+        let mut reservation = BufferReservation::empty(&Arc::new(BufferBudget::new(&options)));
         let body = read_part(&mut BodyReader::with_deadline(payload, &options), &mut reservation, bytes_max)
             .await
             .ok()?;

@@ -1,7 +1,7 @@
 //! The HTTP server: its threads, connections and middleware.
 
 use crate::api_tls::ApiTls;
-use crate::buffered_response::watch_connection;
+use crate::buffered_response::write_timeout_hook;
 use crate::client_stream::ClientStream;
 use crate::routes::RouteTable;
 use crate::starting::{StartGate, ThreadGate, pass_gate};
@@ -54,7 +54,7 @@ pub fn serve_http(
             .wrap(middleware::from_fn(crate::observe_request))
             .wrap(middleware::from_fn(pass_gate));
         let app = app.into_factory().map_err(|error: actix_web::Error| error.error_response());
-        let set_timeout = watch_connection(stall_timeout);
+        let set_timeout = write_timeout_hook(stall_timeout);
         let http_service = HttpService::build()
             .graceful_shutdown_signal(move || {
                 let stopping = stopping.clone();

@@ -12,129 +12,127 @@ use std::time::Duration;
 /// they can't starve small ones.
 pub const SMALL_BYTES: usize = 64 << 10;
 /// Bytes that a client must transfer to reset its timeout: 0.5 KB per second by default, slower than any phone line.
-const PACE_BYTES: usize = 16 << 10;
+const PROGRESS_BYTES_MIN: usize = 16 << 10;
 
-/// The largest body that may carry a playbook: as a text in JSON a playbook is longer than by itself, twice at most.
+/// The size limit of a body that carries a playbook. JSON escaping at most doubles a playbook's size.
 pub fn playbook_body_bytes_max(options: &NodeOptions) -> usize {
     options.playbook_bytes_max.saturating_mul(2)
 }
 
-/// Counts the bytes of all bodies and answers in memory.
+/// The memory budget for all buffered request and response bodies.
 #[derive(Debug)]
-pub struct WaitingBytes {
-    count: AtomicUsize,
+pub struct BufferBudget {
+    used: AtomicUsize,
     bytes_max: usize,
     retry_after_ms: u64,
 }
 
-impl WaitingBytes {
-    /// None yet. There is always room for the largest body, whatever `waiting_bytes_max` says.
+impl BufferBudget {
+    /// The budget always fits the largest allowed body, regardless of `waiting_bytes_max`.
     pub fn new(options: &NodeOptions) -> Self {
         let largest = options.body_bytes_max.max(playbook_body_bytes_max(options));
         let needed = largest.saturating_add(largest / 3).saturating_add(SMALL_BYTES);
-        WaitingBytes {
-            count: AtomicUsize::new(0),
+        BufferBudget {
+            used: AtomicUsize::new(0),
             bytes_max: options.waiting_bytes_max.max(needed),
             retry_after_ms: options.retry_after_s.saturating_mul(1000),
         }
     }
 
-    /// Whether there is room for one more body or answer of this size.
-    pub fn has_room(&self, bytes: usize) -> bool {
-        self.count.load(Ordering::Acquire).saturating_add(bytes) <= self.share(bytes)
+    /// Whether another body of this size fits.
+    pub fn has_capacity(&self, bytes: usize) -> bool {
+        self.used.load(Ordering::Acquire).saturating_add(bytes) <= self.limit_for(bytes)
     }
 
     /// The error returned when the budget is exhausted.
     pub fn overloaded(&self) -> TurnError {
-        let what = "the buffer memory for requests and responses is full because of slow clients";
-        TurnError::Overloaded { queue: what, retry_after_ms: self.retry_after_ms }
+        let reason = "the buffer memory for requests and responses is full because of slow clients";
+        TurnError::Overloaded { queue: reason, retry_after_ms: self.retry_after_ms }
     }
 
-    fn share(&self, bytes: usize) -> usize {
+    fn limit_for(&self, bytes: usize) -> usize {
         if bytes <= SMALL_BYTES { self.bytes_max } else { self.bytes_max / 4 * 3 }
     }
 }
 
-/// The bytes of one body or answer, counted until dropped.
+/// One body's share of the budget, released on drop.
 #[derive(Debug)]
-pub struct HeldBytes {
-    waiting: Arc<WaitingBytes>,
+pub struct BufferReservation {
+    budget: Arc<BufferBudget>,
     bytes: usize,
 }
 
-impl HeldBytes {
-    /// None yet.
-    pub fn none(waiting: &Arc<WaitingBytes>) -> Self {
-        HeldBytes { waiting: Arc::clone(waiting), bytes: 0 }
+impl BufferReservation {
+    pub fn empty(budget: &Arc<BufferBudget>) -> Self {
+        BufferReservation { budget: Arc::clone(budget), bytes: 0 }
     }
 
-    /// How many.
     pub fn bytes(&self) -> usize {
         self.bytes
     }
 
-    /// Holds so many from now on.
+    /// Resizes the reservation to `bytes`.
     ///
     /// # Errors
-    /// There is no room for more. Those before are held on.
-    pub fn hold(&mut self, bytes: usize) -> Result<(), TurnError> {
+    /// The budget is exhausted. The reservation is unchanged.
+    pub fn try_resize(&mut self, bytes: usize) -> Result<(), TurnError> {
         if bytes > self.bytes {
-            let (more, share) = (bytes - self.bytes, self.waiting.share(bytes));
-            let counted = |count: usize| count.checked_add(more).filter(|count| *count <= share);
-            let held = self.waiting.count.fetch_update(Ordering::AcqRel, Ordering::Acquire, counted);
-            held.map_err(|_| self.waiting.overloaded())?;
+            let (additional, limit) = (bytes - self.bytes, self.budget.limit_for(bytes));
+            let add_if_fits = |used: usize| used.checked_add(additional).filter(|used| *used <= limit);
+            let result = self.budget.used.fetch_update(Ordering::AcqRel, Ordering::Acquire, add_if_fits);
+            result.map_err(|_| self.budget.overloaded())?;
             self.bytes = bytes;
         }
-        self.set(bytes);
+        self.force_resize(bytes);
         Ok(())
     }
 
-    /// Counts what is there, whether there is room or not.
-    pub fn set(&mut self, bytes: usize) {
-        self.waiting.count.fetch_add(bytes, Ordering::AcqRel);
-        self.waiting.count.fetch_sub(self.bytes, Ordering::AcqRel);
+    /// Resizes the reservation, even beyond the budget.
+    pub fn force_resize(&mut self, bytes: usize) {
+        self.budget.used.fetch_add(bytes, Ordering::AcqRel);
+        self.budget.used.fetch_sub(self.bytes, Ordering::AcqRel);
         self.bytes = bytes;
     }
 }
 
-impl Drop for HeldBytes {
+impl Drop for BufferReservation {
     fn drop(&mut self) {
-        self.set(0);
+        self.force_resize(0);
     }
 }
 
-/// Whether a client keeps moving on: the next 16 KiB have to pass within its patience, or all that is left.
+/// Detects a stalled client: the next 16 KiB, or the rest of the body, must be transferred within the timeout.
 ///
 /// Counts only the time that the node waits for the client: a client that the node keeps waiting is not slow.
 #[derive(Clone, Debug)]
-pub struct Pace {
-    patience: Duration,
+pub struct StallTimer {
+    timeout: Duration,
     waited: Duration,
     bytes: usize,
 }
 
-impl Pace {
-    pub fn new(patience: Duration) -> Self {
-        Pace { patience, waited: Duration::ZERO, bytes: 0 }
+impl StallTimer {
+    pub fn new(timeout: Duration) -> Self {
+        StallTimer { timeout, waited: Duration::ZERO, bytes: 0 }
     }
 
-    /// How much longer the node waits.
-    pub fn left(&self) -> Duration {
-        self.patience.saturating_sub(self.waited)
+    /// The time until the timeout.
+    pub fn remaining(&self) -> Duration {
+        self.timeout.saturating_sub(self.waited)
     }
 
-    /// So many bytes passed, after so long.
-    pub fn pass(&mut self, bytes: usize, waited: Duration) {
+    /// Records a transfer and the time spent waiting for it.
+    pub fn record(&mut self, bytes: usize, waited: Duration) {
         self.bytes = self.bytes.saturating_add(bytes);
         self.waited = self.waited.saturating_add(waited);
-        if self.bytes >= PACE_BYTES {
+        if self.bytes >= PROGRESS_BYTES_MIN {
             self.reset_timeout();
         }
     }
 
-    /// Something whole has passed, however small.
+    /// Restarts the timer, for example after a complete record of any size.
     pub fn reset_timeout(&mut self) {
-        *self = Pace::new(self.patience);
+        *self = StallTimer::new(self.timeout);
     }
 }
 
@@ -142,48 +140,48 @@ impl Pace {
 mod tests {
     use super::*;
 
-    fn waiting(bytes_max: usize) -> Arc<WaitingBytes> {
+    fn budget(bytes_max: usize) -> Arc<BufferBudget> {
         let options = NodeOptions {
             waiting_bytes_max: bytes_max,
             body_bytes_max: 1,
             playbook_bytes_max: 1,
             ..NodeOptions::default()
         };
-        Arc::new(WaitingBytes::new(&options))
+        Arc::new(BufferBudget::new(&options))
     }
 
     #[test]
     fn large_bodies_leave_budget_for_small_ones_and_release_theirs() {
-        let waiting = waiting(16 * SMALL_BYTES);
-        let mut large = HeldBytes::none(&waiting);
-        large.hold(12 * SMALL_BYTES).unwrap();
-        assert!(large.hold(12 * SMALL_BYTES + 1).is_err() && !waiting.has_room(SMALL_BYTES + 1));
+        let budget = budget(16 * SMALL_BYTES);
+        let mut large = BufferReservation::empty(&budget);
+        large.try_resize(12 * SMALL_BYTES).unwrap();
+        assert!(large.try_resize(12 * SMALL_BYTES + 1).is_err() && !budget.has_capacity(SMALL_BYTES + 1));
         let small: Vec<_> = std::iter::from_fn(|| {
-            let mut held = HeldBytes::none(&waiting);
-            held.hold(SMALL_BYTES).is_ok().then_some(held)
+            let mut reservation = BufferReservation::empty(&budget);
+            reservation.try_resize(SMALL_BYTES).is_ok().then_some(reservation)
         })
         .collect();
         assert_eq!(small.len(), 4);
         drop((large, small));
-        assert!(waiting.has_room(12 * SMALL_BYTES));
+        assert!(budget.has_capacity(12 * SMALL_BYTES));
     }
 
     #[test]
     fn there_is_always_room_for_the_largest_body() {
         let options = NodeOptions { waiting_bytes_max: 1, ..NodeOptions::default() };
-        let waiting = WaitingBytes::new(&options);
-        assert!(waiting.has_room(playbook_body_bytes_max(&options)));
+        let budget = BufferBudget::new(&options);
+        assert!(budget.has_capacity(playbook_body_bytes_max(&options)));
     }
 
     #[test]
-    fn a_client_that_moves_on_is_waited_for_and_one_that_drips_is_not() {
-        let left = |bytes: usize, times: u32| {
-            let mut pace = Pace::new(Duration::from_secs(30));
-            (0..times).for_each(|_| pace.pass(bytes, Duration::from_secs(1)));
-            pace.left().as_secs()
+    fn only_a_client_below_the_minimum_rate_times_out() {
+        let remaining_s = |bytes: usize, times: u32| {
+            let mut timer = StallTimer::new(Duration::from_secs(30));
+            (0..times).for_each(|_| timer.record(bytes, Duration::from_secs(1)));
+            timer.remaining().as_secs()
         };
-        assert_eq!(left(1, 29), 1);
-        assert_eq!(left(1, 31), 0);
-        assert_eq!(left(PACE_BYTES / 16, 3_600), 30);
+        assert_eq!(remaining_s(1, 29), 1);
+        assert_eq!(remaining_s(1, 31), 0);
+        assert_eq!(remaining_s(PROGRESS_BYTES_MIN / 16, 3_600), 30);
     }
 }

@@ -1,6 +1,6 @@
-//! What a node answers before it has its store: that it lives, and what its start waits for.
+//! Responses during startup: the liveness probe succeeds, and other requests report what the node is waiting for.
 //!
-//! The routes are served from the first moment on, but nobody reaches them before the core is there.
+//! The server listens from the start, but requests reach the routes only once the core exists.
 
 use crate::error::Problem;
 use crate::reply;
@@ -17,7 +17,7 @@ use std::cell::OnceCell;
 use std::rc::Rc;
 use std::sync::{Arc, OnceLock};
 
-/// Keeps requests from the routes until the node has what they work with. Cheap to clone.
+/// Blocks requests from the routes until the core is available. Cheap to clone.
 #[derive(Clone)]
 pub struct StartGate {
     core: Arc<OnceLock<Arc<Core>>>,
@@ -26,12 +26,12 @@ pub struct StartGate {
 }
 
 impl StartGate {
-    /// A gate that is closed.
+    /// Creates a closed gate.
     pub fn new(node: HeaderValue, wait: StartWait) -> Self {
         StartGate { core: Arc::default(), wait, node }
     }
 
-    /// The node's name, for every answer.
+    /// The node's name, for the response header.
     pub fn node(&self) -> HeaderValue {
         self.node.clone()
     }
@@ -49,14 +49,13 @@ impl StartGate {
     }
 }
 
-/// The gate as one of the threads that answer knows it, with the core as handlers look for it.
+/// A worker thread's copy of the gate. It caches the core as app data for handlers.
 pub struct ThreadGate {
     gate: StartGate,
     core: OnceCell<Rc<Extensions>>,
 }
 
 impl ThreadGate {
-    /// Has no core yet.
     pub fn new(gate: StartGate) -> Self {
         ThreadGate { gate, core: OnceCell::new() }
     }
@@ -64,14 +63,14 @@ impl ThreadGate {
     fn core(&self) -> Option<&Rc<Extensions>> {
         let core = self.gate.core.get()?;
         Some(self.core.get_or_init(|| {
-            let mut found = Extensions::new();
-            found.insert(web::Data::from(Arc::clone(core)));
-            Rc::new(found)
+            let mut extensions = Extensions::new();
+            extensions.insert(web::Data::from(Arc::clone(core)));
+            Rc::new(extensions)
         }))
     }
 }
 
-/// Hands a request to the routes, or answers it while there is nothing that they could work with.
+/// Middleware that forwards a request to the routes, or responds itself while the node is starting.
 pub async fn pass_gate(
     mut request: ServiceRequest,
     next: Next<impl MessageBody + 'static>,

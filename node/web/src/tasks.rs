@@ -22,21 +22,21 @@ use tokio::time::sleep;
 use tracing::info;
 
 /// How often a running task stores its progress and checks whether it was stopped.
-const HEARTBEAT_EVERY: Duration = Duration::from_secs(1);
+const HEARTBEAT_INTERVAL: Duration = Duration::from_secs(1);
 /// A task without a heartbeat for this long has failed. Allows for clock skew and short store outages.
-const LOST_AFTER_MS: i64 = 30_000;
+const HEARTBEAT_TIMEOUT_MS: i64 = 30_000;
 /// How long records are kept after their last write.
-const KEPT_MS: i64 = 7 * DAY_MS;
+const RETENTION_MS: i64 = 7 * DAY_MS;
 
 /// A kind of task, whose progress and results are a `T`. Its limits apply to the whole cluster.
 pub struct TaskKind<T> {
     name: &'static str,
     concurrency: Concurrency,
-    kept_max: usize,
+    retained_max: usize,
     output: PhantomData<fn() -> T>,
 }
 
-/// What happens when a task is started while others of its kind are running.
+/// The policy for starting a task while others of its kind are running.
 pub enum Concurrency {
     /// The new task is rejected with this error.
     Exclusive(fn() -> Problem),
@@ -68,8 +68,8 @@ struct Status {
 
 impl<T: Clone + Send + Sync + Serialize + DeserializeOwned + 'static> TaskKind<T> {
     /// `name` is the name of the job, and part of the stored keys.
-    pub const fn new(name: &'static str, concurrency: Concurrency, kept_max: usize) -> Self {
-        TaskKind { name, concurrency, kept_max, output: PhantomData }
+    pub const fn new(name: &'static str, concurrency: Concurrency, retained_max: usize) -> Self {
+        TaskKind { name, concurrency, retained_max, output: PhantomData }
     }
 
     /// Starts `work`, which updates the output as it proceeds and may be dropped at any point. Requires an actix system.
@@ -79,12 +79,12 @@ impl<T: Clone + Send + Sync + Serialize + DeserializeOwned + 'static> TaskKind<T
         output: T,
         work: impl AsyncFnOnce(&Core, &Mutex<T>) -> Result<(), Problem> + 'static,
     ) -> Result<Task<T>, Problem> {
-        let id = new_id().map_err(|why| Problem::internal("internal", why))?;
+        let id = new_id().map_err(|error| Problem::internal("internal", error))?;
         self.save(&core, &id, output.clone()).await?;
         let admitted = self.admit(&core, &id).await;
-        for unlisted in admitted.as_deref().unwrap_or(std::slice::from_ref(&id)) {
+        for evicted in admitted.as_deref().unwrap_or(std::slice::from_ref(&id)) {
             // If this fails, the record expires.
-            let _ = self.record(&core, unlisted).delete().await;
+            let _ = self.record(&core, evicted).delete().await;
         }
         admitted?;
         let task = Task { id: id.clone(), state: TaskState::Running, output: output.clone() };
@@ -94,7 +94,7 @@ impl<T: Clone + Send + Sync + Serialize + DeserializeOwned + 'static> TaskKind<T
         jobs.on_demand(Job::continuous(self.name).draining(), async move |job: &JobContext| {
             if let Some(work) = work.take() {
                 let state = tokio::select! {
-                    result = Box::pin(work(&core, &output)) => TaskState::of(result),
+                    result = Box::pin(work(&core, &output)) => TaskState::from_result(result),
                     () = self.send_heartbeats(&core, &id, &output) => return Ok(()),
                     () = job.stopping() => interrupted(),
                 };
@@ -133,28 +133,29 @@ impl<T: Clone + Send + Sync + Serialize + DeserializeOwned + 'static> TaskKind<T
     ) -> Result<Option<Task<T>>, StoreError> {
         let statuses = self.statuses(core).get_or_default().await?;
         let Some(mut status) = statuses.into_iter().find(matches) else { return Ok(None) };
-        status.fail_if_lost((core.clock)().ms());
+        status.fail_if_timed_out((core.clock)().ms());
         let output = self.record(core, &status.id).get().await?;
         Ok(output.map(|output| Task { id: status.id, state: status.state, output }))
     }
 
-    /// Lists a new task. Returns the ids of the tasks that are no longer kept.
+    /// Adds a task to the status list. Returns the ids of the evicted tasks.
     async fn admit(&self, core: &Core, id: &str) -> Result<Vec<String>, Problem> {
         let now_ms = (core.clock)().ms();
-        let admit = |all: &mut Vec<Status>| -> Result<Vec<String>, Problem> {
+        let admit = |statuses: &mut Vec<Status>| -> Result<Vec<String>, Problem> {
             // An earlier attempt may have been applied.
-            all.retain(|status| status.id != id);
-            all.iter_mut().for_each(|status| status.fail_if_lost(now_ms));
-            all.insert(0, Status { id: id.to_owned(), state: TaskState::Running, heartbeat_at_ms: now_ms });
-            let running = all.iter_mut().filter(|status| status.state == TaskState::Running);
+            statuses.retain(|status| status.id != id);
+            statuses.iter_mut().for_each(|status| status.fail_if_timed_out(now_ms));
+            statuses
+                .insert(0, Status { id: id.to_owned(), state: TaskState::Running, heartbeat_at_ms: now_ms });
+            let running = statuses.iter_mut().filter(|status| status.state == TaskState::Running);
             match self.concurrency {
                 Concurrency::Exclusive(busy) => (running.count() == 1).then_some(()).ok_or_else(busy)?,
                 Concurrency::Newest(count) => {
                     running.skip(count).for_each(|status| status.state = TaskState::Stopped);
                 }
             }
-            let kept = all.len().min(self.kept_max);
-            Ok(all.drain(kept..).map(|status| status.id).collect())
+            let retained = statuses.len().min(self.retained_max);
+            Ok(statuses.drain(retained..).map(|status| status.id).collect())
         };
         self.statuses(core).try_update(admit).await
     }
@@ -162,7 +163,7 @@ impl<T: Clone + Send + Sync + Serialize + DeserializeOwned + 'static> TaskKind<T
     /// Returns when the task is no longer listed as running. The next heartbeat repeats a failed write.
     async fn send_heartbeats(&self, core: &Core, id: &str, output: &Mutex<T>) {
         loop {
-            sleep(HEARTBEAT_EVERY).await;
+            sleep(HEARTBEAT_INTERVAL).await;
             if matches!(self.set_state(core, id, &TaskState::Running).await, Ok(false)) {
                 return;
             }
@@ -174,8 +175,9 @@ impl<T: Clone + Send + Sync + Serialize + DeserializeOwned + 'static> TaskKind<T
     /// Returns false, and changes nothing, unless the task is running.
     async fn set_state(&self, core: &Core, id: &str, state: &TaskState) -> Result<bool, StoreError> {
         let now_ms = (core.clock)().ms();
-        let set = |all: &mut Vec<Status>| {
-            let running = all.iter_mut().find(|status| status.id == id && status.state == TaskState::Running);
+        let set = |statuses: &mut Vec<Status>| {
+            let running =
+                statuses.iter_mut().find(|status| status.id == id && status.state == TaskState::Running);
             let Some(status) = running else { return false };
             (status.state, status.heartbeat_at_ms) = (state.clone(), now_ms);
             true
@@ -202,14 +204,14 @@ impl<T: Clone + Send + Sync + Serialize + DeserializeOwned + 'static> TaskKind<T
 }
 
 impl TaskState {
-    pub fn of(result: Result<(), Problem>) -> Self {
+    pub fn from_result(result: Result<(), Problem>) -> Self {
         result.map_or_else(|problem| TaskState::Failed(problem.to_document().detail), |()| TaskState::Done)
     }
 }
 
 impl Status {
-    fn fail_if_lost(&mut self, now_ms: i64) {
-        if self.state == TaskState::Running && now_ms - self.heartbeat_at_ms > LOST_AFTER_MS {
+    fn fail_if_timed_out(&mut self, now_ms: i64) {
+        if self.state == TaskState::Running && now_ms - self.heartbeat_at_ms > HEARTBEAT_TIMEOUT_MS {
             self.state = interrupted();
         }
     }
@@ -220,5 +222,5 @@ fn interrupted() -> TaskState {
 }
 
 fn ttl(core: &Core) -> Ttl {
-    Ttl { now_ms: (core.clock)().ms(), duration_ms: KEPT_MS }
+    Ttl { now_ms: (core.clock)().ms(), duration_ms: RETENTION_MS }
 }

@@ -1,6 +1,6 @@
-//! W3C Trace Context: a request's `traceparent` is logged, returned, and passed on with what the request's turn sends.
+//! W3C Trace Context: a request's `traceparent` is logged, returned, and propagated to the messages that its turn sends.
 //!
-//! Unless the node exports traces, the value stays as it came. An invalid one is ignored, as the standard asks.
+//! Unless the node exports traces, the value is passed on unchanged. An invalid one is ignored, as the standard requires.
 
 use actix_web::dev::{ServiceRequest, ServiceResponse};
 use actix_web::http::header::{HeaderName, HeaderValue};
@@ -20,7 +20,7 @@ const UNTRACED: [&str; 3] = ["/healthz", "/readyz", "/metrics"];
 /// A request's span and trace context. Spans and logs name its route and never its path, which may hold a customer's id.
 pub(crate) struct RequestTrace {
     span: TraceSpan,
-    /// That of the span, or else the caller's.
+    /// The span's `traceparent`, or else the caller's.
     traceparent: Name,
     /// Whether the caller has sampled the request.
     is_logged: bool,
@@ -28,7 +28,7 @@ pub(crate) struct RequestTrace {
 
 impl RequestTrace {
     /// `None` if the request has no trace context and the node starts none.
-    pub(crate) fn of(request: &ServiceRequest) -> Option<Box<RequestTrace>> {
+    pub(crate) fn from_request(request: &ServiceRequest) -> Option<Box<RequestTrace>> {
         let mut traceparent = request.headers().get(HEADER).and_then(|value| parse(value.to_str().ok()?));
         if traceparent.is_none() && (TRACER.get().is_none() || UNTRACED.contains(&request.path())) {
             return None;
@@ -49,13 +49,14 @@ impl RequestTrace {
         self,
         request: LocalBoxFuture<'_, Result<ServiceResponse, actix_web::Error>>,
     ) -> Result<ServiceResponse, actix_web::Error> {
-        let began = Stopwatch::start();
+        let stopwatch = Stopwatch::start();
         let (trace_id, traceparent) = (&self.traceparent[3..35], &*self.traceparent);
         let request = TRACEPARENT.scope(Name::clone(&self.traceparent), request);
         let mut response = request.instrument(info_span!("request", trace_id)).await?;
         let (route, status) =
             (response.request().match_name().unwrap_or("unmatched"), response.status().as_u16());
-        let (method, elapsed_ms) = (response.request().method().as_str(), began.elapsed().as_millis() as u64);
+        let (method, elapsed_ms) =
+            (response.request().method().as_str(), stopwatch.elapsed().as_millis() as u64);
         if self.is_logged {
             info!(trace_id, traceparent, method, route, status, elapsed_ms, "served a traced request");
         } else {
@@ -88,20 +89,20 @@ mod tests {
     use super::*;
 
     #[test]
-    fn only_a_valid_traceparent_is_taken() {
-        let good = format!("00-{}-{}-01", "a1".repeat(16), "b2".repeat(8));
-        let check = |text: &str, is_taken: bool| {
+    fn only_a_valid_traceparent_is_accepted() {
+        let valid = format!("00-{}-{}-01", "a1".repeat(16), "b2".repeat(8));
+        let check = |text: &str, is_accepted: bool| {
             let parsed = parse(text).map(|parsed| (parsed.to_string(), is_sampled(&parsed)));
-            assert_eq!(parsed, is_taken.then(|| (good.clone(), true)), "{text}");
+            assert_eq!(parsed, is_accepted.then(|| (valid.clone(), true)), "{text}");
         };
-        check(&good, true);
-        check(&format!("07{}-more", &good[2..]), true);
-        check(&format!("{good}-more"), false);
-        check(&format!("ff{}", &good[2..]), false);
-        check(&good.to_uppercase(), false);
-        check(&good.replace("a1", "00"), false);
-        check(&good.replace("b2", "00"), false);
-        check(&good.replacen("a1", "é", 1), false);
-        (0..good.len()).for_each(|length| check(&good[..length], false));
+        check(&valid, true);
+        check(&format!("07{}-more", &valid[2..]), true);
+        check(&format!("{valid}-more"), false);
+        check(&format!("ff{}", &valid[2..]), false);
+        check(&valid.to_uppercase(), false);
+        check(&valid.replace("a1", "00"), false);
+        check(&valid.replace("b2", "00"), false);
+        check(&valid.replacen("a1", "é", 1), false);
+        (0..valid.len()).for_each(|length| check(&valid[..length], false));
     }
 }
