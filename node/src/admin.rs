@@ -146,7 +146,7 @@ fn agreed(core: &Core, clocks: Clocks) -> AgreedAnswer {
             member.time_zones = Some(active_tzdb_version().to_owned());
         } else {
             member.time_zones = peers.handshake().time_zones_of(&member.node);
-            member.unreached = peers.why_unreached(&member.address);
+            member.unreached = peers.connection_error(&member.address);
         }
     }
     agreed

@@ -92,7 +92,7 @@ impl Node {
         let listener = TcpListener::bind(&options.http).map_err(not_listening)?;
         let address = listener.local_addr().map_err(not_listening)?;
         info!(%address, "listening");
-        if options.wants_others() && !is_member {
+        if options.has_peer_options() && !is_member {
             warn!("this node is standalone: a cluster member needs both --peer and --store scylla");
         }
         let (wait, jobs, routes) = (StartWait::default(), Jobs::default(), Arc::clone(&ROUTES));

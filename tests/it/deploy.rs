@@ -133,8 +133,8 @@ fn first_node(lines: &[Vec<String>], address: String) -> NodeOptions {
 }
 
 fn check_join(file: &str, options: &NodeOptions) {
-    assert_eq!(options.founder(), None, "{file}");
-    assert_eq!(options.joins().len(), 2, "{file}: {}", options.join);
+    assert_eq!(options.bootstrap_node(), None, "{file}");
+    assert_eq!(options.seed_addresses().len(), 2, "{file}: {}", options.join);
 }
 
 #[test]

@@ -1,7 +1,7 @@
-//! How a node is set up: one flat list of keys, the same in the config file, the environment and the command line.
+//! Node configuration: one flat list of keys, the same in the config file, the environment and the command line.
 //!
-//! Flags override the environment, the environment overrides the file, the file overrides the defaults. The text
-//! above each field is what the sample config file says of it ([`NodeOptions::sample`]).
+//! Flags override the environment, the environment overrides the file, the file overrides the defaults. Each field's doc comment also
+//! appears in the sample config file ([`NodeOptions::sample`]).
 
 mod check;
 pub mod endpoints;
@@ -96,7 +96,7 @@ pub struct NodeOptions {
     pub keyspace: String,
     /// The role to log in as at the scylla store. Default none.
     pub scylla_user: Option<String>,
-    /// Its password. Default none.
+    /// The password of `scylla_user`. Default none.
     pub scylla_password: Option<String>,
     /// A file from which `scylla_password` is read at startup. Default none.
     pub scylla_password_file: Option<PathBuf>,
@@ -189,8 +189,8 @@ pub struct NodeOptions {
     /// Longest line of a stream in bytes. Default 262144 (256 KiB): far above any event, and a few hundred streams
     /// of such lines still fit in memory.
     pub line_bytes_max: usize,
-    /// Events in one batch at most: millions of tiny ones would take many times their size in memory. Default 262144: as
-    /// many as fit into 16 MiB.
+    /// Maximum events per batch: millions of tiny events would take many times their size in memory. Default 262144: as many as fit into 16
+    /// MiB.
     pub batch_events_max: usize,
     /// The timeout for receiving a buffered request body, in milliseconds; streams have no total limit.
     /// Default 600000 (10 minutes): 16 MiB at a quarter of a megabit per second.
@@ -210,7 +210,7 @@ pub struct NodeOptions {
     /// Maximum customer timers fired per second, such as journey steps and message retries. Default 2000, so
     /// that the backlog after a day of downtime leaves capacity for requests.
     pub wakes_per_second_max: u32,
-    /// The timeout of a call, in milliseconds. Default 5000: nobody in a shop waits longer.
+    /// The timeout of a call, in milliseconds. Default 5000: about as long as a customer in a shop will wait.
     pub deadline_ms: u64,
     /// How long a graceful shutdown waits for calls in flight, in milliseconds. Default 15000: three
     /// deadlines, and half of what a container is given before it is killed.
@@ -220,8 +220,8 @@ pub struct NodeOptions {
     pub start_wait_s: u64,
     /// The `Retry-After` of a refused call, in seconds. Default 1: a full queue holds about a second of work.
     pub retry_after_s: u64,
-    /// How long a contact's row is kept, in days, 35 to 7300. Caps, refusals and consents live with the customer and do not
-    /// depend on it. Default 730 (two years): as far as anybody looks back.
+    /// How long a contact's row is kept, in days, 35 to 7300. Caps, refusals and consents are stored with the customer and do not depend on
+    /// it. Default 730 (two years).
     pub contact_rows_days: u32,
     /// How long a decision's row is kept, in days, 35 to 7300: until then it can be explained and responses may name it.
     /// Default 400: the same day last year.
@@ -229,8 +229,8 @@ pub struct NodeOptions {
     /// How long the customer state that a decision read is kept, in days, 1 to 7300: until then the decision can be replayed and
     /// learned from. Default 7300: as long as its row.
     pub decision_inputs_days: u32,
-    /// How long an entry in the ledger of issued plans is kept, in days, 366 to 7300: as long as what was billed may be asked
-    /// about. Default 3650 (ten years).
+    /// How long an entry in the ledger of issued plans is kept, in days, 366 to 7300; it should cover the period in which a bill can be
+    /// queried. Default 3650 (ten years).
     pub plan_rows_days: u32,
     /// How long facts are kept (`GET /v1/facts`), in days, 1 to 7300: a reader that was away for longer has missed some.
     /// Default 400, as decisions.
@@ -250,8 +250,7 @@ pub struct NodeOptions {
     /// is applied; the node is not ready until there is more. Default 67108864 (64 MiB): room to erase, to
     /// purge and to change the playbook.
     pub free_disk_bytes_min: u64,
-    /// What is logged: a level (error, warn, info, debug, trace, off), or levels by module as in
-    /// `info,storage=debug`. Default info.
+    /// The log filter: a level (error, warn, info, debug, trace, off), or levels by module as in `info,storage=debug`. Default info.
     pub log: String,
     /// How log lines are written to stderr: `text` for people, `json` for collectors. Default text.
     pub log_format: LogFormat,
@@ -283,9 +282,9 @@ pub enum StoreKind {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "snake_case")]
 pub enum LogFormat {
-    /// For people.
+    /// Human-readable text.
     Text,
-    /// For collectors, one object a line.
+    /// One JSON object per line, for log collectors.
     Json,
 }
 
@@ -379,7 +378,7 @@ impl Default for NodeOptions {
     }
 }
 
-/// Before the key in the environment: `RAPPORT_NODE_ID`.
+/// The prefix of environment variables, as in `RAPPORT_NODE_ID`.
 pub const ENVIRONMENT_PREFIX: &str = "RAPPORT_";
 
 impl NodeOptions {
@@ -392,44 +391,44 @@ impl NodeOptions {
         NodeOptions::default().with_yaml(&text, &path.display().to_string())
     }
 
-    /// These options, overridden by a YAML text. `name` is what errors call it.
+    /// Applies overrides from YAML. `name` identifies the source in error messages.
     pub fn with_yaml(self, text: &str, name: &str) -> Result<NodeOptions, NodeError> {
         file::read(text)
             .and_then(|entries| {
                 entries.into_iter().try_fold(self, |options, entry| {
                     keys::set(&options, &entry.key, entry.value)
-                        .map_err(|what| file::FileError { line: entry.line, what })
+                        .map_err(|message| file::FileError { line: entry.line, message })
                 })
             })
-            .map_err(|wrong| NodeError::Options(format!("{name}:{}: {}", wrong.line, wrong.what)))
+            .map_err(|error| NodeError::Options(format!("{name}:{}: {}", error.line, error.message)))
     }
 
-    /// These options, overridden by `RAPPORT_*` variables. Other variables are not ours and left alone.
+    /// Applies overrides from `RAPPORT_*` variables. Unknown variables are ignored.
     pub fn with_environment(
         self,
         variables: impl IntoIterator<Item = (String, String)>,
     ) -> Result<NodeOptions, NodeError> {
         variables.into_iter().try_fold(self, |options, (name, text)| {
             let key = name.strip_prefix(ENVIRONMENT_PREFIX).map(str::to_ascii_lowercase);
-            match key.filter(|key| keys::known().contains(key)) {
+            match key.filter(|key| keys::names().contains(key)) {
                 Some(key) => keys::set_text(&options, &key, &text)
-                    .map_err(|what| NodeError::Options(format!("{name}: {what}"))),
+                    .map_err(|message| NodeError::Options(format!("{name}: {message}"))),
                 None => Ok(options),
             }
         })
     }
 
-    /// A config file with every key at its default, commented out, and what it is for.
+    /// A config file with every key described and commented out at its default.
     pub fn sample() -> String {
         keys::sample()
     }
 
-    /// Whether its options speak of other nodes.
-    pub fn wants_others(&self) -> bool {
+    /// Whether `peer` or `peer_address` is set.
+    pub fn has_peer_options(&self) -> bool {
         self.peer.is_some() || self.peer_address.is_some()
     }
 
-    /// Whether this node is to be a member of a cluster.
+    /// Whether this node is configured as a cluster member.
     pub fn is_member(&self) -> bool {
         self.peer.is_some() && self.store == StoreKind::Scylla
     }
@@ -441,12 +440,12 @@ impl NodeOptions {
             host.eq_ignore_ascii_case("localhost") || host.parse().is_ok_and(|ip: IpAddr| ip.is_loopback())
         };
         let mut addresses = self.peer.iter().chain(&self.peer_address).map(String::as_str);
-        let is_plain = self.peer_tls_authority.is_none() && !self.allow_plaintext_peers;
-        addresses.find(|address| is_plain && !is_loopback(address))
+        let is_plaintext = self.peer_tls_authority.is_none() && !self.allow_plaintext_peers;
+        addresses.find(|address| is_plaintext && !is_loopback(address))
     }
 
     /// The files and directories that the options name for the node's own use.
-    pub fn own_files(&self) -> impl Iterator<Item = &Path> {
+    pub fn protected_paths(&self) -> impl Iterator<Item = &Path> {
         let http = [&self.http_tls_certificate, &self.http_tls_key, &self.http_tls_client_authority];
         let peer = [&self.peer_tls_authority, &self.peer_tls_certificate, &self.peer_tls_key];
         let others = [&self.admin_token_file, &self.channel_secrets_dir, &self.oidc_client_secret_file];
@@ -456,7 +455,7 @@ impl NodeOptions {
         [http, peer, store, channel, others, secrets].into_iter().flatten().filter_map(Option::as_deref)
     }
 
-    /// How the store over CQL is reached.
+    /// The connection and retention options of the CQL store.
     pub fn scylla_options(&self) -> ScyllaOptions {
         let hosts = self.scylla.split(',').map(|host| host.trim().to_owned()).collect();
         let identity = self.scylla_tls_certificate.clone().zip(self.scylla_tls_key.clone());
@@ -473,38 +472,37 @@ impl NodeOptions {
             is_compressed: self.scylla_compression,
             has_test_schema: ClusterVersion::TEST.is_supported(),
             request_timeout_ms: self.scylla_timeout_ms,
-            contact_row_ttl_s: seconds(self.contact_rows_days),
-            decision_row_ttl_s: seconds(self.decision_rows_days),
-            decision_inputs_ttl_s: seconds(self.decision_inputs_days),
-            plan_row_ttl_s: seconds(self.plan_rows_days),
-            fact_row_ttl_s: seconds(self.facts_days),
+            contact_row_ttl_s: days_to_seconds(self.contact_rows_days),
+            decision_row_ttl_s: days_to_seconds(self.decision_rows_days),
+            decision_inputs_ttl_s: days_to_seconds(self.decision_inputs_days),
+            plan_row_ttl_s: days_to_seconds(self.plan_rows_days),
+            fact_row_ttl_s: days_to_seconds(self.facts_days),
             ..ScyllaOptions::default()
         }
     }
 
-    /// The addresses of other nodes to join by: this node's own is left out, so that all nodes may be given the same list.
-    pub fn joins(&self) -> Vec<String> {
-        let others = self.join_list().filter(|host| Some(*host) != self.own_address());
+    /// The seed addresses without this node's own, so that all nodes can share one list.
+    pub fn seed_addresses(&self) -> Vec<String> {
+        let others = self.join_list().filter(|host| Some(*host) != self.advertised_address());
         others.map(str::to_owned).collect()
     }
 
-    /// The node that founds the cluster when there is none; `None`: this one.
-    pub fn founder(&self) -> Option<&str> {
-        self.join_list().next().filter(|first| Some(*first) != self.own_address())
+    /// The node that creates the cluster if none exists, or `None` if that is this node.
+    pub fn bootstrap_node(&self) -> Option<&str> {
+        self.join_list().next().filter(|first| Some(*first) != self.advertised_address())
     }
 
     fn join_list(&self) -> impl Iterator<Item = &str> {
         self.join.split(',').map(str::trim).filter(|host| !host.is_empty())
     }
 
-    /// Where other nodes reach this one, as the options say.
-    pub(crate) fn own_address(&self) -> Option<&str> {
+    /// The configured address at which other nodes reach this one.
+    pub(crate) fn advertised_address(&self) -> Option<&str> {
         self.peer_address.as_deref().or(self.peer.as_deref())
     }
 }
 
-/// Days as a time to live in seconds.
-fn seconds(days: u32) -> i32 {
+fn days_to_seconds(days: u32) -> i32 {
     i32::try_from(u64::from(days) * 86_400).unwrap_or(i32::MAX)
 }
 
@@ -532,7 +530,7 @@ mod tests {
     }
 
     #[test]
-    fn a_mistake_in_the_file_is_found_by_file_line_and_key() {
+    fn config_file_error_names_file_line_and_key() {
         let check = |text: &str, expected: &str| {
             let error = NodeOptions::default().with_yaml(text, "r.yaml").unwrap_err().to_string();
             assert!(error.contains(expected), "{text:?}: {error}");
@@ -552,14 +550,14 @@ mod tests {
     }
 
     #[test]
-    fn a_mistake_in_the_environment_is_found_by_its_variable() {
+    fn environment_error_names_the_variable() {
         let variables = [("RAPPORT_THREAD_COUNT".to_string(), "two".to_string())];
         let error = NodeOptions::default().with_environment(variables).unwrap_err().to_string();
         assert!(error.contains("RAPPORT_THREAD_COUNT"), "{error}");
     }
 
     #[test]
-    fn no_node_joins_by_its_own_address() {
+    fn seed_addresses_exclude_own_address() {
         let check = |peer: &str, peer_address: Option<&str>, expected: &[&str]| {
             let options = NodeOptions {
                 peer: Some(peer.into()),
@@ -567,7 +565,7 @@ mod tests {
                 join: "a:7080, b:7080".into(),
                 ..NodeOptions::default()
             };
-            assert_eq!(options.joins(), expected, "{peer}");
+            assert_eq!(options.seed_addresses(), expected, "{peer}");
         };
         check("c:7080", None, &["a:7080", "b:7080"]);
         check("a:7080", None, &["b:7080"]);
@@ -583,7 +581,7 @@ mod tests {
             .filter_map(|line| line.strip_prefix('#'))
             .filter(|line| !line.starts_with(' '))
             .fold(String::new(), |text, line| text + line + "\n");
-        assert_eq!(uncommented.lines().count(), keys::known().len());
+        assert_eq!(uncommented.lines().count(), keys::names().len());
         assert_eq!(NodeOptions::default().with_yaml(&uncommented, "sample").unwrap(), NodeOptions::default());
     }
 }

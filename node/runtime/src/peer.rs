@@ -39,47 +39,46 @@ use tokio::runtime::{Builder, Handle};
 use tokio::sync::oneshot;
 use tokio::time::{Instant, timeout_at};
 
-/// The answer to a call is waited for this much longer than its deadline: an answer that comes late is better
-/// than a guess.
-const ANSWER_GRACE: Duration = Duration::from_secs(1);
-/// Addresses with a link at most: more nodes than any cluster has.
+/// How long to wait for a response beyond the call's deadline: a late response is better than an unknown outcome.
+const RESPONSE_GRACE: Duration = Duration::from_secs(1);
+/// Maximum number of outbound links; larger than any cluster.
 const LINKS_MAX: usize = 1_024;
 
-/// What this node does with the calls and messages of other nodes.
+/// Handles calls and messages from other nodes.
 pub trait PeerHandler: Send + Sync {
-    /// Serves calls for shards that this node is said to own. Outcomes come in the order of the calls.
+    /// Serves calls that were routed to this node as their shard's owner. Outcomes are in call order.
     fn serve_calls(&self, calls: Vec<RoutedCall>, deadline: Instant) -> BoxFuture<'static, Vec<CallOutcome>>;
-    /// Does work that another node has passed on. `None`: it was not done.
+    /// Performs work relayed by another node. Returns `None` if it was not done.
     fn serve_relayed(&self, _work: Vec<u8>) -> BoxFuture<'static, Option<Vec<u8>>> {
         Box::pin(async { None })
     }
-    /// Takes a message of the cluster. Must not block.
+    /// Receives a cluster message. Must not block.
     fn receive_cluster_message(&self, message: Vec<u8>);
-    /// Another node has changed the key-value record with this key; `None`: it may have changed any. Must not block.
-    fn record_changed(&self, key: Option<&str>);
+    /// Called when another node has changed the key-value record with this key; `None` means any record. Must not block.
+    fn on_record_changed(&self, key: Option<&str>);
 }
 
-/// Why another node gave no answer.
+/// The reason that a call to a peer got no response.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum PeerError {
     /// Certainly not applied: it was never sent.
     NotSent(String),
     /// May or may not be applied.
-    Lost(String),
-    /// Certainly not applied: too many calls for this node are on their way.
+    OutcomeUnknown(String),
+    /// Certainly not applied: too many calls to this peer are in flight.
     Full,
 }
 
-/// Bounds of what travels between nodes.
+/// Limits on traffic between nodes.
 #[derive(Clone, Copy, Debug)]
-pub struct PeerBounds {
+pub struct PeerLimits {
     /// Maximum calls in flight per peer, in each direction.
     pub in_flight_max: usize,
     /// The largest frame, in bytes.
     pub frame_bytes_max: usize,
 }
 
-/// The other nodes.
+/// The peer listener and the outbound links to other nodes.
 pub struct Peers {
     context: Arc<PeerContext>,
     runtime: Handle,
@@ -88,66 +87,65 @@ pub struct Peers {
     stop: Mutex<Option<oneshot::Sender<()>>>,
 }
 
-/// What all connections share.
+/// State shared by all connections.
 struct PeerContext {
     handshake: Handshake,
-    bounds: PeerBounds,
+    limits: PeerLimits,
     handler: OnceLock<Arc<dyn PeerHandler>>,
-    call_count: AtomicU64,
+    next_call_id: AtomicU64,
     connection_count: AtomicUsize,
-    complaints: inbound::Complaints,
+    log_throttle: inbound::LogThrottle,
     tls: Option<Tls>,
     /// The network that replaces TCP, with this node's address in it.
     in_process: Option<(InProcessNetwork, String)>,
 }
 
 impl Peers {
-    /// Listens for other nodes, on a thread of its own. Calls are refused until [`Peers::set_handler`].
+    /// Listens for other nodes on a dedicated thread. Calls are rejected until [`Peers::set_handler`] is called.
     pub fn start(
         listen: &str,
         handshake: Handshake,
-        bounds: PeerBounds,
+        limits: PeerLimits,
         tls: Option<Tls>,
         network: Option<InProcessNetwork>,
     ) -> Result<Arc<Peers>, NodeError> {
         let (stop, stopped) = oneshot::channel::<()>();
         let context = Arc::new(PeerContext {
             handshake,
-            bounds,
+            limits,
             handler: OnceLock::new(),
-            call_count: AtomicU64::new(1),
+            next_call_id: AtomicU64::new(1),
             connection_count: AtomicUsize::new(0),
-            complaints: inbound::Complaints::default(),
+            log_throttle: inbound::LogThrottle::default(),
             tls,
             in_process: network.map(|network| (network, listen.to_owned())),
         });
-        let (address, accepting) = match &context.in_process {
+        let (address, accept_loop) = match &context.in_process {
             Some((network, _)) => {
                 (None, inbound::accept_in_process(Arc::clone(&context), network.listen(listen)).boxed())
             }
             None => {
-                let not_listening =
-                    |error: std::io::Error| NodeError::not_listening("--peer", listen, &error);
-                let listener = TcpListener::bind(listen).map_err(not_listening)?;
-                listener.set_nonblocking(true).map_err(not_listening)?;
-                let address = listener.local_addr().map_err(not_listening)?;
+                let listen_error = |error: std::io::Error| NodeError::not_listening("--peer", listen, &error);
+                let listener = TcpListener::bind(listen).map_err(listen_error)?;
+                listener.set_nonblocking(true).map_err(listen_error)?;
+                let address = listener.local_addr().map_err(listen_error)?;
                 (Some(address), inbound::accept(Arc::clone(&context), listener).boxed())
             }
         };
-        // Last: dropping a runtime on an early return would panic within the caller's.
-        let no_thread = |error: std::io::Error| NodeError::system("a thread", &error);
-        let runtime = Builder::new_current_thread().enable_all().build().map_err(no_thread)?;
+        // Built last: dropping a runtime on an early return would panic inside the caller's runtime.
+        let thread_error = |error: std::io::Error| NodeError::system("a thread", &error);
+        let runtime = Builder::new_current_thread().enable_all().build().map_err(thread_error)?;
         let handle = runtime.handle().clone();
         let serve = move || {
             runtime.block_on(async move {
                 tokio::select! {
-                    () = accepting => {}
-                    // An error means that nobody holds the peers any more, which is the same.
+                    () = accept_loop => {}
+                    // An error means that `Peers` was dropped, which also stops the thread.
                     _ = stopped => {}
                 }
             });
         };
-        std::thread::Builder::new().name("peers".into()).spawn(serve).map_err(no_thread)?;
+        std::thread::Builder::new().name("peers".into()).spawn(serve).map_err(thread_error)?;
         Ok(Arc::new(Peers {
             context,
             runtime: handle,
@@ -157,13 +155,13 @@ impl Peers {
         }))
     }
 
-    /// Calls of other nodes go to `handler` from now on. Only the first call of this has an effect.
+    /// Sets the handler for inbound calls. Only the first call has an effect.
     pub fn set_handler(&self, handler: Arc<dyn PeerHandler>) {
         // Set once, at startup.
         let _ = self.context.handler.set(handler);
     }
 
-    /// Where this node listens for others; `None` without TCP.
+    /// The listening address, or `None` on an in-process network.
     pub fn address(&self) -> Option<SocketAddr> {
         self.address
     }
@@ -176,7 +174,7 @@ impl Peers {
     /// Sends a call to the node `to`, and waits for its outcome.
     ///
     /// # Errors
-    /// [`PeerError`]: each says whether the call may have been applied.
+    /// The [`PeerError`] variant indicates whether the call may have been applied.
     pub async fn send_call(
         &self,
         address: &str,
@@ -190,10 +188,10 @@ impl Peers {
         outcomes
             .into_iter()
             .next()
-            .ok_or_else(|| PeerError::Lost("the node's response has no outcome".to_owned()))
+            .ok_or_else(|| PeerError::OutcomeUnknown("the node's response has no outcome".to_owned()))
     }
 
-    /// Sends many calls to the node `to` together. Outcomes come in the order of the calls.
+    /// Sends a batch of calls to the node `to`. Outcomes are in call order.
     pub async fn send_batch(
         &self,
         address: &str,
@@ -201,12 +199,12 @@ impl Peers {
         calls: Vec<RoutedCall>,
         deadline: Instant,
     ) -> Result<Vec<CallOutcome>, PeerError> {
-        let left = deadline.saturating_duration_since(Instant::now());
-        let (count, left_ms) = (calls.len(), u64::try_from(left.as_millis()).unwrap_or(u64::MAX));
-        self.exchange(address, to, count, deadline, |id| Frame::Ask { id, left_ms, calls }).await
+        let remaining = deadline.saturating_duration_since(Instant::now());
+        let (count, timeout_ms) = (calls.len(), u64::try_from(remaining.as_millis()).unwrap_or(u64::MAX));
+        self.exchange(address, to, count, deadline, |id| Frame::Request { id, timeout_ms, calls }).await
     }
 
-    /// Passes work on to the node `to`, and waits for its result. `None`: it may or may not have been done.
+    /// Relays work to the node `to` and waits for the result. After `None`, the work may or may not have been done.
     pub async fn relay(
         &self,
         address: &str,
@@ -220,7 +218,7 @@ impl Peers {
         }
     }
 
-    /// Sends a frame that is answered by `count` outcomes.
+    /// Sends a frame and waits for a response with `count` outcomes.
     async fn exchange(
         &self,
         address: &str,
@@ -230,30 +228,31 @@ impl Peers {
         frame: impl FnOnce(u64) -> Frame,
     ) -> Result<Vec<CallOutcome>, PeerError> {
         let link = self.link(address).ok_or(PeerError::Full)?;
-        let _in_flight = link.reserve(count, self.context.bounds.in_flight_max).ok_or(PeerError::Full)?;
-        let id = self.context.call_count.fetch_add(1, Ordering::Relaxed);
+        let _in_flight = link.reserve(count, self.context.limits.in_flight_max).ok_or(PeerError::Full)?;
+        let id = self.context.next_call_id.fetch_add(1, Ordering::Relaxed);
         let frame = frame::encode(&frame(id));
-        if frame.len() > self.context.bounds.frame_bytes_max {
+        if frame.len() > self.context.limits.frame_bytes_max {
             return Err(PeerError::NotSent(format!(
                 "the call takes {} bytes, too many for a frame",
                 frame.len()
             )));
         }
-        let (reply, answered) = oneshot::channel();
+        let (reply, response) = oneshot::channel();
         link.send_calls(OutgoingCalls { id, to: to.clone(), frame, deadline, reply })?;
-        match timeout_at(deadline + ANSWER_GRACE, answered).await {
-            Ok(Ok(Ok(outcomes))) if outcomes.len() != count => {
-                Err(PeerError::Lost(format!("the node answered {} of {count} calls", outcomes.len())))
-            }
+        match timeout_at(deadline + RESPONSE_GRACE, response).await {
+            Ok(Ok(Ok(outcomes))) if outcomes.len() != count => Err(PeerError::OutcomeUnknown(format!(
+                "the node answered {} of {count} calls",
+                outcomes.len()
+            ))),
             Ok(Ok(outcomes)) => outcomes,
-            Ok(Err(_)) => Err(PeerError::Lost("this node is stopping".to_owned())),
-            Err(_) => Err(PeerError::Lost("the deadline passed before the response".to_owned())),
+            Ok(Err(_)) => Err(PeerError::OutcomeUnknown("this node is stopping".to_owned())),
+            Err(_) => Err(PeerError::OutcomeUnknown("the deadline passed before the response".to_owned())),
         }
     }
 
-    /// Sends a message of the cluster if there is room for it; else it is lost, which the cluster bears.
+    /// Sends a cluster message, or drops it if it is too large or the queue is full. The cluster protocol tolerates loss.
     pub fn send_cluster_message(&self, address: &str, message: Vec<u8>) {
-        if message.len() > self.context.bounds.frame_bytes_max / 2 {
+        if message.len() > self.context.limits.frame_bytes_max / 2 {
             tracing::warn!(bytes = message.len(), "dropped a cluster message that is too large for a frame");
             return;
         }
@@ -274,23 +273,23 @@ impl Peers {
         }
     }
 
-    /// For how long nobody has been reached at an address, as far as this node has tried. Asking begins to try.
-    pub fn unreached_for(&self, address: &str) -> Duration {
-        self.link(address).map_or(Duration::ZERO, |link| link.broken_for())
+    /// How long the address has been unreachable. Starts connecting if there is no link yet.
+    pub fn unreachable_for(&self, address: &str) -> Duration {
+        self.link(address).map_or(Duration::ZERO, |link| link.disconnected_for())
     }
 
-    /// Why there is no connection to an address, as far as this node has tried.
-    pub fn why_unreached(&self, address: &str) -> Option<String> {
+    /// The latest connection error for an address, if its link is down.
+    pub fn connection_error(&self, address: &str) -> Option<String> {
         let links = self.links.lock();
-        links.get(address).filter(|link| !link.is_closed())?.why_broken()
+        links.get(address).filter(|link| !link.is_closed())?.connection_error()
     }
 
-    /// The certificates by which this node talks to others; `None`: it does so without.
+    /// The TLS configuration for peer connections, or `None` for plaintext.
     pub fn tls(&self) -> Option<&Tls> {
         self.context.tls.as_ref()
     }
 
-    /// Ends all connections.
+    /// Closes all connections.
     pub fn stop(&self) {
         if let Some(stop) = self.stop.lock().take() {
             // An error means that the thread has ended.

@@ -23,7 +23,7 @@ use node_runtime::peer::frame::Frame;
 use node_runtime::peer::handshake::Handshake;
 use node_runtime::peer::renewal::follow_files;
 use node_runtime::peer::tls::{Tls, TlsFiles};
-use node_runtime::peer::{PeerBounds, PeerHandler, Peers};
+use node_runtime::peer::{PeerHandler, PeerLimits, Peers};
 use node_runtime::routing::NodeState;
 use node_runtime::routing::calls_from_peers::PeerCalls;
 use node_runtime::routing::cluster_change::change_cluster;
@@ -99,7 +99,7 @@ impl Membership {
         let wrong = |what: &str| NodeError::Options(format!("{what} is wrong"));
         let node = NodeId::new(&options.node_id).ok_or_else(|| wrong("node_id"))?;
         let listen = options.peer.as_deref().ok_or_else(|| wrong("peer"))?;
-        let bounds = PeerBounds {
+        let bounds = PeerLimits {
             in_flight_max: options.in_flight_max,
             frame_bytes_max: options.body_bytes_max.saturating_mul(2).max(FRAME_BYTES_MIN),
         };
@@ -330,7 +330,7 @@ impl Membership {
         view.state.members.iter().any(|(node, member)| {
             node != self.handle.node()
                 && is_wanted(member)
-                && self.peers.unreached_for(&member.address) < UNREACHED_MAX
+                && self.peers.unreachable_for(&member.address) < UNREACHED_MAX
         })
     }
 

@@ -258,7 +258,7 @@ impl Core {
 /// The paths and hosts that a node with these options may access.
 pub fn allowlist(options: &NodeOptions) -> Allowlist {
     Allowlist::new(&options.data_dir, &options.allowed_paths, &options.allowed_hosts)
-        .protecting(options.own_files())
+        .protecting(options.protected_paths())
 }
 
 /// The certificate authorities that the node trusts as a client.

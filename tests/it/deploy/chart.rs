@@ -130,7 +130,7 @@ fn a_node_accepts_every_option_and_reads_its_secrets_from_mounted_files() {
             && options.oidc_client_secret_file.is_some()
     );
     let mounts = words_in(&nodes, "mountPath").concat();
-    for file in options.own_files() {
+    for file in options.protected_paths() {
         assert!(mounts.iter().any(|mount| file.starts_with(mount)), "{} is not mounted", file.display());
     }
     assert_eq!(nodes.matches("RAPPORT_LOG").count(), 1, "extraEnv overrides an option");

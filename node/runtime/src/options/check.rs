@@ -1,29 +1,29 @@
-//! Refuses options under which a node could not serve, before anything is started.
+//! Validates the node options before startup.
 
 use super::{NodeOptions, StoreKind};
 use crate::error::NodeError;
 use crate::telemetry;
 
-/// Twenty years: the longest time to live that the servers of a CQL store take.
+/// Twenty years: the longest TTL that CQL servers accept.
 const ROWS_DAYS_MAX: u32 = 7_300;
 
 impl NodeOptions {
-    /// Refuses options under which nothing could ever be served, before anything is started.
+    /// Rejects invalid or inconsistent options.
     ///
     /// # Errors
     /// [`NodeError::Options`] naming the option and what to do.
     pub fn check(&self) -> Result<(), NodeError> {
-        let wrong = |what: &str| Err(NodeError::Options(what.to_string()));
+        let invalid = |message: &str| Err(NodeError::Options(message.to_string()));
         if cluster::NodeId::new(&self.node_id).is_none() {
-            return wrong("node_id must be 1 to 64 letters, digits, dots, dashes or underscores");
+            return invalid("node_id must be 1 to 64 letters, digits, dots, dashes or underscores");
         }
         if self.store == StoreKind::Scylla
             && let Err(error) = self.scylla_options().check()
         {
-            return wrong(&error.to_string());
+            return invalid(&error.to_string());
         }
         if self.journal_key.as_ref().is_some_and(|key| key.len() < 16) {
-            return wrong("journal_key must have at least 16 bytes; `openssl rand -hex 32` generates one");
+            return invalid("journal_key must have at least 16 bytes; `openssl rand -hex 32` generates one");
         }
         self.check_cluster()?;
         self.check_web_origins()?;
@@ -33,9 +33,9 @@ impl NodeOptions {
         self.check_issuer()?;
         telemetry::log_filter(&self.log).map_err(NodeError::Options)?;
         if cluster::ShardCount::new(self.shard_count).is_none() {
-            return wrong("shard_count must be a power of two up to 65536");
+            return invalid("shard_count must be a power of two up to 65536");
         }
-        let kept = [
+        let retentions = [
             ("contact_rows_days", self.contact_rows_days, 35),
             ("decision_rows_days", self.decision_rows_days, 35),
             ("decision_inputs_days", self.decision_inputs_days, 1),
@@ -45,9 +45,9 @@ impl NodeOptions {
             ("audit_days", self.audit_days, 1),
         ];
         if let Some((name, _, min)) =
-            kept.iter().find(|(_, days, min)| !(*min..=ROWS_DAYS_MAX).contains(days))
+            retentions.iter().find(|(_, days, min)| !(*min..=ROWS_DAYS_MAX).contains(days))
         {
-            return wrong(&format!("{name} must be {min} to {ROWS_DAYS_MAX} days"));
+            return invalid(&format!("{name} must be {min} to {ROWS_DAYS_MAX} days"));
         }
         let counts = [
             ("thread_count", self.thread_count as u64),
@@ -64,15 +64,20 @@ impl NodeOptions {
             ("deadline_ms", self.deadline_ms),
         ];
         match counts.iter().find(|(_, value)| *value == 0) {
-            Some((name, _)) => wrong(&format!("{name} must be at least 1")),
+            Some((name, _)) => invalid(&format!("{name} must be at least 1")),
             None => Ok(()),
         }
     }
 
     /// A man in the middle between node and provider could substitute its own signing keys.
     fn check_issuer(&self) -> Result<(), NodeError> {
-        const SAFE: [&str; 4] = ["https://", "http://127.0.0.1:", "http://localhost:", "http://[::1]:"];
-        match self.oidc_issuer.as_ref().filter(|issuer| !SAFE.iter().any(|safe| issuer.starts_with(safe))) {
+        const SAFE_PREFIXES: [&str; 4] =
+            ["https://", "http://127.0.0.1:", "http://localhost:", "http://[::1]:"];
+        match self
+            .oidc_issuer
+            .as_ref()
+            .filter(|issuer| !SAFE_PREFIXES.iter().any(|prefix| issuer.starts_with(prefix)))
+        {
             Some(issuer) => {
                 Err(NodeError::Options(format!("oidc_issuer: {issuer} must begin with https://")))
             }
@@ -98,7 +103,7 @@ impl NodeOptions {
         )
     }
 
-    /// A slip in one of them would keep a web site out without a word.
+    /// A mistyped origin would silently block a web site.
     fn check_web_origins(&self) -> Result<(), NodeError> {
         let is_origin = |site: &str| {
             let host = site.strip_prefix("https://").or_else(|| site.strip_prefix("http://"));
@@ -116,9 +121,9 @@ impl NodeOptions {
 
     /// An entry that can match no host would refuse a destination that the operator meant to allow.
     fn check_allowed_hosts(&self) -> Result<(), NodeError> {
-        let is_wrong =
+        let is_invalid =
             |entry: &&str| entry.strip_prefix("*.").unwrap_or(entry).contains(['/', '*', '@', ' ']);
-        match self.allowed_hosts.split(',').map(str::trim).find(is_wrong) {
+        match self.allowed_hosts.split(',').map(str::trim).find(is_invalid) {
             Some(entry) => Err(NodeError::Options(format!(
                 "allowed_hosts: {entry} is not a host; write each as dwh.example, dwh.example:8443 or \
                  *.example, separated by commas"
@@ -127,13 +132,12 @@ impl NodeOptions {
         }
     }
 
-    /// Customers would get links that lead nowhere.
+    /// A malformed URL would send customers broken links.
     fn check_links_url(&self) -> Result<(), NodeError> {
         let is_address = |url: &String| {
             let rest = url.strip_prefix("https://").or_else(|| url.strip_prefix("http://"));
             rest.is_some_and(|rest| {
-                !rest.is_empty()
-                    && !rest.contains(|sign: char| sign.is_whitespace() || "?#\"<>".contains(sign))
+                !rest.is_empty() && !rest.contains(|ch: char| ch.is_whitespace() || "?#\"<>".contains(ch))
             })
         };
         match self.links_url.as_ref().filter(|url| !is_address(url)) {
@@ -149,16 +153,16 @@ impl NodeOptions {
             text.rsplit_once(':').is_some_and(|(host, port)| !host.is_empty() && port.parse::<u16>().is_ok())
         };
         require(
-            self.joins().is_empty() || self.is_member(),
+            self.seed_addresses().is_empty() || self.is_member(),
             "join needs peer, where this node listens for the others, and the store they share: add --peer HOST:PORT and \
              --store scylla",
         )?;
         require(
-            self.joins().iter().all(is_address),
+            self.seed_addresses().iter().all(is_address),
             "join must be host:port, more of them separated by commas",
         )?;
-        let mut own = self.peer.iter().chain(&self.peer_address);
-        require(own.all(is_address), "peer and peer_address must be host:port")?;
+        let mut peer_addresses = self.peer.iter().chain(&self.peer_address);
+        require(peer_addresses.all(is_address), "peer and peer_address must be host:port")?;
         let is_wildcard = |peer: &String| peer.starts_with("0.0.0.0") || peer.starts_with("[::]");
         require(
             self.peer_address.is_some() || !self.peer.as_ref().is_some_and(is_wildcard),
@@ -167,8 +171,8 @@ impl NodeOptions {
     }
 }
 
-fn require(holds: bool, error: &str) -> Result<(), NodeError> {
-    if holds { Ok(()) } else { Err(NodeError::Options(error.to_owned())) }
+fn require(condition: bool, error: &str) -> Result<(), NodeError> {
+    if condition { Ok(()) } else { Err(NodeError::Options(error.to_owned())) }
 }
 
 #[cfg(test)]
@@ -176,9 +180,9 @@ mod tests {
     use super::*;
 
     #[test]
-    fn options_that_could_serve_nothing_are_refused_by_name() {
+    fn invalid_options_are_rejected_by_name() {
         let defaults = NodeOptions::default;
-        let shared = || NodeOptions { store: StoreKind::Scylla, ..defaults() };
+        let with_scylla = || NodeOptions { store: StoreKind::Scylla, ..defaults() };
         defaults().check().unwrap();
         for (options, name) in [
             (NodeOptions { node_id: "a b".into(), ..defaults() }, "node_id"),
@@ -189,9 +193,9 @@ mod tests {
             (NodeOptions { decision_rows_days: 7_301, ..defaults() }, "decision_rows_days"),
             (NodeOptions { plan_rows_days: 365, ..defaults() }, "plan_rows_days must be 366"),
             (NodeOptions { join: "a:1".into(), ..defaults() }, "--store scylla"),
-            (NodeOptions { join: "a:1".into(), ..shared() }, "--peer HOST:PORT"),
-            (NodeOptions { peer: Some("a".into()), ..shared() }, "host:port"),
-            (NodeOptions { peer: Some("0.0.0.0:7080".into()), ..shared() }, "peer_address"),
+            (NodeOptions { join: "a:1".into(), ..with_scylla() }, "--peer HOST:PORT"),
+            (NodeOptions { peer: Some("a".into()), ..with_scylla() }, "host:port"),
+            (NodeOptions { peer: Some("0.0.0.0:7080".into()), ..with_scylla() }, "peer_address"),
             (NodeOptions { peer_tls_key: Some("k".into()), ..defaults() }, "peer_tls_authority"),
             (
                 NodeOptions { web_origins: "https://a.example, b.example".into(), ..defaults() },

@@ -51,9 +51,10 @@ impl NodeOptions {
     /// A hash of `staging` and `endpoints`, by which nodes compare them: a URL may hold a secret. `None` if neither is set.
     pub fn endpoints_hash(&self) -> Option<String> {
         let json = serde_json::to_string(&(self.staging, &self.endpoints)).unwrap_or_default();
-        // Without unset keys, so that a release can add one.
-        let set = String::from_iter(json.split([',', '{', '}']).filter(|entry| !entry.ends_with(":null")));
+        // Unset keys are skipped, so that a release can add a key without changing the hash.
+        let set_entries =
+            String::from_iter(json.split([',', '{', '}']).filter(|entry| !entry.ends_with(":null")));
         let is_set = self.staging || self.endpoints != Endpoints::default();
-        is_set.then(|| hex::encode(&digest(&SHA256, set.as_bytes()).as_ref()[..4]))
+        is_set.then(|| hex::encode(&digest(&SHA256, set_entries.as_bytes()).as_ref()[..4]))
     }
 }

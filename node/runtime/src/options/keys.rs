@@ -1,4 +1,4 @@
-//! The keys of [`NodeOptions`], found in the struct itself: its fields in their order, its types, its words.
+//! Derives the keys of [`NodeOptions`], with their order, types and descriptions, from the struct itself.
 //!
 //! Nothing here names a field, so a new option cannot be forgotten in the file, the environment or the
 //! sample.
@@ -8,51 +8,51 @@ use playbook::base::nearest::nearest;
 use serde_json::{Map, Value};
 
 /// All keys, in the order of the fields.
-pub(super) fn known() -> Vec<String> {
-    let written = serde_json::to_string_pretty(&NodeOptions::default()).unwrap_or_default();
-    file::read(&written).unwrap_or_default().into_iter().map(|entry| entry.key).collect()
+pub(super) fn names() -> Vec<String> {
+    let json = serde_json::to_string_pretty(&NodeOptions::default()).unwrap_or_default();
+    file::read(&json).unwrap_or_default().into_iter().map(|entry| entry.key).collect()
 }
 
-/// `options` with one key set; else what is wrong with the key or the value.
+/// Returns `options` with one key set, or an error message if the key or the value is invalid.
 pub(super) fn set(options: &NodeOptions, key: &str, value: Value) -> Result<NodeOptions, String> {
     let mut fields = fields_of(options);
     if !fields.contains_key(key) {
         return Err(match nearest(key, fields.keys().map(String::as_str)) {
-            Some(near) => format!("unknown key {key}; did you mean {near}?"),
-            None => format!("unknown key {key}; valid keys are {}", known().join(", ")),
+            Some(suggestion) => format!("unknown key {key}; did you mean {suggestion}?"),
+            None => format!("unknown key {key}; valid keys are {}", names().join(", ")),
         });
     }
     fields.insert(key.to_string(), value);
     serde_json::from_value(Value::Object(fields)).map_err(|error| format!("{key}: {error}"))
 }
 
-/// As [`set`], from a text that does not say whether it is a word, a number, a flag or a map.
+/// Like [`set`], for untyped text that may be a string, a number, a boolean or a map.
 pub(super) fn set_text(options: &NodeOptions, key: &str, text: &str) -> Result<NodeOptions, String> {
     if fields_of(options).get(key).is_some_and(Value::is_object) {
-        return set(options, key, file::object(file::read(text).map_err(|error| error.what)?));
+        return set(options, key, file::to_object(file::read(text).map_err(|error| error.message)?));
     }
-    set(options, key, Value::from(text)).or_else(|as_word| match text.parse::<u64>() {
+    set(options, key, Value::from(text)).or_else(|string_error| match text.parse::<u64>() {
         Ok(number) => set(options, key, Value::from(number)),
-        Err(_) => text.parse().map_or(Err(as_word), |flag| set(options, key, Value::Bool(flag))),
+        Err(_) => text.parse().map_or(Err(string_error), |flag| set(options, key, Value::Bool(flag))),
     })
 }
 
-/// The sample config file: each key with its words above it, at its default, commented out.
+/// The sample config file: each key below its description, at its default, commented out.
 pub(super) fn sample() -> String {
     let schema = schemars::schema_for!(NodeOptions);
     let defaults = fields_of(&NodeOptions::default());
-    let head = "# Rapport node configuration. Every key is also an environment variable (RAPPORT_NODE_ID), \
+    let header = "# Rapport node configuration. Every key is also an environment variable (RAPPORT_NODE_ID), \
         and the most\n# common ones are flags (--node-id). Flags override variables, and variables \
         override this file. Remove\n# the # to change a value.\n";
-    known().iter().fold(head.to_string(), |mut text, key| {
+    names().iter().fold(header.to_string(), |mut text, key| {
         let property = schema.pointer(&format!("/properties/{key}/description"));
         text.push('\n');
         for line in property.and_then(Value::as_str).unwrap_or_default().lines() {
             text.push_str(&format!("# {line}\n"));
         }
         let value = match &defaults[key] {
-            Value::String(word) if word.is_empty() => "''".to_string(),
-            Value::String(word) => word.clone(),
+            Value::String(string) if string.is_empty() => "''".to_string(),
+            Value::String(string) => string.clone(),
             Value::Null => "null".to_string(),
             Value::Object(_) => "{}".to_string(),
             other => other.to_string(),

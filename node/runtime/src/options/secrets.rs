@@ -8,7 +8,7 @@ use std::io::Read;
 const FILE_BYTES_MAX: usize = 64 << 10;
 
 impl NodeOptions {
-    /// These options with the secrets of their files, without the final line break.
+    /// Loads each secret from its file, without the trailing line break.
     pub fn with_secret_files(mut self) -> Result<NodeOptions, NodeError> {
         let fields = keys::fields_of(&self);
         for (name, value) in &fields {
@@ -21,7 +21,7 @@ impl NodeOptions {
             };
             self = secret
                 .and_then(|secret| keys::set(&self, name, secret.into()))
-                .map_err(|why| NodeError::Options(format!("{name}_file: {path}: {why}")))?;
+                .map_err(|error| NodeError::Options(format!("{name}_file: {path}: {error}")))?;
         }
         Ok(self)
     }
@@ -48,31 +48,31 @@ mod tests {
         let dir = tempfile::tempdir().unwrap();
         // A TLS key is a file already.
         let is_secret = |key: &String| {
-            ["_secret", "_password", "_key", "_keys", "_token"].iter().any(|end| key.ends_with(end))
+            ["_secret", "_password", "_key", "_keys", "_token"].iter().any(|suffix| key.ends_with(suffix))
                 && !key.ends_with("_tls_key")
         };
-        let secrets = Vec::from_iter(keys::known().into_iter().filter(is_secret));
+        let secrets = Vec::from_iter(keys::names().into_iter().filter(is_secret));
         assert!(secrets.len() >= 4, "{secrets:?}");
         for name in secrets {
             let path = dir.path().join(&name);
-            let load = |more: &str| {
-                let text = format!("{name}_file: {}\n{more}", path.display());
+            let load = |extra_yaml: &str| {
+                let text = format!("{name}_file: {}\n{extra_yaml}", path.display());
                 NodeOptions::default().with_yaml(&text, "r.yaml").unwrap().with_secret_files()
             };
-            let refused = |more: &str, why: &str| {
-                let error = load(more).unwrap_err().to_string();
-                assert!(error.contains(&format!("{name}_file")) && error.contains(why), "{error}");
+            let assert_rejected = |extra_yaml: &str, expected: &str| {
+                let error = load(extra_yaml).unwrap_err().to_string();
+                assert!(error.contains(&format!("{name}_file")) && error.contains(expected), "{error}");
             };
-            refused("", "can read");
+            assert_rejected("", "can read");
             for text in ["\n".to_owned(), "x".repeat(FILE_BYTES_MAX + 1)] {
                 std::fs::write(&path, text).unwrap();
-                refused("", "must hold");
+                assert_rejected("", "must hold");
             }
             std::fs::write(&path, "12345 \r\n").unwrap();
-            refused(&format!("{name}: other"), "is set too");
+            assert_rejected(&format!("{name}: other"), "is set too");
             let options = load("").unwrap();
             assert_eq!(keys::fields_of(&options)[&name], "12345 ");
-            assert!(options.own_files().any(|own| own == path), "{name}");
+            assert!(options.protected_paths().any(|protected| protected == path), "{name}");
         }
     }
 }

@@ -1,8 +1,8 @@
 //! The frames of the peer protocol and their encoding.
 //!
-//! MessagePack with field names; unknown fields are ignored. A new frame waits for its cluster version. Nodes that
-//! differ in [`PROTOCOL`] reject each other, so a [`Hello`] must stay readable forever. The wire names of fields and variants are fixed,
-//! regardless of their Rust names.
+//! MessagePack with field names; unknown fields are ignored. New frame types are gated on the cluster version. Nodes that differ in
+//! [`PROTOCOL`] reject each other, so a [`Hello`] must stay readable forever. The wire names of fields and variants are fixed, regardless
+//! of their Rust names.
 
 use crate::call_error::CallError;
 use actors::serving::call::CallResponse;
@@ -17,42 +17,45 @@ use playbook::base::identity::AliasRoute;
 use serde::{Deserialize, Serialize};
 use std::sync::Arc;
 
-/// How deep values may lie within each other: data of events of any shape that JSON may have.
+/// Maximum nesting depth, enough for any JSON event data.
 const DEPTH_MAX: u16 = 512;
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub enum Frame {
-    /// The first of each side.
+    /// The first frame that each side sends.
     Hello(Hello),
-    /// The last of a connection: why it is closed.
+    /// The last frame of a connection, with the reason for closing it.
     Refused(String),
-    /// Calls for the owner of their shards: one, or many of a bulk load.
-    Ask {
-        /// Their number on this connection.
+    /// Calls for the owner of their shards: a single call, or a batch of a bulk load.
+    #[serde(rename = "Ask")]
+    Request {
+        /// The request id, unique on this connection.
         id: u64,
         /// How long the caller will wait, in milliseconds.
-        left_ms: u64,
-        /// The calls, each of another customer.
+        #[serde(rename = "left_ms")]
+        timeout_ms: u64,
+        /// The calls, each for a different customer.
         calls: Vec<RoutedCall>,
     },
     /// Outcomes of calls.
-    Answer {
-        /// The number of the calls on this connection.
+    #[serde(rename = "Answer")]
+    Response {
+        /// The id of the request.
         id: u64,
-        /// One outcome a call, in the order of the calls.
+        /// One outcome per call, in call order.
         outcomes: Vec<CallOutcome>,
     },
-    /// A message of the cluster, opaque.
+    /// An opaque cluster message.
     Cluster(#[serde(with = "serde_bytes")] Vec<u8>),
-    /// Are you there?
+    /// A liveness probe.
     Ping,
-    /// Yes.
+    /// The reply to a ping.
     Pong,
     /// The sender has changed the key-value record with this key.
     RecordChanged(String),
     /// Work that a feature passes on to the receiver, answered by one [`CallOutcome::Relayed`] or a failure.
     Relay {
-        /// Its number on this connection.
+        /// The request id, unique on this connection.
         id: u64,
         /// Opaque.
         #[serde(with = "serde_bytes")]
@@ -65,9 +68,9 @@ pub enum Frame {
 /// Introduces a node to another one.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Hello {
-    /// The version of the frames that it speaks.
+    /// The sender's protocol version.
     pub protocol: u16,
-    /// The node that speaks.
+    /// The sender.
     pub node: NodeId,
     /// The cluster it belongs to; `None` before it is admitted.
     pub cluster: Option<u64>,
@@ -78,7 +81,7 @@ pub struct Hello {
     pub endpoints: Option<String>,
 }
 
-/// A call on its way to the owner of its shard.
+/// A call forwarded to the owner of its shard.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct RoutedCall {
     /// The epoch by which it was routed.
@@ -87,13 +90,12 @@ pub struct RoutedCall {
     pub call: PeerCall,
 }
 
-/// A call as it travels between nodes.
+/// The wire form of a call.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct PeerCall {
     pub customer: CustomerId,
     /// The alias that led to the customer.
     pub via: Option<AliasRoute>,
-    /// What the customer is to do.
     pub command: Arc<Command>,
     /// The W3C trace context of the request.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -102,15 +104,16 @@ pub struct PeerCall {
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub enum CallOutcome {
-    /// The customer has answered.
-    Answered(PeerAnswer),
+    /// The call succeeded.
+    #[serde(rename = "Answered")]
+    Succeeded(PeerResponse),
     /// The result of a [`Frame::Relay`], opaque.
     Relayed(#[serde(with = "serde_bytes")] Vec<u8>),
-    /// There is no answer.
+    /// The call failed.
     Failed {
-        /// Why, and whether it may be applied.
+        /// The cause, which also indicates whether the call may have been applied.
         error: CallError,
-        /// The owner of the shard in the view of the node that was asked.
+        /// The shard's owner according to the responding node.
         hint: Option<OwnerHint>,
     },
 }
@@ -118,15 +121,14 @@ pub enum CallOutcome {
 /// The owner of a shard in another node's view.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct OwnerHint {
-    /// The owner.
     pub node: NodeId,
     /// The owner's epoch.
     pub epoch: u64,
 }
 
-/// An answer as it travels between nodes.
+/// The wire form of a call's response.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-pub struct PeerAnswer {
+pub struct PeerResponse {
     customer: CustomerId,
     revision: u64,
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
@@ -136,19 +138,18 @@ pub struct PeerAnswer {
     reply: PeerReply,
 }
 
-/// A reply as it travels between nodes.
+/// The wire form of a reply.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 enum PeerReply {
     Plain(Reply),
-    /// The state of a customer can be written as JSON and not read back: it travels as the JSON that an
-    /// export shows.
+    /// Customer state can be serialized to JSON but not deserialized from it, so it is sent as the export's JSON text.
     Export {
         view: Box<CustomerView>,
         state: String,
     },
 }
 
-/// Bytes that are no frame.
+/// The bytes could not be decoded as a frame.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("not a frame of protocol {PROTOCOL}: {0}")]
 pub struct MalformedFrame(String);
@@ -168,9 +169,9 @@ pub fn decode(bytes: &[u8]) -> Result<Frame, MalformedFrame> {
 }
 
 impl CallOutcome {
-    /// An answer, ready to travel.
-    pub fn from_answer(answer: CallResponse) -> CallOutcome {
-        let CallResponse { customer, reply, revision, is_new_customer, shard, epoch } = answer;
+    /// Converts a response to its wire form.
+    pub fn from_response(response: CallResponse) -> CallOutcome {
+        let CallResponse { customer, reply, revision, is_new_customer, shard, epoch } = response;
         let reply = match reply {
             Reply::Export(export) => match state_as_json(&export.state) {
                 Ok(state) => PeerReply::Export { view: Box::new(export.view), state },
@@ -181,13 +182,13 @@ impl CallOutcome {
             },
             reply => PeerReply::Plain(reply),
         };
-        CallOutcome::Answered(PeerAnswer { customer, revision, is_new_customer, shard, epoch, reply })
+        CallOutcome::Succeeded(PeerResponse { customer, revision, is_new_customer, shard, epoch, reply })
     }
 }
 
-impl From<PeerAnswer> for CallResponse {
-    fn from(answered: PeerAnswer) -> CallResponse {
-        let PeerAnswer { customer, revision, is_new_customer, shard, epoch, reply } = answered;
+impl From<PeerResponse> for CallResponse {
+    fn from(response: PeerResponse) -> CallResponse {
+        let PeerResponse { customer, revision, is_new_customer, shard, epoch, reply } = response;
         let reply = match reply {
             PeerReply::Plain(reply) => reply,
             PeerReply::Export { view, state } => {

@@ -18,30 +18,30 @@ use tracing::warn;
 pub struct Handshake {
     node: NodeId,
     cluster: Arc<OnceLock<cluster::Handle>>,
-    seen: Arc<SeenProtocols>,
+    seen_protocols: Arc<SeenProtocols>,
     endpoints: Option<String>,
-    /// The last one of each peer.
+    /// The latest hello from each peer.
     hellos: Arc<Mutex<BTreeMap<NodeId, Hello>>>,
 }
 
-/// Nodes that are remembered at most: more than any cluster has.
+/// Maximum number of peers tracked; larger than any cluster.
 const NODES_MAX: usize = 1_024;
 
-/// The protocols that other nodes have spoken so far.
+/// The protocol versions that peers have reported.
 #[derive(Debug, Default)]
 struct SeenProtocols {
     ours: AtomicBool,
-    /// The last one that is not ours; 0: none.
+    /// The latest version that differs from ours, or 0.
     other: AtomicU16,
 }
 
 impl Handshake {
-    /// For a `node` that belongs to no cluster yet.
+    /// Creates the handshake for a node that has not joined a cluster yet.
     pub fn new(node: NodeId) -> Handshake {
         Handshake {
             node,
             cluster: Arc::default(),
-            seen: Arc::default(),
+            seen_protocols: Arc::default(),
             endpoints: None,
             hellos: Arc::default(),
         }
@@ -53,14 +53,13 @@ impl Handshake {
         Handshake { endpoints, ..self }
     }
 
-    /// Gives the node's view of the cluster, which says whether the node belongs to one. Only the first call
-    /// of this has an effect.
+    /// Sets the handle from which the cluster id is read. Only the first call has an effect.
     pub fn set_cluster(&self, cluster: cluster::Handle) {
         // Set once, at startup.
         let _ = self.cluster.set(cluster);
     }
 
-    /// What this node sends first.
+    /// The first message that this node sends.
     pub fn hello(&self) -> Hello {
         Hello {
             protocol: PROTOCOL,
@@ -71,17 +70,17 @@ impl Handshake {
         }
     }
 
-    /// Whether to talk to the node that sent `hello`.
+    /// Checks that the sender of `hello` is compatible with this node.
     pub fn check(&self, hello: &Hello) -> Result<(), String> {
         let (this, other) = (&self.node, &hello.node);
         if hello.protocol != PROTOCOL {
-            self.seen.other.store(hello.protocol, Ordering::Release);
+            self.seen_protocols.other.store(hello.protocol, Ordering::Release);
             return Err(format!(
                 "node {other} speaks protocol {}, node {this} speaks {PROTOCOL}: bring both to the same version",
                 hello.protocol
             ));
         }
-        self.seen.ours.store(true, Ordering::Release);
+        self.seen_protocols.ours.store(true, Ordering::Release);
         if other == this {
             return Err(format!(
                 "two nodes are called {this}: give one of them another --node-id and data directory"
@@ -92,7 +91,7 @@ impl Handshake {
                 "node {other} belongs to cluster {theirs:x}, node {this} to {ours:x}: check --join and the data directory"
             )),
             _ => {
-                self.remember(hello);
+                self.record_hello(hello);
                 Ok(())
             }
         }
@@ -108,26 +107,27 @@ impl Handshake {
         self.hellos.lock().get(node).is_some_and(|hello| hello.endpoints != self.endpoints)
     }
 
-    fn remember(&self, hello: &Hello) {
-        let mut known = self.hellos.lock();
-        if known.len() >= NODES_MAX && !known.contains_key(&hello.node) {
+    fn record_hello(&self, hello: &Hello) {
+        let mut hellos = self.hellos.lock();
+        if hellos.len() >= NODES_MAX && !hellos.contains_key(&hello.node) {
             return;
         }
-        let before = known.insert(hello.node.clone(), hello.clone()).and_then(|before| before.time_zones);
+        let previous_zones =
+            hellos.insert(hello.node.clone(), hello.clone()).and_then(|previous| previous.time_zones);
         let ours = active_tzdb_version();
         if let Some(theirs) = &hello.time_zones
             && theirs != ours
-            && before != hello.time_zones
+            && previous_zones != hello.time_zones
         {
             warn!(node = %hello.node, theirs, ours, "another node has a different time zone database: local days may differ");
         }
     }
 
-    /// Why no node will let this one join, when all nodes so far speak another protocol.
+    /// The reason that joining is impossible, if every peer so far has a different protocol version.
     pub fn protocol_mismatch(&self) -> Option<Refusal> {
-        let other = self.seen.other.load(Ordering::Acquire);
-        let is_alone = other != 0 && !self.seen.ours.load(Ordering::Acquire);
-        is_alone.then_some(Refusal::Protocol { theirs: PROTOCOL, ours: other })
+        let other = self.seen_protocols.other.load(Ordering::Acquire);
+        let is_incompatible = other != 0 && !self.seen_protocols.ours.load(Ordering::Acquire);
+        is_incompatible.then_some(Refusal::Protocol { theirs: PROTOCOL, ours: other })
     }
 
     fn cluster_id(&self) -> Option<u64> {

@@ -12,7 +12,7 @@ const BUFFER_BYTES: usize = 64 << 10;
 /// Connections that wait for a node to accept them.
 const BACKLOG: usize = 64;
 
-/// Connects the nodes that are started with clones of it. An address is any text.
+/// Connects the nodes that share clones of this value. Any string is a valid address.
 #[derive(Clone, Default)]
 pub struct InProcessNetwork {
     listeners: Arc<Mutex<HashMap<String, mpsc::Sender<Socket>>>>,
@@ -25,7 +25,7 @@ impl InProcessNetwork {
         self.isolated.send_if_modified(|isolated| isolated.insert(address.to_owned()));
     }
 
-    /// Ends [`InProcessNetwork::isolate`].
+    /// Undoes [`InProcessNetwork::isolate`].
     pub fn reconnect(&self, address: &str) {
         self.isolated.send_if_modified(|isolated| isolated.remove(address));
     }
@@ -38,9 +38,9 @@ impl InProcessNetwork {
 
     pub(super) fn connect(&self, from: &str, to: &str) -> Result<Socket, String> {
         let ends = [from.to_owned(), to.to_owned()];
-        let is_cut = move |isolated: &HashSet<String>| ends.iter().any(|end| isolated.contains(end));
+        let is_partitioned = move |isolated: &HashSet<String>| ends.iter().any(|end| isolated.contains(end));
         let mut isolated = self.isolated.subscribe();
-        if is_cut(&isolated.borrow()) {
+        if is_partitioned(&isolated.borrow()) {
             return Err("the network is partitioned".to_owned());
         }
         let ((client, mut near), (mut far, server)) = (duplex(BUFFER_BYTES), duplex(BUFFER_BYTES));
@@ -49,7 +49,7 @@ impl InProcessNetwork {
         tokio::spawn(async move {
             tokio::select! {
                 _ = copy_bidirectional(&mut near, &mut far) => {}
-                _ = isolated.wait_for(is_cut) => {}
+                _ = isolated.wait_for(is_partitioned) => {}
             }
         });
         Ok(Box::new(client))

@@ -1,7 +1,7 @@
 //! The outbound connection to a peer, opened on demand and reopened after a failure.
 //!
 //! While disconnected, calls fail immediately instead of queueing, since their owner may have changed. A connection that is
-//! silent for [`SILENCE_MAX`] counts as broken, so calls fail before their deadlines.
+//! silent for [`SILENCE_TIMEOUT`] counts as broken, so calls fail before their deadlines.
 
 use super::frame::{self, CallOutcome, Frame};
 use super::inbound::{Stream, framed};
@@ -21,36 +21,35 @@ use tokio::sync::{mpsc, oneshot};
 use tokio::time::{Instant, interval, sleep_until, timeout};
 use tracing::{debug, info, warn};
 
-/// How long connecting and greeting may take: 1 s, many times a round trip on one continent.
-const CONNECT_MAX: Duration = Duration::from_secs(1);
-/// How often a ping is sent.
-const PING_EVERY: Duration = Duration::from_millis(500);
-/// After this much silence the connection is closed. As long as a lease, after which others own the shards.
-const SILENCE_MAX: Duration = Duration::from_secs(2);
-/// The wait before connecting again, at first and at most.
+/// The timeout for connecting, including the handshake; many times a round trip within a continent.
+const CONNECT_TIMEOUT: Duration = Duration::from_secs(1);
+const PING_INTERVAL: Duration = Duration::from_millis(500);
+/// The connection is closed after this much silence. Equal to the lease duration, after which the shards have new owners.
+const SILENCE_TIMEOUT: Duration = Duration::from_secs(2);
+/// The initial and maximum delay before reconnecting.
 const BACKOFF: (Duration, Duration) = (Duration::from_millis(20), Duration::from_millis(500));
-/// Messages of the cluster that wait to be written; beyond that they are lost.
+/// Capacity of the queue of cluster messages; excess messages are dropped.
 const MESSAGES_MAX: usize = 256;
 /// Frames written before the socket is flushed.
 const BATCH_MAX: usize = 64;
-/// A link over which nothing was asked for this long is closed: its node has left.
-const IDLE_MAX: Duration = Duration::from_secs(60);
+/// A link that is unused for this long is closed, since its node has left.
+const IDLE_TIMEOUT: Duration = Duration::from_secs(60);
 
-/// The entrance of a connection to another node.
+/// The handle to an outbound connection.
 pub(super) struct Link {
     calls: mpsc::Sender<OutgoingCalls>,
     messages: mpsc::Sender<Bytes>,
     in_flight: AtomicUsize,
-    breakage: Arc<Mutex<Option<Breakage>>>,
+    outage: Arc<Mutex<Option<Outage>>>,
 }
 
-/// Why there is no connection, and since when.
-struct Breakage {
+/// The start and latest cause of a disconnection.
+struct Outage {
     since: Instant,
-    why: String,
+    reason: String,
 }
 
-/// A frame of calls on its way.
+/// An encoded frame of calls, queued for sending.
 pub(super) struct OutgoingCalls {
     pub id: u64,
     pub to: NodeId,
@@ -60,57 +59,53 @@ pub(super) struct OutgoingCalls {
 }
 
 impl OutgoingCalls {
-    fn refuse(self, why: &str) {
-        // The caller may have given up: then nobody needs the reply.
-        let _ = self.reply.send(Err(PeerError::NotSent(why.to_owned())));
+    fn reject(self, reason: &str) {
+        // The caller may have stopped waiting.
+        let _ = self.reply.send(Err(PeerError::NotSent(reason.to_owned())));
     }
 }
 
 impl Link {
-    /// A link, and the task that has to run behind it.
+    /// Returns the link and its background task, which the caller must spawn.
     pub fn new(address: String, context: Arc<PeerContext>) -> (Arc<Link>, impl Future<Output = ()> + Send) {
-        let (calls, call_queue) = mpsc::channel(context.bounds.in_flight_max.max(1));
+        let (calls, call_queue) = mpsc::channel(context.limits.in_flight_max.max(1));
         let (messages, message_queue) = mpsc::channel(MESSAGES_MAX);
-        let breakage = Arc::default();
-        let link = Arc::new(Link {
-            calls,
-            messages,
-            in_flight: AtomicUsize::new(0),
-            breakage: Arc::clone(&breakage),
-        });
+        let outage = Arc::default();
+        let link =
+            Arc::new(Link { calls, messages, in_flight: AtomicUsize::new(0), outage: Arc::clone(&outage) });
         let task = LinkTask {
             address,
             context,
             calls: call_queue,
             messages: message_queue,
             used_at: Instant::now(),
-            breakage,
+            outage,
         };
         (link, task.run())
     }
 
-    /// Whether its task has ended.
+    /// Whether the background task has ended.
     pub fn is_closed(&self) -> bool {
         self.calls.is_closed()
     }
 
-    /// For how long there has been no connection; nothing while there is one, and before the first try has failed.
-    pub fn broken_for(&self) -> Duration {
-        let breakage = self.breakage.lock();
-        breakage.as_ref().map_or(Duration::ZERO, |breakage| breakage.since.elapsed())
+    /// How long the link has been down. Zero while connected, and before the first attempt has failed.
+    pub fn disconnected_for(&self) -> Duration {
+        let outage = self.outage.lock();
+        outage.as_ref().map_or(Duration::ZERO, |outage| outage.since.elapsed())
     }
 
-    /// Why there is no connection; `None` while there is one, and before the first try has failed.
-    pub fn why_broken(&self) -> Option<String> {
-        let breakage = self.breakage.lock();
-        breakage.as_ref().map(|breakage| breakage.why.clone())
+    /// The latest connection error. `None` while connected, and before the first attempt has failed.
+    pub fn connection_error(&self) -> Option<String> {
+        let outage = self.outage.lock();
+        outage.as_ref().map(|outage| outage.reason.clone())
     }
 
-    /// Counts calls until dropped; `None` when too many are on their way.
+    /// Counts calls as in flight until the guard is dropped. Returns `None` if that would exceed `max`.
     pub fn reserve(&self, count: usize, max: usize) -> Option<InFlight<'_>> {
-        let before = self.in_flight.fetch_add(count, Ordering::AcqRel);
-        let in_flight = InFlight { all: &self.in_flight, count };
-        (before + count <= max).then_some(in_flight)
+        let previous = self.in_flight.fetch_add(count, Ordering::AcqRel);
+        let in_flight = InFlight { total: &self.in_flight, count };
+        (previous + count <= max).then_some(in_flight)
     }
 
     pub fn send_calls(&self, call: OutgoingCalls) -> Result<(), PeerError> {
@@ -123,78 +118,78 @@ impl Link {
     }
 
     pub fn send_cluster_message(&self, message: Bytes) {
-        // Full or closed: lost, which the cluster bears.
+        // Dropped if the queue is full or closed; the cluster protocol tolerates loss.
         let _ = self.messages.try_send(message);
     }
 }
 
-/// Calls on their way, counted.
+/// A guard that counts calls as in flight.
 pub(super) struct InFlight<'a> {
-    all: &'a AtomicUsize,
+    total: &'a AtomicUsize,
     count: usize,
 }
 
 impl Drop for InFlight<'_> {
     fn drop(&mut self) {
-        self.all.fetch_sub(self.count, Ordering::AcqRel);
+        self.total.fetch_sub(self.count, Ordering::AcqRel);
     }
 }
 
-/// The task behind a link.
+/// The background task of a link.
 struct LinkTask {
     address: String,
     context: Arc<PeerContext>,
     calls: mpsc::Receiver<OutgoingCalls>,
     messages: mpsc::Receiver<Bytes>,
     used_at: Instant,
-    breakage: Arc<Mutex<Option<Breakage>>>,
+    outage: Arc<Mutex<Option<Outage>>>,
 }
 
 impl LinkTask {
     async fn run(mut self) {
         let mut backoff = BACKOFF.0;
-        let mut logged = String::new();
-        while self.used_at.elapsed() < IDLE_MAX {
-            let broken = match timeout(CONNECT_MAX, self.connect()).await {
+        let mut logged_error = String::new();
+        while self.used_at.elapsed() < IDLE_TIMEOUT {
+            let error = match timeout(CONNECT_TIMEOUT, self.connect()).await {
                 Err(_) => "the node did not answer in time".to_owned(),
-                Ok(Err(why)) => why,
+                Ok(Err(reason)) => reason,
                 Ok(Ok((stream, node))) => {
                     debug!(address = self.address, %node, "connected to a node");
-                    (backoff, logged) = (BACKOFF.0, String::new());
-                    self.note_breakage(None);
+                    (backoff, logged_error) = (BACKOFF.0, String::new());
+                    self.set_outage(None);
                     self.exchange_frames(stream, &node).await
                 }
             };
-            self.note_breakage(Some(&broken));
-            // Logged once: a node that is away is asked for many times a second.
-            if broken != logged {
-                info!(address = self.address, reason = broken, "no connection to a node");
-                logged.clone_from(&broken);
+            self.set_outage(Some(&error));
+            // Log each error once: reconnection is attempted many times a second.
+            if error != logged_error {
+                info!(address = self.address, reason = error, "no connection to a node");
+                logged_error.clone_from(&error);
             }
-            if !self.refuse_until(Instant::now() + backoff, &broken).await {
+            if !self.reject_until(Instant::now() + backoff, &error).await {
                 return;
             }
             backoff = (backoff * 2).min(BACKOFF.1);
         }
         self.calls.close();
         while let Ok(call) = self.calls.try_recv() {
-            call.refuse("the link was not used and is closed");
+            call.reject("the link was not used and is closed");
         }
     }
 
-    fn note_breakage(&self, why: Option<&str>) {
-        let mut breakage = self.breakage.lock();
-        let since = breakage.as_ref().map_or_else(Instant::now, |known| known.since);
-        *breakage = why.map(|why| Breakage { since, why: why.to_owned() });
+    fn set_outage(&self, reason: Option<&str>) {
+        let mut outage = self.outage.lock();
+        let since = outage.as_ref().map_or_else(Instant::now, |existing| existing.since);
+        *outage = reason.map(|reason| Outage { since, reason: reason.to_owned() });
     }
 
     async fn open_socket(&self) -> Result<Socket, String> {
         if let Some((network, own_address)) = &self.context.in_process {
             return network.connect(own_address, &self.address);
         }
-        let text = |error: std::io::Error| super::tls::explain(&error);
-        let socket = TcpStream::connect(&self.address).await.map_err(text)?;
-        socket.set_nodelay(true).map_err(text)?;
+        let describe = |error: std::io::Error| super::tls::explain(&error);
+        let socket = TcpStream::connect(&self.address).await.map_err(describe)?;
+        socket.set_nodelay(true).map_err(describe)?;
         match &self.context.tls {
             None => Ok(super::tls::plain(socket)),
             Some(tls) => tls.connect(socket, &self.address).await,
@@ -202,34 +197,34 @@ impl LinkTask {
     }
 
     async fn connect(&self) -> Result<(Stream, NodeId), String> {
-        let text = |error: std::io::Error| super::tls::explain(&error);
-        let mut stream = framed(self.open_socket().await?, self.context.bounds.frame_bytes_max);
+        let describe = |error: std::io::Error| super::tls::explain(&error);
+        let mut stream = framed(self.open_socket().await?, self.context.limits.frame_bytes_max);
         let hello = frame::encode(&Frame::Hello(self.context.handshake.hello()));
-        stream.send(hello).await.map_err(text)?;
-        let first = stream.next().await.ok_or("the node closed the connection")?.map_err(text)?;
+        stream.send(hello).await.map_err(describe)?;
+        let first = stream.next().await.ok_or("the node closed the connection")?.map_err(describe)?;
         match frame::decode(&first).map_err(|error| error.to_string())? {
             Frame::Hello(hello) => {
                 self.context.handshake.check(&hello)?;
                 Ok((stream, hello.node))
             }
-            Frame::Refused(why) => Err(format!("refused: {why}")),
+            Frame::Refused(reason) => Err(format!("refused: {reason}")),
             _ => Err("the node did not begin with a hello".to_owned()),
         }
     }
 
-    /// Refuses calls until a moment. False when nobody can send any more.
-    async fn refuse_until(&mut self, moment: Instant, why: &str) -> bool {
+    /// Rejects calls until `deadline`. Returns false if all senders have been dropped.
+    async fn reject_until(&mut self, deadline: Instant, reason: &str) -> bool {
         loop {
             tokio::select! {
-                () = sleep_until(moment) => return true,
+                () = sleep_until(deadline) => return true,
                 call = self.calls.recv() => match call {
                     Some(call) => {
                         self.used_at = Instant::now();
-                        call.refuse(why);
+                        call.reject(reason);
                     }
                     None => return false,
                 },
-                // Old by the time there is a connection.
+                // Dropped: the message would be stale after reconnecting.
                 message = self.messages.recv() => {
                     self.used_at = Instant::now();
                     if message.is_none() { return false; }
@@ -238,13 +233,13 @@ impl LinkTask {
         }
     }
 
-    /// Sends calls and reads outcomes until the connection breaks; says why it did.
+    /// Sends calls and reads outcomes until the connection breaks, and returns the reason.
     async fn exchange_frames(&mut self, stream: Stream, node: &NodeId) -> String {
-        let (mut out, mut incoming) = stream.split();
+        let (mut sink, mut incoming) = stream.split();
         let mut pending: HashMap<u64, oneshot::Sender<Result<Vec<CallOutcome>, PeerError>>> = HashMap::new();
-        let mut pings = interval(PING_EVERY);
+        let mut pings = interval(PING_INTERVAL);
         let mut last_frame_at = Instant::now();
-        let why = loop {
+        let reason = loop {
             let mut batch: Vec<Bytes> = Vec::new();
             tokio::select! {
                 biased;
@@ -256,15 +251,15 @@ impl LinkTask {
                         Some(Ok(bytes)) => frame::decode(&bytes),
                     };
                     match frame {
-                        Ok(Frame::Answer { id, outcomes }) => {
+                        Ok(Frame::Response { id, outcomes }) => {
                             if let Some(reply) = pending.remove(&id) {
-                                // The caller may have given up: then nobody needs the outcomes.
+                                // The caller may have stopped waiting.
                                 let _ = reply.send(Ok(outcomes));
                             }
                             continue;
                         }
                         Ok(Frame::Pong) => continue,
-                        Ok(Frame::Refused(why)) => break format!("refused: {why}"),
+                        Ok(Frame::Refused(reason)) => break format!("refused: {reason}"),
                         Ok(_) => break "the node sent an unexpected frame".to_owned(),
                         Err(error) => break error.to_string(),
                     }
@@ -280,10 +275,10 @@ impl LinkTask {
                     add_to_batch(call, node, &mut pending, &mut batch);
                 }
                 _ = pings.tick() => {
-                    if last_frame_at.elapsed() >= SILENCE_MAX {
+                    if last_frame_at.elapsed() >= SILENCE_TIMEOUT {
                         break "the node was silent for too long".to_owned();
                     }
-                    if self.used_at.elapsed() >= IDLE_MAX {
+                    if self.used_at.elapsed() >= IDLE_TIMEOUT {
                         break "the connection was not used".to_owned();
                     }
                     pending.retain(|_, reply| !reply.is_closed());
@@ -299,30 +294,30 @@ impl LinkTask {
                     break;
                 }
             }
-            let written = async {
+            let write_batch = async {
                 for bytes in batch {
-                    out.feed(bytes).await?;
+                    sink.feed(bytes).await?;
                 }
-                out.flush().await
+                sink.flush().await
             };
-            match timeout(SILENCE_MAX, written).await {
+            match timeout(SILENCE_TIMEOUT, write_batch).await {
                 Ok(Ok(())) => {}
                 Ok(Err(error)) => break error.to_string(),
                 Err(_) => break "the node did not read for too long".to_owned(),
             }
         };
         if !pending.is_empty() {
-            warn!(address = self.address, reason = why, calls = pending.len(), "lost calls to a node");
+            warn!(address = self.address, reason = reason, calls = pending.len(), "lost calls to a node");
         }
         for (_, reply) in pending {
-            let _ = reply.send(Err(PeerError::Lost(format!("the connection to the owner broke: {why}"))));
+            let _ = reply
+                .send(Err(PeerError::OutcomeUnknown(format!("the connection to the owner broke: {reason}"))));
         }
-        why
+        reason
     }
 }
 
-/// Adds a call to the next batch of frames, unless nobody waits for it or another node than its owner is at
-/// the address.
+/// Adds a call to the next batch, unless it has expired or been cancelled, or a different node now has the address.
 fn add_to_batch(
     call: OutgoingCalls,
     node: &NodeId,
@@ -330,11 +325,11 @@ fn add_to_batch(
     batch: &mut Vec<Bytes>,
 ) {
     if call.to != *node {
-        let why = format!("node {node} now has the address of node {}", call.to);
-        return call.refuse(&why);
+        let reason = format!("node {node} now has the address of node {}", call.to);
+        return call.reject(&reason);
     }
     if call.reply.is_closed() || Instant::now() >= call.deadline {
-        return call.refuse("the deadline passed before it was sent");
+        return call.reject("the deadline passed before it was sent");
     }
     pending.insert(call.id, call.reply);
     batch.push(call.frame);

@@ -1,9 +1,11 @@
 //! Frame encoding, and two nodes on loopback with a healthy, faulty, slow or absent peer.
 
-use super::frame::{self, CallOutcome, Frame, Hello, OwnerHint, PROTOCOL, PeerAnswer, PeerCall, RoutedCall};
+use super::frame::{
+    self, CallOutcome, Frame, Hello, OwnerHint, PROTOCOL, PeerCall, PeerResponse, RoutedCall,
+};
 use super::handshake::Handshake;
 use super::tls::Tls;
-use super::{PeerBounds, PeerError, PeerHandler, Peers};
+use super::{PeerError, PeerHandler, PeerLimits, Peers};
 use crate::call_error::CallError;
 use actors::serving::call::CallResponse;
 use actors::serving::error::TurnError;
@@ -29,7 +31,7 @@ use tokio::sync::Notify;
 use tokio::time::{Instant, timeout};
 
 const PATIENCE: Duration = Duration::from_secs(20);
-const BOUNDS: PeerBounds = PeerBounds { in_flight_max: 8, frame_bytes_max: 64 << 10 };
+const BOUNDS: PeerLimits = PeerLimits { in_flight_max: 8, frame_bytes_max: 64 << 10 };
 
 fn node(name: &str) -> NodeId {
     NodeId::new(name).expect("a name")
@@ -54,7 +56,7 @@ pub(super) fn call(text: &str) -> PeerCall {
 fn answered() -> CallOutcome {
     let refusal = CommandError { code: "unknown_tag", detail: "none".into() };
     let (customer, reply) = (customer("ann"), Reply::Refused(refusal));
-    CallOutcome::from_answer(CallResponse {
+    CallOutcome::from_response(CallResponse {
         customer,
         reply,
         revision: 3,
@@ -82,13 +84,13 @@ fn frames() -> Vec<Frame> {
     ];
     let failed = errors.map(|error| {
         let outcome = CallOutcome::Failed { error, hint: hint.clone() };
-        Frame::Answer { id: u64::MAX, outcomes: vec![outcome, answered()] }
+        Frame::Response { id: u64::MAX, outcomes: vec![outcome, answered()] }
     });
     let plain = [
         Frame::Hello(hello),
         Frame::Refused("why".into()),
-        Frame::Ask { id: 1, left_ms: 2, calls: vec![RoutedCall { epoch: 3, call: call("hm") }] },
-        Frame::Answer { id: 1, outcomes: vec![answered()] },
+        Frame::Request { id: 1, timeout_ms: 2, calls: vec![RoutedCall { epoch: 3, call: call("hm") }] },
+        Frame::Response { id: 1, outcomes: vec![answered()] },
         Frame::Cluster(vec![0, 255, 7]),
         Frame::Ping,
         Frame::Pong,
@@ -119,13 +121,13 @@ fn fields_and_variants_keep_the_names_under_which_they_travel() {
         command: Arc::new(Command::View),
     };
     check(
-        Frame::Ask { id: 1, left_ms: 2, calls: vec![RoutedCall { epoch: 3, call: view }] },
+        Frame::Request { id: 1, timeout_ms: 2, calls: vec![RoutedCall { epoch: 3, call: view }] },
         json!({"Ask": {"id": 1, "left_ms": 2, "calls": [
             {"epoch": 3, "asked": {"customer": "ann", "via": null, "command": "View"}}
         ]}}),
     );
     check(
-        Frame::Answer { id: 1, outcomes: vec![answered()] },
+        Frame::Response { id: 1, outcomes: vec![answered()] },
         json!({"Answer": {"id": 1, "outcomes": [{"Answered": {
             "customer": "ann", "revision": 3, "shard": 4, "epoch": 5,
             "reply": {"Plain": {"Refused": {"code": "unknown_tag", "detail": "none"}}}
@@ -146,7 +148,7 @@ fn fields_and_variants_keep_the_names_under_which_they_travel() {
     for (error, expected) in errors {
         let hint = Some(OwnerHint { node: node("n2"), epoch: 8 });
         check(
-            Frame::Answer { id: 1, outcomes: vec![CallOutcome::Failed { error, hint }] },
+            Frame::Response { id: 1, outcomes: vec![CallOutcome::Failed { error, hint }] },
             json!({"Answer": {"id": 1, "outcomes": [
                 {"Failed": {"error": expected, "hint": {"node": "n2", "epoch": 8}}}
             ]}}),
@@ -188,7 +190,7 @@ pub(super) struct Echo {
 }
 
 impl PeerHandler for Echo {
-    fn record_changed(&self, _: Option<&str>) {}
+    fn on_record_changed(&self, _: Option<&str>) {}
 
     fn serve_calls(&self, calls: Vec<RoutedCall>, _: Instant) -> BoxFuture<'static, Vec<CallOutcome>> {
         self.count.fetch_add(calls.len(), Ordering::AcqRel);
@@ -200,7 +202,7 @@ impl PeerHandler for Echo {
             let echo = |RoutedCall { epoch, call }: RoutedCall| {
                 let refusal = CommandError { code: "echo", detail: format!("{:?}", call.command) };
                 let (customer, reply) = (call.customer, Reply::Refused(refusal));
-                CallOutcome::from_answer(CallResponse {
+                CallOutcome::from_response(CallResponse {
                     customer,
                     reply,
                     revision: 1,
@@ -276,7 +278,7 @@ async fn a_call_goes_to_the_other_node_and_its_answer_comes_back() {
         let (a, b) = (&a, &b);
         async move {
             let text = format!("text {n}");
-            let Ok(CallOutcome::Answered(answered)) = ask(a, b, "b", call(&text)).await else {
+            let Ok(CallOutcome::Succeeded(answered)) = ask(a, b, "b", call(&text)).await else {
                 panic!("{n}")
             };
             let answer = CallResponse::from(answered);
@@ -311,7 +313,7 @@ async fn multiplexed_calls_each_get_their_own_reply() {
     let outcomes = ask(8).await.expect("answered");
     assert_eq!(outcomes.len(), 8);
     for (n, outcome) in outcomes.into_iter().enumerate() {
-        let CallOutcome::Answered(answered) = outcome else { panic!("{outcome:?}") };
+        let CallOutcome::Succeeded(answered) = outcome else { panic!("{outcome:?}") };
         let answer = CallResponse::from(answered);
         let Reply::Refused(refusal) = answer.reply else { panic!("{n}") };
         assert!(refusal.detail.contains(&format!("text {n}")), "{n}: {refusal:?}");
@@ -387,7 +389,7 @@ async fn bounds_hold_and_what_is_too_large_is_never_sent() {
     assert_eq!(ask(&a, &b, "b", call("x")).await, Err(PeerError::Full));
     held.notify_waiters();
     for answer in waiting {
-        assert!(matches!(answer.await.expect("no panic"), Ok(CallOutcome::Answered(_))));
+        assert!(matches!(answer.await.expect("no panic"), Ok(CallOutcome::Succeeded(_))));
     }
 }
 
@@ -398,14 +400,14 @@ async fn an_answer_that_never_comes_is_lost_and_not_sent_when_nobody_is_there() 
     let address = b.address().expect("TCP").to_string();
     let deadline = Instant::now() + Duration::from_millis(100);
     let lost = a.send_call(&address, &node("b"), call("x"), Epoch(1), deadline).await;
-    assert!(matches!(lost, Err(PeerError::Lost(_))), "{lost:?}");
+    assert!(matches!(lost, Err(PeerError::OutcomeUnknown(_))), "{lost:?}");
     let cut = async {
         tokio::time::sleep(Duration::from_millis(50)).await;
         b.stop();
     };
     let (lost, ()) = tokio::join!(ask_at(&a, &address, "b", call("x")), cut);
     assert!(
-        matches!(lost, Err(PeerError::Lost(_))),
+        matches!(lost, Err(PeerError::OutcomeUnknown(_))),
         "a call on its way when the connection breaks: {lost:?}"
     );
     not_sent(&ask_at(&a, &address, "b", call("x")).await, "");
@@ -450,7 +452,7 @@ async fn what_is_no_frame_ends_the_connection_with_a_reason() {
 
 #[test]
 fn an_answer_travels_whole() {
-    let CallOutcome::Answered(answered) = answered() else { panic!("answered") };
-    let answer: CallResponse = PeerAnswer::clone(&answered).into();
+    let CallOutcome::Succeeded(answered) = answered() else { panic!("answered") };
+    let answer: CallResponse = PeerResponse::clone(&answered).into();
     assert_eq!((answer.revision, answer.shard, answer.epoch), (3, 4, 5));
 }

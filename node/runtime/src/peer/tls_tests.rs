@@ -65,18 +65,18 @@ fn listening(name: &str, tls: Option<Tls>) -> Arc<Peers> {
 }
 
 async fn is_answered(from: &Peers, to: &Peers) -> bool {
-    matches!(ask(from, to, "b", call("x")).await, Ok(CallOutcome::Answered(_)))
+    matches!(ask(from, to, "b", call("x")).await, Ok(CallOutcome::Succeeded(_)))
 }
 
 /// Waits until a node gives this reason for having no connection to another.
 async fn until_unreached(from: &Peers, to: &Peers, why: &str) {
     let address = format!("localhost:{}", to.address().expect("TCP").port());
     let said = async {
-        while !from.why_unreached(&address).is_some_and(|said| said.contains(why)) {
+        while !from.connection_error(&address).is_some_and(|said| said.contains(why)) {
             sleep(PAUSE).await;
         }
     };
-    timeout(PATIENCE, said).await.unwrap_or_else(|_| panic!("{why}: {:?}", from.why_unreached(&address)));
+    timeout(PATIENCE, said).await.unwrap_or_else(|_| panic!("{why}: {:?}", from.connection_error(&address)));
 }
 
 fn now() -> Timestamp {
@@ -122,7 +122,7 @@ async fn a_certificate_that_has_ended_is_named_on_both_sides_and_a_new_one_is_us
     let a = listening("a", Some(authority.sign(dir.path(), "a", 2090).tls()));
     not_sent(&ask(&a, &b, "b", call("x")).await, "the certificate of the other node has expired");
     let refused = ask(&b, &a, "a", call("x")).await;
-    assert!(matches!(refused, Err(PeerError::NotSent(_) | PeerError::Lost(_))), "{refused:?}");
+    assert!(matches!(refused, Err(PeerError::NotSent(_) | PeerError::OutcomeUnknown(_))), "{refused:?}");
     until_unreached(&b, &a, "refuses the certificate of this one").await;
 
     authority.sign(dir.path(), "b", 2090);

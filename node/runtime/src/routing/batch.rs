@@ -167,7 +167,7 @@ impl Router {
         match peers.send_batch(&address, node, calls, last_deadline(&batch)).await {
             Ok(outcomes) => {
                 let answer = |outcome| match outcome {
-                    CallOutcome::Answered(answer) => Ok(answer.into()),
+                    CallOutcome::Succeeded(answer) => Ok(answer.into()),
                     CallOutcome::Failed { error, .. } => Err(error),
                     CallOutcome::Relayed(_) => Err(no_answer()),
                 };
@@ -175,7 +175,7 @@ impl Router {
                 answered.map(|((call, _), outcome)| (call, Some(answer(outcome)))).collect()
             }
             Err(PeerError::NotSent(_) | PeerError::Full) => unanswered(batch),
-            Err(PeerError::Lost(detail)) => {
+            Err(PeerError::OutcomeUnknown(detail)) => {
                 let lost = || Some(Err(TurnError::MaybeApplied(detail.clone()).into()));
                 batch.into_iter().map(|(call, _)| (call, lost())).collect()
             }

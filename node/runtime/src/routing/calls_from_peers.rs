@@ -57,7 +57,7 @@ impl PeerHandler for PeerCalls {
         (self.receive_cluster_message)(message);
     }
 
-    fn record_changed(&self, key: Option<&str>) {
+    fn on_record_changed(&self, key: Option<&str>) {
         match key {
             Some(key) => _ = self.jobs.record_changed(key),
             None => self.jobs.any_record_changed(),
@@ -86,7 +86,7 @@ impl Router {
         let keys: Vec<u64> = calls.iter().map(|routed| routed.call.customer.hash64()).collect();
         let answers = self.serve_here(calls, deadline).await;
         let outcome = |(answer, key)| match answer {
-            Ok(answer) => CallOutcome::from_answer(answer),
+            Ok(answer) => CallOutcome::from_response(answer),
             Err(error) => {
                 let owner = self.node.ownership().route(key);
                 CallOutcome::Failed {

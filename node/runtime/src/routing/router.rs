@@ -298,11 +298,11 @@ impl AdmittedCall<'_> {
         span.record("rapport.owner", tracing::field::display(&owner.node));
         let result: Result<CallResponse, FailedAttempt> =
             match peers.send_call(&address, &owner.node, call, owner.epoch, self.deadline).await {
-                Ok(CallOutcome::Answered(answer)) => Ok(answer.into()),
+                Ok(CallOutcome::Succeeded(answer)) => Ok(answer.into()),
                 Ok(CallOutcome::Failed { error, hint }) => Err((error, hint)),
                 Ok(CallOutcome::Relayed(_)) => Err((no_answer(), None)),
                 Err(PeerError::NotSent(detail)) => Err(unreachable(detail)),
-                Err(PeerError::Lost(detail)) => Err((TurnError::MaybeApplied(detail).into(), None)),
+                Err(PeerError::OutcomeUnknown(detail)) => Err((TurnError::MaybeApplied(detail).into(), None)),
                 Err(PeerError::Full) => {
                     let what = "calls being forwarded to the owner";
                     let retry_after_ms = self.router.retry_after_ms;

@@ -98,7 +98,10 @@ impl NodeStore {
         wait: &StartWait,
     ) -> Result<ClusterClaim, NodeError> {
         if let NodeStore::Provided(_) = self {
-            return Ok(ClusterClaim { join: options.joins(), ..ClusterClaim::to_join(options, IN_PROCESS) });
+            return Ok(ClusterClaim {
+                join: options.seed_addresses(),
+                ..ClusterClaim::to_join(options, IN_PROCESS)
+            });
         }
         let (store, directory) = self.require_shared()?;
         let claimant = Claimant {
@@ -122,9 +125,9 @@ impl NodeStore {
                 Err(error) => return Err(NodeError::Scylla(error)),
             };
             let is_ours = claimed.as_ref().is_none_or(|claim| *claim == claimant.holder);
-            match (options.founder(), claimed) {
+            match (options.bootstrap_node(), claimed) {
                 // An earlier start may have been cut short between its claim and the cluster's birth.
-                (None, _) if is_ours || options.joins().is_empty() => {
+                (None, _) if is_ours || options.seed_addresses().is_empty() => {
                     let claim = store.claim(&claimant).await.map_err(NodeError::Scylla)?;
                     return Ok(ClusterClaim {
                         shard_count: claim.shard_count,
@@ -176,10 +179,10 @@ pub struct ClusterClaim {
 
 impl ClusterClaim {
     fn to_join(options: &NodeOptions, claim: &str) -> ClusterClaim {
-        let mut join = options.joins();
+        let mut join = options.seed_addresses();
         if join.is_empty() {
             // Without anybody to ask, a node that was never let in would found a second cluster. It asks itself in vain.
-            join.extend(options.own_address().map(str::to_owned));
+            join.extend(options.advertised_address().map(str::to_owned));
         }
         ClusterClaim {
             shard_count: options.shard_count,
