@@ -16,7 +16,7 @@ use node_playbooks::editions::written_id;
 use node_runtime::consumer::lag;
 use node_runtime::metrics;
 use node_runtime::peer::Peers;
-use node_runtime::peer::renewal::{days_until, words_for};
+use node_runtime::peer::renewal::{days_until, expiry_warning};
 use node_web::Core;
 use node_web::access::auth_mode::AuthMode;
 use node_web::reply::{self, ApiResult, JsonResponse};
@@ -42,7 +42,7 @@ pub async fn readyz(core: web::Data<Core>) -> ApiResult<StatusAnswer> {
 /// `GET /metrics`, in the text format of Prometheus.
 pub async fn metrics(core: web::Data<Core>) -> HttpResponse {
     let node = &core.node;
-    metrics::set_node_gauges(node.residency(), core.router.calls_in_hand(), node.check_ready().is_ok());
+    metrics::set_node_gauges(node.residency(), core.router.calls_in_flight(), node.check_ready().is_ok());
     if core.router.peers().is_some() {
         metrics::set_member_gauges(node.ownership(), &core.options.data_dir);
     }
@@ -113,7 +113,7 @@ pub async fn cluster(core: web::Data<Core>) -> JsonResponse<ClusterAnswer> {
             bytes: residency.bytes,
             calls: residency.calls,
         },
-        calls_in_hand: core.router.calls_in_hand(),
+        calls_in_hand: core.router.calls_in_flight(),
         playbook: playbook.as_ref().map(|playbook| written_id(&playbook.id).to_owned()),
         misspelt_rules: misspelt.map(|found| format!("{}; {}", found.message, found.fix)).collect(),
         holds: HoldsAnswer::of(&node.holds()).holds,
@@ -156,6 +156,6 @@ fn certificate(peers: &Peers, now: Timestamp) -> Option<CertificateAnswer> {
     let expires_at = peers.tls()?.expires_at()?;
     Some(CertificateAnswer {
         expires_at: Time(expires_at),
-        warning: words_for(days_until(expires_at, now)).map(Into::into),
+        warning: expiry_warning(days_until(expires_at, now)).map(Into::into),
     })
 }

@@ -37,7 +37,7 @@ use membership::Membership;
 use node_delivery::gateway::Gateway;
 use node_delivery::gateway::holds::{HoldError, HoldRegistry};
 use node_playbooks::Playbooks;
-use node_runtime::peer::renewal::follow_files;
+use node_runtime::peer::renewal::start_reload_job;
 use node_runtime::routing::node_state::{NodeState, StartRegion};
 use node_runtime::store::claim::ClaimedShards;
 use node_runtime::store::{NodeStore, retention};
@@ -105,7 +105,7 @@ impl Node {
             None => NodeStore::open(&options, &wait).await?,
         };
         let (store, clock, mut states) =
-            (node_store.shared(), Arc::clone(&environment.clock), States::default());
+            (node_store.as_dyn(), Arc::clone(&environment.clock), States::default());
         let finalized = version::adopt(&*store).await.map_err(|error| node_store.error(error))?;
         states.insert(recorder);
         for feature in FEATURES {
@@ -159,8 +159,8 @@ impl Node {
         if !resume_playbook(&core, member.as_ref(), &wait).await? {
             warn!("no playbook is active: this node is not ready until one is posted to /v1/playbooks");
         }
-        node_store.note_started();
-        core.node.note_started();
+        node_store.mark_started();
+        core.node.mark_started();
         info!(
             node = %ownership.node(), %address, shards = ownership.shard_count().get(),
             ready = core.node.check_ready().is_ok(), "started"
@@ -173,7 +173,7 @@ impl Node {
             renewal.start_job(&core.jobs, Arc::clone(&core.node));
         }
         if let Some(tls) = tls {
-            follow_files(&core.jobs, "http_certificate", tls, Arc::clone(&core.clock));
+            start_reload_job(&core.jobs, "http_certificate", tls, Arc::clone(&core.clock));
         }
         node_store.start_jobs(&core.jobs, &core.router, &core.options, &core.clock);
         node_web::jobs::start(&core, audit_writer);

@@ -132,7 +132,7 @@ impl Learner {
             Err((fault, error)) => {
                 // The last one is good as long as there is one.
                 if active.interactions.is_none() && active.fault != Some(fault) {
-                    self.node.fail_learned(fault);
+                    self.node.disable_learned_models(fault);
                 }
                 Err(error)
             }
@@ -142,7 +142,7 @@ impl Learner {
     /// Laying out the weights of a large catalogue takes milliseconds: not on a thread that serves others.
     async fn teach(&self, table: Arc<InteractionTable>) -> Result<(), StoreError> {
         let node = Arc::clone(&self.node);
-        apart(move || node.teach(&table)).await
+        apart(move || node.set_interaction_table(&table)).await
     }
 
     /// The active playbook, if it learns.

@@ -239,7 +239,7 @@ channels: {sms: {kind: webhook, url: \"http://127.0.0.1:9/sms\"}}
         let read = Arc::clone(&time);
         let clock: Clock = Arc::new(move || Timestamp::from_ms(read.load(Ordering::Relaxed)));
         let store: Arc<dyn Store> = Arc::new(Memory::default());
-        let node = test_node::serving(&store, &clock, PLAYBOOK);
+        let node = test_node::with_playbook(&store, &clock, PLAYBOOK);
         let router = test_node::router(&node, Duration::from_secs(5));
         let ann = CustomerId::new("ann").expect("an id");
         let granted = ConsentRecord {

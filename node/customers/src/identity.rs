@@ -38,7 +38,7 @@ pub async fn add_alias(
     let body = request::parse_body(&core, body, read).await?;
     let line = body.into_line()?;
     let admitted = core.router.admit(Priority::Event)?;
-    let (customer, alias) = (admitted.find_id(&customer).await?, admitted.find_id(&alias).await?);
+    let (customer, alias) = (admitted.resolve_id(&customer).await?, admitted.resolve_id(&alias).await?);
     let added = actors::serving::identity::add_alias(&admitted, &customer, &alias, line).await??;
     Ok(alias_answer(&added, &alias))
 }
@@ -75,10 +75,10 @@ pub async fn end_alias(
     alias: &CustomerId,
     given_on_at: Option<Timestamp>,
 ) -> IdentityChange<AliasOutcome, CallError> {
-    let ids = admitted.ids_to_end(customer, alias, given_on_at).await?;
+    let ids = admitted.ids_to_unlink(customer, alias, given_on_at).await?;
     let mut all: Option<AliasOutcome> = None;
     for id in &ids.aliases {
-        let ended = match ids.given_on_at {
+        let ended = match ids.reassigned_at {
             Some(at) => actors::serving::identity::retire_alias(admitted, &ids.customer, id, at).await?,
             None => actors::serving::identity::remove_alias(admitted, &ids.customer, id).await?,
         };
@@ -125,7 +125,7 @@ pub async fn merge(
     let body = body.read(&core).await?;
     let (from, merge_id) = body.into_merge()?;
     let admitted = core.router.admit(Priority::Event)?;
-    let (customer, from) = (admitted.find_id(&customer).await?, admitted.find_id(&from).await?);
+    let (customer, from) = (admitted.resolve_id(&customer).await?, admitted.resolve_id(&from).await?);
     let merged = actors::serving::identity::merge(&admitted, &customer, &from, merge_id.clone()).await??;
     Ok(merge_answer(&merged, merge_id))
 }
@@ -139,7 +139,7 @@ pub async fn unmerge(
     let body = body.read(&core).await?;
     let merge_id = body.into_merge_id()?;
     let admitted = core.router.admit(Priority::Event)?;
-    let customer = admitted.find_id(&customer).await?;
+    let customer = admitted.resolve_id(&customer).await?;
     let unmerged = actors::serving::identity::unmerge(&admitted, &customer, merge_id.clone()).await??;
     Ok(merge_answer(&unmerged, merge_id))
 }
@@ -170,7 +170,7 @@ pub async fn erase_customer(core: &Core, customer: &CustomerId) -> Result<(Reply
     // Do this first, while the aliases still resolve: the retry of an interrupted call may name one of them.
     erase_in_features(core, &ids).await?;
     let admitted = core.router.admit(Priority::Event)?;
-    let customer = admitted.find_id(customer).await?;
+    let customer = admitted.resolve_id(customer).await?;
     let answer = actors::serving::identity::erase(&admitted, &customer).await??;
     // What left meanwhile.
     erase_in_features(core, &ids).await?;

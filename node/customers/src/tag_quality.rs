@@ -62,7 +62,7 @@ pub async fn note_refused(core: web::Data<Core>, body: Body<RefusedValuesBody>) 
     let body = body.read(&core).await?;
     let playbook = core.node.require_playbook()?.playbook;
     body.values.keys().try_for_each(|tag| declared_tag(&playbook, tag).map(drop))?;
-    body.values.iter().for_each(|(tag, count)| core.node.note_refused(tag, *count));
+    body.values.iter().for_each(|(tag, count)| core.node.record_refused_values(tag, *count));
     Ok(())
 }
 

@@ -11,7 +11,7 @@ use futures_util::future::{join, join_all};
 use futures_util::{StreamExt, stream};
 use node_runtime::call_error::CallError;
 use node_runtime::jobs::{Job, StopPhase};
-use node_runtime::routing::relay::{Relayed, WorkKind};
+use node_runtime::routing::relay::{RelayedWork, WorkKind};
 use node_web::Core;
 use node_web::error::Problem;
 use playbook::Timestamp;
@@ -115,14 +115,14 @@ pub(super) async fn spread(
 pub(super) fn start_job(core: &Arc<Core>) {
     let job = Job::continuous("imports").stops(StopPhase::BeforeHandover).draining();
     core.on_every_node(job, async |core, job| {
-        let mut inbox = core.router.take_relayed(WorkKind::Import);
+        let mut inbox = core.router.subscribe_relayed(WorkKind::Import);
         let shares = stream::poll_fn(move |context| inbox.poll_recv(context)).take_until(job.stopping());
         shares.for_each_concurrent(SHARES_IN_PARALLEL, |share| apply_share(core, share)).await;
         Ok(())
     });
 }
 
-async fn apply_share(core: &Core, (work, result): Relayed) {
+async fn apply_share(core: &Core, (work, result): RelayedWork) {
     let Ok(Share { format, lines }) = msgpack::from_slice(&work) else { return };
     metrics::count_relayed_rows(lines.len());
     let line = |(index, text): (u64, Cow<'_, str>)| Line { index, text: Ok(Bytes::from(text.into_owned())) };

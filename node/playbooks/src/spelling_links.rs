@@ -1,7 +1,7 @@
 //! Makes the one spelling of an id an alias of a customer who is kept under another one.
 //!
 //! Customers from before the playbook declared kinds of ids are kept as they were written then. Whoever calls by another spelling
-//! asks under the one spelling ([`node_runtime::routing::spelling`]), which has to lead to them. A partitioned scan
+//! asks under the one spelling ([`node_runtime::routing::id_normalisation`]), which has to lead to them. A partitioned scan
 //! adds the aliases whenever the declared kinds change, and records its completion. Two customers who share
 //! a spelling are left alone: `rapport customer duplicates` lists them.
 
@@ -12,7 +12,7 @@ use node_api::job::ScanState;
 use node_runtime::call_error::CallError;
 use node_runtime::jobs::{Job, JobResult};
 use node_runtime::routing::Router;
-use node_runtime::routing::spelling::other_spelling;
+use node_runtime::routing::id_normalisation::normalised_id;
 use node_runtime::store::kv::Document;
 use node_web::Core;
 use node_web::access::token::new_id;
@@ -154,7 +154,7 @@ fn kinds_of(playbook: &Playbook) -> Vec<String> {
 /// The spellings by which a stored customer is not known yet.
 fn missing_spellings(playbook: &Playbook, customer: &Customer) -> Vec<(CustomerId, CustomerId)> {
     let ids: Vec<CustomerId> = customer.ids().collect();
-    let mut missing: Vec<CustomerId> = ids.iter().filter_map(|id| other_spelling(playbook, id)).collect();
+    let mut missing: Vec<CustomerId> = ids.iter().filter_map(|id| normalised_id(playbook, id)).collect();
     missing.retain(|spelling| !ids.contains(spelling));
     missing.sort_unstable();
     missing.dedup();
@@ -164,7 +164,7 @@ fn missing_spellings(playbook: &Playbook, customer: &Customer) -> Vec<(CustomerI
 /// Makes a spelling an alias, unless somebody is kept under it.
 async fn link(router: &Router, customer: CustomerId, spelling: CustomerId) -> Result<bool, CallError> {
     let admitted = router.admit_bulk().await?;
-    if !admitted.is_free(&spelling).await? {
+    if !admitted.is_id_unused(&spelling).await? {
         return Ok(false);
     }
     // A customer with as many aliases as there can be goes on without this one.

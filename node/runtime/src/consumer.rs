@@ -48,7 +48,7 @@ pub async fn assigned_logs(store: &dyn Store, router: &Router) -> Result<Vec<u32
 
 /// All logs, each with the node that consumes it.
 pub async fn log_consumers(store: &dyn Store, router: &Router) -> Result<Vec<(u32, String)>, StoreError> {
-    let (logs, cluster) = (store.fact_logs().await?, ClusterView::of(router));
+    let (logs, cluster) = (store.fact_logs().await?, ClusterView::new(router));
     Ok(logs.iter().map(|log| (log.log, log.consumer(&cluster))).collect())
 }
 

@@ -3,12 +3,12 @@
 //! A customer belongs to a shard, and a shard to one node. Callers need to know neither: the [`Router`] admits a call, finds the
 //! owner, calls it locally or remotely, and retries where that is safe.
 //!
-//! Reading order: single calls ([`router`]), id normalisation ([`spelling`]), bulk calls (`batch`), `local` calls,
+//! Reading order: single calls ([`router`]), id normalisation ([`id_normalisation`]), bulk calls (`batch`), `local` calls,
 //! [`calls_from_peers`], load shedding ([`admission`]), the active playbook and lifecycle ([`node_state`]), [`readiness`], and
 //! consensus changes ([`cluster_change`]).
 
 pub mod router;
-pub mod spelling;
+pub mod id_normalisation;
 mod batch;
 pub mod relay;
 mod local;

@@ -1,11 +1,10 @@
-//! The store of this node: opened, its shards claimed and held, old rows purged, closed.
+//! The lifecycle of the node's store: opening, claiming shards, purging old rows and closing.
 //!
-//! The embedded store belongs to the node that has its directory. A store over CQL is shared: its shards are
-//! claimed at the servers ([`claim`]). Leaves out what is stored.
+//! The embedded store belongs to the node that has its directory. A CQL store is shared, so its shards are claimed on the servers
+//! ([`claim`]).
 //!
-//! Reading order: the store itself (here), who owns its shards ([`claim`]), the data directory beside a
-//! shared store (`data_dir`), what is removed by age ([`retention`]), the shared fact log
-//! ([`fact_log`]), shared documents ([`kv`]), and what an operator does while no node runs ([`offline`]).
+//! Reading order: this module, shard ownership ([`claim`]), the data directory beside a shared store (`data_dir`), [`retention`], the
+//! shared fact log ([`fact_log`]), shared documents ([`kv`]), and [`offline`] maintenance.
 
 pub mod claim;
 mod data_dir;
@@ -30,23 +29,23 @@ use std::time::Duration;
 use storage::{Embedded, EmbeddedOptions, Scylla, Store, StoreError};
 use tracing::warn;
 
-/// The record with the API tokens. It goes with the customers when they are copied: a store that asks for tokens does so everywhere.
+/// The record with the API tokens. It is copied along with the customers, so that a copy of a store requires tokens too.
 pub const ACCESS_KEY: &str = "access";
 
-/// Clocks that differ by more than this were not set by the same time service, milliseconds.
-const CLOCKS_APART_MS: u64 = 5_000;
+/// Clock skew above this suggests that the clocks are not synchronised.
+const CLOCK_SKEW_MAX_MS: u64 = 5_000;
 
-/// How often the embedded store is asked whether it takes writes.
-const CHECK_DISK_EVERY: Duration = Duration::from_secs(1);
+/// How often to check that the embedded store accepts writes.
+const DISK_CHECK_INTERVAL: Duration = Duration::from_secs(1);
 
-/// Pages of the embedded store in memory at least: the upper levels of its tree for ten million customers, and the pages of a commit.
+/// Minimum page cache of the embedded store: the upper B-tree levels for ten million customers, plus the pages of one commit.
 const CACHE_BYTES_MIN: usize = 8 << 20;
 
-/// The store that the options name, opened.
+/// The node's open store.
 pub enum NodeStore {
     /// SQLite in the data directory.
     Embedded(Arc<Embedded>),
-    /// Over CQL, shared with other nodes. The data directory holds this node's name.
+    /// A CQL store shared with other nodes. The data directory holds this node's name.
     Scylla {
         /// The connection.
         store: Arc<Scylla>,
@@ -58,48 +57,48 @@ pub enum NodeStore {
 }
 
 impl NodeStore {
-    /// Opens the store of the options. Waits for the servers of a shared one, and repeats its failed requests until
-    /// [`NodeStore::note_started`].
+    /// Opens the configured store. For a shared store, waits for the servers and retries failed requests until [`NodeStore::mark_started`]
+    /// is called.
     pub async fn open(options: &NodeOptions, wait: &StartWait) -> Result<NodeStore, NodeError> {
         match options.store {
             StoreKind::Embedded => {
                 let dir = options.data_dir.clone();
                 let embedded = embedded_options(options);
                 let open = move || Embedded::open(&dir, embedded);
-                let opened = tokio::task::spawn_blocking(open).await;
+                let result = tokio::task::spawn_blocking(open).await;
                 Ok(NodeStore::Embedded(Arc::new(
-                    opened.map_err(|error| NodeError::system("a thread", &error))??,
+                    result.map_err(|error| NodeError::system("a thread", &error))??,
                 )))
             }
             StoreKind::Scylla => {
                 let directory = DataDirectory::lock(&options.data_dir, &options.node_id)?;
-                let patience = Duration::from_secs(options.start_wait_s);
-                let tell = |error: &StoreError| {
-                    let (StoreError::Unavailable(why) | StoreError::MaybeApplied(why)) = error else {
+                let start_timeout = Duration::from_secs(options.start_wait_s);
+                let report_wait = |error: &StoreError| {
+                    let (StoreError::Unavailable(reason) | StoreError::MaybeApplied(reason)) = error else {
                         return;
                     };
-                    wait.note(&format!("the servers of the scylla store do not answer: {why}"));
+                    wait.report(&format!("the servers of the scylla store do not answer: {reason}"));
                 };
-                let store = Scylla::connect_when_there(options.scylla_options(), patience, tell);
+                let store = Scylla::connect_when_there(options.scylla_options(), start_timeout, report_wait);
                 let store = store.await.map_err(NodeError::Scylla)?;
-                store.retry_for(patience);
+                store.retry_for(start_timeout);
                 compare_clocks(&store).await;
                 Ok(NodeStore::Scylla { store: Arc::new(store), directory })
             }
         }
     }
 
-    /// From now on callers wait for the store's answers, so a request that fails is not repeated.
-    pub fn note_started(&self) {
-        self.over_cql().inspect(|store| store.retry_for(Duration::ZERO));
+    /// Disables the startup retries, since clients now wait on store requests.
+    pub fn mark_started(&self) {
+        self.scylla().inspect(|store| store.retry_for(Duration::ZERO));
     }
 
-    /// Says which store an error is from.
+    /// Wraps an error in the variant for this kind of store.
     pub fn error(&self, error: StoreError) -> NodeError {
-        if self.over_cql().is_some() { NodeError::Scylla(error) } else { NodeError::Store(error) }
+        if self.scylla().is_some() { NodeError::Scylla(error) } else { NodeError::Store(error) }
     }
 
-    /// The embedded store, if it is one.
+    /// Returns the store if it is embedded.
     pub fn embedded(&self) -> Option<Arc<Embedded>> {
         match self {
             NodeStore::Embedded(store) => Some(Arc::clone(store)),
@@ -107,8 +106,8 @@ impl NodeStore {
         }
     }
 
-    /// The store, for code that works with either.
-    pub fn shared(&self) -> Arc<dyn Store> {
+    /// Returns the store as a trait object.
+    pub fn as_dyn(&self) -> Arc<dyn Store> {
         match self {
             NodeStore::Embedded(store) => Arc::clone(store) as Arc<dyn Store>,
             NodeStore::Scylla { store, .. } => Arc::clone(store) as Arc<dyn Store>,
@@ -116,8 +115,8 @@ impl NodeStore {
         }
     }
 
-    /// The store over CQL, if it is one.
-    pub fn over_cql(&self) -> Option<Arc<Scylla>> {
+    /// Returns the store if it is a CQL store.
+    pub fn scylla(&self) -> Option<Arc<Scylla>> {
         match self {
             NodeStore::Embedded(_) | NodeStore::Provided(_) => None,
             NodeStore::Scylla { store, .. } => Some(Arc::clone(store)),
@@ -128,30 +127,30 @@ impl NodeStore {
     /// log readable.
     pub fn start_jobs(&self, jobs: &Jobs, router: &Arc<Router>, options: &NodeOptions, clock: &Clock) {
         retention::start_job(jobs, self, options.clone(), Arc::clone(clock));
-        fact_log::start_jobs(jobs, &self.shared(), router, clock);
-        crate::consumer::lag::start_job(jobs, self.shared(), Arc::clone(router), Arc::clone(clock));
+        fact_log::start_jobs(jobs, &self.as_dyn(), router, clock);
+        crate::consumer::lag::start_job(jobs, self.as_dyn(), Arc::clone(router), Arc::clone(clock));
         let (Some(store), router) = (self.embedded(), Arc::clone(router)) else { return };
-        // Also while nobody writes: a node that is not ready gets no calls by which it could find out.
-        let job = Job::periodic("disk_check", CHECK_DISK_EVERY).stops(StopPhase::AfterRequests);
+        // Poll even when idle: a node that is not ready gets no calls that would reveal a recovery.
+        let job = Job::periodic("disk_check", DISK_CHECK_INTERVAL).stops(StopPhase::AfterRequests);
         jobs.on_every_node(job, async move |_| {
             router.node().set_store_failure(match store.check_writes().await {
-                Err(StoreError::Unavailable(why)) => Some(why),
-                // A store that is busy takes writes.
+                Err(StoreError::Unavailable(reason)) => Some(reason),
+                // A busy store still accepts writes.
                 _ => None,
             });
             Ok(())
         });
     }
 
-    /// Closes the store: what was acknowledged is kept.
+    /// Closes the store. Acknowledged writes are durable.
     pub async fn close(self) -> Result<(), NodeError> {
         let NodeStore::Embedded(store) = self else { return Ok(()) };
-        let closed = tokio::task::spawn_blocking(move || store.close()).await;
-        Ok(closed.map_err(|error| NodeError::system("a thread", &error))??)
+        let result = tokio::task::spawn_blocking(move || store.close()).await;
+        Ok(result.map_err(|error| NodeError::system("a thread", &error))??)
     }
 }
 
-/// A node that may keep few customers in memory keeps few pages of its store there as well: half as many bytes.
+/// Scales the store's caches with the node's memory limit: half of `resident_bytes_max`.
 fn embedded_options(options: &NodeOptions) -> EmbeddedOptions {
     let defaults = EmbeddedOptions::default();
     let half = usize::try_from(options.resident_bytes_max / 2).unwrap_or(usize::MAX);
@@ -165,14 +164,14 @@ fn embedded_options(options: &NodeOptions) -> EmbeddedOptions {
     }
 }
 
-/// Warns when this machine's clock and a server's are far apart: one of them is wrong. What is stored does
-/// not mind, but caps, quiet hours and waits use our clock, and rows expire by the servers'.
+/// Warns about clock skew between this machine and a CQL server. Stored data is unaffected, but caps, quiet hours and waits use the local
+/// clock, while rows expire by the server's.
 async fn compare_clocks(store: &Scylla) {
     let clock = crate::clock::wall();
     let before_ms = clock().ms();
     match store.server_clock_ms().await {
-        Ok(theirs_ms) => {
-            if let Some(server_ahead_ms) = clock_difference_ms(before_ms, theirs_ms, clock().ms()) {
+        Ok(server_ms) => {
+            if let Some(server_ahead_ms) = clock_difference_ms(before_ms, server_ms, clock().ms()) {
                 warn!(
                     server_ahead_ms,
                     "the clocks of this machine and the CQL server differ: synchronise both with NTP; local \
@@ -184,13 +183,13 @@ async fn compare_clocks(store: &Scylla) {
     }
 }
 
-/// How far ahead a clock is that was read between two looks at ours, if that is worth a warning.
-fn clock_difference_ms(before_ms: i64, theirs_ms: i64, after_ms: i64) -> Option<i64> {
-    let apart_ms = match theirs_ms < before_ms {
-        true => theirs_ms - before_ms,
-        false => (theirs_ms - after_ms).max(0),
+/// How far the server's clock is ahead of the two local readings around it, if the skew warrants a warning.
+fn clock_difference_ms(before_ms: i64, server_ms: i64, after_ms: i64) -> Option<i64> {
+    let skew_ms = match server_ms < before_ms {
+        true => server_ms - before_ms,
+        false => (server_ms - after_ms).max(0),
     };
-    (apart_ms.unsigned_abs() > CLOCKS_APART_MS).then_some(apart_ms)
+    (skew_ms.unsigned_abs() > CLOCK_SKEW_MAX_MS).then_some(skew_ms)
 }
 
 #[cfg(test)]
@@ -198,7 +197,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_small_node_keeps_few_pages_of_its_store_in_memory() {
+    fn page_cache_scales_with_the_memory_limit() {
         let check = |resident_bytes_max: u64, expected: usize| {
             let options = NodeOptions { resident_bytes_max, ..NodeOptions::default() };
             assert_eq!(embedded_options(&options).cache_bytes, expected, "{resident_bytes_max}");
@@ -211,12 +210,12 @@ mod tests {
     }
 
     #[test]
-    fn clocks_that_are_far_apart_are_noticed_and_a_slow_answer_is_not_taken_for_it() {
-        let check = |before_ms: i64, theirs_ms: i64, after_ms: i64, expected: Option<i64>| {
+    fn clock_skew_is_detected_and_not_confused_with_latency() {
+        let check = |before_ms: i64, server_ms: i64, after_ms: i64, expected: Option<i64>| {
             assert_eq!(
-                clock_difference_ms(before_ms, theirs_ms, after_ms),
+                clock_difference_ms(before_ms, server_ms, after_ms),
                 expected,
-                "{before_ms} {theirs_ms} {after_ms}"
+                "{before_ms} {server_ms} {after_ms}"
             );
         };
         check(100_000, 100_000, 100_001, None);

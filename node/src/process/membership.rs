@@ -21,13 +21,13 @@ use node_runtime::jobs::{Job, JobResult, Jobs, StopPhase};
 use node_runtime::options::NodeOptions;
 use node_runtime::peer::frame::Frame;
 use node_runtime::peer::handshake::Handshake;
-use node_runtime::peer::renewal::follow_files;
+use node_runtime::peer::renewal::start_reload_job;
 use node_runtime::peer::tls::{Tls, TlsFiles};
 use node_runtime::peer::{PeerHandler, PeerLimits, Peers};
 use node_runtime::routing::NodeState;
 use node_runtime::routing::calls_from_peers::PeerCalls;
 use node_runtime::routing::cluster_change::change_cluster;
-use node_runtime::routing::node_state::check_standing;
+use node_runtime::routing::node_state::check_membership;
 use node_runtime::start_wait::StartWait;
 use node_runtime::store::NodeStore;
 use node_runtime::version;
@@ -107,15 +107,15 @@ impl Membership {
         let peers = Peers::start(listen, handshake, bounds, tls(options)?, network.clone())?;
         // From here on, for a node that nobody lets in may wait for nothing but a new certificate.
         if let Some(tls) = peers.tls() {
-            if let Some(reason) = tls.objection(clock()) {
+            if let Some(reason) = tls.verification_error(clock()) {
                 error!(reason, "this node can't join through other nodes");
             }
-            follow_files(jobs, "peer_certificate", tls.clone(), Arc::clone(clock));
+            start_reload_job(jobs, "peer_certificate", tls.clone(), Arc::clone(clock));
         }
         let dir = options.data_dir.join(CLUSTER_DIR);
         let claim = match dir.join(MEMBER_FILE).exists() {
             true => store.rejoin_cluster(options).await?,
-            false => store.enter_cluster(options, clock().ms(), wait).await?,
+            false => store.create_or_join_cluster(options, clock().ms(), wait).await?,
         };
         let address = options.peer_address.clone().unwrap_or_else(|| {
             match listen.rsplit_once(':').zip(peers.address()) {
@@ -159,7 +159,7 @@ impl Membership {
     /// Waits until the cluster has admitted this node, and notes in the store that the cluster is founded.
     pub async fn wait_until_admitted(&self, store: &NodeStore, wait: &StartWait) -> Result<(), NodeError> {
         self.admission(wait).await?;
-        let Some(store) = store.over_cql() else { return Ok(()) };
+        let Some(store) = store.scylla() else { return Ok(()) };
         if let Err(error) = store.record_founded().await {
             warn!(%error, "could not record the cluster's creation in the store; the next node to start \
                 will record it");
@@ -188,8 +188,8 @@ impl Membership {
                 if let Some(refusal) = self.peers.handshake().protocol_mismatch() {
                     return Err(NodeError::NotAdmitted(refusal));
                 }
-                if let Err(why) = check_standing(&self.handle.view()) {
-                    wait.note(&why.to_string());
+                if let Err(why) = check_membership(&self.handle.view()) {
+                    wait.report(&why.to_string());
                 }
             }
         }
@@ -217,7 +217,7 @@ impl Membership {
             match playbooks.begin_with(id, &self.handle).await {
                 Ok(()) => return Ok(()),
                 Err(error @ (PlaybookError::Refused(_) | PlaybookError::Unsettled(_))) => {
-                    wait.note(&format!("for the cluster to agree on its first playbook: {error}"));
+                    wait.report(&format!("for the cluster to agree on its first playbook: {error}"));
                 }
                 Err(error) => return Err(playbook_error(error)),
             }
@@ -228,7 +228,7 @@ impl Membership {
 
     /// Serves calls of other nodes, follows the agreed playbook, and watches the store.
     pub fn serve_peers(&self, core: &Arc<Core>, store: &NodeStore) {
-        self.peer_calls.serve_with(Arc::clone(&core.router));
+        self.peer_calls.set_router(Arc::clone(&core.router));
         core.router.set_peers(Arc::clone(&self.peers));
         core.node.require_lease();
         let job = |name| Job::continuous(name).stops(StopPhase::Last);
@@ -263,7 +263,7 @@ impl Membership {
             }
             Ok(())
         });
-        if let Some(store) = store.over_cql() {
+        if let Some(store) = store.scylla() {
             core.on_every_node(job("store_check"), async move |core, _| {
                 watch_store(&store, &core.node).await
             });
@@ -426,7 +426,7 @@ async fn watch_store(store: &storage::Scylla, state: &NodeState) -> JobResult {
             info!("the store is responding again");
         }
         answered = answers;
-        state.note_store(answers);
+        state.set_store_reachable(answers);
         sleep(CHECK_STORE_EVERY).await;
     }
 }

@@ -10,8 +10,8 @@ use node_web::access::token_registry::TokenRegistry;
 /// Refuses to found a cluster that asks for tokens and has such a port. An existing cluster starts as before.
 pub(super) async fn check_new_cluster(options: &NodeOptions, store: &NodeStore) -> Result<(), NodeError> {
     let Some(address) = options.exposed_peer_address() else { return Ok(()) };
-    let shared = store.shared();
-    let exists = match store.over_cql() {
+    let shared = store.as_dyn();
+    let exists = match store.scylla() {
         Some(store) => store.cluster().await?.is_some(),
         None => !shared.activations().await?.is_empty(),
     };

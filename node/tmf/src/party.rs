@@ -4,7 +4,7 @@ use super::resource_store::{ALL, nobody};
 use super::upgrade::ensure_upgraded;
 use engine::command::view::CustomerView;
 use node_delivery::addresses::addresses_of;
-use node_runtime::routing::spelling::other_spelling;
+use node_runtime::routing::id_normalisation::normalised_id;
 use node_web::Core;
 use node_web::customer::load_view;
 use node_web::error::Problem;
@@ -46,7 +46,7 @@ impl Party {
 
 /// An id in the spelling under which new customers are kept.
 pub fn spelled(core: &Core, id: &CustomerId) -> CustomerId {
-    core.node.playbook().and_then(|active| other_spelling(&active.playbook, id)).unwrap_or_else(|| id.clone())
+    core.node.playbook().and_then(|active| normalised_id(&active.playbook, id)).unwrap_or_else(|| id.clone())
 }
 
 /// Erases the messages to a customer's addresses that could not be matched to the customer. All else goes with its partition.

@@ -9,7 +9,7 @@ use node_runtime::error::NodeError;
 use node_runtime::options::NodeOptions;
 use node_runtime::peer::certificate::expires_at;
 use node_runtime::peer::renewal::Renewable;
-use node_runtime::peer::tls::{certificates, named};
+use node_runtime::peer::tls::{error_with_path, parse_certificates};
 use parking_lot::RwLock;
 use playbook::Timestamp;
 use std::io;
@@ -82,13 +82,14 @@ impl ApiTls {
 impl ApiTlsPaths {
     fn read(&self) -> Result<Vec<Vec<u8>>, String> {
         let paths = [&self.certificate, &self.key].into_iter().chain(&self.client_authority);
-        paths.map(|path| std::fs::read(path).map_err(|error| named(path, &error))).collect()
+        paths.map(|path| std::fs::read(path).map_err(|error| error_with_path(path, &error))).collect()
     }
 
     fn credentials(&self, files: Vec<Vec<u8>>) -> Result<ApiCredentials, String> {
-        let certificate_error = |error: &dyn std::fmt::Display| named(&self.certificate, error);
-        let chain = certificates(&self.certificate, &files[0])?;
-        let key = PrivateKeyDer::from_pem_slice(&files[1]).map_err(|error| named(&self.key, &error))?;
+        let certificate_error = |error: &dyn std::fmt::Display| error_with_path(&self.certificate, error);
+        let chain = parse_certificates(&self.certificate, &files[0])?;
+        let key =
+            PrivateKeyDer::from_pem_slice(&files[1]).map_err(|error| error_with_path(&self.key, &error))?;
         let provider = Arc::new(ring::default_provider());
         let config = ServerConfig::builder_with_provider(Arc::clone(&provider))
             .with_safe_default_protocol_versions()
@@ -97,11 +98,11 @@ impl ApiTlsPaths {
             None => config.with_no_client_auth(),
             Some(path) => {
                 let mut roots = RootCertStore::empty();
-                for certificate in certificates(path, &files[2])? {
-                    roots.add(certificate).map_err(|error| named(path, &error))?;
+                for certificate in parse_certificates(path, &files[2])? {
+                    roots.add(certificate).map_err(|error| error_with_path(path, &error))?;
                 }
                 let verifier = WebPkiClientVerifier::builder_with_provider(Arc::new(roots), provider).build();
-                config.with_client_cert_verifier(verifier.map_err(|error| named(path, &error))?)
+                config.with_client_cert_verifier(verifier.map_err(|error| error_with_path(path, &error))?)
             }
         };
         let expires_at = chain.iter().filter_map(|certificate| expires_at(certificate)).min();
@@ -125,7 +126,7 @@ impl Renewable for ApiTls {
     fn renew(&self, files: Self::Pem, now: Timestamp) -> Result<(), String> {
         let next = self.paths.credentials(files)?;
         if next.expires_at.is_some_and(|end| end <= now) {
-            return Err(named(&self.paths.certificate, &"it has expired"));
+            return Err(error_with_path(&self.paths.certificate, &"it has expired"));
         }
         *self.current.write() = Arc::new(next);
         Ok(())
@@ -139,11 +140,11 @@ impl Renewable for ApiTls {
         &self.paths.certificate
     }
 
-    fn measure(&self, days_left: f64) {
+    fn record_days_left(&self, days_left: f64) {
         metrics::set_http_certificate_days_left(days_left);
     }
 
-    fn words_for(&self, days_left: f64) -> Option<&'static str> {
+    fn expiry_warning(&self, days_left: f64) -> Option<&'static str> {
         if days_left <= 0.0 {
             return Some(
                 "the HTTP certificate has expired: clients refuse to connect. Put a new one into \

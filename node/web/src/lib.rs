@@ -70,7 +70,7 @@ use node_runtime::call_error::CallError;
 use node_runtime::error::NodeError;
 use node_runtime::jobs::{Job, JobContext, JobResult, Jobs};
 use node_runtime::options::NodeOptions;
-use node_runtime::routing::router::CallBounds;
+use node_runtime::routing::router::CallLimits;
 use node_runtime::routing::{NodeState, Router};
 use std::any::Any;
 use std::collections::BTreeMap;
@@ -147,7 +147,7 @@ impl Core {
     pub fn new(dependencies: CoreDependencies) -> Result<(Core, AuditWriter), NodeError> {
         let CoreDependencies { options, node, store, clock, jobs, routes, states, is_loopback } =
             dependencies;
-        let call_limits = CallBounds {
+        let call_limits = CallLimits {
             in_flight_max: options.in_flight_max,
             deadline: Duration::from_millis(options.deadline_ms),
             retry_after_ms: options.retry_after_s.saturating_mul(1000),

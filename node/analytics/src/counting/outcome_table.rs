@@ -32,7 +32,7 @@ pub(super) fn start_job(core: &Arc<Core>) {
             let table = Arc::new(load_evidence_table_with_base(&*core.store, &id, known).await?);
             // Moving the priors of a large catalogue takes milliseconds.
             let node = Arc::clone(&core.node);
-            apart(move || node.learn(&table)).await?;
+            apart(move || node.set_outcome_counts(&table)).await?;
             actors::serving::metrics::record_evidence_published();
         }
         Ok(())

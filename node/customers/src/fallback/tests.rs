@@ -33,7 +33,7 @@ fn core(store: &Arc<Faulty>) -> web::Data<Core> {
     let now = Timestamp::parse("2026-11-10T12:00:00Z").expect("a time");
     let clock: Clock = Arc::new(move || now);
     let shared: Arc<dyn Store> = Arc::clone(store) as _;
-    let node = test_node::serving(&shared, &clock, PLAYBOOK);
+    let node = test_node::with_playbook(&shared, &clock, PLAYBOOK);
     let (jobs, routes, states) = (Jobs::default(), Arc::new(RouteTable::new(&[])), States::default());
     let parts =
         CoreDependencies { options, node, store: shared, clock, jobs, routes, states, is_loopback: true };

@@ -273,7 +273,7 @@ impl HoldRegistry {
             known.version = version;
             known.only.retain(|id, _| holds.get(id).is_some());
             known.uploads.retain(|id, _| holds.get(id).is_some());
-            node.hold(Arc::new(
+            node.set_holds(Arc::new(
                 holds.with_customer_filters(known.only.clone()).with_deadlines(run_deadlines),
             ));
         }

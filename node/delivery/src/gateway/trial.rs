@@ -10,7 +10,7 @@ use engine::command::send_and_retry::OutboundMessage;
 use futures_util::{StreamExt, stream};
 use node_runtime::jobs::{self, Job};
 use node_runtime::routing::Router;
-use node_runtime::routing::relay::{Relayed, WorkKind};
+use node_runtime::routing::relay::{RelayedWork, WorkKind};
 use node_web::Core;
 use playbook::base::customer_id::CustomerId;
 use playbook::base::msgpack;
@@ -93,14 +93,14 @@ pub(super) fn start_job(core: &Arc<Core>) {
         return;
     }
     core.on_every_node(Job::continuous("test_messages").draining(), async |core, job| {
-        let mut inbox = core.router.take_relayed(WorkKind::TestMessage);
+        let mut inbox = core.router.subscribe_relayed(WorkKind::TestMessage);
         let tests = stream::poll_fn(move |context| inbox.poll_recv(context)).take_until(job.stopping());
         tests.for_each_concurrent(RELAYED_AT_ONCE, |test| send_relayed(core, test)).await;
         Ok(())
     });
 }
 
-async fn send_relayed(core: &Core, (work, response): Relayed) {
+async fn send_relayed(core: &Core, (work, response): RelayedWork) {
     let Ok((message, epoch, filled_for, patience)) = msgpack::from_slice(&work) else { return };
     let result = core.state::<Gateway>().trials.send(message, epoch, filled_for, patience).await;
     // The other node may have given up.

@@ -10,7 +10,7 @@ use node_api::identity::AliasBody;
 use node_api::import::{AliasLine, RejectedLine};
 use node_api::strict;
 use node_runtime::call_error::CallError;
-use node_runtime::routing::spelling::{is_nobody, who};
+use node_runtime::routing::id_normalisation::{is_unknown_id, lookup_command};
 use node_tables::row::lost_digits;
 use node_tables::words::was_taken_for_number;
 use node_web::Core;
@@ -95,10 +95,10 @@ fn validate(AliasLine { customer, alias, line }: AliasLine) -> Result<(CustomerI
 /// Checks for a conflict before anything is written, so that a file with swapped columns creates no customers.
 async fn add(core: &Core, customer: &CustomerId, new: NewAlias) -> IdentityChange<AliasOutcome, CallError> {
     let admitted = core.router.admit_bulk().await?;
-    let (customer, alias) = (admitted.find_id(customer).await?, admitted.find_id(&new.alias).await?);
-    let before = identity::call(&admitted, &customer, Arc::new(who())).await?;
-    let owner = identity::call(&admitted, &alias, Arc::new(who())).await?;
-    if !is_nobody(&owner) && owner.customer != before.customer {
+    let (customer, alias) = (admitted.resolve_id(customer).await?, admitted.resolve_id(&new.alias).await?);
+    let before = identity::call(&admitted, &customer, Arc::new(lookup_command())).await?;
+    let owner = identity::call(&admitted, &alias, Arc::new(lookup_command())).await?;
+    if !is_unknown_id(&owner) && owner.customer != before.customer {
         return Ok(Err(if owner.customer == alias {
             let detail = "the alias is a customer of its own; check the columns, or merge the two customers";
             CommandError { code: "alias_is_customer", detail: detail.to_owned() }
@@ -109,7 +109,7 @@ async fn add(core: &Core, customer: &CustomerId, new: NewAlias) -> IdentityChang
     }
     Ok(match identity::add_alias(&admitted, &customer, &alias, new.line).await? {
         Ok(added) if added.response.revision == before.revision => Ok(AliasOutcome::Unchanged),
-        Ok(_) => Ok(AliasOutcome::Added { is_new_customer: is_nobody(&before) }),
+        Ok(_) => Ok(AliasOutcome::Added { is_new_customer: is_unknown_id(&before) }),
         Err(refusal) if refusal.code == "alias_is_merged" => Ok(AliasOutcome::Unchanged),
         Err(refusal) => Err(refusal),
     })

@@ -144,7 +144,7 @@ impl<'a> CallApplier<'a> {
     async fn link(&mut self, call: &Call, customer: &CustomerId, link: &IdLink) -> Result<bool, Problem> {
         let admitted = self.core.router.admit(Priority::Event)?;
         let (IdLink::Anonymous(other) | IdLink::Previous(other)) = link;
-        let (customer, other) = (admitted.find_id(customer).await?, admitted.find_id(other).await?);
+        let (customer, other) = (admitted.resolve_id(customer).await?, admitted.resolve_id(other).await?);
         let merge_id = Name::from(call.id.as_str());
         let linked = match link {
             IdLink::Anonymous(_) => sign_in(&admitted, &customer, &other, merge_id).await?,

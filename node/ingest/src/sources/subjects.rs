@@ -10,7 +10,7 @@ use engine::command::event::Event;
 use engine::command::{Command, Reply};
 use node_api::limits::FieldError;
 use node_runtime::call_error::CallError;
-use node_runtime::routing::spelling::who;
+use node_runtime::routing::id_normalisation::lookup_command;
 use node_web::Core;
 use playbook::base::customer_id::CustomerId;
 use playbook::base::identity::IdentityReply;
@@ -89,7 +89,7 @@ impl CommandQueue for Check {
     }
 
     fn next(&mut self) -> Option<Command> {
-        self.reply.is_none().then(who)
+        self.reply.is_none().then(lookup_command)
     }
 
     fn take_answer(&mut self, answer: Result<Reply, CallError>) {

@@ -21,7 +21,7 @@ fn soon() -> Instant {
 fn ready_node() -> Arc<NodeState> {
     let store: Arc<dyn Store> = Arc::new(Memory::default());
     let clock: Clock = Arc::new(|| Timestamp::from_ms(1_800_000_000_000));
-    test_node::serving(&store, &clock, PLAYBOOK)
+    test_node::with_playbook(&store, &clock, PLAYBOOK)
 }
 
 /// A job that counts its passes.
@@ -120,13 +120,13 @@ async fn a_singleton_runs_only_while_its_node_is_ready() {
     jobs.catch_up(soon()).await.unwrap();
     assert!(passes.get() > 0);
 
-    node.note_store(false);
+    node.set_store_reachable(false);
     sleep(Duration::from_secs(1)).await;
     let before = passes.get();
     sleep(Duration::from_secs(5)).await;
     assert_eq!((passes.get(), jobs.statuses()[0].state), (before, JobState::Standby));
 
-    node.note_store(true);
+    node.set_store_reachable(true);
     jobs.catch_up(soon()).await.unwrap();
     assert!(passes.get() > before);
 }

@@ -5,7 +5,7 @@
 
 use super::PeerContext;
 use super::frame::{self, CallOutcome, Frame, RoutedCall};
-use super::tls::{ONLY_HERE, ONLY_THERE, Socket, begins_with_tls, explain, plain};
+use super::tls::{Socket, TLS_ONLY_LOCAL, TLS_ONLY_REMOTE, begins_with_tls, describe_error, plain};
 use crate::call_error::CallError;
 use actors::serving::error::TurnError;
 use bytes::Bytes;
@@ -149,8 +149,8 @@ async fn negotiate_tls(context: &PeerContext, socket: TcpStream) -> Result<Socke
     let (reason, reason_for_peer) = match (&context.tls, begins_with_tls(&socket).await?) {
         (None, false) => return Ok(plain(socket)),
         (Some(tls), true) => return tls.accept(socket).await,
-        (Some(_), false) => (ONLY_HERE, ONLY_THERE),
-        (None, true) => (ONLY_THERE, ONLY_HERE),
+        (Some(_), false) => (TLS_ONLY_LOCAL, TLS_ONLY_REMOTE),
+        (None, true) => (TLS_ONLY_REMOTE, TLS_ONLY_LOCAL),
     };
     // Closing a socket with unread data can reset it, and the peer would lose our last frame.
     let _ = socket.try_read(&mut [0; HELLO_BYTES]);
@@ -257,7 +257,7 @@ async fn perform_handshake(context: &PeerContext, stream: &mut Stream) -> Result
         .next()
         .await
         .ok_or("the node closed the connection before its hello")?
-        .map_err(|error| explain(&error))?;
+        .map_err(|error| describe_error(&error))?;
     let Frame::Hello(hello) = frame::decode(&first).map_err(|error| error.to_string())? else {
         return Err("the node did not begin with a hello".to_owned());
     };

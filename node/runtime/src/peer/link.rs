@@ -187,7 +187,7 @@ impl LinkTask {
         if let Some((network, own_address)) = &self.context.in_process {
             return network.connect(own_address, &self.address);
         }
-        let describe = |error: std::io::Error| super::tls::explain(&error);
+        let describe = |error: std::io::Error| super::tls::describe_error(&error);
         let socket = TcpStream::connect(&self.address).await.map_err(describe)?;
         socket.set_nodelay(true).map_err(describe)?;
         match &self.context.tls {
@@ -197,7 +197,7 @@ impl LinkTask {
     }
 
     async fn connect(&self) -> Result<(Stream, NodeId), String> {
-        let describe = |error: std::io::Error| super::tls::explain(&error);
+        let describe = |error: std::io::Error| super::tls::describe_error(&error);
         let mut stream = framed(self.open_socket().await?, self.context.limits.frame_bytes_max);
         let hello = frame::encode(&Frame::Hello(self.context.handshake.hello()));
         stream.send(hello).await.map_err(describe)?;

@@ -22,21 +22,20 @@ use tokio_rustls::rustls::{
 };
 use tokio_rustls::{TlsAcceptor, TlsConnector};
 
-/// The error when only one side uses TLS.
-pub(super) const ONLY_HERE: &str = "this node uses TLS and the other one does not: give all nodes the three \
+/// The error when only this node uses TLS.
+pub(super) const TLS_ONLY_LOCAL: &str = "this node uses TLS and the other one does not: give all nodes the three \
     peer_tls options, or none of them";
-/// The same, where it is the other way round.
-pub(super) const ONLY_THERE: &str = "the other node uses TLS and this one does not: give all nodes the \
+/// The error when only the peer uses TLS.
+pub(super) const TLS_ONLY_REMOTE: &str = "the other node uses TLS and this one does not: give all nodes the \
     three peer_tls options, or none of them";
 
-/// The first byte of everything that is said by TLS before it is encrypted. A frame begins with its length, which is never as
-/// large as that in a handshake.
+/// The first byte of a TLS handshake record. A plaintext hello starts with its length, whose high byte is never this large.
 const TLS_HANDSHAKE: u8 = 0x16;
 
-/// A connection, whatever is around it.
+/// A plaintext, TLS or in-process connection.
 pub(super) type Socket = Box<dyn Duplex>;
 
-/// Read from and written to.
+/// A bidirectional byte stream.
 pub(super) trait Duplex: AsyncRead + AsyncWrite + Unpin + Send {}
 
 impl<T: AsyncRead + AsyncWrite + Unpin + Send> Duplex for T {}
@@ -45,7 +44,7 @@ pub(super) fn plain(socket: TcpStream) -> Socket {
     Box::new(socket)
 }
 
-/// Whether the other side, which speaks first, speaks TLS. Waits for its first byte, and leaves it to be read.
+/// Peeks at the client's first byte to detect TLS.
 pub(super) async fn begins_with_tls(socket: &TcpStream) -> Result<bool, String> {
     let mut first = [0];
     match socket.peek(&mut first).await {
@@ -55,24 +54,24 @@ pub(super) async fn begins_with_tls(socket: &TcpStream) -> Result<bool, String> 
     }
 }
 
-/// The certificates of a node, ready for use in both directions. Copies share them, also after they were renewed.
+/// A node's TLS configuration as client and server. Clones share it, including later reloads.
 #[derive(Clone)]
 pub struct Tls {
     paths: Arc<[PathBuf; 3]>,
-    in_use: Arc<RwLock<Arc<Credentials>>>,
+    credentials: Arc<RwLock<Arc<Credentials>>>,
 }
 
-/// Where the certificates of a node are, as PEM files.
+/// The paths of a node's PEM files.
 #[derive(Clone, Copy, Debug)]
 pub struct TlsFiles<'a> {
     /// The authorities that sign the nodes' certificates.
     pub authority: &'a Path,
-    /// This node's certificate, with the chain above it. It names the host by which others reach this node.
+    /// This node's certificate and its chain, issued for the host by which peers reach this node.
     pub certificate: &'a Path,
     pub key: &'a Path,
 }
 
-/// What the three files hold: authority, certificate, key.
+/// The contents of the authority, certificate and key files, in that order.
 pub type PemFiles = [Vec<u8>; 3];
 
 struct Credentials {
@@ -88,13 +87,13 @@ impl Tls {
     /// Reads the certificates.
     pub fn from_files(files: TlsFiles<'_>) -> Result<Tls, String> {
         let paths = [files.authority, files.certificate, files.key].map(Path::to_owned);
-        let credentials = Credentials::of(&paths, read_files(&paths)?)?;
-        Ok(Tls { paths: Arc::new(paths), in_use: Arc::new(RwLock::new(Arc::new(credentials))) })
+        let credentials = Credentials::from_pem(&paths, read_files(&paths)?)?;
+        Ok(Tls { paths: Arc::new(paths), credentials: Arc::new(RwLock::new(Arc::new(credentials))) })
     }
 
-    /// When this node's certificate ends, or the first one above it.
+    /// The earliest expiry in this node's certificate chain.
     pub fn expires_at(&self) -> Option<Timestamp> {
-        self.in_use().expires_at
+        self.credentials().expires_at
     }
 
     /// The file of this node's certificate.
@@ -102,83 +101,84 @@ impl Tls {
         &self.paths[1]
     }
 
-    /// Why other nodes with the same authorities refuse this node's certificate.
-    pub fn objection(&self, now: Timestamp) -> Option<String> {
-        self.in_use().objection(now).map(|why| named(self.certificate_path(), &why))
+    /// The reason that peers with the same authorities would reject this node's certificate, if any.
+    pub fn verification_error(&self, now: Timestamp) -> Option<String> {
+        self.credentials()
+            .verification_error(now)
+            .map(|reason| error_with_path(self.certificate_path(), &reason))
     }
 
-    /// What the files hold now.
+    /// Reads the PEM files.
     pub(super) fn read(&self) -> Result<PemFiles, String> {
         read_files(&self.paths)
     }
 
-    /// Whether these are in use.
+    /// Whether `files` equals the contents currently in use.
     pub(super) fn uses(&self, files: &PemFiles) -> bool {
-        self.in_use().files == *files
+        self.credentials().files == *files
     }
 
-    /// Uses these for connections that are opened from now on.
-    ///
-    /// Errors: what is wrong with them. Then those in use stay.
+    /// Uses `files` for new connections. If they are invalid, the current certificates stay in use.
     pub(super) fn renew(&self, files: PemFiles, now: Timestamp) -> Result<(), String> {
-        let next = Credentials::of(&self.paths, files)?;
-        if let Some(why) = next.objection(now) {
-            return Err(named(self.certificate_path(), &why));
+        let next = Credentials::from_pem(&self.paths, files)?;
+        if let Some(reason) = next.verification_error(now) {
+            return Err(error_with_path(self.certificate_path(), &reason));
         }
-        *self.in_use.write() = Arc::new(next);
+        *self.credentials.write() = Arc::new(next);
         Ok(())
     }
 
-    /// The other side has to show a certificate.
+    /// Performs the server handshake, which requires a client certificate.
     pub(super) async fn accept(&self, socket: TcpStream) -> Result<Socket, String> {
-        let acceptor = self.in_use().acceptor.clone();
-        Ok(Box::new(acceptor.accept(socket).await.map_err(|error| not_secured(&error))?))
+        let acceptor = self.credentials().acceptor.clone();
+        Ok(Box::new(acceptor.accept(socket).await.map_err(|error| handshake_error(&error))?))
     }
 
-    /// The other side has to show a certificate for the host of the address.
+    /// Performs the client handshake, verifying the peer's certificate against the host in `address`.
     pub(super) async fn connect(&self, socket: TcpStream, address: &str) -> Result<Socket, String> {
         let host = address.rsplit_once(':').map_or(address, |(host, _)| host);
         let host = host.trim_start_matches('[').trim_end_matches(']').to_owned();
         let name = ServerName::try_from(host).map_err(|error| error.to_string())?;
-        let connector = self.in_use().connector.clone();
-        Ok(Box::new(connector.connect(name, socket).await.map_err(|error| not_secured(&error))?))
+        let connector = self.credentials().connector.clone();
+        Ok(Box::new(connector.connect(name, socket).await.map_err(|error| handshake_error(&error))?))
     }
 
-    fn in_use(&self) -> Arc<Credentials> {
-        Arc::clone(&self.in_use.read())
+    fn credentials(&self) -> Arc<Credentials> {
+        Arc::clone(&self.credentials.read())
     }
 }
 
 impl Credentials {
-    fn of(paths: &[PathBuf; 3], files: PemFiles) -> Result<Credentials, String> {
+    fn from_pem(paths: &[PathBuf; 3], files: PemFiles) -> Result<Credentials, String> {
         let [authority, certificate, key] = paths;
-        let chain = certificates(certificate, &files[1])?;
-        let private = PrivateKeyDer::from_pem_slice(&files[2]).map_err(|error| named(key, &error))?;
-        let authorities = certificates(authority, &files[0])?;
+        let chain = parse_certificates(certificate, &files[1])?;
+        let private_key =
+            PrivateKeyDer::from_pem_slice(&files[2]).map_err(|error| error_with_path(key, &error))?;
+        let authorities = parse_certificates(authority, &files[0])?;
         let mut roots = RootCertStore::empty();
-        for one in &authorities {
-            roots.add(one.clone()).map_err(|error| named(authority, &error))?;
+        for root in &authorities {
+            roots.add(root.clone()).map_err(|error| error_with_path(authority, &error))?;
         }
         let (roots, provider) = (Arc::new(roots), Arc::new(ring::default_provider()));
         let verifier =
             WebPkiClientVerifier::builder_with_provider(Arc::clone(&roots), Arc::clone(&provider)).build();
-        let verifier = verifier.map_err(|error| named(authority, &error))?;
-        let ours = |error: &dyn std::fmt::Display| named(certificate, error);
+        let verifier = verifier.map_err(|error| error_with_path(authority, &error))?;
+        let certificate_error = |error: &dyn std::fmt::Display| error_with_path(certificate, error);
         let server = ServerConfig::builder_with_provider(Arc::clone(&provider))
             .with_safe_default_protocol_versions()
-            .map_err(|error| ours(&error))?
+            .map_err(|error| certificate_error(&error))?
             .with_client_cert_verifier(Arc::clone(&verifier))
-            .with_single_cert(chain.clone(), private.clone_key())
-            .map_err(|error| ours(&error))?;
+            .with_single_cert(chain.clone(), private_key.clone_key())
+            .map_err(|error| certificate_error(&error))?;
         let client = ClientConfig::builder_with_provider(provider)
             .with_safe_default_protocol_versions()
-            .map_err(|error| ours(&error))?
+            .map_err(|error| certificate_error(&error))?
             .with_root_certificates(roots)
-            .with_client_auth_cert(chain.clone(), private)
-            .map_err(|error| ours(&error))?;
-        // An authority that is in the chain as well is trusted whatever its date.
-        let dated = chain.iter().filter(|one| !authorities.contains(one));
-        let expires_at = dated.filter_map(|one| expires_at(one)).min();
+            .with_client_auth_cert(chain.clone(), private_key)
+            .map_err(|error| certificate_error(&error))?;
+        // A trusted authority's expiry is not checked, even if it is also in the chain.
+        let non_roots = chain.iter().filter(|cert| !authorities.contains(cert));
+        let expires_at = non_roots.filter_map(|cert| expires_at(cert)).min();
         Ok(Credentials {
             files,
             acceptor: TlsAcceptor::from(Arc::new(server)),
@@ -189,22 +189,22 @@ impl Credentials {
         })
     }
 
-    fn objection(&self, now: Timestamp) -> Option<String> {
+    fn verification_error(&self, now: Timestamp) -> Option<String> {
         let now = Duration::from_millis(u64::try_from(now.ms()).unwrap_or(0));
-        let (own, above) = self.chain.split_first()?;
-        let checked = self.verifier.verify_client_cert(own, above, UnixTime::since_unix_epoch(now));
-        checked.err().map(|error| match error {
+        let (leaf, intermediates) = self.chain.split_first()?;
+        let result = self.verifier.verify_client_cert(leaf, intermediates, UnixTime::since_unix_epoch(now));
+        result.err().map(|error| match error {
             Error::InvalidCertificate(error) => format!("other nodes refuse this certificate: {error}"),
             error => error.to_string(),
         })
     }
 }
 
-/// What went wrong on a connection, with what to do where that is known.
-pub(super) fn explain(error: &io::Error) -> String {
-    let of_tls = error.get_ref().and_then(|inner| inner.downcast_ref::<Error>());
-    let told = match of_tls {
-        Some(Error::InvalidMessage(InvalidMessage::InvalidContentType)) => ONLY_HERE,
+/// Describes a connection error, with advice for known causes.
+pub(super) fn describe_error(error: &io::Error) -> String {
+    let tls_error = error.get_ref().and_then(|inner| inner.downcast_ref::<Error>());
+    let message = match tls_error {
+        Some(Error::InvalidMessage(InvalidMessage::InvalidContentType)) => TLS_ONLY_LOCAL,
         Some(Error::InvalidCertificate(
             CertificateError::Expired | CertificateError::ExpiredContext { .. },
         )) => "the certificate of the other node has expired: put a new one into its peer_tls_certificate",
@@ -213,27 +213,27 @@ pub(super) fn explain(error: &io::Error) -> String {
         }
         _ => return error.to_string(),
     };
-    told.to_owned()
+    message.to_owned()
 }
 
 fn read_files(paths: &[PathBuf; 3]) -> Result<PemFiles, String> {
-    let read = |path: &PathBuf| std::fs::read(path).map_err(|error| named(path, &error));
+    let read = |path: &PathBuf| std::fs::read(path).map_err(|error| error_with_path(path, &error));
     let [authority, certificate, key] = paths;
     Ok([read(authority)?, read(certificate)?, read(key)?])
 }
 
-/// The certificates of a file.
-pub fn certificates(path: &Path, pem: &[u8]) -> Result<Vec<CertificateDer<'static>>, String> {
-    let read: Result<Vec<_>, _> = CertificateDer::pem_slice_iter(pem).collect();
-    let read = read.map_err(|error| named(path, &error))?;
-    if read.is_empty() { Err(format!("{}: holds no certificate", path.display())) } else { Ok(read) }
+/// Parses the certificates in a PEM file. Fails if there are none.
+pub fn parse_certificates(path: &Path, pem: &[u8]) -> Result<Vec<CertificateDer<'static>>, String> {
+    let parsed: Result<Vec<_>, _> = CertificateDer::pem_slice_iter(pem).collect();
+    let parsed = parsed.map_err(|error| error_with_path(path, &error))?;
+    if parsed.is_empty() { Err(format!("{}: holds no certificate", path.display())) } else { Ok(parsed) }
 }
 
-/// An error, behind the file that it is about.
-pub fn named(path: &Path, error: &dyn std::fmt::Display) -> String {
+/// Prefixes an error with the file's path.
+pub fn error_with_path(path: &Path, error: &dyn std::fmt::Display) -> String {
     format!("{}: {error}", path.display())
 }
 
-fn not_secured(error: &io::Error) -> String {
-    format!("the connection could not be secured: {}", explain(error))
+fn handshake_error(error: &io::Error) -> String {
+    format!("the connection could not be secured: {}", describe_error(error))
 }

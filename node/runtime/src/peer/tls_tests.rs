@@ -1,8 +1,8 @@
 //! Certificate trust, expiry and rotation between two nodes on loopback.
 
-use super::renewal::Follower;
+use super::renewal::CertificateReloader;
 use super::tests::{Echo, ask, ask_at, call, not_sent, peers_with};
-use super::tls::{ONLY_HERE, ONLY_THERE, Tls, TlsFiles};
+use super::tls::{TLS_ONLY_LOCAL, TLS_ONLY_REMOTE, Tls, TlsFiles};
 use super::{PeerError, Peers};
 use crate::peer::frame::CallOutcome;
 use playbook::Timestamp;
@@ -107,9 +107,9 @@ async fn one_sided_tls_is_diagnosed_in_both_directions() {
     let dir = tempfile::tempdir().expect("a directory");
     let tls = Authority::new().sign(dir.path(), "node", 2090).tls();
     let (with, without) = (listening("a", Some(tls)), listening("b", None));
-    not_sent(&ask(&with, &without, "b", call("x")).await, ONLY_HERE);
-    not_sent(&ask(&without, &with, "a", call("x")).await, ONLY_THERE);
-    until_unreached(&with, &without, ONLY_HERE).await;
+    not_sent(&ask(&with, &without, "b", call("x")).await, TLS_ONLY_LOCAL);
+    not_sent(&ask(&without, &with, "a", call("x")).await, TLS_ONLY_REMOTE);
+    until_unreached(&with, &without, TLS_ONLY_LOCAL).await;
 }
 
 #[tokio::test]
@@ -117,7 +117,7 @@ async fn a_certificate_that_has_ended_is_named_on_both_sides_and_a_new_one_is_us
     let dir = tempfile::tempdir().expect("a directory");
     let authority = Authority::new();
     let expired = authority.sign(dir.path(), "b", 2001).tls();
-    assert!(expired.objection(now()).is_some_and(|why| why.contains("refuse")));
+    assert!(expired.verification_error(now()).is_some_and(|why| why.contains("refuse")));
     let b = listening("b", Some(expired.clone()));
     let a = listening("a", Some(authority.sign(dir.path(), "a", 2090).tls()));
     not_sent(&ask(&a, &b, "b", call("x")).await, "the certificate of the other node has expired");
@@ -126,10 +126,10 @@ async fn a_certificate_that_has_ended_is_named_on_both_sides_and_a_new_one_is_us
     until_unreached(&b, &a, "refuses the certificate of this one").await;
 
     authority.sign(dir.path(), "b", 2090);
-    let mut follower = Follower::of(expired.clone());
-    follower.look(expired.read(), now());
+    let mut follower = CertificateReloader::new(expired.clone());
+    follower.reload_if_changed(expired.read(), now());
     assert!(!is_answered(&a, &b).await, "files that change are not read half");
-    follower.look(expired.read(), now());
+    follower.reload_if_changed(expired.read(), now());
     assert_eq!(expired.expires_at(), Timestamp::parse("2090-12-31T00:00:00Z"));
     let answered = async {
         // A refused link rests a moment before it connects again.
@@ -147,13 +147,13 @@ fn new_files_that_are_of_no_use_leave_the_old_ones_in_use() {
     let files = authority.sign(dir.path(), "b", 2090);
     let tls = files.tls();
     let good = [0, 1, 2].map(|ix| std::fs::read_to_string(&files.0[ix]).expect("readable"));
-    let mut follower = Follower::of(tls.clone());
+    let mut follower = CertificateReloader::new(tls.clone());
     let mut check = |texts: [&str; 3], why: &str| {
         files.write(texts);
         let error = tls.read().and_then(|files| tls.renew(files, now())).expect_err("of no use");
         assert!(error.contains(why), "{error}");
         for _ in 0..3 {
-            follower.look(tls.read(), now());
+            follower.reload_if_changed(tls.read(), now());
         }
         assert_eq!(tls.expires_at(), Timestamp::parse("2090-12-31T00:00:00Z"), "{why}");
     };

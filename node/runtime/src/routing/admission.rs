@@ -9,32 +9,32 @@ use std::time::Duration;
 use tokio::sync::{Mutex, Notify};
 use tokio::time::{Instant, timeout_at};
 
-/// How long a lot that has some of its places waits for the others. What is left of it would have to queue once more.
+/// How long a partly admitted batch waits for more permits. Its remaining calls would otherwise have to queue again.
 const BATCH_WAIT_MAX: Duration = Duration::from_millis(50);
 
 /// How urgent a call is.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Priority {
-    /// Bulk input: streams, batches, imports. Comes again by itself.
+    /// Bulk input: streams, batches and imports. Retried automatically.
     Batch,
-    /// Single events and everything that writes.
+    /// Single events and other writes.
     Event,
-    /// Somebody looks at a screen.
+    /// A decision for which a user is waiting.
     Decision,
-    /// Somebody talks to the customer.
+    /// A care agent who is talking to the customer.
     Care,
 }
 
 impl Priority {
-    /// Whether its calls come before others at the store.
-    pub fn urgency(self) -> CallPriority {
+    /// The priority of this class at the store.
+    pub fn store_priority(self) -> CallPriority {
         match self {
             Priority::Batch => CallPriority::Bulk,
             Priority::Event | Priority::Decision | Priority::Care => CallPriority::Interactive,
         }
     }
 
-    /// The percentage of the bound that this class may fill. The rest is kept for the more urgent.
+    /// The percentage of the limit that this class may use. The rest is reserved for higher priorities.
     fn percent(self) -> usize {
         match self {
             Priority::Batch => 60,
@@ -55,17 +55,17 @@ pub struct Admission {
 #[derive(Debug, Default)]
 struct InFlightCalls {
     count: AtomicUsize,
-    /// Calls so far that somebody waits for. Wraps around.
+    /// The running total of non-bulk calls. Wraps around.
     live_total: AtomicUsize,
     /// Notified of every call that ends.
-    ended: Notify,
-    /// Held by the lot whose turn it is. Lots get it in the order in which they came.
-    lots: Mutex<()>,
+    call_ended: Notify,
+    /// Held by the batch being admitted, so that batches are admitted in FIFO order.
+    batch_lock: Mutex<()>,
 }
 
 /// A permit for one call, released on drop.
 #[derive(Debug)]
-pub struct Ticket(Arc<InFlightCalls>);
+pub struct AdmissionPermit(Arc<InFlightCalls>);
 
 impl Admission {
     /// Admits at most `in_flight_max` calls at once.
@@ -73,46 +73,46 @@ impl Admission {
         Admission { in_flight: Arc::default(), in_flight_max }
     }
 
-    /// A ticket, or `None` when the share of this class is full. Every class gets at least one.
-    pub fn admit(&self, priority: Priority) -> Option<Ticket> {
+    /// Returns a permit, or `None` if the share of this priority is used up. Every share is at least 1.
+    pub fn admit(&self, priority: Priority) -> Option<AdmissionPermit> {
         if priority != Priority::Batch {
             self.count_live_call();
         }
         let share = self.share(priority);
-        let more = |count| (count < share).then_some(count + 1);
-        let admitted = self.in_flight.count.fetch_update(Ordering::AcqRel, Ordering::Acquire, more);
-        admitted.is_ok().then(|| Ticket(Arc::clone(&self.in_flight)))
+        let increment = |count| (count < share).then_some(count + 1);
+        let admitted = self.in_flight.count.fetch_update(Ordering::AcqRel, Ordering::Acquire, increment);
+        admitted.is_ok().then(|| AdmissionPermit(Arc::clone(&self.in_flight)))
     }
 
-    /// Tickets for up to `count` calls of a bulk load, after the lots that came before; none when there was none until then. The
-    /// caller holds no ticket while it waits.
-    pub async fn admit_batch(&self, count: usize, until: Instant) -> Vec<Ticket> {
-        let mut tickets = Vec::with_capacity(count);
-        let Ok(_turn) = timeout_at(until, self.in_flight.lots.lock()).await else { return tickets };
-        let Some(first) = self.admit_until(until).await else { return tickets };
-        tickets.push(first);
-        // More than half of the places may never be free at once.
-        let awaited_count = count.min(self.share(Priority::Batch) / 2);
-        let until = until.min(Instant::now() + BATCH_WAIT_MAX);
-        while tickets.len() < awaited_count
-            && let Some(ticket) = self.admit_until(until).await
+    /// Acquires permits for up to `count` bulk calls, after earlier batches. Returns none if no permit is free by `deadline`. The caller
+    /// must hold no permit while it waits.
+    pub async fn admit_batch(&self, count: usize, deadline: Instant) -> Vec<AdmissionPermit> {
+        let mut permits = Vec::with_capacity(count);
+        let Ok(_guard) = timeout_at(deadline, self.in_flight.batch_lock.lock()).await else { return permits };
+        let Some(first) = self.admit_until(deadline).await else { return permits };
+        permits.push(first);
+        // Wait for at most half of the share: more may never be free at once.
+        let target_count = count.min(self.share(Priority::Batch) / 2);
+        let deadline = deadline.min(Instant::now() + BATCH_WAIT_MAX);
+        while permits.len() < target_count
+            && let Some(permit) = self.admit_until(deadline).await
         {
-            tickets.push(ticket);
+            permits.push(permit);
         }
         let free = std::iter::from_fn(|| self.admit(Priority::Batch));
-        tickets.extend(free.take(count.saturating_sub(tickets.len())));
-        tickets
+        permits.extend(free.take(count.saturating_sub(permits.len())));
+        permits
     }
 
-    /// A ticket for a call of a bulk load as soon as there is one; `None` when there was none until then.
-    async fn admit_until(&self, until: Instant) -> Option<Ticket> {
+    /// Waits for a bulk permit. Returns `None` at the deadline.
+    async fn admit_until(&self, deadline: Instant) -> Option<AdmissionPermit> {
         loop {
-            // Listens before it looks: a call that ends in between is not missed.
-            let ended = self.in_flight.ended.notified();
-            if let Some(ticket) = self.admit(Priority::Batch) {
-                return Some(ticket);
+            // Subscribe before checking, so that a call that ends in between is not missed.
+            let call_ended = self.in_flight.call_ended.notified();
+            if let Some(permit) = self.admit(Priority::Batch) {
+                return Some(permit);
             }
-            timeout_at(until, ended).await.ok()?;
+            timeout_at(deadline, call_ended).await.ok()?;
         }
     }
 
@@ -120,7 +120,7 @@ impl Admission {
         self.in_flight.count.load(Ordering::Acquire)
     }
 
-    /// Counts a call that somebody waits for.
+    /// Counts a non-bulk call.
     pub fn count_live_call(&self) {
         self.in_flight.live_total.fetch_add(1, Ordering::Relaxed);
     }
@@ -135,10 +135,10 @@ impl Admission {
     }
 }
 
-impl Drop for Ticket {
+impl Drop for AdmissionPermit {
     fn drop(&mut self) {
         self.0.count.fetch_sub(1, Ordering::AcqRel);
-        self.0.ended.notify_one();
+        self.0.call_ended.notify_one();
     }
 }
 
@@ -154,9 +154,9 @@ mod tests {
         let admission = Admission::new(100);
         let fill = |priority| std::iter::from_fn(|| admission.admit(priority)).collect::<Vec<_>>();
         let batch = fill(Priority::Batch);
-        let tickets = [Priority::Event, Priority::Decision, Priority::Care].map(fill);
+        let permits = [Priority::Event, Priority::Decision, Priority::Care].map(fill);
         assert_eq!(batch.len(), 60);
-        assert_eq!(tickets.each_ref().map(Vec::len), [20, 15, 5]);
+        assert_eq!(permits.each_ref().map(Vec::len), [20, 15, 5]);
         drop(batch);
         assert_eq!(admission.in_flight(), 40);
         assert!(admission.admit(Priority::Batch).is_some());
@@ -178,7 +178,7 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
-    async fn lots_are_admitted_whole_and_in_the_order_in_which_they_came() {
+    async fn batches_are_admitted_whole_in_fifo_order() {
         let admission = Admission::new(100);
         let later = Instant::now() + Duration::from_secs(60);
         let mut held = admission.admit_batch(60, later).await;
@@ -196,8 +196,8 @@ mod tests {
     #[test]
     fn the_smallest_bound_still_serves_one_call() {
         let admission = Admission::new(1);
-        let ticket = admission.admit(Priority::Batch);
-        assert!(ticket.is_some());
+        let permit = admission.admit(Priority::Batch);
+        assert!(permit.is_some());
         assert!(admission.admit(Priority::Care).is_none());
     }
 }

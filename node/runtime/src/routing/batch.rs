@@ -1,10 +1,10 @@
-//! Many calls of a bulk load at once: the calls for customers of one node go there together.
+//! Routes the calls of a bulk load, grouped by owning node.
 //!
-//! Each call is admitted, answered and refused as a single call is. A call that can't be answered together
-//! with the others (an alias, a shard that moves, a node that can't be reached) is asked again by itself.
+//! Each call is admitted, served or rejected like a single call. Calls that can't be served in the batch (an alias, a moving shard, an
+//! unreachable node) are retried individually.
 
+use super::id_normalisation::{IdSearch, is_unknown_id, lookup_command, playbook_with_id_kinds};
 use super::router::{AdmittedCall, Router};
-use super::spelling::{IdSearch, is_nobody, who, with_kinds};
 use crate::call_error::CallError;
 use crate::metrics;
 use crate::peer::PeerError;
@@ -20,12 +20,12 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use tokio::time::Instant;
 
-/// Calls of a batch that are asked by themselves side by side.
+/// Maximum concurrent individual retries per batch.
 const SINGLE_CALLS_MAX: usize = 64;
 
 /// An admitted call of a batch.
 struct BatchCall<'a> {
-    /// Its place in the batch.
+    /// The call's index in the batch.
     ix: usize,
     admitted: AdmittedCall<'a>,
     customer: CustomerId,
@@ -35,11 +35,11 @@ struct BatchCall<'a> {
 /// Calls for one node, each with the epoch by which it was routed.
 type NodeBatch<'a> = Vec<(BatchCall<'a>, Epoch)>;
 
-/// The answers to the calls of a batch, as far as there are any.
-type Answers = [Option<Result<CallResponse, CallError>>];
+/// The responses of a batch by index; `None` while pending.
+type Responses = [Option<Result<CallResponse, CallError>>];
 
-/// A call and its answer; no answer when the call has to be asked by itself.
-type BatchAnswer<'a> = (BatchCall<'a>, Option<Result<CallResponse, CallError>>);
+/// A call and its response, or `None` if it must be retried individually.
+type BatchResponse<'a> = (BatchCall<'a>, Option<Result<CallResponse, CallError>>);
 
 impl<'a> BatchCall<'a> {
     fn new(admitted: AdmittedCall<'a>, (ix, (customer, command)): (usize, (CustomerId, Command))) -> Self {
@@ -48,115 +48,117 @@ impl<'a> BatchCall<'a> {
 }
 
 impl Router {
-    /// Serves many calls, each of another customer, as [`Router::call`] serves each. Answers come in the
-    /// order of the calls. A node that is full slows the batch down: its calls wait for their places, each
-    /// time as long as a call may take, before they are refused.
+    /// Like [`Router::call`], for many calls to distinct customers. Responses are in call order. A busy node applies backpressure: each
+    /// wait for permits lasts up to the call timeout, after which the remaining calls are rejected.
     pub fn call_batch(
         &self,
         mut calls: Vec<(CustomerId, Command)>,
     ) -> LocalBoxFuture<'_, Vec<Result<CallResponse, CallError>>> {
         Box::pin(async move {
-            let mut answers: Vec<Option<Result<CallResponse, CallError>>> =
+            let mut responses: Vec<Option<Result<CallResponse, CallError>>> =
                 calls.iter().map(|_| None).collect();
-            self.find_ids(&mut calls, &mut answers).await;
-            let unanswered = calls.into_iter().enumerate().filter(|(ix, _)| answers[*ix].is_none());
-            let unanswered = unanswered.collect();
-            self.answer_in_turn(unanswered, &mut answers).await;
-            answers.into_iter().map(|answer| answer.unwrap_or_else(|| Err(no_answer()))).collect()
+            self.resolve_ids(&mut calls, &mut responses).await;
+            let pending = calls.into_iter().enumerate().filter(|(ix, _)| responses[*ix].is_none());
+            let pending = pending.collect();
+            self.admit_and_serve(pending, &mut responses).await;
+            responses
+                .into_iter()
+                .map(|response| response.unwrap_or_else(|| Err(missing_response())))
+                .collect()
         })
     }
 
-    /// Finds the ids under which to ask, as [`AdmittedCall::find_id`] does. A call whose id can't be found has that for an answer.
-    async fn find_ids(&self, calls: &mut [(CustomerId, Command)], answers: &mut Answers) {
-        let Some(playbook) = with_kinds(&self.node) else { return };
-        let search =
-            |(ix, (named, _)): (usize, &(CustomerId, Command))| Some((ix, IdSearch::of(&playbook, named)?));
+    /// Resolves customer ids like [`AdmittedCall::resolve_id`]. If a lookup fails, its error becomes the call's response.
+    async fn resolve_ids(&self, calls: &mut [(CustomerId, Command)], responses: &mut Responses) {
+        let Some(playbook) = playbook_with_id_kinds(&self.node) else { return };
+        let search = |(ix, (requested_id, _)): (usize, &(CustomerId, Command))| {
+            Some((ix, IdSearch::new(&playbook, requested_id)?))
+        };
         let mut searches: Vec<(usize, IdSearch)> = calls.iter().enumerate().filter_map(search).collect();
         while !searches.is_empty() {
-            let asked =
-                searches.iter().map(|(ix, search)| (*ix, (search.candidates[0].clone(), who()))).collect();
-            self.answer_in_turn(asked, answers).await;
+            let lookups = searches
+                .iter()
+                .map(|(ix, search)| (*ix, (search.candidates[0].clone(), lookup_command())))
+                .collect();
+            self.admit_and_serve(lookups, responses).await;
             for (ix, mut search) in std::mem::take(&mut searches) {
-                let tried = search.candidates.remove(0);
-                match answers[ix].take().unwrap_or_else(|| Err(no_answer())) {
-                    Ok(answer) if !is_nobody(&answer) => calls[ix].0 = tried,
+                let candidate = search.candidates.remove(0);
+                match responses[ix].take().unwrap_or_else(|| Err(missing_response())) {
+                    Ok(response) if !is_unknown_id(&response) => calls[ix].0 = candidate,
                     Ok(_) if search.candidates.is_empty() => calls[ix].0 = search.default,
                     Ok(_) => searches.push((ix, search)),
-                    Err(error) => answers[ix] = Some(Err(error)),
+                    Err(error) => responses[ix] = Some(Err(error)),
                 }
             }
         }
     }
 
-    /// Answers calls, each with its place in the batch, as places for them become free.
-    async fn answer_in_turn(&self, calls: Vec<(usize, (CustomerId, Command))>, answers: &mut Answers) {
+    /// Serves the indexed calls as permits become available.
+    async fn admit_and_serve(&self, calls: Vec<(usize, (CustomerId, Command))>, responses: &mut Responses) {
         let mut waiting = calls.into_iter();
         while waiting.len() > 0 {
             let admitted = match self.admit_batch(waiting.len()).await {
                 Ok(admitted) => admitted,
-                Err(error) => return waiting.for_each(|(ix, _)| answers[ix] = Some(Err(error.clone()))),
+                Err(error) => return waiting.for_each(|(ix, _)| responses[ix] = Some(Err(error.clone()))),
             };
             let calls = admitted.into_iter().zip(waiting.by_ref());
-            self.answer_admitted(
+            self.serve_admitted(
                 calls.map(|(admitted, call)| BatchCall::new(admitted, call)).collect(),
-                answers,
+                responses,
             )
             .await;
         }
     }
 
-    /// Asks each node once for all of its customers, then asks by itself each call that could not be answered
-    /// so.
-    async fn answer_admitted(&self, calls: Vec<BatchCall<'_>>, answers: &mut Answers) {
+    /// Sends one batch to each owning node, then retries individually the calls that need it.
+    async fn serve_admitted(&self, calls: Vec<BatchCall<'_>>, responses: &mut Responses) {
         let ownership = self.node.ownership();
         let mut by_node: BTreeMap<NodeId, NodeBatch<'_>> = BTreeMap::new();
         for call in calls {
             let owner = ownership.route(call.customer.hash64());
             by_node.entry(owner.node).or_default().push((call, owner.epoch));
         }
-        let asking = by_node.into_iter().map(|(node, batch)| async move {
+        let requests = by_node.into_iter().map(|(node, batch)| async move {
             match node == *ownership.node() {
-                true => self.ask_this_node(batch).await,
-                false => self.ask_other_node(&node, batch).await,
+                true => self.call_local(batch).await,
+                false => self.call_remote(&node, batch).await,
             }
         });
         let mut single_calls = Vec::new();
-        for (call, answer) in join_all(asking).await.into_iter().flatten() {
-            match answer {
+        for (call, response) in join_all(requests).await.into_iter().flatten() {
+            match response {
                 None | Some(Ok(CallResponse { reply: Reply::Redirect(_), .. })) => single_calls.push(call),
                 Some(Err(error)) if error.is_safe_to_retry(&call.command) => single_calls.push(call),
-                answer => answers[call.ix] = answer,
+                response => responses[call.ix] = response,
             }
         }
-        let asking = single_calls.into_iter().map(|call| async move {
+        let retries = single_calls.into_iter().map(|call| async move {
             (call.ix, actors::serving::identity::call(&call.admitted, &call.customer, call.command).await)
         });
-        let mut answered = stream::iter(asking).buffer_unordered(SINGLE_CALLS_MAX);
-        while let Some((ix, answer)) = answered.next().await {
-            answers[ix] = Some(answer);
+        let mut results = stream::iter(retries).buffer_unordered(SINGLE_CALLS_MAX);
+        while let Some((ix, response)) = results.next().await {
+            responses[ix] = Some(response);
         }
     }
 
-    async fn ask_this_node<'a>(&self, batch: NodeBatch<'a>) -> Vec<BatchAnswer<'a>> {
+    async fn call_local<'a>(&self, batch: NodeBatch<'a>) -> Vec<BatchResponse<'a>> {
         let Some((first, _)) = batch.first() else { return Vec::new() };
         let region = Arc::clone(&first.admitted.region);
         let customer_call = |(call, epoch): &(BatchCall<'_>, Epoch)| {
             let (customer, command) = (call.customer.clone(), Arc::clone(&call.command));
-            let AdmittedCall { deadline, urgency, .. } = call.admitted;
-            (
-                CustomerCall { customer, via: None, traceparent: None, command, deadline, priority: urgency },
-                *epoch,
-            )
+            let AdmittedCall { deadline, priority, .. } = call.admitted;
+            (CustomerCall { customer, via: None, traceparent: None, command, deadline, priority }, *epoch)
         };
         let calls = batch.iter().map(customer_call).collect();
-        let answers = region.serve_batch(calls, last_deadline(&batch), self.deadline).await;
-        batch.into_iter().zip(answers).map(|((call, _), answer)| (call, Some(answer))).collect()
+        let responses = region.serve_batch(calls, last_deadline(&batch), self.deadline).await;
+        batch.into_iter().zip(responses).map(|((call, _), response)| (call, Some(response))).collect()
     }
 
-    async fn ask_other_node<'a>(&self, node: &NodeId, batch: NodeBatch<'a>) -> Vec<BatchAnswer<'a>> {
-        let unanswered = |batch: NodeBatch<'a>| batch.into_iter().map(|(call, _)| (call, None)).collect();
+    async fn call_remote<'a>(&self, node: &NodeId, batch: NodeBatch<'a>) -> Vec<BatchResponse<'a>> {
+        let retry_individually =
+            |batch: NodeBatch<'a>| batch.into_iter().map(|(call, _)| (call, None)).collect();
         let (Some(peers), Some(address)) = (self.peers.get(), self.node.ownership().address(node)) else {
-            return unanswered(batch);
+            return retry_individually(batch);
         };
         metrics::count_forwarded_calls(batch.len());
         let routed_call = |(call, epoch): &(BatchCall<'_>, Epoch)| {
@@ -166,28 +168,28 @@ impl Router {
         let calls = batch.iter().map(routed_call).collect();
         match peers.send_batch(&address, node, calls, last_deadline(&batch)).await {
             Ok(outcomes) => {
-                let answer = |outcome| match outcome {
-                    CallOutcome::Succeeded(answer) => Ok(answer.into()),
+                let to_response = |outcome| match outcome {
+                    CallOutcome::Succeeded(response) => Ok(response.into()),
                     CallOutcome::Failed { error, .. } => Err(error),
-                    CallOutcome::Relayed(_) => Err(no_answer()),
+                    CallOutcome::Relayed(_) => Err(missing_response()),
                 };
-                let answered = batch.into_iter().zip(outcomes);
-                answered.map(|((call, _), outcome)| (call, Some(answer(outcome)))).collect()
+                let results = batch.into_iter().zip(outcomes);
+                results.map(|((call, _), outcome)| (call, Some(to_response(outcome)))).collect()
             }
-            Err(PeerError::NotSent(_) | PeerError::Full) => unanswered(batch),
+            Err(PeerError::NotSent(_) | PeerError::Full) => retry_individually(batch),
             Err(PeerError::OutcomeUnknown(detail)) => {
-                let lost = || Some(Err(TurnError::MaybeApplied(detail.clone()).into()));
-                batch.into_iter().map(|(call, _)| (call, lost())).collect()
+                let maybe_applied = || Some(Err(TurnError::MaybeApplied(detail.clone()).into()));
+                batch.into_iter().map(|(call, _)| (call, maybe_applied())).collect()
             }
         }
     }
 }
 
-pub(super) fn no_answer() -> CallError {
+pub(super) fn missing_response() -> CallError {
     TurnError::MaybeApplied("the call has no answer".to_owned()).into()
 }
 
-/// The last deadline of a batch: its calls were admitted one after the other.
+/// The latest deadline in a batch. Deadlines differ because calls are admitted one at a time.
 fn last_deadline(batch: &NodeBatch<'_>) -> Instant {
     batch.iter().map(|(call, _)| call.admitted.deadline).max().unwrap_or_else(Instant::now)
 }

@@ -1,7 +1,6 @@
-//! Calls that other nodes send here because this node is said to own their shards.
+//! Serves calls that other nodes have routed to this node as their shard's owner.
 //!
-//! They are served or refused, never passed on, so that a call goes one hop at most. A refusal names the
-//! owner in this node's view.
+//! Such calls are never forwarded again, so a call takes at most one hop. A rejection names the owner in this node's view.
 
 use super::router::Router;
 use crate::call_error::CallError;
@@ -14,10 +13,10 @@ use futures_util::future::BoxFuture;
 use std::sync::{Arc, OnceLock};
 use tokio::time::Instant;
 
-/// Takes the messages of the cluster itself.
+/// The callback for incoming cluster messages.
 pub type ReceiveClusterMessage = Box<dyn Fn(Vec<u8>) + Send + Sync>;
 
-/// Serves what other nodes ask. Until [`PeerCalls::serve_with`] every call is refused.
+/// Handles requests from peers. Calls are rejected until [`PeerCalls::set_router`] is called.
 pub struct PeerCalls {
     router: OnceLock<Arc<Router>>,
     receive_cluster_message: ReceiveClusterMessage,
@@ -25,13 +24,13 @@ pub struct PeerCalls {
 }
 
 impl PeerCalls {
-    /// Refuses calls, and hands messages of the cluster on.
+    /// Creates a handler that passes on cluster messages but does not serve calls yet.
     pub fn new(receive_cluster_message: ReceiveClusterMessage, jobs: Jobs) -> Self {
         PeerCalls { router: OnceLock::new(), receive_cluster_message, jobs }
     }
 
-    /// Serves calls from now on. Only the first call of this has an effect.
-    pub fn serve_with(&self, router: Arc<Router>) {
+    /// Starts serving calls through `router`. Only the first call has an effect.
+    pub fn set_router(&self, router: Arc<Router>) {
         // Set once, at startup.
         let _ = self.router.set(router);
     }
@@ -81,12 +80,12 @@ impl Router {
         }
     }
 
-    /// Serves calls of another node. Outcomes come in the order of the calls.
+    /// Serves a peer's calls. Outcomes are in call order.
     async fn serve_peer_calls(&self, calls: Vec<RoutedCall>, deadline: Instant) -> Vec<CallOutcome> {
         let keys: Vec<u64> = calls.iter().map(|routed| routed.call.customer.hash64()).collect();
-        let answers = self.serve_here(calls, deadline).await;
-        let outcome = |(answer, key)| match answer {
-            Ok(answer) => CallOutcome::from_response(answer),
+        let responses = self.serve_locally(calls, deadline).await;
+        let outcome = |(response, key)| match response {
+            Ok(response) => CallOutcome::from_response(response),
             Err(error) => {
                 let owner = self.node.ownership().route(key);
                 CallOutcome::Failed {
@@ -95,22 +94,22 @@ impl Router {
                 }
             }
         };
-        answers.into_iter().zip(keys).map(outcome).collect()
+        responses.into_iter().zip(keys).map(outcome).collect()
     }
 
-    async fn serve_here(
+    async fn serve_locally(
         &self,
         calls: Vec<RoutedCall>,
         deadline: Instant,
     ) -> Vec<Result<CallResponse, CallError>> {
-        let region = match self.node.open_region() {
+        let region = match self.node.require_region() {
             Ok(region) => region,
             Err(error) => return calls.iter().map(|_| Err(error.clone())).collect(),
         };
-        // One node asks another for many customers at once only when it loads them.
-        let urgency = if calls.len() > 1 { CallPriority::Bulk } else { CallPriority::Interactive };
+        // Peers batch calls only for bulk loads.
+        let priority = if calls.len() > 1 { CallPriority::Bulk } else { CallPriority::Interactive };
         let with_deadline = |RoutedCall { epoch, call: PeerCall { customer, via, traceparent, command } }| {
-            (CustomerCall { customer, via, traceparent, command, deadline, priority: urgency }, Epoch(epoch))
+            (CustomerCall { customer, via, traceparent, command, deadline, priority }, Epoch(epoch))
         };
         match <[RoutedCall; 1]>::try_from(calls) {
             Ok([routed]) => {

@@ -1,6 +1,6 @@
-//! Calls for customers of this node: handed to the region, and waited for.
+//! Passes calls for local customers to the region and awaits the results.
 //!
-//! Leaves out whose a customer is: the region refuses calls for shards that it does not own.
+//! Ownership is not checked here: the region rejects calls for shards that it does not own.
 
 use crate::call_error::CallError;
 use actors::serving::call::{CallResponse, CustomerCall};
@@ -12,39 +12,40 @@ use learning::active::ActivePlaybook;
 use std::time::Duration;
 use tokio::time::{Instant, timeout_at};
 
-/// The region of this node, and the playbook by which it serves.
+/// This node's region and its active playbook.
 pub(super) struct LocalRegion {
     pub region: Region,
     pub playbook: ActivePlaybook,
 }
 
 impl LocalRegion {
-    /// Serves one call that was routed by `epoch`. A turn that has begun may outlive the deadline: it is
-    /// waited for `patience` longer at most.
+    /// Serves one call that was routed at `epoch`. A turn that has started may exceed the deadline, and is awaited for up to `grace`
+    /// longer.
     pub async fn serve_call(
         &self,
         call: CustomerCall,
         epoch: Epoch,
-        patience: Duration,
+        grace: Duration,
     ) -> Result<CallResponse, CallError> {
-        let last_moment = call.deadline + patience;
-        match timeout_at(last_moment, self.region.call_with_epoch(call, epoch)).await {
-            Ok(answer) => Ok(answer?),
+        let hard_deadline = call.deadline + grace;
+        match timeout_at(hard_deadline, self.region.call_with_epoch(call, epoch)).await {
+            Ok(response) => Ok(response?),
             Err(_) => Err(unfinished_turn()),
         }
     }
 
-    /// Serves many calls together, each as [`LocalRegion::serve_call`] does. Answers come in the order of the
-    /// calls.
+    /// Like [`LocalRegion::serve_call`], for a batch. Responses are in call order.
     pub async fn serve_batch(
         &self,
         calls: CallBatch,
         deadline: Instant,
-        patience: Duration,
+        grace: Duration,
     ) -> Vec<Result<CallResponse, CallError>> {
         let count = calls.len();
-        match timeout_at(deadline + patience, self.region.call_batch(calls)).await {
-            Ok(answers) => answers.into_iter().map(|answer| answer.map_err(CallError::from)).collect(),
+        match timeout_at(deadline + grace, self.region.call_batch(calls)).await {
+            Ok(responses) => {
+                responses.into_iter().map(|response| response.map_err(CallError::from)).collect()
+            }
             Err(_) => (0..count).map(|_| Err(unfinished_turn())).collect(),
         }
     }

@@ -25,7 +25,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use tokio::time::Instant;
 use tracing::warn;
 
-/// Starts the region when the first playbook comes into force. Runs on a thread with an actix system.
+/// Starts the region when the first playbook is activated. Runs on a thread with an actix system.
 pub type StartRegion = Box<dyn Fn(ActivePlaybook) -> Region + Send + Sync>;
 
 /// The state of this node. Customers are served from the first playbook on, until
@@ -38,13 +38,13 @@ pub struct NodeState {
     holds: RwLock<Arc<Holds>>,
     has_started: AtomicBool,
     needs_lease: AtomicBool,
-    store_answers: AtomicBool,
+    is_store_reachable: AtomicBool,
     has_lost_claim: AtomicBool,
-    /// Why the store takes no writes; `None`: it does.
+    /// The reason that the store rejects writes, if it does.
     store_failure: RwLock<Option<String>>,
     playbook_failure: RwLock<Option<String>>,
     is_leaving: AtomicBool,
-    waits_for_no_owner: AtomicBool,
+    fails_fast: AtomicBool,
     refuses_calls: AtomicBool,
 }
 
@@ -59,21 +59,21 @@ impl NodeState {
             holds: RwLock::default(),
             has_started: AtomicBool::new(false),
             needs_lease: AtomicBool::new(false),
-            store_answers: AtomicBool::new(true),
+            is_store_reachable: AtomicBool::new(true),
             has_lost_claim: AtomicBool::new(false),
             store_failure: RwLock::default(),
             playbook_failure: RwLock::default(),
             is_leaving: AtomicBool::new(false),
-            waits_for_no_owner: AtomicBool::new(false),
+            fails_fast: AtomicBool::new(false),
             refuses_calls: AtomicBool::new(false),
         }
     }
 
     /// Activates a playbook from the next turn on. The first activation lets the node serve customers.
     pub fn activate_playbook(&self, next: PlaybookState) {
-        let is_new = self.playbook().is_none_or(|before| before.playbook.id != next.playbook.id);
-        for found in next.playbook.unknown_name_warnings.iter().filter(|_| is_new) {
-            warn!(playbook = %next.playbook.id, rule = found.message, fix = found.fix, "a rule may protect nobody");
+        let is_new = self.playbook().is_none_or(|current| current.playbook.id != next.playbook.id);
+        for misspelling in next.playbook.unknown_name_warnings.iter().filter(|_| is_new) {
+            warn!(playbook = %next.playbook.id, rule = misspelling.message, fix = misspelling.fix, "a rule may protect nobody");
         }
         let mut region = self.region.write();
         match &*region {
@@ -96,28 +96,28 @@ impl NodeState {
         *self.playbook_failure.write() = failure;
     }
 
-    /// Stops and releases sending: for turns from the next one on, and for what is about to leave.
-    pub fn hold(&self, holds: Arc<Holds>) {
+    /// Replaces the sending holds. They apply from the next turn on, and to messages about to be sent.
+    pub fn set_holds(&self, holds: Arc<Holds>) {
         *self.holds.write() = Arc::clone(&holds);
         if let Some(local) = self.region() {
             local.playbook.set_holds(holds);
         }
     }
 
-    /// Which sending is stopped.
+    /// The current sending holds.
     pub fn holds(&self) -> Arc<Holds> {
         Arc::clone(&self.holds.read())
     }
 
-    /// Has decisions go by a table of interactions, from the next turn on.
-    pub fn teach(&self, table: &Arc<InteractionTable>) {
+    /// Sets the interaction table that decisions use from the next turn on.
+    pub fn set_interaction_table(&self, table: &Arc<InteractionTable>) {
         if let Some(local) = self.region() {
             local.playbook.set_models(table, SCORING_MAX);
         }
     }
 
     /// Falls back to the first model tier from the next turn on, because the learned models are unusable.
-    pub fn fail_learned(&self, fault: TierFault) {
+    pub fn disable_learned_models(&self, fault: TierFault) {
         if let Some(local) = self.region() {
             local.playbook.set_fault(fault);
         }
@@ -130,11 +130,11 @@ impl NodeState {
 
     /// The active playbook, or the reason from [`NodeState::check_ready`] as a call error.
     pub fn require_playbook(&self) -> Result<PlaybookState, CallError> {
-        self.playbook().ok_or_else(|| self.why_without_playbook())
+        self.playbook().ok_or_else(|| self.missing_playbook_error())
     }
 
-    /// Has decisions go by a table of outcome counts, from the next turn on.
-    pub fn learn(&self, table: &Arc<EvidenceTable>) {
+    /// Sets the outcome counts that decisions use from the next turn on.
+    pub fn set_outcome_counts(&self, table: &Arc<EvidenceTable>) {
         if let Some(local) = self.region() {
             local.playbook.set_evidence(table);
         }
@@ -143,50 +143,50 @@ impl NodeState {
     /// Checks that customers are served. Reports the most fundamental problem first: a node outside its cluster needs no playbook
     /// yet.
     pub fn check_ready(&self) -> Result<(), NotReady> {
-        let is = |flag: &AtomicBool| flag.load(Ordering::Acquire);
-        if is(&self.is_leaving) || self.refuses_calls() {
+        let is_set = |flag: &AtomicBool| flag.load(Ordering::Acquire);
+        if is_set(&self.is_leaving) || self.refuses_calls() {
             return Err(NotReady::Stopping);
         }
         let view = self.ownership.view();
-        check_standing(&view)?;
-        if is(&self.has_lost_claim) {
+        check_membership(&view)?;
+        if is_set(&self.has_lost_claim) {
             return Err(NotReady::ClaimLost);
         }
-        if is(&self.needs_lease) && !self.holds_lease() {
+        if is_set(&self.needs_lease) && !self.holds_lease() {
             return Err(match view.reach.has_majority {
                 true => NotReady::WithoutLeader,
-                false => NotReady::CutOff(names_of_those_down(&view)),
+                false => NotReady::CutOff(down_voter_names(&view)),
             });
         }
-        if !is(&self.store_answers) {
+        if !is_set(&self.is_store_reachable) {
             return Err(NotReady::StoreUnavailable);
         }
-        if let Some(why) = &*self.store_failure.read() {
-            return Err(NotReady::StoreTakesNoWrites(why.clone()));
+        if let Some(reason) = &*self.store_failure.read() {
+            return Err(NotReady::StoreRejectsWrites(reason.clone()));
         }
-        match (self.region(), is(&self.has_started), &view.state.playbook) {
+        match (self.region(), is_set(&self.has_started), &view.state.playbook) {
             (Some(_), ..) => Ok(()),
             (None, false, _) => Err(NotReady::Starting),
-            (None, true, agreed) => Err(match self.playbook_failure() {
+            (None, true, playbook_id) => Err(match self.playbook_failure() {
                 Some(failure) => NotReady::PlaybookFailed(failure),
-                None => agreed.clone().map_or(NotReady::NoPlaybook, NotReady::PlaybookPending),
+                None => playbook_id.clone().map_or(NotReady::NoPlaybook, NotReady::PlaybookPending),
             }),
         }
     }
 
     /// Fails until the node has loaded its playbook, or knows that there is none.
     pub fn check_loaded(&self) -> Result<(), NotReady> {
-        let has_none = || {
+        let started_without_playbook = || {
             self.has_started.load(Ordering::Acquire)
                 && self.ownership.view().state.playbook.is_none()
                 && self.playbook_failure.read().is_none()
         };
-        let has_one = self.region.read().is_some();
-        if has_one || has_none() { Ok(()) } else { self.check_ready() }
+        let has_playbook = self.region.read().is_some();
+        if has_playbook || started_without_playbook() { Ok(()) } else { self.check_ready() }
     }
 
-    /// The start is over: a node without a playbook has none.
-    pub fn note_started(&self) {
+    /// Marks startup as complete, so that a missing playbook no longer means that it is still loading.
+    pub fn mark_started(&self) {
         self.has_started.store(true, Ordering::Release);
     }
 
@@ -200,25 +200,24 @@ impl NodeState {
         self.ownership.lease().held_at(self.uptime.ms())
     }
 
-    /// Notes whether the store answers. Calls are let through either way: the store answers or fails each of
-    /// them.
-    pub fn note_store(&self, answers: bool) {
-        self.store_answers.store(answers, Ordering::Release);
+    /// Records whether the store is reachable. This affects readiness only: calls still go to the store.
+    pub fn set_store_reachable(&self, is_reachable: bool) {
+        self.is_store_reachable.store(is_reachable, Ordering::Release);
     }
 
-    /// Another node has claimed the shards, for good.
-    pub fn note_lost_claim(&self) {
+    /// Records that another node has claimed the shards. This is permanent.
+    pub fn mark_claim_lost(&self) {
         self.has_lost_claim.store(true, Ordering::Release);
     }
 
-    /// The clock by which this node sees its cluster, in milliseconds.
+    /// The monotonic clock used for cluster timing, in milliseconds.
     pub fn uptime_ms(&self) -> u64 {
         self.uptime.ms()
     }
 
-    /// Notes why the store takes no writes; `None`: it does. Calls are let through either way, as above.
-    pub fn set_store_failure(&self, why: Option<String>) {
-        *self.store_failure.write() = why;
+    /// Sets or clears the reason that the store rejects writes. This affects readiness only.
+    pub fn set_store_failure(&self, reason: Option<String>) {
+        *self.store_failure.write() = reason;
     }
 
     /// This node's view of the cluster.
@@ -226,13 +225,13 @@ impl NodeState {
         &self.ownership
     }
 
-    /// How many values each tag has refused here since the start.
+    /// The number of values rejected per tag on this node since startup.
     pub fn refused_values(&self) -> HashMap<TagNumber, u64> {
         self.region().map(|local| local.region.refused_values().counts()).unwrap_or_default()
     }
 
-    /// Counts values of a tag that were refused before they came to a customer.
-    pub fn note_refused(&self, tag: &str, count: u64) {
+    /// Counts tag values that were rejected before they reached a customer.
+    pub fn record_refused_values(&self, tag: &str, count: u64) {
         if let Some(local) = self.region()
             && let Some(tag) = local.playbook.current().playbook.tag(tag)
         {
@@ -240,24 +239,24 @@ impl NodeState {
         }
     }
 
-    /// What is in memory.
+    /// Statistics on the customers in memory.
     pub fn residency(&self) -> Residency {
         self.region().map(|local| local.region.residency()).unwrap_or_default()
     }
 
-    /// Says that this node is about to stop: it is not ready any more, and serves calls all the same.
+    /// Marks the node as not ready ahead of shutdown. Calls are still served.
     pub fn announce_stop(&self) {
         self.is_leaving.store(true, Ordering::Release);
     }
 
     /// For a cluster-wide shutdown: calls whose owner is gone fail immediately, since no successor will appear.
     pub fn stop_waiting_for_owners(&self) {
-        self.waits_for_no_owner.store(true, Ordering::Release);
+        self.fails_fast.store(true, Ordering::Release);
     }
 
-    /// Whether calls for shards whose owner can't be asked are refused at once.
-    pub fn waits_for_no_owner(&self) -> bool {
-        self.waits_for_no_owner.load(Ordering::Acquire)
+    /// Whether calls to an unreachable owner fail without retries.
+    pub fn fails_fast(&self) -> bool {
+        self.fails_fast.load(Ordering::Acquire)
     }
 
     /// Refuses every call from now on.
@@ -265,43 +264,43 @@ impl NodeState {
         self.refuses_calls.store(true, Ordering::Release);
     }
 
-    /// Whether calls are refused because the node stops.
+    /// Whether calls are rejected because the node is stopping.
     pub fn refuses_calls(&self) -> bool {
         self.refuses_calls.load(Ordering::Acquire)
     }
 
-    /// A decision by what this node can read until a moment, without the customer's turn; `None` before the first playbook. Names the
-    /// customer, whose alias may have been asked about. An error is what a turn would refuse as well.
+    /// Decides from whatever this node can read by `deadline`, without a customer turn. Also returns the resolved id, since `customer` may
+    /// be an alias. Returns `None` before the first playbook, and an error where a turn would fail too.
     pub async fn decide_without_turn(
         &self,
-        asked: &CustomerId,
-        question: &DecisionRequest,
-        until: Instant,
+        customer: &CustomerId,
+        request: &DecisionRequest,
+        deadline: Instant,
     ) -> Option<Result<(CustomerId, Decision), CommandError>> {
         let local = self.region()?;
-        Some(local.region.decide_without_turn(asked, question, until).await)
+        Some(local.region.decide_without_turn(customer, request, deadline).await)
     }
 
-    /// Waits up to `patience_ms` for the turns in flight. Returns how many remain.
-    pub async fn drain(&self, patience_ms: u64) -> u64 {
+    /// Waits up to `timeout_ms` for the turns in flight. Returns how many remain.
+    pub async fn drain(&self, timeout_ms: u64) -> u64 {
         match self.region() {
-            Some(local) => local.region.drain(patience_ms).await,
+            Some(local) => local.region.drain(timeout_ms).await,
             None => 0,
         }
     }
 
-    /// The region, as long as this node takes calls.
-    pub(super) fn open_region(&self) -> Result<Arc<LocalRegion>, CallError> {
+    /// Returns the region if this node accepts calls.
+    pub(super) fn require_region(&self) -> Result<Arc<LocalRegion>, CallError> {
         if self.refuses_calls() {
             return Err(CallError::Stopping);
         }
-        self.region().ok_or_else(|| self.why_without_playbook())
+        self.region().ok_or_else(|| self.missing_playbook_error())
     }
 
-    fn why_without_playbook(&self) -> CallError {
+    fn missing_playbook_error(&self) -> CallError {
         match self.check_ready() {
-            Err(why) => why.call_error(),
-            // The first playbook has just come into force.
+            Err(reason) => reason.call_error(),
+            // The first playbook was activated in the meantime.
             Ok(()) => CallError::Starting,
         }
     }
@@ -311,25 +310,25 @@ impl NodeState {
     }
 }
 
-/// Whether the node belongs to its cluster.
-pub fn check_standing(view: &View) -> Result<(), NotReady> {
+/// Checks that the node is a member of its cluster.
+pub fn check_membership(view: &View) -> Result<(), NotReady> {
     let node = &view.of;
     match &view.standing {
         Standing::Member => Ok(()),
         Standing::Refused(refusal) => Err(NotReady::Refused(refusal.clone())),
-        Standing::Over(why) => Err(NotReady::Ended(why.clone())),
+        Standing::Over(reason) => Err(NotReady::Ended(reason.clone())),
         Standing::Joining => Err(match view.state.members.get(node).map(|member| member.phase) {
             Some(Phase::Left) => NotReady::Refused(Refusal::Removed { node: node.clone() }),
             _ if view.reach.down.is_empty() || view.reach.has_majority => NotReady::Joining,
-            _ => NotReady::JoiningWithoutMajority(names_of_those_down(view)),
+            _ => NotReady::JoiningWithoutMajority(down_voter_names(view)),
         }),
     }
 }
 
-fn names_of_those_down(view: &View) -> String {
-    let voters = |node: &&cluster::NodeId| {
+fn down_voter_names(view: &View) -> String {
+    let is_voter = |node: &&cluster::NodeId| {
         view.state.members.get(node).is_some_and(|member| view.state.voters.contains(&member.peer))
     };
-    let names: Vec<&str> = view.reach.down.keys().filter(voters).map(cluster::NodeId::as_str).collect();
+    let names: Vec<&str> = view.reach.down.keys().filter(is_voter).map(cluster::NodeId::as_str).collect();
     names.join(", ")
 }

@@ -4,57 +4,57 @@ use crate::call_error::CallError;
 use actors::serving::error::TurnError;
 use cluster::state::Refusal;
 
-/// Why a node is not ready. The text says what to do.
+/// The reason that a node is not ready. Each message includes advice.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum NotReady {
     /// Shutdown was requested.
     #[error("the node is stopping: it finishes the calls in flight, then exits")]
     Stopping,
-    /// Its cluster has refused or removed it.
+    /// The cluster has rejected or removed this node.
     #[error("this node does not belong to the cluster: {0}")]
     Refused(Refusal),
-    /// It can't follow its cluster any more.
+    /// The node can no longer participate in its cluster.
     #[error("this node no longer participates in the cluster: {0}; its process exits: then start it again")]
     Ended(String),
-    /// It has not reached anybody who could let it in.
+    /// The node has not yet reached a member that could admit it.
     #[error(
         "this node has not joined the cluster yet: the nodes of --join must be running and reach this one \
          at its --peer; the log says what it waits for"
     )]
     Joining,
-    /// Its cluster can't let anybody in.
+    /// The cluster has no majority, so it can't admit nodes.
     #[error("this node has not joined the cluster yet, because most voters are down ({0}): start them again")]
     JoiningWithoutMajority(String),
-    /// Its lease has run out, and it reaches too few voters to renew it.
+    /// The lease has expired, and too few voters are reachable to renew it.
     #[error(
         "this node is cut off from its cluster: most voters do not answer it ({0}). Start them again or fix \
          the network; it then recovers automatically"
     )]
     CutOff(String),
-    /// Its lease has run out, and no leader has renewed it yet.
+    /// The lease has expired, and no leader has renewed it yet.
     #[error(
         "this node is cut off from its cluster: no leader has confirmed its shards. It recovers \
          automatically; if that takes more than a few seconds, see `rapport cluster status`"
     )]
     WithoutLeader,
-    /// Its shards are another node's.
+    /// Another node has claimed the shards.
     #[error(
         "another node has claimed the shards of this keyspace, which supports one standalone node: stop \
          this one, or start both with --peer"
     )]
     ClaimLost,
-    /// The store refuses writes, and says why.
+    /// The store rejects writes, for the given reason.
     #[error("{0}")]
-    StoreTakesNoWrites(String),
+    StoreRejectsWrites(String),
     #[error(
         "the store does not answer this node: the log says why. Check the servers of --scylla; the node \
          recovers automatically"
     )]
     StoreUnavailable,
-    /// It reads what it begins with.
+    /// The node is loading its initial state.
     #[error("the node is starting: it opens its store and reads its playbook")]
     Starting,
-    /// Its start waits for something outside.
+    /// Startup is waiting for an external dependency.
     #[error("the node is starting, and waits: {0}")]
     Waiting(String),
     /// The cluster's playbook is not active on this node yet.
@@ -66,7 +66,7 @@ pub enum NotReady {
     /// It started while a playbook was active that it can't compile.
     #[error("{0}")]
     PlaybookFailed(String),
-    /// There never was a playbook.
+    /// No playbook has been published yet.
     #[error("no playbook is active; post one to /v1/playbooks, as `rapport playbook apply DIR` does")]
     NoPlaybook,
 }
@@ -82,7 +82,7 @@ impl NotReady {
             | NotReady::JoiningWithoutMajority(_) => CallError::NotAdmitted,
             NotReady::CutOff(_) | NotReady::WithoutLeader => CallError::CutOff,
             NotReady::ClaimLost | NotReady::StoreUnavailable => CallError::StoreUnavailable,
-            NotReady::StoreTakesNoWrites(why) => TurnError::Unavailable(why.clone()).into(),
+            NotReady::StoreRejectsWrites(reason) => TurnError::Unavailable(reason.clone()).into(),
             NotReady::Starting | NotReady::Waiting(_) => CallError::Starting,
             NotReady::PlaybookPending(_) | NotReady::PlaybookFailed(_) | NotReady::NoPlaybook => {
                 CallError::NoPlaybook

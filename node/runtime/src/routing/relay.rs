@@ -8,13 +8,13 @@ use std::time::Duration;
 use tokio::sync::{mpsc, oneshot};
 use tokio::time::Instant;
 
-/// Pieces of work that wait at most, about a megabyte each.
-const WAITING_MAX: usize = 32;
-/// Work may take as long as so many calls in a row.
-const DEADLINES: u32 = 3;
+/// Maximum queued work items, about a megabyte each.
+const QUEUE_CAPACITY: usize = 32;
+/// The timeout of relayed work, as a multiple of the call timeout.
+const TIMEOUT_FACTOR: u32 = 3;
 
-/// Work of another node, and where its result goes.
-pub type Relayed = (Vec<u8>, oneshot::Sender<Vec<u8>>);
+/// Work from another node, with the channel for its result.
+pub type RelayedWork = (Vec<u8>, oneshot::Sender<Vec<u8>>);
 
 /// The kinds of work. Each has its own receiver, and is the last byte of the work on the wire.
 #[derive(Clone, Copy, Debug)]
@@ -24,7 +24,7 @@ pub enum WorkKind {
 }
 
 impl Router {
-    /// Has another node do some work, which may take `extra` longer than a few calls. `None`: it may or may not have been done.
+    /// Runs work on another node, with `extra` added to the timeout. After `None`, the work may or may not have been done.
     pub async fn relay(
         &self,
         to: &NodeId,
@@ -34,13 +34,13 @@ impl Router {
     ) -> Option<Vec<u8>> {
         work.push(kind as u8);
         let address = self.node.ownership().address(to)?;
-        self.peers()?.relay(&address, to, work, Instant::now() + self.deadline * DEADLINES + extra).await
+        self.peers()?.relay(&address, to, work, Instant::now() + self.deadline * TIMEOUT_FACTOR + extra).await
     }
 
-    /// The work that other nodes pass on from now on. It is refused while nobody holds the receiver.
-    pub fn take_relayed(&self, kind: WorkKind) -> mpsc::Receiver<Relayed> {
-        let (sender, receiver) = mpsc::channel(WAITING_MAX);
-        self.relayed.lock().insert(kind as u8, sender);
+    /// Subscribes to relayed work of one kind. Work is rejected while there is no receiver.
+    pub fn subscribe_relayed(&self, kind: WorkKind) -> mpsc::Receiver<RelayedWork> {
+        let (sender, receiver) = mpsc::channel(QUEUE_CAPACITY);
+        self.relay_queues.lock().insert(kind as u8, sender);
         receiver
     }
 
@@ -48,7 +48,7 @@ impl Router {
         self.node.check_ready().ok()?;
         let (sender, result) = oneshot::channel();
         let kind = work.pop()?;
-        self.relayed.lock().get(&kind)?.try_send((work, sender)).ok()?;
+        self.relay_queues.lock().get(&kind)?.try_send((work, sender)).ok()?;
         Some(result)
     }
 }

@@ -1,14 +1,13 @@
-//! One call, from its caller to the owner of its customer and back.
+//! Routes a single call to the node that owns its customer.
 //!
-//! A call goes one hop at most: a node that is asked by another one serves the call or says who owns the
-//! shard. A call that was certainly not applied goes out again until its deadline, so that callers do not
-//! notice a shard on its way from one node to another. [`CallError::is_safe_to_retry`] has the rule.
+//! A call takes at most one hop: the receiving node either serves it or names the shard's owner. A call that was certainly not applied is
+//! retried until its deadline, so that callers do not notice shard handovers. See [`CallError::is_safe_to_retry`].
 
-use super::admission::{Admission, Priority, Ticket};
-use super::batch::no_answer;
+use super::admission::{Admission, AdmissionPermit, Priority};
+use super::batch::missing_response;
 use super::local::LocalRegion;
 use super::node_state::NodeState;
-use super::relay::Relayed;
+use super::relay::RelayedWork;
 use crate::call_error::CallError;
 use crate::metrics;
 use crate::peer::frame::{CallOutcome, OwnerHint, PeerCall};
@@ -30,18 +29,17 @@ use std::time::Duration;
 use tokio::sync::mpsc;
 use tokio::time::{Instant, sleep};
 
-/// The pause before a call goes out again, while nothing new is known of its shard's owner. Doubles with each
-/// time.
-const RETRY_PAUSE_MIN: Duration = Duration::from_millis(10);
-/// The longest of these pauses: a new owner is found within a sixth of a second after it begins to serve.
-const RETRY_PAUSE_MAX: Duration = Duration::from_millis(160);
+/// The initial retry delay while the shard's owner is unchanged. Doubles with each attempt.
+const RETRY_DELAY_MIN: Duration = Duration::from_millis(10);
+/// The maximum retry delay, so that a new owner is found within a sixth of a second after it starts serving.
+const RETRY_DELAY_MAX: Duration = Duration::from_millis(160);
 
 #[derive(Clone, Copy, Debug)]
-pub struct CallBounds {
+pub struct CallLimits {
     pub in_flight_max: usize,
     /// How long a call may take.
     pub deadline: Duration,
-    /// When a refused caller is asked to come back.
+    /// The retry delay suggested to rejected callers.
     pub retry_after_ms: u64,
 }
 
@@ -56,7 +54,7 @@ tokio::task_local! {
 pub struct Router {
     pub(super) node: Arc<NodeState>,
     pub(super) peers: OnceLock<Arc<Peers>>,
-    pub(super) relayed: Mutex<BTreeMap<u8, mpsc::Sender<Relayed>>>,
+    pub(super) relay_queues: Mutex<BTreeMap<u8, mpsc::Sender<RelayedWork>>>,
     /// How long a call may take.
     pub(super) deadline: Duration,
     pub(super) admission: Admission,
@@ -64,15 +62,15 @@ pub struct Router {
 }
 
 impl Router {
-    /// A router that knows no other node yet.
-    pub fn new(node: Arc<NodeState>, bounds: CallBounds) -> Self {
+    /// Creates a router without peers.
+    pub fn new(node: Arc<NodeState>, limits: CallLimits) -> Self {
         Router {
             node,
             peers: OnceLock::new(),
-            relayed: Mutex::default(),
-            deadline: bounds.deadline,
-            admission: Admission::new(bounds.in_flight_max),
-            retry_after_ms: bounds.retry_after_ms,
+            relay_queues: Mutex::default(),
+            deadline: limits.deadline,
+            admission: Admission::new(limits.in_flight_max),
+            retry_after_ms: limits.retry_after_ms,
         }
     }
 
@@ -80,24 +78,24 @@ impl Router {
         &self.node
     }
 
-    /// Other nodes are asked through `peers` from now on. Only the first call of this has an effect.
+    /// Enables forwarding through `peers`. Only the first call has an effect.
     pub fn set_peers(&self, peers: Arc<Peers>) {
         // Set once, at startup.
         let _ = self.peers.set(peers);
     }
 
-    /// The other nodes; `None`: this one serves alone, or has not been admitted yet.
+    /// The peer connections, or `None` if this node is standalone or has not joined yet.
     pub fn peers(&self) -> Option<&Peers> {
         self.peers.get().map(|peers| &**peers)
     }
 
-    /// Serves one call. The answer comes after the turn is durable.
+    /// Serves one call, and returns once the turn is durable.
     ///
-    /// An id may have another spelling ([`AdmittedCall::find_id`]), and may be an alias: its entry then names the customer, who is
-    /// asked next. Every entry is asked by `ask`, below.
+    /// The id is normalised first ([`AdmittedCall::resolve_id`]). If it is an alias, its entry names the customer, who is called next. Each
+    /// step is routed through `call_owner`.
     ///
     /// # Errors
-    /// See [`CallError`]: each says whether the call may have been applied.
+    /// The [`CallError`] variant indicates whether the call may have been applied.
     pub fn call<'a>(
         &'a self,
         customer: &'a CustomerId,
@@ -106,17 +104,14 @@ impl Router {
     ) -> LocalBoxFuture<'a, Result<CallResponse, CallError>> {
         Box::pin(async move {
             let admitted = self.admit(priority)?;
-            let customer = admitted.find_id(customer).await?;
+            let customer = admitted.resolve_id(customer).await?;
             actors::serving::identity::call(&admitted, &customer, Arc::new(command)).await
         })
     }
 
-    /// Admits one caller, for as many turns as its call takes before the deadline.
-    ///
-    /// # Errors
-    /// Those of a call of which nothing was applied.
+    /// Admits one call, which may run several turns before its deadline. On error, nothing was applied.
     pub fn admit(&self, priority: Priority) -> Result<AdmittedCall<'_>, CallError> {
-        self.node.open_region()?;
+        self.node.require_region()?;
         self.begin_call(self.admission.admit(priority).ok_or_else(|| self.overloaded())?, priority)
     }
 
@@ -126,25 +121,25 @@ impl Router {
         self.admit_batch(1).await?.pop().ok_or_else(|| self.overloaded())
     }
 
-    /// Admits at least one of so many calls of a bulk load, as [`Router::admit_bulk`] does, and as many more as there is room for.
+    /// Like [`Router::admit_bulk`], but admits between 1 and `count` calls, as capacity allows.
     pub(super) async fn admit_batch(&self, count: usize) -> Result<Vec<AdmittedCall<'_>>, CallError> {
-        self.node.open_region()?;
-        let tickets = self.admission.admit_batch(count, Instant::now() + self.deadline).await;
-        if tickets.is_empty() {
+        self.node.require_region()?;
+        let permits = self.admission.admit_batch(count, Instant::now() + self.deadline).await;
+        if permits.is_empty() {
             return Err(self.overloaded());
         }
-        tickets.into_iter().map(|ticket| self.begin_call(ticket, Priority::Batch)).collect()
+        permits.into_iter().map(|permit| self.begin_call(permit, Priority::Batch)).collect()
     }
 
-    fn begin_call(&self, ticket: Ticket, priority: Priority) -> Result<AdmittedCall<'_>, CallError> {
+    fn begin_call(&self, permit: AdmissionPermit, priority: Priority) -> Result<AdmittedCall<'_>, CallError> {
         let deadline = Instant::now() + self.deadline;
-        let region = self.node.open_region()?;
+        let region = self.node.require_region()?;
         Ok(AdmittedCall {
             router: self,
             region,
             deadline,
-            urgency: priority.urgency(),
-            _ticket: Some(ticket),
+            priority: priority.store_priority(),
+            _permit: Some(permit),
         })
     }
 
@@ -154,8 +149,8 @@ impl Router {
             .into()
     }
 
-    /// Calls admitted and not yet answered.
-    pub fn calls_in_hand(&self) -> usize {
+    /// The number of calls admitted and not yet completed.
+    pub fn calls_in_flight(&self) -> usize {
         self.admission.in_flight()
     }
 
@@ -167,7 +162,7 @@ impl Router {
     /// Fires customers' due timers while the node is serving.
     pub fn fire_timers(&self) -> LocalBoxFuture<'_, ()> {
         Box::pin(async move {
-            let Ok(region) = self.node.open_region() else { return };
+            let Ok(region) = self.node.require_region() else { return };
             region.region.run_timers(|| self.timer_call(&region)).await;
         })
     }
@@ -175,7 +170,7 @@ impl Router {
     /// Fires one round of timers without waiting for the polling interval. Returns whether any were due.
     pub fn fire_timers_once(&self) -> LocalBoxFuture<'_, bool> {
         Box::pin(async move {
-            let Ok(region) = self.node.open_region() else { return false };
+            let Ok(region) = self.node.require_region() else { return false };
             let round = region.region.fire_due_timers_through(|| self.timer_call(&region)).await;
             round.fired > 0 || region.region.has_due_timers()
         })
@@ -186,13 +181,12 @@ impl Router {
             router: self,
             region: Arc::clone(region),
             deadline: Instant::now() + TIMER_TIMEOUT,
-            urgency: CallPriority::Bulk,
-            _ticket: None,
+            priority: CallPriority::Bulk,
+            _permit: None,
         }
     }
 
-    /// The owner of the call's shard: the one in this node's view, or one of a later epoch that another node
-    /// has named.
+    /// The owner of the call's shard in this node's view, unless `hint` has a later epoch.
     fn find_owner(&self, call: &PeerCall, hint: Option<OwnerHint>) -> Route {
         let owner = self.node.ownership().route(call.customer.hash64());
         match hint {
@@ -209,51 +203,51 @@ pub struct AdmittedCall<'a> {
     router: &'a Router,
     pub(super) region: Arc<LocalRegion>,
     pub(super) deadline: Instant,
-    pub(super) urgency: CallPriority,
+    pub(super) priority: CallPriority,
     /// `None` for timers, which have their own limits.
-    _ticket: Option<Ticket>,
+    _permit: Option<AdmissionPermit>,
 }
 
-/// A call without an answer, and the owner that the asked node has named.
+/// The error of an attempt, with the owner hint from the node that was called.
 type FailedAttempt = (CallError, Option<OwnerHint>);
 
 impl EntryRouter for AdmittedCall<'_> {
     type Error = CallError;
 
-    fn run_turn(&self, ask: EntryRequest) -> impl Future<Output = Result<CallResponse, CallError>> {
-        self.ask_owner(ask)
+    fn run_turn(&self, request: EntryRequest) -> impl Future<Output = Result<CallResponse, CallError>> {
+        self.call_owner(request)
     }
 }
 
 impl AdmittedCall<'_> {
-    /// Asks the owner of one entry, and asks again while that is safe and the deadline has not passed.
-    fn ask_owner(&self, ask: EntryRequest) -> LocalBoxFuture<'_, Result<CallResponse, CallError>> {
+    /// Calls the owner of one entry, retrying until the deadline where that is safe.
+    fn call_owner(&self, request: EntryRequest) -> LocalBoxFuture<'_, Result<CallResponse, CallError>> {
         Box::pin(async move {
-            let EntryRequest { customer, via, command } = ask;
+            let EntryRequest { customer, via, command } = request;
             let traceparent = TRACEPARENT.try_with(Name::clone).ok();
             let call = PeerCall { customer, via, traceparent, command };
             let mut owner = self.router.find_owner(&call, None);
-            let mut pause = RETRY_PAUSE_MIN;
+            let mut delay = RETRY_DELAY_MIN;
             loop {
                 let attempt = match owner.node == *self.router.node.ownership().node() {
-                    true => self.ask_this_node(call.clone(), owner.epoch).await,
-                    false => Box::pin(self.ask_other_node(call.clone(), &owner)).await,
+                    true => self.call_local(call.clone(), owner.epoch).await,
+                    false => Box::pin(self.call_remote(call.clone(), &owner)).await,
                 };
                 let (error, hint) = match attempt {
-                    Ok(answer) => return Ok(answer),
-                    Err(failed) => failed,
+                    Ok(response) => return Ok(response),
+                    Err(failure) => failure,
                 };
-                if !error.is_safe_to_retry(&call.command) || self.router.node.waits_for_no_owner() {
+                if !error.is_safe_to_retry(&call.command) || self.router.node.fails_fast() {
                     return Err(error);
                 }
                 let next = self.router.find_owner(&call, hint);
                 if next == owner {
-                    // Nobody knows of a new owner yet.
-                    if Instant::now() + pause >= self.deadline {
+                    // No new owner is known yet.
+                    if Instant::now() + delay >= self.deadline {
                         return Err(error);
                     }
-                    sleep(pause).await;
-                    pause = (pause * 2).min(RETRY_PAUSE_MAX);
+                    sleep(delay).await;
+                    delay = (delay * 2).min(RETRY_DELAY_MAX);
                     owner = self.router.find_owner(&call, None);
                 } else {
                     owner = next;
@@ -270,7 +264,7 @@ impl AdmittedCall<'_> {
         &self.router.node
     }
 
-    async fn ask_this_node(&self, call: PeerCall, epoch: Epoch) -> Result<CallResponse, FailedAttempt> {
+    async fn call_local(&self, call: PeerCall, epoch: Epoch) -> Result<CallResponse, FailedAttempt> {
         let PeerCall { customer, via, traceparent, command } = call;
         let call = CustomerCall {
             customer,
@@ -278,13 +272,13 @@ impl AdmittedCall<'_> {
             traceparent,
             command,
             deadline: self.deadline,
-            priority: self.urgency,
+            priority: self.priority,
         };
-        let served = self.region.serve_call(call, epoch, self.router.deadline).await;
-        served.map_err(|error| (error, None))
+        let result = self.region.serve_call(call, epoch, self.router.deadline).await;
+        result.map_err(|error| (error, None))
     }
 
-    async fn ask_other_node(&self, mut call: PeerCall, owner: &Route) -> Result<CallResponse, FailedAttempt> {
+    async fn call_remote(&self, mut call: PeerCall, owner: &Route) -> Result<CallResponse, FailedAttempt> {
         let shard = owner.shard.0;
         let unreachable = |detail: String| (CallError::OwnerUnreachable { shard, detail }, None);
         let Some(peers) = self.router.peers.get() else {
@@ -298,15 +292,15 @@ impl AdmittedCall<'_> {
         span.record("rapport.owner", tracing::field::display(&owner.node));
         let result: Result<CallResponse, FailedAttempt> =
             match peers.send_call(&address, &owner.node, call, owner.epoch, self.deadline).await {
-                Ok(CallOutcome::Succeeded(answer)) => Ok(answer.into()),
+                Ok(CallOutcome::Succeeded(response)) => Ok(response.into()),
                 Ok(CallOutcome::Failed { error, hint }) => Err((error, hint)),
-                Ok(CallOutcome::Relayed(_)) => Err((no_answer(), None)),
+                Ok(CallOutcome::Relayed(_)) => Err((missing_response(), None)),
                 Err(PeerError::NotSent(detail)) => Err(unreachable(detail)),
                 Err(PeerError::OutcomeUnknown(detail)) => Err((TurnError::MaybeApplied(detail).into(), None)),
                 Err(PeerError::Full) => {
-                    let what = "calls being forwarded to the owner";
+                    let resource = "calls being forwarded to the owner";
                     let retry_after_ms = self.router.retry_after_ms;
-                    Err((TurnError::Overloaded { queue: what, retry_after_ms }.into(), None))
+                    Err((TurnError::Overloaded { queue: resource, retry_after_ms }.into(), None))
                 }
             };
         span.end(result.as_ref().err().map(|(error, _)| error.code()));

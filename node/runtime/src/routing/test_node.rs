@@ -1,6 +1,6 @@
-//! A node for tests that serves every customer itself, from the store and by the clock that they bring.
+//! A standalone node for tests, with a store and a clock supplied by the test.
 
-use crate::routing::router::CallBounds;
+use crate::routing::router::CallLimits;
 use crate::routing::{NodeState, Router};
 use actors::serving::options::{Clock, RegionOptions, Uptime};
 use actors::serving::region::Region;
@@ -14,15 +14,22 @@ use storage::Store;
 use tokio::time::Instant;
 
 /// A node with this playbook active.
-pub fn serving(store: &Arc<dyn Store>, clock: &Clock, playbook: &str) -> Arc<NodeState> {
+pub fn with_playbook(store: &Arc<dyn Store>, clock: &Clock, playbook: &str) -> Arc<NodeState> {
     let name = NodeId::new("n1").expect("a name");
     let shards = ShardCount::new(4).expect("a power of two");
     let ownership =
         Handle::new(name.clone(), Placement::all_on(&name, Epoch(1), shards), Lease::until(u64::MAX, 0));
-    let (owned, told, kept) = (ownership.clone(), Arc::clone(clock), Arc::clone(store));
+    let (region_ownership, region_clock, region_store) =
+        (ownership.clone(), Arc::clone(clock), Arc::clone(store));
     let start_region = move |playbook| {
-        let region = RegionOptions { thread_count: 0, ..RegionOptions::default() };
-        Region::start(region, Arc::clone(&kept), playbook, Arc::clone(&told), owned.clone())
+        let options = RegionOptions { thread_count: 0, ..RegionOptions::default() };
+        Region::start(
+            options,
+            Arc::clone(&region_store),
+            playbook,
+            Arc::clone(&region_clock),
+            region_ownership.clone(),
+        )
     };
     let node = Arc::new(NodeState::new(ownership, Uptime::since(Instant::now()), Box::new(start_region)));
     let compiled = compile(&[("p.yaml".to_owned(), playbook.to_owned())], &Dictionary::default());
@@ -30,7 +37,7 @@ pub fn serving(store: &Arc<dyn Store>, clock: &Clock, playbook: &str) -> Arc<Nod
     node
 }
 
-/// Takes calls to its customers, a few at once.
+/// Creates a router for the node, with a small in-flight limit.
 pub fn router(node: &Arc<NodeState>, deadline: Duration) -> Arc<Router> {
-    Arc::new(Router::new(Arc::clone(node), CallBounds { in_flight_max: 8, deadline, retry_after_ms: 1_000 }))
+    Arc::new(Router::new(Arc::clone(node), CallLimits { in_flight_max: 8, deadline, retry_after_ms: 1_000 }))
 }

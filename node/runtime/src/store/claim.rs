@@ -1,9 +1,8 @@
-//! Who owns the shards of a store: one node alone, or a cluster.
+//! Claims a store's shards for a standalone node or a cluster.
 //!
-//! A file beside an embedded store is its claim. In a store over CQL the claim is a row at the servers that
-//! has to be renewed: a node that can't renew it serves nothing when its lease has run out, and nobody else
-//! does before. Where a cluster shares the store, its first node claims the keyspace once, and the members
-//! agree on owners among themselves.
+//! An embedded store's claim is a file beside it. A CQL store's claim is a row that must be renewed: a node that can't renew it stops
+//! serving when its lease expires, and no other node serves before then. In a cluster, the first node claims the keyspace once, and the
+//! members assign shards by consensus.
 
 use super::NodeStore;
 use super::data_dir::DataDirectory;
@@ -22,15 +21,15 @@ use tokio::sync::Mutex;
 use tokio::time::{Instant, sleep, timeout};
 use tracing::{error, warn};
 
-/// How long a node may act on a claim it has renewed, milliseconds: long enough for a server to restart.
+/// The lease duration of a claim; long enough for a server to restart.
 pub const LEASE_MS: u64 = 10_000;
-/// Clocks run at different speeds: the owner stops this much earlier, milliseconds.
+/// The owner stops this long before its lease ends, to allow for clock drift.
 pub const DRIFT_MARGIN_MS: u64 = 500;
-/// How often the claim is renewed. Each time shows whether the store answers.
-pub const RENEW_EVERY: Duration = Duration::from_secs(2);
+/// How often the claim is renewed. Each renewal doubles as a health check of the store.
+pub const RENEW_INTERVAL: Duration = Duration::from_secs(2);
 
-/// How often a node that waits for the founder of its cluster looks again.
-const LOOK_EVERY: Duration = Duration::from_millis(500);
+/// How often a waiting node checks whether its cluster has been created.
+const POLL_INTERVAL: Duration = Duration::from_millis(500);
 
 /// The name of a cluster on a provided store, which has no keyspace to claim.
 const IN_PROCESS: &str = "in process";
@@ -43,9 +42,9 @@ impl NodeStore {
         uptime: &Uptime,
         now_ms: i64,
     ) -> Result<ClaimedShards, NodeError> {
-        let wrong = |what: &str| NodeError::Options(format!("{what} is wrong"));
-        let node = NodeId::new(&options.node_id).ok_or_else(|| wrong("node_id"))?;
-        let shard_count = ShardCount::new(options.shard_count).ok_or_else(|| wrong("shard_count"))?;
+        let invalid = |option: &str| NodeError::Options(format!("{option} is wrong"));
+        let node = NodeId::new(&options.node_id).ok_or_else(|| invalid("node_id"))?;
+        let shard_count = ShardCount::new(options.shard_count).ok_or_else(|| invalid("shard_count"))?;
         let (store, directory) = match self {
             NodeStore::Embedded(_) | NodeStore::Provided(_) => {
                 let ownership =
@@ -62,24 +61,24 @@ impl NodeStore {
             drift_margin_ms: DRIFT_MARGIN_MS,
             at_ms: now_ms,
         };
-        let asked_ms = uptime.ms();
+        let requested_at_ms = uptime.ms();
         let claim = store.claim(&claimant).await.map_err(NodeError::Scylla)?;
         let unreadable = || NodeError::Unreadable(format!("the keyspace says {} shards", claim.shard_count));
         let shard_count = ShardCount::new(claim.shard_count).ok_or_else(unreadable)?;
         let placement = Placement::all_on(&node, Epoch(claim.epoch), shard_count);
-        let lease = Lease::until(asked_ms + LEASE_MS, DRIFT_MARGIN_MS);
+        let lease = Lease::until(requested_at_ms + LEASE_MS, DRIFT_MARGIN_MS);
         let renewal = Some(ClaimRenewal { store: Arc::clone(store), claim, uptime: uptime.clone() });
         Ok(ClaimedShards { ownership: cluster::Handle::new(node, placement, lease), renewal })
     }
 
-    /// The claim of the cluster that this node has been a member of.
+    /// Returns the cluster's claim, for a node that is already a member.
     pub async fn rejoin_cluster(&self, options: &NodeOptions) -> Result<ClusterClaim, NodeError> {
         if let NodeStore::Provided(_) = self {
-            return Ok(ClusterClaim::to_join(options, IN_PROCESS));
+            return Ok(ClusterClaim::for_joining(options, IN_PROCESS));
         }
         let (store, _) = self.require_shared()?;
         match store.cluster().await.map_err(NodeError::Scylla)? {
-            Some(claim) => Ok(ClusterClaim::to_join(options, &claim)),
+            Some(claim) => Ok(ClusterClaim::for_joining(options, &claim)),
             None => Err(NodeError::Options(format!(
                 "this data directory belongs to a cluster member, and keyspace {} belongs to no cluster: \
                  give the --keyspace and --scylla of that cluster; if `rapport cluster recover` abandoned \
@@ -89,9 +88,9 @@ impl NodeStore {
         }
     }
 
-    /// The claim of the cluster that this node, which has never been a member, founds or joins. Only one of the nodes that start
-    /// together founds it, the others wait for that.
-    pub async fn enter_cluster(
+    /// Creates or joins a cluster, for a node that has never been a member. Of the nodes that start together, one creates the cluster and
+    /// the others wait.
+    pub async fn create_or_join_cluster(
         &self,
         options: &NodeOptions,
         now_ms: i64,
@@ -100,7 +99,7 @@ impl NodeStore {
         if let NodeStore::Provided(_) = self {
             return Ok(ClusterClaim {
                 join: options.seed_addresses(),
-                ..ClusterClaim::to_join(options, IN_PROCESS)
+                ..ClusterClaim::for_joining(options, IN_PROCESS)
             });
         }
         let (store, directory) = self.require_shared()?;
@@ -113,20 +112,20 @@ impl NodeStore {
             at_ms: now_ms,
         };
         let claimant = claimant.for_its_cluster();
-        let until = Instant::now() + Duration::from_secs(options.start_wait_s);
+        let deadline = Instant::now() + Duration::from_secs(options.start_wait_s);
         loop {
-            let claimed = match store.cluster().await {
-                Ok(claimed) => claimed,
-                Err(error) if Instant::now() < until => {
-                    wait.note(&format!("the servers of the scylla store do not answer: {error}"));
-                    sleep(LOOK_EVERY).await;
+            let existing_claim = match store.cluster().await {
+                Ok(existing_claim) => existing_claim,
+                Err(error) if Instant::now() < deadline => {
+                    wait.report(&format!("the servers of the scylla store do not answer: {error}"));
+                    sleep(POLL_INTERVAL).await;
                     continue;
                 }
                 Err(error) => return Err(NodeError::Scylla(error)),
             };
-            let is_ours = claimed.as_ref().is_none_or(|claim| *claim == claimant.holder);
-            match (options.bootstrap_node(), claimed) {
-                // An earlier start may have been cut short between its claim and the cluster's birth.
+            let is_ours = existing_claim.as_ref().is_none_or(|claim| *claim == claimant.holder);
+            match (options.bootstrap_node(), existing_claim) {
+                // An earlier start may have been interrupted between claiming the keyspace and creating the cluster.
                 (None, _) if is_ours || options.seed_addresses().is_empty() => {
                     let claim = store.claim(&claimant).await.map_err(NodeError::Scylla)?;
                     return Ok(ClusterClaim {
@@ -136,19 +135,19 @@ impl NodeStore {
                         join: Vec::new(),
                     });
                 }
-                (_, Some(claim)) => return Ok(ClusterClaim::to_join(options, &claim)),
-                (founder, None) => {
+                (_, Some(claim)) => return Ok(ClusterClaim::for_joining(options, &claim)),
+                (bootstrap_node, None) => {
                     let reason = format!(
                         "keyspace {} has no cluster yet; the first node in --join creates it: start {}, and \
                          give all nodes the same --join, --keyspace and --scylla",
                         options.keyspace,
-                        founder.unwrap_or_default()
+                        bootstrap_node.unwrap_or_default()
                     );
-                    if Instant::now() >= until {
+                    if Instant::now() >= deadline {
                         return Err(NodeError::Options(reason));
                     }
-                    wait.note(&reason);
-                    sleep(LOOK_EVERY).await;
+                    wait.report(&reason);
+                    sleep(POLL_INTERVAL).await;
                 }
             }
         }
@@ -164,24 +163,25 @@ impl NodeStore {
     }
 }
 
-/// The claim of a keyspace by a cluster: what the cluster begins with.
+/// A cluster's claim on a keyspace, with its initial parameters.
 pub struct ClusterClaim {
-    /// Into how many shards the customers are cut.
+    /// The number of shards.
     pub shard_count: u32,
-    /// Above every epoch of the keyspace.
+    /// Higher than every epoch used in the keyspace.
     pub first_epoch: Epoch,
     /// The cluster that the keyspace belongs to. It is named after the claim, so a member of another cluster
     /// can't serve the keyspace.
     pub cluster: ClusterId,
-    /// Whom to ask to be let in; nobody for the founder.
+    /// The seed addresses; empty for the node that creates the cluster.
     pub join: Vec<String>,
 }
 
 impl ClusterClaim {
-    fn to_join(options: &NodeOptions, claim: &str) -> ClusterClaim {
+    fn for_joining(options: &NodeOptions, claim: &str) -> ClusterClaim {
         let mut join = options.seed_addresses();
         if join.is_empty() {
-            // Without anybody to ask, a node that was never let in would found a second cluster. It asks itself in vain.
+            // With no seeds, a node that was never admitted would create a second cluster. Its own address serves as a seed that never
+            // admits it.
             join.extend(options.advertised_address().map(str::to_owned));
         }
         ClusterClaim {
@@ -195,9 +195,9 @@ impl ClusterClaim {
 
 /// The shards that this node has claimed.
 pub struct ClaimedShards {
-    /// Who owns which shard, for the rest of the node.
+    /// The handle through which the node reads shard ownership.
     pub ownership: cluster::Handle,
-    /// What has to be renewed; nothing for a store that nobody shares.
+    /// The claim to renew, or `None` if the store is not shared.
     pub renewal: Option<ClaimRenewal>,
 }
 
@@ -209,7 +209,7 @@ pub struct ClaimRenewal {
 }
 
 impl ClaimRenewal {
-    /// Renews the claim until the node stops or another node has claimed the shards, and releases it at the stop.
+    /// Renews the claim until shutdown or until another node claims the shards. Releases it on shutdown.
     pub fn start_job(self, jobs: &Jobs, node: Arc<NodeState>) {
         let renewal = Mutex::new(self);
         jobs.on_every_node(Job::continuous("claim").stops(StopPhase::Last).draining(), async move |job| {
@@ -219,16 +219,16 @@ impl ClaimRenewal {
     }
 
     async fn run(&mut self, node: &NodeState, job: &JobContext) {
-        while timeout(RENEW_EVERY, job.stopping()).await.is_err() {
-            let asked_ms = self.uptime.ms();
+        while timeout(RENEW_INTERVAL, job.stopping()).await.is_err() {
+            let requested_at_ms = self.uptime.ms();
             match self.store.renew(&mut self.claim).await {
                 Ok(true) => {
-                    node.ownership().lease().renew(asked_ms + LEASE_MS);
-                    node.note_store(true);
+                    node.ownership().lease().renew(requested_at_ms + LEASE_MS);
+                    node.set_store_reachable(true);
                 }
                 Ok(false) => {
                     node.ownership().lease().give_up();
-                    node.note_lost_claim();
+                    node.mark_claim_lost();
                     error!(
                         epoch = self.claim.epoch,
                         "another node has claimed the shards: this node no longer serves customers"
@@ -236,7 +236,7 @@ impl ClaimRenewal {
                     return;
                 }
                 Err(error) => {
-                    node.note_store(false);
+                    node.set_store_reachable(false);
                     warn!(%error, "the store does not answer");
                 }
             }

@@ -13,21 +13,21 @@ const HOLDER_FILE: &str = "holder";
 
 /// The data directory, locked until dropped.
 pub struct DataDirectory {
-    /// What the claims of this node are signed with.
+    /// The unique id that identifies this node's claims.
     pub holder: String,
     _lock: File,
 }
 
 impl DataDirectory {
-    /// Makes the directory if need be and keeps other processes out of it.
+    /// Creates the directory if needed and locks it against other processes.
     pub fn lock(dir: &Path, node: &str) -> Result<DataDirectory, NodeError> {
         let store_error = |error: &dyn std::fmt::Display| {
             NodeError::Store(StoreError::Unavailable(format!("{}: {error}", dir.display())))
         };
         fs::create_dir_all(dir).map_err(|error| store_error(&error))?;
-        let options =
+        let open_result =
             File::options().read(true).write(true).create(true).truncate(false).open(dir.join(HOLDER_FILE));
-        let mut file = options.map_err(|error| store_error(&error))?;
+        let mut file = open_result.map_err(|error| store_error(&error))?;
         file.try_lock().map_err(|_| store_error(&"the directory is already open in another process"))?;
         let mut text = String::new();
         file.read_to_string(&mut text).map_err(|error| store_error(&error))?;
@@ -38,11 +38,11 @@ impl DataDirectory {
                 .map_err(|error| store_error(&error))?;
         }
         match text.split_once(' ') {
-            Some((named, holder)) if named == node => {
+            Some((owner, holder)) if owner == node => {
                 Ok(DataDirectory { holder: holder.to_owned(), _lock: file })
             }
-            Some((named, _)) => {
-                Err(store_error(&format!("the directory belongs to node {named}, not to {node}")))
+            Some((owner, _)) => {
+                Err(store_error(&format!("the directory belongs to node {owner}, not to {node}")))
             }
             None => Err(store_error(&format!("{HOLDER_FILE} is damaged: delete it while no node runs here"))),
         }
@@ -56,15 +56,15 @@ mod tests {
     #[test]
     fn a_directory_is_locked_by_one_process_and_belongs_to_one_node() {
         let dir = tempfile::tempdir().unwrap();
-        let held = DataDirectory::lock(dir.path(), "n1").unwrap();
-        let refused = |node: &str| match DataDirectory::lock(dir.path(), node) {
+        let locked = DataDirectory::lock(dir.path(), "n1").unwrap();
+        let lock_error = |node: &str| match DataDirectory::lock(dir.path(), node) {
             Ok(_) => panic!("locked twice"),
             Err(error) => error.to_string(),
         };
-        assert!(refused("n1").contains("already open"));
-        let holder = held.holder.clone();
-        drop(held);
-        assert!(refused("n2").contains("belongs to node n1"));
+        assert!(lock_error("n1").contains("already open"));
+        let holder = locked.holder.clone();
+        drop(locked);
+        assert!(lock_error("n2").contains("belongs to node n1"));
         assert_eq!(DataDirectory::lock(dir.path(), "n1").unwrap().holder, holder);
     }
 }

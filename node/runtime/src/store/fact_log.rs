@@ -1,6 +1,6 @@
-//! The upkeep of a [shared fact log](storage::shared_log).
+//! Maintenance jobs for a [shared fact log](storage::shared_log).
 //!
-//! Publishing, settling the own turns and recovering other nodes' logs are separate jobs, so that none waits for another.
+//! Publishing, resolving this node's in-doubt turns and recovering other nodes' logs are separate jobs, so that none blocks another.
 
 use crate::jobs::{self, Job, Jobs, StopPhase};
 use crate::metrics;
@@ -16,21 +16,22 @@ use std::time::Duration;
 use storage::shared_log::{CHANGED_KEY, LogCluster, PUBLISH_EVERY, SETTLE_EVERY, SharedLog};
 use storage::{Store, StoreError};
 
-/// The log reads its heads by itself often enough to bear lost notifications.
-const INVALIDATE_EVERY: Duration = Duration::from_secs(3_600);
+/// Can be long, because the log rereads its heads often enough to tolerate lost notifications.
+const INVALIDATE_INTERVAL: Duration = Duration::from_secs(3_600);
 
-type Upkeep = for<'a> fn(SharedLog<'a>, &'a ClusterView<'a>) -> LocalBoxFuture<'a, Result<(), StoreError>>;
+type MaintenanceFn =
+    for<'a> fn(SharedLog<'a>, &'a ClusterView<'a>) -> LocalBoxFuture<'a, Result<(), StoreError>>;
 
 /// Starts the jobs, if the store needs them.
 pub(super) fn start_jobs(jobs: &Jobs, store: &Arc<dyn Store>, router: &Arc<Router>, clock: &Clock) {
     let Some(log) = store.shared_log() else { return };
     log.set_node(router.node().ownership().node().as_str());
-    let start = |job: Job, upkeep: Upkeep| {
+    let start = |job: Job, maintain: MaintenanceFn| {
         let (store, router, clock) = (Arc::clone(store), Arc::clone(router), Arc::clone(clock));
         jobs.on_every_node(job.stops(StopPhase::AfterRequests), async move |_| {
             let Some(log) = store.shared_log() else { return Ok(()) };
-            let cluster = ClusterView { clock: Some(&clock), ..ClusterView::of(&router) };
-            Ok(upkeep(log, &cluster).await?)
+            let cluster = ClusterView { clock: Some(&clock), ..ClusterView::new(&router) };
+            Ok(maintain(log, &cluster).await?)
         });
     };
     start(Job::periodic("fact_log", PUBLISH_EVERY), |log, cluster| {
@@ -39,23 +40,23 @@ pub(super) fn start_jobs(jobs: &Jobs, store: &Arc<dyn Store>, router: &Arc<Route
     });
     start(Job::periodic("fact_log_doubts", SETTLE_EVERY), |log, cluster| Box::pin(log.settle_own(cluster)));
     start(Job::periodic("fact_log_recovery", SETTLE_EVERY), |log, cluster| Box::pin(log.recover(cluster)));
-    start(Job::periodic("fact_log_changes", INVALIDATE_EVERY).watching(CHANGED_KEY), |log, _| {
+    start(Job::periodic("fact_log_changes", INVALIDATE_INTERVAL).watching(CHANGED_KEY), |log, _| {
         log.invalidate();
         Box::pin(async { Ok(()) })
     });
 }
 
-/// The cluster as the fact log needs it, for one pass of a job.
+/// The fact log's view of the cluster, for one pass of a job.
 pub(crate) struct ClusterView<'a> {
     router: &'a Router,
-    /// `None`: it calls no customers.
+    /// `None` if this view never calls customers.
     clock: Option<&'a Clock>,
-    /// Each answer may take a look at all shards.
+    /// Caches `is_serving`, which may scan all shards.
     serving: RefCell<BTreeMap<String, bool>>,
 }
 
 impl<'a> ClusterView<'a> {
-    pub fn of(router: &'a Router) -> Self {
+    pub fn new(router: &'a Router) -> Self {
         ClusterView { router, clock: None, serving: RefCell::default() }
     }
 }
@@ -80,7 +81,7 @@ impl LogCluster for ClusterView<'_> {
         Box::pin(async move {
             let Some(clock) = self.clock else { return false };
             let Some(customer) = CustomerId::new(customer) else { return true };
-            // Not as bulk work, which an overloaded node refuses first: readers wait for this.
+            // Readers wait for this, so avoid bulk priority, which an overloaded node sheds first.
             self.router.call(&customer, Command::Timer(clock()), Priority::Event).await.is_ok()
         })
     }

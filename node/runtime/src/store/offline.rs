@@ -3,7 +3,7 @@
 
 use crate::options::NodeOptions;
 use crate::store::ACCESS_KEY;
-use crate::store::claim::{DRIFT_MARGIN_MS, LEASE_MS, RENEW_EVERY};
+use crate::store::claim::{DRIFT_MARGIN_MS, LEASE_MS, RENEW_INTERVAL};
 use crate::version;
 use actors::serving::shard::due_row;
 use cluster::ShardCount;
@@ -158,7 +158,7 @@ async fn copy_under_claim<C: Future<Output = Result<Copied, StoreError>>>(
 async fn hold_claim(keyspace: &Scylla, claim: &mut Claim) -> StoreError {
     let mut renewed_at = Instant::now();
     loop {
-        sleep(RENEW_EVERY).await;
+        sleep(RENEW_INTERVAL).await;
         let asked_at = Instant::now();
         match keyspace.renew(claim).await {
             Ok(true) => renewed_at = asked_at,
@@ -196,7 +196,7 @@ async fn copy_from_stopped_cluster(
 /// Waits until a member gives another sign of life; the error that this is.
 async fn find_running_member(keyspace: &Scylla, before: &Signs) -> StoreError {
     loop {
-        sleep(RENEW_EVERY).await;
+        sleep(RENEW_INTERVAL).await;
         match keyspace.signs().await {
             Ok(now) => {
                 if let Some(lives) = new_sign_of_life(before, &now) {

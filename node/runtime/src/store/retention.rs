@@ -48,7 +48,7 @@ pub async fn set_expiry(store: &dyn Store, options: &NodeOptions, now: Timestamp
 /// Purges expired rows, round after round.
 pub(super) fn start_job(jobs: &Jobs, store: &NodeStore, options: NodeOptions, clock: Clock) {
     let embedded = store.embedded();
-    let store = store.shared().for_bulk().unwrap_or_else(|| store.shared());
+    let store = store.as_dyn().for_bulk().unwrap_or_else(|| store.as_dyn());
     jobs.on_every_node(Job::periodic("retention", ROUND_PAUSE), async move |_| {
         let mut removed = 0;
         loop {

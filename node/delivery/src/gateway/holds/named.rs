@@ -152,7 +152,7 @@ impl HoldRegistry {
         if is_held() {
             known.uploads.insert(id.to_owned(), upload.number);
             known.only.insert(id.to_owned(), Arc::new(customers));
-            node.hold(Arc::new(Holds::clone(&node.holds()).with_customer_filters(known.only.clone())));
+            node.set_holds(Arc::new(Holds::clone(&node.holds()).with_customer_filters(known.only.clone())));
         }
         Ok(())
     }
