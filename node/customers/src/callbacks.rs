@@ -34,17 +34,18 @@ use tokio::time::{Instant, sleep_until};
 
 path_parameter!(ChannelPath, "id", "the channel's id");
 
-/// The size of a callback's body at most.
+/// The maximum size of a callback's body.
 pub(crate) const BODY_BYTES_MAX: usize = 1 << 20;
-/// The items of one callback that are applied concurrently.
-const ITEMS_AT_ONCE: usize = 16;
-/// A receipt may overtake the response that gives its message an id. When that id is looked up, from the callback's arrival.
+/// The number of items of one callback that are applied concurrently.
+const ITEM_CONCURRENCY: usize = 16;
+/// Times after a callback's arrival at which its message id is looked up. A receipt may arrive before the gateway response that assigns the
+/// id.
 const LOOKUPS_AT_MS: [u64; 4] = [0, 50, 300, 1_300];
 /// Disambiguates replies received in the same millisecond.
 static REPLY_COUNT: AtomicU64 = AtomicU64::new(0);
 
-/// Records a receipt. Without a customer, it is for the one last sent to at its address.
-pub async fn receipt(
+/// Records a receipt. If `customer` is `None`, it applies to the customer last contacted at the report's address.
+pub async fn record_receipt(
     core: &Core,
     caller: &Caller,
     mut customer: Option<CustomerId>,
@@ -69,7 +70,7 @@ pub async fn receipt(
 
 /// Records a reply from an address. It is durable when this returns. A long text is truncated, and a garbled one without a keyword
 /// is refused.
-pub async fn reply(core: &Core, mut report: ReplyReport) -> Result<ReplyAnswer, Problem> {
+pub async fn record_reply(core: &Core, mut report: ReplyReport) -> Result<ReplyAnswer, Problem> {
     let playbook = core.node.require_playbook()?.playbook;
     report.text.truncate(report.text.floor_char_boundary(TEXT_BYTES_MAX));
     if sms_text::is_garbled(&report.text)
@@ -78,8 +79,8 @@ pub async fn reply(core: &Core, mut report: ReplyReport) -> Result<ReplyAnswer, 
         return Err(Problem::invalid("undecodable_text", report_undecodable()));
     }
     let (address, text) = (required_address(report.address.as_deref(), &playbook)?, report.into_text()?);
-    let (_, heard) = from_address(core, &playbook, &address, None, text).await?;
-    Ok(ReplyAnswer { matched: Some(heard.matched), ..heard.into() })
+    let (_, outcome) = from_address(core, &playbook, &address, None, text).await?;
+    Ok(ReplyAnswer { matched: Some(outcome.matched), ..outcome.into() })
 }
 
 /// `GET` and `POST /v1/channels/{id}/receipts`
@@ -93,9 +94,9 @@ pub(crate) async fn mapped_receipt(
     let callback = Callback::read(&request, &core, &caller, id, payload).await?;
     let mapping = callback.http.receipts.as_ref().ok_or_else(|| no_mapping(&callback.channel, "receipts"))?;
     let items = callback.payload.items(mapping.list_path.as_deref())?;
-    let applying = stream::iter(&items).map(|item| apply_receipt(&core, &caller, &callback, mapping, item));
-    let mut results: Vec<_> = applying.buffer_unordered(ITEMS_AT_ONCE).collect().await;
-    // A list can include other senders' messages, and would be repeated for them in vain.
+    let tasks = stream::iter(&items).map(|item| apply_receipt(&core, &caller, &callback, mapping, item));
+    let mut results: Vec<_> = tasks.buffer_unordered(ITEM_CONCURRENCY).collect().await;
+    // A list can include other senders' messages. Failing for those would cause pointless retries.
     let is_unknown = |problem: &Problem| problem.status() == StatusCode::UNPROCESSABLE_ENTITY;
     results.retain(|result| items.len() == 1 || !result.as_ref().is_err_and(is_unknown));
     acknowledge(results, &mapping.response)
@@ -109,8 +110,9 @@ async fn apply_receipt(
     item: &Json,
 ) -> Result<(), Problem> {
     let status = callback.required(item, &mapping.status)?;
-    let word = mapping.statuses.get(&*status).and_then(|word| serde_json::from_value((*word).into()).ok());
-    let Some(word) = word else { return Ok(()) };
+    let response =
+        mapping.statuses.get(&*status).and_then(|response| serde_json::from_value((*response).into()).ok());
+    let Some(response) = response else { return Ok(()) };
     let field = |name: &Option<Name>| name.as_ref().map(|name| callback.required(item, name)).transpose();
     let customer = field(&mapping.customer)?.map(|id| {
         CustomerId::new(&id)
@@ -122,8 +124,8 @@ async fn apply_receipt(
         (customer, contact_id) = Some(find_message(core, callback, &id).await?).unzip();
     }
     let channel = Some(Name::clone(&callback.channel));
-    let report = ResponseReport { contact_id, address, channel, ..ResponseReport::of(word) };
-    receipt(core, caller, customer, report).await.map(drop)
+    let report = ResponseReport { contact_id, address, channel, ..ResponseReport::of(response) };
+    record_receipt(core, caller, customer, report).await.map(drop)
 }
 
 /// `GET` and `POST /v1/channels/{id}/replies`
@@ -141,10 +143,10 @@ pub(crate) async fn mapped_reply(
         by_sender.entry(text_at(item, &mapping.address)).or_default().push(item);
     }
     // One sender's texts keep their order: START after STOP is not the same as before it.
-    let applying = stream::iter(by_sender.into_values()).map(|items| {
+    let tasks = stream::iter(by_sender.into_values()).map(|items| {
         stream::iter(items).then(|item| apply_reply(&core, &callback, mapping, item)).collect::<Vec<_>>()
     });
-    acknowledge(applying.buffer_unordered(ITEMS_AT_ONCE).concat().await, &mapping.response)
+    acknowledge(tasks.buffer_unordered(ITEM_CONCURRENCY).concat().await, &mapping.response)
 }
 
 async fn apply_reply(
@@ -169,10 +171,12 @@ async fn apply_reply(
     let playbook = core.node.require_playbook()?.playbook;
     let text = sms_text::decode_forwarded(bytes, payload::data_coding(item), &playbook.replies);
     let channel = Name::clone(&callback.channel);
-    reply(core, ReplyReport { reply_id, address, channel, text, ..ReplyReport::default() }).await.map(drop)
+    record_reply(core, ReplyReport { reply_id, address, channel, text, ..ReplyReport::default() })
+        .await
+        .map(drop)
 }
 
-/// A gateway's call.
+/// A parsed callback request from a gateway.
 struct Callback {
     channel: Name,
     http: Arc<HttpChannel>,
@@ -185,21 +189,22 @@ impl Callback {
         request: &HttpRequest,
         core: &Core,
         caller: &Caller,
-        named: String,
+        channel_id: String,
         payload: web::Payload,
     ) -> Result<Callback, Problem> {
-        // A GET that changes something: a link, an image or a link checker must not cause it.
+        // This GET has side effects, so a link, an image or a link checker must not trigger it.
         if request.headers().contains_key("sec-fetch-site") || request.extensions().contains::<HeadRequest>()
         {
             let detail = "callbacks are for gateways, which use GET or POST, and not for browsers";
             return Err(Problem::forbidden("forbidden", detail));
         }
         let playbook = core.node.require_playbook()?.playbook;
-        let channel = playbook.vocabulary.channels.canonical(&named.into());
+        let channel = playbook.vocabulary.channels.canonical(&channel_id.into());
         require_channel(caller, &channel)?;
         let body = request::read_body(request, core, payload, BODY_BYTES_MAX).await?;
         let payload = Payload::parse(request.query_string(), &body)?;
-        let Some(Destination::Http(http)) = playbook.adapter(&channel).and_then(|it| it.destination.clone())
+        let Some(Destination::Http(http)) =
+            playbook.adapter(&channel).and_then(|adapter| adapter.destination.clone())
         else {
             return Err(no_mapping(&channel, "callbacks"));
         };
@@ -218,18 +223,18 @@ impl Callback {
 async fn find_message(core: &Core, callback: &Callback, id: &str) -> Result<(CustomerId, String), Problem> {
     for after_ms in LOOKUPS_AT_MS {
         sleep_until(callback.received_at + Duration::from_millis(after_ms)).await;
-        if let Some(found) = gateway_ids::find(core, &callback.channel, id).await? {
-            return Ok((found.customer, found.contact_id));
+        if let Some(message) = gateway_ids::find(core, &callback.channel, id).await? {
+            return Ok((message.customer, message.contact_id));
         }
     }
     let detail = shortened(format!("no message of the last 7 days has the id {id:?}"));
     Err(Problem::invalid("unknown_contact", detail))
 }
 
-fn no_mapping(channel: &str, what: &str) -> Problem {
+fn no_mapping(channel: &str, kind: &str) -> Problem {
     Problem::not_found(
         "no_mapping",
-        format!("the active playbook has no mapping for {what} of channel {channel}"),
+        format!("the active playbook has no mapping for {kind} of channel {channel}"),
     )
 }
 

@@ -27,13 +27,13 @@ pub(crate) const KIND: ScanKind = ScanKind {
     on_end: None,
 };
 
-/// Customers of a page: a few milliseconds of a processor, so that no decision waits long for it.
+/// Customers per page: a few milliseconds of CPU time, so that decisions are not delayed.
 const PAGE_ROWS: usize = 200;
 const MEMBERS: &str = "members";
-const HIDDEN: &str = "hidden";
+const WITHOUT_CONSENT: &str = "hidden";
 
 /// `POST /v1/counts`
-pub async fn begin(
+pub async fn start(
     request: HttpRequest,
     core: web::Data<Core>,
     body: Body<CountBody>,
@@ -47,34 +47,34 @@ pub async fn begin(
         body.channel.map(|channel| active.playbook.vocabulary.normalize_channel(&channel)).transpose()?;
 
     let scan = scan::start_count(&core, KIND.name, json!(body)).await?;
-    answer(&request, &core, &scan)
+    count_response(&request, &core, &scan)
 }
 
 /// `GET /v1/counts/{id}`
 ///
 /// # Errors
-/// 404 `unknown_job`, 403 `forbidden`, 422 `bad_segment` if the playbook has lost a tag of the rule, those of the store.
+/// 404 `unknown_job`, 403 `forbidden`, 422 `bad_segment` if the playbook no longer has a tag of the rule, or a store error.
 pub async fn show(
     request: HttpRequest,
     core: web::Data<Core>,
     CountPath(id): CountPath,
 ) -> ApiResult<CountAnswer> {
     let scan = scan::get(&core, &id).await?.filter(|scan| scan.kind == KIND.name);
-    answer(&request, &core, &scan.ok_or_else(|| scan::not_found(&id))?)
+    count_response(&request, &core, &scan.ok_or_else(|| scan::not_found(&id))?)
 }
 
-/// Masked for this caller, who need not be the one who started it.
-fn answer(request: &HttpRequest, core: &Core, scan: &Scan) -> ApiResult<CountAnswer> {
+/// Builds the response, masked for this caller, who need not have started the count.
+fn count_response(request: &HttpRequest, core: &Core, scan: &Scan) -> ApiResult<CountAnswer> {
     let active = core.node.require_playbook()?;
     let rule = scan.params["segment"].as_str().map(|text| read_stored_segment(text, &active)).transpose()?;
     let rounding = TagMask::from_request(request, core).rounding_for_rule(request, rule.as_ref(), None)?;
-    let sum = |name: &str| scan.counters.get(name).copied().unwrap_or(0);
-    // The steps of a growing count would undo its rounding.
+    let counter = |name: &str| scan.counters.get(name).copied().unwrap_or(0);
+    // Intermediate counts would defeat the rounding.
     let is_shown = !rounding.is_rounded() || scan.state == ScanState::Complete;
     Ok(reply::json(&CountAnswer {
         job: scan.to_response(),
-        count: is_shown.then(|| rounding.apply(sum(MEMBERS))),
-        not_looked_at: sum(HIDDEN),
+        count: is_shown.then(|| rounding.apply(counter(MEMBERS))),
+        not_looked_at: counter(WITHOUT_CONSENT),
         rounded: rounding.is_rounded(),
     }))
 }
@@ -92,16 +92,19 @@ async fn count(core: &Core, part: &mut ScanPart) -> JobResult {
     let segment = Arc::new(Segment { rule, playbook: active.playbook, channel, now });
     loop {
         let segment = Arc::clone(&segment);
-        let page = part.read(PAGE_ROWS, move |mut customer| segment.has(&mut customer)).await?;
+        let page = part.read(PAGE_ROWS, move |mut customer| segment.evaluate(&mut customer)).await?;
         let Some(page) = page else { return Ok(()) };
         let members = page.items.iter().filter(|is_member| **is_member).count();
-        let sums = [(MEMBERS, members), (HIDDEN, page.items.len() - members)];
-        part.commit(page.end, &ScanCounters::from(sums.map(|(name, count)| (name.to_owned(), count as u64))))
-            .await?;
+        let counters = [(MEMBERS, members), (WITHOUT_CONSENT, page.items.len() - members)];
+        part.commit(
+            page.end,
+            &ScanCounters::from(counters.map(|(name, count)| (name.to_owned(), count as u64))),
+        )
+        .await?;
     }
 }
 
-/// A rule with what it is evaluated by.
+/// A segment rule with its evaluation context.
 pub(crate) struct Segment {
     /// `None`: all customers.
     pub rule: Option<Rule>,
@@ -112,7 +115,7 @@ pub(crate) struct Segment {
 
 impl Segment {
     /// True for a member, false for a customer whose tags the rule may not read, `None` for any other.
-    pub fn has(&self, customer: &mut Customer) -> Option<bool> {
+    pub fn evaluate(&self, customer: &mut Customer) -> Option<bool> {
         let Segment { rule: Some(rule), playbook, channel, now } = self else { return Some(true) };
         customer.refresh(playbook, *now);
         let is_member = is_member(rule, customer, playbook, channel, *now);

@@ -26,7 +26,7 @@ use playbook::base::customer_id::CustomerId;
 use playbook::{Name, Playbook};
 use std::collections::BTreeSet;
 
-/// Consents in one request at most: all purposes in all channels fit.
+/// Maximum consents per request; enough for all purposes in all channels.
 const CONSENTS_MAX: usize = 1000;
 
 /// `GET /v1/customers/{id}`
@@ -43,27 +43,28 @@ pub async fn consents(core: web::Data<Core>, customer: CustomerId) -> ApiResult<
     let permitted = |playbook: &Playbook| {
         let channels = playbook.channels.iter().filter(|(_, channel)| !channel.orders_only);
         let channels: Vec<Name> = channels.map(|(id, _)| id.clone()).chain([ANY_CHANNEL.into()]).collect();
-        let named = view.consents.iter().map(|record| record.purpose.clone());
-        let named = named.chain(playbook.default_bases.0.iter().map(|(purpose, _)| purpose.clone()));
-        let purposes: BTreeSet<Name> = named.chain(["marketing".into(), PROFILING.into()]).collect();
+        let known_purposes = view.consents.iter().map(|record| record.purpose.clone());
+        let known_purposes =
+            known_purposes.chain(playbook.default_bases.0.iter().map(|(purpose, _)| purpose.clone()));
+        let purposes: BTreeSet<Name> = known_purposes.chain(["marketing".into(), PROFILING.into()]).collect();
         let by_channel = |purpose: Name| {
             let permits = |id: &Name| stored.consents.permits(&purpose, id, &playbook.default_bases, now);
             (purpose.clone(), channels.iter().map(|id| (id.clone(), permits(id))).collect())
         };
         purposes.into_iter().map(by_channel).collect()
     };
-    let answer = ConsentsAnswer {
+    let response = ConsentsAnswer {
         permitted: core.node.playbook().map(|active| permitted(&active.playbook)).unwrap_or_default(),
         consents: view.consents.iter().map(ConsentAnswer::of).collect(),
         history: view.consent_history.iter().map(ConsentAnswer::of).collect(),
     };
-    Ok(reply::customer_json(origin, &answer))
+    Ok(reply::customer_json(origin, &response))
 }
 
 /// `PUT /v1/customers/{id}/consents`
 ///
 /// # Errors
-/// 400 `bad_consents`, those of the request and the call, and a refusal of the customer's.
+/// 400 `bad_consents`, request and call errors, or a rejected command.
 pub async fn put_consents(
     core: web::Data<Core>,
     caller: Caller,
@@ -71,17 +72,18 @@ pub async fn put_consents(
     body: Body<Vec<ConsentBody>>,
 ) -> ApiResult<PutConsentsAnswer> {
     let body = body.bytes(&core).await?;
-    let read = |body: &Bytes| request::parse_list::<ConsentBody>(body, CONSENTS_MAX);
-    let notes = request::parse_body(&core, body, read).await?.filter(|notes| !notes.is_empty());
-    let Some(notes) = notes else {
+    let parse = |body: &Bytes| request::parse_list::<ConsentBody>(body, CONSENTS_MAX);
+    let consents = request::parse_body(&core, body, parse).await?.filter(|consents| !consents.is_empty());
+    let Some(consents) = consents else {
         return Err(Problem::bad_request("bad_consents", format!("expected 1 to {CONSENTS_MAX} consents")));
     };
     let now = (core.clock)();
-    let record = |(place, note): (usize, ConsentBody)| {
-        note.into_record(now)
-            .map_err(|error| Problem::bad_request("bad_consents", format!("[{place}].{}", error.detail)))
+    let to_record = |(ix, consent): (usize, ConsentBody)| {
+        consent
+            .into_record(now)
+            .map_err(|error| Problem::bad_request("bad_consents", format!("[{ix}].{}", error.detail)))
     };
-    let mut records = notes.into_iter().enumerate().map(record).collect::<Result<Vec<_>, _>>()?;
+    let mut records = consents.into_iter().enumerate().map(to_record).collect::<Result<Vec<_>, _>>()?;
     let has_opt_out = records.iter().any(|record| record.state.is_opt_out());
     if records.iter().any(|record| !record.state.is_opt_out())
         && let Err(forbidden) = require(&caller, Right::Consents)
@@ -96,19 +98,19 @@ pub async fn put_consents(
         return Err(forbidden.with_detail(detail));
     }
     let active = core.node.playbook();
-    let understood = active
+    let normalised_names = active
         .map(|active| UnderstoodWord::in_consents(&records, &active.playbook.vocabulary))
         .unwrap_or_default();
     let RecordedConsents { origin, recorded, prevailing_opt_outs, matched } =
         record_consents(&core, &customer, records, Priority::Event).await?;
-    let not_undone = prevailing_opt_outs.iter().map(StandingNoAnswer::of).collect();
+    let remaining_opt_outs = prevailing_opt_outs.iter().map(StandingNoAnswer::of).collect();
     Ok(reply::customer_json(
         origin,
         &PutConsentsAnswer {
             noted: recorded,
             matched: has_opt_out.then_some(matched),
-            understood,
-            not_undone,
+            understood: normalised_names,
+            not_undone: remaining_opt_outs,
         },
     ))
 }
@@ -116,7 +118,7 @@ pub async fn put_consents(
 /// `PUT /v1/customers/{id}/overrides`
 ///
 /// # Errors
-/// 400 `bad_text`, those of the request and the call, and a refusal of the customer's.
+/// 400 `bad_text`, request and call errors, or a rejected command.
 pub async fn put_override(
     core: web::Data<Core>,
     caller: Caller,
@@ -124,13 +126,13 @@ pub async fn put_override(
     body: Body<OverrideBody>,
 ) -> ApiResult<OverrideChangeAnswer> {
     let body = body.read(&core).await?;
-    let mut wanted = body.into_override((core.clock)())?;
-    // A desk's tool has one token for all of its agents, so the name that it sends is kept, behind the token's.
-    if caller.token().is_some() && *wanted.by != *caller.name() {
-        let by = format!("{} for {}", caller.name(), wanted.by);
-        wanted.by = by[..by.floor_char_boundary(OVERRIDE_TEXT_BYTES_MAX)].into();
+    let mut new_override = body.into_override((core.clock)())?;
+    // A care desk tool shares one token among its agents, so the agent's name is appended to the token's.
+    if caller.token().is_some() && *new_override.by != *caller.name() {
+        let by = format!("{} for {}", caller.name(), new_override.by);
+        new_override.by = by[..by.floor_char_boundary(OVERRIDE_TEXT_BYTES_MAX)].into();
     }
-    change_override(&core, &customer, Command::PutOverride(wanted)).await
+    change_override(&core, &customer, Command::PutOverride(new_override)).await
 }
 
 /// `DELETE /v1/customers/{id}/overrides`
@@ -153,18 +155,15 @@ async fn change_override(
     customer: &CustomerId,
     command: Command,
 ) -> ApiResult<OverrideChangeAnswer> {
-    let answer = core.router.call(customer, command, Priority::Care).await?;
-    let origin = ReplyOrigin::from(&answer);
-    match answer.reply {
+    let response = core.router.call(customer, command, Priority::Care).await?;
+    let origin = ReplyOrigin::from(&response);
+    match response.reply {
         Reply::Overridden { applied } => Ok(reply::customer_json(origin, &OverrideChangeAnswer { applied })),
         other => Err(reply::into_problem(other)),
     }
 }
 
 /// `PATCH /v1/customers/{id}/tags`
-///
-/// # Errors
-/// Those of the request and the call, and a refusal of the customer's.
 pub async fn patch_tags(
     core: web::Data<Core>,
     customer: CustomerId,
@@ -177,37 +176,34 @@ pub async fn patch_tags(
 }
 
 /// Sets and unsets tags of a customer.
-///
-/// # Errors
-/// Those of the call, and a refusal of the customer's.
 pub async fn patch_customer_tags(
     core: &Core,
     customer: &CustomerId,
     patch: TagPatch,
 ) -> Result<(ReplyOrigin, PatchOutcome), Problem> {
-    let answer = core.router.call(customer, Command::PatchTags(patch), Priority::Event).await?;
-    let origin = ReplyOrigin::from(&answer);
-    match answer.reply {
+    let response = core.router.call(customer, Command::PatchTags(patch), Priority::Event).await?;
+    let origin = ReplyOrigin::from(&response);
+    match response.reply {
         Reply::Tags(outcome) => Ok((origin, outcome)),
         other => Err(reply::into_problem(other)),
     }
 }
 
-/// `POST /v1/customers/{id}/journeys`: leads the customer out of an older version of a journey.
+/// `POST /v1/customers/{id}/journeys`: migrates the customer from an older version of a journey.
 ///
 /// # Errors
-/// Those of the request, the call, and a refusal of the customer's: `unknown_journey`, `unknown_step`.
+/// `unknown_journey`, `unknown_step`, or request and call errors.
 pub async fn move_journey(
     core: web::Data<Core>,
     customer: CustomerId,
     body: Body<JourneyMoveBody>,
 ) -> ApiResult<MoveJourneyAnswer> {
     let body = body.read(&core).await?;
-    let wanted = body.into_move()?;
-    let command = Command::MoveJourney(Box::new(wanted));
-    let answer = core.router.call(&customer, command, Priority::Event).await?;
-    let origin = (&answer).into();
-    match answer.reply {
+    let journey_move = body.into_move()?;
+    let command = Command::MoveJourney(Box::new(journey_move));
+    let response = core.router.call(&customer, command, Priority::Event).await?;
+    let origin = (&response).into();
+    match response.reply {
         Reply::JourneyMoved { moved } => Ok(reply::customer_json(origin, &MoveJourneyAnswer { moved })),
         other => Err(reply::into_problem(other)),
     }

@@ -39,15 +39,12 @@ use tokio::time::sleep;
 
 path_parameter!(ContactPath, "contact_id", "contact_id");
 
-/// The channel whose questions are served before all others: an agent talks to the customer.
+/// The channel with the highest priority, because an agent is talking to the customer.
 const CARE_CHANNEL: &str = "desk";
-/// How long a yes waits for the code that it orders, look by look: at most 0.6 s.
-const CODE_PAUSES_MS: [u64; 7] = [5, 10, 20, 40, 80, 160, 320];
+/// Polling intervals while an acceptance waits for its voucher code; 0.6 s in total.
+const CODE_POLL_INTERVALS_MS: [u64; 7] = [5, 10, 20, 40, 80, 160, 320];
 
 /// `POST /v1/customers/{id}/decisions`
-///
-/// # Errors
-/// Those of the request, the call, and a refusal of the customer's.
 pub async fn decide(
     request: HttpRequest,
     core: web::Data<Core>,
@@ -55,42 +52,41 @@ pub async fn decide(
     customer: CustomerId,
     body: Body<DecisionQuestion>,
 ) -> ApiResult<DecisionAnswer> {
-    let mut question = body.read(&core).await?;
-    if question.request_id.is_none() && question.look != Some(true) {
-        question.request_id = request::idempotency_key(&request);
+    let mut params = body.read(&core).await?;
+    if params.request_id.is_none() && params.look != Some(true) {
+        params.request_id = request::idempotency_key(&request);
     }
-    let (only_looks, may_fall_back) = (question.look == Some(true), question.fallback == Some(true));
-    let question = question.into_request()?;
-    require_channel(&caller, &question.channel)?;
+    let (is_dry_run, may_fall_back) = (params.look == Some(true), params.fallback == Some(true));
+    let decision_request = params.into_request()?;
+    require_channel(&caller, &decision_request.channel)?;
     let mask = TagMask::from_request(&request, &core);
-    if only_looks {
-        return look(&core, &mask, &customer, question).await;
+    if is_dry_run {
+        return look(&core, &mask, &customer, decision_request).await;
     }
     match may_fall_back {
-        true => decide_or_fall_back(&core, &mask, &customer, question).await,
-        false => Ok(take_decision(&core, &customer, question).await?.response(&core, &mask)),
+        true => decide_or_fall_back(&core, &mask, &customer, decision_request).await,
+        false => Ok(request_decision(&core, &customer, decision_request).await?.to_response(&core, &mask)),
     }
 }
 
-/// A customer's decision, taken now or for an earlier request with the same id.
+/// A new decision, or the stored one for an earlier request with the same id.
 pub struct DecisionReply {
     pub decision: Arc<Decision>,
-    /// Words of the question that the playbook spells in another way.
-    understood: Vec<UnderstoodWord>,
-    /// The customer that the id stands for.
+    /// Names in the request that were normalised to the playbook's spelling.
+    normalised_names: Vec<UnderstoodWord>,
+    /// The resolved customer id.
     pub customer: CustomerId,
     origin: ReplyOrigin,
     is_repeated: bool,
 }
 
 impl DecisionReply {
-    /// The answer to the caller.
-    pub fn response(&self, core: &Core, mask: &TagMask) -> JsonResponse<DecisionAnswer> {
-        let understood = self.understood.clone();
-        let answer =
-            with_titles(core, mask.mask_decision(DecisionAnswer::of(&self.customer, &self.decision)));
-        let answer = DecisionAnswer { understood, ..answer };
-        let mut response = reply::customer_json(self.origin, &answer);
+    /// Builds the HTTP response.
+    pub fn to_response(&self, core: &Core, mask: &TagMask) -> JsonResponse<DecisionAnswer> {
+        let normalised_names = self.normalised_names.clone();
+        let body = with_titles(core, mask.mask_decision(DecisionAnswer::of(&self.customer, &self.decision)));
+        let body = DecisionAnswer { understood: normalised_names, ..body };
+        let mut response = reply::customer_json(self.origin, &body);
         if self.is_repeated {
             response.http.headers_mut().insert(reply::REPEATED, HeaderValue::from_static("true"));
         }
@@ -99,37 +95,34 @@ impl DecisionReply {
 }
 
 /// Adds offer titles from the active playbook.
-pub fn with_titles(core: &Core, answer: DecisionAnswer) -> DecisionAnswer {
+pub fn with_titles(core: &Core, response: DecisionAnswer) -> DecisionAnswer {
     match core.node.playbook() {
-        Some(active) => answer.with_titles(&active.playbook),
-        None => answer,
+        Some(active) => response.with_titles(&active.playbook),
+        None => response,
     }
 }
 
-/// Words of a question that the playbook spells in another way.
-pub fn understood_words(core: &Core, question: &DecisionRequest) -> Vec<UnderstoodWord> {
+/// The names in the request that the playbook spells differently.
+pub fn normalised_names(core: &Core, request: &DecisionRequest) -> Vec<UnderstoodWord> {
     let active = core.node.playbook();
-    let words = active.map(|active| UnderstoodWord::in_question(question, &active.playbook.vocabulary));
-    words.unwrap_or_default()
+    let names = active.map(|active| UnderstoodWord::in_question(request, &active.playbook.vocabulary));
+    names.unwrap_or_default()
 }
 
-/// Has a customer decide.
-///
-/// # Errors
-/// Those of the call, and a refusal of the customer's.
-pub async fn take_decision(
+/// Requests a decision from the customer's owner. A repeated request id returns the stored decision.
+pub async fn request_decision(
     core: &Core,
     customer: &CustomerId,
-    question: DecisionRequest,
+    request: DecisionRequest,
 ) -> Result<DecisionReply, Problem> {
-    let is_care = is_same_name(&question.channel, CARE_CHANNEL);
+    let is_care = is_same_name(&request.channel, CARE_CHANNEL);
     let priority = if is_care { Priority::Care } else { Priority::Decision };
-    let understood = understood_words(core, &question);
-    let is_sent_by_caller = question.direction == Direction::Outbound && !question.delivery.uses_outbox();
-    let answer = core.router.call(customer, Command::Decide(Box::new(question)), priority).await?;
-    let origin = (&answer).into();
-    let customer = answer.customer;
-    let (mut decision, is_repeated) = match answer.reply {
+    let normalised = normalised_names(core, &request);
+    let is_sent_by_caller = request.direction == Direction::Outbound && !request.delivery.uses_outbox();
+    let response = core.router.call(customer, Command::Decide(Box::new(request)), priority).await?;
+    let origin = (&response).into();
+    let customer = response.customer;
+    let (mut decision, is_repeated) = match response.reply {
         Reply::Decision(decision) => (decision, false),
         Reply::DecidedBefore { decision_id } => {
             let (_, view) = load_view(core, &customer).await?;
@@ -141,19 +134,19 @@ pub async fn take_decision(
     if is_sent_by_caller {
         sign_links(core, &customer, &mut decision).await?;
     }
-    Ok(DecisionReply { decision, understood, customer, origin, is_repeated })
+    Ok(DecisionReply { decision, normalised_names: normalised, customer, origin, is_repeated })
 }
 
-/// A decision from the log, and the id it was taken for.
+/// Loads a decision from the log, with the customer id for which it was made.
 pub async fn find_decision(
     core: &Core,
     rows: &CustomerRows,
     decision_id: &str,
 ) -> Result<(CustomerId, LoggedDecision), Problem> {
     check_remembered(decision_id)?;
-    let found = rows.decision(&*core.store, decision_id).await?;
+    let row = rows.decision(&*core.store, decision_id).await?;
     let (id, logged) =
-        found.ok_or_else(|| Problem::not_found("unknown_decision", "the customer has no such decision"))?;
+        row.ok_or_else(|| Problem::not_found("unknown_decision", "the customer has no such decision"))?;
     Ok((id, Box::pin(expand_decision(core, logged)).await?))
 }
 
@@ -168,19 +161,19 @@ pub async fn record_response(
     mut response: Response,
 ) -> Result<(ReplyOrigin, ResponseOutcome), Problem> {
     response.decision_id.as_deref().map_or(Ok(()), check_remembered)?;
-    let about = (response.contact_id.as_deref(), response.decision_id.as_deref());
-    check_report(core, caller, customer, about.0, about.1).await?;
+    let ids = (response.contact_id.as_deref(), response.decision_id.as_deref());
+    check_report(core, caller, customer, ids.0, ids.1).await?;
     let send = |response| core.router.call(customer, Command::Respond(response), Priority::Event);
-    let mut answer = send(response.clone()).await?;
-    if let Reply::DecisionNotRemembered { customer_ids } = answer.reply {
+    let mut call_response = send(response.clone()).await?;
+    if let Reply::DecisionNotRemembered { customer_ids } = call_response.reply {
         let decision_id = response.decision_id.as_deref().unwrap_or_default();
         let logged = logged_decision(core, CustomerRows::from_ids(customer_ids), decision_id).await?;
         response.shown = Some(logged.decision.items.iter().map(|item| item.offer.clone()).collect());
         response.presentation = Some(Presentation::from(&logged));
-        answer = send(response).await?;
+        call_response = send(response).await?;
     }
-    let origin = (&answer).into();
-    match answer.reply {
+    let origin = (&call_response).into();
+    match call_response.reply {
         Reply::Response(outcome) => Ok((origin, outcome)),
         other => Err(reply::into_problem(other)),
     }
@@ -188,27 +181,27 @@ pub async fn record_response(
 
 /// Waits briefly for the code of an accepted voucher. A late code appears in the customer view instead.
 pub(crate) async fn wait_for_code(core: &Core, customer: &CustomerId, receipt: &mut OrderReceipt) {
-    let is_for_code = core.node.playbook().is_some_and(|active| {
+    let is_voucher = core.node.playbook().is_some_and(|active| {
         let order = active.playbook.orders.get(&receipt.order);
         order.is_some_and(|order| pool_of(&order.to).is_some())
     });
-    if !is_for_code {
+    if !is_voucher {
         return;
     }
-    for pause in CODE_PAUSES_MS {
+    for interval_ms in CODE_POLL_INTERVALS_MS {
         if receipt.state != OrderState::Waiting {
             return;
         }
-        sleep(Duration::from_millis(pause)).await;
-        let Ok(answer) = core.router.call(customer, Command::View, Priority::Event).await else { return };
-        let Reply::View(view) = answer.reply else { return };
+        sleep(Duration::from_millis(interval_ms)).await;
+        let Ok(response) = core.router.call(customer, Command::View, Priority::Event).await else { return };
+        let Reply::View(view) = response.reply else { return };
         if let Some(order) = view.orders.iter().find(|order| order.key == receipt.order_id) {
             *receipt = order.into();
         }
     }
 }
 
-/// A decision that a response is about.
+/// Loads the decision to which a response refers.
 async fn logged_decision(
     core: &Core,
     rows: CustomerRows,
@@ -221,11 +214,8 @@ async fn logged_decision(
     Ok(logged)
 }
 
-/// `POST /v1/customers/{id}/contacts`: another tool has contacted the customer.
-///
-/// # Errors
-/// Those of the request, the call, and a refusal of the customer's.
-pub async fn note_contact(
+/// `POST /v1/customers/{id}/contacts`: records a contact made by another tool.
+pub async fn record_contact(
     core: web::Data<Core>,
     customer: CustomerId,
     body: Body<ContactReport>,
@@ -233,23 +223,23 @@ pub async fn note_contact(
     let report = body.read(&core).await?;
     let contact = report.into_contact()?;
     let active = core.node.playbook();
-    let understood = active
+    let normalised_names = active
         .map(|active| UnderstoodWord::in_contact(&contact, &active.playbook.vocabulary))
         .unwrap_or_default();
-    let (origin, contact_id, applied) = note_external(&core, &customer, contact).await?;
-    Ok(reply::customer_json(origin, &NoteContactAnswer { contact_id, applied, understood }))
+    let (origin, contact_id, applied) = record_external_contact(&core, &customer, contact).await?;
+    Ok(reply::customer_json(origin, &NoteContactAnswer { contact_id, applied, understood: normalised_names }))
 }
 
 /// Records a contact made by another tool. Returns our id for it, and whether it was new.
-pub async fn note_external(
+pub async fn record_external_contact(
     core: &Core,
     customer: &CustomerId,
     contact: ExternalContact,
 ) -> Result<(ReplyOrigin, String, bool), Problem> {
     let command = Command::RecordExternalContact(Box::new(contact));
-    let answer = core.router.call(customer, command, Priority::Event).await?;
-    let origin = (&answer).into();
-    match answer.reply {
+    let response = core.router.call(customer, command, Priority::Event).await?;
+    let origin = (&response).into();
+    match response.reply {
         Reply::ContactRecorded { contact_id, applied } => Ok((origin, contact_id, applied)),
         other => Err(reply::into_problem(other)),
     }
@@ -264,9 +254,9 @@ pub async fn retry(
     customer: CustomerId,
     ContactPath(contact_id): ContactPath,
 ) -> ApiResult<ResendAnswer> {
-    let answer = core.router.call(&customer, Command::SendAgain(contact_id), Priority::Event).await?;
-    let origin = (&answer).into();
-    match answer.reply {
+    let response = core.router.call(&customer, Command::SendAgain(contact_id), Priority::Event).await?;
+    let origin = (&response).into();
+    match response.reply {
         Reply::SentAgain { contact_id } => Ok(reply::customer_json(origin, &ResendAnswer { contact_id })),
         other => Err(reply::into_problem(other)),
     }
@@ -275,7 +265,7 @@ pub async fn retry(
 /// `POST /v1/customers/{id}/contacts/{contact_id}/clearance`
 ///
 /// # Errors
-/// Those of the call, and a refusal of the customer's: `unknown_contact`.
+/// `unknown_contact`, or call errors.
 pub async fn clearance(
     core: web::Data<Core>,
     caller: Caller,
@@ -284,9 +274,9 @@ pub async fn clearance(
 ) -> ApiResult<ClearanceAnswer> {
     check_report(&core, &caller, &customer, Some(&contact_id), None).await?;
     let command = Command::Clearance(contact_id.clone());
-    let answer = core.router.call(&customer, command, Priority::Event).await?;
-    let origin = (&answer).into();
-    match answer.reply {
+    let response = core.router.call(&customer, command, Priority::Event).await?;
+    let origin = (&response).into();
+    match response.reply {
         Reply::Clearance(objections) => {
             Ok(reply::customer_json(origin, &ClearanceAnswer::of(contact_id, &objections)))
         }

@@ -34,39 +34,41 @@ pub async fn list(
     let (served_by, view) = load_view(&core, &customer).await?;
     let customer = load_customer(&core, &view.customer).await?;
     let waiting = waiting_of(&core, &customer);
-    let found = CustomerRows::from_view(&view).contacts(&*core.store, &page).await?;
+    let contact_page = CustomerRows::from_view(&view).contacts(&*core.store, &page).await?;
     let mut entries = BTreeMap::new();
-    for row in &found.rows {
+    for row in &contact_page.rows {
         let Some((stored, steps)) = partial::skip_unreadable(read_row_with_steps(&row.body))? else {
             continue;
         };
-        // The row may be of a later turn than the outbox.
+        // The row may come from a later turn than the outbox.
         let contact = customer.contacts.get(&stored.id).unwrap_or(&stored);
         if contact.direction == Direction::Outbound {
             entries.insert(
                 (row.at_ms, contact.id.clone()),
-                of_contact(contact, &steps, &customer, &waiting, now),
+                contact_delivery(contact, &steps, &customer, &waiting, now),
             );
         }
     }
-    let unsent = customer.outbox.unsent().iter().filter(|one| one.contact_id.is_none()).map(of_unsent);
-    let deferred = waiting.iter().filter(|one| one.contact_id.is_none()).map(of_waiting);
+    let unsent =
+        customer.outbox.unsent().iter().filter(|message| message.contact_id.is_none()).map(unsent_delivery);
+    let deferred = waiting.iter().filter(|dispatch| dispatch.contact_id.is_none()).map(waiting_delivery);
     for (number, entry) in unsent.chain(deferred).enumerate() {
         let position = (entry.at.0.ms(), format!("outbox-{number:04}"));
         let is_in_page = (page.from_ms..page.to_ms).contains(&position.0)
             && page.after.as_ref().is_none_or(|after| position < *after)
-            && found.next.as_ref().is_none_or(|last| position > *last);
+            && contact_page.next.as_ref().is_none_or(|last| position > *last);
         if is_in_page {
             entries.insert(position, entry);
         }
     }
-    let cut_at = entries.keys().nth_back(page.rows_max - 1).filter(|_| entries.len() > page.rows_max);
-    let next_cursor = cut_at.or(found.next.as_ref()).map(|(at_ms, id)| write_row_cursor(*at_ms, id));
+    let last_in_page = entries.keys().nth_back(page.rows_max - 1).filter(|_| entries.len() > page.rows_max);
+    let next_cursor =
+        last_in_page.or(contact_page.next.as_ref()).map(|(at_ms, id)| write_row_cursor(*at_ms, id));
     let deliveries = entries.into_values().rev().take(page.rows_max).collect();
     Ok(reply::customer_json(served_by, &DeliveriesPage { deliveries, next_cursor }))
 }
 
-fn of_contact(
+fn contact_delivery(
     contact: &Contact,
     steps: &[TraceStep],
     customer: &Customer,
@@ -74,13 +76,15 @@ fn of_contact(
     now: Timestamp,
 ) -> DeliveryAnswer {
     let state = contact.state(now);
-    let base = |state, reason| entry(state, reason, contact.reserved_at, &contact.channel);
+    let base = |state, reason| base_delivery(state, reason, contact.reserved_at, &contact.channel);
     let status = if contact.sent_at.is_some() {
         DeliveryAnswer { receipt: (state != "sent").then(|| state.into()), ..base("sent", None) }
-    } else if let Some(queued) = waiting.iter().find(|one| one.contact_id.as_ref() == Some(&contact.id)) {
-        of_waiting(queued)
+    } else if let Some(queued) =
+        waiting.iter().find(|dispatch| dispatch.contact_id.as_ref() == Some(&contact.id))
+    {
+        waiting_delivery(queued)
     } else if let Some(unsent) = customer.outbox.abandoned(&contact.id) {
-        of_unsent(unsent)
+        unsent_delivery(unsent)
     } else if state == "reserved" {
         base("waiting", Some("caller"))
     } else {
@@ -111,24 +115,24 @@ fn reason_in_row<'a>(
     }
 }
 
-fn of_waiting(waiting: &WaitingDispatch) -> DeliveryAnswer {
+fn waiting_delivery(waiting: &WaitingDispatch) -> DeliveryAnswer {
     DeliveryAnswer {
         origin: waiting.origin.clone(),
         detail: waiting.last_error.as_deref().map(str::to_owned),
         next_at: Some(waiting.next_at),
-        ..entry("waiting", Some(&*waiting.reason), waiting.since.0, &waiting.channel)
+        ..base_delivery("waiting", Some(&*waiting.reason), waiting.since.0, &waiting.channel)
     }
 }
 
-fn of_unsent(unsent: &UnsentMessage) -> DeliveryAnswer {
+fn unsent_delivery(unsent: &UnsentMessage) -> DeliveryAnswer {
     DeliveryAnswer {
         origin: unsent.origin.as_ref().map(OriginAnswer::from),
         detail: Some(unsent.detail.clone()),
-        ..entry("not_sent", Some(unsent.counted_code()), unsent.at, &unsent.channel)
+        ..base_delivery("not_sent", Some(unsent.counted_code()), unsent.at, &unsent.channel)
     }
 }
 
-fn entry(state: &'static str, reason: Option<&str>, at: Timestamp, channel: &Name) -> DeliveryAnswer {
+fn base_delivery(state: &'static str, reason: Option<&str>, at: Timestamp, channel: &Name) -> DeliveryAnswer {
     DeliveryAnswer {
         state: state.into(),
         at: Time(at),

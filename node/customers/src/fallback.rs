@@ -4,7 +4,7 @@
 //! unless the caller can still fetch the decision by its `request_id`. For the content of a fallback, see
 //! [`engine::decision::fallback`].
 
-use crate::decisions::{DecisionReply, take_decision, understood_words, with_titles};
+use crate::decisions::{DecisionReply, normalised_names, request_decision, with_titles};
 use crate::metrics;
 use actix_web::http::StatusCode;
 use actix_web::{rt, web};
@@ -49,7 +49,7 @@ pub async fn decide_or_fall_back(
         Err(_) => rt::spawn(deciding),
     };
     let problem = match timeout_at(until - (deadline / KEPT_SHARE).min(KEPT_MAX), answer).await {
-        Ok(Ok(Ok(taken))) => return Ok(taken.response(core, mask)),
+        Ok(Ok(Ok(taken))) => return Ok(taken.to_response(core, mask)),
         Ok(Ok(Err(problem))) if !problem.is_transient() => return Err(problem),
         Ok(Ok(Err(problem))) => problem,
         Ok(Err(_)) => return Err(Problem::internal("internal", "the decision ended without a result")),
@@ -60,7 +60,7 @@ pub async fn decide_or_fall_back(
     let (customer, decision) = decided?;
     debug!(code = problem.code(), "returned a fallback decision");
     metrics::count_fallback();
-    let understood = understood_words(core, &question);
+    let understood = normalised_names(core, &question);
     let answer = with_titles(core, mask.mask_decision(DecisionAnswer::without_turn(&customer, &decision)));
     Ok(reply::json(&DecisionAnswer { understood, ..answer }))
 }
@@ -72,7 +72,7 @@ async fn decide_for_whom_waits(
     caller: oneshot::Sender<Result<DecisionReply, Problem>>,
 ) {
     let may_be_asked_again = question.request_id.is_some();
-    let taken = take_decision(&core, &customer, question).await;
+    let taken = request_decision(&core, &customer, question).await;
     if let Err(Ok(late)) = caller.send(taken)
         && !may_be_asked_again
     {

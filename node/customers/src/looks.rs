@@ -3,7 +3,7 @@
 //! With the active playbook, a dry run is a turn of the customer ([`engine::command::dry_run`]). A draft exists only on this node,
 //! so it is evaluated here on the last saved snapshot.
 
-use crate::decisions::{understood_words, with_titles};
+use crate::decisions::{normalised_names, with_titles};
 use crate::history::explain_logged;
 use actix_web::{HttpRequest, web};
 use actors::serving::error::TurnError;
@@ -53,7 +53,7 @@ pub async fn look(
     customer: &CustomerId,
     question: DecisionRequest,
 ) -> ApiResult<DecisionAnswer> {
-    let understood = understood_words(core, &question);
+    let understood = normalised_names(core, &question);
     let (origin, customer, looked) = look_in_turn(core, customer, question).await?;
     let answer =
         with_titles(core, mask.mask_decision(DecisionAnswer::of(&customer, &looked.decision)).into_look());

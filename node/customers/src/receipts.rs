@@ -2,7 +2,7 @@
 //!
 //! A bounce is recorded as a failure, and a complaint as a delivery.
 
-use crate::callbacks::receipt;
+use crate::callbacks::record_receipt;
 use crate::decisions::{record_response, wait_for_code};
 use crate::replies::required_address;
 use actix_web::http::StatusCode;
@@ -39,7 +39,7 @@ pub async fn post_for_customer(
     let response = report.clone().into_response()?;
     audit_change(&request, None, Some(response.kind.as_str().to_owned()));
     if report.address.is_some() || cause_of(&report).is_some() {
-        return Ok(reply::json(&receipt(&core, &caller, Some(customer), report).await?));
+        return Ok(reply::json(&record_receipt(&core, &caller, Some(customer), report).await?));
     }
     let (origin, mut outcome) = record_response(&core, &caller, &customer, response).await?;
     if let Some(order) = &mut outcome.order {
@@ -58,7 +58,7 @@ pub async fn post_by_address(
     let report = read_report(&request, body, &core).await?;
     required_address(report.address.as_deref(), &core.node.require_playbook()?.playbook)?;
     audit_change(&request, None, Some(report.clone().into_response()?.kind.as_str().to_owned()));
-    Ok(reply::json(&receipt(&core, &caller, None, report).await?))
+    Ok(reply::json(&record_receipt(&core, &caller, None, report).await?))
 }
 
 fn cause_of(report: &ResponseReport) -> Option<Cause> {

@@ -114,7 +114,7 @@ pub(crate) const ROUTES: &[Route] = &[
         .limits(CALLBACK)
         .responds_with::<String>("text/plain")
         .errors(&[400, 404, 413, 422, 429, 503]),
-    route!(Post, "/v1/customers/{id}/contacts", "noteContact", Ingest, decisions::note_contact)
+    route!(Post, "/v1/customers/{id}/contacts", "noteContact", Ingest, decisions::record_contact)
         .summary("Record a contact that another tool made, with its original time.")
         .errors(&[400, 413, 422, 429, 503]),
     route!(Get, "/v1/customers/{id}/contacts", "listContacts", SeeCustomer, history::contacts)
@@ -209,7 +209,7 @@ pub(crate) const ROUTES: &[Route] = &[
     route!(Get, "/v1/customers", "listCustomers", Count, scans::segment)
         .summary("List the ids of customers who match a rule. Paginated.")
         .errors(&[400, 422, 429, 503]),
-    route!(Post, "/v1/counts", "beginCount", Count, counts::begin)
+    route!(Post, "/v1/counts", "beginCount", Count, counts::start)
         .summary(
             "Start an exact count of the customers who match a rule, as a job on all nodes. Joins an \
             identical running count.",

@@ -61,7 +61,7 @@ pub async fn segment(
     };
     let segment = Segment { rule, playbook: active.playbook, channel, now: (core.clock)() };
     let found = scan_page(&core, rounding.page(query.page()?), move |mut customer: Customer| {
-        segment.has(&mut customer).map(|is_member| is_member.then(|| customer.id().to_owned()))
+        segment.evaluate(&mut customer).map(|is_member| is_member.then(|| customer.id().to_owned()))
     });
     let (found, walked, next_cursor) = found.await?;
     let not_looked_at = found.iter().filter(|customer| customer.is_none()).count();

@@ -15,7 +15,7 @@ use node_api::decision::{DecisionAnswer, DecisionQuestion};
 use node_api::event::EventData;
 use node_api::time::Time;
 use node_api::{strict, value};
-use node_customers::decisions::{find_decision, take_decision, with_titles};
+use node_customers::decisions::{find_decision, request_decision, with_titles};
 use node_customers::looks::look_in_turn;
 use node_delivery::content::read_decisions;
 use node_web::Core;
@@ -71,7 +71,7 @@ pub async fn create(
     let Some(customer) = customer else {
         return about_nobody(&request, &core, &asked, question).await;
     };
-    let taken = take_decision(&core, &customer, question).await?;
+    let taken = request_decision(&core, &customer, question).await?;
     let resource = resource(&request, &core, &customer, &taken.decision, &asked);
     note_latest(&core, &taken.customer, &taken.decision.decision_id);
     Ok(answers::created(&resource))

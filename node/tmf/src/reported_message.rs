@@ -6,7 +6,7 @@ use super::resource_store::{is_customer, nobody};
 use engine::command::external_contact::external_contact_id;
 use node_api::external_contact::ContactReport;
 use node_api::time::Time;
-use node_customers::decisions::note_external;
+use node_customers::decisions::record_external_contact;
 use node_customers::replies::customer_at;
 use node_web::Core;
 use node_web::error::Problem;
@@ -169,7 +169,7 @@ pub async fn note_contact(
         at: Time(sent_at(message).unwrap_or(now).min(now)),
         line: None,
     };
-    note_external(core, customer, report.into_contact()?).await.map(drop)
+    record_external_contact(core, customer, report.into_contact()?).await.map(drop)
 }
 
 fn source(message: &Json) -> String {

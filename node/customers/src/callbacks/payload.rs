@@ -7,7 +7,7 @@ use percent_encoding::percent_decode;
 use serde_json::Value as Json;
 use std::collections::BTreeMap;
 
-/// Receipts or replies in one callback, at most.
+/// Maximum receipts or replies per callback.
 const ITEMS_MAX: usize = 5_000;
 
 pub(super) struct Payload {
@@ -33,18 +33,18 @@ impl Payload {
         Ok(Payload { fields, raw })
     }
 
-    /// The receipts or replies at the path `each`, through all lists on the way.
-    pub fn items(&self, each: Option<&str>) -> Result<Vec<&Json>, Problem> {
+    /// The receipts or replies at `list_path`, flattening any lists along it.
+    pub fn items(&self, list_path: Option<&str>) -> Result<Vec<&Json>, Problem> {
         let mut items: Vec<&Json> = elements(&self.fields).iter().collect();
-        // Positions are ignored, so that no item is dropped.
+        // Array indexes are ignored, so that no item is dropped.
         let is_name = |step: &&str| !step.bytes().all(|byte| byte.is_ascii_digit());
-        for step in each.unwrap_or_default().split('.').filter(is_name) {
-            let found: Vec<&Json> = items.iter().copied().filter_map(|item| item.get(step)).collect();
-            if found.is_empty() && !items.is_empty() {
+        for step in list_path.unwrap_or_default().split('.').filter(is_name) {
+            let children: Vec<&Json> = items.iter().copied().filter_map(|item| item.get(step)).collect();
+            if children.is_empty() && !items.is_empty() {
                 let detail = format!("{step} is missing; send it, or correct each in the channel's mapping");
                 return Err(Problem::bad_request("bad_request", detail));
             }
-            items = found.into_iter().flat_map(elements).collect();
+            items = children.into_iter().flat_map(elements).collect();
         }
         if items.len() > ITEMS_MAX {
             let detail = format!("the callback has {} items; send at most {ITEMS_MAX}", items.len());
@@ -62,8 +62,8 @@ impl Payload {
 
 /// An item's SMPP `data_coding`, in decimal or as one raw byte.
 pub(super) fn data_coding(item: &Json) -> Option<u8> {
-    let written = text_at(item, "coding").or_else(|| text_at(item, "data_coding"))?;
-    written.parse().ok().or_else(|| written.bytes().next().filter(|_| written.len() == 1))
+    let coding = text_at(item, "coding").or_else(|| text_at(item, "data_coding"))?;
+    coding.parse().ok().or_else(|| coding.bytes().next().filter(|_| coding.len() == 1))
 }
 
 fn elements(json: &Json) -> &[Json] {

@@ -91,7 +91,7 @@ async fn a_contact_that_was_reserved_too_late_is_given_back_unless_it_can_be_ask
 
     let again = DecisionRequest { request_id: Some("bob".into()), ..question };
     let bob = decided_too_late(&core, &store, again.clone()).await;
-    let taken = take_decision(&core, &bob, again).await.expect("decided before");
+    let taken = request_decision(&core, &bob, again).await.expect("decided before");
     assert!(taken.decision.items[0].contact_id.is_some());
     assert_eq!(contact_state(&core, &bob).await, "reserved");
 }

@@ -122,7 +122,7 @@ impl Incoming {
                         let (contact_id, reason) =
                             (Some(sent.contact_id), (state != DELIVERED).then(|| state.to_owned()));
                         let report = ResponseReport { contact_id, reason, ..ResponseReport::of(word) };
-                        return callbacks::receipt(
+                        return callbacks::record_receipt(
                             &self.core,
                             &Caller::Anonymous,
                             Some(sent.customer),
@@ -204,7 +204,7 @@ impl Incoming {
                 text: text.to_owned(),
                 ..ReplyReport::default()
             };
-            let answer = callbacks::reply(&self.core, report).await?;
+            let answer = callbacks::record_reply(&self.core, report).await?;
             if answer.applied || !matches!(means, ReplyIntent::Yes | ReplyIntent::No) {
                 break;
             }

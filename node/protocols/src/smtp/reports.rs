@@ -62,7 +62,8 @@ async fn post(
             reason: status.map(str::to_owned),
             ..ResponseReport::of(if is_complaint { ResponseWord::Complained } else { ResponseWord::Bounced })
         };
-        return match Box::pin(callbacks::receipt(&core, &caller, Some(sent.customer), response)).await {
+        return match Box::pin(callbacks::record_receipt(&core, &caller, Some(sent.customer), response)).await
+        {
             Ok(answer) => Ok(reply::json(&answer)),
             // The mail server would try again, in vain.
             Err(problem) if problem.status().as_u16() == 422 => Ok(ignored(&problem.to_document().detail)),
