@@ -106,7 +106,8 @@ impl Node {
         };
         let (store, clock, mut states) =
             (node_store.as_dyn(), Arc::clone(&environment.clock), States::default());
-        let finalized = version::adopt(&*store).await.map_err(|error| node_store.error(error))?;
+        let finalized =
+            version::adopt_store_version(&*store).await.map_err(|error| node_store.error(error))?;
         states.insert(recorder);
         for feature in FEATURES {
             (feature.init)(&mut Setup {
@@ -137,7 +138,7 @@ impl Node {
             }
             false => (node_store.claim(&options, &environment.uptime, clock().ms()).await?, None),
         };
-        retention::set_expiry(&*store, &options, clock()).await?;
+        retention::set_cutoffs(&*store, &options, clock()).await?;
         let node = Arc::new(node_state(&options, &ownership, &store, &clock, environment.uptime, &states));
         let is_loopback = address.ip().is_loopback();
         let (core, audit_writer) =

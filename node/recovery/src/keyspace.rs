@@ -8,7 +8,7 @@ use node_api::time::Time;
 use node_delivery::gateway::holds::HoldRegistry;
 use node_runtime::clock::wall;
 use node_runtime::options::NodeOptions;
-use node_runtime::store::offline::{RETRY_FOR, block_on};
+use node_runtime::store::offline::{RETRY_TIMEOUT, block_on};
 use node_web::feature::Feature;
 use playbook::{Dictionary, Timestamp};
 use serde::Serialize;
@@ -52,11 +52,13 @@ pub struct Keyspace {
 impl Keyspace {
     /// Connects to the data centre of the options, active or not. `progress` gets the number of customers that a scan has read.
     pub fn connect(options: &NodeOptions, progress: fn(u64)) -> Result<Keyspace, String> {
-        let options =
-            ScyllaOptions { request_timeout_ms: RETRY_FOR.as_millis() as u64, ..options.scylla_options() };
+        let options = ScyllaOptions {
+            request_timeout_ms: RETRY_TIMEOUT.as_millis() as u64,
+            ..options.scylla_options()
+        };
         let store = Arc::new(run(Scylla::connect_in_any_datacenter(options))?);
-        store.retry_for(RETRY_FOR);
-        run(node_runtime::version::adopt(&*store))?;
+        store.retry_for(RETRY_TIMEOUT);
+        run(node_runtime::version::adopt_store_version(&*store))?;
         Ok(Keyspace { store, progress })
     }
 

@@ -34,10 +34,12 @@ pub fn release() -> Release {
 /// Switches to the test release if the environment asks for it. `keyspace` is `None` for the embedded store.
 ///
 /// # Errors
-/// The store is not a drill's. No real release could read it afterwards.
+/// The keyspace is not that of an upgrade test. No real release could read it afterwards.
 pub fn select_release(keyspace: Option<&str>) -> Result<(), String> {
-    let Some(named) = std::env::var_os(TEST_VARIABLE) else { return Ok(()) };
-    if !keyspace.is_some_and(|keyspace| named == keyspace && keyspace.starts_with(TEST_KEYSPACE_PREFIX)) {
+    let Some(test_keyspace) = std::env::var_os(TEST_VARIABLE) else { return Ok(()) };
+    if !keyspace
+        .is_some_and(|keyspace| test_keyspace == keyspace && keyspace.starts_with(TEST_KEYSPACE_PREFIX))
+    {
         return Err(format!(
             "{TEST_VARIABLE} is only for the keyspace of Rapport's own upgrade test; unset it"
         ));
@@ -50,7 +52,7 @@ pub fn select_release(keyspace: Option<&str>) -> Result<(), String> {
 ///
 /// # Errors
 /// This release is too old for the store.
-pub async fn adopt(store: &dyn Store) -> Result<Option<Release>, StoreError> {
+pub async fn adopt_store_version(store: &dyn Store) -> Result<Option<Release>, StoreError> {
     let recorded = document(store).peek().await?;
     let finalized = recorded.clone().unwrap_or_else(Release::first);
     if !ClusterVersion(finalized.version).is_supported() {
@@ -87,7 +89,7 @@ pub fn finalized(ownership: &Handle) -> Release {
 
 /// Refuses to migrate a keyspace that this release could not serve: it might drop what running nodes use.
 pub(crate) fn check_migration(record: &str) -> Result<(), StoreError> {
-    check(&parse(record).map_err(|why| unreadable(VERSION_KEY, &why))?)
+    check(&parse(record).map_err(|reason| unreadable(VERSION_KEY, &reason))?)
 }
 
 fn check(finalized: &Release) -> Result<(), StoreError> {

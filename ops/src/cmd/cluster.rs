@@ -9,7 +9,7 @@ use crate::cmd::store::KeyspaceArgs;
 use crate::error::Failure;
 use crate::output::{Show, Table, print, print_json, say, show_or};
 use clap::Subcommand;
-use node::{NodeOptions, Recovery, Sure};
+use node::{NodeOptions, Recovery, RecoveryMode};
 use node_api::cluster::{
     AgreedAnswer, ClusterChangeAnswer, ClusterChangeQuery, ClusterVersionAnswer, MemberAnswer, MovePlanAnswer,
 };
@@ -102,7 +102,7 @@ pub fn run(command: &ClusterCommand) -> Result<(), Failure> {
             show_version(call)?;
         }
         ClusterCommand::Recover { keyspace, yes, json } => {
-            let sure = if *yes { Sure::Yes } else { Sure::NotYet };
+            let sure = if *yes { RecoveryMode::Apply } else { RecoveryMode::DryRun };
             recover(&super::store::keyspace_options(keyspace)?, sure, *json)?;
         }
     }
@@ -127,13 +127,13 @@ fn show_version(call: &CallArgs) -> Result<(), Failure> {
 }
 
 /// Prints the recovery plan, and executes it if confirmed.
-fn recover(options: &NodeOptions, sure: Sure, json: bool) -> Result<(), Failure> {
-    if sure == Sure::Yes {
+fn recover(options: &NodeOptions, sure: RecoveryMode, json: bool) -> Result<(), Failure> {
+    if sure == RecoveryMode::Apply {
         say(&"looking for running nodes");
     }
     let Recovery { founder, epoch, next_epoch } =
         node::recover_cluster(options, sure).map_err(Failure::Failed)?;
-    let (keyspace, given_up) = (&options.keyspace, sure == Sure::Yes);
+    let (keyspace, given_up) = (&options.keyspace, sure == RecoveryMode::Apply);
     if json {
         print_json(&json!({
             "keyspace": keyspace, "founder": founder, "epoch": epoch, "next_epoch": next_epoch, "given_up": given_up,

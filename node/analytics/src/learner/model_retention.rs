@@ -2,7 +2,7 @@
 
 use actors::serving::tables;
 use node_runtime::jobs::Job;
-use node_runtime::store::retention::expiry;
+use node_runtime::store::retention::cutoffs_at;
 use node_web::Core;
 use playbook::Timestamp;
 use std::cell::Cell;
@@ -28,7 +28,7 @@ pub(crate) fn start_job(core: &Arc<Core>) {
         for table in evidence.into_iter().chain(learned) {
             kept = kept.and(tables::retain(&*store, table, clock()).await);
         }
-        let before = Timestamp::from_ms(expiry(&core.options, clock()).decisions_ms);
+        let before = Timestamp::from_ms(cutoffs_at(&core.options, clock()).decisions_ms);
         let tables = kept.and(tables::purge(&*store, before, clock()).await)?;
         if tables > 0 {
             info!(tables, "deleted model tables that no decision refers to");

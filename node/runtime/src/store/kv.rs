@@ -11,8 +11,8 @@ use serde::de::DeserializeOwned;
 use storage::key_value::{self, Change};
 use storage::{Store, StoreError, Ttl};
 
-/// Documents that a scan reads at once.
-const READS_AT_ONCE: usize = 32;
+/// Concurrent reads during a scan.
+const SCAN_CONCURRENCY: usize = 32;
 
 /// How values are stored.
 pub struct Format<T> {
@@ -37,7 +37,7 @@ impl<T: Serialize + DeserializeOwned> Format<T> {
 }
 
 impl Format<String> {
-    /// The text as it is, version 1.
+    /// Verbatim text, version 1.
     pub const TEXT: Self = Format {
         version: 1,
         since: ClusterVersion::V1,
@@ -79,7 +79,7 @@ impl<'a, T: Serialize + DeserializeOwned> Document<'a, T> {
 }
 
 impl<'a, T> Document<'a, T> {
-    /// A document in a format of its own.
+    /// A document with a custom format.
     pub fn with_format(store: &'a dyn Store, key: &str, format: Format<T>) -> Self {
         Document {
             record: RawDocument { store, key: key.to_owned(), version: format.version, ttl: None },
@@ -87,7 +87,7 @@ impl<'a, T> Document<'a, T> {
         }
     }
 
-    /// Lets every update expire after a TTL, and treats what has expired by `ttl.now_ms` as missing.
+    /// Sets a TTL on every update. A record that has expired by `ttl.now_ms` counts as missing.
     #[must_use]
     pub fn with_ttl(mut self, ttl: Ttl) -> Self {
         self.record.ttl = Some(ttl);
@@ -99,7 +99,7 @@ impl<'a, T> Document<'a, T> {
         Ok(self.read().await?.0)
     }
 
-    /// The same without consensus. It shows every acknowledged write, and ignores the TTL.
+    /// Like `get`, but without consensus. Reflects every acknowledged write, and ignores the TTL.
     pub async fn peek(self) -> Result<Option<T>, StoreError> {
         let record = self.record.store.peek_record(&self.record.key).await?;
         record.map(|record| self.decode(&record.value)).transpose()
@@ -147,29 +147,29 @@ impl<'a, T> Document<'a, T> {
     }
 
     fn decode(&self, text: &str) -> Result<T, StoreError> {
-        let (version, body) = self.record.unwrap(text)?;
-        (self.format.decode)(version, body).map_err(|why| unreadable(&self.record.key, &why))
+        let (version, body) = self.record.split_header(text)?;
+        (self.format.decode)(version, body).map_err(|reason| unreadable(&self.record.key, &reason))
     }
 
     fn encode(&self, value: &T) -> Result<String, StoreError> {
         let Format { version, since, encode, .. } = self.format;
         let version = if version == 1 || since.is_active() { version } else { version - 1 };
-        self.record.wrap(version, encode(version, value))
+        self.record.add_header(version, encode(version, value))
     }
 }
 
-/// For these methods the default value and a missing record are the same, so an empty list takes no record.
+/// These methods treat a missing record as the default value, so an empty list needs no record.
 impl<T: Default + PartialEq> Document<'_, T> {
     pub async fn get_or_default(self) -> Result<T, StoreError> {
         Ok(self.read().await?.0.unwrap_or_default())
     }
 
-    /// The same without consensus, for polling a record that has no TTL. It shows every acknowledged write.
+    /// Like `get_or_default`, but without consensus, for polling a record that has no TTL. Reflects every acknowledged write.
     pub async fn peek_or_default(self) -> Result<T, StoreError> {
         Ok(self.peek().await?.unwrap_or_default())
     }
 
-    /// As [`Document::update_option`].
+    /// Like [`Document::update_option`], with the default value in place of `None`.
     pub async fn try_update<R: Send, E: From<StoreError> + Send>(
         self,
         mut edit: impl FnMut(&mut T) -> Result<R, E> + Send,
@@ -182,15 +182,15 @@ impl<T: Default + PartialEq> Document<'_, T> {
         .await
     }
 
-    /// The same with an edit that can't fail.
+    /// Like `try_update`, with an infallible edit.
     pub async fn update<R: Send>(self, mut edit: impl FnMut(&mut T) -> R + Send) -> Result<R, StoreError> {
         self.try_update(|value| Ok(edit(value))).await
     }
 }
 
 /// The error for a record that can't be decoded.
-pub fn unreadable(key: &str, why: &str) -> StoreError {
-    StoreError::Corrupt(format!("the record {key:?} can't be read, and is left unchanged: {why}"))
+pub fn unreadable(key: &str, reason: &str) -> StoreError {
+    StoreError::Corrupt(format!("the record {key:?} can't be read, and is left unchanged: {reason}"))
 }
 
 /// The part of a document that does not depend on its type.
@@ -215,7 +215,7 @@ impl RawDocument<'_> {
         let write = storage::RecordWrite { key: &self.key, expected, value, ttl: self.ttl };
         let is_stored = expected == value && self.ttl.is_none()
             || self.store.write_record(write).await?
-            // An earlier attempt may have been applied, and its answer lost.
+            // An earlier attempt may have been applied, and its response lost.
             || self.store.value(&self.key).await?.as_deref() == value;
         if is_stored {
             revision.0 = Some(text);
@@ -224,23 +224,23 @@ impl RawDocument<'_> {
     }
 
     /// Splits stored text into its format version and its body.
-    fn unwrap<'t>(&self, text: &'t str) -> Result<(u32, &'t str), StoreError> {
+    fn split_header<'t>(&self, text: &'t str) -> Result<(u32, &'t str), StoreError> {
         let header = text.strip_prefix("#v").and_then(|rest| rest.split_once(' '));
         let (version, body) =
             header.and_then(|(version, body)| Some((version.parse().ok()?, body))).unwrap_or((1, text));
         if version > self.version {
-            let why = format!(
+            let reason = format!(
                 "it has format version {version}, this program knows {}; use a newer release",
                 self.version
             );
-            return Err(unreadable(&self.key, &why));
+            return Err(unreadable(&self.key, &reason));
         }
         Ok((version, body))
     }
 
-    fn wrap(&self, version: u32, body: Result<String, String>) -> Result<String, StoreError> {
-        let body = body.map_err(|why| {
-            StoreError::Corrupt(format!("the record {:?} can't be encoded: {why}", self.key))
+    fn add_header(&self, version: u32, body: Result<String, String>) -> Result<String, StoreError> {
+        let body = body.map_err(|reason| {
+            StoreError::Corrupt(format!("the record {:?} can't be encoded: {reason}", self.key))
         })?;
         Ok(if version == 1 { body } else { format!("#v{version} {body}") })
     }
@@ -251,15 +251,15 @@ async fn scan_text(
     prefix: &str,
     now_ms: i64,
 ) -> Result<Vec<(String, String)>, StoreError> {
-    let mut found = Vec::new();
-    for keys in key_value::all_keys(store, prefix).await?.chunks(READS_AT_ONCE) {
+    let mut records = Vec::new();
+    for keys in key_value::all_keys(store, prefix).await?.chunks(SCAN_CONCURRENCY) {
         for (key, record) in keys.iter().zip(try_join_all(keys.iter().map(|key| store.record(key))).await?) {
-            found.extend(
+            records.extend(
                 record.filter(|record| !record.is_expired(now_ms)).map(|record| (key.clone(), record.value)),
             );
         }
     }
-    Ok(found)
+    Ok(records)
 }
 
 #[cfg(test)]
@@ -273,8 +273,8 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn an_unreadable_or_newer_record_is_an_error_and_stays() {
-        for (text, why) in
+    async fn unreadable_or_newer_record_is_an_error_and_is_not_overwritten() {
+        for (text, expected) in
             [("[1,", "EOF"), ("", "EOF"), ("{}", "invalid type"), ("#v2 [1]", "format version 2")]
         {
             let store = Memory::new();
@@ -286,7 +286,7 @@ mod tests {
                 Document::<Vec<u32>>::scan(&store, "/a/", 0).await.map(drop),
             ] {
                 let Err(StoreError::Corrupt(error)) = outcome else { panic!("{text}: {outcome:?}") };
-                assert!(error.contains("\"/a/k\"") && error.contains(why), "{error}");
+                assert!(error.contains("\"/a/k\"") && error.contains(expected), "{error}");
             }
             assert_eq!(store.value("/a/k").await.unwrap().as_deref(), Some(text));
         }
@@ -307,7 +307,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn an_update_is_repeated_after_a_conflict_and_an_empty_list_takes_no_record() {
+    async fn update_retries_after_a_conflict_and_stores_no_empty_list() {
         let (store, gate) = (Faulty::new(std::sync::Arc::new(Memory::new())), Gate::new());
         store.queue(Operation::WriteRecord, Fault::HoldBefore(gate.clone()));
         let other = async {
@@ -319,11 +319,11 @@ mod tests {
         assert_eq!((outcome, list(&store, "k").get().await), (Ok(()), Ok(Some(vec![1, 2]))));
 
         let writes = store.calls(Operation::WriteRecord);
-        let refuse = |list: &mut Vec<u32>| {
+        let failing_edit = |list: &mut Vec<u32>| {
             list.clear();
             Err::<(), _>(StoreError::Unavailable("refused".into()))
         };
-        assert!(list(&store, "k").try_update(refuse).await.is_err());
+        assert!(list(&store, "k").try_update(failing_edit).await.is_err());
         list(&store, "k").update(|_| ()).await.unwrap();
         list(&store, "missing").update(|_| ()).await.unwrap();
         assert_eq!(store.calls(Operation::WriteRecord), writes);

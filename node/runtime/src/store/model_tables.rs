@@ -1,11 +1,11 @@
-//! Reads the tables of trained models, which the learner writes and decisions name.
+//! Reads the tables of trained models, which the learner writes and decisions reference.
 
 use actors::serving::tables;
 use learning::InteractionTable;
 use learning::tiers::TierFault;
 use storage::{Store, StoreError};
 
-/// A table by its id, or what is wrong with it.
+/// Loads a table by id. The inner error means that it is missing or corrupt; the outer one is a store failure.
 pub async fn find_table(
     store: &dyn Store,
     id: &str,
@@ -14,14 +14,14 @@ pub async fn find_table(
         let error = StoreError::Corrupt(format!("interaction model {id} is missing"));
         return Ok(Err((TierFault::Missing, error)));
     };
-    let read = InteractionTable::read(id, &bytes);
-    Ok(read.map_err(|error| (TierFault::Broken, StoreError::Corrupt(error.to_string()))))
+    let table = InteractionTable::read(id, &bytes);
+    Ok(table.map_err(|error| (TierFault::Broken, StoreError::Corrupt(error.to_string()))))
 }
 
-/// A table that a decision names.
+/// Loads a table that a decision references.
 ///
 /// # Errors
-/// Those of the store; [`StoreError::Corrupt`] when it is not there or can't be read.
+/// [`StoreError::Corrupt`] if the table is missing or unreadable, or any other store error.
 pub async fn read_table(store: &dyn Store, id: &str) -> Result<InteractionTable, StoreError> {
     find_table(store, id).await?.map_err(|(_, error)| error)
 }

@@ -1,5 +1,5 @@
-//! What an operator does to stores while no node uses them: the schema, compaction, moving all customers from
-//! one store to the other, and giving up a cluster that can't agree any more.
+//! Offline store maintenance: schema migration, compaction, copying all customers between stores, and recovery from a cluster that has lost
+//! its quorum.
 
 use crate::options::NodeOptions;
 use crate::store::ACCESS_KEY;
@@ -22,18 +22,18 @@ use tokio::time::{Instant, sleep};
 use tracing::warn;
 
 /// The holder of a keyspace while customers are copied into it. No node can have this name.
-const EXPORT: &str = "rapport store export";
+const EXPORT_HOLDER: &str = "rapport store export";
 /// The holder of a keyspace while customers are copied out of it.
-const IMPORT: &str = "rapport store import";
-/// For how long a command tries to connect: an operator waits, and may have named a wrong server.
-const CONNECT_FOR: Duration = Duration::from_secs(8);
-/// For how long it repeats a request that timed out.
-pub const RETRY_FOR: Duration = Duration::from_secs(20);
+const IMPORT_HOLDER: &str = "rapport store import";
+/// Short, because an operator is waiting and may have named the wrong server.
+const CONNECT_TIMEOUT: Duration = Duration::from_secs(8);
+/// How long a command retries a request that timed out.
+pub const RETRY_TIMEOUT: Duration = Duration::from_secs(20);
 
-/// Brings the keyspace of the options to this program's schema.
+/// Migrates the configured keyspace to this release's schema.
 ///
 /// # Errors
-/// Why not, and what to do: no server answers, the role may not, or this release is too old or too new for the keyspace.
+/// No server responds, the role lacks permission, or this release is too old or too new for the keyspace.
 pub fn migrate_store(options: &ScyllaOptions, replicas: u32) -> Result<Migrated, String> {
     version::select_release(Some(&options.keyspace))?;
     let options = ScyllaOptions { has_test_schema: ClusterVersion::TEST.is_supported(), ..options.clone() };
@@ -41,17 +41,17 @@ pub fn migrate_store(options: &ScyllaOptions, replicas: u32) -> Result<Migrated,
         .map_err(|error| error.to_string())
 }
 
-/// Reads the versions and settings of the servers and the keyspace of the options.
+/// Reads the versions and settings of the configured servers and keyspace.
 ///
 /// # Errors
-/// No server answers, or the role may not log in.
+/// No server responds, or the role may not log in.
 pub fn inspect_store(options: &NodeOptions) -> Result<Inspection, String> {
     let clock = crate::clock::wall();
     block_on(Box::pin(inspect(&options.scylla_options(), &|| clock().ms())))?
         .map_err(|error| error.to_string())
 }
 
-/// Runs the store contract in a scratch keyspace on those servers. `report` gets each rule's name, and why it failed if it did.
+/// Runs the store contract in a scratch keyspace on the configured servers. `report` receives each rule's name and its error, if any.
 ///
 /// # Errors
 /// The keyspace could not be created, emptied or dropped.
@@ -59,8 +59,8 @@ pub fn run_store_contract(
     options: &NodeOptions,
     report: &mut dyn FnMut(&'static str, Option<String>),
 ) -> Result<(), String> {
-    // The rules are about results, so a slow server must not fail them.
-    let request_timeout_ms = RETRY_FOR.as_millis() as u64;
+    // The rules test correctness, so a slow server must not fail them.
+    let request_timeout_ms = RETRY_TIMEOUT.as_millis() as u64;
     let options =
         ScyllaOptions { request_timeout_ms, keepalive_ms: request_timeout_ms, ..options.scylla_options() };
     block_on(Box::pin(run_contract(&options, report)))?.map_err(|error| error.to_string())
@@ -74,11 +74,8 @@ pub fn compact_store(data_dir: &Path) -> Result<storage::Compacted, String> {
     Embedded::compact(data_dir).map_err(|error| error.to_string())
 }
 
-/// Copies a stopped node's data directory into the keyspace of the options, which nobody has served from.
-/// `progress` is given the number of customers copied so far. Repeating it goes on where it was cut short.
-///
-/// # Errors
-/// Why not, and what to do. What was copied until then stays.
+/// Copies a stopped node's data directory into the configured keyspace, which no node may have served from. `progress` receives the number
+/// of customers copied so far. After an error, copied data remains and a rerun resumes.
 pub fn export_store(
     options: &NodeOptions,
     data_dir: &Path,
@@ -88,26 +85,22 @@ pub fn export_store(
         let from = open_existing(data_dir)?;
         let to = connect(options).await?;
         let history = to.ownership_history().await?;
-        if let Some((epoch, node, _)) = history.iter().find(|(_, node, _)| node != EXPORT) {
+        if let Some((epoch, node, _)) = history.iter().find(|(_, node, _)| node != EXPORT_HOLDER) {
             return Err(StoreError::Unavailable(format!(
                 "node {node} has served from keyspace {} (epoch {epoch}): export into a new keyspace",
                 options.keyspace
             )));
         }
-        // Nodes will cut the customers into as many shards as the keyspace says, so timers are written for
-        // those shards.
-        let claimant = claimant(EXPORT, options.shard_count);
+        // Nodes will use the keyspace's shard count, so timers are written for those shards.
+        let claimant = claimant(EXPORT_HOLDER, options.shard_count);
         copy_under_claim(&to, &claimant, |shard_count| copy_customers(&from, &to, shard_count, progress))
             .await
     })?
     .map_err(|error| error.to_string())
 }
 
-/// Copies the keyspace of the options, which no node serves now, into a data directory that nobody has served
-/// from.
-///
-/// # Errors
-/// Why not, and what to do. What was copied until then stays.
+/// Copies the configured keyspace, whose nodes must be stopped, into a data directory that no node has served from. After an error, copied
+/// data remains.
 pub fn import_store(
     options: &NodeOptions,
     data_dir: &Path,
@@ -121,32 +114,33 @@ pub fn import_store(
             )));
         }
         let from = connect(options).await?;
-        let copying = async {
+        let copy_task = async {
             let to = Embedded::open(data_dir, EmbeddedOptions::default())?;
             let copied = copy_customers(&from, &to, options.shard_count, progress).await;
             to.close()?;
             copied
         };
         match from.cluster().await? {
-            Some(_) => copy_from_stopped_cluster(&from, copying).await,
-            None => copy_under_claim(&from, &claimant(IMPORT, options.shard_count), |_| copying).await,
+            Some(_) => copy_from_stopped_cluster(&from, copy_task).await,
+            None => {
+                copy_under_claim(&from, &claimant(IMPORT_HOLDER, options.shard_count), |_| copy_task).await
+            }
         }
     })?
     .map_err(|error| error.to_string())
 }
 
-/// Copies while the keyspace is claimed for that, so that no node serves from it. `copying` is given the
-/// number of shards into which the keyspace's customers are cut.
+/// Claims the keyspace for the duration of a copy, so that no node serves from it. `start_copy` receives the keyspace's shard count.
 async fn copy_under_claim<C: Future<Output = Result<Copied, StoreError>>>(
     keyspace: &Scylla,
     claimant: &Claimant,
-    copying: impl FnOnce(u32) -> C,
+    start_copy: impl FnOnce(u32) -> C,
 ) -> Result<Copied, StoreError> {
     let mut claim = keyspace.claim(claimant).await?;
-    let copying = copying(claim.shard_count);
+    let copy_task = start_copy(claim.shard_count);
     let copied = tokio::select! {
-        copied = copying => copied,
-        lost = hold_claim(keyspace, &mut claim) => Err(lost),
+        copied = copy_task => copied,
+        error = hold_claim(keyspace, &mut claim) => Err(error),
     };
     if let Err(error) = keyspace.release(&claim).await {
         warn!(%error, "could not release the keyspace: the next node waits until the lease has expired");
@@ -154,14 +148,14 @@ async fn copy_under_claim<C: Future<Output = Result<Copied, StoreError>>>(
     copied
 }
 
-/// Renews the claim until it is lost; says why.
+/// Renews the claim until it is lost, and returns the cause.
 async fn hold_claim(keyspace: &Scylla, claim: &mut Claim) -> StoreError {
     let mut renewed_at = Instant::now();
     loop {
         sleep(RENEW_INTERVAL).await;
-        let asked_at = Instant::now();
+        let requested_at = Instant::now();
         match keyspace.renew(claim).await {
-            Ok(true) => renewed_at = asked_at,
+            Ok(true) => renewed_at = requested_at,
             Ok(false) => {
                 return StoreError::Unavailable(
                     "a node has claimed the keyspace while it was copied: stop it, and begin again with a new target".into(),
@@ -173,34 +167,34 @@ async fn hold_claim(keyspace: &Scylla, claim: &mut Claim) -> StoreError {
     }
 }
 
-/// Copies from a cluster's keyspace while all of its members are stopped. The claim is the cluster's for
-/// good, so this can't keep a node from starting: it notices one instead.
+/// Copies from a cluster's keyspace while all members are stopped. The cluster's claim is permanent, so this can't prevent a node from
+/// starting; it detects one and fails instead.
 async fn copy_from_stopped_cluster(
     keyspace: &Scylla,
-    copying: impl Future<Output = Result<Copied, StoreError>>,
+    copy_task: impl Future<Output = Result<Copied, StoreError>>,
 ) -> Result<Copied, StoreError> {
     if let Some(node) = keyspace.member_that_lives().await? {
-        return Err(node_runs(&node));
+        return Err(node_running_error(&node));
     }
-    let signs = keyspace.signs().await?;
+    let heartbeats = keyspace.signs().await?;
     let copied = tokio::select! {
-        copied = copying => copied?,
-        lives = find_running_member(keyspace, &signs) => return Err(lives),
+        copied = copy_task => copied?,
+        error = wait_for_running_member(keyspace, &heartbeats) => return Err(error),
     };
-    match new_sign_of_life(&signs, &keyspace.signs().await?) {
-        Some(lives) => Err(lives),
+    match detect_running_member(&heartbeats, &keyspace.signs().await?) {
+        Some(error) => Err(error),
         None => Ok(copied),
     }
 }
 
-/// Waits until a member gives another sign of life; the error that this is.
-async fn find_running_member(keyspace: &Scylla, before: &Signs) -> StoreError {
+/// Waits for a new heartbeat from any member, and returns the corresponding error.
+async fn wait_for_running_member(keyspace: &Scylla, before: &Signs) -> StoreError {
     loop {
         sleep(RENEW_INTERVAL).await;
         match keyspace.signs().await {
-            Ok(now) => {
-                if let Some(lives) = new_sign_of_life(before, &now) {
-                    return lives;
+            Ok(current) => {
+                if let Some(error) = detect_running_member(before, &current) {
+                    return error;
                 }
             }
             Err(error) => warn!(%error, "the store does not answer"),
@@ -208,37 +202,37 @@ async fn find_running_member(keyspace: &Scylla, before: &Signs) -> StoreError {
     }
 }
 
-fn new_sign_of_life(before: &Signs, now: &Signs) -> Option<StoreError> {
-    now.newer_than(before).map(node_runs)
+fn detect_running_member(before: &Signs, current: &Signs) -> Option<StoreError> {
+    current.newer_than(before).map(node_running_error)
 }
 
-fn node_runs(node: &str) -> StoreError {
+fn node_running_error(node: &str) -> StoreError {
     StoreError::Unavailable(format!(
         "node {node} of the cluster runs: stop all nodes of the keyspace, and begin again with a new target"
     ))
 }
 
-/// A cluster that can't agree any more, and what comes after it.
+/// The recovery plan for a cluster that has lost its quorum.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Recovery {
-    /// The node that founded the cluster.
+    /// The node that created the cluster.
     pub founder: String,
-    /// The highest epoch that its members noted.
+    /// The highest epoch that the members recorded.
     pub epoch: u64,
-    /// What the next owners begin above.
+    /// The next cluster's epochs start above this.
     pub next_epoch: u64,
 }
 
-/// Gives up the cluster that holds the keyspace of the options, so that a new one can be founded on its
-/// customers. Without `sure` only says what would be done.
+/// Abandons the cluster that holds the configured keyspace, so that a new cluster can take over its customers. A dry run only returns the
+/// plan.
 ///
 /// # Errors
-/// Why not, and what to do: a member runs, or the keyspace is no cluster's.
-pub fn recover_cluster(options: &NodeOptions, sure: Sure) -> Result<Recovery, String> {
+/// A member is still running, or the keyspace belongs to no cluster.
+pub fn recover_cluster(options: &NodeOptions, mode: RecoveryMode) -> Result<Recovery, String> {
     block_on(async {
         let store = connect(options).await?;
         let stranded = store.stranded().await?;
-        if sure == Sure::Yes {
+        if mode == RecoveryMode::Apply {
             store.give_up(&stranded, (crate::clock::wall())().ms()).await?;
         }
         Ok(Recovery { founder: stranded.founder, epoch: stranded.epoch, next_epoch: stranded.next_epoch })
@@ -246,13 +240,13 @@ pub fn recover_cluster(options: &NodeOptions, sure: Sure) -> Result<Recovery, St
     .map_err(|error: StoreError| error.to_string())
 }
 
-/// Whether an operator who has seen what would be done wants it done.
+/// Whether a recovery is applied or only previewed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Sure {
-    /// Do it.
-    Yes,
-    /// Only say it.
-    NotYet,
+pub enum RecoveryMode {
+    /// Abandon the cluster.
+    Apply,
+    /// Only report what would be done.
+    DryRun,
 }
 
 async fn copy_customers(
@@ -261,9 +255,10 @@ async fn copy_customers(
     shard_count: u32,
     mut progress: impl FnMut(u64),
 ) -> Result<Copied, StoreError> {
-    let unfit = || StoreError::Unavailable("shard_count must be a power of two up to 65536".to_owned());
-    let shard_count = ShardCount::new(shard_count).ok_or_else(unfit)?;
-    version::adopt(from).await?;
+    let invalid_count =
+        || StoreError::Unavailable("shard_count must be a power of two up to 65536".to_owned());
+    let shard_count = ShardCount::new(shard_count).ok_or_else(invalid_count)?;
+    version::adopt_store_version(from).await?;
     overwrite(from, to, VERSION_KEY).await?;
     overwrite(from, to, ACCESS_KEY).await?;
     overwrite(from, to, HOLDS_KEY).await?;
@@ -271,11 +266,11 @@ async fn copy_customers(
     copy(from, to, &CustomerKeys { shard_count }, now_ms, |copied| progress(copied.customers)).await
 }
 
-/// Overwrites a record in the target. Others are copied only where there is none, but a first start of the target may have made tokens
-/// of its own, and holds may have changed since an interrupted copy.
+/// Overwrites a record in the target. Other records are copied only if missing, but the target's first start may have created tokens, and
+/// holds may have changed since an interrupted copy.
 async fn overwrite(from: &dyn storage::Store, to: &dyn storage::Store, key: &str) -> Result<(), StoreError> {
-    let Some(theirs) = from.value(key).await? else { return Ok(()) };
-    update(to, key, None, &mut |_| Ok(Change::Set(theirs.clone()))).await
+    let Some(source_value) = from.value(key).await? else { return Ok(()) };
+    update(to, key, None, &mut |_| Ok(Change::Set(source_value.clone()))).await
 }
 
 /// The keys by which nodes will find the customers in the target.
@@ -297,15 +292,15 @@ impl Customers for CustomerKeys {
     }
 }
 
-/// Connects, and lets later requests outlast a slow server.
+/// Connects, and enables retries to tolerate a slow server.
 async fn connect(options: &NodeOptions) -> Result<Scylla, StoreError> {
-    let store = Scylla::connect_when_there(options.scylla_options(), CONNECT_FOR, |_| {}).await?;
-    store.retry_for(RETRY_FOR);
-    version::adopt(&store).await?;
+    let store = Scylla::connect_when_there(options.scylla_options(), CONNECT_TIMEOUT, |_| {}).await?;
+    store.retry_for(RETRY_TIMEOUT);
+    version::adopt_store_version(&store).await?;
     Ok(store)
 }
 
-/// A store that is there; a wrong path must not become a new one.
+/// Opens an existing store. A wrong path must not create a new one.
 fn open_existing(data_dir: &Path) -> Result<Embedded, StoreError> {
     if !data_dir.join("store.db").is_file() {
         return Err(StoreError::Unavailable(format!("{}: there is no store", data_dir.display())));
@@ -325,7 +320,7 @@ fn claimant(command: &str, shard_count: u32) -> Claimant {
     }
 }
 
-/// Runs to the end on this thread. Spawned tasks use all cores.
+/// Runs a future to completion on this thread. Spawned tasks use all cores.
 pub fn block_on<T>(work: impl Future<Output = T>) -> Result<T, String> {
     let runtime = tokio::runtime::Builder::new_multi_thread().enable_all().build();
     Ok(runtime.map_err(|error| format!("the async runtime could not start: {error}"))?.block_on(work))
