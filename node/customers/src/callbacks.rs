@@ -4,8 +4,10 @@
 mod payload;
 
 use crate::decisions::record_response;
-use crate::receipts::about_address;
-use crate::replies::{customer_at, from_address, report_undecodable, required_address};
+use crate::receipts::record_address_response;
+use crate::replies::{
+    apply_reply_from_address, find_customer_by_address, report_undecodable, required_address,
+};
 use crate::sms_text;
 use actix_web::http::StatusCode;
 use actix_web::{HttpMessage, HttpRequest, HttpResponse, web};
@@ -62,10 +64,10 @@ pub async fn record_receipt(
         None => {
             let playbook = core.node.require_playbook()?.playbook;
             let address = required_address(report.address.as_deref(), &playbook)?;
-            customer = customer_at(core, &address, &playbook).await?;
+            customer = find_customer_by_address(core, &address, &playbook).await?;
         }
     }
-    Box::pin(about_address(core, caller, customer, &report, response)).await
+    Box::pin(record_address_response(core, caller, customer, &report, response)).await
 }
 
 /// Records a reply from an address. It is durable when this returns. A long text is truncated, and a garbled one without a keyword
@@ -79,7 +81,7 @@ pub async fn record_reply(core: &Core, mut report: ReplyReport) -> Result<ReplyA
         return Err(Problem::invalid("undecodable_text", report_undecodable()));
     }
     let (address, text) = (required_address(report.address.as_deref(), &playbook)?, report.into_text()?);
-    let (_, outcome) = from_address(core, &playbook, &address, None, text).await?;
+    let (_, outcome) = apply_reply_from_address(core, &playbook, &address, None, text).await?;
     Ok(ReplyAnswer { matched: Some(outcome.matched), ..outcome.into() })
 }
 

@@ -1,7 +1,7 @@
 //! Routes for channels: decision requests, responses and external contacts.
 
-use crate::fallback::{check_remembered, decide_or_fall_back};
-use crate::looks::look;
+use crate::dry_runs::dry_run;
+use crate::fallback::{check_stored_decision_id, decide_or_fall_back};
 use actix_web::http::header::HeaderValue;
 use actix_web::{HttpRequest, web};
 use engine::command::external_contact::ExternalContact;
@@ -61,7 +61,7 @@ pub async fn decide(
     require_channel(&caller, &decision_request.channel)?;
     let mask = TagMask::from_request(&request, &core);
     if is_dry_run {
-        return look(&core, &mask, &customer, decision_request).await;
+        return dry_run(&core, &mask, &customer, decision_request).await;
     }
     match may_fall_back {
         true => decide_or_fall_back(&core, &mask, &customer, decision_request).await,
@@ -143,7 +143,7 @@ pub async fn find_decision(
     rows: &CustomerRows,
     decision_id: &str,
 ) -> Result<(CustomerId, LoggedDecision), Problem> {
-    check_remembered(decision_id)?;
+    check_stored_decision_id(decision_id)?;
     let row = rows.decision(&*core.store, decision_id).await?;
     let (id, logged) =
         row.ok_or_else(|| Problem::not_found("unknown_decision", "the customer has no such decision"))?;
@@ -160,7 +160,7 @@ pub async fn record_response(
     customer: &CustomerId,
     mut response: Response,
 ) -> Result<(ReplyOrigin, ResponseOutcome), Problem> {
-    response.decision_id.as_deref().map_or(Ok(()), check_remembered)?;
+    response.decision_id.as_deref().map_or(Ok(()), check_stored_decision_id)?;
     let ids = (response.contact_id.as_deref(), response.decision_id.as_deref());
     check_report(core, caller, customer, ids.0, ids.1).await?;
     let send = |response| core.router.call(customer, Command::Respond(response), Priority::Event);

@@ -30,57 +30,64 @@ use storage::{Row, StoreError};
 use tracing::warn;
 
 const PARTITION: &str = "erasure-requests";
-/// Requests in one answer. Further ones appear as these are closed.
+/// Maximum requests per response. More appear as these are closed.
 const LISTED_MAX: usize = 1_000;
-/// Requests that are read to find the oldest: some 20 MB.
+/// Maximum requests read to find the oldest; about 20 MB.
 const READ_MAX: usize = 100_000;
 /// The `source` of the withdrawals that a request causes.
 const SOURCE: &str = "erasure request";
-/// The value of a withdrawn request. A deleted row would not prevail over the request if a replay wrote that later.
+/// The tombstone of a withdrawn request. A plain deletion would lose against a later replay of the request.
 const WITHDRAWN: &[u8] = b"withdrawn";
-/// How long that value is kept: longer than any replay takes.
-const WITHDRAWN_KEPT_MS: i64 = 7 * DAY_MS;
-const CHECK_EVERY: Duration = Duration::from_secs(600);
+/// The tombstone's TTL, which is longer than any replay takes.
+const WITHDRAWN_TTL_MS: i64 = 7 * DAY_MS;
+const CHECK_INTERVAL: Duration = Duration::from_secs(600);
 
 /// `POST /v1/customers/{id}/erasure-request`. A repeated request keeps the first one's time, from which legal deadlines count.
 pub(crate) async fn add(
     core: web::Data<Core>,
     caller: Caller,
-    named: CustomerId,
+    requested_id: CustomerId,
 ) -> ApiResult<ErasureRequestsAnswer> {
-    let (_, view) = load_view(&core, &named).await?;
+    let (_, view) = load_view(&core, &requested_id).await?;
     if !is_customer(&view) {
         return Err(Problem::not_found("unknown_customer", "no customer has this id"));
     }
     stop_marketing(&core, &view).await?;
-    let ids = ids_of(&named, &view);
+    let ids = ids_of(&requested_id, &view);
     let rows = read_shared(&core, &ids, PARTITION).await?;
     if !rows.iter().any(is_open) {
         let known_version = rows.iter().map(|row| row.version).max().unwrap_or(0);
-        record(&core, &view.customer, &opening(&core, &caller, view.customer.as_str(), known_version))
-            .await?;
+        record(
+            &core,
+            &view.customer,
+            &new_request_change(&core, &caller, view.customer.as_str(), known_version),
+        )
+        .await?;
     }
-    let mut requests = read(&core, &read_shared(&core, &ids, PARTITION).await?)?;
+    let mut requests = decode_open_requests(&core, &read_shared(&core, &ids, PARTITION).await?)?;
     for request in requests.iter_mut().filter(|_| !caller.has_right(Right::SeeCustomer)) {
-        named.as_str().clone_into(&mut request.customer);
+        requested_id.as_str().clone_into(&mut request.customer);
     }
     Ok(reply::json(&ErasureRequestsAnswer { requests }))
 }
 
 /// `GET /v1/customers/{id}/erasure-request`
 pub(crate) async fn show(core: web::Data<Core>, customer: CustomerId) -> ApiResult<ErasureRequestsAnswer> {
-    Ok(reply::json(&ErasureRequestsAnswer { requests: read(&core, &rows_of(&core, &customer).await?)? }))
+    Ok(reply::json(&ErasureRequestsAnswer {
+        requests: decode_open_requests(&core, &load_rows(&core, &customer).await?)?,
+    }))
 }
 
 /// `DELETE /v1/customers/{id}/erasure-request`. It restores no consent.
 pub(crate) async fn remove(
     core: web::Data<Core>,
     caller: Caller,
-    named: CustomerId,
+    requested_id: CustomerId,
 ) -> ApiResult<ErasureRequestsAnswer> {
-    for row in rows_of(&core, &named).await?.into_iter().filter(is_open) {
-        let change = opening(&core, &caller, &decode::<ErasureRequest>(&row)?.customer, row.version);
-        record(&core, &named, &ErasureRequestChange { open: false, ..change }).await?;
+    for row in load_rows(&core, &requested_id).await?.into_iter().filter(is_open) {
+        let change =
+            new_request_change(&core, &caller, &decode::<ErasureRequest>(&row)?.customer, row.version);
+        record(&core, &requested_id, &ErasureRequestChange { open: false, ..change }).await?;
     }
     Ok(reply::json(&ErasureRequestsAnswer::default()))
 }
@@ -93,18 +100,18 @@ pub(crate) async fn list(core: web::Data<Core>) -> ApiResult<ErasureRequestsAnsw
 }
 
 pub(crate) async fn export(core: &Core, ids: &[CustomerId]) -> Result<Json, Problem> {
-    Ok(json!(read(core, &read_shared(core, ids, PARTITION).await?)?))
+    Ok(json!(decode_open_requests(core, &read_shared(core, ids, PARTITION).await?)?))
 }
 
-/// Reports overdue requests from one node. The job runs on all, so that a former owner resets its gauge.
+/// Reports overdue requests from one node. The job runs on every node, so that a former owner resets its gauge.
 pub(crate) fn start_job(core: &Arc<Core>) {
-    let reported = Cell::new(0);
-    core.on_every_node(Job::periodic("erasure_requests", CHECK_EVERY), async move |core, _| {
+    let last_count = Cell::new(0);
+    core.on_every_node(Job::periodic("erasure_requests", CHECK_INTERVAL), async move |core, _| {
         let is_owner = jobs::is_owner(PARTITION, core.node.ownership());
         let requests = if is_owner { read_all(core).await? } else { Vec::new() };
         let count = requests.iter().filter(|request| request.overdue).count();
         metrics::set_overdue_erasures(count);
-        if reported.replace(count) < count {
+        if last_count.replace(count) < count {
             warn!(
                 count,
                 "erasure requests are overdue; see Customers in the console, or GET /v1/erasure-requests"
@@ -114,7 +121,7 @@ pub(crate) fn start_job(core: &Arc<Core>) {
     });
 }
 
-/// Stores a change, also from the journal. Changes may be repeated, in any order.
+/// Stores a new or replayed change. Idempotent and independent of order.
 pub async fn apply(core: &Core, change: &ErasureRequestChange) -> Result<(), Problem> {
     let version = change.version.parse::<i64>().ok().filter(|version| *version > 0);
     let (version, customer) = version
@@ -128,13 +135,13 @@ pub async fn apply(core: &Core, change: &ErasureRequestChange) -> Result<(), Pro
     };
     let mut writes = RowWrites::new(core, 0);
     writes.version = version;
-    writes.expires_at_ms = (!change.open).then(|| (core.clock)().ms() + WITHDRAWN_KEPT_MS);
+    writes.expires_at_ms = (!change.open).then(|| (core.clock)().ms() + WITHDRAWN_TTL_MS);
     let value = if change.open { encode(&request) } else { WITHDRAWN.to_vec() };
     writes.put_shared(&[customer], PARTITION, &digest(&request.customer), value);
     Ok(writes.commit().await?)
 }
 
-/// Withdraws every purpose of messages, unless an earlier request has, and nothing was granted since.
+/// Withdraws consent for every messaging purpose, unless an earlier request did so and nothing has been granted since.
 async fn stop_marketing(core: &Core, view: &CustomerView) -> Result<(), Problem> {
     let (playbook, now) = (core.node.require_playbook()?.playbook, (core.clock)());
     let mut withdrawals = Vec::new();
@@ -149,24 +156,35 @@ async fn stop_marketing(core: &Core, view: &CustomerView) -> Result<(), Problem>
     record_consents(core, &view.customer, withdrawals, Priority::Care).await.map(drop)
 }
 
-fn opening(core: &Core, caller: &Caller, customer: &str, known_version: i64) -> ErasureRequestChange {
+fn new_request_change(
+    core: &Core,
+    caller: &Caller,
+    customer: &str,
+    known_version: i64,
+) -> ErasureRequestChange {
     let version = RowWrites::new(core, known_version).version.to_string().into();
     ErasureRequestChange { open: true, version, customer: customer.into(), by: caller.name().into() }
 }
 
 /// Writes the fact first: a caller who repeats a failed call may find nothing left to change.
-async fn record(core: &Core, named: &CustomerId, change: &ErasureRequestChange) -> Result<(), Problem> {
-    core.router.call(named, Command::LogErasureRequest(Box::new(change.clone())), Priority::Care).await?;
+async fn record(
+    core: &Core,
+    requested_id: &CustomerId,
+    change: &ErasureRequestChange,
+) -> Result<(), Problem> {
+    core.router
+        .call(requested_id, Command::LogErasureRequest(Box::new(change.clone())), Priority::Care)
+        .await?;
     apply(core, change).await
 }
 
-async fn rows_of(core: &Core, named: &CustomerId) -> Result<Vec<Row>, Problem> {
-    let (_, view) = load_view(core, named).await?;
-    Ok(read_shared(core, &ids_of(named, &view), PARTITION).await?)
+async fn load_rows(core: &Core, requested_id: &CustomerId) -> Result<Vec<Row>, Problem> {
+    let (_, view) = load_view(core, requested_id).await?;
+    Ok(read_shared(core, &ids_of(requested_id, &view), PARTITION).await?)
 }
 
 async fn read_all(core: &Core) -> Result<Vec<ErasureRequest>, StoreError> {
-    read(core, &read_prefix(core, PARTITION, "", READ_MAX).await?)
+    decode_open_requests(core, &read_prefix(core, PARTITION, "", READ_MAX).await?)
 }
 
 fn is_open(row: &Row) -> bool {
@@ -174,7 +192,7 @@ fn is_open(row: &Row) -> bool {
 }
 
 /// The open requests in these rows, oldest first.
-fn read(core: &Core, rows: &[Row]) -> Result<Vec<ErasureRequest>, StoreError> {
+fn decode_open_requests(core: &Core, rows: &[Row]) -> Result<Vec<ErasureRequest>, StoreError> {
     let mut requests: Vec<ErasureRequest> =
         partial::collect(rows.iter().filter(|row| is_open(row)).map(decode))?;
     let overdue_before = (core.clock)().plus_ms(-i64::from(core.options.erasure_due_days) * DAY_MS);

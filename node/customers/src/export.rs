@@ -1,9 +1,9 @@
-//! Everything known of a customer, as one document that is written while it is read.
+//! Streams all data about a customer as one JSON document.
 //!
-//! A page of rows is in memory at a time, however long the past is. When the store fails in the middle, the
-//! connection breaks off: what came is no JSON, and nobody takes a part for the whole.
+//! Only one page of rows is in memory at a time. If the store fails midway, the connection is aborted and the output is invalid JSON, so a
+//! partial export can't be mistaken for a complete one.
 
-use crate::history::contact_answer;
+use crate::history::contact_response;
 use crate::identity::ids_of;
 use actix_web::{HttpResponse, web};
 use bytes::Bytes;
@@ -32,8 +32,8 @@ use playbook::base::customer_id::CustomerId;
 use serde::Serialize;
 use storage::{FactPlace, Page};
 
-/// Turns whose facts are read at once.
-const TURNS_AT_ONCE: usize = 100;
+/// The number of turns whose facts are read per request.
+const TURNS_PER_READ: usize = 100;
 
 /// `GET /v1/customers/{id}/export`
 pub async fn export(
@@ -41,18 +41,18 @@ pub async fn export(
     caller: Caller,
     customer: CustomerId,
 ) -> Result<HttpResponse, Problem> {
-    let answer = core.router.call(&customer, Command::Export, Priority::Care).await?;
-    let origin = ReplyOrigin::from(&answer);
-    let export = match answer.reply {
+    let response = core.router.call(&customer, Command::Export, Priority::Care).await?;
+    let origin = ReplyOrigin::from(&response);
+    let export = match response.reply {
         Reply::Export(export) => export,
         other => return Err(reply::into_problem(other)),
     };
     let view = &export.view;
     let mask = TagMask::new(caller, core.node.playbook().map(|active| active.playbook));
-    // Kept by numbers, private tags among the others.
+    // The raw state holds all tags by number, including private ones, so it can't be masked.
     let state = match mask.hides_any() {
         true => serde_json::Value::Null,
-        false => kept_state(&export.state).map_err(|error| unwritable(&error))?,
+        false => state_to_json(&export.state).map_err(|error| serialization_error(&error))?,
     };
     let (ids, mut adapters) = (ids_of(&customer, view), serde_json::Map::new());
     let hooks = core.routes.features().iter().filter_map(|feature| feature.export);
@@ -70,75 +70,77 @@ pub async fn export(
     let export_stream = ExportStream {
         rows: CustomerRows::from_view(view),
         customer: view.customer.clone(),
-        with_facts: if mask.hides_any() { Vec::new() } else { ids },
+        pending_fact_ids: if mask.hides_any() { Vec::new() } else { ids },
         core,
         mask,
-        next: NextPart::Head(json(&head)?),
+        next: NextSection::Head(json(&head)?),
     };
     let body = stream::try_unfold(export_stream, ExportStream::next_chunk);
     Ok(reply::with_origin(origin, HttpResponse::Ok().content_type("application/json").streaming(body)))
 }
 
-/// An export while it is written.
+/// The state of a streaming export.
 struct ExportStream {
     rows: CustomerRows,
     customer: CustomerId,
-    /// The ids whose facts are still to be written, from the last.
-    with_facts: Vec<CustomerId>,
+    /// The ids whose facts remain to be written, processed from the end.
+    pending_fact_ids: Vec<CustomerId>,
     core: web::Data<Core>,
     mask: TagMask,
-    next: NextPart,
+    next: NextSection,
 }
 
-/// The part that is written next.
-enum NextPart {
+/// The section of the document that is written next.
+enum NextSection {
     Head(String),
     Contacts(Page),
     Decisions { page: Page, has_rows: bool },
     Plans,
     Facts { before: Option<FactPlace>, is_first: bool },
-    Nothing,
+    Done,
 }
 
 impl ExportStream {
     async fn next_chunk(mut self) -> Result<Option<(Bytes, ExportStream)>, Problem> {
-        let (text, next) = match std::mem::replace(&mut self.next, NextPart::Nothing) {
-            NextPart::Nothing => return Ok(None),
-            NextPart::Head(head) => {
-                let open = head.strip_suffix('}').unwrap_or(&head);
-                (format!("{open},\"contacts\":["), NextPart::Contacts(first_page()))
+        let (text, next) = match std::mem::replace(&mut self.next, NextSection::Done) {
+            NextSection::Done => return Ok(None),
+            NextSection::Head(head) => {
+                let unclosed_head = head.strip_suffix('}').unwrap_or(&head);
+                (format!("{unclosed_head},\"contacts\":["), NextSection::Contacts(first_page()))
             }
-            NextPart::Contacts(page) => {
-                let found = self.rows.contacts(&*self.core.store, &page).await?;
-                let rows = found.rows.iter().map(|row| json(&contact_answer(&self.core, row)?));
+            NextSection::Contacts(page) => {
+                let row_page = self.rows.contacts(&*self.core.store, &page).await?;
+                let rows = row_page.rows.iter().map(|row| json(&contact_response(&self.core, row)?));
                 let text = join_rows(page.after.is_some(), &rows.collect::<Result<Vec<_>, Problem>>()?);
-                match next_page(&found, &page) {
-                    Some(page) => (text, NextPart::Contacts(page)),
+                match next_page(&row_page, &page) {
+                    Some(page) => (text, NextSection::Contacts(page)),
                     None => (
                         text + "],\"decisions\":[",
-                        NextPart::Decisions { page: first_page(), has_rows: false },
+                        NextSection::Decisions { page: first_page(), has_rows: false },
                     ),
                 }
             }
-            NextPart::Decisions { page, has_rows } => {
-                let found = self.rows.decisions(&*self.core.store, &page).await?;
-                let logged = read_decisions(&self.core, &found.rows).await?;
-                let rows = logged.iter().map(|one| json(&exported_decision(&self.customer, &self.mask, one)));
+            NextSection::Decisions { page, has_rows } => {
+                let row_page = self.rows.decisions(&*self.core.store, &page).await?;
+                let logged = read_decisions(&self.core, &row_page.rows).await?;
+                let rows = logged
+                    .iter()
+                    .map(|decision| json(&exported_decision(&self.customer, &self.mask, decision)));
                 let text = join_rows(has_rows, &rows.collect::<Result<Vec<_>, Problem>>()?);
-                match next_page(&found, &page) {
+                match next_page(&row_page, &page) {
                     Some(page) => {
-                        (text, NextPart::Decisions { page, has_rows: has_rows || !logged.is_empty() })
+                        (text, NextSection::Decisions { page, has_rows: has_rows || !logged.is_empty() })
                     }
-                    None => (text + "],\"plans\":[", NextPart::Plans),
+                    None => (text + "],\"plans\":[", NextSection::Plans),
                 }
             }
-            NextPart::Plans => {
+            NextSection::Plans => {
                 let entries = self.rows.ledger(&*self.core.store).await?;
                 let entries = entries.iter().map(|(id, entry)| json(&LedgerEntryAnswer::of(id, entry)));
                 let text = entries.collect::<Result<Vec<_>, Problem>>()?.join(",") + "],\"facts\":[";
-                (text, NextPart::Facts { before: None, is_first: true })
+                (text, NextSection::Facts { before: None, is_first: true })
             }
-            NextPart::Facts { before, is_first } => self.next_facts(before, is_first).await?,
+            NextSection::Facts { before, is_first } => self.next_facts(before, is_first).await?,
         };
         self.next = next;
         Ok(Some((Bytes::from(text), self)))
@@ -149,9 +151,9 @@ impl ExportStream {
         &mut self,
         mut before: Option<FactPlace>,
         is_first: bool,
-    ) -> Result<(String, NextPart), Problem> {
-        while let Some(id) = self.with_facts.last() {
-            let turns = self.core.store.facts_of(&storage_key(id), before, TURNS_AT_ONCE).await?;
+    ) -> Result<(String, NextSection), Problem> {
+        while let Some(id) = self.pending_fact_ids.last() {
+            let turns = self.core.store.facts_of(&storage_key(id), before, TURNS_PER_READ).await?;
             let mut facts = Vec::new();
             for turn in &turns {
                 for fact in lines_of(turn, None, &WantedFacts::of(&[]), usize::MAX)?.iter().rev() {
@@ -161,29 +163,29 @@ impl ExportStream {
             before = turns.last().map(|last| last.place);
             if !facts.is_empty() {
                 let text = format!("{}{}", if is_first { "" } else { "," }, facts.join(","));
-                return Ok((text, NextPart::Facts { before, is_first: false }));
+                return Ok((text, NextSection::Facts { before, is_first: false }));
             }
             if before.is_none() {
-                self.with_facts.pop();
+                self.pending_fact_ids.pop();
             }
         }
-        Ok(("]}".to_owned(), NextPart::Nothing))
+        Ok(("]}".to_owned(), NextSection::Done))
     }
 }
 
-/// The page after a full one.
-fn next_page<R>(found: &RowPage<R>, page: &Page) -> Option<Page> {
-    found.next.as_ref().map(|next| Page { after: Some(next.clone()), ..page.clone() })
+/// The query for the next page, if there is one.
+fn next_page<R>(row_page: &RowPage<R>, page: &Page) -> Option<Page> {
+    row_page.next.as_ref().map(|next| Page { after: Some(next.clone()), ..page.clone() })
 }
 
-/// Rows of a list that goes on where an earlier page ended.
+/// Joins rows with commas, with a leading comma if earlier pages had rows.
 fn join_rows(has_rows: bool, rows: &[String]) -> String {
-    let goes_on = if has_rows && !rows.is_empty() { "," } else { "" };
-    format!("{goes_on}{}", rows.join(","))
+    let separator = if has_rows && !rows.is_empty() { "," } else { "" };
+    format!("{separator}{}", rows.join(","))
 }
 
-/// What is kept beyond what the view shows, as JSON.
-fn kept_state(state: &ExportPayload) -> serde_json::Result<serde_json::Value> {
+/// The raw customer state as JSON.
+fn state_to_json(state: &ExportPayload) -> serde_json::Result<serde_json::Value> {
     match state {
         ExportPayload::Local(state) => serde_json::to_value(state),
         ExportPayload::Serialized(text) => serde_json::from_str(text),
@@ -199,10 +201,10 @@ fn exported_decision(customer: &CustomerId, mask: &TagMask, logged: &LoggedDecis
     }
 }
 
-fn json(part: &impl Serialize) -> Result<String, Problem> {
-    serde_json::to_string(part).map_err(|error| unwritable(&error))
+fn json(value: &impl Serialize) -> Result<String, Problem> {
+    serde_json::to_string(value).map_err(|error| serialization_error(&error))
 }
 
-fn unwritable(error: &serde_json::Error) -> Problem {
+fn serialization_error(error: &serde_json::Error) -> Problem {
     Problem::internal("internal", error.to_string())
 }

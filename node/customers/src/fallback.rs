@@ -26,76 +26,79 @@ use tokio::sync::oneshot;
 use tokio::time::{Instant, timeout_at};
 use tracing::debug;
 
-/// Kept of the deadline for the fallback: a quarter, and 250 ms at most, in which any store that is well reads a customer.
-const KEPT_SHARE: u32 = 4;
-const KEPT_MAX: Duration = Duration::from_millis(250);
+/// A quarter of the deadline, up to 250 ms, is reserved for the fallback. That is enough for a healthy store to read a customer.
+const FALLBACK_BUDGET_DIVISOR: u32 = 4;
+const FALLBACK_BUDGET_MAX: Duration = Duration::from_millis(250);
 
-/// Has the customer's turn taken, and answers without it when it can't be taken in time.
+/// Requests a decision, and returns a fallback if the turn does not finish in time.
 ///
 /// # Errors
-/// Those of a question that no time would help: it is wrong, the customer can't be read, or there is no playbook.
+/// Permanent errors: the request is invalid, the customer is unreadable, or there is no playbook.
 pub async fn decide_or_fall_back(
     core: &web::Data<Core>,
     mask: &TagMask,
     customer: &CustomerId,
-    question: DecisionRequest,
+    request: DecisionRequest,
 ) -> ApiResult<DecisionAnswer> {
-    let deadline = Duration::from_millis(core.options.deadline_ms);
-    let until = Instant::now() + deadline;
-    let (heard, answer) = oneshot::channel();
-    let deciding = decide_for_whom_waits(core.clone(), customer.clone(), question.clone(), heard);
+    let budget = Duration::from_millis(core.options.deadline_ms);
+    let deadline = Instant::now() + budget;
+    let (sender, receiver) = oneshot::channel();
+    let task = decide_and_reply(core.clone(), customer.clone(), request.clone(), sender);
     match TRACEPARENT.try_with(Clone::clone) {
-        Ok(traceparent) => rt::spawn(TRACEPARENT.scope(traceparent, deciding)),
-        Err(_) => rt::spawn(deciding),
+        Ok(traceparent) => rt::spawn(TRACEPARENT.scope(traceparent, task)),
+        Err(_) => rt::spawn(task),
     };
-    let problem = match timeout_at(until - (deadline / KEPT_SHARE).min(KEPT_MAX), answer).await {
-        Ok(Ok(Ok(taken))) => return Ok(taken.to_response(core, mask)),
-        Ok(Ok(Err(problem))) if !problem.is_transient() => return Err(problem),
-        Ok(Ok(Err(problem))) => problem,
-        Ok(Err(_)) => return Err(Problem::internal("internal", "the decision ended without a result")),
-        Err(_) => Problem::new(StatusCode::SERVICE_UNAVAILABLE, "deadline_passed", "no decision in time"),
-    };
-    let decided = core.node.decide_without_turn(customer, &question, until).await;
-    let Some(decided) = decided else { return Err(problem) };
-    let (customer, decision) = decided?;
+    let problem =
+        match timeout_at(deadline - (budget / FALLBACK_BUDGET_DIVISOR).min(FALLBACK_BUDGET_MAX), receiver)
+            .await
+        {
+            Ok(Ok(Ok(decision))) => return Ok(decision.to_response(core, mask)),
+            Ok(Ok(Err(problem))) if !problem.is_transient() => return Err(problem),
+            Ok(Ok(Err(problem))) => problem,
+            Ok(Err(_)) => return Err(Problem::internal("internal", "the decision ended without a result")),
+            Err(_) => Problem::new(StatusCode::SERVICE_UNAVAILABLE, "deadline_passed", "no decision in time"),
+        };
+    let fallback = core.node.decide_without_turn(customer, &request, deadline).await;
+    let Some(fallback) = fallback else { return Err(problem) };
+    let (customer, decision) = fallback?;
     debug!(code = problem.code(), "returned a fallback decision");
     metrics::count_fallback();
-    let understood = normalised_names(core, &question);
-    let answer = with_titles(core, mask.mask_decision(DecisionAnswer::without_turn(&customer, &decision)));
-    Ok(reply::json(&DecisionAnswer { understood, ..answer }))
+    let normalised = normalised_names(core, &request);
+    let response = with_titles(core, mask.mask_decision(DecisionAnswer::without_turn(&customer, &decision)));
+    Ok(reply::json(&DecisionAnswer { understood: normalised, ..response }))
 }
 
-async fn decide_for_whom_waits(
+async fn decide_and_reply(
     core: web::Data<Core>,
     customer: CustomerId,
-    question: DecisionRequest,
-    caller: oneshot::Sender<Result<DecisionReply, Problem>>,
+    request: DecisionRequest,
+    reply_to: oneshot::Sender<Result<DecisionReply, Problem>>,
 ) {
-    let may_be_asked_again = question.request_id.is_some();
-    let taken = request_decision(&core, &customer, question).await;
-    if let Err(Ok(late)) = caller.send(taken)
-        && !may_be_asked_again
+    let is_retrievable = request.request_id.is_some();
+    let result = request_decision(&core, &customer, request).await;
+    if let Err(Ok(late_reply)) = reply_to.send(result)
+        && !is_retrievable
     {
-        give_back(&core, &customer, &late).await;
+        release_reservations(&core, &customer, &late_reply).await;
     }
 }
 
 /// Releases the reservations of a decision that never reached its caller.
-async fn give_back(core: &Core, customer: &CustomerId, late: &DecisionReply) {
-    for contact_id in late.decision.items.iter().filter_map(|item| item.contact_id.as_ref()) {
-        let cancelled = Response {
+async fn release_reservations(core: &Core, customer: &CustomerId, late_reply: &DecisionReply) {
+    for contact_id in late_reply.decision.items.iter().filter_map(|item| item.contact_id.as_ref()) {
+        let cancellation = Response {
             response_id: Some(format!("late-{contact_id}")),
             ..Response::to_contact(contact_id, ResponseKind::Cancelled, (core.clock)())
         };
-        let given_back = core.router.call(customer, Command::Respond(cancelled), Priority::Event).await;
-        if let Err(error) = given_back {
+        let result = core.router.call(customer, Command::Respond(cancellation), Priority::Event).await;
+        if let Err(error) = result {
             debug!(%error, "a contact that was reserved too late keeps its slot");
         }
     }
 }
 
-/// Refuses responses to, and questions about, a decision that nobody remembers.
-pub fn check_remembered(decision_id: &str) -> Result<(), Problem> {
+/// Rejects the ids of dry runs and fallbacks, which are never stored.
+pub fn check_stored_decision_id(decision_id: &str) -> Result<(), Problem> {
     if decision_id.starts_with(DRY_RUN_ID_PREFIX) {
         let detail = format!(
             "{decision_id} was only a preview, and nothing was decided: repeat the request without look"

@@ -1,4 +1,4 @@
-//! A customer's past: contacts, decisions, and why a decision was taken.
+//! A customer's history: contacts, decisions and their explanations.
 
 use crate::decisions::{find_decision, with_titles};
 use actix_web::{HttpRequest, web};
@@ -38,9 +38,9 @@ pub async fn contacts(
 ) -> ApiResult<ContactsPage> {
     let page = query.page()?;
     let (origin, view) = load_view(&core, &customer).await?;
-    let found = CustomerRows::from_view(&view).contacts(&*core.store, &page).await?;
-    let next_cursor = found.next.map(|(at_ms, id)| write_row_cursor(at_ms, &id));
-    let contacts = partial::collect(found.rows.iter().map(|row| contact_answer(&core, row)))?;
+    let row_page = CustomerRows::from_view(&view).contacts(&*core.store, &page).await?;
+    let next_cursor = row_page.next.map(|(at_ms, id)| write_row_cursor(at_ms, &id));
+    let contacts = partial::collect(row_page.rows.iter().map(|row| contact_response(&core, row)))?;
     Ok(reply::customer_json(origin, &ContactsPage { contacts, next_cursor }))
 }
 
@@ -53,18 +53,17 @@ pub async fn decisions(
 ) -> ApiResult<DecisionsPage> {
     let page = query.page()?;
     let (origin, view) = load_view(&core, &customer).await?;
-    let found = CustomerRows::from_view(&view).decisions(&*core.store, &page).await?;
-    let next_cursor = found.next.map(|(at_ms, id)| write_row_cursor(at_ms, &id));
+    let row_page = CustomerRows::from_view(&view).decisions(&*core.store, &page).await?;
+    let next_cursor = row_page.next.map(|(at_ms, id)| write_row_cursor(at_ms, &id));
     let mask = TagMask::from_request(&request, &core);
-    let answer = |logged: &LoggedDecision| {
+    let to_response = |logged: &LoggedDecision| {
         with_titles(&core, mask.mask_decision(DecisionAnswer::of(&view.customer, &logged.decision)))
     };
-    let decisions = read_decisions(&core, &found.rows).await?.iter().map(answer).collect();
+    let decisions = read_decisions(&core, &row_page.rows).await?.iter().map(to_response).collect();
     Ok(reply::customer_json(origin, &DecisionsPage { decisions, next_cursor }))
 }
 
-/// `GET /v1/customers/{id}/decisions/{decision_id}`: taken again from the log, with what became of every
-/// offer.
+/// `GET /v1/customers/{id}/decisions/{decision_id}`: replays a logged decision, with the result for every offer.
 pub async fn explain(
     request: HttpRequest,
     core: web::Data<Core>,
@@ -75,14 +74,14 @@ pub async fn explain(
     let (origin, view) = load_view(&core, &customer).await?;
     let (customer, logged) = find_decision(&core, &CustomerRows::from_view(&view), &decision_id).await?;
     let mask = TagMask::from_request(&request, &core);
-    let answer = explain_logged(&core, mask, customer, logged, query.into_inner().offer).await?;
-    Ok(reply::customer_json(origin, &answer))
+    let response = explain_logged(&core, mask, customer, logged, query.into_inner().offer).await?;
+    Ok(reply::customer_json(origin, &response))
 }
 
-/// A decision from the log, taken again; with `offer` only what became of that one.
+/// Replays and explains a logged decision. With `offer`, only that offer's result is included.
 ///
 /// # Errors
-/// 404 `unknown_offer`, those of the store, 500 for what can't be read.
+/// 404 `unknown_offer`, store errors, or 500 for unreadable data.
 pub(super) async fn explain_logged(
     core: &Core,
     mask: TagMask,
@@ -93,26 +92,28 @@ pub(super) async fn explain_logged(
     let playbook = core.state::<Playbooks>().by_id(&logged.decision.playbook).await?;
     if logged.inputs_expired {
         let logged = expand_decision(core, logged).await?;
-        let answer = mask.mask_explanation(ExplanationAnswer::without_replay(&customer, &logged), &playbook);
-        return Ok(ExplanationAnswer { decision: with_titles(core, answer.decision), ..answer });
+        let response =
+            mask.mask_explanation(ExplanationAnswer::without_replay(&customer, &logged), &playbook);
+        return Ok(ExplanationAnswer { decision: with_titles(core, response.decision), ..response });
     }
     let priors = load_priors(core, &playbook, &logged).await.map_err(|error| match error {
         storage::StoreError::Corrupt(detail) => Problem::not_found("decision_unavailable", detail),
         error => Problem::from(error),
     })?;
-    // Explaining every offer of a large catalogue takes a while: not on the thread that serves others.
-    let explained = web::block(move || {
+    // Explaining every offer of a large catalogue is slow, so keep it off the request thread.
+    let task = web::block(move || {
         let explanation = logged.explain(&customer, &playbook, &priors)?;
-        let answer = ExplanationAnswer::of(&customer, &logged.request, &explanation, offer.as_deref());
-        let answer = answer.map(|answer| mask.mask_explanation(answer, &playbook));
-        let answer =
-            answer.map(|answer| ExplanationAnswer { time_zones: logged.time_zones.clone(), ..answer });
-        answer.ok_or_else(|| Problem::not_found("unknown_offer", "the decision's playbook has no such offer"))
+        let response = ExplanationAnswer::of(&customer, &logged.request, &explanation, offer.as_deref());
+        let response = response.map(|response| mask.mask_explanation(response, &playbook));
+        let response =
+            response.map(|response| ExplanationAnswer { time_zones: logged.time_zones.clone(), ..response });
+        response
+            .ok_or_else(|| Problem::not_found("unknown_offer", "the decision's playbook has no such offer"))
     });
-    explained.await.map_err(|error| Problem::internal("internal", error.to_string()))?
+    task.await.map_err(|error| Problem::internal("internal", error.to_string()))?
 }
 
-/// The priors that a decision was taken with.
+/// Loads the priors that a decision used.
 async fn load_priors(
     core: &Core,
     playbook: &Playbook,
@@ -133,7 +134,7 @@ async fn load_priors(
 }
 
 /// A stored contact as the API shows it.
-pub fn contact_answer(core: &Core, row: &ContactRow) -> Result<ContactAnswer, Problem> {
+pub fn contact_response(core: &Core, row: &ContactRow) -> Result<ContactAnswer, Problem> {
     let view = view_from_row(&row.body, (core.clock)())?;
     let active = core.node.playbook().filter(|_| view.journey.is_none());
     let offer = active.as_ref().and_then(|active| active.playbook.offer(&view.offer));

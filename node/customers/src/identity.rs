@@ -23,7 +23,7 @@ use playbook::{Name, Timestamp};
 /// `PUT /v1/customers/{id}/aliases/{alias}`
 ///
 /// # Errors
-/// 400 `bad_alias`, those of the request and the call, and a refusal of either entry's.
+/// 400 `bad_alias`, request and call errors, or a rejection by either entry.
 pub async fn add_alias(
     core: web::Data<Core>,
     customer: CustomerId,
@@ -31,16 +31,16 @@ pub async fn add_alias(
     body: Body<AliasBody>,
 ) -> ApiResult<AliasAnswer> {
     let body = body.bytes(&core).await?;
-    let read = |body: &Bytes| match body.is_empty() {
+    let parse = |body: &Bytes| match body.is_empty() {
         true => Ok(AliasBody::default()),
         false => request::parse_object(body),
     };
-    let body = request::parse_body(&core, body, read).await?;
+    let body = request::parse_body(&core, body, parse).await?;
     let line = body.into_line()?;
     let admitted = core.router.admit(Priority::Event)?;
     let (customer, alias) = (admitted.resolve_id(&customer).await?, admitted.resolve_id(&alias).await?);
     let added = actors::serving::identity::add_alias(&admitted, &customer, &alias, line).await??;
-    Ok(alias_answer(&added, &alias))
+    Ok(alias_response(&added, &alias))
 }
 
 /// `DELETE /v1/customers/{id}/aliases/{alias}`
@@ -50,8 +50,8 @@ pub async fn remove_alias(
     AliasPath(alias): AliasPath,
 ) -> ApiResult<AliasAnswer> {
     let admitted = core.router.admit(Priority::Event)?;
-    let removed = end_alias(&core, &admitted, &customer, &alias, None).await??;
-    Ok(alias_answer(&removed, &alias))
+    let removed = unlink_alias(&core, &admitted, &customer, &alias, None).await??;
+    Ok(alias_response(&removed, &alias))
 }
 
 /// `POST /v1/customers/{id}/aliases/{alias}/retire`
@@ -63,60 +63,61 @@ pub async fn retire_alias(
     let admitted = core.router.admit(Priority::Event)?;
     // The request refers to the current link, regardless of clock skew.
     let at = Timestamp::MAX;
-    let retired = end_alias(&core, &admitted, &customer, &alias, Some(at)).await??;
-    Ok(alias_answer(&retired, &alias))
+    let retired = unlink_alias(&core, &admitted, &customer, &alias, Some(at)).await??;
+    Ok(alias_response(&retired, &alias))
 }
 
-/// Ends an alias of a customer in all of its spellings: it is only taken away, or belongs to somebody else since a moment.
-pub async fn end_alias(
+/// Unlinks all spellings of an alias from a customer. With `reassigned_at`, the alias belongs to another person from that time on.
+pub async fn unlink_alias(
     core: &Core,
     admitted: &AdmittedCall<'_>,
     customer: &CustomerId,
     alias: &CustomerId,
-    given_on_at: Option<Timestamp>,
+    reassigned_at: Option<Timestamp>,
 ) -> IdentityChange<AliasOutcome, CallError> {
-    let ids = admitted.ids_to_unlink(customer, alias, given_on_at).await?;
-    let mut all: Option<AliasOutcome> = None;
+    let ids = admitted.ids_to_unlink(customer, alias, reassigned_at).await?;
+    let mut combined: Option<AliasOutcome> = None;
     for id in &ids.aliases {
-        let ended = match ids.reassigned_at {
+        let result = match ids.reassigned_at {
             Some(at) => actors::serving::identity::retire_alias(admitted, &ids.customer, id, at).await?,
             None => actors::serving::identity::remove_alias(admitted, &ids.customer, id).await?,
         };
-        let ended = match ended {
-            Ok(ended) => ended,
+        let unlinked = match result {
+            Ok(unlinked) => unlinked,
             Err(refusal) => return Ok(Err(refusal)),
         };
-        if ended.applied {
-            let handed = Box::pin(hand_over(core, [id.clone(), ended.response.customer.clone()])).await;
-            handed.map_err(|problem| TurnError::Unavailable(problem.to_string()))?;
+        if unlinked.applied {
+            let cleanup =
+                Box::pin(release_alias_rows(core, [id.clone(), unlinked.response.customer.clone()])).await;
+            cleanup.map_err(|problem| TurnError::Unavailable(problem.to_string()))?;
         }
-        let applied = ended.applied || all.is_some_and(|all| all.applied);
-        all = Some(AliasOutcome { applied, ..ended });
+        let applied = unlinked.applied || combined.is_some_and(|combined| combined.applied);
+        combined = Some(AliasOutcome { applied, ..unlinked });
     }
-    Ok(Ok(all.expect("at least the alias that was named")))
+    Ok(Ok(combined.expect("at least the alias that was named")))
 }
 
-/// An id that has ended leaves no rows: its next owner would find them, and no erasure would.
-async fn hand_over(core: &Core, ids: [CustomerId; 2]) -> Result<(), Problem> {
-    for hand_over in core.routes.features().iter().filter_map(|feature| feature.transfer_rows) {
-        hand_over(core, &ids).await?;
+/// Leaves no rows under an unlinked id: its next owner would see them, and an erasure would miss them.
+async fn release_alias_rows(core: &Core, ids: [CustomerId; 2]) -> Result<(), Problem> {
+    for hook in core.routes.features().iter().filter_map(|feature| feature.transfer_rows) {
+        hook(core, &ids).await?;
     }
     Ok(personal_rows::erase(core, &ids[..1]).await?)
 }
 
-fn alias_answer(aliased: &AliasOutcome, alias: &CustomerId) -> JsonResponse<AliasAnswer> {
-    let answer = AliasAnswer {
-        customer: aliased.response.customer.as_str().to_owned(),
+fn alias_response(outcome: &AliasOutcome, alias: &CustomerId) -> JsonResponse<AliasAnswer> {
+    let response = AliasAnswer {
+        customer: outcome.response.customer.as_str().to_owned(),
         alias: alias.as_str().to_owned(),
-        applied: aliased.applied,
+        applied: outcome.applied,
     };
-    reply::customer_json(ReplyOrigin::from(&aliased.response), &answer)
+    reply::customer_json(ReplyOrigin::from(&outcome.response), &response)
 }
 
 /// `POST /v1/customers/{id}/merge`
 ///
 /// # Errors
-/// 400 `bad_request`, those of the request and the call, and a refusal of either customer's.
+/// 400 `bad_request`, request and call errors, or a rejection by either customer.
 pub async fn merge(
     core: web::Data<Core>,
     customer: CustomerId,
@@ -127,7 +128,7 @@ pub async fn merge(
     let admitted = core.router.admit(Priority::Event)?;
     let (customer, from) = (admitted.resolve_id(&customer).await?, admitted.resolve_id(&from).await?);
     let merged = actors::serving::identity::merge(&admitted, &customer, &from, merge_id.clone()).await??;
-    Ok(merge_answer(&merged, merge_id))
+    Ok(merge_response(&merged, merge_id))
 }
 
 /// `POST /v1/customers/{id}/unmerge`
@@ -141,23 +142,23 @@ pub async fn unmerge(
     let admitted = core.router.admit(Priority::Event)?;
     let customer = admitted.resolve_id(&customer).await?;
     let unmerged = actors::serving::identity::unmerge(&admitted, &customer, merge_id.clone()).await??;
-    Ok(merge_answer(&unmerged, merge_id))
+    Ok(merge_response(&unmerged, merge_id))
 }
 
-fn merge_answer(outcome: &MergeOutcome, merge_id: Name) -> JsonResponse<MergeAnswer> {
-    let answer = MergeAnswer {
+fn merge_response(outcome: &MergeOutcome, merge_id: Name) -> JsonResponse<MergeAnswer> {
+    let response = MergeAnswer {
         customer: outcome.response.customer.as_str().to_owned(),
         from: outcome.from.as_str().to_owned(),
         merge_id,
         applied: outcome.applied,
     };
-    reply::customer_json(ReplyOrigin::from(&outcome.response), &answer)
+    reply::customer_json(ReplyOrigin::from(&outcome.response), &response)
 }
 
-/// `DELETE /v1/customers/{id}`, and what other places of this node know: its rows, and files of channels and feeds.
+/// `DELETE /v1/customers/{id}`. Also erases the customer's rows, and their data in this node's channel and feed files.
 ///
 /// # Errors
-/// Those of the call, and 500 when a file can't be written.
+/// Call errors, or 500 if a file can't be written.
 pub async fn erase(core: web::Data<Core>, customer: CustomerId) -> ApiResult<ReceiptAnswer> {
     let (origin, receipt) = erase_customer(&core, &customer).await?;
     Ok(reply::customer_json(origin, &ReceiptAnswer::from(receipt)))
@@ -171,12 +172,12 @@ pub async fn erase_customer(core: &Core, customer: &CustomerId) -> Result<(Reply
     erase_in_features(core, &ids).await?;
     let admitted = core.router.admit(Priority::Event)?;
     let customer = admitted.resolve_id(customer).await?;
-    let answer = actors::serving::identity::erase(&admitted, &customer).await??;
-    // What left meanwhile.
+    let response = actors::serving::identity::erase(&admitted, &customer).await??;
+    // Again, to cover messages that were sent in the meantime.
     erase_in_features(core, &ids).await?;
     journal::complete_erasure(core, &journaled).await?;
-    let origin = ReplyOrigin::from(&answer);
-    match answer.reply {
+    let origin = ReplyOrigin::from(&response);
+    match response.reply {
         Reply::Erased(receipt) => Ok((origin, receipt)),
         _ => Err(reply::unexpected_reply()),
     }
@@ -190,7 +191,7 @@ async fn erase_in_features(core: &Core, ids: &[CustomerId]) -> Result<(), Proble
     Ok(personal_rows::erase(core, ids).await?)
 }
 
-/// The customer's id and all others that stand for it. A customer that can't be read is erased under the id that was named.
+/// The customer's id and all aliases. An unreadable customer is erased under the requested id only.
 async fn all_ids(core: &Core, customer: &CustomerId) -> Result<Vec<CustomerId>, Problem> {
     match load_view(core, customer).await {
         Ok((_, view)) => Ok(ids_of(customer, &view)),
@@ -199,11 +200,11 @@ async fn all_ids(core: &Core, customer: &CustomerId) -> Result<Vec<CustomerId>, 
     }
 }
 
-/// The id that a caller has named and all ids in its customer's view, each once. The customer's own is last.
-pub(crate) fn ids_of(named: &CustomerId, view: &CustomerView) -> Vec<CustomerId> {
+/// The requested id and all ids in the customer's view, without duplicates. The primary id is last.
+pub(crate) fn ids_of(requested_id: &CustomerId, view: &CustomerView) -> Vec<CustomerId> {
     let mut ids: Vec<CustomerId> = view.links.iter().map(|link| link.alias.clone()).collect();
-    if *named != view.customer && !ids.contains(named) {
-        ids.push(named.clone());
+    if *requested_id != view.customer && !ids.contains(requested_id) {
+        ids.push(requested_id.clone());
     }
     ids.push(view.customer.clone());
     ids

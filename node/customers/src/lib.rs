@@ -8,7 +8,7 @@ pub mod callbacks;
 pub mod replies;
 pub mod sms_text;
 mod fallback;
-pub mod looks;
+pub mod dry_runs;
 pub mod customers;
 pub mod identity;
 mod search;
@@ -28,7 +28,7 @@ mod metrics;
 
 use node_web::feature::Feature;
 
-/// The routes of customers.
+/// The customer routes, jobs and hooks.
 pub const FEATURE: Feature = Feature {
     routes: routes::ROUTES,
     start_jobs: |core| {

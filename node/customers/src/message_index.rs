@@ -1,5 +1,5 @@
-//! Finds the customers with waiting or unsent messages without a scan. An index only names candidates: the stored customer says what
-//! waits.
+//! Finds the customers with waiting or unsent messages without a scan. An index only yields candidates; the stored customer is
+//! authoritative.
 //!
 //! A customer with a waiting message has a timer, so the timer table serves as that index and costs a message no further write.
 //! Unsent messages have an [index of their own](unsent_index). Earlier releases wrote none, so one scan fills it.
@@ -22,19 +22,19 @@ use storage::{CustomerKey, Row, RowRange, StoreError};
 
 pub(crate) const BACKFILL: ScanKind = ScanKind {
     name: "unsent_index",
-    // Its writes may be repeated freely.
+    // Its writes are idempotent.
     is_read_only: true,
     run: |core, part| Box::pin(backfill(core, part)),
     on_end: Some(|core, scan| Box::pin(end_backfill(core, scan))),
 };
 
-/// The record that says that the index of unsent messages is complete.
-const FILLED: &str = "unsent index";
-/// Begins the cursor of an index. That of a scan is a number.
+/// The record that marks the index of unsent messages as complete.
+const BACKFILL_DONE_KEY: &str = "unsent index";
+/// Distinguishes index cursors from scan cursors, which are numbers.
 const CURSOR_PREFIX: &str = "i";
-/// Store requests of one page in flight.
-const READS_AT_ONCE: usize = 32;
-/// A page ends after so many buckets, even if they were empty.
+/// Concurrent store requests per page.
+const READ_CONCURRENCY: usize = 32;
+/// A page ends after this many buckets, even if they were empty.
 const BUCKETS_PER_PAGE: usize = 1_024;
 /// Customers in a page of the backfill.
 const BACKFILL_ROWS: usize = 200;
@@ -52,12 +52,12 @@ type Position = (u32, u64);
 pub(crate) struct IndexPage {
     index: Index,
     after: Option<Position>,
-    /// The same page of a scan, for a listing that began before the index was complete.
+    /// The equivalent scan page, for a listing that started before the index was complete.
     scan: ScanPage,
 }
 
 impl IndexPage {
-    pub fn of(index: Index, limit: Option<i64>, cursor: Option<&String>) -> Result<IndexPage, FieldError> {
+    pub fn new(index: Index, limit: Option<i64>, cursor: Option<&String>) -> Result<IndexPage, FieldError> {
         let position = |cursor: &str| {
             let (bucket, hash) = read_row_cursor(cursor.strip_prefix(CURSOR_PREFIX)?).ok()?;
             Some((u32::try_from(bucket).ok()?, hash.parse().ok()?))
@@ -70,35 +70,35 @@ impl IndexPage {
         })
     }
 
-    /// As [`scan_page`].
+    /// Like [`scan_page`], but reads only the customers in the index.
     pub async fn read<T: Send + 'static>(
         self,
         core: &Core,
-        describe: impl Fn(Customer) -> Option<T> + Send + 'static,
+        map: impl Fn(Customer) -> Option<T> + Send + 'static,
     ) -> Result<(Vec<T>, usize, Option<String>), Problem> {
-        let may_lack_some = self.index == Index::Unsent && self.after.is_none();
-        if self.scan.after.is_some() || may_lack_some && !is_filled(core).await? {
-            return scan_page(core, self.scan, describe).await;
+        let may_be_incomplete = self.index == Index::Unsent && self.after.is_none();
+        if self.scan.after.is_some() || may_be_incomplete && !is_backfilled(core).await? {
+            return scan_page(core, self.scan, map).await;
         }
         let (ids, next) = self.index.candidates(core, self.after, self.scan.rows_max).await?;
         let mut stored = Vec::new();
-        for ids in ids.chunks(READS_AT_ONCE) {
+        for ids in ids.chunks(READ_CONCURRENCY) {
             let keys: Vec<_> =
                 ids.iter().map(|id| CustomerKey { hash: id.hash64(), id: id.to_arc() }).collect();
             stored.extend(try_join_all(keys.iter().map(|key| core.store.load_to_show(key))).await?);
         }
-        let walked = ids.len();
-        let found = core.blocking_pool.run(move || {
-            let open = |(id, stored): (&CustomerId, Option<_>)| decode_customer(id.as_str(), &stored?);
-            ids.iter().zip(stored).filter_map(open).filter_map(describe).collect()
+        let scanned = ids.len();
+        let matches = core.blocking_pool.run(move || {
+            let decode = |(id, stored): (&CustomerId, Option<_>)| decode_customer(id.as_str(), &stored?);
+            ids.iter().zip(stored).filter_map(decode).filter_map(map).collect()
         });
         let cursor = |(bucket, hash): Position| write_row_cursor(bucket.into(), &hash.to_string());
-        Ok((found.await?, walked, next.map(|next| format!("{CURSOR_PREFIX}{}", cursor(next)))))
+        Ok((matches.await?, scanned, next.map(|next| format!("{CURSOR_PREFIX}{}", cursor(next)))))
     }
 }
 
 impl Index {
-    /// The next customers, and where the page ends unless it is the last.
+    /// The next candidates, and the position to resume from unless this is the last page.
     async fn candidates(
         self,
         core: &Core,
@@ -106,20 +106,23 @@ impl Index {
         limit: usize,
     ) -> Result<(Vec<CustomerId>, Option<Position>), StoreError> {
         let resumed = after.map(|(bucket, _)| bucket);
-        let later = match self {
+        let later_buckets = match self {
             Index::Timers => core.store.due_shards(resumed, BUCKETS_PER_PAGE).await?,
             Index::Unsent => {
                 (0..unsent_index::BUCKET_COUNT).filter(|bucket| Some(*bucket) > resumed).collect()
             }
         };
-        let last = later.last().filter(|_| later.len() == BUCKETS_PER_PAGE).map(|bucket| (*bucket, u64::MAX));
+        let last = later_buckets
+            .last()
+            .filter(|_| later_buckets.len() == BUCKETS_PER_PAGE)
+            .map(|bucket| (*bucket, u64::MAX));
         let resumed = after.into_iter().filter_map(|(bucket, hash)| Some((bucket, hash.checked_add(1)?)));
-        let mut starts = resumed.chain(later.into_iter().map(|bucket| (bucket, 0))).peekable();
-        // One bucket may fill the page, so more are read at once only while they don't.
-        let (mut ids, mut at_once) = (Vec::new(), 1);
+        let mut starts = resumed.chain(later_buckets.into_iter().map(|bucket| (bucket, 0))).peekable();
+        // One bucket may fill the page, so concurrency starts at 1 and grows while the page has room.
+        let (mut ids, mut concurrency) = (Vec::new(), 1);
         while starts.peek().is_some() {
-            let group: Vec<Position> = starts.by_ref().take(at_once).collect();
-            let reads = group.iter().map(|start| self.bucket(core, *start, limit - ids.len()));
+            let group: Vec<Position> = starts.by_ref().take(concurrency).collect();
+            let reads = group.iter().map(|start| self.read_bucket(core, *start, limit - ids.len()));
             let buckets = try_join_all(reads).await?;
             for ((bucket, _), customers) in group.into_iter().zip(buckets) {
                 for (hash, id) in customers {
@@ -129,13 +132,13 @@ impl Index {
                     }
                 }
             }
-            at_once = (at_once * 2).min(READS_AT_ONCE);
+            concurrency = (concurrency * 2).min(READ_CONCURRENCY);
         }
         Ok((ids, last))
     }
 
-    /// The customers of a bucket from a hash on, each once. At least `limit`, if there are so many.
-    async fn bucket(
+    /// The distinct customers of a bucket, starting at a hash. Returns at least `limit` if that many exist.
+    async fn read_bucket(
         self,
         core: &Core,
         (bucket, from): Position,
@@ -160,12 +163,12 @@ impl Index {
     }
 }
 
-/// Takes these ids out of the index of unsent messages.
+/// Removes these ids from the index of unsent messages.
 pub(crate) async fn erase(core: &Core, ids: &[CustomerId]) -> Result<(), Problem> {
     let now_ms = (core.clock)().ms();
     for id in ids {
         let Row { partition, key, .. } = unsent_index::row(id, now_ms);
-        // Also a row that has expired and is not purged yet.
+        // Reading at time 0 also finds a row that has expired but is not purged yet.
         if let Some(row) = core.store.rows(RowRange::one(&partition, &key), 0).await?.pop() {
             let deletion = Row { version: row.version + 1, value: Vec::new(), expires_at_ms: None, ..row };
             core.store.write_rows(vec![deletion], now_ms).await?;
@@ -177,12 +180,12 @@ pub(crate) async fn erase(core: &Core, ids: &[CustomerId]) -> Result<(), Problem
 /// Starts the backfill, unless it is done or there are no customers yet.
 pub(crate) fn start_job(core: &Arc<Core>) {
     core.singleton(Job::continuous("unsent_index"), async |core, _| {
-        if is_filled(core).await? {
+        if is_backfilled(core).await? {
             return Ok(());
         }
         let first = core.store.scan_all(None, 1).await?;
         if first.customers.is_empty() && first.next.is_none() {
-            core.store.compare_and_set(FILLED, None, "done").await?;
+            core.store.compare_and_set(BACKFILL_DONE_KEY, None, "done").await?;
         } else if !scan::running(core).await?.iter().any(|scan| scan.kind == BACKFILL.name) {
             // A new id, since an earlier one may have been cancelled.
             let id = format!("unsent-index-{:x}", (core.clock)().ms());
@@ -209,11 +212,11 @@ async fn backfill(core: &Core, part: &mut ScanPart) -> JobResult {
 
 async fn end_backfill(core: &Core, scan: &Scan) -> JobResult {
     if scan.state == ScanState::Complete {
-        core.store.compare_and_set(FILLED, None, "done").await?;
+        core.store.compare_and_set(BACKFILL_DONE_KEY, None, "done").await?;
     }
     Ok(())
 }
 
-async fn is_filled(core: &Core) -> Result<bool, StoreError> {
-    Ok(core.store.peek_record(FILLED).await?.is_some())
+async fn is_backfilled(core: &Core) -> Result<bool, StoreError> {
+    Ok(core.store.peek_record(BACKFILL_DONE_KEY).await?.is_some())
 }

@@ -10,7 +10,7 @@ storage::declare_metrics! {
         "requests open beyond erasure_due_days; reported by one node";
 }
 
-/// A question was answered without the customer's turn.
+/// Counts a decision request that received a fallback.
 pub(crate) fn count_fallback() {
     counter!(FALLBACKS).increment(1);
 }

@@ -1,4 +1,4 @@
-//! Orders to other systems: these report here what became of them.
+//! The route through which other systems report the results of orders.
 
 use actix_web::web;
 use engine::command::{Command, Reply};
@@ -14,7 +14,7 @@ path_parameter!(OrderPath, "order", "order");
 /// `POST /v1/customers/{id}/orders/{order}`
 ///
 /// # Errors
-/// Those of the request and the call, and a refusal of the customer's: `unknown_order`.
+/// `unknown_order`, or request and call errors.
 pub async fn report(
     core: web::Data<Core>,
     customer: CustomerId,
@@ -23,9 +23,9 @@ pub async fn report(
 ) -> ApiResult<OrderResultAnswer> {
     let result = body.read(&core).await?;
     let report = result.into_report(order)?;
-    let answer = core.router.call(&customer, Command::ReportOrder(report), Priority::Event).await?;
-    let origin = ReplyOrigin::from(&answer);
-    match answer.reply {
+    let response = core.router.call(&customer, Command::ReportOrder(report), Priority::Event).await?;
+    let origin = ReplyOrigin::from(&response);
+    match response.reply {
         Reply::OrderReported { applied, order } => {
             Ok(reply::customer_json(origin, &OrderResultAnswer { applied, order: order.into() }))
         }

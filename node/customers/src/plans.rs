@@ -1,7 +1,6 @@
-//! Price plans of customers: how to rate at a moment, cancellation, and the ledger of all of them.
+//! Customers' price plans: rating at a given time, cancellation, and the ledger.
 //!
-//! What counts now is answered by the customer. A moment before what it still remembers is answered from its
-//! ledger, by the same function.
+//! Current rates come from the customer's state. For times that the state no longer covers, the same function is applied to the ledger.
 
 use actix_web::web;
 use engine::command::plans::expected_ledger_entries;
@@ -35,9 +34,9 @@ pub async fn rate(
     query: web::Query<RateQuery>,
     customer: CustomerId,
 ) -> ApiResult<RatesAnswer> {
-    let answer = core.router.call(&customer, Command::Plans, Priority::Event).await?;
-    let (origin, customer) = (ReplyOrigin::from(&answer), answer.customer);
-    let plans = match answer.reply {
+    let response = core.router.call(&customer, Command::Plans, Priority::Event).await?;
+    let (origin, customer) = (ReplyOrigin::from(&response), response.customer);
+    let plans = match response.reply {
         Reply::Plans(plans) => plans,
         other => return Err(reply::into_problem(other)),
     };
@@ -67,7 +66,7 @@ pub async fn rate(
 /// `DELETE /v1/customers/{id}/plans/{instance}`
 ///
 /// # Errors
-/// Those of the call, and a refusal of the customer's: `unknown_plan`.
+/// `unknown_plan`, or call errors.
 pub async fn cancel(
     core: web::Data<Core>,
     query: web::Query<CancelQuery>,
@@ -77,9 +76,9 @@ pub async fn cancel(
     let instance: Name = instance.into();
     let cancel = query.into_inner().into_cancel(instance.clone());
     let cancel = cancel?;
-    let answer = core.router.call(&customer, Command::CancelPlan(cancel), Priority::Event).await?;
-    let origin = ReplyOrigin::from(&answer);
-    match answer.reply {
+    let response = core.router.call(&customer, Command::CancelPlan(cancel), Priority::Event).await?;
+    let origin = ReplyOrigin::from(&response);
+    match response.reply {
         Reply::PlanCancelled { applied } => {
             Ok(reply::customer_json(origin, &CancelAnswer { instance, applied }))
         }
@@ -87,16 +86,15 @@ pub async fn cancel(
     }
 }
 
-/// `GET /v1/plans`: the ledger of all customers, a part at a time. Also says where a customer has made
-/// entries that its ledger does not hold.
+/// `GET /v1/plans`: one page of the ledger of all customers. Also counts entries that are missing from the ledger.
 pub async fn ledger(core: web::Data<Core>, query: web::Query<LedgerQuery>) -> ApiResult<LedgerPage> {
     let after = query.cursor.as_deref().map(read_scan_cursor).transpose()?;
     let page = ScanPage::of_all(after, PAGE_ROWS);
     let ((mut ledger_page, with_plans), next) =
         fold_rows(&core, page, (LedgerPage::default(), Vec::new()), count_customer).await?;
-    for (id, due) in with_plans {
+    for (id, expected_count) in with_plans {
         let entries = CustomerRows::from_id(id).ledger(&*core.store).await?;
-        ledger_page.missing += due.saturating_sub(entries.len() as u64);
+        ledger_page.missing += expected_count.saturating_sub(entries.len() as u64);
         ledger_page.entries.extend(entries.iter().map(|(id, entry)| LedgerEntryAnswer::of(id, entry)));
     }
     ledger_page.next_cursor = next.as_ref().map(write_scan_cursor);
@@ -112,7 +110,7 @@ fn count_customer(
     page.customers += 1;
     match CustomerId::new(id).map(|id| (expected_ledger_entries(&id, &stored.snapshot), id)) {
         Some((Ok(0), _)) => {}
-        Some((Ok(due), id)) => with_plans.push((id, due)),
+        Some((Ok(expected_count), id)) => with_plans.push((id, expected_count)),
         _ => page.unreadable += 1,
     }
 }

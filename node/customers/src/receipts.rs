@@ -38,7 +38,7 @@ pub async fn post_for_customer(
     let report = read_report(&request, body, &core).await?;
     let response = report.clone().into_response()?;
     audit_change(&request, None, Some(response.kind.as_str().to_owned()));
-    if report.address.is_some() || cause_of(&report).is_some() {
+    if report.address.is_some() || suppression_cause(&report).is_some() {
         return Ok(reply::json(&record_receipt(&core, &caller, Some(customer), report).await?));
     }
     let (origin, mut outcome) = record_response(&core, &caller, &customer, response).await?;
@@ -61,7 +61,7 @@ pub async fn post_by_address(
     Ok(reply::json(&record_receipt(&core, &caller, None, report).await?))
 }
 
-fn cause_of(report: &ResponseReport) -> Option<Cause> {
+fn suppression_cause(report: &ResponseReport) -> Option<Cause> {
     match report.response {
         ResponseWord::Bounced if report.permanent != Some(false) => Some(Cause::Bounced),
         ResponseWord::Complained => Some(Cause::Complained),
@@ -69,38 +69,41 @@ fn cause_of(report: &ResponseReport) -> Option<Cause> {
     }
 }
 
-/// Every step is safe to repeat, and the one that protects comes first.
-pub(crate) async fn about_address(
+/// Records a response that concerns an address. Every step is idempotent, and suppression comes first.
+pub(crate) async fn record_address_response(
     core: &Core,
     caller: &Caller,
     customer: Option<CustomerId>,
     report: &ResponseReport,
     mut response: Response,
 ) -> Result<ResponseAnswer, Problem> {
-    let (playbook, cause) = (core.node.require_playbook()?.playbook, cause_of(report));
-    let named =
-        report.address.as_deref().map(|written| required_address(Some(written), &playbook)).transpose()?;
+    let (playbook, cause) = (core.node.require_playbook()?.playbook, suppression_cause(report));
+    let reported_address = report
+        .address
+        .as_deref()
+        .map(|raw_address| required_address(Some(raw_address), &playbook))
+        .transpose()?;
     let view = match &customer {
         Some(customer) => Some(load_view(core, customer).await?.1),
         None => None,
     };
     let view = view.as_deref();
-    let contact = view.and_then(|view| find_contact(view, report, named.as_deref(), &playbook));
+    let contact = view.and_then(|view| find_contact(view, report, reported_address.as_deref(), &playbook));
     if let Some(channel) = contact.map(|contact| &contact.channel).or(report.channel.as_ref()) {
         require_channel(caller, channel)?;
     }
-    let used = view
+    let contact_address = view
         .zip(contact)
         .and_then(|(view, contact)| view.addresses.for_contact(&contact.channel, contact.at));
-    let (address, mut protected) = (named.as_deref().or(used), false);
+    let (address, mut is_suppressed) = (reported_address.as_deref().or(contact_address), false);
     match (cause, address, &customer) {
         (Some(cause), Some(address), _) => {
-            protected = Addresses::of(core).suppress(&core.router, address, cause).await?;
-            if let Some(contact) = contact.filter(|_| protected && cause == Cause::Bounced) {
+            is_suppressed = Addresses::of(core).suppress(&core.router, address, cause).await?;
+            if let Some(contact) = contact.filter(|_| is_suppressed && cause == Cause::Bounced) {
                 core.state::<BounceCounts>().count_bounce(&contact.channel, contact.at);
             }
         }
-        // With no address to list, a complaint is an opt-out from the channel.
+        // With no address to blocklist, a complaint is an opt-out from the channel.
         (Some(Cause::Complained), None, Some(customer)) => {
             let channel = contact.map_or(ANY_CHANNEL, |contact| &contact.channel);
             let withdrawal = |purpose: &playbook::Name| {
@@ -112,32 +115,32 @@ pub(crate) async fn about_address(
                 )
             };
             let records = playbook.vocabulary.messaging_purposes.iter().map(withdrawal).collect();
-            protected = record_consents(core, customer, records, Priority::Event).await?.recorded > 0;
+            is_suppressed = record_consents(core, customer, records, Priority::Event).await?.recorded > 0;
         }
         _ => {}
     }
     response.contact_id = contact.map(|contact| contact.contact_id.clone()).or(response.contact_id);
-    let is_about_something = response.contact_id.is_some() || response.decision_id.is_some();
-    let recorded = match customer.filter(|_| is_about_something) {
+    let has_target = response.contact_id.is_some() || response.decision_id.is_some();
+    let result = match customer.filter(|_| has_target) {
         Some(customer) => record_response(core, caller, &customer, response).await,
         None => Err(Problem::invalid("unknown_address", "no recent message was sent to this address")),
     };
     let has_effect = cause == Some(Cause::Complained) || cause.is_some() && address.is_some();
-    let outcome = match recorded {
+    let outcome = match result {
         Ok((_, outcome)) => outcome,
         Err(refusal) if has_effect && refusal.status() == StatusCode::UNPROCESSABLE_ENTITY => {
             ResponseOutcome { detail: Some(refusal.to_document().detail), ..ResponseOutcome::default() }
         }
         Err(problem) => return Err(problem),
     };
-    let mut answer = ResponseAnswer::from(outcome);
-    if protected {
-        (answer.applied, answer.code) = (true, None);
-        answer.detail.take_if(|_| answer.contact_state.is_some());
+    let mut body = ResponseAnswer::from(outcome);
+    if is_suppressed {
+        (body.applied, body.code) = (true, None);
+        body.detail.take_if(|_| body.contact_state.is_some());
     }
-    (answer.matched, answer.blocklisted) =
+    (body.matched, body.blocklisted) =
         (Some(view.is_some_and(|view| view.is_known)), cause.map(|_| address.is_some()));
-    Ok(answer)
+    Ok(body)
 }
 
 /// The contact that a report names, or else the last one that went to its address.
@@ -154,25 +157,27 @@ fn find_contact<'a>(
         return view.contacts.iter().find(|contact| contact.decision_id == *id);
     }
     let channel = report.channel.as_ref().map(|channel| playbook.vocabulary.channels.canonical(channel));
-    let went_there = |contact: &&ContactView| {
-        let used = view.addresses.for_contact(&contact.channel, contact.at);
+    let is_candidate = |contact: &&ContactView| {
+        let contact_address = view.addresses.for_contact(&contact.channel, contact.at);
         // Without `to`, the address is the customer's id.
-        let is_there = used.map(comparison_key) == address.map(comparison_key)
-            || used.is_none() && playbook.address_source(&contact.channel).is_none() && channel.is_some();
-        is_there
+        let matches_address = contact_address.map(comparison_key) == address.map(comparison_key)
+            || contact_address.is_none()
+                && playbook.address_source(&contact.channel).is_none()
+                && channel.is_some();
+        matches_address
             && contact.direction == Some(Direction::Outbound)
             && !matches!(contact.state, "cancelled" | "expired")
             && channel.as_ref().is_none_or(|channel| *channel == contact.channel)
     };
-    // One that still waits, or was certainly not sent, has not gone anywhere.
-    let has_left = |contact: &ContactView| {
-        let waits = contact.state == "reserved" && view.outbox.is_definitely_unsent(&contact.contact_id);
-        !waits && view.outbox.abandoned(&contact.contact_id).is_none_or(|unsent| unsent.doubtful)
+    // Skip contacts that are still queued or were certainly not sent.
+    let may_have_been_sent = |contact: &ContactView| {
+        let is_queued = contact.state == "reserved" && view.outbox.is_definitely_unsent(&contact.contact_id);
+        !is_queued && view.outbox.abandoned(&contact.contact_id).is_none_or(|unsent| unsent.doubtful)
     };
     view.contacts
         .iter()
-        .filter(went_there)
-        .filter(|contact| has_left(contact))
+        .filter(is_candidate)
+        .filter(|contact| may_have_been_sent(contact))
         .max_by_key(|contact| contact.at)
 }
 

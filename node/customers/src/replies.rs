@@ -1,4 +1,4 @@
-//! Texts that customers write back, by customer or by address.
+//! Text replies from customers, by customer or by address.
 //!
 //! A STOP also puts its address on the built-in blocklist, because any number of customers may have that address in a tag.
 
@@ -23,7 +23,7 @@ use playbook::addresses::ADDRESS_BYTES_MAX;
 use playbook::base::customer_id::CustomerId;
 use playbook::replies::ReplyIntent;
 
-/// `POST /v1/customers/{id}/replies`. An id that is no customer's, but an address, is taken as that.
+/// `POST /v1/customers/{id}/replies`. An unknown id that is a valid address is treated as an address.
 pub async fn post_for_customer(
     core: web::Data<Core>,
     caller: Caller,
@@ -42,15 +42,15 @@ pub async fn post_for_customer(
     let playbook = core.node.require_playbook()?.playbook;
     let has_addresses =
         playbook.address_source(&playbook.vocabulary.channels.canonical(&text.channel)).is_some();
-    let (origin, heard) = match playbook.normalize_address(customer.as_str()) {
+    let (origin, outcome) = match playbook.normalize_address(customer.as_str()) {
         (address, Some(_)) if has_addresses && !load_view(&core, &customer).await?.1.is_known => {
-            from_address(&core, &playbook, &address, Some(customer), text).await?
+            apply_reply_from_address(&core, &playbook, &address, Some(customer), text).await?
         }
         _ => apply_reply(&core, &playbook, &customer, text)
             .await
-            .map(|(origin, heard)| (Some(origin), heard))?,
+            .map(|(origin, outcome)| (Some(origin), outcome))?,
     };
-    Ok(answer(origin, &ReplyAnswer::from(heard)))
+    Ok(json_response(origin, &ReplyAnswer::from(outcome)))
 }
 
 /// `POST /v1/replies`
@@ -63,32 +63,32 @@ pub async fn post_by_address(
     let playbook = core.node.require_playbook()?.playbook;
     let (address, text) = (required_address(report.address.as_deref(), &playbook)?, report.into_text()?);
     require_channel(&caller, &text.channel)?;
-    let (origin, heard) = from_address(&core, &playbook, &address, None, text).await?;
-    Ok(answer(origin, &ReplyAnswer { matched: Some(heard.matched), ..heard.into() }))
+    let (origin, outcome) = apply_reply_from_address(&core, &playbook, &address, None, text).await?;
+    Ok(json_response(origin, &ReplyAnswer { matched: Some(outcome.matched), ..outcome.into() }))
 }
 
 /// The address of a report, normalized.
-pub(crate) fn required_address(written: Option<&str>, playbook: &Playbook) -> Result<String, Problem> {
+pub(crate) fn required_address(raw_address: Option<&str>, playbook: &Playbook) -> Result<String, Problem> {
     let missing = || {
         Problem::bad_request(
             "bad_request",
             "address is missing: the customer's phone number or e-mail address",
         )
     };
-    let written = written.map(str::trim).ok_or_else(missing)?;
-    check_name("address", written, ADDRESS_BYTES_MAX)?;
-    Ok(playbook.normalize_address(written).0)
+    let raw_address = raw_address.map(str::trim).ok_or_else(missing)?;
+    check_name("address", raw_address, ADDRESS_BYTES_MAX)?;
+    Ok(playbook.normalize_address(raw_address).0)
 }
 
-/// The customer last sent to at an address, or else a known one who has it as an id.
-pub async fn customer_at(
+/// The customer last contacted at an address, or else a known customer who has it as an id.
+pub async fn find_customer_by_address(
     core: &Core,
     address: &str,
     playbook: &Playbook,
 ) -> Result<Option<CustomerId>, Problem> {
     let recipient = Addresses::of(core).look_up(address, playbook).await?.recipient;
-    let as_id = [address, address.trim_start_matches('+')].into_iter().filter_map(CustomerId::new);
-    for id in recipient.into_iter().chain(as_id) {
+    let address_ids = [address, address.trim_start_matches('+')].into_iter().filter_map(CustomerId::new);
+    for id in recipient.into_iter().chain(address_ids) {
         let (_, view) = load_view(core, &id).await?;
         if view.is_known || !view.addresses.is_empty() {
             return Ok(Some(id));
@@ -97,28 +97,28 @@ pub async fn customer_at(
     Ok(None)
 }
 
-/// `named` is the id under which a text is stored that matches nobody. Without one, such a text leaves no customer behind, unless
-/// it is a STOP.
-pub(crate) async fn from_address(
+/// Applies a reply from an address. If no customer matches, it is stored under `fallback_id`. Without that id, only a STOP creates a
+/// customer.
+pub(crate) async fn apply_reply_from_address(
     core: &Core,
     playbook: &Playbook,
     address: &str,
-    named: Option<CustomerId>,
+    fallback_id: Option<CustomerId>,
     text: TextReply,
 ) -> Result<(Option<ReplyOrigin>, TextOutcome), Problem> {
-    let customer = customer_at(core, address, playbook).await?;
-    let means = playbook.replies.classify(&text.text, text.language.as_deref());
-    let stranger = || CustomerId::new(address).filter(|_| means == ReplyIntent::Stop);
+    let customer = find_customer_by_address(core, address, playbook).await?;
+    let meaning = playbook.replies.classify(&text.text, text.language.as_deref());
+    let id_for_stop = || CustomerId::new(address).filter(|_| meaning == ReplyIntent::Stop);
     let text = TextReply { address: Some(address.to_owned()), ..text };
-    if let Some(customer) = customer.or(named).or_else(stranger) {
+    if let Some(customer) = customer.or(fallback_id).or_else(id_for_stop) {
         return apply_reply(core, playbook, &customer, text)
             .await
-            .map(|(origin, heard)| (Some(origin), heard));
+            .map(|(origin, outcome)| (Some(origin), outcome));
     }
     let detail = Some("no customer has this address".into());
-    let mut heard = TextOutcome { address: text.address, detail, ..TextOutcome::new(means, false) };
-    update_suppression(core, playbook, &mut heard).await?;
-    Ok((None, heard))
+    let mut outcome = TextOutcome { address: text.address, detail, ..TextOutcome::new(meaning, false) };
+    update_suppression(core, playbook, &mut outcome).await?;
+    Ok((None, outcome))
 }
 
 async fn apply_reply(
@@ -128,28 +128,28 @@ async fn apply_reply(
     text: TextReply,
 ) -> Result<(ReplyOrigin, TextOutcome), Problem> {
     let is_garbled = sms_text::is_garbled(&text.text);
-    let answer = core.router.call(customer, Command::ReceiveText(Box::new(text)), Priority::Event).await?;
-    let origin = (&answer).into();
-    let mut heard = match answer.reply {
-        Reply::TextReceived(heard) => heard,
+    let response = core.router.call(customer, Command::ReceiveText(Box::new(text)), Priority::Event).await?;
+    let origin = (&response).into();
+    let mut outcome = match response.reply {
+        Reply::TextReceived(outcome) => outcome,
         other => return Err(reply::into_problem(other)),
     };
-    if is_garbled && heard.meaning == ReplyIntent::Unknown {
-        heard.detail = Some(report_undecodable());
+    if is_garbled && outcome.meaning == ReplyIntent::Unknown {
+        outcome.detail = Some(report_undecodable());
     }
-    update_suppression(core, playbook, &mut heard).await?;
-    Ok((origin, heard))
+    update_suppression(core, playbook, &mut outcome).await?;
+    Ok((origin, outcome))
 }
 
-/// Lists the address of a STOP, and releases that of a START. After an error the gateway repeats the reply.
+/// Blocklists the address on STOP, and unblocks it on START. After an error, the gateway resends the reply.
 async fn update_suppression(
     core: &Core,
     playbook: &Playbook,
-    heard: &mut TextOutcome,
+    outcome: &mut TextOutcome,
 ) -> Result<(), Problem> {
-    let Some(address) = &heard.address else { return Ok(()) };
-    let (addresses, is_repeated) = (Addresses::of(core), heard.code.is_some());
-    heard.applied |= match heard.meaning {
+    let Some(address) = &outcome.address else { return Ok(()) };
+    let (addresses, is_repeated) = (Addresses::of(core), outcome.code.is_some());
+    outcome.applied |= match outcome.meaning {
         ReplyIntent::Stop
             if is_repeated
                 && addresses.look_up(address, playbook).await?.blocklist_status.stopped_at.is_some() =>
@@ -170,6 +170,6 @@ pub(crate) fn report_undecodable() -> String {
     "the text could not be decoded; configure the gateway to send UTF-8".to_owned()
 }
 
-fn answer(origin: Option<ReplyOrigin>, body: &ReplyAnswer) -> JsonResponse<ReplyAnswer> {
+fn json_response(origin: Option<ReplyOrigin>, body: &ReplyAnswer) -> JsonResponse<ReplyAnswer> {
     origin.map_or_else(|| reply::json(body), |origin| reply::customer_json(origin, body))
 }

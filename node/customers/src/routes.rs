@@ -2,7 +2,7 @@
 
 use crate::{counts, erasure_requests, receipts, replies, search};
 use crate::{
-    customers, decisions, deliveries, explain, export, history, identity, looks, orders, plans, scans,
+    customers, decisions, deliveries, dry_runs, explain, export, history, identity, orders, plans, scans,
     tag_quality,
 };
 use node_api::history::ExportAnswer;
@@ -11,14 +11,14 @@ use node_web::route;
 use node_web::routes::{JSON, Route};
 
 /// A gateway chooses the format of its callbacks.
-const CALLBACK: Limits =
+const CALLBACK_LIMITS: Limits =
     Limits { body: BodyLimit::Form(crate::callbacks::BODY_BYTES_MAX), ..Limits::DOCUMENT };
 
 pub(crate) const ROUTES: &[Route] = &[
     route!(Post, "/v1/customers/{id}/decisions", "decide", Decide, decisions::decide, hot)
         .summary("Get the next best action: the top recommendation and up to 12 more, with reasons.")
         .errors(&[400, 413, 422, 429, 503]),
-    route!(Post, "/v1/customers/{id}/looks", "lookAhead", Look, looks::look_and_explain)
+    route!(Post, "/v1/customers/{id}/looks", "lookAhead", Look, dry_runs::explain_dry_run)
         .limits(Limits::PLAYBOOK_FILES)
         .summary(
             "Preview and explain a decision for a customer, under the active playbook or a draft. Stores \
@@ -87,7 +87,7 @@ pub(crate) const ROUTES: &[Route] = &[
     route!(Get, "/v1/channels/{id}/receipts", "getMappedReceipt", Respond, crate::callbacks::mapped_receipt)
         .summary("Report a receipt in the query, as the channel's mapping `receipts` describes it.")
         .raw_query::<node_api::callback::CallbackQuery>()
-        .limits(CALLBACK)
+        .limits(CALLBACK_LIMITS)
         .responds_with::<String>("text/plain")
         .errors(&[400, 404, 413, 422, 429, 503]),
     route!(
@@ -99,19 +99,19 @@ pub(crate) const ROUTES: &[Route] = &[
     )
     .summary("Report a receipt as a form or JSON, as the channel's mapping `receipts` describes it.")
     .raw_query::<node_api::callback::CallbackQuery>()
-    .limits(CALLBACK)
+    .limits(CALLBACK_LIMITS)
     .responds_with::<String>("text/plain")
     .errors(&[400, 404, 413, 422, 429, 503]),
     route!(Get, "/v1/channels/{id}/replies", "getMappedReply", Reply, crate::callbacks::mapped_reply)
         .summary("Report a reply in the query, as the channel's mapping `replies` describes it.")
         .raw_query::<node_api::callback::CallbackQuery>()
-        .limits(CALLBACK)
+        .limits(CALLBACK_LIMITS)
         .responds_with::<String>("text/plain")
         .errors(&[400, 404, 413, 422, 429, 503]),
     route!(Post, "/v1/channels/{id}/replies", "postMappedReply", Reply, crate::callbacks::mapped_reply)
         .summary("Report a reply as a form or JSON, as the channel's mapping `replies` describes it.")
         .raw_query::<node_api::callback::CallbackQuery>()
-        .limits(CALLBACK)
+        .limits(CALLBACK_LIMITS)
         .responds_with::<String>("text/plain")
         .errors(&[400, 404, 413, 422, 429, 503]),
     route!(Post, "/v1/customers/{id}/contacts", "noteContact", Ingest, decisions::record_contact)

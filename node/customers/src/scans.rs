@@ -105,7 +105,7 @@ pub async fn duplicates(core: web::Data<Core>, query: web::Query<EngagedQuery>) 
 
 /// `GET /v1/unsent`: messages that were given up and why, of all customers.
 pub async fn unsent(core: web::Data<Core>, query: web::Query<EngagedQuery>) -> ApiResult<UnsentPage> {
-    let page = IndexPage::of(Index::Unsent, query.limit, query.cursor.as_ref())?;
+    let page = IndexPage::new(Index::Unsent, query.limit, query.cursor.as_ref())?;
     let found = page.read(&core, move |customer: Customer| {
         let of_customer =
             |one| UnsentMessage { customer: customer.id().to_owned(), unsent: UnsentAnswer::of(one) };
@@ -125,7 +125,7 @@ pub async fn waiting(core: web::Data<Core>, query: web::Query<WaitingQuery>) -> 
     let query = query.into_inner();
     let active = core.node.require_playbook()?;
     let (now, playbook) = ((core.clock)(), Arc::clone(&active.playbook));
-    let page = IndexPage::of(Index::Timers, query.limit, query.cursor.as_ref())?;
+    let page = IndexPage::new(Index::Timers, query.limit, query.cursor.as_ref())?;
     if let Some(channel) = query.channel.as_deref().filter(|name| playbook.adapter(name).is_none()) {
         let senders: Vec<&str> = playbook.adapters().map(|(name, _)| name).collect();
         let detail = format!("channel {channel} can't send; these can: {}", senders.join(", "));

@@ -5,7 +5,7 @@
 
 use engine::command::Reply;
 use engine::command::event::{Event, EventOutcome};
-use node_customers::identity::end_alias;
+use node_customers::identity::unlink_alias;
 use node_runtime::call_error::CallError;
 use node_runtime::routing::Priority;
 use node_web::Core;
@@ -46,7 +46,7 @@ pub async fn retire(core: &Core, customer: &CustomerId, event: &Event) -> Result
         return outcome(EventOutcome::Rejected(CommandError { code: "time_in_future", detail }));
     }
     let admitted = core.router.admit(Priority::Event)?;
-    match end_alias(core, &admitted, customer, &alias, Some(at)).await? {
+    match unlink_alias(core, &admitted, customer, &alias, Some(at)).await? {
         Ok(_) => outcome(EventOutcome::Accepted),
         Err(refusal) => outcome(EventOutcome::Rejected(refusal)),
     }

@@ -15,7 +15,7 @@ use node_api::customer::ContactAnswer;
 use node_api::merge_patch::merged;
 use node_api::response::{ResponseReport, ResponseWord};
 use node_customers::decisions::record_response;
-use node_customers::history::contact_answer;
+use node_customers::history::contact_response;
 use node_facts::hubs::message_state;
 use node_runtime::store::partial;
 use node_web::Core;
@@ -470,7 +470,7 @@ async fn contacts_of(core: &Core, party: &Party) -> Result<Vec<ContactAnswer>, P
     let mut contacts = Vec::with_capacity(rows.len());
     for row in &rows {
         contacts.extend(
-            partial::skip_unreadable(contact_answer(core, row))?.filter(|contact| !contact.is_inbound()),
+            partial::skip_unreadable(contact_response(core, row))?.filter(|contact| !contact.is_inbound()),
         );
     }
     Ok(contacts)

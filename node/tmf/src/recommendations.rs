@@ -16,7 +16,7 @@ use node_api::event::EventData;
 use node_api::time::Time;
 use node_api::{strict, value};
 use node_customers::decisions::{find_decision, request_decision, with_titles};
-use node_customers::looks::look_in_turn;
+use node_customers::dry_runs::dry_run_in_turn;
 use node_delivery::content::read_decisions;
 use node_web::Core;
 use node_web::access::caller::Caller;
@@ -123,7 +123,7 @@ async fn about_nobody(
     let name = node_web::access::token::new_id().map_err(|error| Problem::internal("internal", error))?;
     let visitor = CustomerId::new(&format!("nobody-{name}"))
         .ok_or_else(|| Problem::internal("internal", "a bad id"))?;
-    let (_, _, looked) = look_in_turn(core, &visitor, question).await?;
+    let (_, _, looked) = dry_run_in_turn(core, &visitor, question).await?;
     let mut resource = resource(request, core, &visitor, &looked.decision, asked);
     // Nobody remembers it, so it has no customer's log to lead to.
     let id = name.replacen("t-", "look-", 1);

@@ -7,7 +7,7 @@ use engine::command::external_contact::external_contact_id;
 use node_api::external_contact::ContactReport;
 use node_api::time::Time;
 use node_customers::decisions::record_external_contact;
-use node_customers::replies::customer_at;
+use node_customers::replies::find_customer_by_address;
 use node_web::Core;
 use node_web::error::Problem;
 use node_web::personal_rows::digest;
@@ -107,7 +107,7 @@ async fn holder_of(core: &Core, who: &Receiver, address: Option<String>) -> Resu
 pub async fn holder_at(core: &Core, address: &str) -> Result<CustomerId, Problem> {
     let playbook = core.node.require_playbook()?.playbook;
     let (address, _) = playbook.normalize_address(address);
-    match customer_at(core, &address, &playbook).await? {
+    match find_customer_by_address(core, &address, &playbook).await? {
         Some(customer) => Ok(Party::of(core, &customer).await?.holder()),
         None => Ok(nobody(&address)),
     }

@@ -10,7 +10,7 @@ use super::text::{self, Segment};
 use crate::metrics::count_smpp;
 use node_api::response::{ResponseReport, ResponseWord};
 use node_api::text_reply::{ReplyReport, TEXT_BYTES_MAX};
-use node_customers::replies::customer_at;
+use node_customers::replies::find_customer_by_address;
 use node_customers::{callbacks, sms_text};
 use node_delivery::gateway_ids;
 use node_runtime::random::random;
@@ -159,7 +159,7 @@ impl Incoming {
         };
         let partition =
             format!("smpp-parts/{}", digest(&format!("{} {address} {reference} {count}", self.account.id())));
-        let customers = Vec::from_iter(customer_at(core, &address, &playbook).await?);
+        let customers = Vec::from_iter(find_customer_by_address(core, &address, &playbook).await?);
         let mut writes = RowWrites::new(core, 0);
         writes.expires_at_ms = Some((core.clock)().ms() + PARTS_WAIT_MS);
         // The number comes first, because an empty value would delete the row.
