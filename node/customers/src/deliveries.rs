@@ -1,7 +1,7 @@
 //! A customer's delivery log. It has no storage of its own: it merges the contact rows with the entries of the outbox that have
 //! no contact. For the attempts of one message, see [`super::explain`].
 
-use crate::scans::waiting_of;
+use crate::scans::waiting_dispatches;
 use actix_web::web;
 use engine::command::at_most_once::DOUBTFUL;
 use engine::customer::Customer;
@@ -33,7 +33,7 @@ pub async fn list(
     let (page, now) = (query.page()?, (core.clock)());
     let (served_by, view) = load_view(&core, &customer).await?;
     let customer = load_customer(&core, &view.customer).await?;
-    let waiting = waiting_of(&core, &customer);
+    let waiting = waiting_dispatches(&core, &customer);
     let contact_page = CustomerRows::from_view(&view).contacts(&*core.store, &page).await?;
     let mut entries = BTreeMap::new();
     for row in &contact_page.rows {

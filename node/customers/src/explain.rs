@@ -4,7 +4,7 @@
 //! [`super::history`].
 
 use crate::history::explain_logged;
-use crate::scans::waiting_of;
+use crate::scans::waiting_dispatches;
 use actix_web::{HttpRequest, web};
 use engine::customer::Customer;
 use engine::customer::contact_history::{Contact, MESSAGE};
@@ -169,7 +169,7 @@ fn describe_message(core: &Core, customer: &Customer, contact: &Contact) -> Trac
             customer.journeys.offering(&contact.offer).map(|position| Name::clone(&position.journey));
     }
     message.step = customer.sending_step(&contact.id).map(|(_, step)| Name::clone(step));
-    message.waiting = waiting_of(core, customer)
+    message.waiting = waiting_dispatches(core, customer)
         .into_iter()
         .find(|dispatch| dispatch.contact_id.as_ref() == Some(&contact.id));
     message.given_up = customer.outbox.abandoned(&contact.id).map(UnsentAnswer::of);

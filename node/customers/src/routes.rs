@@ -241,7 +241,7 @@ pub(crate) const ROUTES: &[Route] = &[
     route!(Get, "/v1/tags/quality", "countTags", Report, tag_quality::tag_quality)
         .summary("Get tag quality: how many customers have each tag fresh, stale or out of range. Paginated.")
         .errors(&[400, 503]),
-    route!(Post, "/v1/tags/refused", "countRefusedValues", Ingest, tag_quality::note_refused)
+    route!(Post, "/v1/tags/refused", "countRefusedValues", Ingest, tag_quality::record_refused)
         .summary("Report values that an import client rejected, for the tag quality counts.")
         .errors(&[400, 413, 422, 503]),
 ];

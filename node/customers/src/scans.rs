@@ -1,8 +1,8 @@
-//! Scans of all stored customers, page by page: members of a segment, customers whom our own contacts keep
-//! engaged, customers in a journey. Messages that wait or were not sent are found by [indexes](crate::message_index).
+//! Paginated scans of all stored customers: segment members, customers engaged by Rapport's own contacts, and customers in a journey.
+//! Waiting and unsent messages are found through [indexes](crate::message_index).
 //!
-//! Pages come from this node's store, not through shards: they take no turn and no place in memory, and they
-//! show what was saved. The caller asks for the next page when it is ready for it.
+//! Pages are read directly from the store: they show saved state, take no turns and activate no customers. The caller requests each page
+//! when it is ready.
 
 use crate::counts::Segment;
 use crate::message_index::{Index, IndexPage};
@@ -32,11 +32,10 @@ use playbook::base::customer_id::CustomerId;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-/// `GET /v1/customers?segment=RULE&channel=NAME`: ids of the customers for whom a rule holds.
+/// `GET /v1/customers?segment=RULE&channel=NAME`: the ids of the customers who match a rule.
 ///
 /// # Errors
-/// 422 `bad_segment`, `unknown_channel`, 403 `forbidden` for a rule over private tags, 400 `bad_limit`, `bad_cursor`, those of the
-/// store.
+/// 422 `bad_segment`, `unknown_channel`, 403 `forbidden` for a rule over private tags, 400 `bad_limit`, `bad_cursor`, or store errors.
 pub async fn segment(
     request: HttpRequest,
     core: web::Data<Core>,
@@ -60,33 +59,40 @@ pub async fn segment(
         None => "".into(),
     };
     let segment = Segment { rule, playbook: active.playbook, channel, now: (core.clock)() };
-    let found = scan_page(&core, rounding.page(query.page()?), move |mut customer: Customer| {
+    let scan = scan_page(&core, rounding.page(query.page()?), move |mut customer: Customer| {
         segment.evaluate(&mut customer).map(|is_member| is_member.then(|| customer.id().to_owned()))
     });
-    let (found, walked, next_cursor) = found.await?;
-    let not_looked_at = found.iter().filter(|customer| customer.is_none()).count();
-    let mut customers: Vec<String> = found.into_iter().flatten().collect();
+    let (matches, scanned, next_cursor) = scan.await?;
+    let without_consent_count = matches.iter().filter(|customer| customer.is_none()).count();
+    let mut customers: Vec<String> = matches.into_iter().flatten().collect();
     let (count, rounded) = (rounding.apply(customers.len() as u64) as usize, rounding.is_rounded());
     if !may_list {
         customers.clear();
     }
-    Ok(reply::json(&SegmentPage { customers, count, walked, not_looked_at, rounded, next_cursor }))
+    Ok(reply::json(&SegmentPage {
+        customers,
+        count,
+        walked: scanned,
+        not_looked_at: without_consent_count,
+        rounded,
+        next_cursor,
+    }))
 }
 
-/// `GET /v1/engaged`: until when our own contacts keep customers engaged, for the campaign tool that leaves
-/// them alone.
+/// `GET /v1/engaged`: the time until which each customer is engaged by Rapport's own contacts, so that other campaign tools can exclude
+/// them.
 pub async fn engaged(core: web::Data<Core>, query: web::Query<EngagedQuery>) -> ApiResult<EngagedPage> {
     let active = core.node.require_playbook()?;
     let (now, playbook) = ((core.clock)(), Arc::clone(&active.playbook));
-    let found = scan_page(&core, query.page()?, move |customer: Customer| {
+    let scan = scan_page(&core, query.page()?, move |customer: Customer| {
         let until = customer.engaged_until(&playbook, now)?;
         Some(EngagedCustomer { customer: customer.id().to_owned(), engaged_until: Time(until) })
     });
-    let (engaged, walked, next_cursor) = found.await?;
-    Ok(reply::json(&EngagedPage { engaged, walked, next_cursor }))
+    let (engaged, scanned, next_cursor) = scan.await?;
+    Ok(reply::json(&EngagedPage { engaged, walked: scanned, next_cursor }))
 }
 
-/// `GET /v1/customers/duplicates`: how the ids of customers are spelled, so that the caller finds those who are one person.
+/// `GET /v1/customers/duplicates`: the normalised ids of customers, from which the caller can find duplicates.
 pub async fn duplicates(core: web::Data<Core>, query: web::Query<EngagedQuery>) -> ApiResult<SpellingsPage> {
     let page = query.page()?;
     let playbook = Arc::clone(&core.node.require_playbook()?.playbook);
@@ -94,33 +100,42 @@ pub async fn duplicates(core: web::Data<Core>, query: web::Query<EngagedQuery>) 
         let detail = "the playbook does not say which ids are e-mail addresses or phone numbers; declare it under aliases";
         return Err(Problem::invalid("no_alias_kinds", detail));
     }
-    let found = scan_page(&core, page, move |customer: Customer| {
-        let spelled = |id: CustomerId| Some((id.as_str().to_owned(), playbook.id_key(id.as_str())?));
-        let spellings: BTreeMap<String, String> = customer.ids().filter_map(spelled).collect();
+    let scan = scan_page(&core, page, move |customer: Customer| {
+        let with_normal_form = |id: CustomerId| Some((id.as_str().to_owned(), playbook.id_key(id.as_str())?));
+        let spellings: BTreeMap<String, String> = customer.ids().filter_map(with_normal_form).collect();
         (!spellings.is_empty()).then(|| CustomerSpellings { customer: customer.id().to_owned(), spellings })
     });
-    let (customers, walked, next_cursor) = found.await?;
-    Ok(reply::json(&SpellingsPage { customers, walked, next_cursor }))
+    let (customers, scanned, next_cursor) = scan.await?;
+    Ok(reply::json(&SpellingsPage { customers, walked: scanned, next_cursor }))
 }
 
-/// `GET /v1/unsent`: messages that were given up and why, of all customers.
+/// `GET /v1/unsent`: all abandoned messages, with reasons.
 pub async fn unsent(core: web::Data<Core>, query: web::Query<EngagedQuery>) -> ApiResult<UnsentPage> {
     let page = IndexPage::new(Index::Unsent, query.limit, query.cursor.as_ref())?;
-    let found = page.read(&core, move |customer: Customer| {
-        let of_customer =
-            |one| UnsentMessage { customer: customer.id().to_owned(), unsent: UnsentAnswer::of(one) };
-        let given_up: Vec<UnsentMessage> =
-            customer.outbox.unsent().iter().filter(|one| one.needs_attention()).map(of_customer).collect();
-        (!given_up.is_empty()).then_some(given_up)
+    let scan = page.read(&core, move |customer: Customer| {
+        let with_customer =
+            |message| UnsentMessage { customer: customer.id().to_owned(), unsent: UnsentAnswer::of(message) };
+        let abandoned: Vec<UnsentMessage> = customer
+            .outbox
+            .unsent()
+            .iter()
+            .filter(|message| message.needs_attention())
+            .map(with_customer)
+            .collect();
+        (!abandoned.is_empty()).then_some(abandoned)
     });
-    let (unsent, walked, next_cursor) = found.await?;
-    Ok(reply::json(&UnsentPage { unsent: unsent.into_iter().flatten().collect(), walked, next_cursor }))
+    let (unsent, scanned, next_cursor) = scan.await?;
+    Ok(reply::json(&UnsentPage {
+        unsent: unsent.into_iter().flatten().collect(),
+        walked: scanned,
+        next_cursor,
+    }))
 }
 
-/// `GET /v1/messages/waiting?channel=NAME`: messages that were decided and have not left, and why, of all customers.
+/// `GET /v1/messages/waiting?channel=NAME`: all queued messages, with the reason that each is waiting.
 ///
 /// # Errors
-/// As [`segment`]; 400 `bad_query` for a channel that sends nothing.
+/// Like [`segment`], and 400 `bad_query` for a channel that can't send.
 pub async fn waiting(core: web::Data<Core>, query: web::Query<WaitingQuery>) -> ApiResult<WaitingPage> {
     let query = query.into_inner();
     let active = core.node.require_playbook()?;
@@ -132,49 +147,60 @@ pub async fn waiting(core: web::Data<Core>, query: web::Query<WaitingQuery>) -> 
         return Err(Problem::bad_request("bad_query", detail));
     }
     let (gateways, holds) = (core.state::<Gateway>().health.statuses(&playbook, now), core.node.holds());
-    let found = page.read(&core, move |customer: Customer| {
+    let scan = page.read(&core, move |customer: Customer| {
         let holds = holds_for_customer(&customer, &playbook, &holds);
         let pending = customer.pending_dispatches(&playbook, now);
-        let asked = |one: &PendingDispatch| query.channel.as_deref().is_none_or(|name| *one.channel == *name);
+        let is_in_channel = |dispatch: &PendingDispatch| {
+            query.channel.as_deref().is_none_or(|name| *dispatch.channel == *name)
+        };
         let waiting: Vec<WaitingDispatch> = pending
             .into_iter()
-            .filter(asked)
-            .map(|one| waiting_answer(customer.id(), one.with_holds(&holds, &playbook), &gateways))
+            .filter(is_in_channel)
+            .map(|dispatch| {
+                describe_waiting(customer.id(), dispatch.with_holds(&holds, &playbook), &gateways)
+            })
             .collect();
         (!waiting.is_empty()).then_some(waiting)
     });
-    let (waiting, walked, next_cursor) = found.await?;
-    Ok(reply::json(&WaitingPage { waiting: waiting.into_iter().flatten().collect(), walked, next_cursor }))
+    let (waiting, scanned, next_cursor) = scan.await?;
+    Ok(reply::json(&WaitingPage {
+        waiting: waiting.into_iter().flatten().collect(),
+        walked: scanned,
+        next_cursor,
+    }))
 }
 
-/// Everything that waits for one customer.
-pub(super) fn waiting_of(core: &Core, customer: &Customer) -> Vec<WaitingDispatch> {
+/// The queued dispatches of one customer.
+pub(super) fn waiting_dispatches(core: &Core, customer: &Customer) -> Vec<WaitingDispatch> {
     let Some(active) = core.node.playbook() else { return Vec::new() };
     let (playbook, now) = (&active.playbook, (core.clock)());
     let (gateways, holds) = (core.state::<Gateway>().health.statuses(playbook, now), core.node.holds());
     let holds = holds_for_customer(customer, playbook, &holds);
     let pending = customer.pending_dispatches(playbook, now).into_iter();
-    pending.map(|one| waiting_answer(customer.id(), one.with_holds(&holds, playbook), &gateways)).collect()
+    pending
+        .map(|dispatch| describe_waiting(customer.id(), dispatch.with_holds(&holds, playbook), &gateways))
+        .collect()
 }
 
-/// What waits, with the reason as it is now.
-fn waiting_answer(
+/// Describes a pending dispatch, with its current wait reason.
+fn describe_waiting(
     customer: &str,
     pending: PendingDispatch,
     gateways: &BTreeMap<Name, GatewayStatus>,
 ) -> WaitingDispatch {
     let gateway = gateways.get(&pending.channel);
-    let reason = reason_now(&pending, gateway);
+    let reason = current_wait_reason(&pending, gateway);
     // While the circuit breaker is open, the gateway's earlier error is more informative.
-    let was_kept_back =
+    let was_breaker_open =
         pending.last_error.as_deref().and_then(DelayReason::parse) == Some(DelayReason::GatewayFailing);
-    let said = gateway.map(|gateway| &*gateway.last_error).filter(|said| was_kept_back && !said.is_empty());
-    let last_error = said.map(Name::from).or_else(|| pending.last_error.clone());
+    let gateway_error =
+        gateway.map(|gateway| &*gateway.last_error).filter(|error| was_breaker_open && !error.is_empty());
+    let last_error = gateway_error.map(Name::from).or_else(|| pending.last_error.clone());
     WaitingDispatch::of(customer, PendingDispatch { reason, last_error, ..pending })
 }
 
-/// The customer remembers what became of its last attempt; this node may know that the gateway is down, or back, by now.
-fn reason_now(pending: &PendingDispatch, gateway: Option<&GatewayStatus>) -> WaitReason {
+/// Updates the reason stored at the last attempt with this node's current view of the gateway's health.
+fn current_wait_reason(pending: &PendingDispatch, gateway: Option<&GatewayStatus>) -> WaitReason {
     match gateway {
         Some(gateway) if gateway.down_since.is_some() && pending.reason.awaits_gateway() => {
             WaitReason::GatewayDown
@@ -194,27 +220,28 @@ pub async fn journey_positions(
 ) -> ApiResult<JourneyPositionsPage> {
     let query = query.into_inner();
     let active = core.node.require_playbook()?;
-    let known = active.playbook.journeys.get(&query.journey);
-    let version = known.map(|journey| Name::clone(&journey.version));
-    let steps =
-        known.map_or_else(Vec::new, |journey| journey.steps.iter().map(|step| step.id.clone()).collect());
+    let definition = active.playbook.journeys.get(&query.journey);
+    let version = definition.map(|journey| Name::clone(&journey.version));
+    let steps = definition
+        .map_or_else(Vec::new, |journey| journey.steps.iter().map(|step| step.id.clone()).collect());
     let journey = query.journey.clone();
-    let found = scan_page(&core, query.page()?, move |customer: Customer| {
-        let here = customer.journeys.running().filter(|one| *one.journey == *journey);
-        let standing: Vec<_> = here.map(|one| JourneyPositionAnswer::of(customer.id(), one)).collect();
-        (!standing.is_empty()).then_some(standing)
+    let scan = scan_page(&core, query.page()?, move |customer: Customer| {
+        let in_journey = customer.journeys.running().filter(|position| *position.journey == *journey);
+        let positions: Vec<_> =
+            in_journey.map(|position| JourneyPositionAnswer::of(customer.id(), position)).collect();
+        (!positions.is_empty()).then_some(positions)
     });
-    let (standing, walked, next_cursor) = found.await?;
-    let mut standing: Vec<JourneyPositionAnswer> = standing.into_iter().flatten().collect();
+    let (positions, scanned, next_cursor) = scan.await?;
+    let mut positions: Vec<JourneyPositionAnswer> = positions.into_iter().flatten().collect();
     if !caller.has_right(Right::List) {
-        standing.iter_mut().for_each(|one| one.customer.clear());
+        positions.iter_mut().for_each(|position| position.customer.clear());
     }
     Ok(reply::json(&JourneyPositionsPage {
         journey: query.journey,
         version,
         steps,
-        standing,
-        walked,
+        standing: positions,
+        walked: scanned,
         next_cursor,
     }))
 }

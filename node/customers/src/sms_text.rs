@@ -8,13 +8,14 @@ use playbook::text_message::{BASIC, EXTENDED};
 
 /// The GSM 03.38 escape to the extension table.
 pub const ESCAPE: u8 = 0x1B;
-/// The codes of [`EXTENDED`], each of which follows an escape.
-pub const DOUBLE_CODES: [u8; 10] = [0x14, 0x28, 0x29, 0x2F, 0x3C, 0x3D, 0x3E, 0x40, 0x65, 0x0A];
+/// The codes of the extension table's characters, each of which follows an escape.
+pub const EXTENDED_CODES: [u8; 10] = [0x14, 0x28, 0x29, 0x2F, 0x3C, 0x3D, 0x3E, 0x40, 0x65, 0x0A];
 /// The `data_coding` of UTF-16.
 pub const UCS2: u8 = 8;
 const LATIN1: u8 = 3;
 
-/// Invalid bytes become replacement characters. `alphabet` is the SMSC's default one. Binary and unknown codings are read as UTF-8.
+/// Decodes an SMS text. Invalid bytes become replacement characters. `alphabet` is the SMSC's default. Binary and unknown codings are read
+/// as UTF-8.
 pub fn decode(bytes: &[u8], data_coding: u8, alphabet: Alphabet) -> String {
     let is_default = matches!(data_coding, 0 | 0x10..=0x13 | 0xC0..=0xDF | 0xF0..=0xF3);
     if is_default && alphabet == Alphabet::Gsm {
@@ -41,20 +42,20 @@ pub fn decode(bytes: &[u8], data_coding: u8, alphabet: Alphabet) -> String {
 pub(crate) fn decode_forwarded(bytes: &[u8], data_coding: Option<u8>, keywords: &Replies) -> String {
     // The rest would be truncated anyway.
     let start = &bytes[..bytes.len().min(2 * TEXT_BYTES_MAX)];
-    let read = |data_coding| decode(start, data_coding, Alphabet::Gsm);
+    let decode_as = |data_coding| decode(start, data_coding, Alphabet::Gsm);
     let utf8 = String::from_utf8_lossy(bytes).into_owned();
     // In UCS-2, Chinese and Devanagari can consist of printable ASCII bytes.
     let is_ucs2_keyword =
-        data_coding == Some(UCS2) && keywords.classify(&read(UCS2), None) != ReplyIntent::Unknown;
+        data_coding == Some(UCS2) && keywords.classify(&decode_as(UCS2), None) != ReplyIntent::Unknown;
     if !is_garbled(&utf8) && !is_ucs2_keyword {
         return utf8;
     }
-    let mut readings = data_coding.into_iter().chain([UCS2, LATIN1]).map(read);
-    let opt_out = readings.find(|text| keywords.classify(text, None) == ReplyIntent::Stop);
-    opt_out.or_else(|| data_coding.map(read)).unwrap_or(utf8)
+    let mut candidates = data_coding.into_iter().chain([UCS2, LATIN1]).map(decode_as);
+    let opt_out = candidates.find(|text| keywords.classify(text, None) == ReplyIntent::Stop);
+    opt_out.or_else(|| data_coding.map(decode_as)).unwrap_or(utf8)
 }
 
-/// Whether a text has characters that nobody types, and so was decoded wrongly.
+/// Whether a text has replacement or control characters, which indicate a wrong decoding.
 pub(crate) fn is_garbled(text: &str) -> bool {
     text.contains(|c: char| c == char::REPLACEMENT_CHARACTER || c.is_control() && !c.is_whitespace())
 }
@@ -63,18 +64,18 @@ pub(crate) fn is_garbled(text: &str) -> bool {
 fn decode_gsm(bytes: &[u8]) -> String {
     let basic = |code: u8| BASIC.chars().nth(usize::from(code - u8::from(code > ESCAPE)));
     let mut codes = bytes.iter().copied();
-    let letters = std::iter::from_fn(|| {
-        let letter = match codes.next()? {
+    let chars = std::iter::from_fn(|| {
+        let ch = match codes.next()? {
             ESCAPE => {
                 let code = codes.next()?;
-                let extended = EXTENDED.chars().zip(DOUBLE_CODES).find(|(_, known)| *known == code);
-                extended.map(|(letter, _)| letter).or_else(|| basic(code))
+                let extended = EXTENDED.chars().zip(EXTENDED_CODES).find(|(_, candidate)| *candidate == code);
+                extended.map(|(ch, _)| ch).or_else(|| basic(code))
             }
             code => basic(code),
         };
-        Some(letter.unwrap_or(char::REPLACEMENT_CHARACTER))
+        Some(ch.unwrap_or(char::REPLACEMENT_CHARACTER))
     });
-    letters.collect()
+    chars.collect()
 }
 
 #[cfg(test)]

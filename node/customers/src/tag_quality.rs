@@ -16,7 +16,7 @@ use playbook::{Name, Playbook, Tag, TagNumber};
 use std::collections::HashMap;
 use std::sync::Arc;
 
-/// One page of customers, counted.
+/// Counts tag quality over one page of customers.
 pub async fn tag_quality(
     core: web::Data<Core>,
     query: web::Query<EngagedQuery>,
@@ -24,11 +24,11 @@ pub async fn tag_quality(
     let query = query.into_inner();
     let active = core.node.require_playbook()?;
     let (now, playbook) = ((core.clock)(), Arc::clone(&active.playbook));
-    let found = scan_page(&core, query.page()?, move |mut customer: Customer| {
+    let scan = scan_page(&core, query.page()?, move |mut customer: Customer| {
         customer.refresh(&playbook, now);
         Some(customer.tag_quality(&playbook, now))
     });
-    let (customers, walked, next_cursor) = found.await?;
+    let (customers, scanned, next_cursor) = scan.await?;
     let playbook = &active.playbook;
     let mut counts: HashMap<TagNumber, TagCounts> = HashMap::new();
     if query.cursor.is_none() {
@@ -44,21 +44,21 @@ pub async fn tag_quality(
         counts.stale += usize::from(quality.is_stale);
         counts.out_of_range += usize::from(quality.is_out_of_range);
     }
-    let needed_by = needed_by(playbook);
-    let answer = |(number, counts): (TagNumber, TagCounts)| {
-        let use_cases = needed_by.get(&number).cloned().unwrap_or_default();
-        Some(counts.of(playbook.tags.get(&number)?, use_cases))
+    let use_cases_per_tag = use_cases_by_tag(playbook);
+    let to_response = |(number, counts): (TagNumber, TagCounts)| {
+        let use_cases = use_cases_per_tag.get(&number).cloned().unwrap_or_default();
+        Some(counts.into_response(playbook.tags.get(&number)?, use_cases))
     };
-    let mut tags: Vec<TagQualityAnswer> = counts.into_iter().filter_map(answer).collect();
+    let mut tags: Vec<TagQualityAnswer> = counts.into_iter().filter_map(to_response).collect();
     tags.sort_by(|a, b| a.tag.cmp(&b.tag));
-    Ok(reply::json(&TagQualityPage { tags, walked, next_cursor }))
+    Ok(reply::json(&TagQualityPage { tags, walked: scanned, next_cursor }))
 }
 
-/// `POST /v1/tags/refused`: an import counts values that it could not read as their tags take them.
+/// `POST /v1/tags/refused`: counts values that an import client could not parse as their tag's type.
 ///
 /// # Errors
-/// Those of the request; 422 `unknown_tag`: nothing is counted then.
-pub async fn note_refused(core: web::Data<Core>, body: Body<RefusedValuesBody>) -> Result<(), Problem> {
+/// Request errors, or 422 `unknown_tag`, in which case nothing is counted.
+pub async fn record_refused(core: web::Data<Core>, body: Body<RefusedValuesBody>) -> Result<(), Problem> {
     let body = body.read(&core).await?;
     let playbook = core.node.require_playbook()?.playbook;
     body.values.keys().try_for_each(|tag| declared_tag(&playbook, tag).map(drop))?;
@@ -75,12 +75,12 @@ struct TagCounts {
 }
 
 impl TagCounts {
-    fn of(self, tag: &Tag, use_cases: Vec<Name>) -> TagQualityAnswer {
+    fn into_response(self, tag: &Tag, use_cases: Vec<Name>) -> TagQualityAnswer {
         let governance = tag.governance.as_deref();
         TagQualityAnswer {
             tag: tag.id.clone(),
-            group: governance.and_then(|it| it.group.clone()),
-            owner_team: governance.and_then(|it| it.owner_team.clone()),
+            group: governance.and_then(|governance| governance.group.clone()),
+            owner_team: governance.and_then(|governance| governance.owner_team.clone()),
             use_cases,
             fresh: self.fresh,
             stale: self.stale,
@@ -91,15 +91,15 @@ impl TagCounts {
 }
 
 /// The use cases that name each tag, sorted.
-fn needed_by(playbook: &Playbook) -> HashMap<TagNumber, Vec<Name>> {
-    let mut needed_by: HashMap<TagNumber, Vec<Name>> = HashMap::new();
+fn use_cases_by_tag(playbook: &Playbook) -> HashMap<TagNumber, Vec<Name>> {
+    let mut by_tag: HashMap<TagNumber, Vec<Name>> = HashMap::new();
     for use_case in &playbook.use_cases {
         for tag in &*use_case.tags {
-            let use_cases = needed_by.entry(*tag).or_default();
+            let use_cases = by_tag.entry(*tag).or_default();
             if use_cases.last() != Some(&use_case.id) {
                 use_cases.push(use_case.id.clone());
             }
         }
     }
-    needed_by
+    by_tag
 }

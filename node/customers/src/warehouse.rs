@@ -25,14 +25,14 @@ pub async fn export_customers(
     let page = read_part_page(query.limit, query.cursor.as_ref(), query.part, query.parts)?;
     let playbook = Arc::clone(&core.node.require_playbook()?.playbook);
     let mask = TagMask::from_request(&request, &core);
-    let (hidden, shown): (Vec<&Tag>, _) = playbook.tags.values().partition(|tag| mask.hides(tag));
+    let (hidden, visible): (Vec<&Tag>, _) = playbook.tags.values().partition(|tag| mask.hides(tag));
     let hidden_tags = hidden.iter().map(|tag| tag.id.clone()).collect();
-    let tags: BTreeMap<_, _> = shown.iter().map(|tag| (tag.id.clone(), tag.kind.as_str().into())).collect();
-    let (key, now, shown) = (SubjectKey::load_or_create(&*core.store).await?, (core.clock)(), tags.clone());
-    let found = scan_page(&core, page, move |mut customer: Customer| {
+    let tags: BTreeMap<_, _> = visible.iter().map(|tag| (tag.id.clone(), tag.kind.as_str().into())).collect();
+    let (key, now, visible) = (SubjectKey::load_or_create(&*core.store).await?, (core.clock)(), tags.clone());
+    let scan = scan_page(&core, page, move |mut customer: Customer| {
         customer.refresh(&playbook, now);
         let view = customer.view(&playbook, now);
-        let values = view.tags.iter().filter(|tag| !tag.stale && shown.contains_key(&tag.id));
+        let values = view.tags.iter().filter(|tag| !tag.stale && visible.contains_key(&tag.id));
         Some(ExportedCustomer {
             customer: view.customer.as_str().to_owned(),
             subject_hash: key.hash(view.customer.as_str()),
@@ -46,6 +46,6 @@ pub async fn export_customers(
             consents: view.consents.iter().map(ConsentAnswer::of).collect(),
         })
     });
-    let (customers, _, next_cursor) = found.await?;
+    let (customers, _, next_cursor) = scan.await?;
     Ok(reply::json(&CustomerExportPage { tags, hidden_tags, customers, next_cursor }))
 }

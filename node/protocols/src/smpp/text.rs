@@ -2,7 +2,7 @@
 
 use super::pdu::{Deliver, HAS_HEADER, MESSAGE_PAYLOAD, Part};
 use bytes::Bytes;
-use node_customers::sms_text::{DOUBLE_CODES, ESCAPE, UCS2};
+use node_customers::sms_text::{ESCAPE, EXTENDED_CODES, UCS2};
 use playbook::protocols::{Alphabet, Concatenation};
 use playbook::text_message::{BASIC, Coding, EXTENDED};
 
@@ -92,6 +92,8 @@ pub fn user_data(message: &Deliver) -> (Bytes, Option<Segment>) {
 fn septets(letter: char) -> [Option<u8>; 2] {
     match BASIC.chars().position(|known| known == letter) {
         Some(place) => [None, Some(place as u8 + u8::from(place >= usize::from(ESCAPE)))],
-        None => [Some(ESCAPE), EXTENDED.chars().position(|known| known == letter).map(|at| DOUBLE_CODES[at])],
+        None => {
+            [Some(ESCAPE), EXTENDED.chars().position(|known| known == letter).map(|at| EXTENDED_CODES[at])]
+        }
     }
 }
