@@ -1,7 +1,7 @@
-//! The audiences of the playbook, and the members of those that are lists.
+//! The playbook's audiences, and the members of list audiences.
 //!
-//! A member carries the number of the last load that named it. A replacement takes the next number, and stages its customers.
-//! After its commit, a scan lets them join and removes the members with a lower number. Without a commit, nothing changes.
+//! Each member stores the number of the last load that included it. A replacement takes the next number and stages its customers. After the
+//! commit, a scan adds them and removes the members with a lower number. Without a commit, nothing changes.
 
 use crate::batches::{self, CommandQueue};
 use crate::lines::group_by_customer;
@@ -41,15 +41,15 @@ pub const SWEEP: ScanKind = ScanKind {
 };
 /// Customers that the sweep reads at once.
 const PAGE_ROWS: usize = 1_000;
-/// The sum that counts whom it removed.
+/// The name of the counter of removed members.
 const REMOVED: &str = "removed";
-/// The number of the members of a list that was never replaced.
+/// The load number of a list that was never replaced.
 const FIRST_LOAD: i64 = 1;
 
 /// `GET /v1/audiences`
 pub async fn list(core: web::Data<Core>) -> ApiResult<AudiencesAnswer> {
     let playbook = core.node.require_playbook()?.playbook;
-    let answer = |(id, audience): (&Name, &Audience)| {
+    let to_response = |(id, audience): (&Name, &Audience)| {
         let rule = match audience {
             Audience::Rule { public_text, .. } => Some(Name::clone(public_text)),
             Audience::List(_) => None,
@@ -57,7 +57,7 @@ pub async fn list(core: web::Data<Core>) -> ApiResult<AudiencesAnswer> {
         let AudienceLabel { title, archived, .. } = playbook.audience_labels[id].clone();
         AudienceAnswer { id: Name::clone(id), list: rule.is_none(), rule, title, archived }
     };
-    Ok(reply::json(&AudiencesAnswer { audiences: playbook.audiences.iter().map(answer).collect() }))
+    Ok(reply::json(&AudiencesAnswer { audiences: playbook.audiences.iter().map(to_response).collect() }))
 }
 
 /// `GET /v1/audiences/{id}/members`
@@ -108,8 +108,8 @@ pub async fn change(
                 format!("{field} has more than {CUSTOMERS_MAX} ids; send them in parts"),
             ));
         }
-        for (place, id) in ids.iter().enumerate() {
-            let detail = || format!("{field}[{place}] must be 1 to 128 bytes without control characters");
+        for (ix, id) in ids.iter().enumerate() {
+            let detail = || format!("{field}[{ix}] must be 1 to 128 bytes without control characters");
             changes.push((
                 CustomerId::new(id).ok_or_else(|| Problem::bad_request("bad_customer_id", detail()))?,
                 change,
@@ -129,7 +129,7 @@ pub async fn begin_load(
 ) -> ApiResult<AudienceLoadAnswer> {
     let audience = find_list(&id, &core)?;
     let next = |load: &mut Option<i64>| Ok::<_, Problem>(*load.insert(load.unwrap_or(FIRST_LOAD) + 1));
-    Ok(load_answer(last_load(&core, &audience).update_option(next).await?, None))
+    Ok(load_response(last_load(&core, &audience).update_option(next).await?, None))
 }
 
 /// `POST /v1/audiences/{id}/loads/{load}/commit`. Safe to repeat.
@@ -142,7 +142,7 @@ pub async fn commit_load(
     let params = json!([audience, load]);
     let scan = scan::start(&core, NewScan { id: &id, kind: SWEEP.name, params, after: None }).await?;
     committed_load(&core, &audience).update(|committed| *committed = load.max(*committed)).await?;
-    Ok(load_answer(load, Some(scan)))
+    Ok(load_response(load, Some(scan)))
 }
 
 /// `GET /v1/audiences/{id}/loads/{load}`
@@ -152,7 +152,7 @@ pub async fn show_load(
     load: Result<LoadPath, Problem>,
 ) -> ApiResult<AudienceLoadAnswer> {
     let (_, load, id) = find_load(&id, load, &core).await?;
-    Ok(load_answer(load, scan::get(&core, &id).await?))
+    Ok(load_response(load, scan::get(&core, &id).await?))
 }
 
 async fn sweep(core: &Core, part: &mut ScanPart) -> JobResult {
@@ -193,23 +193,23 @@ async fn apply(
     if !replies.is_empty() {
         list_sizes::invalidate(core).await?;
     }
-    let mut answer = AudienceChangeAnswer::default();
+    let mut response = AudienceChangeAnswer::default();
     for (index, reply) in replies {
         match reply? {
             Reply::Membership { matched: true, changed } => {
-                answer.matched += 1;
-                answer.changed += u64::from(changed);
+                response.matched += 1;
+                response.changed += u64::from(changed);
             }
-            Reply::Membership { .. } => answer.unknown_indexes.push(index),
+            Reply::Membership { .. } => response.unknown_indexes.push(index),
             other => return Err(reply::into_problem(other)),
         }
     }
-    answer.unknown_indexes.sort_unstable();
-    answer.unknown = answer.unknown_indexes.len() as u64;
-    Ok(answer)
+    response.unknown_indexes.sort_unstable();
+    response.unknown = response.unknown_indexes.len() as u64;
+    Ok(response)
 }
 
-/// The changes of one id, each with its place in the request.
+/// The changes for one id, each with its index in the request.
 struct MemberQueue<'a> {
     audience: &'a Name,
     customer: CustomerId,
@@ -227,8 +227,8 @@ impl CommandQueue for MemberQueue<'_> {
         Some(Command::SetMembership(Membership { audience: Name::clone(self.audience), change }))
     }
 
-    fn take_answer(&mut self, answer: Result<Reply, CallError>) {
-        self.replies.extend(self.waiting.pop_front().map(|(index, _)| (index, answer)));
+    fn record_reply(&mut self, response: Result<Reply, CallError>) {
+        self.replies.extend(self.waiting.pop_front().map(|(index, _)| (index, response)));
     }
 }
 
@@ -245,7 +245,7 @@ pub(crate) fn find_list(id: &str, core: &Core) -> Result<Name, Problem> {
     Err(Problem::not_found("unknown_audience", detail))
 }
 
-/// The list, its newest load if that is the one named, and the id of that load's job.
+/// Returns the list, the load number and the load's job id. Fails unless the load is the newest.
 async fn find_load(
     id: &str,
     load: Result<LoadPath, Problem>,
@@ -271,7 +271,7 @@ fn committed_load<'a>(core: &'a Core, audience: &str) -> Document<'a, i64> {
     Document::new(&*core.store, &format!("committed audience {audience}"))
 }
 
-fn load_answer(load: i64, scan: Option<Scan>) -> JsonResponse<AudienceLoadAnswer> {
+fn load_response(load: i64, scan: Option<Scan>) -> JsonResponse<AudienceLoadAnswer> {
     let removed = scan.as_ref().and_then(|scan| scan.counters.get(REMOVED).copied()).unwrap_or(0);
     let (job, state) = scan.map(|scan| (scan.id, scan.state)).unzip();
     reply::json(&AudienceLoadAnswer { load, job, state, removed })

@@ -25,11 +25,11 @@ pub enum ContentMode {
 }
 
 impl ContentMode {
-    /// As senders of events mean it, who may also send plain JSON or lines.
+    /// Detects the mode leniently, accepting plain JSON and NDJSON too.
     ///
     /// # Errors
-    /// 415 for a content type that is none of these.
-    pub fn of(headers: &HeaderMap) -> Result<ContentMode, Problem> {
+    /// 415 for an unsupported content type.
+    pub fn from_headers(headers: &HeaderMap) -> Result<ContentMode, Problem> {
         match content_type(headers).as_str() {
             "application/cloudevents+json" => Ok(ContentMode::Structured),
             "application/cloudevents-batch+json" => Ok(ContentMode::Batch),
@@ -38,25 +38,26 @@ impl ContentMode {
                 Ok(ContentMode::Binary)
             }
             "application/json" | "" => Ok(ContentMode::Structured),
-            other => Err(not_read(
+            other => Err(unsupported_media_type(
                 other,
                 "application/cloudevents+json, application/cloudevents-batch+json, application/x-ndjson, or ce-* headers",
             )),
         }
     }
 
-    /// As the standard has it: what does not begin with its media type is the data of an event whose attributes are headers.
+    /// Detects the mode as the specification requires: any content type outside `application/cloudevents` means binary mode.
     ///
     /// # Errors
-    /// 415 for a format of events other than JSON, 400 for what is no event at all.
-    pub fn of_standard(headers: &HeaderMap) -> Result<ContentMode, Problem> {
+    /// 415 for an event format other than JSON, 400 if the request is not a CloudEvent.
+    pub fn from_headers_strict(headers: &HeaderMap) -> Result<ContentMode, Problem> {
         let kind = content_type(headers);
         match &*kind {
             "application/cloudevents+json" => Ok(ContentMode::Structured),
             "application/cloudevents-batch+json" => Ok(ContentMode::Batch),
-            other if other.starts_with("application/cloudevents") => {
-                Err(not_read(other, "application/cloudevents+json or application/cloudevents-batch+json"))
-            }
+            other if other.starts_with("application/cloudevents") => Err(unsupported_media_type(
+                other,
+                "application/cloudevents+json or application/cloudevents-batch+json",
+            )),
             _ if headers.contains_key("ce-datacontenttype") => {
                 let detail = "ce-datacontenttype is not allowed in addition to content-type; omit it";
                 Err(Problem::bad_request("bad_request", detail))
@@ -70,21 +71,21 @@ impl ContentMode {
     }
 }
 
-fn not_read(kind: &str, known: &str) -> Problem {
-    let detail = format!("{kind} is not supported; send {known}");
+fn unsupported_media_type(kind: &str, supported: &str) -> Problem {
+    let detail = format!("{kind} is not supported; send {supported}");
     Problem::new(StatusCode::UNSUPPORTED_MEDIA_TYPE, "unsupported_media_type", detail)
 }
 
-/// The content type without parameters, in small letters; empty when there is none.
+/// The lowercase content type without parameters; empty if the header is missing.
 fn content_type(headers: &HeaderMap) -> String {
     let text = headers.get(CONTENT_TYPE).and_then(|value| value.to_str().ok()).unwrap_or_default();
     text.split(';').next().unwrap_or_default().trim().to_ascii_lowercase()
 }
 
-/// An event whose attributes are headers. Its data is the body.
+/// Reads a binary-mode event: attributes from the headers, data from the body.
 ///
 /// # Errors
-/// 400 for a header that can't be read, 415 for data that is no JSON.
+/// 400 for a malformed header, 415 for data that is not JSON.
 pub async fn read_binary(core: &Core, headers: &HeaderMap, body: Bytes) -> Result<CloudEvent, Problem> {
     let attributes = read_attributes(headers)?;
     let data = request::parse_body(core, body, |body| read_data(body)).await?;
@@ -94,12 +95,12 @@ pub async fn read_binary(core: &Core, headers: &HeaderMap, body: Bytes) -> Resul
 fn read_attributes(headers: &HeaderMap) -> Result<CloudEvent, Problem> {
     let attribute = |name: &str| -> Result<Option<ShortText>, Problem> {
         let Some(value) = headers.get(name) else { return Ok(None) };
-        let unfit = || Problem::bad_request("bad_request", format!("{name} is not percent-encoded UTF-8"));
-        attribute_text(value).map(|text| Some(text.into())).ok_or_else(unfit)
+        let error = || Problem::bad_request("bad_request", format!("{name} is not percent-encoded UTF-8"));
+        attribute_text(value).map(|text| Some(text.into())).ok_or_else(error)
     };
     let kind = content_type(headers);
     if !(kind.is_empty() || is_json(&kind)) {
-        return Err(not_read(&format!("data of {kind}"), "JSON"));
+        return Err(unsupported_media_type(&format!("data of {kind}"), "JSON"));
     }
     Ok(CloudEvent {
         specversion: attribute("ce-specversion")?,
@@ -112,28 +113,28 @@ fn read_attributes(headers: &HeaderMap) -> Result<CloudEvent, Problem> {
     })
 }
 
-/// The text of a header: out of its quotes, then percent-decoded once. `None` when that gives no UTF-8.
+/// Unquotes a header value, then percent-decodes it once. Returns `None` if the result is not UTF-8.
 fn attribute_text(value: &HeaderValue) -> Option<String> {
     let text = value.to_str().ok()?.trim();
     match text.strip_prefix('"') {
         None => request::percent_decoded(text),
-        Some(quoted) => request::percent_decoded(&unquoted(quoted)?),
+        Some(quoted) => request::percent_decoded(&unquote(quoted)?),
     }
 }
 
-/// What stands before the closing quote, which has to be the end.
-fn unquoted(quoted: &str) -> Option<String> {
-    let (mut text, mut letters) = (String::new(), quoted.chars());
+/// Unescapes the text up to the closing quote, which must be the last character.
+fn unquote(quoted: &str) -> Option<String> {
+    let (mut text, mut chars) = (String::new(), quoted.chars());
     loop {
-        match letters.next()? {
-            '"' => return letters.next().is_none().then_some(text),
-            '\\' => text.push(letters.next()?),
-            letter => text.push(letter),
+        match chars.next()? {
+            '"' => return chars.next().is_none().then_some(text),
+            '\\' => text.push(chars.next()?),
+            ch => text.push(ch),
         }
     }
 }
 
-/// The data of an event whose attributes are headers.
+/// Parses the data of a binary-mode event.
 fn read_data(body: &[u8]) -> Result<Value, Problem> {
     if body.is_empty() {
         return Ok(Value::Null);
@@ -155,9 +156,9 @@ mod tests {
     }
 
     #[test]
-    fn the_content_type_says_how_events_are_sent() {
+    fn content_type_selects_the_lenient_mode() {
         let check = |pairs: &[(&'static str, &'static str)], expected: Option<ContentMode>| {
-            assert_eq!(ContentMode::of(&headers(pairs)).ok(), expected, "{pairs:?}");
+            assert_eq!(ContentMode::from_headers(&headers(pairs)).ok(), expected, "{pairs:?}");
         };
         check(&[], Some(ContentMode::Structured));
         check(&[("content-type", "application/json; charset=utf-8")], Some(ContentMode::Structured));
@@ -175,7 +176,7 @@ mod tests {
     #[test]
     fn the_content_type_prefix_selects_the_mode() {
         let check = |kind: &'static str, expected: Result<ContentMode, u16>| {
-            let mode = ContentMode::of_standard(&headers(&[("content-type", kind), ("ce-id", "1")]));
+            let mode = ContentMode::from_headers_strict(&headers(&[("content-type", kind), ("ce-id", "1")]));
             assert_eq!(mode.map_err(|problem| problem.status().as_u16()), expected, "{kind}");
         };
         check("application/cloudevents+json; charset=UTF-8", Ok(ContentMode::Structured));
@@ -184,18 +185,18 @@ mod tests {
         check("application/cloudevents+avro", Err(415));
         check("application/cloudevents", Err(415));
         check("application/cloudevents-batch+xml", Err(415));
-        assert!(ContentMode::of_standard(&headers(&[("content-type", "application/json")])).is_err());
+        assert!(ContentMode::from_headers_strict(&headers(&[("content-type", "application/json")])).is_err());
         assert!(
-            ContentMode::of_standard(&headers(&[("ce-id", "1"), ("ce-datacontenttype", "text/xml")]))
+            ContentMode::from_headers_strict(&headers(&[("ce-id", "1"), ("ce-datacontenttype", "text/xml")]))
                 .is_err()
         );
     }
 
     #[test]
-    fn a_header_is_taken_out_of_its_quotes_and_decoded_once() {
-        let check = |written: &str, expected: Option<&str>| {
-            let value = HeaderValue::from_str(written).unwrap();
-            assert_eq!(attribute_text(&value).as_deref(), expected, "{written}");
+    fn header_is_unquoted_and_decoded_once() {
+        let check = |raw: &str, expected: Option<&str>| {
+            let value = HeaderValue::from_str(raw).unwrap();
+            assert_eq!(attribute_text(&value).as_deref(), expected, "{raw}");
         };
         check("c-1", Some("c-1"));
         check("\"c 1\"", Some("c 1"));
@@ -204,8 +205,8 @@ mod tests {
         check("\"50%25\"", Some("50%"));
         check("%2525", Some("%25"));
         check("%41", Some("A"));
-        for wrong in ["%C0%A0", "50%", "%zz", "\"open", "\"a\" b"] {
-            check(wrong, None);
+        for invalid in ["%C0%A0", "50%", "%zz", "\"open", "\"a\" b"] {
+            check(invalid, None);
         }
     }
 

@@ -33,7 +33,7 @@ pub async fn post(
     caller: Caller,
     payload: web::Payload,
 ) -> Result<(), Problem> {
-    let mode = ContentMode::of_standard(request.headers())?;
+    let mode = ContentMode::from_headers_strict(request.headers())?;
     let body = request::read_body(&request, &core, payload, core.options.body_bytes_max).await?;
     let event = match mode {
         ContentMode::Binary => BodyEvent::from_event(0, read_binary(&core, request.headers(), body).await?),
@@ -41,37 +41,39 @@ pub async fn post(
             request::parse_body(&core, body, |body| read_structured(body)).await?
         }
         ContentMode::Batch => {
-            let mut tally = EventTally::of(caller);
+            let mut tally = EventTally::new(caller);
             apply_batch(&core, body, &mut tally).await?;
-            tally.count();
-            return batch_answer(tally);
+            tally.record_metrics();
+            return batch_result(tally);
         }
     };
     let (recent, now) = (core.state::<RecentEvents>(), (core.clock)());
-    let heard = match event.event {
+    let result = match event.event {
         Ok((customer, event)) => {
             let (id, kind) = (event.id.clone(), event.kind.clone());
-            let heard = match check_type(&caller, &event) {
+            let result = match check_type(&caller, &event) {
                 Ok(()) => apply_event(&core, &customer, event).await,
-                Err(why) => Err(Problem::forbidden("forbidden", why.detail)),
+                Err(error) => Err(Problem::forbidden("forbidden", error.detail)),
             };
-            match &heard {
+            match &result {
                 Ok(_) => recent.note_accepted(now, &customer, &id, &kind),
-                Err(why) => recent.note_refused(now, &customer, (&id, &kind), (why.code(), &why.to_string())),
+                Err(error) => {
+                    recent.note_refused(now, &customer, (&id, &kind), (error.code(), &error.to_string()))
+                }
             }
-            heard
+            result
         }
-        Err((id, unfit)) => {
-            recent.note_unread(now, id.as_deref(), unfit.code, &unfit.detail);
-            Err(unfit.into())
+        Err((id, error)) => {
+            recent.note_unread(now, id.as_deref(), error.code, &error.detail);
+            Err(error.into())
         }
     };
-    match &heard {
+    match &result {
         Ok(EventOutcome::Accepted) => metrics::count_events(1, 0, 0),
         Ok(_) => metrics::count_events(0, 1, 0),
         Err(_) => metrics::count_events(0, 0, 1),
     }
-    heard.map(|_| ())
+    result.map(|_| ())
 }
 
 /// Applies one event. A duplicate counts as success.
@@ -83,7 +85,7 @@ async fn apply_event(core: &Core, customer: &CustomerId, event: Event) -> Result
     match reply {
         Reply::Events(outcomes) => match outcomes.into_iter().next() {
             Some(EventOutcome::Rejected(refusal)) => Err(refusal.into()),
-            Some(heard) => Ok(heard),
+            Some(outcome) => Ok(outcome),
             None => Err(reply::unexpected_reply()),
         },
         other => Err(reply::into_problem(other)),
@@ -91,16 +93,16 @@ async fn apply_event(core: &Core, customer: &CustomerId, event: Event) -> Result
 }
 
 /// A sender retries the whole batch; events that were already applied are deduplicated.
-fn batch_answer(tally: EventTally) -> Result<(), Problem> {
+fn batch_result(tally: EventTally) -> Result<(), Problem> {
     match tally.first_failure {
         Some(error) => Err(error.into()),
-        None if tally.answer.rejected_count == 0 => Ok(()),
-        None => Err(Problem::refused_events(tally.answer)),
+        None if tally.response.rejected_count == 0 => Ok(()),
+        None => Err(Problem::refused_events(tally.response)),
     }
 }
 
-/// `OPTIONS /v1/cloudevents`: lets a sender of webhooks send, as fast as it likes. A node that is too busy says so.
-pub async fn admit_sender(request: HttpRequest) -> HttpResponse {
+/// `OPTIONS /v1/cloudevents`: the webhook validation handshake. It sets no rate limit, since an overloaded node rejects requests itself.
+pub async fn validate_webhook(request: HttpRequest) -> HttpResponse {
     let mut response = HttpResponse::NoContent();
     response.insert_header((ALLOW, "POST, OPTIONS"));
     if let Some(origin) = request.headers().get(REQUEST_ORIGIN) {

@@ -1,13 +1,12 @@
-//! Events come in: one, a batch, or a stream of lines. How a CloudEvent lies in a request is in [`super::content_modes`].
+//! Ingests events: a single one, a batch, or an NDJSON stream. For the encoding of CloudEvents in a request, see [`super::content_modes`].
 //!
-//! A single event goes straight to its customer. Many events are grouped by customer: a customer's events
-//! stay in their order and share turns, customers go side by side. The answer is given only when everything
-//! is durable.
+//! A single event goes straight to its customer. Multiple events are grouped by customer: each customer's events stay in order and share
+//! turns, and customers are processed concurrently. The response is sent once everything is durable.
 
 use crate::batches;
 use crate::batches::CommandQueue;
 use crate::content_modes::{ContentMode, read_binary};
-use crate::import_relay::{ImportFormat, PartialAnswer};
+use crate::import_relay::{ImportFormat, PartialResult};
 use crate::imports::RowTally;
 use crate::lines;
 use crate::lines::{Line, LineFormat, LineReader};
@@ -37,12 +36,12 @@ use serde_json::Value as Json;
 use serde_json::value::RawValue;
 use std::collections::{HashMap, VecDeque};
 
-/// Ids of one batch that are ended at once, each in several turns.
-const RETIRED_IN_PARALLEL: usize = 16;
-/// Rejected events that are listed; all are counted.
+/// Concurrent id retirements per batch. Each takes several turns.
+const RETIRE_CONCURRENCY: usize = 16;
+/// Maximum rejected events listed in a response; all are counted.
 pub const REJECTED_LISTED_MAX: usize = 1000;
 
-/// An event with its place in the body, or why it can't be used.
+/// An event or its parse error, with its index in the body.
 pub(super) struct BodyEvent {
     index: u64,
     pub(super) event: Result<(CustomerId, Event), (Option<String>, FieldError)>,
@@ -51,23 +50,22 @@ pub(super) struct BodyEvent {
 /// `POST /v1/events`
 ///
 /// # Errors
-/// 400 when the body as a whole can't be read (nothing applied), 413, 415; the reason of the failed calls
-/// when not one event could be handed over.
+/// 400 if the whole body is unreadable (nothing is applied), 413, 415, or the call error if no event reached its customer.
 pub async fn post(
     request: HttpRequest,
     core: web::Data<Core>,
     caller: Caller,
     payload: web::Payload,
 ) -> ApiResult<EventsAnswer> {
-    let mut tally = EventTally::of(caller);
-    let mode = ContentMode::of(request.headers())?;
+    let mut tally = EventTally::new(caller);
+    let mode = ContentMode::from_headers(request.headers())?;
     if mode == ContentMode::Stream {
         let mut lines = LineReader::new(payload, &core.options, &core.buffer_budget);
         while let Some(batch) = lines.next_batch().await? {
-            // Boxed, as all that a single event does without: it would carry room for them, and be moved with it.
+            // Boxed, like the other rare paths, to keep the single-event future small.
             Box::pin(apply_events(&core, batch, &mut tally, None)).await?;
         }
-        return tally.answer();
+        return tally.into_response();
     }
     let body = request::read_body(&request, &core, payload, core.options.body_bytes_max).await?;
     match mode {
@@ -81,21 +79,21 @@ pub async fn post(
             apply_event(&core, event, &mut tally).await;
         }
     }
-    tally.answer()
+    tally.into_response()
 }
 
 /// Sends the events of a batch to their customers.
 ///
 /// # Errors
-/// When the batch as a whole can't be read; 413 when it has too many events.
+/// The whole batch is unreadable, or has too many events (413).
 pub(super) async fn apply_batch(core: &Core, body: Bytes, tally: &mut EventTally) -> Result<(), Problem> {
     let events_max = core.options.batch_events_max;
-    let read = move |body: &Bytes| read_batch(body, events_max);
-    let mut events = request::parse_body(core, body, read).await?.into_iter().peekable();
+    let parse = move |body: &Bytes| read_batch(body, events_max);
+    let mut events = request::parse_body(core, body, parse).await?.into_iter().peekable();
     let mut failures = HashMap::new();
     while events.peek().is_some() {
-        let part = lines::next_part(&mut events);
-        apply_events(core, part, tally, Some(&mut failures)).await?;
+        let batch = lines::next_part(&mut events);
+        apply_events(core, batch, tally, Some(&mut failures)).await?;
     }
     Ok(())
 }
@@ -103,92 +101,94 @@ pub(super) async fn apply_batch(core: &Core, body: Bytes, tally: &mut EventTally
 /// Applies events as for a stream, and returns the result of each and the number of customers created. A failed event blocks its
 /// customer's later ones.
 pub async fn apply_each(core: &Core, events: Vec<(CustomerId, Event)>) -> (Vec<EventFate>, u64) {
-    let unanswered = || EventFate::Later("the event has no answer".to_owned());
-    let mut fates: Vec<EventFate> = events.iter().map(|_| unanswered()).collect();
+    let pending = || EventFate::Later("the event has no answer".to_owned());
+    let mut statuses: Vec<EventFate> = events.iter().map(|_| pending()).collect();
     let numbered = (0_u64..).zip(events).map(|(index, (customer, event))| (customer, (index, event)));
     let mut by_customer = lines::group_by_customer(numbered.collect());
-    let retired = take_retired(&mut by_customer);
+    let retired = take_retirements(&mut by_customer);
     let queue = |(customer, events)| EventQueue::new(customer, events, None);
     let queues = by_customer.into_iter().map(queue).collect();
-    let finished = |queue: EventQueue| {
-        queue.results.remember(core, &queue.customer);
-        queue.results.write_fates(&mut fates);
+    let on_finished = |queue: EventQueue| {
+        queue.results.record_recent(core, &queue.customer);
+        queue.results.write_statuses(&mut statuses);
     };
-    let created = batches::run_queues(core, queues, finished).await;
+    let created = batches::run_queues(core, queues, on_finished).await;
     for (customer, index, event) in retired {
-        let mut results = EventResults::of_one(index, &event);
+        let mut results = EventResults::single(index, &event);
         results.add_reply(retire(core, &customer, &event).await);
-        results.write_fates(&mut fates);
+        results.write_statuses(&mut statuses);
     }
-    let count = |wanted: fn(&EventFate) -> bool| fates.iter().filter(|fate| wanted(fate)).count() as u64;
+    let count =
+        |predicate: fn(&EventFate) -> bool| statuses.iter().filter(|status| predicate(status)).count() as u64;
     let [accepted, duplicate, refused] = [
-        count(|fate| matches!(fate, EventFate::Accepted)),
-        count(|fate| matches!(fate, EventFate::Duplicate)),
-        count(|fate| matches!(fate, EventFate::Refused(_))),
+        count(|status| matches!(status, EventFate::Accepted)),
+        count(|status| matches!(status, EventFate::Duplicate)),
+        count(|status| matches!(status, EventFate::Refused(_))),
     ];
     metrics::count_events(accepted, duplicate, refused);
-    (fates, created)
+    (statuses, created)
 }
 
-/// The event of a line of a stream, and its customer.
+/// Parses one line of a stream into an event and its customer.
 ///
 /// # Errors
-/// When the line is too long, no JSON, or no CloudEvent.
+/// The line is too long, or is not valid JSON or not a CloudEvent.
 pub fn read_line(line: Line) -> Result<(CustomerId, Event), FieldError> {
     BodyEvent::from_line(line).event.map_err(|(_, error)| error)
 }
 
-/// Why customers are sent no more events of a batch.
+/// Customers whose remaining events in a batch are skipped, with the failure that caused it.
 type FailedCustomers = HashMap<CustomerId, EventFailure>;
 
-/// Sends many events to their customers and counts the outcomes. In a batch, `failed` keeps later events of a customer
-/// from overtaking those that failed; a stream goes on.
+/// Sends events to their customers and counts the outcomes. In a batch, `failed` keeps a customer's later events from overtaking failed
+/// ones; a stream continues regardless.
 async fn apply_events(
     core: &Core,
     events: Vec<Line>,
     tally: &mut EventTally,
     mut failed: Option<&mut FailedCustomers>,
 ) -> Result<(), Problem> {
-    let listed_max = REJECTED_LISTED_MAX.saturating_sub(tally.answer.rejected.len());
-    let mut read = lines::read_lines(core, EventLines, events, listed_max).await?;
-    if let Some(caller) = tally.limited.clone() {
-        for (_, events) in &mut read.by_customer {
+    let listed_max = REJECTED_LISTED_MAX.saturating_sub(tally.response.rejected.len());
+    let mut parsed = lines::read_lines(core, EventLines, events, listed_max).await?;
+    if let Some(caller) = tally.restricted_caller.clone() {
+        for (_, events) in &mut parsed.by_customer {
             events.retain(|(index, event)| {
                 let refusal = check_type(&caller, event).err();
-                let refusal =
-                    refusal.map(|why| rejected(*index, Some(event.id.to_string()), why.code, why.detail));
-                refusal.map(|refusal| tally.list(refusal)).is_none()
+                let refusal = refusal.map(|error| {
+                    rejected_event(*index, Some(event.id.to_string()), error.code, error.detail)
+                });
+                refusal.map(|refusal| tally.add_rejected(refusal)).is_none()
             });
         }
     }
-    let retired = take_retired(&mut read.by_customer);
-    tally.answer.rejected_count += read.unlisted_count;
-    for rejected in read.rejected {
-        remember_unread(core, &rejected);
-        tally.list(rejected);
+    let retired = take_retirements(&mut parsed.by_customer);
+    tally.response.rejected_count += parsed.unlisted_count;
+    for rejected in parsed.rejected {
+        record_unreadable(core, &rejected);
+        tally.add_rejected(rejected);
     }
     let queue = |(customer, events)| {
         let failure = failed.as_ref().and_then(|failed| failed.get(&customer).cloned());
         EventQueue::new(customer, events, failure)
     };
-    let queues = read.by_customer.into_iter().map(queue).collect();
-    let finished = |queue: EventQueue| {
-        queue.results.remember(core, &queue.customer);
+    let queues = parsed.by_customer.into_iter().map(queue).collect();
+    let on_finished = |queue: EventQueue| {
+        queue.results.record_recent(core, &queue.customer);
         if let (Some(failed), Some(failure)) = (&mut failed, &queue.results.failure) {
             failed.insert(queue.customer, failure.clone());
         }
         tally.add(queue.results);
     };
-    let created = batches::run_queues(core, queues, finished).await;
+    let created = batches::run_queues(core, queues, on_finished).await;
     tally.add_created(created);
-    // After the events that came with them: those are the former owners'.
-    let ended = retired.into_iter().map(|(customer, index, event)| async move {
-        let mut results = EventResults::of_one(index, &event);
+    // Retire ids last: the other events in the batch belong to their former owners.
+    let retirements = retired.into_iter().map(|(customer, index, event)| async move {
+        let mut results = EventResults::single(index, &event);
         results.add_reply(retire(core, &customer, &event).await);
         results
     });
-    let mut ended = stream::iter(ended).buffer_unordered(RETIRED_IN_PARALLEL);
-    while let Some(results) = ended.next().await {
+    let mut retirements = stream::iter(retirements).buffer_unordered(RETIRE_CONCURRENCY);
+    while let Some(results) = retirements.next().await {
         tally.add(results);
     }
     Ok(())
@@ -197,25 +197,26 @@ async fn apply_events(
 /// Refuses an event of a type that the caller's token does not list.
 pub(super) fn check_type(caller: &Caller, event: &Event) -> Result<(), FieldError> {
     match caller.events() {
-        Some(own) if !own.iter().any(|kind| **kind == *event.kind) => {
-            let detail = format!("this token may send the events {}, and not {}", own.join(", "), event.kind);
+        Some(allowed) if !allowed.iter().any(|kind| **kind == *event.kind) => {
+            let detail =
+                format!("this token may send the events {}, and not {}", allowed.join(", "), event.kind);
             Err(FieldError::new("forbidden", shortened(detail)))
         }
         _ => Ok(()),
     }
 }
 
-fn remember_unread(core: &Core, rejected: &RejectedEvent) {
+fn record_unreadable(core: &Core, rejected: &RejectedEvent) {
     let now = (core.clock)();
     core.state::<RecentEvents>().note_unread(now, rejected.id.as_deref(), &rejected.code, &rejected.detail);
 }
 
-/// Takes out the events that end an id.
-fn take_retired(by_customer: &mut [(CustomerId, Vec<(u64, Event)>)]) -> Vec<(CustomerId, u64, Event)> {
+/// Extracts the events that retire an id.
+fn take_retirements(by_customer: &mut [(CustomerId, Vec<(u64, Event)>)]) -> Vec<(CustomerId, u64, Event)> {
     let mut retired = Vec::new();
     for (customer, events) in by_customer {
-        let ended = events.extract_if(.., |(_, event)| event.kind == RETIRED_EVENT);
-        retired.extend(ended.map(|(index, event)| (customer.clone(), index, event)));
+        let retirements = events.extract_if(.., |(_, event)| event.kind == RETIRED_EVENT);
+        retired.extend(retirements.map(|(index, event)| (customer.clone(), index, event)));
     }
     retired
 }
@@ -229,7 +230,7 @@ impl LineFormat for EventLines {
 
     fn read(&self, line: Line) -> Result<(CustomerId, Event), RejectedEvent> {
         let BodyEvent { index, event } = BodyEvent::from_line(line);
-        event.map_err(|(id, error)| rejected(index, id, error.code, error.detail))
+        event.map_err(|(id, error)| rejected_event(index, id, error.code, error.detail))
     }
 
     fn read_if_right(&self, line: &Line) -> Option<(CustomerId, Event)> {
@@ -240,12 +241,12 @@ impl LineFormat for EventLines {
 }
 
 /// Describes an invalid event.
-fn rejected(index: u64, id: Option<String>, code: &str, detail: String) -> RejectedEvent {
+fn rejected_event(index: u64, id: Option<String>, code: &str, detail: String) -> RejectedEvent {
     let (id, detail) = (id.map(shortened), shortened(detail));
     RejectedEvent { index, id, code: code.to_owned(), detail, retryable: false }
 }
 
-/// The events of a batch, each as it was sent.
+/// Splits a batch into its unparsed events.
 fn read_batch(body: &Bytes, events_max: usize) -> Result<Vec<Line>, Problem> {
     let Some(events) = strict::items(body, events_max)? else {
         let detail =
@@ -256,28 +257,29 @@ fn read_batch(body: &Bytes, events_max: usize) -> Result<Vec<Line>, Problem> {
     Ok((0..).zip(events).map(|(index, event)| Line { index, text: text(event) }).collect())
 }
 
-/// Sends one event to its customer: there is nothing to group, and no other customer to go beside.
+/// The fast path for a single event, which needs no grouping.
 async fn apply_event(core: &Core, BodyEvent { index, event }: BodyEvent, tally: &mut EventTally) {
-    let refusal = tally.limited.as_ref().zip(event.as_ref().ok()).and_then(|(caller, (_, event))| {
-        Some((Some(event.id.to_string()), check_type(caller, event).err()?))
-    });
+    let refusal =
+        tally.restricted_caller.as_ref().zip(event.as_ref().ok()).and_then(|(caller, (_, event))| {
+            Some((Some(event.id.to_string()), check_type(caller, event).err()?))
+        });
     match refusal.map_or(event, Err) {
         Ok((customer, event)) => {
-            let mut results = EventResults::of_one(index, &event);
+            let mut results = EventResults::single(index, &event);
             if event.kind == RETIRED_EVENT {
                 results.add_reply(Box::pin(retire(core, &customer, &event)).await);
                 return tally.add(results);
             }
             let command = Command::Events(vec![event]);
-            let answer = core.router.call(&customer, command, Priority::Event).await;
-            results.add_reply(answer.map(|answer| answer.reply));
-            results.remember(core, &customer);
+            let response = core.router.call(&customer, command, Priority::Event).await;
+            results.add_reply(response.map(|response| response.reply));
+            results.record_recent(core, &customer);
             tally.add(results);
         }
         Err((id, error)) => {
-            let rejected = rejected(index, id, error.code, error.detail);
-            remember_unread(core, &rejected);
-            tally.list(rejected);
+            let rejected = rejected_event(index, id, error.code, error.detail);
+            record_unreadable(core, &rejected);
+            tally.add_rejected(rejected);
         }
     }
 }
@@ -286,20 +288,20 @@ async fn apply_event(core: &Core, BodyEvent { index, event }: BodyEvent, tally: 
 struct EventResults {
     events: Vec<SentEvent>,
     outcomes: Vec<EventOutcome>,
-    /// Why the events without an outcome have none.
+    /// The failure that left the remaining events without an outcome.
     failure: Option<EventFailure>,
 }
 
-/// What is kept of an event while it is in flight.
+/// Identifies an event while it is in flight.
 struct SentEvent {
-    /// Its place in the body.
+    /// The event's index in the body.
     index: u64,
     id: ShortText,
     kind: ShortText,
 }
 
 impl SentEvent {
-    fn of(index: u64, event: &Event) -> Self {
+    fn new(index: u64, event: &Event) -> Self {
         SentEvent { index, id: event.id.clone(), kind: event.kind.clone() }
     }
 }
@@ -311,11 +313,11 @@ enum EventFailure {
 }
 
 impl EventResults {
-    fn of_one(index: u64, event: &Event) -> Self {
-        EventResults { events: vec![SentEvent::of(index, event)], outcomes: Vec::new(), failure: None }
+    fn single(index: u64, event: &Event) -> Self {
+        EventResults { events: vec![SentEvent::new(index, event)], outcomes: Vec::new(), failure: None }
     }
 
-    /// Adds the reply to the turn of the next events.
+    /// Records the reply of the next turn.
     fn add_reply(&mut self, reply: Result<Reply, CallError>) {
         match reply {
             Ok(Reply::Events(outcomes)) if self.outcomes.is_empty() => self.outcomes = outcomes,
@@ -333,30 +335,32 @@ impl EventResults {
 }
 
 impl EventResults {
-    /// Has the node remember what became of some of these events.
-    fn remember(&self, core: &Core, customer: &CustomerId) {
+    /// Reports the outcomes to the node's sample of recent events.
+    fn record_recent(&self, core: &Core, customer: &CustomerId) {
         let (recent, now) = (core.state::<RecentEvents>(), (core.clock)());
         let failure = match &self.failure {
             Some(EventFailure::Refused { code, detail }) => Some((*code, detail.clone())),
             Some(EventFailure::Call(error)) => Some((error.code(), error.to_string())),
             None => None,
         };
-        for (place, event) in self.events.iter().enumerate() {
-            let sent = (event.id.as_str(), event.kind.as_str());
-            match (self.outcomes.get(place), &failure) {
-                (Some(EventOutcome::Rejected(why)), _) => {
-                    recent.note_refused(now, customer, sent, (why.code, &why.detail));
+        for (ix, event) in self.events.iter().enumerate() {
+            let id_and_type = (event.id.as_str(), event.kind.as_str());
+            match (self.outcomes.get(ix), &failure) {
+                (Some(EventOutcome::Rejected(error)), _) => {
+                    recent.note_refused(now, customer, id_and_type, (error.code, &error.detail));
                 }
-                (Some(_), _) => recent.note_accepted(now, customer, sent.0, sent.1),
-                (None, Some((code, detail))) => recent.note_refused(now, customer, sent, (code, detail)),
+                (Some(_), _) => recent.note_accepted(now, customer, id_and_type.0, id_and_type.1),
+                (None, Some((code, detail))) => {
+                    recent.note_refused(now, customer, id_and_type, (code, detail))
+                }
                 (None, None) => {}
             }
         }
     }
 
-    /// Puts the fate of each event at its place.
-    fn write_fates(self, fates: &mut [EventFate]) {
-        let failed = match self.failure {
+    /// Writes each event's status at its index.
+    fn write_statuses(self, statuses: &mut [EventFate]) {
+        let failure_status = match self.failure {
             Some(EventFailure::Call(error)) if !error.needs_operator() => EventFate::Later(error.to_string()),
             Some(EventFailure::Call(error)) => {
                 EventFate::Refused(FieldError::new(error.code(), error.to_string()))
@@ -371,17 +375,16 @@ impl EventResults {
                 EventFate::Refused(FieldError::new(refusal.code, refusal.detail))
             }
         });
-        let all = outcomes.chain(std::iter::repeat(failed));
-        for (event, fate) in self.events.into_iter().zip(all) {
-            if let Some(known) = usize::try_from(event.index).ok().and_then(|index| fates.get_mut(index)) {
-                *known = fate;
+        let padded_outcomes = outcomes.chain(std::iter::repeat(failure_status));
+        for (event, status) in self.events.into_iter().zip(padded_outcomes) {
+            if let Some(slot) = usize::try_from(event.index).ok().and_then(|index| statuses.get_mut(index)) {
+                *slot = status;
             }
         }
     }
 }
 
-/// A customer's events, turn after turn. The first turn that fails ends the queue: later events must not
-/// overtake.
+/// One customer's events, sent in consecutive turns. The first failed turn ends the queue, so that later events can't overtake.
 struct EventQueue {
     customer: CustomerId,
     waiting: VecDeque<Event>,
@@ -389,9 +392,9 @@ struct EventQueue {
 }
 
 impl EventQueue {
-    /// None of the events is sent if there is a `failure` before them.
+    /// With an earlier `failure`, none of the events is sent.
     fn new(customer: CustomerId, events: Vec<(u64, Event)>, failure: Option<EventFailure>) -> Self {
-        let sent = events.iter().map(|(index, event)| SentEvent::of(*index, event)).collect();
+        let sent = events.iter().map(|(index, event)| SentEvent::new(*index, event)).collect();
         let waiting: Vec<Event> = events.into_iter().map(|(_, event)| event).collect();
         let results = EventResults { events: sent, outcomes: Vec::new(), failure };
         EventQueue { customer, waiting: waiting.into(), results }
@@ -413,37 +416,37 @@ impl CommandQueue for EventQueue {
         }))
     }
 
-    fn take_answer(&mut self, answer: Result<Reply, CallError>) {
-        self.results.add_reply(answer);
+    fn record_reply(&mut self, response: Result<Reply, CallError>) {
+        self.results.add_reply(response);
     }
 }
 
 /// Counts the outcomes of a body's events.
 #[derive(Default)]
 pub(super) struct EventTally {
-    pub(super) answer: EventsAnswer,
-    /// Events without an outcome because a call failed, and why the first call did.
+    pub(super) response: EventsAnswer,
+    /// The number of events without an outcome because a call failed.
     pub(super) failed_count: u64,
     pub(super) first_failure: Option<CallError>,
-    /// The caller, if it may send some types only.
-    limited: Option<Caller>,
+    /// The caller, if its token is restricted to certain event types.
+    restricted_caller: Option<Caller>,
 }
 
 impl EventTally {
-    pub(super) fn of(caller: Caller) -> EventTally {
-        EventTally { limited: caller.events().is_some().then_some(caller), ..EventTally::default() }
+    pub(super) fn new(caller: Caller) -> EventTally {
+        EventTally { restricted_caller: caller.events().is_some().then_some(caller), ..EventTally::default() }
     }
 
-    /// Also counts the customers that are created.
-    pub(super) fn of_import() -> EventTally {
+    /// Creates a tally that also counts new customers.
+    pub(super) fn for_import() -> EventTally {
         EventTally {
-            answer: EventsAnswer { created: Some(0), ..EventsAnswer::default() },
+            response: EventsAnswer { created: Some(0), ..EventsAnswer::default() },
             ..EventTally::default()
         }
     }
 
     fn add_created(&mut self, count: u64) {
-        self.answer.created = self.answer.created.map(|created| created + count);
+        self.response.created = self.response.created.map(|created| created + count);
     }
 
     fn add(&mut self, results: EventResults) {
@@ -451,10 +454,10 @@ impl EventTally {
         let mut events = results.events.into_iter();
         for (outcome, SentEvent { index, id, .. }) in results.outcomes.into_iter().zip(events.by_ref()) {
             match outcome {
-                EventOutcome::Accepted => self.answer.accepted += 1,
-                EventOutcome::Duplicate => self.answer.duplicate += 1,
+                EventOutcome::Accepted => self.response.accepted += 1,
+                EventOutcome::Duplicate => self.response.duplicate += 1,
                 EventOutcome::Rejected(refusal) => {
-                    self.list(rejected(index, Some(id.into()), refusal.code, refusal.detail));
+                    self.add_rejected(rejected_event(index, Some(id.into()), refusal.code, refusal.detail));
                 }
             }
         }
@@ -462,41 +465,46 @@ impl EventTally {
             None => debug_assert_eq!(without_outcome, 0, "a turn has an outcome for every event"),
             Some(EventFailure::Refused { code, detail }) => {
                 events.for_each(|event| {
-                    self.list(rejected(event.index, Some(event.id.into()), code, detail.clone()));
+                    self.add_rejected(rejected_event(
+                        event.index,
+                        Some(event.id.into()),
+                        code,
+                        detail.clone(),
+                    ));
                 });
             }
             Some(EventFailure::Call(error)) => {
                 self.failed_count += without_outcome as u64;
                 for SentEvent { index, id, .. } in events {
-                    let rejected = rejected(index, Some(id.into()), error.code(), error.to_string());
-                    self.list(RejectedEvent { retryable: !error.needs_operator(), ..rejected });
+                    let rejected = rejected_event(index, Some(id.into()), error.code(), error.to_string());
+                    self.add_rejected(RejectedEvent { retryable: !error.needs_operator(), ..rejected });
                 }
                 self.first_failure.get_or_insert(error);
             }
         }
     }
 
-    fn list(&mut self, rejected: RejectedEvent) {
-        self.answer.rejected_count += 1;
-        if self.answer.rejected.len() < REJECTED_LISTED_MAX {
-            self.answer.rejected.push(rejected);
+    fn add_rejected(&mut self, rejected: RejectedEvent) {
+        self.response.rejected_count += 1;
+        if self.response.rejected.len() < REJECTED_LISTED_MAX {
+            self.response.rejected.push(rejected);
         }
     }
 
     /// Records the results in the metrics.
-    pub(super) fn count(&self) {
-        metrics::count_events(self.answer.accepted, self.answer.duplicate, self.answer.rejected_count);
+    pub(super) fn record_metrics(&self) {
+        metrics::count_events(self.response.accepted, self.response.duplicate, self.response.rejected_count);
     }
 
-    /// When not one event could be handed over, the body as a whole is refused with the reason.
-    pub(super) fn answer(mut self) -> ApiResult<EventsAnswer> {
-        let total = self.answer.accepted + self.answer.duplicate + self.answer.rejected_count;
-        self.count();
+    /// Builds the response. If every event failed with a call error, the whole request fails with the first one.
+    pub(super) fn into_response(mut self) -> ApiResult<EventsAnswer> {
+        let total = self.response.accepted + self.response.duplicate + self.response.rejected_count;
+        self.record_metrics();
         match self.first_failure {
             Some(error) if self.failed_count == total => Err(error.into()),
             _ => {
-                self.answer.rejected.sort_by_key(|rejected| rejected.index);
-                Ok(reply::json(&self.answer))
+                self.response.rejected.sort_by_key(|rejected| rejected.index);
+                Ok(reply::json(&self.response))
             }
         }
     }
@@ -508,11 +516,11 @@ impl RowTally for EventTally {
     }
 
     fn reject(&mut self, _: &Core, reject: Reject) {
-        self.list(rejected(reject.line - 1, None, &reject.code, reject.detail));
+        self.add_rejected(rejected_event(reject.line - 1, None, &reject.code, reject.detail));
     }
 
-    fn note_found(&mut self, found: Option<String>) {
-        self.answer.found = found;
+    fn note_found(&mut self, detected_format: Option<String>) {
+        self.response.found = detected_format;
     }
 
     fn format(&self) -> ImportFormat {
@@ -520,13 +528,13 @@ impl RowTally for EventTally {
     }
 
     fn merge(&mut self, partial: &[u8]) -> Option<()> {
-        let more: EventsAnswer =
-            PartialAnswer::decode(partial, &mut self.failed_count, &mut self.first_failure)?;
-        self.answer.accepted += more.accepted;
-        self.answer.duplicate += more.duplicate;
-        self.add_created(more.created.unwrap_or(0));
-        self.answer.rejected_count += more.rejected_count.saturating_sub(more.rejected.len() as u64);
-        more.rejected.into_iter().for_each(|rejected| self.list(rejected));
+        let other: EventsAnswer =
+            PartialResult::decode(partial, &mut self.failed_count, &mut self.first_failure)?;
+        self.response.accepted += other.accepted;
+        self.response.duplicate += other.duplicate;
+        self.add_created(other.created.unwrap_or(0));
+        self.response.rejected_count += other.rejected_count.saturating_sub(other.rejected.len() as u64);
+        other.rejected.into_iter().for_each(|rejected| self.add_rejected(rejected));
         Some(())
     }
 }
@@ -560,10 +568,10 @@ impl BodyEvent {
     }
 }
 
-/// One event as a JSON object.
+/// Parses a structured-mode event.
 ///
 /// # Errors
-/// The body is no JSON, or no object.
+/// The body is not a JSON object.
 pub(super) fn read_structured(body: &[u8]) -> Result<BodyEvent, Problem> {
     // Valid input is parsed once. On failure, parse again to distinguish a malformed body from an invalid event.
     strict::check_values(body)?;
@@ -586,27 +594,27 @@ mod tests {
     #[test]
     fn a_malformed_body_is_distinguished_from_an_invalid_event() {
         let check = |body: &str, expected: Result<Option<&str>, &str>| {
-            let read = match read_structured(body.as_bytes()) {
+            let actual = match read_structured(body.as_bytes()) {
                 Ok(BodyEvent { event: Ok((_, event)), .. }) => Ok(Some(event.id.into())),
                 Ok(BodyEvent { event: Err((id, _)), .. }) => Ok(id),
                 Err(problem) => Err(problem.to_string()),
             };
             match expected {
-                Ok(id) => assert_eq!(read, Ok(id.map(str::to_owned)), "{body}"),
+                Ok(id) => assert_eq!(actual, Ok(id.map(str::to_owned)), "{body}"),
                 Err(code) => {
-                    let error = read.expect_err(body);
+                    let error = actual.expect_err(body);
                     assert!(error.starts_with(code), "{body}: {error}");
                 }
             }
         };
-        let good = "{\"specversion\": \"1.0\", \"id\": \"e\", \"source\": \"s\", \"type\": \"t\", \"subject\": \"c\"}";
-        check(&format!(" {good}\n"), Ok(Some("e")));
+        let valid = "{\"specversion\": \"1.0\", \"id\": \"e\", \"source\": \"s\", \"type\": \"t\", \"subject\": \"c\"}";
+        check(&format!(" {valid}\n"), Ok(Some("e")));
         check("{\"id\": \"e\"}", Ok(Some("e")));
         check("{\"id\": \"e\", \"id\": \"f\"}", Ok(Some("f")));
         check("{}", Ok(None));
-        check(&format!("[{good}]"), Err("bad_request"));
+        check(&format!("[{valid}]"), Err("bad_request"));
         check("7", Err("bad_request"));
-        check(&format!("{good} {good}"), Err("bad_json"));
+        check(&format!("{valid} {valid}"), Err("bad_json"));
         check("{", Err("bad_json"));
         check("", Err("bad_json"));
     }
@@ -622,23 +630,31 @@ mod tests {
         };
         let overloaded = TurnError::Overloaded { queue: "x", retry_after_ms: 1 };
         let mut tally = EventTally::default();
-        let some = vec![EventOutcome::Accepted, EventOutcome::Duplicate];
-        tally.add(results(some, overloaded.clone()));
-        assert_eq!((tally.answer.accepted, tally.answer.duplicate, tally.answer.rejected_count), (1, 1, 2));
-        assert!(
-            tally.answer.rejected.iter().all(|rejected| rejected.retryable && rejected.code == "overloaded")
+        let partial_outcomes = vec![EventOutcome::Accepted, EventOutcome::Duplicate];
+        tally.add(results(partial_outcomes, overloaded.clone()));
+        assert_eq!(
+            (tally.response.accepted, tally.response.duplicate, tally.response.rejected_count),
+            (1, 1, 2)
         );
-        assert!(tally.answer().is_ok());
+        assert!(
+            tally
+                .response
+                .rejected
+                .iter()
+                .all(|rejected| rejected.retryable && rejected.code == "overloaded")
+        );
+        assert!(tally.into_response().is_ok());
 
         let mut tally = EventTally::default();
         tally.add(results(Vec::new(), overloaded));
-        assert!(tally.answer().is_err(), "nothing was handed over: 429 for the whole body");
+        assert!(tally.into_response().is_err(), "nothing was handed over: 429 for the whole body");
     }
 
     #[test]
     fn the_list_of_rejected_events_is_bounded_and_their_count_is_not() {
         let mut tally = EventTally::default();
-        (0..1500).for_each(|index| tally.list(rejected(index, None, "bad_json", String::new())));
-        assert_eq!((tally.answer.rejected.len(), tally.answer.rejected_count), (1000, 1500));
+        (0..1500)
+            .for_each(|index| tally.add_rejected(rejected_event(index, None, "bad_json", String::new())));
+        assert_eq!((tally.response.rejected.len(), tally.response.rejected_count), (1000, 1500));
     }
 }

@@ -1,7 +1,6 @@
-//! The body of an import: lines of JSON are read as they come; a table is kept first, since all of it has to be seen before its
-//! first row.
+//! The body of an import. JSON Lines are streamed; a table is buffered first, because detecting its format needs all of it.
 //!
-//! Leaves out what the rows say ([`super::imports`]) and how tables are read ([`node_tables`]).
+//! For the meaning of rows, see [`super::imports`]; for table parsing, [`node_tables`].
 
 use crate::lines::LineReader;
 use actix_web::http::StatusCode;
@@ -19,70 +18,69 @@ use std::os::unix::fs::FileExt;
 use std::pin::Pin;
 use tokio::sync::{Semaphore, SemaphorePermit, mpsc};
 
-/// A body up to this size is kept in memory: more than the parts in which `rapport import` sends a file.
+/// Bodies up to this size are buffered in memory. Larger than the parts in which `rapport import` sends a file.
 const MEMORY_BYTES: usize = 512 << 10;
-/// The largest body that is put on disk, and the largest text that one may unpack to: some ten million customers with a few columns.
+/// The largest body that is buffered on disk, also after decompression: about ten million customers with a few columns.
 pub const DISK_BYTES_MAX: u64 = 1 << 30;
 /// Maximum leading whitespace before the byte that identifies the format.
 const BLANK_BYTES_MAX: usize = 4 << 10;
-/// Bodies on disk or under way at once: each takes room from the store, or a thread.
-static PLACES: Semaphore = Semaphore::const_new(4);
-/// Chunks that wait for a table which is read as it comes.
+/// Limits concurrent disk-buffered and streamed tables: each takes disk space from the store, or a thread.
+static BODY_PERMITS: Semaphore = Semaphore::const_new(4);
+/// Capacity of the chunk queue of a streamed table.
 const CHUNKS_WAITING_MAX: usize = 4;
 
-/// A body whose beginning has been seen.
-pub struct BegunBody {
+/// A body whose first bytes have been read to detect its format.
+pub struct SniffedBody {
     body: BodyReader,
-    begun: Bytes,
-    ended: bool,
-    held: BufferReservation,
-    /// Lines of JSON in UTF-8.
-    pub has_lines: bool,
-    /// Compressed by gzip.
-    pub is_packed: bool,
+    prefix: Bytes,
+    is_eof: bool,
+    reservation: BufferReservation,
+    /// Whether the body is JSON Lines in UTF-8.
+    pub is_ndjson: bool,
+    pub is_gzip: bool,
 }
 
-impl BegunBody {
-    /// Reads enough to detect the format. `is_named_lines`: the content type is NDJSON.
-    pub async fn read(payload: web::Payload, core: &Core, is_named_lines: bool) -> Result<Self, Problem> {
+impl SniffedBody {
+    /// Reads enough to detect the format. `has_ndjson_type` is true if the content type is NDJSON.
+    pub async fn read(payload: web::Payload, core: &Core, has_ndjson_type: bool) -> Result<Self, Problem> {
         let mut body = BodyReader::stream(payload, &core.options);
-        let (mut begun, mut ended) = (BytesMut::new(), false);
-        while !reveals_format(&begun) && !ended {
+        let (mut prefix, mut is_eof) = (BytesMut::new(), false);
+        while !reveals_format(&prefix) && !is_eof {
             match body.next_chunk().await? {
-                Some(bytes) => begun.extend_from_slice(&bytes),
-                None => ended = true,
+                Some(bytes) => prefix.extend_from_slice(&bytes),
+                None => is_eof = true,
             }
         }
-        if begun.starts_with(b"\xef\xbb\xbf") {
-            begun.advance(3);
+        if prefix.starts_with(b"\xef\xbb\xbf") {
+            prefix.advance(3);
         }
         let is_text = !matches!(
-            begun[..],
+            prefix[..],
             [0x1f, 0x8b, ..] | [0xff, 0xfe, ..] | [0xfe, 0xff, ..] | [_, 0, ..] | [0, ..]
         );
-        let begins = begun.trim_ascii_start().first();
-        let has_lines = is_text && (is_named_lines || matches!(begins, None | Some(b'{')));
-        let is_packed = begun.starts_with(&[0x1f, 0x8b]);
-        let held = BufferReservation::empty(&core.buffer_budget);
-        Ok(BegunBody { body, begun: begun.freeze(), ended, held, has_lines, is_packed })
+        let first_byte = prefix.trim_ascii_start().first();
+        let is_ndjson = is_text && (has_ndjson_type || matches!(first_byte, None | Some(b'{')));
+        let is_gzip = prefix.starts_with(&[0x1f, 0x8b]);
+        let reservation = BufferReservation::empty(&core.buffer_budget);
+        Ok(SniffedBody { body, prefix: prefix.freeze(), is_eof, reservation, is_ndjson, is_gzip })
     }
 
-    /// Its lines, as they come.
+    /// Streams the body's lines.
     pub fn lines(self, core: &Core) -> LineReader {
-        LineReader::continuing(self.body, Some(self.begun), &core.options, &core.buffer_budget)
+        LineReader::continuing(self.body, Some(self.prefix), &core.options, &core.buffer_budget)
     }
 
-    /// All of it.
+    /// Buffers the whole body, in memory or on disk.
     ///
     /// # Errors
-    /// 413 `body_too_large` beyond what is put on disk, 429 `overloaded` while others are there, and those of the disk and the sender.
-    pub async fn keep(mut self, core: &Core) -> Result<KeptBody, Problem> {
-        let mut part = self.next_part().await?;
-        if self.ended {
-            let name = name_of(&digest(&SHA256, &part));
-            return Ok(KeptBody { place: BodyPlace::Memory(part, self.held), name });
+    /// 413 `body_too_large` above the disk limit, 429 `overloaded` if too many bodies are buffered, or disk and transport errors.
+    pub async fn buffer(mut self, core: &Core) -> Result<BufferedBody, Problem> {
+        let mut block = self.next_block().await?;
+        if self.is_eof {
+            let content_hash = short_hash(&digest(&SHA256, &block));
+            return Ok(BufferedBody { storage: BodyStorage::Memory(block, self.reservation), content_hash });
         }
-        let place = take_place(core)?;
+        let permit = acquire_permit(core)?;
         let folder = core.options.data_dir.clone();
         let disk_problem = |error: io::Error| {
             let detail = format!("the body can't be buffered on disk: {error}");
@@ -90,29 +88,32 @@ impl BegunBody {
         };
         let file = core.blocking_pool.run(move || tempfile::tempfile_in(folder)).await?;
         let (mut file, mut hash, mut length) = (file.map_err(disk_problem)?, Context::new(&SHA256), 0);
-        while !part.is_empty() {
-            hash.update(&part);
-            length += part.len() as u64;
+        while !block.is_empty() {
+            hash.update(&block);
+            length += block.len() as u64;
             if length > DISK_BYTES_MAX {
                 return Err(too_large());
             }
-            let write = move || file.write_all(&part).map(|()| file);
+            let write = move || file.write_all(&block).map(|()| file);
             file = core.blocking_pool.run(write).await?.map_err(disk_problem)?;
-            part = self.next_part().await?;
+            block = self.next_block().await?;
         }
-        Ok(KeptBody { place: BodyPlace::Disk(file, place), name: name_of(&hash.finish()) })
+        Ok(BufferedBody {
+            storage: BodyStorage::Disk(file, permit),
+            content_hash: short_hash(&hash.finish()),
+        })
     }
 
-    /// A table that needs not be seen as a whole: its beginning, the rest as it comes, and the work that brings it.
-    pub async fn pass(mut self, core: &Core) -> Result<PassingBody, Problem> {
-        let place = take_place(core)?;
-        let begun = self.next_part().await?;
+    /// Streams a table whose format is known, without buffering it.
+    pub async fn into_stream(mut self, core: &Core) -> Result<StreamedBody, Problem> {
+        let permit = acquire_permit(core)?;
+        let prefix = self.next_block().await?;
         let (sender, chunks) = mpsc::channel(CHUNKS_WAITING_MAX);
         let mut body = self.body;
-        let ended = self.ended;
-        let bring = async move {
-            let _place = place;
-            if ended {
+        let is_eof = self.is_eof;
+        let pump = async move {
+            let _permit = permit;
+            if is_eof {
                 return;
             }
             loop {
@@ -126,34 +127,34 @@ impl BegunBody {
                 }
             }
         };
-        Ok(PassingBody { begun, rest: PassingBytes { chunks, chunk: Bytes::new() }, bring: Box::pin(bring) })
+        Ok(StreamedBody { prefix, rest: ChunkReader { chunks, chunk: Bytes::new() }, pump: Box::pin(pump) })
     }
 
-    /// What comes next, about as much as is kept in memory; nothing after the end.
-    async fn next_part(&mut self) -> Result<Bytes, Problem> {
-        let mut part = BytesMut::from(std::mem::take(&mut self.begun));
-        while !self.ended && part.len() <= MEMORY_BYTES {
+    /// Reads about `MEMORY_BYTES` more. Returns an empty buffer at the end.
+    async fn next_block(&mut self) -> Result<Bytes, Problem> {
+        let mut block = BytesMut::from(std::mem::take(&mut self.prefix));
+        while !self.is_eof && block.len() <= MEMORY_BYTES {
             match self.body.next_chunk().await? {
-                Some(bytes) => part.extend_from_slice(&bytes),
-                None => self.ended = true,
+                Some(bytes) => block.extend_from_slice(&bytes),
+                None => self.is_eof = true,
             }
-            self.held.try_resize(part.len()).map_err(CallError::from)?;
+            self.reservation.try_resize(block.len()).map_err(CallError::from)?;
         }
-        Ok(part.freeze())
+        Ok(block.freeze())
     }
 }
 
-/// Whether the first bytes say what a body is.
-fn reveals_format(begun: &[u8]) -> bool {
-    match begun.trim_ascii_start() {
-        [] => begun.len() > BLANK_BYTES_MAX,
-        [0xef, ..] => begun.len() > 2,
-        _ => begun.len() > 1,
+/// Whether the prefix is long enough to detect the format.
+fn reveals_format(prefix: &[u8]) -> bool {
+    match prefix.trim_ascii_start() {
+        [] => prefix.len() > BLANK_BYTES_MAX,
+        [0xef, ..] => prefix.len() > 2,
+        _ => prefix.len() > 1,
     }
 }
 
-fn take_place(core: &Core) -> Result<SemaphorePermit<'static>, Problem> {
-    PLACES.try_acquire().map_err(|_| CallError::from(core.buffer_budget.overloaded()).into())
+fn acquire_permit(core: &Core) -> Result<SemaphorePermit<'static>, Problem> {
+    BODY_PERMITS.try_acquire().map_err(|_| CallError::from(core.buffer_budget.overloaded()).into())
 }
 
 fn too_large() -> Problem {
@@ -165,51 +166,51 @@ fn too_large() -> Problem {
     Problem::too_large("body_too_large", detail)
 }
 
-/// Names what a body holds: the same again has the same name.
-fn name_of(hash: &Digest) -> String {
+/// A short identifier for a body's content.
+fn short_hash(hash: &Digest) -> String {
     hex::encode(&hash.as_ref()[..6])
 }
 
-/// A body that is there as a whole.
-pub struct KeptBody {
-    place: BodyPlace,
-    /// Names what it holds.
-    pub name: String,
+/// A complete body that can be read repeatedly.
+pub struct BufferedBody {
+    storage: BodyStorage,
+    pub content_hash: String,
 }
 
-enum BodyPlace {
+enum BodyStorage {
     Memory(Bytes, #[allow(dead_code, reason = "counts the bytes until it is dropped")] BufferReservation),
-    /// The file has no name, and is gone when the node ends.
+    /// An unnamed temporary file, which can't outlive the process.
     Disk(File, #[allow(dead_code, reason = "keeps the place until it is dropped")] SemaphorePermit<'static>),
-    /// The first so many bytes of a file that somebody else may append to.
-    Dropped(File, u64),
+    /// A file in a source folder, with the length to read: another process may still append to it.
+    SourceFile(File, u64),
 }
 
-impl KeptBody {
-    /// The first `length` bytes of a file, named by their hash. Blocks.
-    pub fn of_file(file: File, length: u64) -> io::Result<KeptBody> {
-        let mut body = KeptBody { place: BodyPlace::Dropped(file, length), name: String::new() };
-        body.name = hash_of(&mut body.open()?)?;
+impl BufferedBody {
+    /// Wraps and hashes the first `length` bytes of a file. Blocks.
+    pub fn from_file(file: File, length: u64) -> io::Result<BufferedBody> {
+        let mut body =
+            BufferedBody { storage: BodyStorage::SourceFile(file, length), content_hash: String::new() };
+        body.content_hash = hash_of(&mut body.open()?)?;
         Ok(body)
     }
 
-    /// Whether it is so long that its rows take a while.
-    pub fn is_long(&self) -> bool {
-        matches!(self.place, BodyPlace::Disk(..))
+    /// Whether the body was large enough to spill to disk, so that importing it takes a while.
+    pub fn is_large(&self) -> bool {
+        matches!(self.storage, BodyStorage::Disk(..))
     }
 
-    /// Its bytes from the beginning.
+    /// Opens a reader at the start of the body.
     pub fn open(&self) -> io::Result<Box<dyn Read + Send>> {
-        let rewound = |file: &File| file.try_clone().map(|file| FileReader { file, offset: 0 });
-        match &self.place {
-            BodyPlace::Memory(bytes, _) => Ok(Box::new(Cursor::new(bytes.clone()))),
-            BodyPlace::Disk(file, _) => Ok(Box::new(rewound(file)?)),
-            BodyPlace::Dropped(file, length) => Ok(Box::new(rewound(file)?.take(*length))),
+        let reader = |file: &File| file.try_clone().map(|file| FileReader { file, offset: 0 });
+        match &self.storage {
+            BodyStorage::Memory(bytes, _) => Ok(Box::new(Cursor::new(bytes.clone()))),
+            BodyStorage::Disk(file, _) => Ok(Box::new(reader(file)?)),
+            BodyStorage::SourceFile(file, length) => Ok(Box::new(reader(file)?.take(*length))),
         }
     }
 }
 
-/// Reads a file at an offset of its own: cloned handles share theirs.
+/// Reads a file with a private offset, because cloned handles share one.
 struct FileReader {
     file: File,
     offset: u64,
@@ -223,7 +224,7 @@ impl Read for FileReader {
     }
 }
 
-/// The hash that identifies a dropped file in the store. Blocks.
+/// The hash that identifies a source file in the store. Blocks.
 pub fn hash_of(bytes: &mut dyn Read) -> io::Result<String> {
     let (mut hash, mut buffer) = (Context::new(&SHA256), vec![0; MEMORY_BYTES]);
     loop {
@@ -234,23 +235,23 @@ pub fn hash_of(bytes: &mut dyn Read) -> io::Result<String> {
     }
 }
 
-/// A body that is read as it comes.
-pub struct PassingBody {
-    /// Its beginning.
-    pub begun: Bytes,
-    /// What follows; waits for it.
-    pub rest: PassingBytes,
-    /// Brings what follows, as long as it is polled.
-    pub bring: Pin<Box<dyn Future<Output = ()>>>,
+/// A body that is parsed while it arrives.
+pub struct StreamedBody {
+    /// The bytes already read.
+    pub prefix: Bytes,
+    /// A blocking reader for the remainder.
+    pub rest: ChunkReader,
+    /// Feeds `rest` while it is polled.
+    pub pump: Pin<Box<dyn Future<Output = ()>>>,
 }
 
-/// Bytes that are read on one thread while another brings them.
-pub struct PassingBytes {
+/// A blocking reader over chunks that another thread supplies.
+pub struct ChunkReader {
     chunks: mpsc::Receiver<io::Result<Bytes>>,
     chunk: Bytes,
 }
 
-impl Read for PassingBytes {
+impl Read for ChunkReader {
     fn read(&mut self, bytes: &mut [u8]) -> io::Result<usize> {
         while self.chunk.is_empty() {
             match self.chunks.blocking_recv() {

@@ -1,6 +1,6 @@
 //! Pauses messages that need consent to the customers in a long consent import.
 //!
-//! The hold first covers everybody, so that nothing slips through. All nodes then narrow it to the customers in the import.
+//! The hold first covers all customers, so that nothing slips through. All nodes then narrow it to the customers in the import.
 
 use crate::import_rows::ImportRows;
 use engine::decision::holds::id_keys;
@@ -15,14 +15,13 @@ use std::sync::Arc;
 use std::time::Duration;
 use tokio::time::sleep;
 
-/// How long gateways may take with messages that left before consents were held; they give up sooner.
-const IN_FLIGHT_MAX: Duration = Duration::from_secs(60);
-/// How often it is looked whether they are through.
-const LOOK_EVERY: Duration = Duration::from_millis(50);
+/// How long to wait for messages that were in flight when the hold began. Gateway requests time out sooner.
+const IN_FLIGHT_TIMEOUT: Duration = Duration::from_secs(60);
+const POLL_INTERVAL: Duration = Duration::from_millis(50);
 /// How long a hold may take to propagate to all nodes.
 const HOLD_PROPAGATION_DELAY: Duration = POLL_HOLDS_EVERY.saturating_add(Duration::from_millis(500));
 
-/// Holds what needs a consent until a long import is through, and waits for what left before. The same import holds it once.
+/// Holds messages that need consent until a long import ends, and waits for those in flight. Idempotent per import.
 pub async fn hold_marketing(core: &Core, import: &str) -> Result<String, Problem> {
     let hold = Hold {
         scope: HoldScope::All,
@@ -37,9 +36,9 @@ pub async fn hold_marketing(core: &Core, import: &str) -> Result<String, Problem
     let hold = core.state::<HoldRegistry>().hold(&hold, &core.node).await?;
     if core.node.ownership().decides_alone() {
         let mut waited = Duration::ZERO;
-        while core.state::<HoldRegistry>().under_way.count(&hold) > 0 && waited < IN_FLIGHT_MAX {
-            sleep(LOOK_EVERY).await;
-            waited += LOOK_EVERY;
+        while core.state::<HoldRegistry>().under_way.count(&hold) > 0 && waited < IN_FLIGHT_TIMEOUT {
+            sleep(POLL_INTERVAL).await;
+            waited += POLL_INTERVAL;
         }
     } else {
         sleep(HOLD_PROPAGATION_DELAY).await;
@@ -47,28 +46,28 @@ pub async fn hold_marketing(core: &Core, import: &str) -> Result<String, Problem
     Ok(hold.id())
 }
 
-/// Lets go of everybody whom these rows don't name. Of an import with more customers than a hold can name, everybody waits.
-pub async fn release_others(core: &Core, hold: &str, mut rows: ImportRows) -> Result<(), Problem> {
+/// Narrows the hold to the customers in `rows`. If there are more than a hold can list, it continues to cover everyone.
+pub async fn narrow_hold(core: &Core, hold: &str, mut rows: ImportRows) -> Result<(), Problem> {
     #[derive(Deserialize)]
-    struct Named {
+    struct CustomerField {
         customer: Name,
     }
     let playbook = core.node.require_playbook()?.playbook;
     let mut after = 0;
     loop {
-        let part;
-        (part, rows) = rows.next_part().await?;
+        let batch;
+        (batch, rows) = rows.next_batch().await?;
         let playbook = Arc::clone(&playbook);
-        let named = core.blocking_pool.run(move || {
-            let lines = part.lines.iter().filter_map(|line| line.text.as_ref().ok());
-            let ids = lines.filter_map(|text| serde_json::from_slice::<Named>(text).ok());
-            let ids: Vec<Name> = ids.map(|named| named.customer).collect();
+        let task = core.blocking_pool.run(move || {
+            let lines = batch.lines.iter().filter_map(|line| line.text.as_ref().ok());
+            let ids = lines.filter_map(|text| serde_json::from_slice::<CustomerField>(text).ok());
+            let ids: Vec<Name> = ids.map(|row| row.customer).collect();
             let keys = ids.iter().flat_map(|id| id_keys(bare_id(id), &playbook)).collect();
-            HeldPart { after, ids: ids.len() as u64, keys, is_last: part.is_last }
+            HeldPart { after, ids: ids.len() as u64, keys, is_last: batch.is_last }
         });
-        let named = named.await?;
-        let is_last = named.is_last;
-        match core.state::<HoldRegistry>().narrow(hold, named, (core.clock)(), &core.node).await {
+        let held_part = task.await?;
+        let is_last = held_part.is_last;
+        match core.state::<HoldRegistry>().narrow(hold, held_part, (core.clock)(), &core.node).await {
             Ok(count) if !is_last => after = count,
             Ok(_) | Err(_) => return Ok(()),
         }

@@ -24,57 +24,58 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-/// Shares of other nodes' imports that are applied at once.
-const SHARES_IN_PARALLEL: usize = 16;
+/// Maximum relayed batches that are applied concurrently.
+const RELAY_CONCURRENCY: usize = 16;
 
-/// What the lines of an import say.
+/// The kind of rows in an import.
 #[derive(Clone, Serialize, Deserialize)]
 pub(super) enum ImportFormat {
-    /// With the line that names the columns, if there is one.
+    /// Tags, with the header line if there is one.
     Tags {
         header: Option<Arc<str>>,
     },
     Aliases,
     Contacts,
     Events,
-    /// With the time at which the import began, and its mapping.
+    /// Consents, with the import's start time and mapping.
     Consents {
         now: Timestamp,
         mapping: Option<String>,
     },
 }
 
-/// The lines of one node, each with its place in the body.
+/// The lines for one node, each with its index in the body.
 #[derive(Serialize, Deserialize)]
-struct Share<'a> {
+struct RelayedBatch<'a> {
     format: ImportFormat,
     lines: Vec<(u64, Cow<'a, str>)>,
 }
 
-/// What a node made of its share.
+/// A node's result for a relayed batch.
 #[derive(Serialize, Deserialize)]
-pub(super) struct PartialAnswer<A> {
-    answer: A,
+pub(super) struct PartialResult<A> {
+    #[serde(rename = "answer")]
+    response: A,
     failed_count: u64,
     first_failure: Option<CallError>,
 }
 
-impl<A: Serialize + DeserializeOwned> PartialAnswer<A> {
-    pub fn encode(answer: A, failed_count: u64, first_failure: Option<CallError>) -> Vec<u8> {
-        msgpack::to_vec_named(&PartialAnswer { answer, failed_count, first_failure })
+impl<A: Serialize + DeserializeOwned> PartialResult<A> {
+    pub fn encode(response: A, failed_count: u64, first_failure: Option<CallError>) -> Vec<u8> {
+        msgpack::to_vec_named(&PartialResult { response, failed_count, first_failure })
     }
 
-    /// The answer. Its failed calls are added to those given.
+    /// Decodes the response, and adds its failed calls to `failed_count` and `first_failure`.
     pub fn decode(bytes: &[u8], failed_count: &mut u64, first_failure: &mut Option<CallError>) -> Option<A> {
         let partial: Self = msgpack::from_slice(bytes).ok()?;
         *failed_count += partial.failed_count;
         *first_failure = first_failure.take().or(partial.first_failure);
-        Some(partial.answer)
+        Some(partial.response)
     }
 }
 
-/// Has each line applied by the owner of its customer. A customer's lines stay together, in their order.
-pub(super) async fn spread(
+/// Sends each line to the owner of its customer. A customer's lines stay together and in order.
+pub(super) async fn distribute(
     core: &Core,
     mut lines: Vec<Line>,
     tally: &mut impl RowTally,
@@ -84,51 +85,51 @@ pub(super) async fn spread(
         return tally.apply(core, lines).await;
     }
     let (format, ownership) = (tally.format(), core.node.ownership());
-    let field = if matches!(format, ImportFormat::Events) { Field::Subject } else { Field::Customer };
+    let field = if matches!(format, ImportFormat::Events) { IdField::Subject } else { IdField::Customer };
     let mut by_node = BTreeMap::<_, Vec<Line>>::new();
     for line in lines {
         let owner = text_of(&line).and_then(|text| field.hash(text)).map(|hash| ownership.route(hash).node);
         by_node.entry(owner.unwrap_or_else(|| ownership.node().clone())).or_default().push(line);
     }
-    let own = by_node.remove(ownership.node()).unwrap_or_default();
-    let relayed = by_node.iter().map(|(node, lines)| {
+    let local_lines = by_node.remove(ownership.node()).unwrap_or_default();
+    let relays = by_node.iter().map(|(node, lines)| {
         let lines = lines.iter().filter_map(|line| Some((line.index, text_of(line)?.into()))).collect();
         core.router.relay(
             node,
             WorkKind::Import,
-            msgpack::to_vec(&Share { format: format.clone(), lines }),
+            msgpack::to_vec(&RelayedBatch { format: format.clone(), lines }),
             Duration::ZERO,
         )
     });
-    let (partials, applied) = join(join_all(relayed), tally.apply(core, own)).await;
-    applied?;
-    let mut left = Vec::new();
+    let (partials, local_result) = join(join_all(relays), tally.apply(core, local_lines)).await;
+    local_result?;
+    let mut unconfirmed = Vec::new();
     for (lines, partial) in by_node.into_values().zip(partials) {
         if partial.and_then(|partial| tally.merge(&partial)).is_none() {
-            left.extend(lines);
+            unconfirmed.extend(lines);
         }
     }
-    if left.is_empty() { Ok(()) } else { tally.apply(core, left).await }
+    if unconfirmed.is_empty() { Ok(()) } else { tally.apply(core, unconfirmed).await }
 }
 
-/// Applies the shares that other nodes pass on. A node that stops finishes those that it has taken.
+/// Applies the batches that other nodes relay. On shutdown, accepted batches are completed.
 pub(super) fn start_job(core: &Arc<Core>) {
     let job = Job::continuous("imports").stops(StopPhase::BeforeHandover).draining();
     core.on_every_node(job, async |core, job| {
         let mut inbox = core.router.subscribe_relayed(WorkKind::Import);
-        let shares = stream::poll_fn(move |context| inbox.poll_recv(context)).take_until(job.stopping());
-        shares.for_each_concurrent(SHARES_IN_PARALLEL, |share| apply_share(core, share)).await;
+        let batches = stream::poll_fn(move |context| inbox.poll_recv(context)).take_until(job.stopping());
+        batches.for_each_concurrent(RELAY_CONCURRENCY, |batch| apply_relayed_batch(core, batch)).await;
         Ok(())
     });
 }
 
-async fn apply_share(core: &Core, (work, result): RelayedWork) {
-    let Ok(Share { format, lines }) = msgpack::from_slice(&work) else { return };
+async fn apply_relayed_batch(core: &Core, (work, reply_to): RelayedWork) {
+    let Ok(RelayedBatch { format, lines }) = msgpack::from_slice(&work) else { return };
     metrics::count_relayed_rows(lines.len());
     let line = |(index, text): (u64, Cow<'_, str>)| Line { index, text: Ok(Bytes::from(text.into_owned())) };
     if let Some(partial) = apply_relayed(core, format, lines.into_iter().map(line).collect()).await {
-        // The other node may have given up.
-        let _ = result.send(partial);
+        // The other node may have timed out.
+        let _ = reply_to.send(partial);
     }
 }
 
@@ -138,16 +139,16 @@ fn text_of(line: &Line) -> Option<&str> {
 
 /// The field with the customer's id.
 #[derive(Clone, Copy)]
-enum Field {
+enum IdField {
     Customer,
     Subject,
 }
 
-impl Field {
+impl IdField {
     /// The hash of the id in a line. Rows of tables begin with it, so the rest need not be read.
     fn hash(self, line: &str) -> Option<u64> {
         #[derive(Deserialize)]
-        struct Named {
+        struct IdFields {
             customer: Option<String>,
             subject: Option<String>,
         }
@@ -155,18 +156,18 @@ impl Field {
             let id = String::deserialize(&mut serde_json::Deserializer::from_str(row)).ok()?;
             return Some(CustomerId::hash_of(&id));
         }
-        let beginning = match self {
-            Field::Customer => r#"{"customer":""#,
-            Field::Subject => r#"{"subject":""#,
+        let prefix = match self {
+            IdField::Customer => r#"{"customer":""#,
+            IdField::Subject => r#"{"subject":""#,
         };
-        let first = line.strip_prefix(beginning).and_then(|rest| rest.split_once('"'));
+        let first = line.strip_prefix(prefix).and_then(|rest| rest.split_once('"'));
         if let Some((id, _)) = first.filter(|(id, _)| !id.contains('\\')) {
             return Some(CustomerId::hash_of(id));
         }
-        let Named { customer, subject } = serde_json::from_str(line).ok()?;
+        let IdFields { customer, subject } = serde_json::from_str(line).ok()?;
         Some(CustomerId::hash_of(&match self {
-            Field::Customer => customer?,
-            Field::Subject => subject?,
+            IdField::Customer => customer?,
+            IdField::Subject => subject?,
         }))
     }
 }

@@ -1,6 +1,6 @@
-//! Rows of a body that was kept, as lines of JSON: read part by part, beside the threads that answer.
+//! Reads the rows of an import body as JSON lines, in batches, off the request threads.
 
-use crate::import_body::{DISK_BYTES_MAX, KeptBody, PassingBytes};
+use crate::import_body::{BufferedBody, ChunkReader, DISK_BYTES_MAX};
 use crate::lines::Line;
 use actix_web::web;
 use bytes::Bytes;
@@ -16,93 +16,100 @@ use std::io::{self, Cursor, Read};
 use std::ops::Range;
 use std::sync::Arc;
 
-/// Rows that are applied together, about: as many as a batch of a stream has.
-const PART_ROWS: usize = 2_000;
-/// The same in bytes.
-const PART_BYTES: usize = 1 << 20;
+/// The approximate number of rows that are applied together, as in a stream's batch.
+const BATCH_ROWS: usize = 2_000;
+/// The approximate maximum size of a batch.
+const BATCH_BYTES: usize = 1 << 20;
 
-/// A line to use, or one that can't be read.
-type RowRead = io::Result<Result<Line, Reject>>;
+/// A usable line, or a rejected row.
+type RowResult = io::Result<Result<Line, Reject>>;
 
 /// The rows of a body.
 pub struct ImportRows {
-    rows: Box<dyn Iterator<Item = RowRead> + Send>,
-    /// What was found out about it, unless it has plain lines of JSON.
-    pub found: Option<String>,
+    rows: Box<dyn Iterator<Item = RowResult> + Send>,
+    /// A description of the detected format; `None` for plain JSON Lines.
+    pub detected_format: Option<String>,
 }
 
 /// The next rows of a body.
 #[derive(Default)]
-pub struct RowsPart {
-    /// Rows to use.
+pub struct RowBatch {
+    /// Valid rows.
     pub lines: Vec<Line>,
     /// Rows that can't be read.
     pub rejected: Vec<Reject>,
-    /// No others follow.
+    /// Whether this is the final batch.
     pub is_last: bool,
 }
 
 impl ImportRows {
-    /// Finds out what a body is like that is there as a whole. Blocks.
-    pub fn of_kept(
-        body: Arc<KeptBody>,
-        has_lines: bool,
+    /// Detects the format of a buffered body and opens its rows. Blocks.
+    pub fn from_buffered(
+        body: Arc<BufferedBody>,
+        is_ndjson: bool,
         mapping: &Mapping,
-        subject: &TableSubject,
+        schema: &TableSubject,
     ) -> Result<ImportRows, TableError> {
-        if has_lines {
+        if is_ndjson {
             return Ok(ImportRows {
-                rows: lines_of(&TextForm::plain(), body.open()?, Some(body)),
-                found: None,
+                rows: json_lines(&TextForm::plain(), body.open()?, Some(body)),
+                detected_format: None,
             });
         }
         let reopen = || body.open();
         check_unpacked(&reopen, DISK_BYTES_MAX)?;
         let text = TextForm::find(&reopen, mapping.encoding)?;
         if first_byte(text.lines(body.open()?))? == Some(b'{') {
-            let found = Some(format!("{text}, JSON Lines"));
-            return Ok(ImportRows { rows: lines_of(&text, body.open()?, Some(body)), found });
+            let detected_format = Some(format!("{text}, JSON Lines"));
+            return Ok(ImportRows { rows: json_lines(&text, body.open()?, Some(body)), detected_format });
         }
-        let table = Table::find(&reopen, text, mapping, subject)?;
+        let table = Table::find(&reopen, text, mapping, schema)?;
         let bytes = body.open()?;
-        Ok(ImportRows::of_table(table, bytes, Some(body)))
+        Ok(ImportRows::from_table(table, bytes, Some(body)))
     }
 
-    /// The rows of a table that is read as it comes: its mapping says how it is written.
-    pub fn passing(
-        begun: &Bytes,
-        rest: PassingBytes,
+    /// Opens the rows of a streamed table, whose format the mapping specifies.
+    pub fn from_stream(
+        prefix: &Bytes,
+        rest: ChunkReader,
         mapping: &Mapping,
-        subject: &TableSubject,
+        schema: &TableSubject,
     ) -> Result<ImportRows, TableError> {
-        let reopen = || -> io::Result<Box<dyn Read + Send>> { Ok(Box::new(Cursor::new(begun.clone()))) };
+        let reopen = || -> io::Result<Box<dyn Read + Send>> { Ok(Box::new(Cursor::new(prefix.clone()))) };
         let text = TextForm::find(&reopen, mapping.encoding)?;
-        let table = Table::find(&reopen, text, mapping, subject)?;
-        Ok(ImportRows::of_table(table, Box::new(Cursor::new(begun.clone()).chain(rest)), None))
+        let table = Table::find(&reopen, text, mapping, schema)?;
+        Ok(ImportRows::from_table(table, Box::new(Cursor::new(prefix.clone()).chain(rest)), None))
     }
 
-    /// `body` is kept as long as its rows are read.
-    fn of_table(mut table: Table, bytes: Box<dyn Read + Send>, body: Option<Arc<KeptBody>>) -> ImportRows {
+    /// `body` is kept alive while its rows are read.
+    fn from_table(
+        mut table: Table,
+        bytes: Box<dyn Read + Send>,
+        body: Option<Arc<BufferedBody>>,
+    ) -> ImportRows {
         let header = table.write_by_position(usize::MAX);
         let header = header.map(|text| Ok(Ok(Line { index: 0, text: Ok(text.into()) })));
         let rows = table.rows(bytes).map(move |row| {
-            let _kept = &body;
+            let _keep_alive = &body;
             Ok(match row? {
                 Row::Ready(row) => Ok(Line { index: row.line - 1, text: Ok(row.json.into()) }),
                 Row::Rejected(reject) => Err(reject),
             })
         });
-        ImportRows { rows: Box::new(header.into_iter().chain(rows)), found: Some(table.to_string()) }
+        ImportRows {
+            rows: Box::new(header.into_iter().chain(rows)),
+            detected_format: Some(table.to_string()),
+        }
     }
 
     /// Only the rows whose first lines, counted from 1, are in this range.
     pub fn within(self, lines: Range<u64>) -> ImportRows {
-        let is_within = move |row: &RowRead| match row {
+        let is_within = move |row: &RowResult| match row {
             Ok(Ok(line)) => lines.contains(&(line.index + 1)),
             Ok(Err(reject)) => lines.contains(&reject.line),
             Err(_) => true,
         };
-        ImportRows { rows: Box::new(self.rows.filter(is_within)), found: self.found }
+        ImportRows { rows: Box::new(self.rows.filter(is_within)), detected_format: self.detected_format }
     }
 
     /// How many rows there are, unreadable ones included. Blocks.
@@ -110,40 +117,40 @@ impl ImportRows {
         self.rows.try_fold(0, |count, row| row.map(|_| count + 1))
     }
 
-    /// The next rows, and the others.
-    pub async fn next_part(mut self) -> Result<(RowsPart, ImportRows), Problem> {
-        let read = web::block(move || {
-            let (mut part, mut length) = (RowsPart::default(), 0);
-            while part.lines.len() + part.rejected.len() < PART_ROWS && length < PART_BYTES {
+    /// Reads the next batch, and returns it with the remaining rows.
+    pub async fn next_batch(mut self) -> Result<(RowBatch, ImportRows), Problem> {
+        let task = web::block(move || {
+            let (mut batch, mut length) = (RowBatch::default(), 0);
+            while batch.lines.len() + batch.rejected.len() < BATCH_ROWS && length < BATCH_BYTES {
                 match self.rows.next().transpose()? {
                     Some(Ok(line)) => {
                         length += line.text.as_ref().map_or(0, Bytes::len);
-                        part.lines.push(line);
+                        batch.lines.push(line);
                     }
-                    Some(Err(reject)) => part.rejected.push(reject),
+                    Some(Err(reject)) => batch.rejected.push(reject),
                     None => {
-                        part.is_last = true;
+                        batch.is_last = true;
                         break;
                     }
                 }
             }
-            Ok::<_, io::Error>((part, self))
+            Ok::<_, io::Error>((batch, self))
         });
-        let read = read.await.map_err(|error| Problem::internal("internal", error.to_string()))?;
-        read.map_err(unclear_table)
+        let result = task.await.map_err(|error| Problem::internal("internal", error.to_string()))?;
+        result.map_err(unclear_table)
     }
 }
 
-/// Lines of JSON that were kept.
-fn lines_of(
+/// Iterates over the non-blank lines of a buffered JSON Lines body.
+fn json_lines(
     text: &TextForm,
     bytes: Box<dyn Read + Send>,
-    body: Option<Arc<KeptBody>>,
-) -> Box<dyn Iterator<Item = RowRead> + Send> {
+    body: Option<Arc<BufferedBody>>,
+) -> Box<dyn Iterator<Item = RowResult> + Send> {
     let mut lines = text.lines(bytes);
     let lines = std::iter::from_fn(move || lines.next_line().transpose());
     Box::new(lines.filter(|line| !line.as_ref().is_ok_and(|line| line.is_blank())).map(move |line| {
-        let _kept = &body;
+        let _keep_alive = &body;
         let line = line?;
         Ok(line
             .text()

@@ -8,10 +8,10 @@ mod tag_lines;
 use crate::batches;
 use crate::batches::CommandQueue;
 use crate::events::{EventTally, REJECTED_LISTED_MAX};
-use crate::import_body::BegunBody;
-use crate::import_hold::{hold_marketing, release_others};
-use crate::import_relay::{ImportFormat, PartialAnswer, spread};
-use crate::import_rows::{ImportRows, RowsPart, unclear_table};
+use crate::import_body::SniffedBody;
+use crate::import_hold::{hold_marketing, narrow_hold};
+use crate::import_relay::{ImportFormat, PartialResult, distribute};
+use crate::import_rows::{ImportRows, RowBatch, unclear_table};
 use crate::lines;
 use crate::lines::{Line, LineFormat};
 use actix_web::http::header::CONTENT_TYPE;
@@ -90,9 +90,9 @@ pub async fn events(
     query: web::Query<ImportQuery>,
     payload: web::Payload,
 ) -> ApiResult<EventsAnswer> {
-    let mut tally = EventTally::of_import();
+    let mut tally = EventTally::for_import();
     import_rows(&request, &core, payload, &query, RowKind::Events, &mut tally).await?;
-    tally.answer()
+    tally.into_response()
 }
 
 /// `POST /v1/imports/consents`: applied when all of it is there. While a long one is noted, nothing leaves that needs a consent.
@@ -132,12 +132,12 @@ pub(super) trait RowTally {
     fn merge(&mut self, partial: &[u8]) -> Option<()>;
 }
 
-/// Applies lines that another node has passed on, and returns their [`PartialAnswer`].
+/// Applies lines that another node has passed on, and returns their [`PartialResult`].
 pub(super) async fn apply_relayed(core: &Core, format: ImportFormat, lines: Vec<Line>) -> Option<Vec<u8>> {
     async fn apply<F: ImportLines>(core: &Core, format: F, lines: Vec<Line>) -> Option<Vec<u8>> {
         let mut tally = ImportTally::of(format);
         tally.apply(core, lines).await.ok()?;
-        Some(PartialAnswer::encode(tally.answer, tally.failed_count, tally.first_failure))
+        Some(PartialResult::encode(tally.answer, tally.failed_count, tally.first_failure))
     }
     let active = core.node.playbook();
     match format {
@@ -148,9 +148,9 @@ pub(super) async fn apply_relayed(core: &Core, format: ImportFormat, lines: Vec<
             apply(core, ConsentLines::new(now, active, mapping).ok()?, lines).await
         }
         ImportFormat::Events => {
-            let mut tally = EventTally::of_import();
+            let mut tally = EventTally::for_import();
             tally.apply(core, lines).await.ok()?;
-            Some(PartialAnswer::encode(tally.answer, tally.failed_count, tally.first_failure))
+            Some(PartialResult::encode(tally.response, tally.failed_count, tally.first_failure))
         }
     }
 }
@@ -166,36 +166,36 @@ async fn import_rows(
 ) -> Result<Option<String>, Problem> {
     let content_type =
         request.headers().get(CONTENT_TYPE).and_then(|value| value.to_str().ok()).unwrap_or_default();
-    let body = BegunBody::read(payload, core, content_type.contains("json")).await?;
-    if body.has_lines && kind != RowKind::Consents {
+    let body = SniffedBody::read(payload, core, content_type.contains("json")).await?;
+    if body.is_ndjson && kind != RowKind::Consents {
         let mut lines = body.lines(core);
         while let Some(batch) = lines.next_batch().await? {
-            spread(core, batch, tally).await?;
+            distribute(core, batch, tally).await?;
         }
         return Ok(None);
     }
     let mapping = mapping_of(query.mapping.as_deref())?;
     let subject = subject(kind, core, query, &mapping);
-    let is_plain = !body.has_lines && !body.is_packed;
+    let is_plain = !body.is_ndjson && !body.is_gzip;
     if is_plain && kind != RowKind::Consents && mapping.says_how_it_is_written() {
-        let body = body.pass(core).await?;
-        let (begun, rest) = (body.begun, body.rest);
-        let rows = ImportRows::passing(&begun, rest, &mapping, &subject).map_err(unclear_table)?;
-        let (applied, ()) = join(apply_all(core, rows, tally), body.bring).await;
+        let body = body.into_stream(core).await?;
+        let (begun, rest) = (body.prefix, body.rest);
+        let rows = ImportRows::from_stream(&begun, rest, &mapping, &subject).map_err(unclear_table)?;
+        let (applied, ()) = join(apply_all(core, rows, tally), body.pump).await;
         return applied.map(|()| None);
     }
-    let has_lines = body.has_lines;
-    let body = Arc::new(body.keep(core).await?);
-    let is_long = kind == RowKind::Consents && body.is_long();
+    let has_lines = body.is_ndjson;
+    let body = Arc::new(body.buffer(core).await?);
+    let is_long = kind == RowKind::Consents && body.is_large();
     let read = {
         let body = Arc::clone(&body);
-        move || ImportRows::of_kept(body, has_lines, &mapping, &subject).map_err(unclear_table)
+        move || ImportRows::from_buffered(body, has_lines, &mapping, &subject).map_err(unclear_table)
     };
     let mut rows = core.blocking_pool.run(read.clone()).await??;
     let mut hold = None;
     if is_long {
-        let marketing = hold_marketing(core, &body.name).await?;
-        release_others(core, &marketing, rows).await?;
+        let marketing = hold_marketing(core, &body.content_hash).await?;
+        narrow_hold(core, &marketing, rows).await?;
         rows = core.blocking_pool.run(read).await??;
         hold = Some(marketing);
     }
@@ -210,15 +210,15 @@ fn mapping_of(text: Option<&str>) -> Result<Mapping, Problem> {
 
 /// Applies rows of a table, or of another body that was kept.
 async fn apply_all(core: &Core, mut rows: ImportRows, tally: &mut impl RowTally) -> Result<(), Problem> {
-    tally.note_found(rows.found.take());
+    tally.note_found(rows.detected_format.take());
     loop {
-        let part: RowsPart;
-        (part, rows) = rows.next_part().await?;
+        let part: RowBatch;
+        (part, rows) = rows.next_batch().await?;
         part.rejected.into_iter().for_each(|reject| tally.reject(core, reject));
         if part.lines.is_empty() && part.is_last {
             return Ok(());
         }
-        spread(core, part.lines, tally).await?;
+        distribute(core, part.lines, tally).await?;
     }
 }
 
@@ -445,7 +445,7 @@ impl CommandQueue for LineQueue {
         Some(command)
     }
 
-    fn take_answer(&mut self, answer: Result<Reply, CallError>) {
+    fn record_reply(&mut self, answer: Result<Reply, CallError>) {
         self.results.push((self.last_index, answer));
     }
 }
@@ -490,7 +490,7 @@ impl<F: ImportLines> RowTally for ImportTally<F> {
 
     fn merge(&mut self, partial: &[u8]) -> Option<()> {
         let more: ImportAnswer =
-            PartialAnswer::decode(partial, &mut self.failed_count, &mut self.first_failure)?;
+            PartialResult::decode(partial, &mut self.failed_count, &mut self.first_failure)?;
         self.answer.applied += more.applied;
         self.answer.unchanged += more.unchanged;
         self.answer.created += more.created;

@@ -32,7 +32,7 @@ pub(crate) const ROUTES: &[Route] = &[
             ("application/cloudevents-batch+json", schema_of::<Vec<CloudEvent>>),
         ])
         .errors(&[400, 413, 415, 422, 429, 503]),
-    route!(Options, "/v1/cloudevents", "admitSender", Events, event_sink::admit_sender)
+    route!(Options, "/v1/cloudevents", "admitSender", Events, event_sink::validate_webhook)
         .summary("CloudEvents webhook validation handshake. Every origin is allowed."),
     route!(Post, "/segment/v1/{call}", "segmentCall", Collect, segment::post)
         .limits(Limits::BATCH)

@@ -301,7 +301,7 @@ impl CommandQueue for Naming {
         self.kind.is_none().then(|| Command::Identity(Box::new(IdentityStep::RecordIdKind(self.named_as))))
     }
 
-    fn take_answer(&mut self, answer: Result<Reply, CallError>) {
+    fn record_reply(&mut self, answer: Result<Reply, CallError>) {
         self.kind = Some(match answer {
             Ok(Reply::Identity(IdentityReply::Kind(kind))) => Ok(kind),
             Ok(_) => Err(reply::unexpected_reply()),

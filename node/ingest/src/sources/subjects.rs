@@ -92,7 +92,7 @@ impl CommandQueue for Check {
         self.reply.is_none().then(lookup_command)
     }
 
-    fn take_answer(&mut self, answer: Result<Reply, CallError>) {
+    fn record_reply(&mut self, answer: Result<Reply, CallError>) {
         self.reply = Some(answer);
     }
 }

@@ -7,7 +7,7 @@
 use super::history::{Arrival, Progress, stem};
 use super::{Stamp, matches};
 use crate::events::read_line;
-use crate::import_body::{DISK_BYTES_MAX, KeptBody};
+use crate::import_body::{BufferedBody, DISK_BYTES_MAX};
 use crate::import_rows::ImportRows;
 use crate::lines::Line;
 use crate::metrics;
@@ -85,7 +85,7 @@ pub async fn apply(
         web::block(move || rows_of(&body, &source, &mapping, &subject)).await.map_err(later)?
     };
     let has_undated_rows = async || -> Result<bool, Failure> {
-        let (part, _) = open_rows().await?.next_part().await.map_err(refused)?;
+        let (part, _) = open_rows().await?.next_batch().await.map_err(refused)?;
         let first = part.lines.into_iter().find_map(|line| read_line(line).ok());
         Ok(first.is_some_and(|(_, event)| event.id.as_str() == NO_ID && event.at.is_none()))
     };
@@ -103,7 +103,7 @@ pub async fn apply(
     chain.update(progress.name.as_bytes());
     while !progress.is_done {
         let part;
-        (part, rows) = rows.next_part().await.map_err(refused)?;
+        (part, rows) = rows.next_batch().await.map_err(refused)?;
         // Rows in the order of the file, so that a count of them is a checkpoint however batches are cut.
         let mut all: Vec<_> =
             part.lines.into_iter().map(Ok).chain(part.rejected.into_iter().map(Err)).collect();
@@ -136,7 +136,7 @@ pub async fn apply(
 }
 
 /// The file as it was listed, and when it was created, if that is known. Blocks.
-fn open(path: &Path, stamp: Stamp, needs_line_end: bool) -> Result<(KeptBody, Option<i64>), Failure> {
+fn open(path: &Path, stamp: Stamp, needs_line_end: bool) -> Result<(BufferedBody, Option<i64>), Failure> {
     let file = File::open(path).map_err(|error| {
         if error.kind() == io::ErrorKind::NotFound { Failure::Changed } else { refused(error) }
     })?;
@@ -152,7 +152,8 @@ fn open(path: &Path, stamp: Stamp, needs_line_end: bool) -> Result<(KeptBody, Op
     if needs_line_end && !b"\n\r\0".contains(&last[0]) && first != [0x1f] {
         return Err(Failure::Unterminated);
     }
-    let body = file.try_clone().and_then(|file| KeptBody::of_file(file, stamp.length)).map_err(refused)?;
+    let body =
+        file.try_clone().and_then(|file| BufferedBody::from_file(file, stamp.length)).map_err(refused)?;
     let created = file.metadata().and_then(|metadata| metadata.created()).ok();
     let created_ms =
         created.and_then(|at| i64::try_from(at.duration_since(UNIX_EPOCH).ok()?.as_millis()).ok());
@@ -161,13 +162,13 @@ fn open(path: &Path, stamp: Stamp, needs_line_end: bool) -> Result<(KeptBody, Op
 
 /// The rows between the skipped lines and the trailer, if they are as many as that says. Blocks.
 fn rows_of(
-    body: &Arc<KeptBody>,
+    body: &Arc<BufferedBody>,
     source: &FolderSource,
     mapping: &Mapping,
     subject: &TableSubject,
 ) -> Result<ImportRows, Failure> {
     let rows = |end: u64| {
-        let rows = ImportRows::of_kept(Arc::clone(body), false, mapping, subject).map_err(refused)?;
+        let rows = ImportRows::from_buffered(Arc::clone(body), false, mapping, subject).map_err(refused)?;
         Ok(rows.within(source.skip_lines + 1..end))
     };
     let Some((before, after)) = &source.trailer else { return rows(u64::MAX) };
@@ -185,7 +186,7 @@ fn rows_of(
 }
 
 /// The last line that is not blank, and its number.
-fn last_line(body: &KeptBody, mapping: &Mapping) -> Result<(u64, String), TableError> {
+fn last_line(body: &BufferedBody, mapping: &Mapping) -> Result<(u64, String), TableError> {
     let reopen = || body.open();
     check_unpacked(&reopen, DISK_BYTES_MAX)?;
     let (mut lines, mut last) =

@@ -5,7 +5,7 @@
 //! wrong guess either loses events or applies them twice.
 
 use super::file::{Failure, later, refused};
-use crate::import_body::{DISK_BYTES_MAX, KeptBody, hash_of};
+use crate::import_body::{BufferedBody, DISK_BYTES_MAX, hash_of};
 use actix_web::web;
 use node_runtime::store::kv::Document;
 use node_tables::TableError;
@@ -60,7 +60,7 @@ pub struct Arrival<'a> {
     pub modified_ms: i64,
     /// Where the file system does not record it, the time of the last modification.
     pub created_ms: i64,
-    pub body: Arc<KeptBody>,
+    pub body: Arc<BufferedBody>,
 }
 
 /// Since when a source records the times of its files. The first call stores it.
@@ -77,9 +77,9 @@ impl Arrival<'_> {
     ) -> Result<(String, Progress), Failure> {
         let mut id = self.hash(u64::MAX).await?;
         let mut known = self.record(&id).get().await?;
-        if known.is_none() && id != self.body.name {
+        if known.is_none() && id != self.body.content_hash {
             // Earlier releases identified a compressed file by its compressed bytes.
-            known = self.record(&self.body.name).get().await?;
+            known = self.record(&self.body.content_hash).get().await?;
         }
         if let Some(first) = known.clone().filter(|first| first.rows > 0) {
             let first_ms = self.modified_ms_of(&first).await?;
