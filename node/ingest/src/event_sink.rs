@@ -56,15 +56,15 @@ pub async fn post(
                 Err(error) => Err(Problem::forbidden("forbidden", error.detail)),
             };
             match &result {
-                Ok(_) => recent.note_accepted(now, &customer, &id, &kind),
+                Ok(_) => recent.record_accepted(now, &customer, &id, &kind),
                 Err(error) => {
-                    recent.note_refused(now, &customer, (&id, &kind), (error.code(), &error.to_string()))
+                    recent.record_rejected(now, &customer, (&id, &kind), (error.code(), &error.to_string()))
                 }
             }
             result
         }
         Err((id, error)) => {
-            recent.note_unread(now, id.as_deref(), error.code, &error.detail);
+            recent.record_unreadable(now, id.as_deref(), error.code, &error.detail);
             Err(error.into())
         }
     };

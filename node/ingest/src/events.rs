@@ -92,7 +92,7 @@ pub(super) async fn apply_batch(core: &Core, body: Bytes, tally: &mut EventTally
     let mut events = request::parse_body(core, body, parse).await?.into_iter().peekable();
     let mut failures = HashMap::new();
     while events.peek().is_some() {
-        let batch = lines::next_part(&mut events);
+        let batch = lines::take_batch(&mut events);
         apply_events(core, batch, tally, Some(&mut failures)).await?;
     }
     Ok(())
@@ -149,7 +149,7 @@ async fn apply_events(
     mut failed: Option<&mut FailedCustomers>,
 ) -> Result<(), Problem> {
     let listed_max = REJECTED_LISTED_MAX.saturating_sub(tally.response.rejected.len());
-    let mut parsed = lines::read_lines(core, EventLines, events, listed_max).await?;
+    let mut parsed = lines::parse_lines(core, EventLines, events, listed_max).await?;
     if let Some(caller) = tally.restricted_caller.clone() {
         for (_, events) in &mut parsed.by_customer {
             events.retain(|(index, event)| {
@@ -208,7 +208,12 @@ pub(super) fn check_type(caller: &Caller, event: &Event) -> Result<(), FieldErro
 
 fn record_unreadable(core: &Core, rejected: &RejectedEvent) {
     let now = (core.clock)();
-    core.state::<RecentEvents>().note_unread(now, rejected.id.as_deref(), &rejected.code, &rejected.detail);
+    core.state::<RecentEvents>().record_unreadable(
+        now,
+        rejected.id.as_deref(),
+        &rejected.code,
+        &rejected.detail,
+    );
 }
 
 /// Extracts the events that retire an id.
@@ -225,15 +230,15 @@ fn take_retirements(by_customer: &mut [(CustomerId, Vec<(u64, Event)>)]) -> Vec<
 struct EventLines;
 
 impl LineFormat for EventLines {
-    type Said = Event;
+    type Parsed = Event;
     type Rejected = RejectedEvent;
 
-    fn read(&self, line: Line) -> Result<(CustomerId, Event), RejectedEvent> {
+    fn parse(&self, line: Line) -> Result<(CustomerId, Event), RejectedEvent> {
         let BodyEvent { index, event } = BodyEvent::from_line(line);
         event.map_err(|(id, error)| rejected_event(index, id, error.code, error.detail))
     }
 
-    fn read_if_right(&self, line: &Line) -> Option<(CustomerId, Event)> {
+    fn parse_without_diagnostics(&self, line: &Line) -> Option<(CustomerId, Event)> {
         let text = line.text.as_ref().ok()?;
         strict::check_values(text).ok()?;
         serde_json::from_slice::<CloudEvent>(text).ok()?.into_event().ok()
@@ -347,11 +352,11 @@ impl EventResults {
             let id_and_type = (event.id.as_str(), event.kind.as_str());
             match (self.outcomes.get(ix), &failure) {
                 (Some(EventOutcome::Rejected(error)), _) => {
-                    recent.note_refused(now, customer, id_and_type, (error.code, &error.detail));
+                    recent.record_rejected(now, customer, id_and_type, (error.code, &error.detail));
                 }
-                (Some(_), _) => recent.note_accepted(now, customer, id_and_type.0, id_and_type.1),
+                (Some(_), _) => recent.record_accepted(now, customer, id_and_type.0, id_and_type.1),
                 (None, Some((code, detail))) => {
-                    recent.note_refused(now, customer, id_and_type, (code, detail))
+                    recent.record_rejected(now, customer, id_and_type, (code, detail))
                 }
                 (None, None) => {}
             }
@@ -519,7 +524,7 @@ impl RowTally for EventTally {
         self.add_rejected(rejected_event(reject.line - 1, None, &reject.code, reject.detail));
     }
 
-    fn note_found(&mut self, detected_format: Option<String>) {
+    fn set_detected_format(&mut self, detected_format: Option<String>) {
         self.response.found = detected_format;
     }
 

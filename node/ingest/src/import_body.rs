@@ -67,7 +67,7 @@ impl SniffedBody {
 
     /// Streams the body's lines.
     pub fn lines(self, core: &Core) -> LineReader {
-        LineReader::continuing(self.body, Some(self.prefix), &core.options, &core.buffer_budget)
+        LineReader::with_prefix(self.body, Some(self.prefix), &core.options, &core.buffer_budget)
     }
 
     /// Buffers the whole body, in memory or on disk.

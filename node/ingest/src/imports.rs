@@ -1,6 +1,6 @@
-//! Imports of tags, of aliases, of contacts that other tools made, of consents and of events: lines or rows of a table.
+//! Imports of tags, aliases, external contacts, consents and events, as JSON Lines or tables.
 //!
-//! Leaves out what is held while consents are noted ([`super::import_hold`]).
+//! For the sending hold during a consent import, see [`super::import_hold`].
 
 mod aliases;
 mod tag_lines;
@@ -47,16 +47,16 @@ use tag_lines::TagLines;
 /// `POST /v1/imports/tags`
 ///
 /// # Errors
-/// 400 `unclear_table` for a table that leaves two readings; the reason of the failed calls when not one line could be handed over.
+/// 400 `unclear_table` for an ambiguous table, or the call error if no line reached its customer.
 pub async fn tags(
     request: HttpRequest,
     core: web::Data<Core>,
     query: web::Query<ImportQuery>,
     payload: web::Payload,
 ) -> ApiResult<ImportAnswer> {
-    let mut tally = ImportTally::of(TagLines::new(core.node.playbook()));
+    let mut tally = ImportTally::new(TagLines::new(core.node.playbook()));
     import_rows(&request, &core, payload, &query, RowKind::Tags, &mut tally).await?;
-    tally.answer()
+    tally.into_response()
 }
 
 /// `POST /v1/imports/aliases`
@@ -66,9 +66,9 @@ pub async fn aliases(
     query: web::Query<ImportQuery>,
     payload: web::Payload,
 ) -> ApiResult<ImportAnswer> {
-    let mut tally = ImportTally::of(AliasLines);
+    let mut tally = ImportTally::new(AliasLines);
     import_rows(&request, &core, payload, &query, RowKind::Aliases, &mut tally).await?;
-    tally.answer()
+    tally.into_response()
 }
 
 /// `POST /v1/imports/contacts`
@@ -78,12 +78,12 @@ pub async fn contacts(
     query: web::Query<ImportQuery>,
     payload: web::Payload,
 ) -> ApiResult<ImportAnswer> {
-    let mut tally = ImportTally::of(ContactLines);
+    let mut tally = ImportTally::new(ContactLines);
     import_rows(&request, &core, payload, &query, RowKind::Contacts, &mut tally).await?;
-    tally.answer()
+    tally.into_response()
 }
 
-/// `POST /v1/imports/events`: as `POST /v1/events` takes a stream of lines, and tables as well.
+/// `POST /v1/imports/events`: like a stream to `POST /v1/events`, but also accepts tables.
 pub async fn events(
     request: HttpRequest,
     core: web::Data<Core>,
@@ -95,7 +95,7 @@ pub async fn events(
     tally.into_response()
 }
 
-/// `POST /v1/imports/consents`: applied when all of it is there. While a long one is noted, nothing leaves that needs a consent.
+/// `POST /v1/imports/consents`: applied once the whole body has arrived. During a long import, messages that need consent are held.
 pub async fn consents(
     request: HttpRequest,
     core: web::Data<Core>,
@@ -103,18 +103,18 @@ pub async fn consents(
     payload: web::Payload,
 ) -> ApiResult<ImportAnswer> {
     let mut tally =
-        ImportTally::of(ConsentLines::new((core.clock)(), core.node.playbook(), query.mapping.clone())?);
+        ImportTally::new(ConsentLines::new((core.clock)(), core.node.playbook(), query.mapping.clone())?);
     let hold = import_rows(&request, &core, payload, &query, RowKind::Consents, &mut tally).await?;
     if let Some(hold) = hold {
         match tally.first_failure {
             None => drop(core.state::<HoldRegistry>().release(&hold, &core.node).await?),
-            Some(_) => tally.answer.hold = Some(hold),
+            Some(_) => tally.response.hold = Some(hold),
         }
     }
-    tally.answer()
+    tally.into_response()
 }
 
-/// Takes the rows of an import, and counts what became of them.
+/// Applies the rows of an import and counts their outcomes.
 pub(super) trait RowTally {
     /// Removes the body's header from these lines, if they begin with it.
     fn take_header(&mut self, _lines: &mut Vec<Line>) -> Result<(), Problem> {
@@ -124,24 +124,24 @@ pub(super) trait RowTally {
     async fn apply(&mut self, core: &Core, lines: Vec<Line>) -> Result<(), Problem>;
     /// Counts a row that can't be read.
     fn reject(&mut self, core: &Core, reject: Reject);
-    /// Keeps what was found out about the body.
-    fn note_found(&mut self, found: Option<String>);
-    /// How another node reads its lines.
+    /// Stores the description of the body's detected format.
+    fn set_detected_format(&mut self, description: Option<String>);
+    /// The format with which another node parses relayed lines.
     fn format(&self) -> ImportFormat;
-    /// Adds what another node made of some lines. `None`: that can't be read.
+    /// Merges another node's encoded result. Returns `None` if it can't be decoded.
     fn merge(&mut self, partial: &[u8]) -> Option<()>;
 }
 
-/// Applies lines that another node has passed on, and returns their [`PartialResult`].
+/// Applies lines relayed by another node, and returns the encoded [`PartialResult`].
 pub(super) async fn apply_relayed(core: &Core, format: ImportFormat, lines: Vec<Line>) -> Option<Vec<u8>> {
     async fn apply<F: ImportLines>(core: &Core, format: F, lines: Vec<Line>) -> Option<Vec<u8>> {
-        let mut tally = ImportTally::of(format);
+        let mut tally = ImportTally::new(format);
         tally.apply(core, lines).await.ok()?;
-        Some(PartialResult::encode(tally.answer, tally.failed_count, tally.first_failure))
+        Some(PartialResult::encode(tally.response, tally.failed_count, tally.first_failure))
     }
     let active = core.node.playbook();
     match format {
-        ImportFormat::Tags { header } => apply(core, TagLines::relayed(active, header).ok()?, lines).await,
+        ImportFormat::Tags { header } => apply(core, TagLines::for_relay(active, header).ok()?, lines).await,
         ImportFormat::Aliases => apply(core, AliasLines, lines).await,
         ImportFormat::Contacts => apply(core, ContactLines, lines).await,
         ImportFormat::Consents { now, mapping } => {
@@ -155,7 +155,7 @@ pub(super) async fn apply_relayed(core: &Core, format: ImportFormat, lines: Vec<
     }
 }
 
-/// Reads a body as what it is, and has its rows applied. Gives what still holds sending.
+/// Detects the body's format and applies its rows. Returns the id of the sending hold, if one was placed.
 async fn import_rows(
     request: &HttpRequest,
     core: &Core,
@@ -174,58 +174,58 @@ async fn import_rows(
         }
         return Ok(None);
     }
-    let mapping = mapping_of(query.mapping.as_deref())?;
-    let subject = subject(kind, core, query, &mapping);
-    let is_plain = !body.is_ndjson && !body.is_gzip;
-    if is_plain && kind != RowKind::Consents && mapping.says_how_it_is_written() {
+    let mapping = parse_mapping(query.mapping.as_deref())?;
+    let schema = table_schema(kind, core, query, &mapping);
+    let is_plain_table = !body.is_ndjson && !body.is_gzip;
+    if is_plain_table && kind != RowKind::Consents && mapping.says_how_it_is_written() {
         let body = body.into_stream(core).await?;
-        let (begun, rest) = (body.prefix, body.rest);
-        let rows = ImportRows::from_stream(&begun, rest, &mapping, &subject).map_err(unclear_table)?;
-        let (applied, ()) = join(apply_all(core, rows, tally), body.pump).await;
-        return applied.map(|()| None);
+        let (prefix, rest) = (body.prefix, body.rest);
+        let rows = ImportRows::from_stream(&prefix, rest, &mapping, &schema).map_err(unclear_table)?;
+        let (result, ()) = join(apply_all(core, rows, tally), body.pump).await;
+        return result.map(|()| None);
     }
-    let has_lines = body.is_ndjson;
+    let is_ndjson = body.is_ndjson;
     let body = Arc::new(body.buffer(core).await?);
-    let is_long = kind == RowKind::Consents && body.is_large();
-    let read = {
+    let needs_hold = kind == RowKind::Consents && body.is_large();
+    let open_rows = {
         let body = Arc::clone(&body);
-        move || ImportRows::from_buffered(body, has_lines, &mapping, &subject).map_err(unclear_table)
+        move || ImportRows::from_buffered(body, is_ndjson, &mapping, &schema).map_err(unclear_table)
     };
-    let mut rows = core.blocking_pool.run(read.clone()).await??;
+    let mut rows = core.blocking_pool.run(open_rows.clone()).await??;
     let mut hold = None;
-    if is_long {
-        let marketing = hold_marketing(core, &body.content_hash).await?;
-        narrow_hold(core, &marketing, rows).await?;
-        rows = core.blocking_pool.run(read).await??;
-        hold = Some(marketing);
+    if needs_hold {
+        let hold_id = hold_marketing(core, &body.content_hash).await?;
+        narrow_hold(core, &hold_id, rows).await?;
+        rows = core.blocking_pool.run(open_rows).await??;
+        hold = Some(hold_id);
     }
     apply_all(core, rows, tally).await?;
     Ok(hold)
 }
 
-fn mapping_of(text: Option<&str>) -> Result<Mapping, Problem> {
+fn parse_mapping(text: Option<&str>) -> Result<Mapping, Problem> {
     let mapping = text.map_or_else(|| Ok(Mapping::default()), Mapping::parse);
-    mapping.map_err(|what| Problem::bad_request("bad_query", format!("mapping: {what}")))
+    mapping.map_err(|error| Problem::bad_request("bad_query", format!("mapping: {error}")))
 }
 
-/// Applies rows of a table, or of another body that was kept.
+/// Applies all rows of a table or buffered body.
 async fn apply_all(core: &Core, mut rows: ImportRows, tally: &mut impl RowTally) -> Result<(), Problem> {
-    tally.note_found(rows.detected_format.take());
+    tally.set_detected_format(rows.detected_format.take());
     loop {
-        let part: RowBatch;
-        (part, rows) = rows.next_batch().await?;
-        part.rejected.into_iter().for_each(|reject| tally.reject(core, reject));
-        if part.lines.is_empty() && part.is_last {
+        let batch: RowBatch;
+        (batch, rows) = rows.next_batch().await?;
+        batch.rejected.into_iter().for_each(|reject| tally.reject(core, reject));
+        if batch.lines.is_empty() && batch.is_last {
             return Ok(());
         }
-        distribute(core, part.lines, tally).await?;
+        distribute(core, batch.lines, tally).await?;
     }
 }
 
-/// What rows of a table can have, and what they get that they don't say.
-fn subject(kind: RowKind, core: &Core, query: &ImportQuery, mapping: &Mapping) -> TableSubject {
+/// The fields that a table's rows may have, and the defaults for missing ones.
+fn table_schema(kind: RowKind, core: &Core, query: &ImportQuery, mapping: &Mapping) -> TableSubject {
     let active = core.node.playbook();
-    let free_fields = match (kind, &active) {
+    let declared_fields = match (kind, &active) {
         (RowKind::Tags, Some(active)) => {
             let tags = active.playbook.tags.values();
             tags.map(|tag| (tag.id.to_string(), FieldKind::of_tag(tag.kind))).collect()
@@ -238,22 +238,22 @@ fn subject(kind: RowKind, core: &Core, query: &ImportQuery, mapping: &Mapping) -
     };
     let source = query.source.clone().or_else(|| mapping.source.clone());
     let at = query.as_of.as_ref().map_or_else(|| (core.clock)(), |at| at.0).to_string();
-    let imported = || source.clone().unwrap_or_else(|| "import".to_owned());
+    let source_or_default = || source.clone().unwrap_or_else(|| "import".to_owned());
     let defaults = match kind {
-        RowKind::Tags => vec![("source", imported()), ("as_of", at)],
-        RowKind::Consents => TableSubject::opt_out(imported(), at),
-        RowKind::Events => vec![("specversion", "1.0".to_owned()), ("source", imported())],
+        RowKind::Tags => vec![("source", source_or_default()), ("as_of", at)],
+        RowKind::Consents => TableSubject::opt_out(source_or_default(), at),
+        RowKind::Events => vec![("specversion", "1.0".to_owned()), ("source", source_or_default())],
         RowKind::Aliases => Vec::new(),
         _ => source.into_iter().map(|source| ("source", source)).collect(),
     };
-    TableSubject { kind, free_fields, defaults }
+    TableSubject { kind, free_fields: declared_fields, defaults }
 }
 
-/// The lines of each customer, with their places in the body.
+/// Each customer's lines, with their indexes in the body.
 type ByCustomer<T> = Vec<(CustomerId, Vec<(u64, T)>)>;
 
-/// Lines of which each changes one customer.
-trait ImportLines: LineFormat<Said: Change, Rejected = RejectedLine> + Clone {
+/// A line format in which each line changes one customer.
+trait ImportLines: LineFormat<Parsed: Change, Rejected = RejectedLine> + Clone {
     fn format(&self) -> ImportFormat;
     /// See [`RowTally::take_header`].
     fn take_header(&mut self, _lines: &mut Vec<Line>) -> Result<(), Problem> {
@@ -261,7 +261,7 @@ trait ImportLines: LineFormat<Said: Change, Rejected = RejectedLine> + Clone {
     }
 }
 
-/// What such a line says.
+/// The change that one import line describes.
 trait Change: Sized {
     /// Applies each customer's changes in order, and counts their outcomes.
     async fn apply_all<F>(core: &Core, changes: ByCustomer<Self>, tally: &mut ImportTally<F>);
@@ -271,7 +271,8 @@ impl Change for Command {
     async fn apply_all<F>(core: &Core, changes: ByCustomer<Self>, tally: &mut ImportTally<F>) {
         if let Some(active) = core.node.playbook() {
             let commands = changes.iter().flat_map(|(_, commands)| commands);
-            commands.for_each(|(_, command)| tally.note_words(command, &active.playbook.vocabulary));
+            commands
+                .for_each(|(_, command)| tally.record_normalised_names(command, &active.playbook.vocabulary));
         }
         let queues = changes.into_iter().map(|(customer, commands)| LineQueue {
             customer,
@@ -279,11 +280,11 @@ impl Change for Command {
             last_index: 0,
             results: Vec::new(),
         });
-        let finished = |LineQueue { customer, results, .. }: LineQueue| {
+        let on_finished = |LineQueue { customer, results, .. }: LineQueue| {
             results.into_iter().for_each(|(index, result)| tally.add(index, &customer, result));
         };
-        let created = batches::run_queues(core, queues.collect(), finished).await;
-        tally.answer.created += created;
+        let created = batches::run_queues(core, queues.collect(), on_finished).await;
+        tally.response.created += created;
     }
 }
 
@@ -303,15 +304,15 @@ impl ImportLines for ConsentLines {
 struct ContactLines;
 
 impl LineFormat for ContactLines {
-    type Said = Command;
+    type Parsed = Command;
     type Rejected = RejectedLine;
 
-    fn read(&self, line: Line) -> Result<(CustomerId, Command), RejectedLine> {
+    fn parse(&self, line: Line) -> Result<(CustomerId, Command), RejectedLine> {
         let index = line.index;
-        read_object(line).and_then(contact_command).map_err(|bad| bad.rejected(index))
+        read_object(line).and_then(contact_command).map_err(|invalid| invalid.into_rejected(index))
     }
 
-    fn read_if_right(&self, line: &Line) -> Option<(CustomerId, Command)> {
+    fn parse_without_diagnostics(&self, line: &Line) -> Option<(CustomerId, Command)> {
         contact_command(strict::object_if_right(line.text.as_ref().ok()?)?).ok()
     }
 }
@@ -331,11 +332,11 @@ impl ConsentLines {
         active: Option<PlaybookState>,
         mapping_text: Option<String>,
     ) -> Result<Self, Problem> {
-        Ok(ConsentLines { now, active, mapping: mapping_of(mapping_text.as_deref())?, mapping_text })
+        Ok(ConsentLines { now, active, mapping: parse_mapping(mapping_text.as_deref())?, mapping_text })
     }
 
-    /// An opt-out that the strict reader refuses, if only its times were the reason.
-    fn repaired(&self, line: &Line) -> Option<ConsentLine> {
+    /// Repairs an opt-out that the strict parser rejects only because of its timestamps.
+    fn repair_opt_out(&self, line: &Line) -> Option<ConsentLine> {
         let text = line.text.as_ref().ok()?;
         let mut fields: serde_json::Map<String, serde_json::Value> = serde_json::from_slice(text).ok()?;
         fields.get("state")?.as_str().filter(|state| is_opt_out(state))?;
@@ -343,7 +344,7 @@ impl ConsentLines {
         serde_json::from_value(fields.into()).ok()
     }
 
-    /// How much later a time that was read as UTC is in the tenant's zone. Nothing that was said is later than now.
+    /// The correction for a time that was parsed as UTC but meant in the tenant's zone. It never moves the time into the future.
     fn zone_shift_ms(&self, at: Timestamp) -> i32 {
         let local =
             self.active.as_ref().map_or(at, |active| at.same_clock_time_in(&active.playbook.tenant.zone));
@@ -352,19 +353,19 @@ impl ConsentLines {
 }
 
 impl LineFormat for ConsentLines {
-    type Said = Command;
+    type Parsed = Command;
     type Rejected = RejectedLine;
 
-    fn read(&self, line: Line) -> Result<(CustomerId, Command), RejectedLine> {
+    fn parse(&self, line: Line) -> Result<(CustomerId, Command), RejectedLine> {
         let index = line.index;
-        let read = read_object(Line { index, text: line.text.clone() })
-            .or_else(|bad| self.repaired(&line).ok_or(bad));
-        read.and_then(|line| consent_command(line, self)).map_err(|bad| bad.rejected(index))
+        let parsed = read_object(Line { index, text: line.text.clone() })
+            .or_else(|invalid| self.repair_opt_out(&line).ok_or(invalid));
+        parsed.and_then(|line| consent_command(line, self)).map_err(|invalid| invalid.into_rejected(index))
     }
 
-    fn read_if_right(&self, line: &Line) -> Option<(CustomerId, Command)> {
+    fn parse_without_diagnostics(&self, line: &Line) -> Option<(CustomerId, Command)> {
         consent_command(
-            strict::object_if_right(line.text.as_ref().ok()?).or_else(|| self.repaired(line))?,
+            strict::object_if_right(line.text.as_ref().ok()?).or_else(|| self.repair_opt_out(line))?,
             self,
         )
         .ok()
@@ -379,26 +380,26 @@ struct BadLine {
 }
 
 impl BadLine {
-    fn rejected(self, index: u64) -> RejectedLine {
+    fn into_rejected(self, index: u64) -> RejectedLine {
         let BadLine { customer, code, detail } = self;
-        rejected(index, customer, code, detail)
+        rejected_line(index, customer, code, detail)
     }
 }
 
-fn rejected(index: u64, customer: Option<String>, code: &str, detail: String) -> RejectedLine {
+fn rejected_line(index: u64, customer: Option<String>, code: &str, detail: String) -> RejectedLine {
     let (customer, detail) = (customer.map(shortened), shortened(detail));
     RejectedLine { index, customer, code: code.to_owned(), detail, retryable: false }
 }
 
 fn read_object<T: DeserializeOwned>(line: Line) -> Result<T, BadLine> {
-    let bad = |code, detail| BadLine { customer: None, code, detail };
-    let text = line.text.map_err(|too_long| bad("line_too_long", too_long.to_string()))?;
-    strict::object(&text, "").map_err(|error| bad(request::json_code(&error), error.detail))
+    let invalid = |code, detail| BadLine { customer: None, code, detail };
+    let text = line.text.map_err(|too_long| invalid("line_too_long", too_long.to_string()))?;
+    strict::object(&text, "").map_err(|error| invalid(request::json_code(&error), error.detail))
 }
 
 fn contact_command(line: ContactLine) -> Result<(CustomerId, Command), BadLine> {
     let (id, report) = line.split();
-    let customer = customer_of(&id)?;
+    let customer = parse_customer_id(&id)?;
     match report.into_contact() {
         Ok(contact) => Ok((customer, Command::RecordExternalContact(Box::new(contact)))),
         Err(error) => Err(BadLine { customer: Some(id), code: error.code, detail: error.detail }),
@@ -406,26 +407,26 @@ fn contact_command(line: ContactLine) -> Result<(CustomerId, Command), BadLine> 
 }
 
 fn consent_command(line: ConsentLine, import: &ConsentLines) -> Result<(CustomerId, Command), BadLine> {
-    let assumed = line.at.filter(|_| line.utc_assumed == Some(true));
-    let zone_shift_ms = assumed.map_or(0, |at| import.zone_shift_ms(at.0));
-    let (id, note) = line.split();
-    let customer = customer_of(if note.state == ConsentWord::Granted { &id } else { bare_id(&id) })?;
-    match note.into_record(import.now) {
+    let assumed_utc_at = line.at.filter(|_| line.utc_assumed == Some(true));
+    let zone_shift_ms = assumed_utc_at.map_or(0, |at| import.zone_shift_ms(at.0));
+    let (id, consent) = line.split();
+    let customer = parse_customer_id(if consent.state == ConsentWord::Granted { &id } else { bare_id(&id) })?;
+    match consent.into_record(import.now) {
         Ok(record) => Ok((customer, Command::PutConsents(vec![ConsentRecord { zone_shift_ms, ..record }]))),
         Err(error) => Err(BadLine { customer: Some(id), code: error.code, detail: error.detail }),
     }
 }
 
-fn customer_of(id: &str) -> Result<CustomerId, BadLine> {
-    let bad = |code, detail| BadLine { customer: Some(id.to_owned()), code, detail };
+fn parse_customer_id(id: &str) -> Result<CustomerId, BadLine> {
+    let invalid = |code, detail| BadLine { customer: Some(id.to_owned()), code, detail };
     if was_taken_for_number(id) {
-        return Err(bad("id_lost_digits", lost_digits(id)));
+        return Err(invalid("id_lost_digits", lost_digits(id)));
     }
     let detail = "customer must be 1 to 128 bytes without control characters";
-    CustomerId::new(id).ok_or_else(|| bad("bad_customer_id", detail.into()))
+    CustomerId::new(id).ok_or_else(|| invalid("bad_customer_id", detail.into()))
 }
 
-/// A customer's lines, each a turn of its own: one that fails keeps no other from being tried.
+/// One customer's lines, each in its own turn. A failed line does not block later ones.
 struct LineQueue {
     customer: CustomerId,
     waiting: std::vec::IntoIter<(u64, Command)>,
@@ -445,18 +446,18 @@ impl CommandQueue for LineQueue {
         Some(command)
     }
 
-    fn record_reply(&mut self, answer: Result<Reply, CallError>) {
-        self.results.push((self.last_index, answer));
+    fn record_reply(&mut self, reply: Result<Reply, CallError>) {
+        self.results.push((self.last_index, reply));
     }
 }
 
-/// Examples of words that were understood differently: a tool spells a field in few ways.
+/// Maximum examples of normalised names. A tool uses only a few spellings per field.
 const EXAMPLES_MAX: usize = 10;
 
 /// Counts the outcomes of lines of one format.
 struct ImportTally<F> {
     format: F,
-    answer: ImportAnswer,
+    response: ImportAnswer,
     failed_count: u64,
     first_failure: Option<CallError>,
 }
@@ -467,21 +468,21 @@ impl<F: ImportLines> RowTally for ImportTally<F> {
     }
 
     async fn apply(&mut self, core: &Core, lines: Vec<Line>) -> Result<(), Problem> {
-        let listed_max = REJECTED_LISTED_MAX.saturating_sub(self.answer.rejected.len());
-        let read = lines::read_lines(core, self.format.clone(), lines, listed_max).await?;
-        self.answer.rejected_count += read.unlisted_count;
-        read.rejected.into_iter().for_each(|rejected| self.list(rejected));
-        Change::apply_all(core, read.by_customer, self).await;
+        let listed_max = REJECTED_LISTED_MAX.saturating_sub(self.response.rejected.len());
+        let parsed = lines::parse_lines(core, self.format.clone(), lines, listed_max).await?;
+        self.response.rejected_count += parsed.unlisted_count;
+        parsed.rejected.into_iter().for_each(|rejected| self.add_rejected(rejected));
+        Change::apply_all(core, parsed.by_customer, self).await;
         Ok(())
     }
 
     fn reject(&mut self, core: &Core, reject: Reject) {
         reject.tag.iter().for_each(|tag| core.node.record_refused_values(tag, 1));
-        self.list(rejected(reject.line - 1, reject.customer, &reject.code, reject.detail));
+        self.add_rejected(rejected_line(reject.line - 1, reject.customer, &reject.code, reject.detail));
     }
 
-    fn note_found(&mut self, found: Option<String>) {
-        self.answer.found = found;
+    fn set_detected_format(&mut self, description: Option<String>) {
+        self.response.found = description;
     }
 
     fn format(&self) -> ImportFormat {
@@ -489,76 +490,83 @@ impl<F: ImportLines> RowTally for ImportTally<F> {
     }
 
     fn merge(&mut self, partial: &[u8]) -> Option<()> {
-        let more: ImportAnswer =
+        let other: ImportAnswer =
             PartialResult::decode(partial, &mut self.failed_count, &mut self.first_failure)?;
-        self.answer.applied += more.applied;
-        self.answer.unchanged += more.unchanged;
-        self.answer.created += more.created;
-        self.answer.unmatched += more.unmatched;
-        self.answer.understood_count += more.understood_count;
-        self.answer.rejected_count += more.rejected_count.saturating_sub(more.rejected.len() as u64);
-        more.rejected.into_iter().for_each(|rejected| self.list(rejected));
-        self.add_examples(more.understood);
+        self.response.applied += other.applied;
+        self.response.unchanged += other.unchanged;
+        self.response.created += other.created;
+        self.response.unmatched += other.unmatched;
+        self.response.understood_count += other.understood_count;
+        self.response.rejected_count += other.rejected_count.saturating_sub(other.rejected.len() as u64);
+        other.rejected.into_iter().for_each(|rejected| self.add_rejected(rejected));
+        self.add_examples(other.understood);
         Some(())
     }
 }
 
 impl<F> ImportTally<F> {
-    fn of(format: F) -> Self {
-        ImportTally { format, answer: ImportAnswer::default(), failed_count: 0, first_failure: None }
+    fn new(format: F) -> Self {
+        ImportTally { format, response: ImportAnswer::default(), failed_count: 0, first_failure: None }
     }
 
-    fn note_words(&mut self, command: &Command, words: &Vocabulary) {
-        let understood = match command {
-            Command::RecordExternalContact(contact) => UnderstoodWord::in_contact(contact, words),
-            Command::PutConsents(records) => UnderstoodWord::in_consents(records, words),
+    fn record_normalised_names(&mut self, command: &Command, vocabulary: &Vocabulary) {
+        let normalised = match command {
+            Command::RecordExternalContact(contact) => UnderstoodWord::in_contact(contact, vocabulary),
+            Command::PutConsents(records) => UnderstoodWord::in_consents(records, vocabulary),
             _ => return,
         };
-        self.answer.understood_count += u64::from(!understood.is_empty());
-        self.add_examples(understood);
+        self.response.understood_count += u64::from(!normalised.is_empty());
+        self.add_examples(normalised);
     }
 
-    fn add_examples(&mut self, understood: Vec<UnderstoodWord>) {
-        let examples = &mut self.answer.understood;
-        let news: Vec<_> = understood.into_iter().filter(|word| !examples.contains(word)).collect();
-        examples.extend(news);
+    fn add_examples(&mut self, normalised: Vec<UnderstoodWord>) {
+        let examples = &mut self.response.understood;
+        let new_examples: Vec<_> = normalised.into_iter().filter(|name| !examples.contains(name)).collect();
+        examples.extend(new_examples);
         examples.truncate(EXAMPLES_MAX);
     }
 
     fn add(&mut self, index: u64, customer: &CustomerId, result: Result<Reply, CallError>) {
         let id = || Some(customer.as_str().to_string());
-        self.answer.unmatched += u64::from(matches!(result, Ok(Reply::Consents { matched: false, .. })));
+        self.response.unmatched += u64::from(matches!(result, Ok(Reply::Consents { matched: false, .. })));
         match result {
-            Ok(Reply::ContactRecorded { applied: true, .. }) => self.answer.applied += 1,
-            Ok(Reply::ContactRecorded { applied: false, .. }) => self.answer.unchanged += 1,
-            Ok(Reply::Tags(outcome)) if outcome.changed > 0 => self.answer.applied += 1,
-            Ok(Reply::Consents { recorded, .. }) if recorded > 0 => self.answer.applied += 1,
-            Ok(Reply::Tags(_) | Reply::Consents { .. }) => self.answer.unchanged += 1,
-            Ok(Reply::Refused(refusal)) => self.list(rejected(index, id(), refusal.code, refusal.detail)),
-            Ok(_) => self.list(rejected(index, id(), "internal", reply::unexpected_reply().to_string())),
+            Ok(Reply::ContactRecorded { applied: true, .. }) => self.response.applied += 1,
+            Ok(Reply::ContactRecorded { applied: false, .. }) => self.response.unchanged += 1,
+            Ok(Reply::Tags(outcome)) if outcome.changed > 0 => self.response.applied += 1,
+            Ok(Reply::Consents { recorded, .. }) if recorded > 0 => self.response.applied += 1,
+            Ok(Reply::Tags(_) | Reply::Consents { .. }) => self.response.unchanged += 1,
+            Ok(Reply::Refused(refusal)) => {
+                self.add_rejected(rejected_line(index, id(), refusal.code, refusal.detail))
+            }
+            Ok(_) => self.add_rejected(rejected_line(
+                index,
+                id(),
+                "internal",
+                reply::unexpected_reply().to_string(),
+            )),
             Err(error) => {
-                let rejected = rejected(index, id(), error.code(), error.to_string());
-                self.list(RejectedLine { retryable: !error.needs_operator(), ..rejected });
+                let rejected = rejected_line(index, id(), error.code(), error.to_string());
+                self.add_rejected(RejectedLine { retryable: !error.needs_operator(), ..rejected });
                 self.failed_count += 1;
                 self.first_failure.get_or_insert(error);
             }
         }
     }
 
-    fn list(&mut self, rejected: RejectedLine) {
-        self.answer.rejected_count += 1;
-        if self.answer.rejected.len() < REJECTED_LISTED_MAX {
-            self.answer.rejected.push(rejected);
+    fn add_rejected(&mut self, rejected: RejectedLine) {
+        self.response.rejected_count += 1;
+        if self.response.rejected.len() < REJECTED_LISTED_MAX {
+            self.response.rejected.push(rejected);
         }
     }
 
-    fn answer(mut self) -> ApiResult<ImportAnswer> {
-        let total = self.answer.applied + self.answer.unchanged + self.answer.rejected_count;
+    fn into_response(mut self) -> ApiResult<ImportAnswer> {
+        let total = self.response.applied + self.response.unchanged + self.response.rejected_count;
         match self.first_failure {
             Some(error) if self.failed_count == total => Err(error.into()),
             _ => {
-                self.answer.rejected.sort_by_key(|rejected| rejected.index);
-                Ok(reply::json(&self.answer))
+                self.response.rejected.sort_by_key(|rejected| rejected.index);
+                Ok(reply::json(&self.response))
             }
         }
     }

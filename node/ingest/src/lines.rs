@@ -1,6 +1,6 @@
-//! Streams of lines: read batch by batch, never held as a whole.
+//! Reads a stream of lines in batches, without buffering the whole body.
 //!
-//! Knows bytes and lines. Leaves out what a line says ([`super::events`], [`super::imports`]).
+//! For the meaning of lines, see [`super::events`] and [`super::imports`].
 
 use actix_web::web;
 use bytes::{Bytes, BytesMut};
@@ -17,21 +17,21 @@ use std::time::Duration;
 use std::vec;
 use tokio::time::timeout;
 
-/// Lines read before they are applied, about: enough to give each of many customers a share.
+/// The approximate number of lines per batch; enough to cover many customers.
 const BATCH_LINES: usize = 2000;
-/// Bytes read before they are applied, about: as many as those lines have. Of long lines a batch has fewer.
+/// The approximate size limit of a batch, so batches of long lines have fewer lines.
 const BATCH_BYTES: usize = 1 << 20;
-/// Lines that came together share allocations of this size. A line that has begun keeps one, at worst.
+/// Lines from one chunk share allocations of this size. An incomplete line pins at most one.
 const SHARED_BYTES: usize = 8 << 10;
-/// How long lines wait for more of their batch from a slow sender.
+/// How long a partial batch waits for more lines from a slow sender.
 const BATCH_WAIT: Duration = Duration::from_millis(20);
 
 /// One line of a stream, or one item of a list.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Line {
-    /// Its place in the body, from 0, blank lines counted.
+    /// The zero-based line number, counting blank lines.
     pub index: u64,
-    /// Its text without the line end.
+    /// The text without the line ending.
     pub text: Result<Bytes, LineTooLong>,
 }
 
@@ -45,7 +45,6 @@ impl Line {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("the line is longer than {line_bytes_max} bytes")]
 pub struct LineTooLong {
-    /// The bound.
     pub line_bytes_max: usize,
 }
 
@@ -53,28 +52,29 @@ pub struct LineTooLong {
 pub struct LineReader {
     body: BodyReader,
     splitter: LineSplitter,
-    /// The lines of the last batch, and what has come of the next.
-    held: BufferReservation,
-    /// What was read of the body before.
-    begun: Option<Bytes>,
-    ended: bool,
+    /// Memory accounting for the last batch and the start of the next.
+    reservation: BufferReservation,
+    /// Bytes of the body that were already read.
+    prefix: Option<Bytes>,
+    is_eof: bool,
 }
 
 impl LineReader {
     /// Reads `payload`; lines longer than `line_bytes_max` are skipped and reported.
-    pub fn new(payload: web::Payload, options: &NodeOptions, waiting: &Arc<BufferBudget>) -> Self {
-        LineReader::continuing(BodyReader::stream(payload, options), None, options, waiting)
+    pub fn new(payload: web::Payload, options: &NodeOptions, budget: &Arc<BufferBudget>) -> Self {
+        LineReader::with_prefix(BodyReader::stream(payload, options), None, options, budget)
     }
 
-    /// Reads on in a body that has `begun`.
-    pub fn continuing(
+    /// Continues reading a body whose `prefix` was already consumed.
+    pub fn with_prefix(
         body: BodyReader,
-        begun: Option<Bytes>,
+        prefix: Option<Bytes>,
         options: &NodeOptions,
-        waiting: &Arc<BufferBudget>,
+        budget: &Arc<BufferBudget>,
     ) -> Self {
-        let (splitter, held) = (LineSplitter::new(options.line_bytes_max), BufferReservation::empty(waiting));
-        LineReader { body, splitter, held, begun, ended: false }
+        let (splitter, reservation) =
+            (LineSplitter::new(options.line_bytes_max), BufferReservation::empty(budget));
+        LineReader { body, splitter, reservation, prefix, is_eof: false }
     }
 
     /// Returns the lines received so far, up to about 2,000 and 1 MiB, or `None` at the end of the body. Batches shrink while
@@ -84,12 +84,12 @@ impl LineReader {
     /// The body stalled or was cut off, so no response will be read. 429 `overloaded` if not even one line fits.
     pub async fn next_batch(&mut self) -> Result<Option<Vec<Line>>, Problem> {
         let mut lines = Vec::new();
-        self.held.force_resize(self.splitter.pending.len());
-        while !self.ended
-            && (lines.is_empty() || (lines.len() < BATCH_LINES && self.held.bytes() < BATCH_BYTES))
+        self.reservation.force_resize(self.splitter.pending.len());
+        while !self.is_eof
+            && (lines.is_empty() || (lines.len() < BATCH_LINES && self.reservation.bytes() < BATCH_BYTES))
         {
-            let bytes = if let Some(begun) = self.begun.take() {
-                Some(begun)
+            let bytes = if let Some(prefix) = self.prefix.take() {
+                Some(prefix)
             } else if lines.is_empty() {
                 self.body.next_chunk().await?
             } else {
@@ -99,7 +99,7 @@ impl LineReader {
                 }
             };
             let Some(bytes) = bytes else {
-                self.ended = true;
+                self.is_eof = true;
                 self.splitter.finish(&mut lines);
                 break;
             };
@@ -110,9 +110,9 @@ impl LineReader {
             }
             let length = match lines.is_empty() {
                 true => self.splitter.pending.len(),
-                false => self.held.bytes() + bytes.len(),
+                false => self.reservation.bytes() + bytes.len(),
             };
-            match self.held.try_resize(length) {
+            match self.reservation.try_resize(length) {
                 Ok(()) => {}
                 Err(full) if lines.is_empty() => return Err(Problem::stream_overloaded(full, index)),
                 Err(_) => break,
@@ -122,78 +122,77 @@ impl LineReader {
     }
 }
 
-/// The next lines of many that are all there, as many as a batch of a stream has.
-pub fn next_part(lines: &mut Peekable<vec::IntoIter<Line>>) -> Vec<Line> {
-    let (mut part, mut length) = (Vec::new(), 0);
-    while part.len() < BATCH_LINES && length < BATCH_BYTES {
+/// Takes the next batch of in-memory lines, with the same limits as for a stream.
+pub fn take_batch(lines: &mut Peekable<vec::IntoIter<Line>>) -> Vec<Line> {
+    let (mut batch, mut length) = (Vec::new(), 0);
+    while batch.len() < BATCH_LINES && length < BATCH_BYTES {
         let Some(line) = lines.next() else { break };
         length += line.length();
-        part.push(line);
+        batch.push(line);
     }
-    part
+    batch
 }
 
-/// What lines say of customers, and what is wrong with those that say nothing.
-pub struct LinesRead<T, R> {
+/// Parsed lines grouped by customer, and the invalid lines.
+pub struct ParsedLines<T, R> {
     /// Customers in the order of their first line, each with its lines in their order.
     pub by_customer: Vec<(CustomerId, Vec<(u64, T)>)>,
-    /// Lines that can't be used, as far as they are listed.
+    /// Invalid lines, up to the listing limit.
     pub rejected: Vec<R>,
-    /// Lines that can't be used and are only counted.
+    /// The number of further invalid lines.
     pub unlisted_count: u64,
 }
 
-/// How the lines of one kind are read.
+/// A parser for one kind of line.
 pub trait LineFormat: Send + 'static {
-    /// What a line says.
-    type Said: Send + 'static;
-    /// What is wrong with a line.
+    /// The content of a valid line.
+    type Parsed: Send + 'static;
+    /// The error for an invalid line.
     type Rejected: Send + 'static;
-    /// What a line says, of whom, or what is wrong with it.
-    fn read(&self, line: Line) -> Result<(CustomerId, Self::Said), Self::Rejected>;
+    /// Parses a line into its customer and content.
+    fn parse(&self, line: Line) -> Result<(CustomerId, Self::Parsed), Self::Rejected>;
     /// Parses a line without diagnostics, which cost more than detecting the error.
-    fn read_if_right(&self, line: &Line) -> Option<(CustomerId, Self::Said)>;
+    fn parse_without_diagnostics(&self, line: &Line) -> Option<(CustomerId, Self::Parsed)>;
 }
 
-/// Reads lines: beside the threads that answer, unless there are few. Says what is wrong with `listed_max` of them at
-/// most.
-pub async fn read_lines<F: LineFormat>(
+/// Parses lines, off the request threads unless there are only a few. Describes at most `listed_max` errors.
+pub async fn parse_lines<F: LineFormat>(
     core: &Core,
     format: F,
     lines: Vec<Line>,
     listed_max: usize,
-) -> Result<LinesRead<F::Said, F::Rejected>, Problem> {
+) -> Result<ParsedLines<F::Parsed, F::Rejected>, Problem> {
     let length: usize = lines.iter().map(Line::length).sum();
     match lines.len() <= BATCH_LINES && length <= SMALL_BYTES {
-        true => Ok(sort_lines(&format, lines, listed_max)),
-        false => core.body_pool.run(move || sort_lines(&format, lines, listed_max)).await,
+        true => Ok(parse_and_group(&format, lines, listed_max)),
+        false => core.body_pool.run(move || parse_and_group(&format, lines, listed_max)).await,
     }
 }
 
-fn sort_lines<F: LineFormat>(
+fn parse_and_group<F: LineFormat>(
     format: &F,
     lines: Vec<Line>,
     listed_max: usize,
-) -> LinesRead<F::Said, F::Rejected> {
-    let (mut said, mut rejected, mut unlisted_count) = (Vec::with_capacity(lines.len()), Vec::new(), 0);
+) -> ParsedLines<F::Parsed, F::Rejected> {
+    let (mut valid, mut rejected, mut unlisted_count) = (Vec::with_capacity(lines.len()), Vec::new(), 0);
     for line in lines {
         let index = line.index;
         if rejected.len() < listed_max {
-            match format.read(line) {
-                Ok((customer, words)) => said.push((customer, (index, words))),
-                Err(fault) => rejected.push(fault),
+            match format.parse(line) {
+                Ok((customer, parsed)) => valid.push((customer, (index, parsed))),
+                Err(error) => rejected.push(error),
             }
         } else {
-            match format.read_if_right(&line) {
-                Some((customer, words)) => said.push((customer, (index, words))),
+            match format.parse_without_diagnostics(&line) {
+                Some((customer, parsed)) => valid.push((customer, (index, parsed))),
                 None => unlisted_count += 1,
             }
         }
     }
-    LinesRead { by_customer: group_by_customer(said), rejected, unlisted_count }
+    ParsedLines { by_customer: group_by_customer(valid), rejected, unlisted_count }
 }
 
-/// The lines of bytes that are all there.
+/// Splits a complete buffer into lines.
 pub fn split_lines(bytes: &[u8], line_bytes_max: usize) -> Vec<Line> {
     let (mut splitter, mut lines) = (LineSplitter::new(line_bytes_max), Vec::new());
     splitter.push(bytes, &mut lines);
@@ -201,7 +200,7 @@ pub fn split_lines(bytes: &[u8], line_bytes_max: usize) -> Vec<Line> {
     lines
 }
 
-/// Cuts bytes into lines.
+/// Splits bytes into lines incrementally.
 struct LineSplitter {
     pending: BytesMut,
     next_index: u64,
@@ -228,7 +227,7 @@ impl LineSplitter {
         self.extend(&bytes[start..]);
     }
 
-    /// The last line needs no end.
+    /// Emits a final line that has no line ending.
     fn finish(&mut self, lines: &mut Vec<Line>) {
         if self.skipping || !self.pending.is_empty() {
             self.end_line(lines);
@@ -260,16 +259,16 @@ impl LineSplitter {
 /// Groups items by customer: customers in the order of their first item, the items of each in the order they
 /// came.
 pub fn group_by_customer<T>(items: Vec<(CustomerId, T)>) -> Vec<(CustomerId, Vec<T>)> {
-    let mut places = HashMap::with_capacity(items.len());
-    let mut sorted: Vec<(CustomerId, Vec<T>)> = Vec::with_capacity(items.len());
+    let mut group_ixs = HashMap::with_capacity(items.len());
+    let mut groups: Vec<(CustomerId, Vec<T>)> = Vec::with_capacity(items.len());
     for (customer, item) in items {
-        let place = *places.entry(customer.clone()).or_insert(sorted.len());
-        match sorted.get_mut(place) {
+        let ix = *group_ixs.entry(customer.clone()).or_insert(groups.len());
+        match groups.get_mut(ix) {
             Some((_, items)) => items.push(item),
-            None => sorted.push((customer, vec![item])),
+            None => groups.push((customer, vec![item])),
         }
     }
-    sorted
+    groups
 }
 
 #[cfg(test)]
@@ -280,16 +279,16 @@ mod tests {
     use futures_util::{StreamExt, stream};
     use tokio::time::sleep;
 
-    fn split(pieces: &[&str], line_bytes_max: usize) -> Vec<(u64, Option<String>)> {
+    fn split(chunks: &[&str], line_bytes_max: usize) -> Vec<(u64, Option<String>)> {
         let (mut splitter, mut lines) = (LineSplitter::new(line_bytes_max), Vec::new());
-        pieces.iter().for_each(|piece| splitter.push(piece.as_bytes(), &mut lines));
+        chunks.iter().for_each(|chunk| splitter.push(chunk.as_bytes(), &mut lines));
         splitter.finish(&mut lines);
         let text = |line: Line| line.text.ok().map(|text| String::from_utf8(text.to_vec()).unwrap());
         lines.into_iter().map(|line| (line.index, text(line))).collect()
     }
 
     #[test]
-    fn lines_are_the_same_wherever_the_network_cut_them() {
+    fn lines_are_independent_of_chunk_boundaries() {
         let body = "one\n\ntwo\r\nthree-too-long\nfour";
         let expected = split(&[body], 8);
         let texts: Vec<_> =
@@ -297,18 +296,18 @@ mod tests {
         assert_eq!(texts, [(0, Some("one")), (2, Some("two")), (3, None), (4, Some("four"))]);
         for first in 0..body.len() {
             for second in first..body.len() {
-                let pieces = [&body[..first], &body[first..second], &body[second..]];
-                assert_eq!(split(&pieces, 8), expected, "{pieces:?}");
+                let chunks = [&body[..first], &body[first..second], &body[second..]];
+                assert_eq!(split(&chunks, 8), expected, "{chunks:?}");
             }
         }
     }
 
     #[test]
     fn a_line_may_have_exactly_the_bytes_allowed() {
-        let check = |pieces: &[&str], expected: &[(u64, Option<&str>)]| {
-            let lines = split(pieces, 4);
+        let check = |chunks: &[&str], expected: &[(u64, Option<&str>)]| {
+            let lines = split(chunks, 4);
             let lines: Vec<_> = lines.iter().map(|(index, text)| (*index, text.as_deref())).collect();
-            assert_eq!(lines, expected, "{pieces:?}");
+            assert_eq!(lines, expected, "{chunks:?}");
         };
         check(&["1234\n"], &[(0, Some("1234"))]);
         check(&["12345"], &[(0, None)]);
@@ -318,17 +317,17 @@ mod tests {
         check(&["\u{feff}1\n\u{feff}"], &[(0, Some("1")), (1, Some("\u{feff}"))]);
     }
 
-    /// What is read of a stream whose pieces come at such distances: the lines of each batch, and how it ended.
-    async fn read_slowly(pieces: Vec<(u64, Bytes)>, options: NodeOptions) -> (Vec<usize>, Option<String>) {
-        let pieces = stream::iter(pieces).then(|(after_s, piece)| async move {
+    /// Reads a stream whose chunks arrive after the given delays in seconds. Returns each batch's line count, and the final error, if any.
+    async fn read_slowly(chunks: Vec<(u64, Bytes)>, options: NodeOptions) -> (Vec<usize>, Option<String>) {
+        let chunks = stream::iter(chunks).then(|(after_s, chunk)| async move {
             sleep(Duration::from_secs(after_s)).await;
-            Ok(piece)
+            Ok(chunk)
         });
-        let mut payload: dev::Payload = dev::Payload::Stream { payload: Box::pin(pieces) };
+        let mut payload: dev::Payload = dev::Payload::Stream { payload: Box::pin(chunks) };
         let request = TestRequest::default().to_http_request();
         let payload = web::Payload::from_request(&request, &mut payload).await.unwrap();
-        let waiting = Arc::new(BufferBudget::new(&options));
-        let (mut lines, mut batches) = (LineReader::new(payload, &options, &waiting), Vec::new());
+        let budget = Arc::new(BufferBudget::new(&options));
+        let (mut lines, mut batches) = (LineReader::new(payload, &options, &budget), Vec::new());
         loop {
             match lines.next_batch().await {
                 Ok(Some(batch)) => batches.push(batch.len()),
@@ -339,27 +338,27 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
-    async fn a_stream_of_hours_goes_on_while_lines_come_and_ends_when_none_does() {
+    async fn long_stream_times_out_only_when_it_stalls() {
         let line = || Bytes::from_static(b"{}\n");
-        let (batches, end) = read_slowly(vec![(20, line()); 1_000], NodeOptions::default()).await;
-        assert_eq!((batches.len(), end), (1_000, None));
-        let drops = vec![(1, Bytes::from_static(b"{")); 100];
-        let (batches, end) = read_slowly(drops, NodeOptions::default()).await;
-        assert!(batches.is_empty() && end.is_some_and(|end| end.starts_with("body_timeout")));
+        let (batches, error) = read_slowly(vec![(20, line()); 1_000], NodeOptions::default()).await;
+        assert_eq!((batches.len(), error), (1_000, None));
+        let trickle = vec![(1, Bytes::from_static(b"{")); 100];
+        let (batches, error) = read_slowly(trickle, NodeOptions::default()).await;
+        assert!(batches.is_empty() && error.is_some_and(|error| error.starts_with("body_timeout")));
     }
 
     #[tokio::test(start_paused = true)]
-    async fn a_batch_of_long_lines_has_fewer_and_a_line_too_long_does_not_end_the_stream() {
-        let piece = |length: usize| (0, Bytes::from(format!("{}\n", "x".repeat(length - 1))));
-        let (batches, end) = read_slowly(vec![piece(200 << 10); 20], NodeOptions::default()).await;
+    async fn long_lines_shrink_the_batch_and_an_oversized_line_is_skipped() {
+        let chunk = |length: usize| (0, Bytes::from(format!("{}\n", "x".repeat(length - 1))));
+        let (batches, error) = read_slowly(vec![chunk(200 << 10); 20], NodeOptions::default()).await;
         assert!(
             batches.iter().all(|lines| *lines <= 6) && batches.iter().sum::<usize>() == 20,
             "{batches:?}"
         );
-        assert_eq!(end, None);
+        assert_eq!(error, None);
         let endless = vec![(0, Bytes::from("x".repeat(1 << 20))); 3];
-        let pieces = endless.into_iter().chain([piece(2), piece(9)]).collect();
-        assert_eq!(read_slowly(pieces, NodeOptions::default()).await, (vec![2], None));
+        let chunks = endless.into_iter().chain([chunk(2), chunk(9)]).collect();
+        assert_eq!(read_slowly(chunks, NodeOptions::default()).await, (vec![2], None));
     }
 
     #[test]

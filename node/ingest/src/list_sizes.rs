@@ -28,17 +28,17 @@ pub(crate) const SCAN: ScanKind = ScanKind {
     run: |core, part| Box::pin(count(core, part)),
     on_end: None,
 };
-/// Customers of a page: a few milliseconds of a processor.
+/// Customers per page: a few milliseconds of CPU time.
 const PAGE_ROWS: usize = 500;
-/// The pauses before a running count is read again. A request waits for their sum at most.
-const PAUSES_MS: [u64; 6] = [25, 75, 200, 400, 500, 800];
-/// A count serves for a millisecond per customer, within these bounds, so that a large base is scanned seldom.
+/// Polling intervals for a running count. Their sum bounds the request's wait.
+const POLL_INTERVALS_MS: [u64; 6] = [25, 75, 200, 400, 500, 800];
+/// A count stays valid for one millisecond per customer, within these bounds, so that large bases are scanned less often.
 const VALID_MS: (i64, i64) = (10_000, DAY_MS);
 
 #[derive(Default, PartialEq, Serialize, Deserialize)]
 struct LatestCount {
     number: u64,
-    /// No list has changed since it started.
+    /// Whether no list has changed since the count started.
     is_current: bool,
 }
 
@@ -46,18 +46,19 @@ struct LatestCount {
 pub async fn show(core: web::Data<Core>, AudiencePath(id): AudiencePath) -> ApiResult<AudienceSizeAnswer> {
     find_list(&id, &core)?;
     let (mut number, mut current) = current_or_start(&core).await?;
-    for pause_ms in PAUSES_MS {
+    for pause_ms in POLL_INTERVALS_MS {
         if current.is_none() {
             sleep(Duration::from_millis(pause_ms)).await;
             (number, current) = current_or_start(&core).await?;
         }
     }
     let counting = current.is_none();
-    let shown = if counting { scan::get(&core, &scan_id(number.saturating_sub(1))).await? } else { current };
-    let shown = shown.filter(|scan| scan.state == ScanState::Complete);
+    let completed =
+        if counting { scan::get(&core, &scan_id(number.saturating_sub(1))).await? } else { current };
+    let completed = completed.filter(|scan| scan.state == ScanState::Complete);
     Ok(reply::json(&AudienceSizeAnswer {
-        size: shown.as_ref().map(|scan| scan.counters.get(&id).copied().unwrap_or(0)),
-        counted_at: shown.map(|scan| Time(Timestamp::from_ms(scan.started_at_ms))),
+        size: completed.as_ref().map(|scan| scan.counters.get(&id).copied().unwrap_or(0)),
+        counted_at: completed.map(|scan| Time(Timestamp::from_ms(scan.started_at_ms))),
         counting,
     }))
 }
@@ -73,11 +74,11 @@ pub(crate) async fn invalidate(core: &Core) -> Result<(), StoreError> {
 /// The number of the latest count, and its scan if that is complete and current. Otherwise makes sure that one is running.
 async fn current_or_start(core: &Core) -> Result<(u64, Option<Scan>), StoreError> {
     let LatestCount { mut number, is_current } = latest(core).peek_or_default().await?;
-    let known = scan::get(core, &scan_id(number)).await?;
-    if known.as_ref().is_some_and(|scan| is_current && is_valid(scan, (core.clock)())) {
-        return Ok((number, known));
+    let existing = scan::get(core, &scan_id(number)).await?;
+    if existing.as_ref().is_some_and(|scan| is_current && is_valid(scan, (core.clock)())) {
+        return Ok((number, existing));
     }
-    if known.map_or(!is_current, |scan| scan.state != ScanState::Running) {
+    if existing.map_or(!is_current, |scan| scan.state != ScanState::Running) {
         let next = number + 1;
         let advance = |latest: &mut LatestCount| {
             if latest.number < next {
@@ -87,7 +88,7 @@ async fn current_or_start(core: &Core) -> Result<(u64, Option<Scan>), StoreError
         };
         number = latest(core).update(advance).await?;
     }
-    // Also for a running one, whose start may have been interrupted.
+    // Also start a running scan, in case its start was interrupted.
     scan::start(core, NewScan { id: &scan_id(number), kind: SCAN.name, params: Json::Null, after: None })
         .await?;
     Ok((number, None))
@@ -104,11 +105,11 @@ async fn count(core: &Core, part: &mut ScanPart) -> JobResult {
         let playbook = Arc::clone(&playbook);
         let page = part.read(PAGE_ROWS, move |customer: Customer| Some(customer.lists(&playbook))).await?;
         let Some(page) = page else { return Ok(()) };
-        let mut sums = ScanCounters::new();
+        let mut counters = ScanCounters::new();
         for list in page.items.iter().flatten() {
-            *sums.entry(list.to_string()).or_default() += 1;
+            *counters.entry(list.to_string()).or_default() += 1;
         }
-        part.commit(page.end, &sums).await?;
+        part.commit(page.end, &counters).await?;
     }
 }
 

@@ -25,24 +25,24 @@ storage::declare_metrics! {
     counter RELAYED_ROWS = "node_import_relayed_rows_total", "import rows received from other nodes";
 }
 
-/// The events of a request have their outcomes.
+/// Counts the outcomes of a request's events.
 pub(crate) fn count_events(accepted: u64, duplicate: u64, rejected: u64) {
-    static KEPT: LazyLock<[Counter; 3]> = LazyLock::new(|| {
+    static COUNTERS: LazyLock<[Counter; 3]> = LazyLock::new(|| {
         ["accepted", "duplicate", "rejected"].map(|outcome| counter!(EVENTS, "outcome" => outcome))
     });
-    for (counter, count) in KEPT.iter().zip([accepted, duplicate, rejected]) {
+    for (counter, count) in COUNTERS.iter().zip([accepted, duplicate, rejected]) {
         counter.increment(count);
     }
 }
 
-/// The calls of a request to the Segment routes have their outcomes.
-pub(crate) fn count_segment_calls(applied: u64, passed_over: u64, rejected: u64) {
-    for (outcome, count) in [("applied", applied), ("passed_over", passed_over), ("rejected", rejected)] {
+/// Counts the outcomes of a request's Segment calls.
+pub(crate) fn count_segment_calls(applied: u64, skipped: u64, rejected: u64) {
+    for (outcome, count) in [("applied", applied), ("passed_over", skipped), ("rejected", rejected)] {
         counter!(SEGMENT_CALLS, "outcome" => outcome).increment(count);
     }
 }
 
-/// Records of a source were settled.
+/// Counts a source's records with one outcome.
 pub(crate) fn count_source_records(source: &str, outcome: &'static str, count: u64) {
     counter!(SOURCE_RECORDS, "outcome" => outcome, "source" => source.to_owned()).increment(count);
 }
@@ -51,39 +51,38 @@ pub(crate) fn count_created_customers(source: &str, count: u64) {
     counter!(SOURCE_CREATED, "source" => source.to_owned()).increment(count);
 }
 
-/// A file of a folder source was settled.
+/// Counts a processed file of a folder source.
 pub(crate) fn count_source_file(source: &str, outcome: &'static str) {
     counter!(SOURCE_FILES, "outcome" => outcome, "source" => source.to_owned()).increment(1);
 }
 
-/// When a folder source last applied a file.
+/// Records when a folder source last applied a file.
 pub(crate) fn set_last_file(source: &str, at_ms: i64) {
     gauge!(SOURCE_LAST_FILE, "source" => source.to_owned()).set(at_ms as f64 / 1e3);
 }
 
-/// How long a folder source may be without a file.
+/// Exports how long a folder source may go without a file before alerting.
 pub(crate) fn set_alert_after(source: &str, after_ms: i64) {
     gauge!(SOURCE_ALERT_AFTER, "source" => source.to_owned()).set(after_ms as f64 / 1e3);
 }
 
-/// Another node has passed on rows of an import.
+/// Counts import rows relayed by another node.
 pub(crate) fn count_relayed_rows(count: usize) {
     counter!(RELAYED_ROWS).increment(count as u64);
 }
 
-/// A partition began before what was read of it.
+/// Counts a partition whose offsets were rewound or lost.
 #[cfg(feature = "kafka")]
 pub(crate) fn count_source_reset(source: &str) {
     counter!(SOURCE_RESETS, "source" => source.to_owned()).increment(1);
 }
 
-/// A partition turned out to belong to a new topic of the same name.
+/// Counts a partition whose topic was recreated under the same name.
 #[cfg(feature = "kafka")]
 pub(crate) fn count_recreated_partition(source: &str) {
     counter!(SOURCE_RECREATED, "source" => source.to_owned()).increment(1);
 }
 
-/// The state of a source at this moment.
 pub(crate) fn set_source_gauges(source: &str, partitions: usize, lag: u64, is_up: bool) {
     gauge!(SOURCE_UP, "source" => source.to_owned()).set(f64::from(u8::from(is_up)));
     gauge!(SOURCE_PARTITIONS, "source" => source.to_owned()).set(partitions as f64);

@@ -26,76 +26,74 @@ use std::sync::atomic::{AtomicI64, Ordering};
 use std::time::Duration;
 use storage::{Row, RowRange, StoreError, Versions};
 
-/// Events of each kind that a node remembers.
-const KEPT_MAX: usize = 200;
-/// Events of each kind that all nodes together store.
+/// Maximum buffered events per node, for accepted and rejected events each.
+const BUFFERED_MAX: usize = 200;
+/// Maximum stored events across all nodes, for accepted and rejected events each.
 const STORED_MAX: usize = 2_000;
-/// How long they are kept.
-const KEPT_FOR_MS: i64 = 3_600_000;
-/// Of accepted events one is remembered in this time: thousands may come in a second, and nobody reads so fast.
-const ACCEPTED_EVERY_MS: i64 = 20;
-/// How often a node stores what is new.
-const SHARE_EVERY: Duration = Duration::from_secs(2);
-/// The clocks of two nodes differ by less than this.
-const CLOCKS_DIFFER_MS: i64 = 10_000;
-/// The partitions of the events, of each node's counts of refusals, and of the markers of erasures.
+const RETENTION_MS: i64 = 3_600_000;
+/// At most one accepted event is sampled per interval, since thousands may arrive per second.
+const SAMPLE_INTERVAL_MS: i64 = 20;
+/// How often a node writes its new events to the store.
+const FLUSH_INTERVAL: Duration = Duration::from_secs(2);
+/// The assumed maximum clock skew between nodes.
+const CLOCK_SKEW_MAX_MS: i64 = 10_000;
+/// The partitions for events, per-node rejection counts and erasure markers.
 const EVENTS: &str = "recent-events/events";
 const COUNTS: &str = "recent-events/counts";
 const ERASED: &str = "recent-events/erased";
 
-/// What one node remembers of its events.
+/// One node's buffer of recent events.
 pub struct RecentEvents {
     node: String,
     accepted_at_ms: AtomicI64,
-    kept: Mutex<KeptEvents>,
+    buffer: Mutex<EventBuffer>,
     versions: Versions,
 }
 
 #[derive(Clone, Debug, Default)]
-struct KeptEvents {
-    /// Accepted and refused events that are not stored, each with its number among its kind. `customer` is the id.
+struct EventBuffer {
+    /// Accepted and rejected events that are not stored yet, each with its sequence number. `customer` holds the id, not a pseudonym.
     events: [VecDeque<(usize, RecentEvent)>; 2],
-    /// The last number of each kind.
+    /// The last sequence number of each kind.
     numbers: [usize; 2],
-    /// How many were refused since the node started, by code.
+    /// Rejections since startup, by error code.
     codes: BTreeMap<String, u64>,
 }
 
 impl RecentEvents {
-    /// Nothing yet.
     pub fn new(node: &str) -> Self {
         RecentEvents {
             node: node.to_owned(),
             accepted_at_ms: AtomicI64::new(0),
-            kept: Mutex::default(),
+            buffer: Mutex::default(),
             versions: Versions::default(),
         }
     }
 
-    pub fn note_accepted(&self, now: Timestamp, customer: &CustomerId, id: &str, kind: &str) {
+    pub fn record_accepted(&self, now: Timestamp, customer: &CustomerId, id: &str, kind: &str) {
         let last = self.accepted_at_ms.load(Ordering::Relaxed);
-        if now.ms() < last.saturating_add(ACCEPTED_EVERY_MS) {
+        if now.ms() < last.saturating_add(SAMPLE_INTERVAL_MS) {
             return;
         }
         self.accepted_at_ms.store(now.ms(), Ordering::Relaxed);
-        self.keep(self.event(now, customer, id, kind));
+        self.push(self.event(now, customer, id, kind));
     }
 
-    /// An event was refused by its customer.
-    pub fn note_refused(
+    /// Records a rejected event. `event` is its id and type, and `error` a code and detail.
+    pub fn record_rejected(
         &self,
         now: Timestamp,
         customer: &CustomerId,
         event: (&str, &str),
-        why: (&str, &str),
+        error: (&str, &str),
     ) {
-        let (code, detail) = (Some(why.0.to_owned()), Some(why.1.to_owned()));
-        self.keep(RecentEvent { code, detail, ..self.event(now, customer, event.0, event.1) });
+        let (code, detail) = (Some(error.0.to_owned()), Some(error.1.to_owned()));
+        self.push(RecentEvent { code, detail, ..self.event(now, customer, event.0, event.1) });
     }
 
-    /// An event was refused that could not be read.
-    pub fn note_unread(&self, now: Timestamp, id: Option<&str>, code: &str, detail: &str) {
-        self.keep(RecentEvent::unread(Time(now), &self.node, id.map(str::to_owned), code, detail));
+    /// Records an event that could not be parsed.
+    pub fn record_unreadable(&self, now: Timestamp, id: Option<&str>, code: &str, detail: &str) {
+        self.push(RecentEvent::unread(Time(now), &self.node, id.map(str::to_owned), code, detail));
     }
 
     fn event(&self, now: Timestamp, customer: &CustomerId, id: &str, kind: &str) -> RecentEvent {
@@ -110,52 +108,59 @@ impl RecentEvents {
         }
     }
 
-    fn keep(&self, event: RecentEvent) {
-        let (mut kept, kind) = (self.kept(), usize::from(event.code.is_some()));
+    fn push(&self, event: RecentEvent) {
+        let (mut buffer, kind) = (self.lock_buffer(), usize::from(event.code.is_some()));
         if let Some(code) = &event.code {
-            *kept.codes.entry(code.clone()).or_default() += 1;
+            *buffer.codes.entry(code.clone()).or_default() += 1;
         }
-        if kept.events[kind].len() >= KEPT_MAX {
-            kept.events[kind].pop_front();
+        if buffer.events[kind].len() >= BUFFERED_MAX {
+            buffer.events[kind].pop_front();
         }
-        kept.numbers[kind] += 1;
-        let number = kept.numbers[kind];
-        kept.events[kind].push_back((number, event));
+        buffer.numbers[kind] += 1;
+        let number = buffer.numbers[kind];
+        buffer.events[kind].push_back((number, event));
     }
 
-    fn kept(&self) -> MutexGuard<'_, KeptEvents> {
-        self.kept.lock()
+    fn lock_buffer(&self) -> MutexGuard<'_, EventBuffer> {
+        self.buffer.lock()
     }
 
-    /// What is remembered now.
-    fn fresh(&self, now: Timestamp) -> KeptEvents {
-        let mut kept = self.kept();
-        kept.retain(|event| now.since_ms(event.at.0) < KEPT_FOR_MS);
-        kept.clone()
+    /// Drops expired events and returns a copy of the rest.
+    fn snapshot(&self, now: Timestamp) -> EventBuffer {
+        let mut buffer = self.lock_buffer();
+        buffer.retain(|event| now.since_ms(event.at.0) < RETENTION_MS);
+        buffer.clone()
     }
 }
 
-impl KeptEvents {
-    fn retain(&mut self, stays: impl Fn(&RecentEvent) -> bool) {
-        self.events.iter_mut().for_each(|events| events.retain(|(_, event)| stays(event)));
+impl EventBuffer {
+    fn retain(&mut self, keep: impl Fn(&RecentEvent) -> bool) {
+        self.events.iter_mut().for_each(|events| events.retain(|(_, event)| keep(event)));
     }
 
     /// The events with pseudonyms, by their keys in the node's ring.
     async fn by_key(&self, core: &Core) -> Result<BTreeMap<String, RecentEvent>, StoreError> {
-        let nodes =
-            core.node.ownership().view().state.members.iter().filter(|(_, one)| one.phase.is_up()).count();
-        let (ring, mut found) = ((STORED_MAX / nodes.max(1)).clamp(1, KEPT_MAX), BTreeMap::new());
+        let nodes = core
+            .node
+            .ownership()
+            .view()
+            .state
+            .members
+            .iter()
+            .filter(|(_, member)| member.phase.is_up())
+            .count();
+        let (ring_size, mut by_key) = ((STORED_MAX / nodes.max(1)).clamp(1, BUFFERED_MAX), BTreeMap::new());
         let key = core.audit.pseudonyms.key().await?;
         for (kind, events) in self.events.iter().enumerate() {
             for (number, event) in events {
                 let customer = event.customer.as_deref().map(|id| key.pseudonym(id));
-                found.insert(
-                    format!("{}/{kind}/{:03}", event.node, number % ring),
+                by_key.insert(
+                    format!("{}/{kind}/{:03}", event.node, number % ring_size),
                     RecentEvent { customer, ..event.clone() },
                 );
             }
         }
-        Ok(found)
+        Ok(by_key)
     }
 }
 
@@ -164,7 +169,7 @@ pub(crate) fn start_job(core: &Arc<Core>) {
     if core.router.peers().is_none() {
         return;
     }
-    core.on_every_node(Job::periodic("recent_events", SHARE_EVERY), async |core, job| {
+    core.on_every_node(Job::periodic("recent_events", FLUSH_INTERVAL), async |core, job| {
         // Release 0.1 kept them in a record that never expires.
         let old = format!("recent-events/{}", core.options.node_id);
         Document::with_format(&*core.store, &old, Format::TEXT).delete().await?;
@@ -177,12 +182,12 @@ pub(crate) fn start_job(core: &Arc<Core>) {
 
 async fn store_new(core: &Core) -> Result<(), Box<dyn std::error::Error>> {
     let (recent, now) = (core.state::<RecentEvents>(), (core.clock)());
-    let kept = recent.fresh(now);
-    if kept.events.iter().all(VecDeque::is_empty) {
+    let buffer = recent.snapshot(now);
+    if buffer.events.iter().all(VecDeque::is_empty) {
         return Ok(());
     }
-    let (events, version) = (kept.by_key(core).await?, recent.versions.next(now.ms(), 0));
-    let mut rows = vec![row(COUNTS, &recent.node, version, serde_json::to_vec(&kept.codes)?, now)];
+    let (events, version) = (buffer.by_key(core).await?, recent.versions.next(now.ms(), 0));
+    let mut rows = vec![row(COUNTS, &recent.node, version, serde_json::to_vec(&buffer.codes)?, now)];
     for (key, event) in &events {
         rows.push(row(EVENTS, key, version, serde_json::to_vec(event)?, event.at.0));
     }
@@ -193,17 +198,17 @@ async fn store_new(core: &Core) -> Result<(), Box<dyn std::error::Error>> {
         let deletions = erased.iter().map(|key| row(EVENTS, key, version, Vec::new(), now));
         core.store.write_rows(deletions.collect(), now.ms()).await?;
     }
-    for (events, stored) in recent.kept().events.iter_mut().zip(kept.numbers) {
+    for (events, stored) in recent.lock_buffer().events.iter_mut().zip(buffer.numbers) {
         events.retain(|(number, _)| *number > stored);
     }
     Ok(())
 }
 
-/// The keys of those of this node's events whose customers another node has erased since.
+/// The keys of this node's events whose customers another node has since erased.
 async fn erased_keys(core: &Core, events: &BTreeMap<String, RecentEvent>) -> Result<Vec<String>, StoreError> {
     let oldest_ms =
         events.values().map(|event| event.at.0.ms()).min().filter(|_| core.router.peers().is_some());
-    let Some(from) = oldest_ms.map(|ms| format!("{:013}", ms - CLOCKS_DIFFER_MS)) else {
+    let Some(from) = oldest_ms.map(|ms| format!("{:013}", ms - CLOCK_SKEW_MAX_MS)) else {
         return Ok(Vec::new());
     };
     let markers =
@@ -221,18 +226,20 @@ pub(crate) async fn erase(core: &Core, ids: &[CustomerId]) -> Result<(), Problem
         let mut texts = event.id.iter().chain(&event.detail).filter(|_| event.customer.is_none());
         texts.any(|text| ids.iter().any(|id| text.contains(id.as_str())))
     };
-    let is_named = |event: &RecentEvent| ids.iter().any(|id| event.customer.as_deref() == Some(id.as_str()));
-    recent.kept().retain(|event| !is_named(event) && !mentions(event));
+    let is_for_customer =
+        |event: &RecentEvent| ids.iter().any(|id| event.customer.as_deref() == Some(id.as_str()));
+    recent.lock_buffer().retain(|event| !is_for_customer(event) && !mentions(event));
     if core.router.peers().is_none() {
         return Ok(());
     }
     let key = core.audit.pseudonyms.key().await?;
-    let names: Vec<String> = ids.iter().map(|id| key.pseudonym(id.as_str())).collect();
-    let markers = names.iter().map(|name| row(ERASED, &format!("{:013}/{name}", now.ms()), 1, vec![1], now));
+    let pseudonyms: Vec<String> = ids.iter().map(|id| key.pseudonym(id.as_str())).collect();
+    let markers =
+        pseudonyms.iter().map(|name| row(ERASED, &format!("{:013}/{name}", now.ms()), 1, vec![1], now));
     core.store.write_rows(markers.collect(), now.ms()).await?;
     let mut deletions = Vec::new();
     for (stored, event) in read::<RecentEvent>(core, EVENTS).await? {
-        if mentions(&event) || event.customer.is_some_and(|name| names.contains(&name)) {
+        if mentions(&event) || event.customer.is_some_and(|name| pseudonyms.contains(&name)) {
             deletions.push(Row { version: stored.version + 1, value: Vec::new(), ..stored });
         }
     }
@@ -243,7 +250,7 @@ pub(crate) async fn erase(core: &Core, ids: &[CustomerId]) -> Result<(), Problem
 }
 
 fn row(partition: &str, key: &str, version: i64, value: Vec<u8>, at: Timestamp) -> Row {
-    let expires_at_ms = Some(at.ms() + KEPT_FOR_MS);
+    let expires_at_ms = Some(at.ms() + RETENTION_MS);
     Row { partition: partition.to_owned(), key: key.to_owned(), version, value, expires_at_ms }
 }
 
@@ -264,12 +271,12 @@ pub async fn list(
 ) -> ApiResult<RecentEventsAnswer> {
     let (limit, now) = (query.limit()?, (core.clock)());
     let recent = core.state::<RecentEvents>();
-    let kept = recent.fresh(now);
-    let own = kept.by_key(&core).await?;
-    let erased = erased_keys(&core, &own).await?;
-    let (mut all, mut refused) = (BTreeMap::new(), kept.codes);
+    let buffer = recent.snapshot(now);
+    let local = buffer.by_key(&core).await?;
+    let erased = erased_keys(&core, &local).await?;
+    let (mut merged, mut refused) = (BTreeMap::new(), buffer.codes);
     if core.router.peers().is_some() {
-        all.extend(
+        merged.extend(
             read::<RecentEvent>(&core, EVENTS).await?.into_iter().map(|(row, event)| (row.key, event)),
         );
         let counts = read::<BTreeMap<String, u64>>(&core, COUNTS).await?;
@@ -279,17 +286,17 @@ pub async fn list(
             *refused.entry(code).or_default() += count;
         }
     }
-    all.extend(own);
-    all.retain(|key, _| !erased.contains(key));
+    merged.extend(local);
+    merged.retain(|key, _| !erased.contains(key));
     let key = core.audit.pseudonyms.key().await?;
     let customer =
         query.customer.as_deref().map(|id| CustomerId::new(id).map(|id| key.pseudonym(id.as_str())));
-    let is_asked = |event: &RecentEvent| {
+    let matches_query = |event: &RecentEvent| {
         customer.as_ref().is_none_or(|customer| event.customer == *customer)
             && query.kind.as_ref().is_none_or(|kind| event.kind.as_ref() == Some(kind))
             && (query.refused != Some(true) || event.code.is_some())
     };
-    let mut events: Vec<RecentEvent> = all.into_values().filter(is_asked).collect();
+    let mut events: Vec<RecentEvent> = merged.into_values().filter(matches_query).collect();
     events.sort_by_key(|event| std::cmp::Reverse(event.at.0));
     events.truncate(limit);
     Ok(reply::json(&RecentEventsAnswer { events, refused }))
@@ -300,18 +307,23 @@ mod tests {
     use super::*;
 
     #[test]
-    fn all_refusals_are_counted_and_the_last_are_remembered_for_an_hour() {
+    fn all_rejections_are_counted_and_the_latest_are_kept_for_an_hour() {
         let (recent, ann) = (RecentEvents::new("n1"), CustomerId::new("ann").expect("an id"));
         let at = Timestamp::from_ms;
-        for place in 0..300 {
-            recent.note_accepted(at(1_000), &ann, &format!("a{place}"), "usage");
-            recent.note_refused(at(1_000 + place), &ann, (&format!("r{place}"), "usage"), ("bad_time", "no"));
+        for index in 0..300 {
+            recent.record_accepted(at(1_000), &ann, &format!("a{index}"), "usage");
+            recent.record_rejected(
+                at(1_000 + index),
+                &ann,
+                (&format!("r{index}"), "usage"),
+                ("bad_time", "no"),
+            );
         }
-        recent.note_unread(at(2_000), None, "bad_json", "no JSON");
-        let kept = recent.fresh(at(2_000));
-        assert_eq!((kept.events[0].len(), kept.events[1].len()), (1, KEPT_MAX));
-        assert_eq!((kept.codes["bad_time"], kept.codes["bad_json"]), (300, 1));
-        let later = recent.fresh(at(2_000 + KEPT_FOR_MS));
+        recent.record_unreadable(at(2_000), None, "bad_json", "no JSON");
+        let buffer = recent.snapshot(at(2_000));
+        assert_eq!((buffer.events[0].len(), buffer.events[1].len()), (1, BUFFERED_MAX));
+        assert_eq!((buffer.codes["bad_time"], buffer.codes["bad_json"]), (300, 1));
+        let later = recent.snapshot(at(2_000 + RETENTION_MS));
         assert_eq!((later.events[0].len(), later.events[1].len(), later.codes["bad_time"]), (0, 0, 300));
     }
 }

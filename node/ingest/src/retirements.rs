@@ -14,8 +14,7 @@ use playbook::base::command_error::CommandError;
 use playbook::base::customer_id::CustomerId;
 use playbook::base::limits::FUTURE_MAX_MS;
 
-/// The type of these events. Their subject is any id of the customer; `data.alias` is the id that ends, the subject itself when left
-/// out.
+/// The event type. The subject is any id of the customer; `data.alias` is the id to retire, and defaults to the subject.
 pub const RETIRED_EVENT: &str = "rapport.alias.retired";
 
 /// Retires the id that an event names. Replies like a turn that applied only this event.
@@ -24,7 +23,7 @@ pub const RETIRED_EVENT: &str = "rapport.alias.retired";
 /// Call errors. Resending the event completes a partial retirement.
 pub async fn retire(core: &Core, customer: &CustomerId, event: &Event) -> Result<Reply, CallError> {
     let outcome = |outcome| Ok(Reply::Events(vec![outcome]));
-    let refused = |detail: &str| {
+    let reject = |detail: &str| {
         outcome(EventOutcome::Rejected(CommandError { code: "bad_event_data", detail: detail.to_owned() }))
     };
     let alias = match event.data.at("alias") {
@@ -33,10 +32,10 @@ pub async fn retire(core: &Core, customer: &CustomerId, event: &Event) -> Result
         Some(_) => None,
     };
     let Some(alias) = alias else {
-        return refused("data.alias must be the id that ends, 1 to 128 bytes without control characters");
+        return reject("data.alias must be the id that ends, 1 to 128 bytes without control characters");
     };
     let Some(at) = event.at else {
-        return refused(
+        return reject(
             "time is missing: it marks when the id was reassigned, so that a repeated event does not retire \
              it from its new owner",
         );

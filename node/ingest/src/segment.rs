@@ -1,8 +1,8 @@
-//! `/segment/v1/..`: what Segment's SDKs for web, app and server send, so that they work as they are.
+//! `/segment/v1/..`: accepts calls from Segment's unmodified web, app and server SDKs.
 //!
-//! A body is split into calls, each is translated into the playbook's terms ([`call`]) and applied ([`apply`]). The SDKs send a body
-//! again until it gets a 2xx, and drop it at a 4xx. So one bad call never fails its batch: it is listed in the answer, the metrics and
-//! the recent events.
+//! A body is split into calls, and each is translated to the playbook's events and tags ([`call`]) and applied ([`apply`]). The SDKs retry
+//! a body until it gets a 2xx, and drop it on a 4xx. An invalid call therefore never fails its batch: it is reported in the response, the
+//! metrics and the recent events.
 
 mod call;
 mod values;
@@ -30,12 +30,12 @@ path_parameter!(CallPath, "call", "the call");
 path_parameter!(KeyPath, "key", "the key");
 
 /// Calls that are translated and held in memory at once.
-const CALLS_PER_PART: usize = 1_000;
+const CALLS_PER_CHUNK: usize = 1_000;
 /// The context of a batch is read up to this size, in bytes: Segment's limit for a call.
 const SHARED_CONTEXT_BYTES_MAX: usize = 32 << 10;
 
-/// What a path says of its calls: the SDKs for browsers have short names for them.
-const CALLS: [(&str, &str); 16] = [
+/// Maps path segments to call types. The browser SDKs use the short names.
+const CALL_TYPES: [(&str, &str); 16] = [
     ("identify", "identify"),
     ("i", "identify"),
     ("track", "track"),
@@ -57,15 +57,15 @@ const CALLS: [(&str, &str); 16] = [
 /// `POST /segment/v1/{call}`
 ///
 /// # Errors
-/// Those of the request; 404 `unknown_call`; 503 when a call has to come again.
+/// Request errors, 404 `unknown_call`, or 503 if a call must be retried.
 pub async fn post(
     core: web::Data<Core>,
     caller: Caller,
     CallPath(path): CallPath,
     body: Body<SegmentCall>,
 ) -> ApiResult<SegmentAnswer> {
-    // Behind the key, where the path has one.
-    let Some((_, kind)) = CALLS.iter().find(|(name, _)| **name == *path) else {
+    // `path` is the last segment, after the write key if there is one.
+    let Some((_, kind)) = CALL_TYPES.iter().find(|(name, _)| **name == *path) else {
         let detail = format!(
             "there is no call {path}; there are identify, track, page, screen, group, alias and batch"
         );
@@ -76,8 +76,8 @@ pub async fn post(
         return Ok(reply::json(&SegmentAnswer { success: true, ..SegmentAnswer::default() }));
     }
     let calls_max = core.options.batch_events_max;
-    let read = move |body: &Bytes| split(body, kind, calls_max);
-    let (calls, shared) = request::parse_body(&core, body.clone(), read).await?;
+    let parse = move |body: &Bytes| split(body, kind, calls_max);
+    let (calls, shared) = request::parse_body(&core, body.clone(), parse).await?;
     let sender = match caller.token().filter(|token| token.is_public()) {
         Some(token) => Sender::Page(token.stored.site_secret.clone()),
         None => Sender::Server,
@@ -85,14 +85,14 @@ pub async fn post(
     let mut applier = CallApplier::new(&core, &sender);
     let playbook = core.node.require_playbook()?.playbook;
     let translator = Arc::new(Translator::new(playbook, sender, shared, (core.clock)()));
-    for (first, part) in (0..).step_by(CALLS_PER_PART).zip(calls.chunks(CALLS_PER_PART)) {
-        let (translator, part) = (Arc::clone(&translator), part.to_vec());
+    for (first, chunk) in (0..).step_by(CALLS_PER_CHUNK).zip(calls.chunks(CALLS_PER_CHUNK)) {
+        let (translator, chunk) = (Arc::clone(&translator), chunk.to_vec());
         let translate = move |_: &Bytes| {
-            Ok((first..).zip(&part).map(|(index, call)| translator.translate(index, call)).collect())
+            Ok((first..).zip(&chunk).map(|(index, call)| translator.translate(index, call)).collect())
         };
         applier.apply(request::parse_body(&core, body.clone(), translate).await?).await?;
     }
-    Ok(reply::json(&applier.into_answer()))
+    Ok(reply::json(&applier.into_response()))
 }
 
 /// `GET /segment/v1/projects/{key}/settings`: points the browser SDK at this node.
@@ -105,11 +105,11 @@ pub async fn settings(request: HttpRequest, KeyPath(key): KeyPath) -> ApiResult<
     Ok(reply::json(&JsonObject::from_iter([("integrations".into(), integrations), ("plan".into(), plan)])))
 }
 
-/// What the calls of a body share.
+/// Fields shared by all calls of a body.
 struct SharedFields {
     /// The type that the path names; `None` in a batch.
     kind: Option<&'static str>,
-    /// Names calls without a `messageId`: the same bytes again are the same calls.
+    /// The body's hash. It identifies calls without a `messageId`, so that retries are deduplicated.
     digest: String,
     sent_at: Json,
     context: Json,

@@ -1,6 +1,6 @@
 //! The lines of an import of aliases. Each takes several turns, and repeating it completes one that was interrupted.
 
-use super::{BadLine, ByCustomer, Change, ImportLines, ImportTally, customer_of, read_object};
+use super::{BadLine, ByCustomer, Change, ImportLines, ImportTally, parse_customer_id, read_object};
 use crate::import_relay::ImportFormat;
 use crate::lines::{Line, LineFormat};
 use actors::serving::identity::{self, IdentityChange};
@@ -42,36 +42,36 @@ impl ImportLines for AliasLines {
 }
 
 impl LineFormat for AliasLines {
-    type Said = NewAlias;
+    type Parsed = NewAlias;
     type Rejected = RejectedLine;
 
-    fn read(&self, line: Line) -> Result<(CustomerId, NewAlias), RejectedLine> {
+    fn parse(&self, line: Line) -> Result<(CustomerId, NewAlias), RejectedLine> {
         let index = line.index;
-        read_object(line).and_then(validate).map_err(|bad| bad.rejected(index))
+        read_object(line).and_then(validate).map_err(|invalid| invalid.into_rejected(index))
     }
 
-    fn read_if_right(&self, line: &Line) -> Option<(CustomerId, NewAlias)> {
+    fn parse_without_diagnostics(&self, line: &Line) -> Option<(CustomerId, NewAlias)> {
         validate(strict::object_if_right(line.text.as_ref().ok()?)?).ok()
     }
 }
 
 impl Change for NewAlias {
     async fn apply_all<F>(core: &Core, changes: ByCustomer<Self>, tally: &mut ImportTally<F>) {
-        let adding = changes.into_iter().map(|(customer, aliases)| async move {
+        let tasks = changes.into_iter().map(|(customer, aliases)| async move {
             let mut results = Vec::new();
             for (index, alias) in aliases {
                 results.push((index, Box::pin(add(core, &customer, alias)).await));
             }
             (customer, results)
         });
-        let mut added = stream::iter(adding).buffer_unordered(CUSTOMERS_IN_PARALLEL);
-        while let Some((customer, results)) = added.next().await {
+        let mut completed = stream::iter(tasks).buffer_unordered(CUSTOMERS_IN_PARALLEL);
+        while let Some((customer, results)) = completed.next().await {
             for (index, result) in results {
                 match result {
-                    Ok(Ok(AliasOutcome::Unchanged)) => tally.answer.unchanged += 1,
+                    Ok(Ok(AliasOutcome::Unchanged)) => tally.response.unchanged += 1,
                     Ok(Ok(AliasOutcome::Added { is_new_customer })) => {
-                        tally.answer.applied += 1;
-                        tally.answer.created += u64::from(is_new_customer);
+                        tally.response.applied += 1;
+                        tally.response.created += u64::from(is_new_customer);
                     }
                     Ok(Err(refusal)) => tally.add(index, &customer, Ok(Reply::Refused(refusal))),
                     Err(error) => tally.add(index, &customer, Err(error)),
@@ -82,23 +82,23 @@ impl Change for NewAlias {
 }
 
 fn validate(AliasLine { customer, alias, line }: AliasLine) -> Result<(CustomerId, NewAlias), BadLine> {
-    let bad = |code, detail| BadLine { customer: Some(customer.clone()), code, detail };
+    let invalid = |code, detail| BadLine { customer: Some(customer.clone()), code, detail };
     if was_taken_for_number(&alias) {
-        return Err(bad("id_lost_digits", lost_digits(&alias)));
+        return Err(invalid("id_lost_digits", lost_digits(&alias)));
     }
     let detail = "alias must be 1 to 128 bytes without control characters";
-    let alias = CustomerId::new(&alias).ok_or_else(|| bad("bad_alias", detail.to_owned()))?;
-    let line = AliasBody { line }.into_line().map_err(|error| bad(error.code, error.detail))?;
-    Ok((customer_of(&customer)?, NewAlias { alias, line }))
+    let alias = CustomerId::new(&alias).ok_or_else(|| invalid("bad_alias", detail.to_owned()))?;
+    let line = AliasBody { line }.into_line().map_err(|error| invalid(error.code, error.detail))?;
+    Ok((parse_customer_id(&customer)?, NewAlias { alias, line }))
 }
 
 /// Checks for a conflict before anything is written, so that a file with swapped columns creates no customers.
 async fn add(core: &Core, customer: &CustomerId, new: NewAlias) -> IdentityChange<AliasOutcome, CallError> {
     let admitted = core.router.admit_bulk().await?;
     let (customer, alias) = (admitted.resolve_id(customer).await?, admitted.resolve_id(&new.alias).await?);
-    let before = identity::call(&admitted, &customer, Arc::new(lookup_command())).await?;
+    let target = identity::call(&admitted, &customer, Arc::new(lookup_command())).await?;
     let owner = identity::call(&admitted, &alias, Arc::new(lookup_command())).await?;
-    if !is_unknown_id(&owner) && owner.customer != before.customer {
+    if !is_unknown_id(&owner) && owner.customer != target.customer {
         return Ok(Err(if owner.customer == alias {
             let detail = "the alias is a customer of its own; check the columns, or merge the two customers";
             CommandError { code: "alias_is_customer", detail: detail.to_owned() }
@@ -108,8 +108,8 @@ async fn add(core: &Core, customer: &CustomerId, new: NewAlias) -> IdentityChang
         }));
     }
     Ok(match identity::add_alias(&admitted, &customer, &alias, new.line).await? {
-        Ok(added) if added.response.revision == before.revision => Ok(AliasOutcome::Unchanged),
-        Ok(_) => Ok(AliasOutcome::Added { is_new_customer: is_unknown_id(&before) }),
+        Ok(added) if added.response.revision == target.revision => Ok(AliasOutcome::Unchanged),
+        Ok(_) => Ok(AliasOutcome::Added { is_new_customer: is_unknown_id(&target) }),
         Err(refusal) if refusal.code == "alias_is_merged" => Ok(AliasOutcome::Unchanged),
         Err(refusal) => Err(refusal),
     })

@@ -1,6 +1,6 @@
 //! The lines of a tag import: objects that name their tags, or lists of values for the columns of a header.
 
-use super::{BadLine, ImportLines, customer_of, read_object};
+use super::{BadLine, ImportLines, parse_customer_id, read_object};
 use crate::import_relay::ImportFormat;
 use crate::lines::{Line, LineFormat};
 use engine::command::Command;
@@ -23,7 +23,8 @@ thread_local! {
     static LAST_HEADER: Cell<Option<Header>> = const { Cell::new(None) };
 }
 
-/// Lines that set tags. The playbook at the start of the import types `cells`; a turn validates by the one that is active then.
+/// Lines that set tags. `cells` are parsed with the types of the playbook at the start of the import; each turn validates them against the
+/// playbook that is active then.
 #[derive(Clone)]
 pub(super) struct TagLines {
     active: Option<PlaybookState>,
@@ -38,15 +39,15 @@ struct Header {
 }
 
 #[derive(Deserialize)]
-struct Item(#[serde(deserialize_with = "strict::value")] Value);
+struct CellValue(#[serde(deserialize_with = "strict::value")] Value);
 
 impl TagLines {
     pub fn new(active: Option<PlaybookState>) -> Self {
         TagLines { active, header: None, is_at_start: true }
     }
 
-    /// For lines that another node passes on.
-    pub fn relayed(active: Option<PlaybookState>, header: Option<Arc<str>>) -> Result<Self, Problem> {
+    /// Creates the format for lines relayed by another node.
+    pub fn for_relay(active: Option<PlaybookState>, header: Option<Arc<str>>) -> Result<Self, Problem> {
         let header = header.map(|text| Header::read(&text, active.as_ref())).transpose()?;
         Ok(TagLines { active, header, is_at_start: false })
     }
@@ -81,16 +82,16 @@ impl ImportLines for TagLines {
 }
 
 impl LineFormat for TagLines {
-    type Said = Command;
+    type Parsed = Command;
     type Rejected = RejectedLine;
 
-    fn read(&self, line: Line) -> Result<(CustomerId, Command), RejectedLine> {
+    fn parse(&self, line: Line) -> Result<(CustomerId, Command), RejectedLine> {
         let (index, row) = (line.index, self.read_row(&line));
         let command = row.unwrap_or_else(|| tag_command(read_object(line)?, |tag| self.kind_of(tag)));
-        command.map_err(|bad| bad.rejected(index))
+        command.map_err(|invalid| invalid.into_rejected(index))
     }
 
-    fn read_if_right(&self, line: &Line) -> Option<(CustomerId, Command)> {
+    fn parse_without_diagnostics(&self, line: &Line) -> Option<(CustomerId, Command)> {
         if let Some(row) = self.read_row(line) {
             return row.ok();
         }
@@ -111,39 +112,40 @@ impl Header {
 }
 
 fn read_columns(header: &str, active: Option<&PlaybookState>) -> Result<TagColumns, Problem> {
-    let bad =
+    let invalid =
         |detail: &str| Problem::bad_request("bad_request", shortened(format!("the header line: {detail}")));
     let TagHeader { columns, source } =
-        strict::object(header.as_bytes(), "").map_err(|error| bad(&error.detail))?;
+        strict::object(header.as_bytes(), "").map_err(|error| invalid(&error.detail))?;
     let mut seen = HashSet::new();
-    if let Some(twice) = columns.iter().find(|id| !seen.insert(*id)) {
-        return Err(bad(&format!("tag {twice} is named twice; keep one")));
+    if let Some(duplicate) = columns.iter().find(|id| !seen.insert(*id)) {
+        return Err(invalid(&format!("tag {duplicate} is named twice; keep one")));
     }
     Ok(TagColumns::resolve(source, columns, active.map(|active| &*active.playbook)))
 }
 
 fn row_command(text: &[u8], columns: &Arc<TagColumns>) -> Result<(CustomerId, Command), BadLine> {
     let unreadable = |code, detail: String| BadLine { customer: None, code, detail };
-    let items: Vec<Item> =
+    let items: Vec<CellValue> =
         serde_json::from_slice(text).map_err(|error| unreadable("bad_json", error.to_string()))?;
     let mut values = items.into_iter().map(|item| item.0);
     let (Some(Value::Text(id)), Some(as_of)) = (values.next(), values.next()) else {
         return Err(unreadable("bad_request", "a row begins with the customer's id and as_of".into()));
     };
-    let customer = customer_of(&id)?;
-    let bad = |code, detail: String| BadLine { customer: Some(id.clone()), code, detail };
+    let customer = parse_customer_id(&id)?;
+    let invalid = |code, detail: String| BadLine { customer: Some(id.clone()), code, detail };
     if values.len() != columns.count() {
         let detail = format!("{} values, but the header has {} columns", values.len(), columns.count());
-        return Err(bad("wrong_column_count", detail));
+        return Err(invalid("wrong_column_count", detail));
     }
     let time = as_of.as_text().and_then(Timestamp::parse);
     if time.is_none() && as_of != Value::Null {
-        return Err(bad(
+        return Err(invalid(
             "bad_request",
             "as_of: expected null, or a time such as 2026-03-01T09:00:00Z".into(),
         ));
     }
-    check_name("source", &columns.source, SOURCE_BYTES_MAX).map_err(|error| bad(error.code, error.detail))?;
+    check_name("source", &columns.source, SOURCE_BYTES_MAX)
+        .map_err(|error| invalid(error.code, error.detail))?;
     let row = TagRow { columns: Arc::clone(columns), as_of: time, values: values.collect() };
     Ok((customer, Command::ImportRow(row)))
 }
@@ -152,23 +154,23 @@ fn tag_command(
     mut line: TagLine,
     kind_of: impl Fn(&str) -> Option<TagKind>,
 ) -> Result<(CustomerId, Command), BadLine> {
-    let bad = |customer, code, detail: String| BadLine { customer, code, detail };
-    let customer = customer_of(&line.customer)?;
+    let invalid = |customer, code, detail: String| BadLine { customer, code, detail };
+    let customer = parse_customer_id(&line.customer)?;
     for (tag, cell) in line.cells {
         if line.set.insert(tag.to_string(), cell_value(kind_of(&tag), &cell)).is_some() {
             let detail = format!("cells: tag {tag} is in set as well; keep one");
-            return Err(bad(Some(line.customer), "bad_request", detail));
+            return Err(invalid(Some(line.customer), "bad_request", detail));
         }
     }
     let patch = TagsPatch { source: line.source, as_of: line.as_of, set: line.set, unset: line.unset };
     match patch.into_patch() {
         Ok(patch) => Ok((customer, Command::PatchTags(patch))),
-        Err(error) => Err(bad(Some(line.customer), error.code, error.detail)),
+        Err(error) => Err(invalid(Some(line.customer), error.code, error.detail)),
     }
 }
 
-/// A table does not say whether `1204` is a number or a name: the tag does. What can't be read stays text,
-/// and is refused by name with the others that do not fit.
+/// Parses a cell as its tag's type, since a table does not say whether `1204` is a number or a name. An unparsable cell stays text, and is
+/// later rejected by name like any other invalid value.
 fn cell_value(kind: Option<TagKind>, cell: &str) -> Value {
     let value = match kind {
         Some(TagKind::Int | TagKind::Number) => {
@@ -187,13 +189,13 @@ mod tests {
     use bytes::Bytes;
 
     #[test]
-    fn a_line_that_cannot_be_used_says_why() {
+    fn invalid_line_is_rejected_with_a_reason() {
         let check = |text: &str, expected: Result<&str, &str>| {
             let line = Line { index: 0, text: Ok(Bytes::copy_from_slice(text.as_bytes())) };
             let result = read_object(line)
                 .and_then(|line| tag_command(line, |_| None))
                 .map(|(customer, _)| customer.as_str().to_string())
-                .map_err(|bad| bad.code);
+                .map_err(|invalid| invalid.code);
             assert_eq!(result.as_deref().map_err(|code| *code), expected, "{text}");
         };
         check(r#"{"customer":"c1","source":"dwh","set":{"age":31},"unset":["x"]}"#, Ok("c1"));

@@ -1,7 +1,7 @@
-//! Takes translated calls to their customers, and counts what became of each.
+//! Applies translated calls to their customers and counts the outcomes.
 //!
-//! Of one call the ids are linked first, then come its consents, its tags and its event. Events wait for each other and are applied
-//! together, until a call links ids or changes something else. The identity rules are in [`actors::serving::identity`].
+//! Within a call, ids are linked first, followed by its consents, tags and event. Events are buffered and applied together, until a call
+//! links ids or changes tags. The identity rules are in [`actors::serving::identity`].
 
 use super::call::{Call, IdLink, Sender, proof_needed};
 use crate::batches::{CommandQueue, run_queues};
@@ -27,10 +27,10 @@ use playbook::base::identity::{IdKind, IdentityReply, IdentityStep, SEGMENT_SOUR
 use playbook::{Name, Timestamp, Value};
 use std::collections::{HashMap, HashSet};
 
-/// Rejected calls that are listed.
+/// Maximum rejected calls listed in a response.
 const LISTED_MAX: usize = 100;
 
-/// What each subject turned out to be, by its id and the kind of id that it was named by.
+/// The stored kind of each subject, by its id and the kind that the call claimed.
 type SubjectKinds = HashMap<(CustomerId, IdKind), Result<IdKind, FieldError>>;
 
 /// Applies the calls of one body.
@@ -38,14 +38,14 @@ pub struct CallApplier<'a> {
     core: &'a Core,
     /// Web pages get no customer-dependent results, which would allow enumerating customers.
     is_page: bool,
-    waiting: Vec<(usize, CustomerId, Event)>,
+    pending_events: Vec<(usize, CustomerId, Event)>,
     /// The time of each subject's last tags, as it was sent and as it was applied.
     tagged_at: HashMap<CustomerId, (Timestamp, Timestamp)>,
     call_count: u64,
     rejected: HashSet<usize>,
-    /// Calls that were passed over because they are not open to pages. The metrics count them as rejected.
-    closed_count: u64,
-    answer: SegmentAnswer,
+    /// Calls skipped because web pages may not send them. The metrics count them as rejected.
+    forbidden_count: u64,
+    response: SegmentAnswer,
 }
 
 impl<'a> CallApplier<'a> {
@@ -53,62 +53,62 @@ impl<'a> CallApplier<'a> {
         CallApplier {
             core,
             is_page: matches!(sender, Sender::Page(_)),
-            waiting: Vec::new(),
+            pending_events: Vec::new(),
             tagged_at: HashMap::new(),
             call_count: 0,
             rejected: HashSet::new(),
-            closed_count: 0,
-            answer: SegmentAnswer { success: true, ..SegmentAnswer::default() },
+            forbidden_count: 0,
+            response: SegmentAnswer { success: true, ..SegmentAnswer::default() },
         }
     }
 
     /// Applies the next calls of the body.
     ///
     /// # Errors
-    /// 429 or 503: the body has to come again.
+    /// 429 or 503: the client must resend the body.
     pub async fn apply(&mut self, calls: Vec<Call>) -> Result<(), Problem> {
-        let mut kinds = name_subjects(self.core, &calls).await?;
+        let mut kinds = record_subject_kinds(self.core, &calls).await?;
         for mut call in calls {
             self.call_count += 1;
-            if let Some(closed) = call.closed.take() {
-                self.record_rejection(&call, &closed);
+            if let Some(forbidden) = call.closed.take() {
+                self.record_rejection(&call, &forbidden);
             }
             if let Some(error) = call.error.take() {
                 self.record_rejection(&call, &error);
-                self.list(call.index, &error);
+                self.add_rejected(call.index, &error);
             } else if !call.has_effect() {
-                self.answer.passed_over += 1;
-                self.closed_count += u64::from(self.rejected.contains(&call.index));
+                self.response.passed_over += 1;
+                self.forbidden_count += u64::from(self.rejected.contains(&call.index));
             }
             if let Err(problem) = self.apply_call(&mut call, &mut kinds).await {
-                self.reject(&call, &permanent(problem)?);
+                self.reject(&call, &into_rejection(problem)?);
             }
         }
         self.tagged_at.clear();
-        self.apply_waiting().await
+        self.flush_events().await
     }
 
-    /// Counts the calls, and returns the answer.
-    pub fn into_answer(mut self) -> SegmentAnswer {
-        let (passed_over, rejected) =
-            (self.answer.passed_over - self.closed_count, self.rejected.len() as u64);
-        metrics::count_segment_calls(self.call_count - passed_over - rejected, passed_over, rejected);
-        self.answer.rejected.sort_by_key(|call| call.index);
-        self.answer
+    /// Records the metrics and returns the response.
+    pub fn into_response(mut self) -> SegmentAnswer {
+        let (skipped, rejected) =
+            (self.response.passed_over - self.forbidden_count, self.rejected.len() as u64);
+        metrics::count_segment_calls(self.call_count - skipped - rejected, skipped, rejected);
+        self.response.rejected.sort_by_key(|call| call.index);
+        self.response
     }
 
     async fn apply_call(&mut self, call: &mut Call, kinds: &mut SubjectKinds) -> Result<(), Problem> {
-        let Some((customer, named_as, at)) = call.subject.clone().filter(|_| call.has_effect()) else {
+        let Some((customer, claimed_kind, at)) = call.subject.clone().filter(|_| call.has_effect()) else {
             return Ok(());
         };
-        let kind = match kinds.get(&(customer.clone(), named_as)).ok_or_else(reply::unexpected_reply)? {
+        let kind = match kinds.get(&(customer.clone(), claimed_kind)).ok_or_else(reply::unexpected_reply)? {
             Ok(kind) => *kind,
             Err(error) => {
                 self.reject(call, error);
                 return Ok(());
             }
         };
-        if named_as == IdKind::Anonymous && kind == IdKind::Known {
+        if claimed_kind == IdKind::Anonymous && kind == IdKind::Known {
             if self.is_page {
                 self.reject(call, &proof_needed());
                 return Ok(());
@@ -117,7 +117,7 @@ impl<'a> CallApplier<'a> {
             call.consents.retain(|record| record.state != ConsentState::Granted);
         }
         if call.link.is_some() || !call.tags.is_empty() {
-            self.apply_waiting().await?;
+            self.flush_events().await?;
         }
         if let Some(link) = &call.link
             && self.link(call, &customer, link).await?
@@ -126,21 +126,21 @@ impl<'a> CallApplier<'a> {
             let (IdLink::Anonymous(other) | IdLink::Previous(other)) = link;
             kinds.insert((other.clone(), IdKind::Anonymous), Ok(IdKind::Known));
         }
-        // A refused grant does not hold up the rest of its call.
+        // A rejected grant does not block the rest of its call.
         if !call.consents.is_empty()
             && let Err(problem) =
                 record_consents(self.core, &customer, call.consents.clone(), Priority::Event).await
         {
-            self.reject(call, &permanent(problem)?);
+            self.reject(call, &into_rejection(problem)?);
         }
         if !call.tags.is_empty() {
             self.patch_tags(call, &customer, at).await?;
         }
-        self.waiting.extend(call.event.take().map(|event| (call.index, customer, event)));
+        self.pending_events.extend(call.event.take().map(|event| (call.index, customer, event)));
         Ok(())
     }
 
-    /// Whether the two ids are one customer's afterwards.
+    /// Links two ids. Returns whether they now belong to one customer.
     async fn link(&mut self, call: &Call, customer: &CustomerId, link: &IdLink) -> Result<bool, Problem> {
         let admitted = self.core.router.admit(Priority::Event)?;
         let (IdLink::Anonymous(other) | IdLink::Previous(other)) = link;
@@ -152,32 +152,32 @@ impl<'a> CallApplier<'a> {
         };
         let Err(refusal) = linked else { return Ok(true) };
         match refusal.code {
-            // A shared browser is ordinary, and so is a repeat.
+            // Shared browsers and repeated calls are expected.
             "alias_taken" | "alias_is_merged" | "same_customer" => {}
-            "merge_interrupted" => return Err(send_again(&refusal.detail)),
+            "merge_interrupted" => return Err(retry_problem(&refusal.detail)),
             code => self.reject(call, &FieldError { code, detail: refusal.detail }),
         }
         Ok(false)
     }
 
-    /// Sets and unsets tags. One that does not take its value keeps no other from being set.
+    /// Sets and unsets tags. An invalid value does not prevent the other tags from being set.
     async fn patch_tags(&mut self, call: &Call, customer: &CustomerId, at: Timestamp) -> Result<(), Problem> {
-        // Calls of one millisecond count in their order.
+        // Preserve the order of calls within one millisecond.
         let last = self.tagged_at.get(customer).filter(|(sent, _)| *sent == at);
         let as_of = last.map_or(at, |(_, applied)| applied.plus_ms(1));
         self.tagged_at.insert(customer.clone(), (at, as_of));
         if self.patch(customer, &call.tags, as_of).await?.is_none() {
             return Ok(());
         }
-        for one in call.tags.chunks(1) {
-            if let Some(error) = self.patch(customer, one, as_of).await? {
+        for single_tag in call.tags.chunks(1) {
+            if let Some(error) = self.patch(customer, single_tag, as_of).await? {
                 self.reject(call, &error);
             }
         }
         Ok(())
     }
 
-    /// Why tags were refused; `None`: they were not.
+    /// Applies a tag patch. Returns the reason if it was rejected.
     async fn patch(
         &self,
         customer: &CustomerId,
@@ -194,18 +194,18 @@ impl<'a> CallApplier<'a> {
         }
     }
 
-    async fn apply_waiting(&mut self) -> Result<(), Problem> {
+    async fn flush_events(&mut self) -> Result<(), Problem> {
         let (indexes, events): (Vec<usize>, _) =
-            self.waiting.drain(..).map(|(index, customer, event)| (index, (customer, event))).unzip();
-        for (index, fate) in indexes.into_iter().zip(apply_each(self.core, events).await.0) {
-            match fate {
+            self.pending_events.drain(..).map(|(index, customer, event)| (index, (customer, event))).unzip();
+        for (index, status) in indexes.into_iter().zip(apply_each(self.core, events).await.0) {
+            match status {
                 EventFate::Accepted | EventFate::Duplicate => {}
-                EventFate::Later(why) => return Err(send_again(&why)),
-                // It is among the recent events already.
+                EventFate::Later(reason) => return Err(retry_problem(&reason)),
+                // `apply_each` has already added it to the recent events.
                 EventFate::Refused(error) => {
                     self.rejected.insert(index);
                     if !self.is_page {
-                        self.list(index, &error);
+                        self.add_rejected(index, &error);
                     }
                 }
             }
@@ -213,31 +213,31 @@ impl<'a> CallApplier<'a> {
         Ok(())
     }
 
-    /// Drops a call, or a part of it, for a reason that lies with its customer.
+    /// Rejects all or part of a call for a reason that depends on its customer.
     fn reject(&mut self, call: &Call, error: &FieldError) {
         self.record_rejection(call, error);
         if !self.is_page {
-            self.list(call.index, error);
+            self.add_rejected(call.index, error);
         }
     }
 
-    /// For the metrics and the recent events.
+    /// Records a rejection for the metrics and the recent events.
     fn record_rejection(&mut self, call: &Call, error: &FieldError) {
         self.rejected.insert(call.index);
         let (recent, now) = (self.core.state::<RecentEvents>(), (self.core.clock)());
         let detail = shortened(error.detail.clone());
         match &call.subject {
             Some((customer, ..)) => {
-                recent.note_refused(now, customer, (&call.id, &call.label), (error.code, &detail));
+                recent.record_rejected(now, customer, (&call.id, &call.label), (error.code, &detail));
             }
-            None => recent.note_unread(now, Some(&call.id), error.code, &detail),
+            None => recent.record_unreadable(now, Some(&call.id), error.code, &detail),
         }
     }
 
-    fn list(&mut self, index: usize, error: &FieldError) {
-        if self.answer.rejected.len() < LISTED_MAX {
+    fn add_rejected(&mut self, index: usize, error: &FieldError) {
+        if self.response.rejected.len() < LISTED_MAX {
             let (code, detail) = (error.code.to_owned(), shortened(error.detail.clone()));
-            self.answer.rejected.push(RejectedCall { index, code, detail });
+            self.response.rejected.push(RejectedCall { index, code, detail });
         }
     }
 }
@@ -248,61 +248,67 @@ impl Call {
     }
 }
 
-/// A problem as the reason why one call is dropped, unless it passes: then the body has to come again.
-fn permanent(problem: Problem) -> Result<FieldError, Problem> {
+/// Converts a permanent problem into one call's rejection. A transient one is propagated, so that the client resends the body.
+fn into_rejection(problem: Problem) -> Result<FieldError, Problem> {
     match problem.is_transient() {
         true => Err(problem),
         false => Ok(FieldError { code: problem.code(), detail: problem.to_document().detail }),
     }
 }
 
-fn send_again(why: &str) -> Problem {
-    Problem::new(StatusCode::SERVICE_UNAVAILABLE, "unavailable", format!("retry the call: {why}"))
+fn retry_problem(reason: &str) -> Problem {
+    Problem::new(StatusCode::SERVICE_UNAVAILABLE, "unavailable", format!("retry the call: {reason}"))
 }
 
 /// Records the kind of id that names each call's subject, before anything is written to it.
-async fn name_subjects(core: &Core, calls: &[Call]) -> Result<SubjectKinds, Problem> {
+async fn record_subject_kinds(core: &Core, calls: &[Call]) -> Result<SubjectKinds, Problem> {
     let mut kinds = SubjectKinds::new();
     // An id that is a `userId` anywhere in these calls is known in all of them.
-    for named_as in [IdKind::Known, IdKind::Anonymous] {
+    for claimed_kind in [IdKind::Known, IdKind::Anonymous] {
         let subjects = calls
             .iter()
             .filter(|call| call.identifies || call.has_effect())
             .filter_map(|call| call.subject.as_ref());
         let ids: HashSet<&CustomerId> =
-            subjects.filter(|(_, kind, _)| *kind == named_as).map(|(id, ..)| id).collect();
-        let queues = ids.into_iter().map(|id| Naming { id: id.clone(), named_as, kind: None }).collect();
-        let mut named = Vec::new();
-        run_queues(core, queues, |Naming { id, kind, .. }| named.extend(kind.map(|kind| (id, kind)))).await;
-        for (id, kind) in named {
+            subjects.filter(|(_, kind, _)| *kind == claimed_kind).map(|(id, ..)| id).collect();
+        let queues =
+            ids.into_iter().map(|id| SubjectKindQueue { id: id.clone(), claimed_kind, kind: None }).collect();
+        let mut results = Vec::new();
+        run_queues(core, queues, |SubjectKindQueue { id, kind, .. }| {
+            results.extend(kind.map(|kind| (id, kind)))
+        })
+        .await;
+        for (id, kind) in results {
             let kind = match kind {
                 Ok(kind) => Ok(kind),
-                Err(problem) => Err(permanent(problem)?),
+                Err(problem) => Err(into_rejection(problem)?),
             };
-            kinds.insert((id, named_as), kind);
+            kinds.insert((id, claimed_kind), kind);
         }
     }
     Ok(kinds)
 }
 
-/// One subject that is being named.
-struct Naming {
+/// The single command that records and returns one subject's id kind.
+struct SubjectKindQueue {
     id: CustomerId,
-    named_as: IdKind,
+    claimed_kind: IdKind,
     kind: Option<Result<IdKind, Problem>>,
 }
 
-impl CommandQueue for Naming {
+impl CommandQueue for SubjectKindQueue {
     fn customer(&self) -> &CustomerId {
         &self.id
     }
 
     fn next(&mut self) -> Option<Command> {
-        self.kind.is_none().then(|| Command::Identity(Box::new(IdentityStep::RecordIdKind(self.named_as))))
+        self.kind
+            .is_none()
+            .then(|| Command::Identity(Box::new(IdentityStep::RecordIdKind(self.claimed_kind))))
     }
 
-    fn record_reply(&mut self, answer: Result<Reply, CallError>) {
-        self.kind = Some(match answer {
+    fn record_reply(&mut self, response: Result<Reply, CallError>) {
+        self.kind = Some(match response {
             Ok(Reply::Identity(IdentityReply::Kind(kind))) => Ok(kind),
             Ok(_) => Err(reply::unexpected_reply()),
             Err(error) => Err(error.into()),

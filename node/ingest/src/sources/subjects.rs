@@ -35,7 +35,7 @@ pub(super) async fn apply(
             None => admitted.push((customer, event)),
             Some(EventFate::Refused(why)) => {
                 let sent = (event.id.as_str(), event.kind.as_str());
-                core.state::<RecentEvents>().note_refused(
+                core.state::<RecentEvents>().record_rejected(
                     (core.clock)(),
                     &customer,
                     sent,
