@@ -13,7 +13,7 @@ use crate::lines::{Line, LineFormat, LineReader};
 use crate::metrics;
 use crate::recent_events::RecentEvents;
 use crate::retirements::{RETIRED_EVENT, retire};
-use crate::sources::EventFate;
+use crate::sources::EventStatus;
 use actix_web::{HttpRequest, web};
 use bytes::Bytes;
 use engine::command::event::{Event, EventOutcome};
@@ -100,9 +100,9 @@ pub(super) async fn apply_batch(core: &Core, body: Bytes, tally: &mut EventTally
 
 /// Applies events as for a stream, and returns the result of each and the number of customers created. A failed event blocks its
 /// customer's later ones.
-pub async fn apply_each(core: &Core, events: Vec<(CustomerId, Event)>) -> (Vec<EventFate>, u64) {
-    let pending = || EventFate::Later("the event has no answer".to_owned());
-    let mut statuses: Vec<EventFate> = events.iter().map(|_| pending()).collect();
+pub async fn apply_each(core: &Core, events: Vec<(CustomerId, Event)>) -> (Vec<EventStatus>, u64) {
+    let pending = || EventStatus::Retry("the event has no answer".to_owned());
+    let mut statuses: Vec<EventStatus> = events.iter().map(|_| pending()).collect();
     let numbered = (0_u64..).zip(events).map(|(index, (customer, event))| (customer, (index, event)));
     let mut by_customer = lines::group_by_customer(numbered.collect());
     let retired = take_retirements(&mut by_customer);
@@ -118,12 +118,13 @@ pub async fn apply_each(core: &Core, events: Vec<(CustomerId, Event)>) -> (Vec<E
         results.add_reply(retire(core, &customer, &event).await);
         results.write_statuses(&mut statuses);
     }
-    let count =
-        |predicate: fn(&EventFate) -> bool| statuses.iter().filter(|status| predicate(status)).count() as u64;
+    let count = |predicate: fn(&EventStatus) -> bool| {
+        statuses.iter().filter(|status| predicate(status)).count() as u64
+    };
     let [accepted, duplicate, refused] = [
-        count(|status| matches!(status, EventFate::Accepted)),
-        count(|status| matches!(status, EventFate::Duplicate)),
-        count(|status| matches!(status, EventFate::Refused(_))),
+        count(|status| matches!(status, EventStatus::Accepted)),
+        count(|status| matches!(status, EventStatus::Duplicate)),
+        count(|status| matches!(status, EventStatus::Refused(_))),
     ];
     metrics::count_events(accepted, duplicate, refused);
     (statuses, created)
@@ -364,20 +365,22 @@ impl EventResults {
     }
 
     /// Writes each event's status at its index.
-    fn write_statuses(self, statuses: &mut [EventFate]) {
+    fn write_statuses(self, statuses: &mut [EventStatus]) {
         let failure_status = match self.failure {
-            Some(EventFailure::Call(error)) if !error.needs_operator() => EventFate::Later(error.to_string()),
-            Some(EventFailure::Call(error)) => {
-                EventFate::Refused(FieldError::new(error.code(), error.to_string()))
+            Some(EventFailure::Call(error)) if !error.needs_operator() => {
+                EventStatus::Retry(error.to_string())
             }
-            Some(EventFailure::Refused { code, detail }) => EventFate::Refused(FieldError { code, detail }),
-            None => EventFate::Later("the event has no outcome".to_owned()),
+            Some(EventFailure::Call(error)) => {
+                EventStatus::Refused(FieldError::new(error.code(), error.to_string()))
+            }
+            Some(EventFailure::Refused { code, detail }) => EventStatus::Refused(FieldError { code, detail }),
+            None => EventStatus::Retry("the event has no outcome".to_owned()),
         };
         let outcomes = self.outcomes.into_iter().map(|outcome| match outcome {
-            EventOutcome::Accepted => EventFate::Accepted,
-            EventOutcome::Duplicate => EventFate::Duplicate,
+            EventOutcome::Accepted => EventStatus::Accepted,
+            EventOutcome::Duplicate => EventStatus::Duplicate,
             EventOutcome::Rejected(refusal) => {
-                EventFate::Refused(FieldError::new(refusal.code, refusal.detail))
+                EventStatus::Refused(FieldError::new(refusal.code, refusal.detail))
             }
         });
         let padded_outcomes = outcomes.chain(std::iter::repeat(failure_status));

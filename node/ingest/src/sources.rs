@@ -4,8 +4,8 @@
 //! Events take the same path as over HTTP. An offset is committed once its event is durable, so a crash loses nothing;
 //! redelivered events are deduplicated by id.
 //!
-//! Reading order: decoding (`record`), committable offsets (`progress`), high-water marks (`marks`), a group member (`reader`)
-//! with its partitions (`own_partition`), `connection`, `group_events`, `dead_letters` and [`health`].
+//! Reading order: decoding (`record`), committable offsets (`progress`), high-water marks (`marks`), a group member (`reader`) with its
+//! partitions (`assigned_partition`), `connection`, `group_events`, `dead_letters` and [`health`].
 
 #[cfg(feature = "kafka")]
 mod progress;
@@ -23,7 +23,7 @@ mod dead_letters;
 #[cfg(feature = "kafka")]
 mod group_events;
 #[cfg(feature = "kafka")]
-mod own_partition;
+mod assigned_partition;
 #[cfg(feature = "kafka")]
 mod reader;
 
@@ -44,42 +44,42 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use storage::Store;
 use tokio::time::{Duration, Instant, sleep, timeout};
 
-/// How often a node looks which sources there are, and whether it serves.
-const LOOK_EVERY: Duration = Duration::from_millis(250);
-/// A node that does not serve for this long leaves its partitions to others.
+/// How often the node checks the declared sources and its own readiness.
+const REFRESH_INTERVAL: Duration = Duration::from_millis(250);
+/// A node that is not ready for this long releases its partitions.
 const UNREADY_MAX: Duration = Duration::from_secs(5);
-/// How often a stop looks whether readers are left.
-const POLL_EVERY: Duration = Duration::from_millis(10);
+/// How often shutdown checks for running readers.
+const SHUTDOWN_POLL_INTERVAL: Duration = Duration::from_millis(10);
 
-/// What became of an event.
+/// The result of applying an event.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum EventFate {
-    /// It is durable.
+pub enum EventStatus {
+    /// The event is durable.
     Accepted,
-    /// It was before.
+    /// The event was already applied.
     Duplicate,
-    /// It will never be applied as it is.
+    /// The event is permanently rejected.
     Refused(FieldError),
-    /// It was not applied, or nobody knows. The same event again can help.
-    Later(String),
+    /// The event was not applied, or the outcome is unknown. A retry may succeed.
+    Retry(String),
 }
 
 /// Applies events in per-customer order, and returns the result of each. An event that needs a retry blocks its customer's later
 /// ones.
 pub type ApplyEvents = Arc<
-    dyn Fn(&EventSource, Vec<(CustomerId, Event)>) -> LocalBoxFuture<'static, Vec<EventFate>> + Send + Sync,
+    dyn Fn(&EventSource, Vec<(CustomerId, Event)>) -> LocalBoxFuture<'static, Vec<EventStatus>> + Send + Sync,
 >;
 
-/// What readers work with.
+/// The dependencies of a source reader.
 #[derive(Clone)]
 pub struct SourceContext {
-    /// Takes events to their customers.
+    /// Delivers events to their customers.
     pub apply: ApplyEvents,
-    /// Keeps what was read.
+    /// Stores the high-water marks.
     pub store: Arc<dyn Store>,
     pub clock: Clock,
     pub health: Arc<SourceHealth>,
-    /// Passwords lie here, a file a source.
+    /// The directory of passwords, with one file per source.
     pub secrets_dir: Option<PathBuf>,
     /// The authorities that may sign brokers' certificates; `None`: those of the system.
     pub authorities: Option<PathBuf>,
@@ -87,14 +87,14 @@ pub struct SourceContext {
     pub event_bytes_max: usize,
 }
 
-/// Starts the job that reads the playbook's sources. At the stop it reads no more, waits until what was read is applied and committed,
-/// and leaves the groups.
+/// Starts the job that reads the playbook's sources. On shutdown it stops reading, waits until consumed records are applied and committed,
+/// and leaves the consumer groups.
 pub(crate) fn start_job(core: &Arc<Core>) {
-    let applying = Arc::clone(core);
+    let shared_core = Arc::clone(core);
     let context = SourceContext {
         apply: Arc::new(move |source, events| {
             let (id, policy) = (Name::clone(&source.id), source.unknown_subjects);
-            let core = Arc::clone(&applying);
+            let core = Arc::clone(&shared_core);
             Box::pin(async move { subjects::apply(&core, &id, policy, events).await.0 })
         }),
         store: Arc::clone(&core.store),
@@ -114,43 +114,43 @@ pub(crate) fn start_job(core: &Arc<Core>) {
 /// Consumes the active playbook's sources while this node is serving.
 async fn follow_playbook(node: &NodeState, context: &SourceContext, job: &JobContext) {
     let mut readers: BTreeMap<Name, Reader> = BTreeMap::new();
-    let mut served_at = None;
+    let mut last_ready_at = None;
     loop {
         if node.check_ready().is_ok() {
-            served_at = Some(Instant::now());
+            last_ready_at = Some(Instant::now());
         }
-        let serves = served_at.is_some_and(|at: Instant| at.elapsed() < UNREADY_MAX);
-        let playbook = node.playbook().filter(|_| serves).map(|active| active.playbook);
-        let wanted = playbook.as_ref().map_or(&[][..], |playbook| &playbook.sources);
+        let is_serving = last_ready_at.is_some_and(|at: Instant| at.elapsed() < UNREADY_MAX);
+        let playbook = node.playbook().filter(|_| is_serving).map(|active| active.playbook);
+        let declared = playbook.as_ref().map_or(&[][..], |playbook| &playbook.sources);
         for (id, reader) in &readers {
-            if !wanted.iter().any(|source| source.id == *id && *source == reader.source) {
+            if !declared.iter().any(|source| source.id == *id && *source == reader.source) {
                 reader.stop_requested.store(true, Ordering::Release);
             }
         }
         readers.retain(|id, reader| {
-            let is_left = !reader.has_ended();
-            if !is_left {
-                context.health.forget(id);
+            let is_running = !reader.has_ended();
+            if !is_running {
+                context.health.remove(id);
             }
-            is_left
+            is_running
         });
-        for source in wanted {
-            // One that changed begins when the former one has left.
+        for source in declared {
+            // A changed source restarts once its previous reader has exited.
             if !readers.contains_key(&source.id) {
                 readers.insert(Name::clone(&source.id), Reader::start(source, context));
             }
         }
-        if timeout(LOOK_EVERY, job.stopping()).await.is_ok() {
+        if timeout(REFRESH_INTERVAL, job.stopping()).await.is_ok() {
             break;
         }
     }
     readers.values().for_each(|reader| reader.stop_requested.store(true, Ordering::Release));
     while readers.values().any(|reader| !reader.has_ended()) {
-        sleep(POLL_EVERY).await;
+        sleep(SHUTDOWN_POLL_INTERVAL).await;
     }
 }
 
-/// A source that is read on a thread of its own.
+/// The handle to a source's reader thread.
 struct Reader {
     source: EventSource,
     stop_requested: Arc<AtomicBool>,
@@ -158,7 +158,7 @@ struct Reader {
     thread: Option<std::thread::JoinHandle<()>>,
 }
 
-/// A job that is restarted leaves no thread behind.
+/// Stops the thread, so that a restarted job does not leak it.
 impl Drop for Reader {
     fn drop(&mut self) {
         self.stop_requested.store(true, Ordering::Release);
@@ -169,11 +169,11 @@ impl Reader {
     #[cfg(feature = "kafka")]
     fn start(source: &EventSource, context: &SourceContext) -> Reader {
         let stop_requested = Arc::new(AtomicBool::new(false));
-        let (of_thread, context, stop) = (source.clone(), context.clone(), Arc::clone(&stop_requested));
+        let (owned_source, context, stop) = (source.clone(), context.clone(), Arc::clone(&stop_requested));
         let health = Arc::clone(&context.health);
         let thread = std::thread::Builder::new().name(format!("source {}", source.id));
-        let thread = thread.spawn(move || reader::read_source(&of_thread, &context, &stop));
-        let thread = thread.map_err(|error| health.note_error(&source.id, Some(error.to_string()))).ok();
+        let thread = thread.spawn(move || reader::read_source(&owned_source, &context, &stop));
+        let thread = thread.map_err(|error| health.set_error(&source.id, Some(error.to_string()))).ok();
         Reader { source: source.clone(), stop_requested, thread }
     }
 
@@ -182,10 +182,10 @@ impl Reader {
         self.thread.as_ref().is_none_or(std::thread::JoinHandle::is_finished)
     }
 
-    /// A playbook comes here that a node with Kafka accepted: its events wait at the brokers.
+    /// Reached when a node with Kafka support accepted the playbook. The events remain at the brokers.
     #[cfg(not(feature = "kafka"))]
     fn start(source: &EventSource, context: &SourceContext) -> Reader {
-        context.health.note_error(&source.id, Some(node_outbound::kafka::LACKING.to_owned()));
+        context.health.set_error(&source.id, Some(node_outbound::kafka::LACKING.to_owned()));
         Reader { source: source.clone(), stop_requested: Arc::default() }
     }
 

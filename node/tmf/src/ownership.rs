@@ -11,7 +11,7 @@ use engine::command::event::{Event, INVENTORY};
 use node_api::event::EventData;
 use node_api::strict;
 use node_ingest::events::apply_each;
-use node_ingest::sources::EventFate;
+use node_ingest::sources::EventStatus;
 use node_web::Core;
 use node_web::error::Problem;
 use node_web::personal_rows::{RowWrites, decode, digest, encode};
@@ -219,9 +219,9 @@ impl Effect<'_> {
             data,
         };
         match apply_each(core, vec![(self.party.view.customer.clone(), event)]).await.0.into_iter().next() {
-            Some(EventFate::Accepted | EventFate::Duplicate) | None => Ok(()),
-            Some(EventFate::Refused(unfit)) => Err(Problem::invalid(unfit.code, unfit.detail)),
-            Some(EventFate::Later(why)) => {
+            Some(EventStatus::Accepted | EventStatus::Duplicate) | None => Ok(()),
+            Some(EventStatus::Refused(unfit)) => Err(Problem::invalid(unfit.code, unfit.detail)),
+            Some(EventStatus::Retry(why)) => {
                 let detail = format!("retry the call: {why}");
                 Err(Problem::new(StatusCode::SERVICE_UNAVAILABLE, "unavailable", detail))
             }

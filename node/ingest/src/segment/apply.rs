@@ -8,7 +8,7 @@ use crate::batches::{CommandQueue, run_queues};
 use crate::events::apply_each;
 use crate::metrics;
 use crate::recent_events::RecentEvents;
-use crate::sources::EventFate;
+use crate::sources::EventStatus;
 use actix_web::http::StatusCode;
 use actors::serving::identity::{link_previous_id, sign_in};
 use engine::command::event::Event;
@@ -70,7 +70,7 @@ impl<'a> CallApplier<'a> {
         let mut kinds = record_subject_kinds(self.core, &calls).await?;
         for mut call in calls {
             self.call_count += 1;
-            if let Some(forbidden) = call.closed.take() {
+            if let Some(forbidden) = call.forbidden.take() {
                 self.record_rejection(&call, &forbidden);
             }
             if let Some(error) = call.error.take() {
@@ -199,10 +199,10 @@ impl<'a> CallApplier<'a> {
             self.pending_events.drain(..).map(|(index, customer, event)| (index, (customer, event))).unzip();
         for (index, status) in indexes.into_iter().zip(apply_each(self.core, events).await.0) {
             match status {
-                EventFate::Accepted | EventFate::Duplicate => {}
-                EventFate::Later(reason) => return Err(retry_problem(&reason)),
+                EventStatus::Accepted | EventStatus::Duplicate => {}
+                EventStatus::Retry(reason) => return Err(retry_problem(&reason)),
                 // `apply_each` has already added it to the recent events.
-                EventFate::Refused(error) => {
+                EventStatus::Refused(error) => {
                     self.rejected.insert(index);
                     if !self.is_page {
                         self.add_rejected(index, &error);

@@ -1,6 +1,6 @@
-//! One call of an SDK in the playbook's terms, cut down to what its sender may write. Touches no customer.
+//! Translates one SDK call to the playbook's events, tags and consents, restricted to what its sender may write. Has no side effects.
 
-use super::values::{Spellings, key, tag_value, text, time, typed};
+use super::values::{NameIndex, coerce, normalise_name, parse_text, parse_time, tag_value};
 use super::{SharedFields, consent};
 use engine::command::event::Event;
 use engine::command::tags::check_timestamp;
@@ -18,23 +18,23 @@ use std::sync::Arc;
 /// The event by which Segment reports a changed choice. On all other calls the consents are a copy of unknown age.
 const CONSENT_UPDATED: &str = "segmentconsentpreferenceupdated";
 
-/// Who sends calls.
+/// The kind of caller.
 pub enum Sender {
     /// A caller whose key is secret.
     Server,
-    /// Anybody who has read a `web` token in a page. The secret verifies proofs.
+    /// A web page, whose `web` token is public. The site secret verifies `userHash` proofs.
     Page(Option<SiteSecret>),
 }
 
 #[derive(Default)]
 pub struct Call {
-    /// Its place in the body.
+    /// The call's index in the body.
     pub index: usize,
-    /// Its `messageId`, or one made of the body.
+    /// The `messageId`, or an id derived from the body's hash.
     pub id: String,
-    /// Its event's name or else its type, for lists.
+    /// The event name, or else the call type, for display.
     pub label: String,
-    /// Whom it is about, and when it happened; `None`: it does nothing.
+    /// The customer, the kind of id and the time of the call. A call without a subject has no effect.
     pub subject: Option<(CustomerId, IdKind, Timestamp)>,
     /// An `identify` with a `userId` makes its subject known, even if it carries nothing else.
     pub identifies: bool,
@@ -44,10 +44,10 @@ pub struct Call {
     /// By tag id; null unsets.
     pub tags: Vec<(String, Value)>,
     pub event: Option<Event>,
-    /// Why the call, or a part of it, is dropped.
+    /// The reason that all or part of the call is dropped.
     pub error: Option<FieldError>,
-    /// What the playbook declares but forbids this sender to write. Not disclosed to the sender.
-    pub closed: Option<FieldError>,
+    /// Set if the call writes a declared event or tag that this sender may not. Not disclosed to the sender.
+    pub forbidden: Option<FieldError>,
 }
 
 /// Another id of a call's subject.
@@ -61,8 +61,8 @@ pub enum IdLink {
 /// Translates the calls of one body.
 pub struct Translator {
     playbook: Arc<Playbook>,
-    events: Spellings,
-    tags: Spellings,
+    events: NameIndex,
+    tags: NameIndex,
     sender: Sender,
     shared: SharedFields,
     now: Timestamp,
@@ -71,17 +71,17 @@ pub struct Translator {
 impl Translator {
     pub fn new(playbook: Arc<Playbook>, sender: Sender, shared: SharedFields, now: Timestamp) -> Self {
         let (events, tags) =
-            (Spellings::of(playbook.events.keys()), Spellings::of(playbook.tag_numbers.keys()));
+            (NameIndex::new(playbook.events.keys()), NameIndex::new(playbook.tag_numbers.keys()));
         Translator { playbook, events, tags, sender, shared, now }
     }
 
-    pub fn translate(&self, index: usize, written: &[u8]) -> Call {
+    pub fn translate(&self, index: usize, bytes: &[u8]) -> Call {
         let id = match self.shared.kind {
             Some(_) => self.shared.digest.clone(),
             None => format!("{}-{index}", self.shared.digest),
         };
         let mut call = Call { index, id, ..Call::default() };
-        call.error = match strict::check_values(written).and_then(|()| strict::read::<Json>(written)) {
+        call.error = match strict::check_values(bytes).and_then(|()| strict::read::<Json>(bytes)) {
             Ok(json) if json.is_object() => self.fill(&mut call, &json).err(),
             Ok(_) => Some(FieldError::new("bad_request", "a call must be an object")),
             Err(error) => Some(FieldError::new("bad_request", error.detail)),
@@ -89,12 +89,12 @@ impl Translator {
         call
     }
 
-    /// What was filled in before an error still counts: above all a withdrawal.
+    /// Populates `call`. Fields set before an error still apply, most importantly consent withdrawals.
     fn fill(&self, call: &mut Call, json: &Json) -> Result<(), FieldError> {
         let kind = self.shared.kind.or(json["type"].as_str()).unwrap_or_default().to_ascii_lowercase();
-        let name = text(&json["event"]).filter(|_| kind == "track");
+        let name = parse_text(&json["event"]).filter(|_| kind == "track");
         call.label = shortened(name.clone().unwrap_or_else(|| kind.clone()));
-        let message_id = text(&json["messageId"]).filter(|id| !id.is_empty());
+        let message_id = parse_text(&json["messageId"]).filter(|id| !id.is_empty());
         let is_too_long = message_id.as_ref().is_some_and(|id| id.len() > ID_BYTES_MAX);
         if let Some(id) = message_id.filter(|_| !is_too_long) {
             call.id = id;
@@ -115,13 +115,13 @@ impl Translator {
             ("page" | "screen", _) => self.add_event(call, &kind, json),
             ("identify", _) => {
                 traits.extend(self.tags.pick(&json["traits"], ""));
-                let browser = id(&json["anonymousId"]).ok().filter(|id| self.may_be_anonymous(id));
+                let browser = parse_id(&json["anonymousId"]).ok().filter(|id| self.may_be_anonymous(id));
                 call.identifies = id_kind == IdKind::Known;
                 call.link = browser.filter(|_| call.identifies).map(IdLink::Anonymous);
             }
             ("group", _) => {
                 traits.extend(self.tags.pick(&json["traits"], "group_"));
-                let group = self.tags.find("group_id").filter(|_| id(&json["groupId"]).is_ok());
+                let group = self.tags.find("group_id").filter(|_| parse_id(&json["groupId"]).is_ok());
                 traits.extend(group.map(|tag| (Name::clone(tag), &json["groupId"])));
             }
             ("alias", _) => call.link = Some(self.previous_id(json, id_kind)?),
@@ -143,14 +143,14 @@ impl Translator {
         json["context"].get(field).unwrap_or(&self.shared.context[field])
     }
 
-    /// The user, else the browser or device.
+    /// The `userId`, or else the `anonymousId` of the browser or device.
     fn subject(&self, json: &Json) -> Result<(CustomerId, IdKind), FieldError> {
-        let user = match id(&json["userId"]) {
+        let user = match parse_id(&json["userId"]) {
             Ok(user) => user,
-            Err(of_user) => {
-                let browser = id(&json["anonymousId"]);
+            Err(user_error) => {
+                let browser = parse_id(&json["anonymousId"]);
                 let browser =
-                    browser.map_err(|error| if json["userId"].is_null() { error } else { of_user })?;
+                    browser.map_err(|error| if json["userId"].is_null() { error } else { user_error })?;
                 return match self.may_be_anonymous(&browser) {
                     true => Ok((browser, IdKind::Anonymous)),
                     false => Err(proof_needed()),
@@ -165,14 +165,14 @@ impl Translator {
         }
     }
 
-    /// A page must not take the phone number or e-mail address of somebody who is no customer yet.
+    /// A page must not claim a phone number or e-mail address as an anonymous id: its owner may become a customer later.
     fn may_be_anonymous(&self, id: &CustomerId) -> bool {
         !self.is_page() || self.playbook.normalize_id(id.as_str()).is_none()
     }
 
-    /// From a page, `alias` is no more than a sign-in.
+    /// From a page, `alias` is treated as a sign-in.
     fn previous_id(&self, json: &Json, subject: IdKind) -> Result<IdLink, FieldError> {
-        match id(&json["previousId"]) {
+        match parse_id(&json["previousId"]) {
             Ok(_) if subject == IdKind::Anonymous => {
                 Err(FieldError::new("bad_alias", "alias needs a userId"))
             }
@@ -184,24 +184,25 @@ impl Translator {
         }
     }
 
-    /// A clock that is wrong is wrong by as much as when the call was sent.
+    /// The time of the call, corrected for client clock skew by comparing `sentAt` with the server's clock.
     fn happened_at(&self, json: &Json) -> Timestamp {
-        let written = time(&json["timestamp"]).or_else(|| time(&json["originalTimestamp"]));
-        match (written, time(&json["sentAt"]).or_else(|| time(&self.shared.sent_at))) {
-            (Some(written), Some(sent)) if written <= sent => self.now.plus_ms(-sent.since_ms(written)),
-            (Some(written), _) => written.min(self.now),
+        let timestamp = parse_time(&json["timestamp"]).or_else(|| parse_time(&json["originalTimestamp"]));
+        match (timestamp, parse_time(&json["sentAt"]).or_else(|| parse_time(&self.shared.sent_at))) {
+            (Some(timestamp), Some(sent)) if timestamp <= sent => self.now.plus_ms(-sent.since_ms(timestamp)),
+            (Some(timestamp), _) => timestamp.min(self.now),
             (None, _) => self.now,
         }
     }
 
-    /// A page grants nothing. Other grants are undated, and so undo no withdrawal, unless the call reports a changed choice.
+    /// Pages can't grant consent. Other grants are undated, and so undo no withdrawal, unless the call reports a changed choice.
     fn consents(&self, json: &Json, at: Timestamp, event: Option<&str>) -> Vec<ConsentRecord> {
-        let is_dated = json.get("timestamp").or(json.get("originalTimestamp")).and_then(time).is_some();
-        let is_choice = is_dated && event.is_some_and(|name| key(name) == CONSENT_UPDATED);
+        let is_dated = json.get("timestamp").or(json.get("originalTimestamp")).and_then(parse_time).is_some();
+        let is_choice = is_dated && event.is_some_and(|name| normalise_name(name) == CONSENT_UPDATED);
         let granted_at = if is_choice { at } else { ConsentRecord::undated() };
         let withdrawn_at = if check_timestamp("timestamp", at, self.now).is_ok() { at } else { self.now };
-        let words = &self.playbook.vocabulary;
-        let mut records = consent::records(self.context(json, "consent"), words, withdrawn_at, granted_at);
+        let vocabulary = &self.playbook.vocabulary;
+        let mut records =
+            consent::records(self.context(json, "consent"), vocabulary, withdrawn_at, granted_at);
         records.retain(|record| !self.is_page() || record.state != ConsentState::Granted);
         records
     }
@@ -211,17 +212,17 @@ impl Translator {
         let declared = self.events.find(name).and_then(|kind| self.playbook.events.get_key_value(kind));
         let Some((kind, declared)) = declared else { return };
         if self.is_page() && !self.playbook.web.events.contains(kind) {
-            call.closed = Some(not_open("event", kind));
+            call.forbidden = Some(not_open_to_web("event", kind));
             return;
         }
-        let mut fields = Spellings::of(declared.data.keys()).pick(&json["properties"], "");
+        let mut fields = NameIndex::new(declared.data.keys()).pick(&json["properties"], "");
         for field in ["name", "category"].into_iter().filter(|field| !json[field].is_null()) {
             fields.entry(field.into()).or_insert(&json[field]);
         }
         let data = declared
             .data
             .iter()
-            .filter_map(|(name, field)| Some((&**name, typed(fields.get(name)?, field.kind))));
+            .filter_map(|(name, field)| Some((&**name, coerce(fields.get(name)?, field.kind))));
         call.event = Some(Event {
             id: call.id.as_str().into(),
             source: SEGMENT_SOURCE.into(),
@@ -234,7 +235,7 @@ impl Translator {
     fn add_tags(&self, call: &mut Call, traits: BTreeMap<Name, &Json>) {
         for (tag, value) in traits {
             if self.is_page() && !self.playbook.web.tags.contains(&tag) {
-                call.closed.get_or_insert_with(|| not_open("tag", &tag));
+                call.forbidden.get_or_insert_with(|| not_open_to_web("tag", &tag));
             } else {
                 call.tags.push((tag.to_string(), tag_value(value, &tag, &self.playbook)));
             }
@@ -242,24 +243,24 @@ impl Translator {
     }
 }
 
-/// Fields as the data of an event, where a declared `cart.total` lies within `cart`.
+/// Nests dotted field names into maps, so that `cart.total` lies within `cart`.
 fn nested(fields: Vec<(&str, Value)>) -> Value {
-    let (mut own, mut inner) = (Vec::new(), BTreeMap::<&str, Vec<_>>::new());
+    let (mut leaves, mut inner) = (Vec::new(), BTreeMap::<&str, Vec<_>>::new());
     for (name, value) in fields {
         match name.split_once('.') {
             Some((outer, rest)) => inner.entry(outer).or_default().push((rest, value)),
-            None => own.push((name, value)),
+            None => leaves.push((name, value)),
         }
     }
     Value::Map(
-        own.into_iter().chain(inner.into_iter().map(|(name, fields)| (name, nested(fields)))).collect(),
+        leaves.into_iter().chain(inner.into_iter().map(|(name, fields)| (name, nested(fields)))).collect(),
     )
 }
 
-/// An id from a text or a whole number. Ids with damaged characters are refused: those of two people could be alike.
-fn id(json: &Json) -> Result<CustomerId, FieldError> {
-    let whole = json.as_f64().filter(|_| json.is_f64()).map(playbook::dictionary::to_exact_int);
-    let text = whole.map_or_else(|| text(json), |whole| whole.map(|whole| whole.to_string()));
+/// Parses an id from a string or an integer. Ids with replacement characters are rejected, since two people's could collide.
+fn parse_id(json: &Json) -> Result<CustomerId, FieldError> {
+    let integer = json.as_f64().filter(|_| json.is_f64()).map(playbook::dictionary::to_exact_int);
+    let text = integer.map_or_else(|| parse_text(json), |integer| integer.map(|integer| integer.to_string()));
     match text
         .filter(|text| !text.contains(char::REPLACEMENT_CHARACTER))
         .and_then(|text| CustomerId::new(&text))
@@ -276,16 +277,16 @@ fn id(json: &Json) -> Result<CustomerId, FieldError> {
     }
 }
 
-/// Why a page may not act for a customer.
+/// The error for a page that acts for a known customer without proof.
 pub fn proof_needed() -> FieldError {
     let detail = "a web token acts for a known customer only by userId with context.userHash: the hexadecimal HMAC-SHA256 of the \
                   userId under the site's secret";
     FieldError::new("proof_needed", detail)
 }
 
-fn not_open(what: &str, name: &str) -> FieldError {
+fn not_open_to_web(kind: &str, name: &str) -> FieldError {
     FieldError::new(
         "not_open_to_web",
-        format!("{what} {name} is not listed under web.{what}s in the playbook"),
+        format!("{kind} {name} is not listed under web.{kind}s in the playbook"),
     )
 }

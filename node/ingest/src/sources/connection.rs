@@ -1,4 +1,4 @@
-//! How brokers are reached: addresses, certificates, and who logs in with which password.
+//! Broker connection settings: addresses, certificates and credentials.
 
 use crate::sources::SourceContext;
 use node_outbound::kafka::access;
@@ -6,13 +6,13 @@ use node_outbound::secret;
 use playbook::EventSource;
 use rdkafka::config::ClientConfig;
 
-/// Between two tries to reach a broker, in milliseconds, at most.
+/// The maximum reconnect backoff.
 const RECONNECT_MS_MAX: &str = "5000";
 
-/// What readers and writers of a source have in common.
+/// The client configuration shared by a source's consumer and dead-letter producer.
 ///
 /// # Errors
-/// The password is missing or can't be read; the text says what to do.
+/// The password is missing or unreadable.
 pub fn client_config(source: &EventSource, context: &SourceContext) -> Result<ClientConfig, String> {
     let password =
         source.brokers.user.as_ref().map(|_| secret::of_source(&source.id, context.secrets_dir.as_deref()));

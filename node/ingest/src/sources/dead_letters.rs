@@ -1,6 +1,6 @@
-//! Records that can't be used, written to a topic of their own: as they came, with the reason and their place in headers.
+//! Writes unusable records unchanged to a dead-letter topic, with the reason and their original position in headers.
 //!
-//! A record counts as written once all replicas in sync have it. One whose answer is lost is written again, so it may lie there twice.
+//! A record counts as written once all in-sync replicas have it. If the acknowledgement is lost, it is written again and may appear twice.
 
 use crate::sources::record::SourceRecord;
 use node_api::limits::FieldError;
@@ -13,67 +13,69 @@ use std::sync::mpsc::{Receiver, SyncSender, sync_channel};
 use std::time::Duration;
 use tracing::debug;
 
-/// How long a record may take to be written, in milliseconds.
-const PATIENCE_MS: u64 = 10_000;
-/// Answers come a little after that at the latest.
-const ANSWER_MS_MAX: u64 = PATIENCE_MS + 5_000;
-/// As large as a record may be that was read.
+/// The producer's delivery timeout.
+const DELIVERY_TIMEOUT_MS: u64 = 10_000;
+/// How long to wait for a delivery report, which may arrive shortly after the delivery timeout.
+const REPORT_TIMEOUT_MS: u64 = DELIVERY_TIMEOUT_MS + 5_000;
+/// Large enough for any record that can be consumed.
 const RECORD_BYTES_MAX: &str = "1000000000";
 
 /// A record that can't be used.
 pub struct DeadLetter<'a> {
-    /// As it came.
+    /// The original record.
     pub record: &'a SourceRecord,
-    /// Why.
     pub reason: &'a FieldError,
 }
 
-/// The way to the topic.
-pub struct DeadLetters {
-    producer: ThreadedProducer<LetterEvents>,
+/// The producer for a dead-letter topic.
+pub struct DeadLetterProducer {
+    producer: ThreadedProducer<DeadLetterContext>,
     source: String,
-    read_from: String,
+    source_topic: String,
     topic: String,
 }
 
-impl DeadLetters {
-    /// `read_from` is the topic that the records came from.
-    pub fn new(config: &ClientConfig, source: &str, read_from: &str, topic: &str) -> KafkaResult<Self> {
+impl DeadLetterProducer {
+    /// `source_topic` is the topic that the records came from.
+    pub fn new(config: &ClientConfig, source: &str, source_topic: &str, topic: &str) -> KafkaResult<Self> {
         let mut config = config.clone();
         config
             .set("acks", "all")
-            .set("message.timeout.ms", PATIENCE_MS.to_string())
+            .set("message.timeout.ms", DELIVERY_TIMEOUT_MS.to_string())
             .set("message.max.bytes", RECORD_BYTES_MAX)
             .set("topic.metadata.propagation.max.ms", "1000")
             .set("linger.ms", "5");
-        let producer = config.create_with_context(LetterEvents)?;
-        let [source, read_from, topic] = [source, read_from, topic].map(str::to_owned);
-        Ok(DeadLetters { producer, source, read_from, topic })
+        let producer = config.create_with_context(DeadLetterContext)?;
+        let [source, source_topic, topic] = [source, source_topic, topic].map(str::to_owned);
+        Ok(DeadLetterProducer { producer, source, source_topic, topic })
     }
 
     /// Writes the dead letters, and returns a result for each.
     pub fn write(&self, letters: &[DeadLetter<'_>]) -> Vec<Result<(), String>> {
-        let sent: Vec<_> =
+        let deliveries: Vec<_> =
             letters.iter().map(|letter| self.send(letter, letter.record.value.as_deref())).collect();
-        let mut written = Vec::new();
-        for (letter, sent) in letters.iter().zip(sent) {
-            written.push(match wait(sent) {
+        let mut results = Vec::new();
+        for (letter, delivery) in letters.iter().zip(deliveries) {
+            results.push(match wait(delivery) {
                 // Omit the payload: the headers locate the original record.
                 Err(error) if is_too_large(&error) => wait(self.send(letter, None)),
-                known => known,
+                result => result,
             });
         }
-        written.into_iter().map(|one| one.map_err(|error| format!("topic {}: {error}", self.topic))).collect()
+        results
+            .into_iter()
+            .map(|result| result.map_err(|error| format!("topic {}: {error}", self.topic)))
+            .collect()
     }
 
     fn send(&self, letter: &DeadLetter<'_>, value: Option<&[u8]>) -> KafkaResult<Receiver<KafkaResult<()>>> {
         let DeadLetter { record, reason } = letter;
         let (partition, offset) = (record.partition.to_string(), record.offset.to_string());
-        let own = [
+        let extra_headers = [
             ("rapport-reason", reason.code),
             ("rapport-detail", &*reason.detail),
             ("rapport-source", &*self.source),
-            ("rapport-topic", &*self.read_from),
+            ("rapport-topic", &*self.source_topic),
             ("rapport-partition", &*partition),
             ("rapport-offset", &*offset),
         ];
@@ -81,20 +83,20 @@ impl DeadLetters {
         for (key, value) in &record.headers {
             headers = headers.insert(Header { key, value: Some(value) });
         }
-        for (key, value) in own {
+        for (key, value) in extra_headers {
             headers = headers.insert(Header { key, value: Some(value) });
         }
-        let (sender, answer) = sync_channel(1);
-        let mut sent = BaseRecord::with_opaque_to(&self.topic, Box::new(sender)).headers(headers);
-        sent.key = record.key.as_deref();
-        sent.payload = value;
-        self.producer.send::<[u8], [u8]>(sent).map(|()| answer).map_err(|(error, _)| error)
+        let (sender, receiver) = sync_channel(1);
+        let mut message = BaseRecord::with_opaque_to(&self.topic, Box::new(sender)).headers(headers);
+        message.key = record.key.as_deref();
+        message.payload = value;
+        self.producer.send::<[u8], [u8]>(message).map(|()| receiver).map_err(|(error, _)| error)
     }
 }
 
-fn wait(sent: KafkaResult<Receiver<KafkaResult<()>>>) -> KafkaResult<()> {
-    let late = || Err(KafkaError::MessageProduction(RDKafkaErrorCode::MessageTimedOut));
-    sent?.recv_timeout(Duration::from_millis(ANSWER_MS_MAX)).unwrap_or_else(|_| late())
+fn wait(delivery: KafkaResult<Receiver<KafkaResult<()>>>) -> KafkaResult<()> {
+    let timed_out = || Err(KafkaError::MessageProduction(RDKafkaErrorCode::MessageTimedOut));
+    delivery?.recv_timeout(Duration::from_millis(REPORT_TIMEOUT_MS)).unwrap_or_else(|_| timed_out())
 }
 
 fn is_too_large(error: &KafkaError) -> bool {
@@ -104,12 +106,12 @@ fn is_too_large(error: &KafkaError) -> bool {
     )
 }
 
-/// Brings answers to those who wait for them.
-struct LetterEvents;
+/// Forwards delivery reports to the waiting writer.
+struct DeadLetterContext;
 
-impl ClientContext for LetterEvents {
-    fn log(&self, _level: RDKafkaLogLevel, about: &str, text: &str) {
-        debug!(about, text, "librdkafka");
+impl ClientContext for DeadLetterContext {
+    fn log(&self, _level: RDKafkaLogLevel, facility: &str, text: &str) {
+        debug!(about = facility, text, "librdkafka");
     }
 
     fn error(&self, error: KafkaError, text: &str) {
@@ -117,7 +119,7 @@ impl ClientContext for LetterEvents {
     }
 }
 
-impl ProducerContext for LetterEvents {
+impl ProducerContext for DeadLetterContext {
     type DeliveryOpaque = Box<SyncSender<KafkaResult<()>>>;
 
     fn delivery(&self, delivered: &DeliveryResult<'_>, sender: Self::DeliveryOpaque) {

@@ -12,73 +12,73 @@ use rdkafka::topic_partition_list::{Offset, TopicPartitionList};
 use std::collections::BTreeMap;
 use tracing::debug;
 
-/// Partitions that came or went.
+/// Partitions assigned or revoked in a rebalance.
 pub(super) enum GroupChange {
     Assigned(Vec<i32>),
     Revoked(Vec<i32>),
 }
 
-/// What the client said since the last round.
+/// The client's reports since the last round.
 #[derive(Default)]
-pub(super) struct GroupNews {
+pub(super) struct GroupUpdates {
     pub changes: Vec<GroupChange>,
-    /// Up to where partitions are settled and not committed, for when they are taken away.
+    /// Settled but uncommitted offsets, to commit if their partitions are revoked.
     pub settled: BTreeMap<i32, i64>,
-    /// What the brokers have confirmed.
+    /// The offsets that the brokers have confirmed.
     pub committed: BTreeMap<i32, i64>,
     pub lag: u64,
     /// Whether a broker was reachable at the client's last report.
     pub has_brokers: bool,
-    /// What the last connection that failed died of.
-    pub reason: Option<String>,
+    pub last_connection_error: Option<String>,
 }
 
 #[derive(Default)]
-pub(super) struct GroupEvents(Mutex<GroupNews>);
+pub(super) struct GroupEvents(Mutex<GroupUpdates>);
 
 impl GroupEvents {
-    pub fn group(&self) -> MutexGuard<'_, GroupNews> {
+    pub fn updates(&self) -> MutexGuard<'_, GroupUpdates> {
         self.0.lock()
     }
 }
 
 impl ClientContext for GroupEvents {
-    fn log(&self, _level: RDKafkaLogLevel, about: &str, text: &str) {
-        debug!(about, text, "librdkafka");
+    fn log(&self, _level: RDKafkaLogLevel, facility: &str, text: &str) {
+        debug!(about = facility, text, "librdkafka");
     }
 
     fn stats(&self, statistics: Statistics) {
         let partitions = statistics.topics.values().flat_map(|topic| topic.partitions.values());
         let lag = partitions.map(|partition| u64::try_from(partition.consumer_lag).unwrap_or(0)).sum();
         let has_brokers = statistics.brokers.values().any(|broker| broker.state == "UP");
-        let mut group = self.group();
-        (group.lag, group.has_brokers) = (lag, has_brokers);
+        let mut updates = self.updates();
+        (updates.lag, updates.has_brokers) = (lag, has_brokers);
     }
 
     fn error(&self, error: KafkaError, reason: &str) {
         debug!(%error, reason, "librdkafka reports an error");
-        let mut group = self.group();
+        let mut updates = self.updates();
         if error.rdkafka_error_code() == Some(RDKafkaErrorCode::AllBrokersDown) {
-            group.has_brokers = false;
+            updates.has_brokers = false;
         } else {
-            group.reason = Some(reason.to_owned());
+            updates.last_connection_error = Some(reason.to_owned());
         }
     }
 }
 
 impl ConsumerContext for GroupEvents {
     fn pre_rebalance(&self, consumer: &BaseConsumer<Self>, rebalance: &Rebalance<'_>) {
-        let ids = |list: &TopicPartitionList| list.elements().iter().map(|one| one.partition()).collect();
+        let ids =
+            |list: &TopicPartitionList| list.elements().iter().map(|element| element.partition()).collect();
         match rebalance {
-            Rebalance::Assign(list) => self.group().changes.push(GroupChange::Assigned(ids(list))),
+            Rebalance::Assign(list) => self.updates().changes.push(GroupChange::Assigned(ids(list))),
             Rebalance::Revoke(list) => {
-                let mut settled = std::mem::take(&mut self.group().settled);
+                let mut settled = std::mem::take(&mut self.updates().settled);
                 let revoked: Vec<i32> = ids(list);
                 settled.retain(|partition, _| revoked.contains(partition));
-                if let Some(one) = list.elements().first().filter(|_| !consumer.assignment_lost()) {
-                    commit_offsets(consumer, one.topic(), settled, CommitMode::Sync);
+                if let Some(element) = list.elements().first().filter(|_| !consumer.assignment_lost()) {
+                    commit_offsets(consumer, element.topic(), settled, CommitMode::Sync);
                 }
-                self.group().changes.push(GroupChange::Revoked(revoked));
+                self.updates().changes.push(GroupChange::Revoked(revoked));
             }
             Rebalance::Error(error) => debug!(%error, "the consumer group could not rebalance"),
         }
@@ -88,10 +88,10 @@ impl ConsumerContext for GroupEvents {
         if let Err(error) = result {
             return debug!(%error, "the brokers rejected an offset commit");
         }
-        let mut group = self.group();
-        for one in offsets.elements() {
-            if let (Offset::Offset(next), Ok(())) = (one.offset(), one.error()) {
-                group.committed.insert(one.partition(), next);
+        let mut updates = self.updates();
+        for element in offsets.elements() {
+            if let (Offset::Offset(next), Ok(())) = (element.offset(), element.error()) {
+                updates.committed.insert(element.partition(), next);
             }
         }
     }
@@ -109,12 +109,12 @@ pub(super) fn commit_offsets(
     }
     let mut list = TopicPartitionList::new();
     for (partition, next) in &offsets {
-        // Only an offset that is none could fail.
+        // Fails only for an invalid offset.
         let _ = list.add_partition_offset(topic, *partition, Offset::Offset(*next));
     }
     match (consumer.commit(&list, mode), mode) {
         (Err(error), _) => debug!(%error, "could not commit"),
-        (Ok(()), CommitMode::Sync) => consumer.context().group().committed.extend(offsets),
+        (Ok(()), CommitMode::Sync) => consumer.context().updates().committed.extend(offsets),
         (Ok(()), CommitMode::Async) => {}
     }
 }

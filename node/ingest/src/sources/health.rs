@@ -10,18 +10,18 @@ use tracing::{info, warn};
 #[derive(Default)]
 pub struct SourceHealth(Mutex<BTreeMap<Name, SourceStatus>>);
 
-/// A source at a moment.
+/// The current status of a source.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct SourceStatus {
     /// Partitions that this node reads.
     pub partitions: usize,
-    /// Records of these partitions that are not read, as the brokers said last.
+    /// Unread records in these partitions, as last reported by the brokers.
     pub lag: u64,
-    /// Records that were read and can't be applied at this moment.
+    /// Records that were read but can't be applied yet.
     pub waiting: usize,
     /// When an event was last applied.
     pub applied_at: Option<Timestamp>,
-    /// Why the source stands still, or some of its partitions.
+    /// The reason that the source, or some of its partitions, is stalled.
     pub last_error: Option<String>,
 }
 
@@ -30,27 +30,27 @@ impl SourceHealth {
         self.sources().clone()
     }
 
-    /// Changes what is known of a source.
-    pub fn note(&self, source: &Name, change: impl FnOnce(&mut SourceStatus)) {
+    /// Updates a source's status and its gauges.
+    pub fn update(&self, source: &Name, change: impl FnOnce(&mut SourceStatus)) {
         let mut sources = self.sources();
         let status = sources.entry(Name::clone(source)).or_default();
         change(status);
         metrics::set_source_gauges(source, status.partitions, status.lag, status.last_error.is_none());
     }
 
-    /// A source stands still, or goes on again. The log says each once.
-    pub fn note_error(&self, source: &Name, error: Option<String>) {
-        let before = self.sources().get(source).and_then(|status| status.last_error.clone());
-        match (&before, &error) {
+    /// Sets or clears a source's error. Logs once when it stalls and once when it resumes.
+    pub fn set_error(&self, source: &Name, error: Option<String>) {
+        let previous = self.sources().get(source).and_then(|status| status.last_error.clone());
+        match (&previous, &error) {
             (None, Some(error)) => warn!(%source, error, "a source is stalled"),
             (Some(_), None) => info!(%source, "the source has resumed"),
             _ => {}
         }
-        self.note(source, |status| status.last_error = error);
+        self.update(source, |status| status.last_error = error);
     }
 
-    /// A source is not read here any more.
-    pub fn forget(&self, source: &Name) {
+    /// Removes a source that this node no longer reads.
+    pub fn remove(&self, source: &Name) {
         self.sources().remove(source);
         metrics::set_source_gauges(source, 0, 0, true);
     }

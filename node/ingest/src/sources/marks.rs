@@ -1,8 +1,7 @@
-//! What a consumer group has read, kept in our own store beside the offsets that the brokers keep.
+//! The high-water marks of a consumer group, stored in Rapport's store in addition to the brokers' offsets.
 //!
-//! Customers know the ids of events for some days only. If somebody sets a group back, or the brokers forget its offsets, older events
-//! would count twice: by these marks they are skipped. A mark is two totals of the store that only grow, so nodes that write at the same
-//! time do no harm.
+//! Event ids are deduplicated for only a few days. If a group is rewound or the brokers lose its offsets, the marks keep older events from
+//! counting twice. A mark consists of two monotonic store totals, so concurrent writers are harmless.
 
 use crate::sources::progress::ReadMark;
 use futures_util::future::try_join_all;
@@ -20,43 +19,40 @@ pub struct SourceMarks {
 }
 
 impl SourceMarks {
-    /// `brokers` is the name that the brokers give themselves: others have other offsets.
-    pub fn new(store: Arc<dyn Store>, brokers: &str, group: &str, topic: &str) -> Self {
-        SourceMarks { store, prefix: format!("source {brokers} {group} {topic}") }
+    /// `cluster_id` identifies the Kafka cluster, because offsets are specific to it.
+    pub fn new(store: Arc<dyn Store>, cluster_id: &str, group: &str, topic: &str) -> Self {
+        SourceMarks { store, prefix: format!("source {cluster_id} {group} {topic}") }
     }
 
-    /// Up to where a partition was read; its beginning when nobody has.
+    /// Loads a partition's mark; zero if it was never read.
     pub async fn load(&self, partition: i32) -> Result<ReadMark, StoreError> {
         let next = self.store.granted_total(&self.next_name(partition)).await?;
         let newest = self.store.granted_total(&self.newest_name(partition)).await?;
-        let of_total = |total| i64::try_from(total).unwrap_or(i64::MAX);
-        Ok(ReadMark { next: of_total(next), newest_ms: of_total(newest) })
+        let to_i64 = |total| i64::try_from(total).unwrap_or(i64::MAX);
+        Ok(ReadMark { next: to_i64(next), newest_ms: to_i64(newest) })
     }
 
-    /// Notes when the newest records were written. Comes before the offsets, here and at the brokers: a mark that lacks it would take old
-    /// records for new ones.
-    ///
-    /// # Errors
-    /// The store did not answer. The same again does no harm.
+    /// Saves the newest record timestamps. Call it before saving or committing offsets: a mark without its timestamp would mistake old
+    /// records for new ones. Idempotent.
     pub async fn save_newest(&self, marks: &PartitionMarks) -> Result<(), StoreError> {
-        let saving = marks.iter().map(|(id, mark)| self.raise(self.newest_name(*id), mark.newest_ms));
-        try_join_all(saving).await.map(|_| ())
+        let writes = marks.iter().map(|(id, mark)| self.raise(self.newest_name(*id), mark.newest_ms));
+        try_join_all(writes).await.map(|_| ())
     }
 
-    /// Notes the offsets behind the last records.
+    /// Saves the next offset of each partition.
     pub async fn save_next(&self, marks: &PartitionMarks) -> Result<(), StoreError> {
-        let saving = marks.iter().map(|(id, mark)| self.raise(self.next_name(*id), mark.next));
-        try_join_all(saving).await.map(|_| ())
+        let writes = marks.iter().map(|(id, mark)| self.raise(self.next_name(*id), mark.next));
+        try_join_all(writes).await.map(|_| ())
     }
 
     /// Resets the mark of a recreated topic, whose offsets start over.
     pub async fn restart(&self, partition: i32) -> Result<(), StoreError> {
         let name = self.next_name(partition);
-        let before = self.store.granted_total(&name).await?;
-        self.store.give_back_total(&name, before).await
+        let total = self.store.granted_total(&name).await?;
+        self.store.give_back_total(&name, total).await
     }
 
-    /// Leases as much as is missing, so that the total is `value` or what it was.
+    /// Raises a total to at least `value` by leasing the difference.
     async fn raise(&self, name: String, value: i64) -> Result<(), StoreError> {
         let value = u64::try_from(value).unwrap_or(0);
         self.store.lease_total(TotalLease { name, units: value, limit: value }).await.map(|_| ())
@@ -81,9 +77,9 @@ mod tests {
         let store: Arc<dyn Store> = Arc::new(Memory::default());
         let marks = SourceMarks::new(Arc::clone(&store), "b1", "rapport", "usage");
         let save = async |next, newest_ms| {
-            let all = PartitionMarks::from([(0, ReadMark { next, newest_ms })]);
-            marks.save_newest(&all).await.expect("saved");
-            marks.save_next(&all).await.expect("saved");
+            let partition_marks = PartitionMarks::from([(0, ReadMark { next, newest_ms })]);
+            marks.save_newest(&partition_marks).await.expect("saved");
+            marks.save_next(&partition_marks).await.expect("saved");
             marks.load(0).await.expect("read")
         };
         assert_eq!(marks.load(0).await.expect("read"), ReadMark::default());
@@ -92,7 +88,7 @@ mod tests {
         assert_eq!(marks.load(1).await.expect("read"), ReadMark::default(), "another partition");
         let other = SourceMarks::new(store, "b2", "rapport", "usage");
         assert_eq!(other.load(0).await.expect("read"), ReadMark::default(), "other brokers");
-        marks.restart(0).await.expect("noted");
+        marks.restart(0).await.expect("reset");
         assert_eq!(save(2, 700).await, ReadMark { next: 2, newest_ms: 700 });
     }
 }

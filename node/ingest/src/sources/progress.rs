@@ -1,18 +1,18 @@
-//! How far a partition was read: which records wait, which were seen before, and what may be committed.
+//! Tracks a partition's progress: pending records, redelivered records and the committable offset.
 //!
-//! Plain data; a record is anything that has a place. Leaves out who reads, applies and commits.
+//! Plain data without I/O, generic over the record type.
 
 use std::collections::VecDeque;
 use std::ops::Range;
 
-/// A record that claims to be newer than now by more than this says nothing about its age: a day.
+/// Record timestamps more than a day in the future are ignored.
 const FUTURE_MS_MAX: i64 = 86_400_000;
 
-/// Anything that has a place in a partition.
-pub trait Placed {
+/// A record with a position in a partition.
+pub trait PartitionRecord {
     fn offset(&self) -> i64;
-    /// When it was written, in milliseconds; `None`: it does not say.
-    fn written_ms(&self) -> Option<i64>;
+    /// The record's timestamp, if it has one.
+    fn timestamp_ms(&self) -> Option<i64>;
 }
 
 /// The high-water mark of a partition.
@@ -21,57 +21,57 @@ pub trait Placed {
 /// consumed ones is new.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct ReadMark {
-    /// The offset behind the last record that was read.
+    /// The offset after the last record that was read.
     pub next: i64,
-    /// When the newest of them was written, in milliseconds.
+    /// The newest timestamp among the records read.
     pub newest_ms: i64,
 }
 
-/// What became of records that arrived.
+/// The result of enqueueing records.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct Arrived {
-    /// Records that were read before.
+pub struct EnqueueOutcome {
+    /// The number of records skipped because they were read before.
     pub skipped: usize,
-    /// Whether the topic turned out to be another one of the same name.
+    /// Whether the topic turned out to have been recreated.
     pub is_new_topic: bool,
 }
 
 /// A partition that this node reads.
 ///
-/// Every record that arrived either waits or is settled, and [`PartitionProgress::committable`] never passes one that
-/// waits.
+/// Every enqueued record is either waiting or settled, and [`PartitionProgress::committable`] never passes a waiting one.
 #[derive(Debug)]
 pub struct PartitionProgress<R> {
     mark: ReadMark,
     waiting: VecDeque<R>,
 }
 
-impl<R: Placed> PartitionProgress<R> {
-    /// Goes on behind a mark.
+impl<R: PartitionRecord> PartitionProgress<R> {
+    /// Resumes from a mark.
     pub fn new(mark: ReadMark) -> Self {
         PartitionProgress { mark, waiting: VecDeque::new() }
     }
 
-    /// Takes records in their order, and leaves out those that were read before.
-    pub fn arrive(&mut self, records: impl IntoIterator<Item = R>, now_ms: i64) -> Arrived {
-        let mut arrived = Arrived::default();
+    /// Enqueues records in order, skipping those that were read before.
+    pub fn enqueue(&mut self, records: impl IntoIterator<Item = R>, now_ms: i64) -> EnqueueOutcome {
+        let mut outcome = EnqueueOutcome::default();
         for record in records {
-            let written = record.written_ms().filter(|written| *written <= now_ms + FUTURE_MS_MAX);
+            let timestamp_ms =
+                record.timestamp_ms().filter(|timestamp_ms| *timestamp_ms <= now_ms + FUTURE_MS_MAX);
             if record.offset() < self.mark.next {
-                if written.is_none_or(|written| written <= self.mark.newest_ms) {
-                    arrived.skipped += 1;
+                if timestamp_ms.is_none_or(|timestamp_ms| timestamp_ms <= self.mark.newest_ms) {
+                    outcome.skipped += 1;
                     continue;
                 }
-                arrived.is_new_topic = true;
+                outcome.is_new_topic = true;
             }
             self.mark.next = record.offset() + 1;
-            self.mark.newest_ms = self.mark.newest_ms.max(written.unwrap_or(0));
+            self.mark.newest_ms = self.mark.newest_ms.max(timestamp_ms.unwrap_or(0));
             self.waiting.push_back(record);
         }
-        arrived
+        outcome
     }
 
-    /// The offsets that these records leave out, behind those that were read. Nothing is left out before a partition's first record.
+    /// The unread offsets that these records skip. Offsets before a partition's first record do not count as a gap.
     pub fn gaps(&self, records: &[R]) -> Vec<Range<i64>> {
         let mut next = self.mark.next;
         let gap = |record: &R| {
@@ -86,7 +86,7 @@ impl<R: Placed> PartitionProgress<R> {
         &self.waiting
     }
 
-    /// Settles records: `is_settled` says so for each that waits, in their order. How many were.
+    /// Removes settled records and returns their number. `is_settled` yields one flag per waiting record, in order.
     pub fn settle(&mut self, is_settled: impl IntoIterator<Item = bool>) -> usize {
         let before = self.waiting.len();
         let mut is_settled = is_settled.into_iter();
@@ -94,9 +94,9 @@ impl<R: Placed> PartitionProgress<R> {
         before - self.waiting.len()
     }
 
-    /// From where somebody else would have to read on: every record before it is settled.
+    /// The position from which another consumer would resume: every earlier record is settled.
     pub fn committable(&self) -> ReadMark {
-        let first = self.waiting.iter().map(Placed::offset).min();
+        let first = self.waiting.iter().map(PartitionRecord::offset).min();
         ReadMark { next: first.map_or(self.mark.next, |first| first.min(self.mark.next)), ..self.mark }
     }
 }
@@ -110,12 +110,12 @@ mod tests {
     #[derive(Clone, Copy, Debug, PartialEq)]
     struct Record(i64, Option<i64>);
 
-    impl Placed for Record {
+    impl PartitionRecord for Record {
         fn offset(&self) -> i64 {
             self.0
         }
 
-        fn written_ms(&self) -> Option<i64> {
+        fn timestamp_ms(&self) -> Option<i64> {
             self.1
         }
     }
@@ -133,11 +133,11 @@ mod tests {
     }
 
     #[test]
-    fn what_was_read_before_is_skipped_unless_the_topic_is_another_one() {
+    fn redelivered_records_are_skipped_unless_the_topic_was_recreated() {
         let check = |record: Record, skipped: usize, is_new_topic: bool| {
             let mut partition = PartitionProgress::new(ReadMark { next: 10, newest_ms: 500 });
-            let arrived = partition.arrive([record], NOW);
-            assert_eq!(arrived, Arrived { skipped, is_new_topic }, "{record:?}");
+            let outcome = partition.enqueue([record], NOW);
+            assert_eq!(outcome, EnqueueOutcome { skipped, is_new_topic }, "{record:?}");
             let next = if skipped == 0 { record.0 + 1 } else { 10 };
             partition.settle([true]);
             assert_eq!(partition.committable().next, next, "{record:?}");
@@ -147,13 +147,13 @@ mod tests {
         check(Record(9, Some(500)), 1, false);
         check(Record(0, None), 1, false);
         check(Record(0, Some(501)), 0, true);
-        // A clock that is years ahead proves nothing.
+        // A timestamp far in the future does not indicate a recreated topic.
         check(Record(0, Some(i64::MAX)), 1, false);
     }
 
     proptest! {
-        /// Records arrive with gaps and times in any order, are settled in any order, and the reader dies at any moment: what was
-        /// committed never passes a record that nobody settled, and in the end all are.
+        /// Records have offset gaps and unordered timestamps, they are settled in any order, and the reader crashes at random. The
+        /// committed offset never passes an unsettled record, and all records are settled eventually.
         #[test]
         fn every_record_is_settled_before_its_offset_is_committed(
             steps in prop::collection::vec((1_i64..4, 0_i64..50, any::<u8>(), 0_u8..10), 1..60)
@@ -163,24 +163,24 @@ mod tests {
                 Some(Record(*offset, Some(NOW - age)))
             }).collect();
             let (mut settled, mut committed) = (BTreeSet::new(), ReadMark::default());
-            let (mut partition, mut read) = (PartitionProgress::new(committed), 0);
-            for (_, _, bits, dies) in &steps {
-                let until = (read + 3).min(log.len());
-                let arrived = partition.arrive(log[read..until].iter().copied(), NOW);
-                prop_assert_eq!(arrived, Arrived::default());
-                read = until;
-                let which: Vec<bool> = (0..partition.waiting().len()).map(|ix| bits >> (ix % 8) & 1 == 1).collect();
-                settled.extend(partition.waiting().iter().zip(&which).filter(|(_, is)| **is).map(|(one, _)| one.0));
-                partition.settle(which);
+            let (mut partition, mut read_count) = (PartitionProgress::new(committed), 0);
+            for (_, _, bits, crash_roll) in &steps {
+                let until = (read_count + 3).min(log.len());
+                let outcome = partition.enqueue(log[read_count..until].iter().copied(), NOW);
+                prop_assert_eq!(outcome, EnqueueOutcome::default());
+                read_count = until;
+                let settled_flags: Vec<bool> = (0..partition.waiting().len()).map(|ix| bits >> (ix % 8) & 1 == 1).collect();
+                settled.extend(partition.waiting().iter().zip(&settled_flags).filter(|(_, is_settled)| **is_settled).map(|(record, _)| record.0));
+                partition.settle(settled_flags);
                 committed = partition.committable();
-                prop_assert!(log.iter().all(|one| one.0 >= committed.next || settled.contains(&one.0)));
-                if *dies == 0 {
+                prop_assert!(log.iter().all(|record| record.0 >= committed.next || settled.contains(&record.0)));
+                if *crash_roll == 0 {
                     partition = PartitionProgress::new(committed);
-                    read = log.iter().position(|one| one.0 >= committed.next).unwrap_or(log.len());
+                    read_count = log.iter().position(|record| record.0 >= committed.next).unwrap_or(log.len());
                 }
             }
-            partition.arrive(log[read..].iter().copied(), NOW);
-            settled.extend(partition.waiting().iter().map(Placed::offset));
+            partition.enqueue(log[read_count..].iter().copied(), NOW);
+            settled.extend(partition.waiting().iter().map(PartitionRecord::offset));
             partition.settle(std::iter::repeat(true));
             prop_assert_eq!(settled.len(), log.len());
             prop_assert_eq!(partition.committable().next, log.last().map_or(0, |last| last.0 + 1));

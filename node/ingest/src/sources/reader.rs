@@ -4,14 +4,14 @@
 //! only there do partitions come and go: what is not settled by then belongs to the next owner. A partition with records that have to
 //! wait is paused, so that memory stays bounded, and the others go on.
 
+use super::assigned_partition::AssignedPartition;
 use super::connection::client_config;
-use super::dead_letters::{DeadLetter, DeadLetters};
+use super::dead_letters::{DeadLetter, DeadLetterProducer};
 use super::group_events::{GroupChange, GroupEvents, commit_offsets};
 use super::marks::{PartitionMarks, SourceMarks};
-use super::own_partition::OwnPartition;
 use super::progress::{PartitionProgress, ReadMark};
 use super::record::SourceRecord;
-use super::{EventFate, SourceContext};
+use super::{EventStatus, SourceContext};
 use crate::metrics;
 use node_api::limits::FieldError;
 use playbook::EventSource;
@@ -63,7 +63,7 @@ pub fn read_source(source: &EventSource, context: &SourceContext, stop_requested
             Ok(())
         });
         if let Err(why) = result {
-            context.health.note_error(&source.id, Some(why));
+            context.health.set_error(&source.id, Some(why));
             let again_at = Instant::now() + RECONNECT_AFTER;
             while !stops() && Instant::now() < again_at {
                 std::thread::sleep(POLL_FOR);
@@ -78,8 +78,8 @@ struct GroupMember<'a> {
     runtime: Runtime,
     consumer: BaseConsumer<GroupEvents>,
     marks: Option<SourceMarks>,
-    dead_letters: Option<DeadLetters>,
-    partitions: BTreeMap<i32, OwnPartition>,
+    dead_letters: Option<DeadLetterProducer>,
+    partitions: BTreeMap<i32, AssignedPartition>,
     commit_at: Instant,
     fault: Option<ReadFault>,
 }
@@ -109,7 +109,9 @@ impl<'a> GroupMember<'a> {
         let runtime = runtime.map_err(|error| format!("no runtime: {error}"))?;
         let mut config = client_config(source, context)?;
         let dead_letters = match &source.dead_letter {
-            Some(topic) => Some(DeadLetters::new(&config, &source.id, &source.topic, topic).map_err(told)?),
+            Some(topic) => {
+                Some(DeadLetterProducer::new(&config, &source.id, &source.topic, topic).map_err(told)?)
+            }
             None => None,
         };
         config
@@ -164,7 +166,7 @@ impl<'a> GroupMember<'a> {
             match polled {
                 Some(Ok(record)) => {
                     (count, bytes, patience) = (count + 1, bytes + record.bytes(), Duration::ZERO);
-                    self.partitions.entry(record.partition).or_default().arrived.push(record);
+                    self.partitions.entry(record.partition).or_default().buffered.push(record);
                 }
                 Some(Err(error)) => return self.take_error(&error),
                 None => break,
@@ -178,7 +180,7 @@ impl<'a> GroupMember<'a> {
         use RDKafkaErrorCode as Code;
         let topic = &self.source.topic;
         let told = || {
-            let reason = self.consumer.context().group().reason.take();
+            let reason = self.consumer.context().updates().last_connection_error.take();
             format!("{}: {}", self.source.brokers.addresses, reason.unwrap_or_else(|| error.to_string()))
         };
         let (fault, why) = match error.rdkafka_error_code() {
@@ -199,7 +201,7 @@ impl<'a> GroupMember<'a> {
             _ => (ReadFault::Group, told()),
         };
         self.fault = Some(fault);
-        self.context.health.note_error(&self.source.id, Some(why));
+        self.context.health.set_error(&self.source.id, Some(why));
         Ok(())
     }
 
@@ -207,7 +209,7 @@ impl<'a> GroupMember<'a> {
     fn has_recovered(&mut self) -> bool {
         let is_over = match self.fault {
             None => true,
-            Some(ReadFault::Brokers) => self.consumer.context().group().has_brokers,
+            Some(ReadFault::Brokers) => self.consumer.context().updates().has_brokers,
             Some(ReadFault::Group) => false,
             Some(ReadFault::Topic(ask_at)) if Instant::now() < ask_at => false,
             Some(ReadFault::Topic(_)) => {
@@ -229,7 +231,7 @@ impl<'a> GroupMember<'a> {
 
     fn follow_group(&mut self) {
         let (changes, committed) = {
-            let mut group = self.consumer.context().group();
+            let mut group = self.consumer.context().updates();
             (std::mem::take(&mut group.changes), std::mem::take(&mut group.committed))
         };
         if !committed.is_empty() {
@@ -250,7 +252,7 @@ impl<'a> GroupMember<'a> {
             for partition in partitions {
                 self.partitions.remove(partition);
                 if is_ours {
-                    self.partitions.insert(*partition, OwnPartition::default());
+                    self.partitions.insert(*partition, AssignedPartition::default());
                 }
             }
         }
@@ -283,8 +285,11 @@ impl<'a> GroupMember<'a> {
                 errors.push(why);
             }
         }
-        let records: Vec<&SourceRecord> =
-            due.iter().filter_map(|id| self.partitions.get(id)).flat_map(OwnPartition::waiting).collect();
+        let records: Vec<&SourceRecord> = due
+            .iter()
+            .filter_map(|id| self.partitions.get(id))
+            .flat_map(AssignedPartition::waiting)
+            .collect();
         let fates = self.bury(&records, self.apply(&records));
         let mut counts: BTreeMap<&'static str, u64> = BTreeMap::new();
         let mut is_settled = Vec::with_capacity(fates.len());
@@ -304,11 +309,11 @@ impl<'a> GroupMember<'a> {
                 Some(progress) => progress.settle(is_settled.by_ref().take(count).collect::<Vec<_>>()),
                 None => 0,
             };
-            own.note_try(settled, Instant::now());
+            own.record_attempt(settled, Instant::now());
         }
         if counts.contains_key("accepted") {
             let now = (self.context.clock)();
-            self.context.health.note(&self.source.id, |status| status.applied_at = Some(now));
+            self.context.health.update(&self.source.id, |status| status.applied_at = Some(now));
         }
         for (outcome, count) in counts {
             metrics::count_source_records(&self.source.id, outcome, count);
@@ -337,7 +342,7 @@ impl<'a> GroupMember<'a> {
         };
         let read_until = progress.committable().next;
         // Transaction markers and compaction leave gaps too. Only offsets before the partition's start were deleted.
-        let gaps = progress.gaps(&own.arrived);
+        let gaps = progress.gaps(&own.buffered);
         if gaps.iter().any(|gap| is_first || gap.end - gap.start > 1) {
             let (start, _) = self
                 .consumer
@@ -349,7 +354,7 @@ impl<'a> GroupMember<'a> {
                 warn!(source = %source.id, topic = %source.topic, partition, lost, "Kafka deleted records before they were read; raise the topic's retention");
             }
         }
-        let arrived = progress.arrive(own.arrived.drain(..), (self.context.clock)().ms());
+        let arrived = progress.enqueue(own.buffered.drain(..), (self.context.clock)().ms());
         if arrived.is_new_topic {
             own.has_old_mark = true;
             metrics::count_recreated_partition(&source.id);
@@ -402,10 +407,10 @@ impl<'a> GroupMember<'a> {
         let fate = |known: Option<RecordFate>| match known {
             Some(known) => known,
             None => match applied.next() {
-                Some(EventFate::Accepted) => RecordFate::Settled("accepted"),
-                Some(EventFate::Duplicate) => RecordFate::Settled("duplicate"),
-                Some(EventFate::Refused(why)) => RecordFate::Dead(why),
-                Some(EventFate::Later(why)) => RecordFate::Later(why),
+                Some(EventStatus::Accepted) => RecordFate::Settled("accepted"),
+                Some(EventStatus::Duplicate) => RecordFate::Settled("duplicate"),
+                Some(EventStatus::Refused(why)) => RecordFate::Dead(why),
+                Some(EventStatus::Retry(why)) => RecordFate::Later(why),
                 None => RecordFate::Later("the event has no answer".to_owned()),
             },
         };
@@ -460,13 +465,13 @@ impl<'a> GroupMember<'a> {
 
     /// Leaves word of what could be committed: partitions may be taken away while the next records are taken.
     fn note_settled(&mut self) {
-        let uncommitted = |(id, own): (&i32, &OwnPartition)| Some((*id, own.uncommitted()?.next));
-        self.consumer.context().group().settled = self.partitions.iter().filter_map(uncommitted).collect();
+        let uncommitted = |(id, own): (&i32, &AssignedPartition)| Some((*id, own.uncommitted()?.next));
+        self.consumer.context().updates().settled = self.partitions.iter().filter_map(uncommitted).collect();
     }
 
     /// Takes no more of partitions whose records wait, and of none while too much waits in all.
     fn pause_and_resume(&mut self) {
-        let bytes: usize = self.partitions.values().map(OwnPartition::waiting_bytes).sum();
+        let bytes: usize = self.partitions.values().map(AssignedPartition::waiting_bytes).sum();
         let (mut pause, mut resume) = (TopicPartitionList::new(), TopicPartitionList::new());
         for (id, own) in &mut self.partitions {
             let is_wanted = own.has_waiting() || bytes > WAITING_BYTES_MAX;
@@ -487,7 +492,7 @@ impl<'a> GroupMember<'a> {
 
     /// Commits up to where everything is settled.
     fn commit(&mut self, mode: CommitMode) {
-        let uncommitted = |(id, own): (&i32, &OwnPartition)| Some((*id, own.uncommitted()?));
+        let uncommitted = |(id, own): (&i32, &AssignedPartition)| Some((*id, own.uncommitted()?));
         let read: PartitionMarks = self.partitions.iter().filter_map(uncommitted).collect();
         let Some(marks) = self.marks.as_ref().filter(|_| !read.is_empty()) else { return };
         if let Err(error) = self.runtime.block_on(marks.save_newest(&read)) {
@@ -499,18 +504,18 @@ impl<'a> GroupMember<'a> {
 
     /// Says how the source is: an error stays until records are settled again and the brokers answer.
     fn report_status(&mut self, errors: Vec<String>) {
-        let lag = self.consumer.context().group().lag;
+        let lag = self.consumer.context().updates().lag;
         let waiting = self.partitions.values().map(|own| own.waiting().count()).sum();
         let partitions = self.partitions.len();
-        self.context.health.note(&self.source.id, |status| {
+        self.context.health.update(&self.source.id, |status| {
             (status.partitions, status.lag, status.waiting) = (partitions, lag, waiting);
         });
         // What helps at the second try is no news.
-        let stands = self.partitions.values().any(|own| own.tried_in_vain >= REPORT_AFTER_FAILURES);
+        let stands = self.partitions.values().any(|own| own.failed_attempts >= REPORT_AFTER_FAILURES);
         match errors.into_iter().next().filter(|_| stands) {
-            Some(why) => self.context.health.note_error(&self.source.id, Some(why)),
+            Some(why) => self.context.health.set_error(&self.source.id, Some(why)),
             None if waiting == 0 && self.has_recovered() => {
-                self.context.health.note_error(&self.source.id, None);
+                self.context.health.set_error(&self.source.id, None);
             }
             None => {}
         }

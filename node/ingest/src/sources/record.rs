@@ -3,7 +3,7 @@
 //! What the sender left out is taken from the record: its place is the id, its topic the source, its time the time. So a record that is
 //! read again is the same event. Leaves out Kafka's client: a record comes in as plain data.
 
-use crate::sources::progress::Placed;
+use crate::sources::progress::PartitionRecord;
 use engine::command::event::Event;
 use node_api::event::{CloudEvent, EventData, is_json};
 use node_api::limits::FieldError;
@@ -33,12 +33,12 @@ pub struct SourceRecord {
     pub value: Option<Vec<u8>>,
 }
 
-impl Placed for SourceRecord {
+impl PartitionRecord for SourceRecord {
     fn offset(&self) -> i64 {
         self.offset
     }
 
-    fn written_ms(&self) -> Option<i64> {
+    fn timestamp_ms(&self) -> Option<i64> {
         self.written_ms
     }
 }

@@ -1,6 +1,6 @@
 //! Applies a source's events according to its `unknown_subjects`, and counts the customers that they create.
 
-use super::EventFate;
+use super::EventStatus;
 use crate::batches::{CommandQueue, run_queues};
 use crate::events::apply_each;
 use crate::metrics;
@@ -23,7 +23,7 @@ pub(super) async fn apply(
     source: &str,
     policy: UnknownSubjects,
     events: Vec<(CustomerId, Event)>,
-) -> (Vec<EventFate>, u64) {
+) -> (Vec<EventStatus>, u64) {
     let obstacles = match policy {
         UnknownSubjects::Create => HashMap::new(),
         UnknownSubjects::Reject => check_subjects(core, &events).await,
@@ -33,7 +33,7 @@ pub(super) async fn apply(
         let obstacle = obstacles.get(&customer).cloned();
         match &obstacle {
             None => admitted.push((customer, event)),
-            Some(EventFate::Refused(why)) => {
+            Some(EventStatus::Refused(why)) => {
                 let sent = (event.id.as_str(), event.kind.as_str());
                 core.state::<RecentEvents>().record_rejected(
                     (core.clock)(),
@@ -54,7 +54,7 @@ pub(super) async fn apply(
 }
 
 /// The subjects that are unknown or could not be checked, each with the result for its events.
-async fn check_subjects(core: &Core, events: &[(CustomerId, Event)]) -> HashMap<CustomerId, EventFate> {
+async fn check_subjects(core: &Core, events: &[(CustomerId, Event)]) -> HashMap<CustomerId, EventStatus> {
     // A retirement creates nobody, and its subject is unknown when it is repeated.
     let events = events.iter().filter(|(_, event)| event.kind != RETIRED_EVENT);
     let subjects: HashSet<&CustomerId> = events.map(|(subject, _)| subject).collect();
@@ -66,9 +66,9 @@ async fn check_subjects(core: &Core, events: &[(CustomerId, Event)]) -> HashMap<
             Some(Ok(Reply::Identity(IdentityReply::NotFound))) => {
                 let detail =
                     "no customer has this id; import the customer or the alias, and send the event again";
-                EventFate::Refused(FieldError::new("unknown_subject", detail))
+                EventStatus::Refused(FieldError::new("unknown_subject", detail))
             }
-            Some(Err(error)) if !error.needs_operator() => EventFate::Later(error.to_string()),
+            Some(Err(error)) if !error.needs_operator() => EventStatus::Retry(error.to_string()),
             // An unreadable customer exists, and applying the event reports the error.
             _ => return,
         };

@@ -1,17 +1,17 @@
-//! One file of a folder source, applied once.
+//! Applies one file of a folder source exactly once.
 //!
-//! A record under the hash of its content says how far it is applied, and is advanced after each batch. A batch that is repeated after
-//! a crash has the same event ids. A row without an id gets a hash of the file's first name and of all rows up to itself, so a file
-//! that grows after it was read adds only its new rows. For a row without a time, the hash includes the file's salt.
+//! A progress record, keyed by the content hash, is advanced after each batch. A batch that is repeated after a crash has the same event
+//! ids. A row without an id gets a hash of the file's original name and of all rows up to itself, so a file that grows after it was read
+//! adds only its new rows. For a row without a time, the hash includes the file's salt.
 
-use super::history::{Arrival, Progress, stem};
-use super::{Stamp, matches};
+use super::history::{IncomingFile, Progress, stem};
+use super::{FileStamp, matches};
 use crate::events::read_line;
 use crate::import_body::{BufferedBody, DISK_BYTES_MAX};
 use crate::import_rows::ImportRows;
 use crate::lines::Line;
 use crate::metrics;
-use crate::sources::{EventFate, subjects};
+use crate::sources::{EventStatus, subjects};
 use actix_web::web;
 use engine::command::event::Event;
 use node_tables::TableError;
@@ -34,15 +34,15 @@ use std::time::{Duration, UNIX_EPOCH};
 use storage::StoreError;
 use tracing::info;
 
-/// The folder, below the source's, that gets rejected rows.
+/// The subfolder for rejected rows.
 const REJECTS: &str = "rejects";
-/// How often events that found no owner or no room are sent, before the file waits for the next pass.
+/// Attempts for events that fail transiently (no owner, overload), before the file is deferred to the next pass.
 const ATTEMPTS_MAX: u32 = 5;
 const RETRY_PAUSE: Duration = Duration::from_secs(1);
-/// A longer last line is no trailer.
+/// A longer last line is not treated as a trailer.
 const TRAILER_BYTES_MAX: usize = 1_024;
 
-/// What became of a complete file.
+/// The result of processing a complete file.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub enum FileOutcome {
     Applied,
@@ -50,49 +50,49 @@ pub enum FileOutcome {
     Duplicate,
 }
 
-/// Why a file is not applied, or not to its end.
+/// The reason that a file was not fully applied.
 pub enum Failure {
-    /// It has changed or gone since it was listed.
+    /// The file has changed or disappeared since it was listed.
     Changed,
-    /// It ends in the middle of a line.
+    /// The file ends in the middle of a line.
     Unterminated,
-    /// Somebody has to look at it.
+    /// The file needs an operator's attention.
     Refused(String),
-    /// The store or the cluster is in the way.
-    Later(String),
+    /// A temporary failure of the store or the cluster.
+    Transient(String),
 }
 
 pub async fn apply(
     core: &Core,
     source: &FolderSource,
     path: &Path,
-    stamp: Stamp,
+    stamp: FileStamp,
     needs_line_end: bool,
 ) -> Result<FileOutcome, Failure> {
     let allowlist = &core.outbound.options().allowlist;
-    allowlist.usable_path(&format!("{}/{}", source.path, name_of(path))).map_err(Failure::Refused)?;
-    let playbook = core.node.require_playbook().map_err(later)?.playbook;
-    let (mapping, subject) = reading(source, &playbook).map_err(Failure::Refused)?;
-    let of_thread = path.to_owned();
+    allowlist.usable_path(&format!("{}/{}", source.path, file_name(path))).map_err(Failure::Refused)?;
+    let playbook = core.node.require_playbook().map_err(transient)?.playbook;
+    let (mapping, schema) = reading(source, &playbook).map_err(Failure::Refused)?;
+    let owned_path = path.to_owned();
     let (body, created_ms) =
-        web::block(move || open(&of_thread, stamp, needs_line_end)).await.map_err(later)??;
+        web::block(move || open(&owned_path, stamp, needs_line_end)).await.map_err(transient)??;
     let (body, modified_ms) = (Arc::new(body), stamp.modified.0.saturating_mul(1_000));
     let created_ms = created_ms.unwrap_or(modified_ms);
-    let file = Arrival { core, source, name: name_of(path), modified_ms, created_ms, body };
+    let file = IncomingFile { core, source, name: file_name(path), modified_ms, created_ms, body };
     let open_rows = async || -> Result<ImportRows, Failure> {
-        let (body, source, mapping, subject) =
-            (Arc::clone(&file.body), source.clone(), mapping.clone(), subject.clone());
-        web::block(move || rows_of(&body, &source, &mapping, &subject)).await.map_err(later)?
+        let (body, source, mapping, schema) =
+            (Arc::clone(&file.body), source.clone(), mapping.clone(), schema.clone());
+        web::block(move || open_checked_rows(&body, &source, &mapping, &schema)).await.map_err(transient)?
     };
     let has_undated_rows = async || -> Result<bool, Failure> {
-        let (part, _) = open_rows().await?.next_batch().await.map_err(refused)?;
-        let first = part.lines.into_iter().find_map(|line| read_line(line).ok());
+        let (row_batch, _) = open_rows().await?.next_batch().await.map_err(refused)?;
+        let first = row_batch.lines.into_iter().find_map(|line| read_line(line).ok());
         Ok(first.is_some_and(|(_, event)| event.id.as_str() == NO_ID && event.at.is_none()))
     };
     let (id, mut progress) = Box::pin(file.identify(has_undated_rows)).await?;
     if progress.is_done {
         file.register(&id, &progress).await?;
-        // Files without rows are all alike, and still show that their sender is alive.
+        // Files without rows have identical content, but still show that their sender is alive.
         let is_heartbeat = progress.rows == 0 && stem(&progress.name) != stem(&file.name);
         return Ok(if is_heartbeat { FileOutcome::Applied } else { FileOutcome::Duplicate });
     }
@@ -102,45 +102,48 @@ pub async fn apply(
     let (mut chain, mut rows_read) = (Context::new(&SHA256), 0);
     chain.update(progress.name.as_bytes());
     while !progress.is_done {
-        let part;
-        (part, rows) = rows.next_batch().await.map_err(refused)?;
-        // Rows in the order of the file, so that a count of them is a checkpoint however batches are cut.
-        let mut all: Vec<_> =
-            part.lines.into_iter().map(Ok).chain(part.rejected.into_iter().map(Err)).collect();
-        all.sort_by_key(|row| row.as_ref().map_or_else(|reject| reject.line, |line| line.index + 1));
+        let row_batch;
+        (row_batch, rows) = rows.next_batch().await.map_err(refused)?;
+        // Sort rows into file order, so that a row count is a checkpoint regardless of batch boundaries.
+        let mut batch: Vec<_> =
+            row_batch.lines.into_iter().map(Ok).chain(row_batch.rejected.into_iter().map(Err)).collect();
+        batch.sort_by_key(|row| row.as_ref().map_or_else(|reject| reject.line, |line| line.index + 1));
         let (settled, bytes_max) = (progress.rows.saturating_sub(rows_read), core.options.line_bytes_max);
-        rows_read += all.len() as u64;
+        rows_read += batch.len() as u64;
         let salt = progress.salt.clone();
-        let read;
-        (read, chain) = web::block(move || (events_of(all, settled, bytes_max, &salt, &mut chain), chain))
-            .await
-            .map_err(later)?;
-        if rows_read <= progress.rows && !part.is_last {
+        let events;
+        (events, chain) =
+            web::block(move || (rows_to_events(batch, settled, bytes_max, &salt, &mut chain), chain))
+                .await
+                .map_err(transient)?;
+        if rows_read <= progress.rows && !row_batch.is_last {
             continue;
         }
-        let (rejected, created) = apply_events(core, source, read).await?;
+        let (rejected, created) = apply_events(core, source, events).await?;
         progress.created += created;
         progress.rejected += rejected.len() as u64;
         if !rejected.is_empty() {
             let (path, offset) = (rejects.clone(), progress.rejects_bytes);
-            let written = web::block(move || write_rejects(&path, offset, &rejected)).await.map_err(later)?;
+            let result =
+                web::block(move || write_rejects(&path, offset, &rejected)).await.map_err(transient)?;
             progress.rejects_bytes =
-                written.map_err(|error| refused(format!("can't write {}: {error}", rejects.display())))?;
+                result.map_err(|error| refused(format!("can't write {}: {error}", rejects.display())))?;
         }
         progress =
-            file.advance(&id, &Progress { rows: rows_read, is_done: part.is_last, ..progress }).await?;
+            file.advance(&id, &Progress { rows: rows_read, is_done: row_batch.is_last, ..progress }).await?;
     }
     let Progress { rows, rejected, created, .. } = progress;
     info!(source = &*source.id, file = %path.display(), rows, rejected, created, "a file is applied");
     Ok(FileOutcome::Applied)
 }
 
-/// The file as it was listed, and when it was created, if that is known. Blocks.
-fn open(path: &Path, stamp: Stamp, needs_line_end: bool) -> Result<(BufferedBody, Option<i64>), Failure> {
+/// Opens the file if it is unchanged since it was listed. Also returns its creation time, if known. Blocks.
+fn open(path: &Path, stamp: FileStamp, needs_line_end: bool) -> Result<(BufferedBody, Option<i64>), Failure> {
     let file = File::open(path).map_err(|error| {
         if error.kind() == io::ErrorKind::NotFound { Failure::Changed } else { refused(error) }
     })?;
-    let is_unchanged = |file: &File| file.metadata().is_ok_and(|now| Stamp::of(&now) == stamp);
+    let is_unchanged =
+        |file: &File| file.metadata().is_ok_and(|metadata| FileStamp::from_metadata(&metadata) == stamp);
     if !is_unchanged(&file) {
         return Err(Failure::Changed);
     }
@@ -148,7 +151,7 @@ fn open(path: &Path, stamp: Stamp, needs_line_end: bool) -> Result<(BufferedBody
     file.read_exact_at(&mut first, 0)
         .and_then(|()| file.read_exact_at(&mut last, stamp.length - 1))
         .map_err(refused)?;
-    // Text in UTF-16 may end in a zero, and gzip knows its own end.
+    // UTF-16 text may end in a zero byte, and gzip has its own end marker.
     if needs_line_end && !b"\n\r\0".contains(&last[0]) && first != [0x1f] {
         return Err(Failure::Unterminated);
     }
@@ -160,28 +163,28 @@ fn open(path: &Path, stamp: Stamp, needs_line_end: bool) -> Result<(BufferedBody
     if is_unchanged(&file) { Ok((body, created_ms)) } else { Err(Failure::Changed) }
 }
 
-/// The rows between the skipped lines and the trailer, if they are as many as that says. Blocks.
-fn rows_of(
+/// Opens the rows between the skipped lines and the trailer, after checking the trailer's row count. Blocks.
+fn open_checked_rows(
     body: &Arc<BufferedBody>,
     source: &FolderSource,
     mapping: &Mapping,
-    subject: &TableSubject,
+    schema: &TableSubject,
 ) -> Result<ImportRows, Failure> {
     let rows = |end: u64| {
-        let rows = ImportRows::from_buffered(Arc::clone(body), false, mapping, subject).map_err(refused)?;
+        let rows = ImportRows::from_buffered(Arc::clone(body), false, mapping, schema).map_err(refused)?;
         Ok(rows.within(source.skip_lines + 1..end))
     };
-    let Some((before, after)) = &source.trailer else { return rows(u64::MAX) };
+    let Some((prefix, suffix)) = &source.trailer else { return rows(u64::MAX) };
     let (number, line) = last_line(body, mapping).map_err(refused)?;
-    let Some(expected) = count_in(&line, before, after) else {
+    let Some(expected) = parse_trailer_count(&line, prefix, suffix) else {
         let line = shown(&line);
         return Err(refused(format!(
-            "its last line, `{line}`, is not a trailer like `{before}{{count}}{after}`"
+            "its last line, `{line}`, is not a trailer like `{prefix}{{count}}{suffix}`"
         )));
     };
     match rows(number)?.count().map_err(refused)? {
-        found if found == expected => rows(number),
-        found => Err(refused(format!("its trailer counts {expected} rows, and it has {found}"))),
+        actual if actual == expected => rows(number),
+        actual => Err(refused(format!("its trailer counts {expected} rows, and it has {actual}"))),
     }
 }
 
@@ -199,24 +202,24 @@ fn last_line(body: &BufferedBody, mapping: &Mapping) -> Result<(u64, String), Ta
     Ok((last.0, String::from_utf8_lossy(&last.1).trim().to_owned()))
 }
 
-/// The first number in a line that stands between these two patterns.
-fn count_in(line: &str, before: &str, after: &str) -> Option<u64> {
+/// The first number in a line that lies between the two patterns.
+fn parse_trailer_count(line: &str, prefix: &str, suffix: &str) -> Option<u64> {
     if line.len() > TRAILER_BYTES_MAX {
         return None;
     }
-    let mut starts = line.char_indices().filter(|(_, sign)| sign.is_ascii_digit()).map(|(start, _)| start);
+    let mut starts = line.char_indices().filter(|(_, ch)| ch.is_ascii_digit()).map(|(start, _)| start);
     starts.find_map(|start| {
         let (head, rest) = line.split_at(start);
         let (digits, tail) = rest.split_at(rest.bytes().take_while(u8::is_ascii_digit).count());
-        (matches(before, head) && matches(after, tail)).then(|| digits.parse().ok())?
+        (matches(prefix, head) && matches(suffix, tail)).then(|| digits.parse().ok())?
     })
 }
 
 /// A row's line, and its event.
 type RowEvent = Result<(Line, (CustomerId, Event)), Reject>;
 
-/// The events of rows, but for the first `settled`. `chain` is the hash of all rows before.
-fn events_of(
+/// Converts rows to events, skipping the first `settled`. `chain` is the running hash of all earlier rows.
+fn rows_to_events(
     rows: Vec<Result<Line, Reject>>,
     settled: u64,
     bytes_max: usize,
@@ -224,11 +227,11 @@ fn events_of(
     chain: &mut Context,
 ) -> Vec<RowEvent> {
     let mut events = Vec::new();
-    for (place, row) in (0..).zip(rows) {
+    for (ix, row) in (0..).zip(rows) {
         let text = row.as_ref().ok().and_then(|line| line.text.as_deref().ok()).unwrap_or_default();
         chain.update(text);
         let is_too_long = text.len() > bytes_max;
-        if place < settled {
+        if ix < settled {
             continue;
         }
         events.push(row.and_then(|line| {
@@ -254,7 +257,7 @@ fn events_of(
     events
 }
 
-/// Makes events durable, and returns the rows that never will be, and the number of customers created.
+/// Applies events durably. Returns the permanently rejected rows and the number of customers created.
 async fn apply_events(
     core: &Core,
     source: &FolderSource,
@@ -266,25 +269,26 @@ async fn apply_events(
     }
     for attempt in 1..=ATTEMPTS_MAX {
         let events = waiting.iter().map(|(_, event)| event.clone()).collect();
-        let (fates, more) = subjects::apply(core, &source.id, source.unknown_subjects, events).await;
-        created += more;
-        let (mut accepted, mut duplicate, mut obstacle) = (0, 0, None);
-        for (row, fate) in std::mem::take(&mut waiting).into_iter().zip(fates) {
-            match fate {
-                EventFate::Accepted => accepted += 1,
-                EventFate::Duplicate => duplicate += 1,
-                EventFate::Refused(error) => rejected.push(reject(&row.0, error.code, error.detail)),
-                EventFate::Later(why) => {
-                    obstacle = Some(why);
+        let (statuses, newly_created) =
+            subjects::apply(core, &source.id, source.unknown_subjects, events).await;
+        created += newly_created;
+        let (mut accepted, mut duplicate, mut retry_reason) = (0, 0, None);
+        for (row, status) in std::mem::take(&mut waiting).into_iter().zip(statuses) {
+            match status {
+                EventStatus::Accepted => accepted += 1,
+                EventStatus::Duplicate => duplicate += 1,
+                EventStatus::Refused(error) => rejected.push(reject(&row.0, error.code, error.detail)),
+                EventStatus::Retry(reason) => {
+                    retry_reason = Some(reason);
                     waiting.push(row);
                 }
             }
         }
         metrics::count_source_records(&source.id, "accepted", accepted);
         metrics::count_source_records(&source.id, "duplicate", duplicate);
-        match obstacle {
+        match retry_reason {
             None => break,
-            Some(why) if attempt == ATTEMPTS_MAX => return Err(Failure::Later(why)),
+            Some(reason) if attempt == ATTEMPTS_MAX => return Err(Failure::Transient(reason)),
             Some(_) => tokio::time::sleep(RETRY_PAUSE).await,
         }
     }
@@ -293,7 +297,7 @@ async fn apply_events(
     Ok((rejected, created))
 }
 
-/// Writes rejected rows at an offset, over those of an attempt that was cut short. Returns the new length. Blocks.
+/// Writes rejected rows at an offset, overwriting those of an interrupted attempt. Returns the new length. Blocks.
 fn write_rejects(path: &Path, offset: u64, rejected: &[Reject]) -> io::Result<u64> {
     let line = |Reject { line, code, detail, written, .. }: &Reject| {
         json!({"line": line, "code": code, "detail": detail, "row": written}).to_string() + "\n"
@@ -314,25 +318,25 @@ fn write_rejects(path: &Path, offset: u64, rejected: &[Reject]) -> io::Result<u6
 }
 
 fn reject(line: &Line, code: &str, detail: String) -> Reject {
-    let written = String::from_utf8_lossy(line.text.as_deref().unwrap_or_default()).into_owned();
-    Reject { written, ..Reject::new(line.index + 1, code, detail) }
+    let raw = String::from_utf8_lossy(line.text.as_deref().unwrap_or_default()).into_owned();
+    Reject { written: raw, ..Reject::new(line.index + 1, code, detail) }
 }
 
-fn name_of(path: &Path) -> String {
+fn file_name(path: &Path) -> String {
     path.file_name().unwrap_or_default().to_string_lossy().into_owned()
 }
 
-pub fn refused(why: impl std::fmt::Display) -> Failure {
-    Failure::Refused(why.to_string())
+pub fn refused(reason: impl std::fmt::Display) -> Failure {
+    Failure::Refused(reason.to_string())
 }
 
-pub fn later(why: impl std::fmt::Display) -> Failure {
-    Failure::Later(why.to_string())
+pub fn transient(reason: impl std::fmt::Display) -> Failure {
+    Failure::Transient(reason.to_string())
 }
 
 impl From<StoreError> for Failure {
     fn from(error: StoreError) -> Self {
-        later(error)
+        transient(error)
     }
 }
 
@@ -342,10 +346,10 @@ mod tests {
     use proptest::prelude::*;
 
     #[test]
-    fn a_trailer_gives_its_count() {
+    fn the_row_count_is_parsed_from_a_trailer() {
         let check = |trailer: &str, line: &str, expected: Option<u64>| {
             let (before, after) = trailer.split_once("{count}").expect("a count");
-            assert_eq!(count_in(line, before, after), expected, "{trailer} {line}");
+            assert_eq!(parse_trailer_count(line, before, after), expected, "{trailer} {line}");
         };
         check("TRL;{count}", "TRL;0012", Some(12));
         check("T|*|{count}|*", "T|20261226|7|99.50", Some(7));
@@ -355,12 +359,12 @@ mod tests {
         check("{count}", "99999999999999999999999", None);
     }
 
-    fn by_definition(pattern: &[char], text: &[char]) -> bool {
+    fn reference_match(pattern: &[char], text: &[char]) -> bool {
         match (pattern, text) {
             ([], _) => text.is_empty(),
-            (['*', rest @ ..], _) => (0..=text.len()).any(|skipped| by_definition(rest, &text[skipped..])),
-            ([sign, rest @ ..], [first, others @ ..]) => {
-                (sign == first || *sign == '?') && by_definition(rest, others)
+            (['*', rest @ ..], _) => (0..=text.len()).any(|skipped| reference_match(rest, &text[skipped..])),
+            ([pattern_char, rest @ ..], [first, text_rest @ ..]) => {
+                (pattern_char == first || *pattern_char == '?') && reference_match(rest, text_rest)
             }
             _ => false,
         }
@@ -369,8 +373,8 @@ mod tests {
     proptest! {
         #[test]
         fn wildcards_match_as_defined(pattern in "[aü*?]{0,6}", text in "[aü1]{0,6}") {
-            let signs = |text: &str| text.chars().collect::<Vec<_>>();
-            prop_assert_eq!(matches(&pattern, &text), by_definition(&signs(&pattern), &signs(&text)));
+            let chars = |text: &str| text.chars().collect::<Vec<_>>();
+            prop_assert_eq!(matches(&pattern, &text), reference_match(&chars(&pattern), &chars(&text)));
         }
     }
 }

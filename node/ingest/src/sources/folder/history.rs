@@ -1,10 +1,10 @@
-//! Whether a file is new, a repeat, or an earlier file that has grown.
+//! Determines whether a file is new, a repeat, or an earlier file that has grown.
 //!
 //! A file is identified by its decompressed content. That is not enough for *undated* rows, which have neither id nor time: those
 //! of two days can be equal. The dates in the files' names then decide, and a file that remains ambiguous is refused, because a
 //! wrong guess either loses events or applies them twice.
 
-use super::file::{Failure, later, refused};
+use super::file::{Failure, refused, transient};
 use crate::import_body::{BufferedBody, DISK_BYTES_MAX, hash_of};
 use actix_web::web;
 use node_runtime::store::kv::Document;
@@ -18,31 +18,31 @@ use std::io::{self, BufReader, Read};
 use std::sync::Arc;
 use storage::StoreError;
 
-/// A file that was written so much later than another may be another day's.
+/// Files written at least this far apart may belong to different days.
 const OTHER_DAY_MS: i64 = 12 * HOUR_MS;
 
-/// How far a file is applied.
+/// The checkpoint of a file.
 #[derive(Clone, Default, PartialEq, Serialize, Deserialize)]
 pub struct Progress {
-    /// Its name when it was first read.
+    /// The file's name when it was first read.
     pub name: String,
-    /// Rows that are settled, from the first.
+    /// The number of leading rows that are applied or rejected.
     pub rows: u64,
     pub rejected: u64,
-    /// Customers that it created.
+    /// The number of customers created.
     #[serde(default)]
     pub created: u64,
-    /// The length of the file of its rejected rows.
+    /// The length of the rejects file.
     pub rejects_bytes: u64,
     pub is_done: bool,
-    /// Sets the ids of its undated rows apart from those of earlier files with its name.
+    /// Distinguishes the ids of undated rows from those of earlier files with the same name.
     #[serde(default)]
     pub salt: String,
-    /// When it was written. `None` in records from before [`start`].
+    /// The file's modification time. `None` in records written before timestamps were tracked (see [`ensure_tracking_start`]).
     pub modified_ms: Option<i64>,
 }
 
-/// The latest file with a name.
+/// The latest file with a given name.
 #[derive(Clone, Default, PartialEq, Serialize, Deserialize)]
 struct LatestFile {
     /// The id of its [`Progress`].
@@ -53,35 +53,35 @@ struct LatestFile {
 }
 
 /// A complete file in a source's folder.
-pub struct Arrival<'a> {
+pub struct IncomingFile<'a> {
     pub core: &'a Core,
     pub source: &'a FolderSource,
     pub name: String,
     pub modified_ms: i64,
-    /// Where the file system does not record it, the time of the last modification.
+    /// The creation time, or the modification time if the file system does not record it.
     pub created_ms: i64,
     pub body: Arc<BufferedBody>,
 }
 
-/// Since when a source records the times of its files. The first call stores it.
-pub async fn start(core: &Core, source: &FolderSource) -> Result<i64, StoreError> {
+/// The time from which a source has recorded its files' timestamps. The first call stores it.
+pub async fn ensure_tracking_start(core: &Core, source: &FolderSource) -> Result<i64, StoreError> {
     let (key, now_ms) = (format!("folder history {}", source.id), (core.clock)().ms());
     Document::<Option<i64>>::new(&*core.store, &key).update(|at_ms| *at_ms.get_or_insert(now_ms)).await
 }
 
-impl Arrival<'_> {
-    /// The id of the file's record, and that record or a new one.
+impl IncomingFile<'_> {
+    /// Returns the id of the file's progress record, with the stored record or a new one.
     pub async fn identify(
         &self,
         has_undated_rows: impl AsyncFn() -> Result<bool, Failure>,
     ) -> Result<(String, Progress), Failure> {
         let mut id = self.hash(u64::MAX).await?;
-        let mut known = self.record(&id).get().await?;
-        if known.is_none() && id != self.body.content_hash {
+        let mut existing = self.record(&id).get().await?;
+        if existing.is_none() && id != self.body.content_hash {
             // Earlier releases identified a compressed file by its compressed bytes.
-            known = self.record(&self.body.content_hash).get().await?;
+            existing = self.record(&self.body.content_hash).get().await?;
         }
-        if let Some(first) = known.clone().filter(|first| first.rows > 0) {
+        if let Some(first) = existing.clone().filter(|first| first.rows > 0) {
             let first_ms = self.modified_ms_of(&first).await?;
             let (first_dates, dates) = (dates_in(&first.name), dates_in(&self.name));
             let was_skipped = first.modified_ms.is_none() && self.modified_ms <= first_ms;
@@ -93,12 +93,12 @@ impl Arrival<'_> {
                 // An archive's name may add a later date.
                 let date = dates.iter().min().filter(|_| are_dated).ok_or_else(|| ambiguous(&first))?;
                 id = format!("{id} {date}");
-                known = self.record(&id).get().await?;
+                existing = self.record(&id).get().await?;
             }
         }
-        let progress = match known {
+        let progress = match existing {
             Some(progress) => progress,
-            None => self.begin(&id, has_undated_rows).await?,
+            None => self.new_progress(&id, has_undated_rows).await?,
         };
         Ok((id, progress))
     }
@@ -112,7 +112,7 @@ impl Arrival<'_> {
         Ok(progress)
     }
 
-    /// Stores progress, and returns what is stored. Two nodes may read a file while its source moves; the one that is further counts.
+    /// Stores progress, and returns the stored value. Two nodes may read a file while its source moves; the greater progress wins.
     pub async fn advance(&self, id: &str, progress: &Progress) -> Result<Progress, StoreError> {
         let edit = |stored: &mut Progress| {
             if stored.name.is_empty() || (progress.rows, progress.is_done) > (stored.rows, stored.is_done) {
@@ -123,8 +123,8 @@ impl Arrival<'_> {
         self.record(id).update(edit).await
     }
 
-    /// The record of new content. A file that has grown keeps the ids of its rows.
-    async fn begin(
+    /// Creates the progress record for new content. A file that has grown keeps the ids of its rows.
+    async fn new_progress(
         &self,
         id: &str,
         has_undated_rows: impl AsyncFn() -> Result<bool, Failure>,
@@ -132,16 +132,16 @@ impl Arrival<'_> {
         let new =
             Progress { name: self.name.clone(), modified_ms: Some(self.modified_ms), ..Progress::default() };
         let Some(latest) = self.latest().get().await? else { return Ok(new) };
-        let before = self.record(&latest.id).get_or_default().await?;
-        let was_empty = before.is_done && before.rows == 0;
+        let previous = self.record(&latest.id).get_or_default().await?;
+        let was_empty = previous.is_done && previous.rows == 0;
         if was_empty || self.hash(latest.rows_bytes).await? != latest.rows_hash {
             return Ok(Progress { salt: id.to_owned(), ..new });
         }
-        let is_later = self.created_ms - self.modified_ms_of(&before).await? >= OTHER_DAY_MS;
+        let is_later = self.created_ms - self.modified_ms_of(&previous).await? >= OTHER_DAY_MS;
         if is_later && dates_in(&self.name).is_empty() && has_undated_rows().await? {
-            return Err(ambiguous(&before));
+            return Err(ambiguous(&previous));
         }
-        Ok(Progress { name: before.name, salt: before.salt, ..new })
+        Ok(Progress { name: previous.name, salt: previous.salt, ..new })
     }
 
     async fn record_as_latest(&self, id: &str) -> Result<(), Failure> {
@@ -154,7 +154,7 @@ impl Arrival<'_> {
     async fn modified_ms_of(&self, progress: &Progress) -> Result<i64, StoreError> {
         match progress.modified_ms {
             Some(at_ms) => Ok(at_ms),
-            None => start(self.core, self.source).await,
+            None => ensure_tracking_start(self.core, self.source).await,
         }
     }
 
@@ -173,7 +173,7 @@ impl Arrival<'_> {
             let content = unpacked(&|| body.open())?;
             Ok(read(content)?)
         };
-        web::block(read).await.map_err(later)?.map_err(refused)
+        web::block(read).await.map_err(transient)?.map_err(refused)
     }
 
     fn record(&self, id: &str) -> Document<'_, Progress> {
@@ -200,7 +200,7 @@ fn ambiguous(earlier: &Progress) -> Failure {
 
 /// The dates in a name, as `YYYYMMDD`. Their parts may be separated by one character.
 fn dates_in(name: &str) -> Vec<String> {
-    let numbers: Vec<&str> = name.split(|letter: char| !letter.is_ascii_digit()).collect();
+    let numbers: Vec<&str> = name.split(|ch: char| !ch.is_ascii_digit()).collect();
     let is_separated = |parts: &&[&str]| parts.iter().map(|part| part.len()).eq([4, 2, 2]);
     let separated = numbers.windows(3).filter(is_separated).map(|parts| parts.concat());
     let compact = numbers.iter().filter_map(|number| number.get(..8)).map(str::to_owned);

@@ -26,14 +26,14 @@ fn context(customers: &Arc<Customers>, store: &Arc<Memory>) -> SourceContext {
                 .away_for
                 .fetch_update(Ordering::AcqRel, Ordering::Acquire, |left| left.checked_sub(1));
             let fate = |(_, event): &(_, engine::command::event::Event)| match event.data.at("n") {
-                _ if is_away.is_ok() => EventFate::Later("nobody is there".to_owned()),
+                _ if is_away.is_ok() => EventStatus::Retry("nobody is there".to_owned()),
                 Some(playbook::Value::Int(n)) => {
                     customers.applied.lock().expect("a list").push(*n);
-                    EventFate::Accepted
+                    EventStatus::Accepted
                 }
-                _ => EventFate::Refused(FieldError::new("bad_event_data", "n is missing")),
+                _ => EventStatus::Refused(FieldError::new("bad_event_data", "n is missing")),
             };
-            let fates: Vec<EventFate> = events.iter().map(fate).collect();
+            let fates: Vec<EventStatus> = events.iter().map(fate).collect();
             Box::pin(std::future::ready(fates)) as futures_util::future::LocalBoxFuture<'static, _>
         };
     SourceContext {
