@@ -1,4 +1,4 @@
-//! The state of this node for an operator: alive, ready, metrics, its view of the cluster.
+//! Operator routes: liveness, readiness, metrics and this node's view of the cluster.
 
 use crate::process::plaintext_peers;
 use actix_web::{HttpResponse, web};
@@ -25,7 +25,7 @@ use playbook::base::zones::active_tzdb_version;
 use playbook::{Name, Timestamp};
 use std::sync::Arc;
 
-/// `GET /healthz`: the process answers. Says nothing of its ability to serve customers.
+/// `GET /healthz`: the process is alive. This does not imply that it can serve customers.
 pub async fn healthz() -> JsonResponse<StatusAnswer> {
     reply::json(&StatusAnswer { status: "ok", jobs: None })
 }
@@ -56,7 +56,7 @@ pub async fn metrics(core: web::Data<Core>) -> HttpResponse {
     HttpResponse::Ok().content_type("text/plain; version=0.0.4; charset=utf-8").body(recorder.render())
 }
 
-fn gateway_answer((channel, status): (Name, GatewayStatus)) -> GatewayAnswer {
+fn gateway_response((channel, status): (Name, GatewayStatus)) -> GatewayAnswer {
     GatewayAnswer {
         channel,
         up: status.down_since.is_none(),
@@ -68,7 +68,7 @@ fn gateway_answer((channel, status): (Name, GatewayStatus)) -> GatewayAnswer {
     }
 }
 
-fn source_answer((source, status): (Name, SourceStatus)) -> SourceAnswer {
+fn source_response((source, status): (Name, SourceStatus)) -> SourceAnswer {
     SourceAnswer {
         source,
         partitions: status.partitions,
@@ -98,9 +98,9 @@ pub async fn cluster(core: web::Data<Core>) -> JsonResponse<ClusterAnswer> {
     let readiness = node.check_ready();
     let playbook = node.playbook().map(|active| active.playbook);
     let misspelt = playbook.iter().flat_map(|playbook| &playbook.unknown_name_warnings);
-    let sends = |name: &Name| playbook.as_ref().is_some_and(|playbook| playbook.adapter(name).is_some());
-    let gateways = Gateway::statuses(&core).into_iter().filter(|(name, _)| sends(name));
-    let gateways = gateways.map(gateway_answer).collect();
+    let can_send = |name: &Name| playbook.as_ref().is_some_and(|playbook| playbook.adapter(name).is_some());
+    let gateways = Gateway::statuses(&core).into_iter().filter(|(name, _)| can_send(name));
+    let gateways = gateways.map(gateway_response).collect();
     reply::json(&ClusterAnswer {
         node: ownership.node().to_string(),
         version: env!("CARGO_PKG_VERSION").into(),
@@ -115,13 +115,15 @@ pub async fn cluster(core: web::Data<Core>) -> JsonResponse<ClusterAnswer> {
         },
         calls_in_hand: core.router.calls_in_flight(),
         playbook: playbook.as_ref().map(|playbook| written_id(&playbook.id).to_owned()),
-        misspelt_rules: misspelt.map(|found| format!("{}; {}", found.message, found.fix)).collect(),
+        misspelt_rules: misspelt
+            .map(|misspelling| format!("{}; {}", misspelling.message, misspelling.fix))
+            .collect(),
         holds: HoldsAnswer::of(&node.holds()).holds,
         gateways,
-        sources: core.state::<Arc<SourceHealth>>().statuses().into_iter().map(source_answer).collect(),
+        sources: core.state::<Arc<SourceHealth>>().statuses().into_iter().map(source_response).collect(),
         consumers,
         ready: readiness.is_ok(),
-        not_ready: readiness.err().map(|why| why.to_string()),
+        not_ready: readiness.err().map(|reason| reason.to_string()),
         configuration_warnings: [playbook_failures, crate::configuration::warnings(&core)].concat(),
         token_warnings: core.access.exposure_warnings(),
         time_zones: active_tzdb_version().to_owned(),
@@ -132,16 +134,16 @@ pub async fn cluster(core: web::Data<Core>) -> JsonResponse<ClusterAnswer> {
             .map(Into::into)
             .or_else(|| plaintext_peers::warning(&core).map(Into::into)),
         certificate: core.router.peers().and_then(|peers| certificate(peers, clocks.now)),
-        agreed: agreed(&core, clocks),
+        agreed: consensus_state(&core, clocks),
     })
 }
 
 /// The agreed cluster state, with each member's connection status as seen from this node.
-fn agreed(core: &Core, clocks: Clocks) -> AgreedAnswer {
+fn consensus_state(core: &Core, clocks: Clocks) -> AgreedAnswer {
     let ownership = core.node.ownership();
-    let mut agreed = AgreedAnswer::at(clocks, &ownership.status());
-    let Some(peers) = core.router.peers() else { return agreed };
-    for member in &mut agreed.members {
+    let mut state = AgreedAnswer::at(clocks, &ownership.status());
+    let Some(peers) = core.router.peers() else { return state };
+    for member in &mut state.members {
         if member.node == ownership.node().as_str() {
             member.time_zones = Some(active_tzdb_version().to_owned());
         } else {
@@ -149,7 +151,7 @@ fn agreed(core: &Core, clocks: Clocks) -> AgreedAnswer {
             member.unreached = peers.connection_error(&member.address);
         }
     }
-    agreed
+    state
 }
 
 fn certificate(peers: &Peers, now: Timestamp) -> Option<CertificateAnswer> {

@@ -9,7 +9,7 @@ use std::cell::RefCell;
 use std::sync::Arc;
 use std::time::Duration;
 
-const CHECK_EVERY: Duration = Duration::from_secs(10);
+const CHECK_INTERVAL: Duration = Duration::from_secs(10);
 const NO_JOURNAL: &str = "this cluster has no journal, so a restore would undo opt-outs and erasures; add its feed: \
     docs/how-to/back-up-and-restore.md#keep-a-journal";
 const NOT_FINALIZED: &str = "the upgrade is not finalised; see `rapport cluster version`";
@@ -18,15 +18,19 @@ const NO_KEY: &str = "this node refuses erasures, because the journal has no key
 /// Logs each warning when it appears.
 pub(crate) fn start_job(core: &Arc<Core>) {
     let logged = RefCell::new(Vec::<String>::new());
-    core.on_every_node(Job::periodic("configuration_check", CHECK_EVERY), async move |core, _| {
-        let before = logged.replace(warnings(core));
-        logged.borrow().iter().filter(|one| !before.contains(one)).for_each(|one| tracing::warn!("{one}"));
+    core.on_every_node(Job::periodic("configuration_check", CHECK_INTERVAL), async move |core, _| {
+        let previous = logged.replace(warnings(core));
+        logged
+            .borrow()
+            .iter()
+            .filter(|warning| !previous.contains(warning))
+            .for_each(|warning| tracing::warn!("{warning}"));
         Ok(())
     });
 }
 
 pub(crate) fn warnings(core: &Core) -> Vec<String> {
-    let mut warnings = Vec::from_iter(disagreement(core));
+    let mut warnings = Vec::from_iter(endpoint_mismatch(core));
     warnings.extend((!ClusterVersion::supported().is_active()).then(|| NOT_FINALIZED.to_owned()));
     let Some(active) = core.node.playbook() else { return warnings };
     let [has_consents, has_erasures] =
@@ -38,16 +42,16 @@ pub(crate) fn warnings(core: &Core) -> Vec<String> {
     warnings
 }
 
-fn disagreement(core: &Core) -> Option<String> {
+fn endpoint_mismatch(core: &Core) -> Option<String> {
     let (peers, members) = (core.router.peers()?, core.node.ownership().status().members);
-    let others = members
-        .iter()
-        .filter(|one| one.member.phase != Phase::Left && peers.handshake().has_other_endpoints(&one.node));
-    let (ours, others) =
-        (&core.options.node_id, Vec::from_iter(others.map(|one| one.node.as_str())).join(", "));
+    let others = members.iter().filter(|status| {
+        status.member.phase != Phase::Left && peers.handshake().has_other_endpoints(&status.node)
+    });
+    let (this_node, others) =
+        (&core.options.node_id, Vec::from_iter(others.map(|status| status.node.as_str())).join(", "));
     (!others.is_empty()).then(|| {
         format!(
-            "the options staging and endpoints differ between {ours} and {others}; give all nodes the same"
+            "the options staging and endpoints differ between {this_node} and {others}; give all nodes the same"
         )
     })
 }

@@ -1,9 +1,9 @@
 //! Whole nodes in one process, with their routes and jobs: one store, one peer network without sockets, and a clock that the caller sets.
 //!
-//! The [`TestClock`] is the wall clock, by which caps, schedules, timers and expiry go. Leases, deadlines and pauses use real time, and
+//! The [`TestClock`] is the wall clock, which drives caps, schedules, timers and expiry. Leases, deadlines and pauses use real time, and
 //! clients reach each node over HTTP on loopback.
 
-use crate::{Background, Environment, NodeError, NodeOptions, TestClock};
+use crate::{BackgroundNode, Environment, NodeError, NodeOptions, TestClock};
 use node_runtime::peer::in_process::InProcessNetwork;
 use std::path::Path;
 use std::sync::Arc;
@@ -12,15 +12,15 @@ use storage::Store;
 use storage::faulty::Faulty;
 
 /// How long [`TestCluster::catch_up`] waits for each node.
-const CATCH_UP_MAX: Duration = Duration::from_secs(60);
+const CATCH_UP_TIMEOUT: Duration = Duration::from_secs(60);
 /// One node can cause work on another, so [`TestCluster::settle`] makes up to this many passes over them.
 const SETTLE_PASSES_MAX: usize = 1_000;
 
 /// Nodes `n0`, `n1`, … that share a store. Two or more form a cluster.
 pub struct TestCluster {
     /// The nodes, by number.
-    pub nodes: Vec<Background>,
-    /// Their network. Their addresses in it are [`TestCluster::peer_address`].
+    pub nodes: Vec<BackgroundNode>,
+    /// The peer network, in which each node has its [`TestCluster::peer_address`].
     pub network: InProcessNetwork,
 }
 
@@ -65,7 +65,7 @@ impl TestCluster {
     pub fn catch_up(&self) -> Result<(), String> {
         // A job may wait for one on another node.
         let _expedited = Vec::from_iter(self.nodes.iter().map(|node| node.jobs.expedite()));
-        self.nodes.iter().try_for_each(|node| node.catch_up(CATCH_UP_MAX))
+        self.nodes.iter().try_for_each(|node| node.catch_up(CATCH_UP_TIMEOUT))
     }
 
     /// Fires all timers that are due by the test clock, and waits until every delivery attempt has its result.
@@ -75,7 +75,7 @@ impl TestCluster {
         for _ in 0..SETTLE_PASSES_MAX {
             let mut was_busy = false;
             for node in &self.nodes {
-                was_busy |= node.send_due(CATCH_UP_MAX)?;
+                was_busy |= node.send_due(CATCH_UP_TIMEOUT)?;
             }
             if !was_busy && (was_idle || self.nodes.len() == 1) {
                 return Ok(());
@@ -116,10 +116,10 @@ impl TestCluster {
         store: &Arc<dyn Store>,
         clock: &TestClock,
         network: &InProcessNetwork,
-    ) -> Result<Background, NodeError> {
-        // A handle of its own, because a handle has one listener for changes.
+    ) -> Result<BackgroundNode, NodeError> {
+        // Each node needs its own handle, because a handle has only one change listener.
         let store = Some(Arc::new(Faulty::new(Arc::clone(store))) as Arc<dyn Store>);
         let (clock, network) = (clock.clock(), Some(network.clone()));
-        Background::start_in(options, Environment { clock, store, network, ..Environment::system() })
+        BackgroundNode::start_in(options, Environment { clock, store, network, ..Environment::system() })
     }
 }

@@ -1,4 +1,4 @@
-//! One process of Rapport: it joins the [`FEATURES`], starts them in order and stops them.
+//! The Rapport process: it assembles the [`FEATURES`], starts them in order and stops them.
 //!
 //! Each feature is a crate in this folder, with its own routes, state, jobs and metrics. ARCHITECTURE.md lists them.
 
@@ -27,7 +27,7 @@ pub use node_runtime::store::offline::{
 };
 pub use node_runtime::version::COMMIT;
 pub use node_web::journal::JournalKey;
-pub use process::background::Background;
+pub use process::background::BackgroundNode;
 pub use process::{Node, run};
 pub use storage::ScyllaOptions;
 pub use storage::transfer::Copied;

@@ -1,11 +1,10 @@
-//! A node's life: start, serve, stop.
+//! A node's lifecycle: start, serve, stop.
 //!
-//! Starting goes from the inside out (store, ownership, playbook, region, HTTP), stopping from the outside
-//! in, so that nothing is served before what it needs is there, and nothing is closed while somebody needs
-//! it.
+//! Components start in dependency order (store, ownership, playbook, region, HTTP) and stop in reverse, so that none runs without its
+//! dependencies.
 //!
-//! Reading order: start and stop (here), the playbook to start with (`first_playbook`), the node's part in
-//! its cluster (`membership`), a node on a thread of its own ([`background`]).
+//! Reading order: start and stop (here), the initial playbook (`first_playbook`), cluster `membership`, and a node on a [`background`]
+//! thread.
 
 mod first_playbook;
 mod membership;
@@ -53,15 +52,15 @@ use tokio::signal::unix::{Signal, SignalKind, signal};
 use tokio::time::{Instant, sleep};
 use tracing::{info, warn};
 
-/// How often a stopping node looks whether requests are left.
-const POLL_EVERY: Duration = Duration::from_millis(10);
+/// How often a stopping node checks for requests in flight.
+const POLL_INTERVAL: Duration = Duration::from_millis(10);
 /// How often a node without a playbook checks whether it can start firing timers.
-const TIMER_RETRY_EVERY: Duration = Duration::from_millis(250);
-/// How often histograms are summed up: between two scrapes they would grow without bound.
-const UPKEEP_EVERY: Duration = Duration::from_secs(5);
+const TIMER_RETRY_INTERVAL: Duration = Duration::from_millis(250);
+/// How often histogram samples are aggregated. Otherwise they would grow without bound between scrapes.
+const UPKEEP_INTERVAL: Duration = Duration::from_secs(5);
 /// How long a stopping node waits for the store to release its shards. After that, their lease runs out by itself.
-const RELEASE_MAX: Duration = Duration::from_secs(10);
-/// The signal of a write beyond the limit of a file's size, by its number on Linux and macOS.
+const RELEASE_TIMEOUT: Duration = Duration::from_secs(10);
+/// The signal for exceeding the file size limit. It has this number on Linux and macOS.
 const SIGXFSZ: i32 = 25;
 
 /// A running node.
@@ -70,7 +69,7 @@ pub struct Node {
     core: Arc<Core>,
     store: NodeStore,
     server: ServerHandle,
-    /// `None`: the node serves alone.
+    /// `None` for a standalone node.
     member: Option<Membership>,
 }
 
@@ -78,7 +77,7 @@ impl Node {
     /// Starts a node: it answers HTTP when this returns, and is ready once it has a playbook. Must be called within an actix system.
     pub async fn start(options: NodeOptions, environment: Environment) -> Result<Node, NodeError> {
         let is_member = options.is_member() || options.peer.is_some() && environment.store.is_some();
-        // A provided store is shared, like the one that a member's options have to name.
+        // A provided store is shared, so validate a member's options as if it were the CQL store.
         let store_kind = if is_member { StoreKind::Scylla } else { options.store };
         NodeOptions { store: store_kind, ..options.clone() }.check()?;
         let keyspace = (options.store == StoreKind::Scylla).then_some(options.keyspace.as_str());
@@ -88,9 +87,9 @@ impl Node {
         let authorities = || node_web::authorities(&options).map(|trusted| trusted.certificates().to_vec());
         telemetry::start_traces(&options.node_id, &authorities);
         time_zones::choose_newest();
-        let not_listening = |error: std::io::Error| NodeError::not_listening("--http", &options.http, &error);
-        let listener = TcpListener::bind(&options.http).map_err(not_listening)?;
-        let address = listener.local_addr().map_err(not_listening)?;
+        let listen_error = |error: std::io::Error| NodeError::not_listening("--http", &options.http, &error);
+        let listener = TcpListener::bind(&options.http).map_err(listen_error)?;
+        let address = listener.local_addr().map_err(listen_error)?;
         info!(%address, "listening");
         if options.has_peer_options() && !is_member {
             warn!("this node is standalone: a cluster member needs both --peer and --store scylla");
@@ -117,7 +116,7 @@ impl Node {
                 states: &mut states,
             })?;
         }
-        // Read before the node owns anything: its shards do not wait for it.
+        // Read before claiming shards, so that they are not unavailable meanwhile.
         states.get::<Playbooks>().warm_up().await.map_err(playbook_error)?;
         let is_new = match states.get::<Playbooks>().last_activated().await {
             // `resume_playbook` reports it.
@@ -152,7 +151,7 @@ impl Node {
         }
         version::advance(&*core.store, &ownership).await.map_err(|error| node_store.error(error))?;
         node_recovery::backup::prepare(&core).await?;
-        // Before anybody is served: nothing that is held leaves in between.
+        // Load the holds before serving, so that no held message is sent.
         core.state::<HoldRegistry>().look(&core.node).await.map_err(|error| match error {
             HoldError::Store(error) => NodeError::Store(error),
             error => NodeError::Unreadable(error.to_string()),
@@ -178,26 +177,26 @@ impl Node {
         }
         node_store.start_jobs(&core.jobs, &core.router, &core.options, &core.clock);
         node_web::jobs::start(&core, audit_writer);
-        start_own_jobs(&core);
+        start_core_jobs(&core);
         FEATURES.iter().for_each(|feature| (feature.start_jobs)(&core));
         notify_jobs_on_changes(&core);
         Ok(Node { address, core, store: node_store, server, member })
     }
 
-    /// Where HTTP is answered.
+    /// The HTTP listening address.
     pub fn address(&self) -> SocketAddr {
         self.address
     }
 
     /// Serves until shutdown is requested or the node may no longer serve.
     async fn serve_until(self, stop_requested: impl Future<Output = ()>) -> Result<(), NodeError> {
-        let lost = tokio::select! {
+        let membership_error = tokio::select! {
             () = stop_requested => None,
-            Some(error) = OptionFuture::from(self.member.as_ref().map(Membership::ended)) => Some(error),
+            Some(error) = OptionFuture::from(self.member.as_ref().map(Membership::wait_until_ended)) => Some(error),
         };
         // Requests in flight are still answered, by the current owners.
-        let stopped = self.stop().await;
-        lost.map_or(stopped, Err)
+        let stop_result = self.stop().await;
+        membership_error.map_or(stop_result, Err)
     }
 
     /// Stops accepting work, drains the turns in flight, then flushes and closes the store.
@@ -206,29 +205,29 @@ impl Node {
     /// [`NodeError::DrainTimeout`] if calls remain after `drain_ms`; [`NodeError::Store`].
     pub async fn stop(self) -> Result<(), NodeError> {
         let drain_ms = self.core.options.drain_ms;
-        let until = Instant::now() + Duration::from_millis(drain_ms);
-        let (jobs, patience) = (&self.core.jobs, Duration::from_millis(self.core.options.deadline_ms));
-        jobs.stop(StopPhase::BeforeHandover, until).await;
+        let deadline = Instant::now() + Duration::from_millis(drain_ms);
+        let (jobs, call_timeout) = (&self.core.jobs, Duration::from_millis(self.core.options.deadline_ms));
+        jobs.stop(StopPhase::BeforeHandover, deadline).await;
         if let Some(member) = &self.member {
-            member.hand_over_shards(&self.core.node, until).await;
+            member.hand_over_shards(&self.core.node, deadline).await;
         }
-        let until = until.max(Instant::now() + patience);
-        // While calls are still served: customers learn the outcome of the attempts in flight.
-        jobs.stop(StopPhase::AfterHandover, until).await;
+        let deadline = deadline.max(Instant::now() + call_timeout);
+        // Calls are still served in this phase, so that delivery attempts in flight can record their outcomes.
+        jobs.stop(StopPhase::AfterHandover, deadline).await;
         self.core.node.refuse_calls();
         self.server.pause().await;
-        let requests = self.wait_for_requests(until).await;
-        let left = until.saturating_duration_since(Instant::now());
-        let calls = self.core.node.drain(u64::try_from(left.as_millis()).unwrap_or(u64::MAX)).await;
+        let requests = self.wait_for_requests(deadline).await;
+        let remaining = deadline.saturating_duration_since(Instant::now());
+        let calls = self.core.node.drain(u64::try_from(remaining.as_millis()).unwrap_or(u64::MAX)).await;
         self.server.stop(requests == 0).await;
-        self.core.audit.flush(patience).await;
-        jobs.stop(StopPhase::AfterRequests, Instant::now() + patience).await;
+        self.core.audit.flush(call_timeout).await;
+        jobs.stop(StopPhase::AfterRequests, Instant::now() + call_timeout).await;
         if let Some(log) = self.core.store.shared_log()
             && let Err(error) = log.release().await
         {
             info!(%error, "other nodes will recover this node's latest facts");
         }
-        jobs.stop(StopPhase::Last, Instant::now() + RELEASE_MAX).await;
+        jobs.stop(StopPhase::Last, Instant::now() + RELEASE_TIMEOUT).await;
         if let Some(member) = self.member {
             member.stop().await;
         }
@@ -242,14 +241,14 @@ impl Node {
         }
     }
 
-    /// Waits for the requests in flight. Returns how many remain at `until`.
-    async fn wait_for_requests(&self, until: Instant) -> usize {
+    /// Waits for the requests in flight. Returns how many remain at `deadline`.
+    async fn wait_for_requests(&self, deadline: Instant) -> usize {
         loop {
-            let left = self.core.requests_in_flight();
-            if left == 0 || Instant::now() >= until {
-                return left;
+            let remaining = self.core.requests_in_flight();
+            if remaining == 0 || Instant::now() >= deadline {
+                return remaining;
             }
-            sleep(POLL_EVERY).await;
+            sleep(POLL_INTERVAL).await;
         }
     }
 }
@@ -273,19 +272,25 @@ fn node_state(
         definitions: Some(states.get::<Playbooks>().definitions()),
         ..RegionOptions::default()
     };
-    let (store, clock, owned) = (Arc::clone(store), Arc::clone(clock), ownership.clone());
+    let (store, clock, region_ownership) = (Arc::clone(store), Arc::clone(clock), ownership.clone());
     let link_prefix_chars = states.get::<Gateway>().links.prefix_chars();
     let start_region: StartRegion = Box::new(move |playbook| {
         playbook.set_link_prefix_chars(link_prefix_chars);
-        Region::start(region.clone(), Arc::clone(&store), playbook, Arc::clone(&clock), owned.clone())
+        Region::start(
+            region.clone(),
+            Arc::clone(&store),
+            playbook,
+            Arc::clone(&clock),
+            region_ownership.clone(),
+        )
     });
     NodeState::new(ownership.clone(), uptime, start_region)
 }
 
 /// Starts the jobs that belong to no feature.
-fn start_own_jobs(core: &Arc<Core>) {
+fn start_core_jobs(core: &Arc<Core>) {
     crate::configuration::start_job(core);
-    core.on_every_node(Job::periodic("metrics_upkeep", UPKEEP_EVERY), async |core, _| {
+    core.on_every_node(Job::periodic("metrics_upkeep", UPKEEP_INTERVAL), async |core, _| {
         core.state::<PrometheusHandle>().run_upkeep();
         Ok(())
     });
@@ -293,7 +298,7 @@ fn start_own_jobs(core: &Arc<Core>) {
         loop {
             // Returns at once until the first playbook is active.
             core.router.fire_timers().await;
-            sleep(TIMER_RETRY_EVERY).await;
+            sleep(TIMER_RETRY_INTERVAL).await;
         }
     });
 }
@@ -306,12 +311,12 @@ fn notify_jobs_on_changes(core: &Arc<Core>) {
     }));
 }
 
-/// Reads the tokens, provides the admin's, and logs who may call without one.
+/// Loads the tokens, provisions the admin token, and logs the authentication mode.
 async fn start_authentication(core: &Core) -> Result<(), NodeError> {
     let access = &core.access;
     access.init().await.map_err(access_error)?;
     if let Some(token) = ensure_admin_token(access, core.options.admin_token_file.as_deref()).await? {
-        show_once(&token);
+        print_admin_token(&token);
     }
     if let Some(warning) = plaintext_peers::warning(core) {
         warn!("{warning}");
@@ -330,8 +335,8 @@ async fn start_authentication(core: &Core) -> Result<(), NodeError> {
     Ok(())
 }
 
-/// To stdout, and not to the log: that is kept, and sent elsewhere.
-fn show_once(token: &str) {
+/// Prints to stdout rather than the log, which is retained and shipped elsewhere.
+fn print_admin_token(token: &str) {
     let text = format!(
         "Admin token for this store, shown only once:\n\n    {token}\n\nUse it as RAPPORT_TOKEN, and create \
          others with `rapport access token create`.\n"
@@ -347,8 +352,8 @@ pub fn run(options: NodeOptions) -> Result<(), NodeError> {
     rt::System::new().block_on(async move {
         let handle = |kind| signal(kind).map_err(|error| NodeError::system("a signal handler", &error));
         let (terminate, interrupt) = (handle(SignalKind::terminate())?, handle(SignalKind::interrupt())?);
-        // With a handler, a file at the limit of its size is an error of the write, and no end of the process.
-        let _too_large = handle(SignalKind::from_raw(SIGXFSZ))?;
+        // With a handler, exceeding the file size limit fails the write instead of killing the process.
+        let _file_size_handler = handle(SignalKind::from_raw(SIGXFSZ))?;
         let stop_requested = wait_for_signal(terminate, interrupt);
         tokio::pin!(stop_requested);
         let node = tokio::select! {
@@ -363,9 +368,9 @@ pub fn run(options: NodeOptions) -> Result<(), NodeError> {
             let signal = stop_requested.await;
             info!(signal, "stopping");
         };
-        let served = node.serve_until(shutdown).await;
+        let result = node.serve_until(shutdown).await;
         telemetry::stop_traces();
-        served
+        result
     })
 }
 

@@ -16,11 +16,11 @@ use tokio::runtime::Builder;
 use tokio::sync::oneshot;
 use tokio::time::{Instant, sleep};
 
-/// How often [`Background::send_due`] checks for attempts in flight.
-const POLL_EVERY: Duration = Duration::from_millis(1);
+/// How often [`BackgroundNode::send_due`] checks for attempts in flight.
+const POLL_INTERVAL: Duration = Duration::from_millis(1);
 
 /// A node on a thread of its own.
-pub struct Background {
+pub struct BackgroundNode {
     address: SocketAddr,
     pub(crate) jobs: Jobs,
     core: Weak<Core>,
@@ -29,34 +29,36 @@ pub struct Background {
     thread: JoinHandle<Result<(), NodeError>>,
 }
 
-impl Background {
+impl BackgroundNode {
     /// Starts the thread and waits until the node answers HTTP.
-    pub fn start(options: NodeOptions) -> Result<Background, NodeError> {
-        Background::start_in(options, Environment::system())
+    pub fn start(options: NodeOptions) -> Result<BackgroundNode, NodeError> {
+        BackgroundNode::start_in(options, Environment::system())
     }
 
-    /// The same with other clocks, another store or another peer network.
-    pub fn start_in(options: NodeOptions, environment: Environment) -> Result<Background, NodeError> {
-        let (started, starting) = mpsc::sync_channel(1);
+    /// Like `start`, with a custom clock, store or peer network.
+    pub fn start_in(options: NodeOptions, environment: Environment) -> Result<BackgroundNode, NodeError> {
+        let (started_tx, started_rx) = mpsc::sync_channel(1);
         let (stop, stopped) = oneshot::channel();
         let run = move || {
             rt::System::new().block_on(async move {
                 let node = Node::start(options, environment).await?;
                 let (core, system) = (Arc::downgrade(&node.core), rt::System::current());
-                // The receiver is gone only when nobody waits for this node any more: then it stops.
-                let _ = started.send((node.address(), node.core.jobs.clone(), core, system));
+                // If the receiver was dropped, so was the stop sender, and the node stops.
+                let _ = started_tx.send((node.address(), node.core.jobs.clone(), core, system));
                 node.serve_until(async { drop(stopped.await) }).await
             })
         };
         let thread = std::thread::Builder::new().name("node".into()).spawn(run);
         let thread = thread.map_err(|error| NodeError::system("a thread", &error))?;
-        match starting.recv() {
-            Ok((address, jobs, core, system)) => Ok(Background { address, jobs, core, system, stop, thread }),
+        match started_rx.recv() {
+            Ok((address, jobs, core, system)) => {
+                Ok(BackgroundNode { address, jobs, core, system, stop, thread })
+            }
             Err(_) => Err(join(thread).err().unwrap_or_else(thread_panicked)),
         }
     }
 
-    /// Where HTTP is answered.
+    /// The HTTP listening address.
     pub fn address(&self) -> SocketAddr {
         self.address
     }
@@ -64,18 +66,18 @@ impl Background {
     /// Runs the node's periodic jobs, and waits until they have caught up: see [`Jobs::catch_up`].
     ///
     /// # Errors
-    /// The jobs that failed, or that were still busy after `patience`.
-    pub fn catch_up(&self, patience: Duration) -> Result<(), String> {
+    /// Lists the jobs that failed, or that were still busy after `timeout`.
+    pub fn catch_up(&self, timeout: Duration) -> Result<(), String> {
         let runtime =
             Builder::new_current_thread().enable_time().build().map_err(|error| error.to_string())?;
-        runtime.block_on(async { self.jobs.catch_up(Instant::now() + patience).await })
+        runtime.block_on(async { self.jobs.catch_up(Instant::now() + timeout).await })
     }
 
     /// Fires the timers that are due, and waits for the results of all delivery attempts. Returns whether there were any of either.
     ///
     /// # Errors
-    /// The node has stopped, or was still busy after `patience`.
-    pub fn send_due(&self, patience: Duration) -> Result<bool, String> {
+    /// The node has stopped, or was still busy after `timeout`.
+    pub fn send_due(&self, timeout: Duration) -> Result<bool, String> {
         let core = self.core.upgrade().ok_or("the node has stopped")?;
         let (done, result) = mpsc::channel();
         self.system.arbiter().spawn_fn(move || {
@@ -83,18 +85,18 @@ impl Background {
                 let mut was_busy = false;
                 while !core.state::<Gateway>().is_idle() || core.router.fire_timers_once().await {
                     was_busy = true;
-                    sleep(POLL_EVERY).await;
+                    sleep(POLL_INTERVAL).await;
                 }
-                // The caller may have given up.
+                // The caller may have timed out.
                 let _ = done.send(was_busy);
             }));
         });
-        result.recv_timeout(patience).map_err(|error| format!("timers or messages are still due: {error}"))
+        result.recv_timeout(timeout).map_err(|error| format!("timers or messages are still due: {error}"))
     }
 
     /// Stops the node and waits for its thread.
     pub fn stop(self) -> Result<(), NodeError> {
-        // An error means that the node has ended by itself; its thread says why.
+        // An error means that the node has already exited; joining returns the cause.
         let _ = self.stop.send(());
         join(self.thread)
     }

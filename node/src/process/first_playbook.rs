@@ -1,5 +1,4 @@
-//! The playbook that a node starts with: the one that was decided on last. The directory in its options counts
-//! only where there never was one.
+//! Selects a node's initial playbook: the one last activated. The directory in the options is used only if there never was one.
 
 use super::membership::Membership;
 use crate::playbook_failure;
@@ -21,20 +20,20 @@ pub(super) async fn resume_playbook(
     wait: &StartWait,
 ) -> Result<bool, NodeError> {
     let (playbooks, cluster) = (core.state::<Playbooks>(), core.node.ownership());
-    let before = playbooks.last_decided(cluster).await.map_err(playbook_error)?;
-    let first = match (&before, &core.options.playbook_dir) {
-        (Some(before), _) => Some(before.clone()),
+    let previous = playbooks.last_decided(cluster).await.map_err(playbook_error)?;
+    let initial = match (&previous, &core.options.playbook_dir) {
+        (Some(previous), _) => Some(previous.clone()),
         (None, Some(dir)) => Some(store_directory(core, dir).await?),
         (None, None) => None,
     };
-    if let Some(first) = first {
+    if let Some(initial) = initial {
         match member {
-            Some(member) => member.begin_with(&first, playbooks, wait).await?,
-            None => playbooks.begin_with(&first, cluster).await.map_err(playbook_error)?,
+            Some(member) => member.propose_first_playbook(&initial, playbooks, wait).await?,
+            None => playbooks.begin_with(&initial, cluster).await.map_err(playbook_error)?,
         }
     }
     let evidence = actors::serving::evidence::load_initial_evidence(&*core.store, (core.clock)()).await?;
-    let in_force = match (playbooks.resume(&core.node, evidence).await, before) {
+    let active_id = match (playbooks.resume(&core.node, evidence).await, previous) {
         (Ok(Some(id)), _) => id,
         (Ok(None), _) => return Ok(false),
         // A restart would fail again, and a rollback needs a running node.
@@ -45,19 +44,19 @@ pub(super) async fn resume_playbook(
         (Err(error), _) => return Err(playbook_error(error)),
     };
     if let Some(dir) = core.options.playbook_dir.clone() {
-        // Beside the first calls: a large catalogue takes seconds to read.
+        // In the background, because a large catalogue takes seconds to read.
         rt::spawn(async move {
             match directory::id_of(&dir).await {
-                Ok(id) if id.as_deref() == Some(&*in_force) => {
+                Ok(id) if id.as_deref() == Some(&*active_id) => {
                     debug!(directory = %dir.display(), "the directory of --playbook matches the active playbook");
                 }
                 Ok(_) => warn!(
-                    directory = %dir.display(), in_force,
+                    directory = %dir.display(), in_force = active_id,
                     "the directory of --playbook differs from the active playbook, which stays active; to \
                      activate the directory, run `rapport playbook apply {}`", dir.display()
                 ),
                 Err(error) => {
-                    warn!(%error, in_force, "can't read the directory of --playbook; the active playbook is unchanged");
+                    warn!(%error, in_force = active_id, "can't read the directory of --playbook; the active playbook is unchanged");
                 }
             }
         });
@@ -66,23 +65,23 @@ pub(super) async fn resume_playbook(
 }
 
 async fn store_directory(core: &Core, dir: &Path) -> Result<String, NodeError> {
-    let found = directory::read_directory(dir)?;
-    if let Some(note) = found.ignored_note() {
+    let contents = directory::read_directory(dir)?;
+    if let Some(note) = contents.ignored_note() {
         warn!(directory = %dir.display(), "{note}");
     }
-    let files = found.files;
-    let accepted = core.state::<Playbooks>().accept(files.into()).await.map_err(playbook_error)?;
-    for warning in &accepted.warnings {
+    let files = contents.files;
+    let compiled = core.state::<Playbooks>().accept(files.into()).await.map_err(playbook_error)?;
+    for warning in &compiled.warnings {
         warn!(%warning, "the playbook has a warning");
     }
-    info!(playbook = %accepted.playbook.id, "starting with the playbook from the directory");
-    Ok(accepted.playbook.id.to_string())
+    info!(playbook = %compiled.playbook.id, "starting with the playbook from the directory");
+    Ok(compiled.playbook.id.to_string())
 }
 
-/// What an operator can do about a playbook that a node can't start with.
+/// Converts a playbook error at startup into an error for the operator.
 pub(super) fn playbook_error(error: PlaybookError) -> NodeError {
     match error {
-        PlaybookError::Invalid(mistakes) => NodeError::Playbook(list_diagnostics(&mistakes)),
+        PlaybookError::Invalid(diagnostics) => NodeError::Playbook(list_diagnostics(&diagnostics)),
         PlaybookError::NotBuilt(_) | PlaybookError::SourceNotBuilt(_) => {
             NodeError::Playbook(error.to_string())
         }

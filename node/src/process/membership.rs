@@ -43,29 +43,28 @@ use tokio::time::{Instant, sleep, sleep_until, timeout};
 use tracing::error;
 use tracing::{info, warn};
 
-/// Below the data directory: what a member must not lose.
+/// The subdirectory with a member's durable consensus state.
 const CLUSTER_DIR: &str = "cluster";
 /// Exists when the node has been a member before.
 const MEMBER_FILE: &str = "member.msgpack";
-/// The largest frame between nodes holds the largest body of a request twice, and at least this many bytes.
+/// The frame size limit is twice the largest request body, but at least this.
 const FRAME_BYTES_MIN: usize = 16 << 20;
-/// After this much quiet a node that waits for its admission looks what is in the way.
-const LOOK_EVERY: Duration = Duration::from_secs(5);
-/// A node that is about to stop serves this much longer at least, so that load balancers see that it is not
-/// ready.
+/// How often a joining node reports why it is not admitted yet, while the view is unchanged.
+const ADMISSION_CHECK_INTERVAL: Duration = Duration::from_secs(5);
+/// A stopping node keeps serving for at least this long, so that load balancers notice that it is not ready.
 const UNREADY_MIN: Duration = Duration::from_secs(1);
-/// A node that could not be reached for this long takes no shards: longer than a broken connection needs to come back.
-const UNREACHED_MAX: Duration = Duration::from_millis(500);
-/// How often a leaving node looks how many shards it still owns.
-const POLL_EVERY: Duration = Duration::from_millis(50);
+/// A node that is unreachable for this long is not expected to take shards. Longer than a reconnect takes.
+const UNREACHABLE_AFTER: Duration = Duration::from_millis(500);
+/// How often a leaving node checks how many shards it still owns.
+const POLL_INTERVAL: Duration = Duration::from_millis(50);
 /// How often the active playbook is compared with the agreed one, in addition to every view change.
-const COMPARE_PLAYBOOK_EVERY: Duration = Duration::from_secs(5);
+const PLAYBOOK_CHECK_INTERVAL: Duration = Duration::from_secs(5);
 /// How often the active cluster version is compared with the agreed one.
-const COMPARE_VERSION_EVERY: Duration = Duration::from_secs(1);
-/// How often the store is asked for a write.
-const CHECK_STORE_EVERY: Duration = Duration::from_secs(2);
+const VERSION_CHECK_INTERVAL: Duration = Duration::from_secs(1);
+/// How often the store is probed with a write.
+const STORE_CHECK_INTERVAL: Duration = Duration::from_secs(2);
 
-/// A node in its cluster.
+/// This node's participation in a cluster.
 pub(crate) struct Membership {
     handle: Handle,
     running: Running,
@@ -96,16 +95,16 @@ impl Membership {
         let release = version::release();
         release.check_serves(&finalized).map_err(NodeError::NotAdmitted)?;
         let Environment { clock, uptime, network, .. } = environment;
-        let wrong = |what: &str| NodeError::Options(format!("{what} is wrong"));
-        let node = NodeId::new(&options.node_id).ok_or_else(|| wrong("node_id"))?;
-        let listen = options.peer.as_deref().ok_or_else(|| wrong("peer"))?;
-        let bounds = PeerLimits {
+        let invalid = |option: &str| NodeError::Options(format!("{option} is wrong"));
+        let node = NodeId::new(&options.node_id).ok_or_else(|| invalid("node_id"))?;
+        let listen = options.peer.as_deref().ok_or_else(|| invalid("peer"))?;
+        let limits = PeerLimits {
             in_flight_max: options.in_flight_max,
             frame_bytes_max: options.body_bytes_max.saturating_mul(2).max(FRAME_BYTES_MIN),
         };
         let handshake = Handshake::new(node.clone()).with_endpoints(options.endpoints_hash());
-        let peers = Peers::start(listen, handshake, bounds, tls(options)?, network.clone())?;
-        // From here on, for a node that nobody lets in may wait for nothing but a new certificate.
+        let peers = Peers::start(listen, handshake, limits, tls(options)?, network.clone())?;
+        // Start reloading before admission: a rejected node may only need a new certificate.
         if let Some(tls) = peers.tls() {
             if let Some(reason) = tls.verification_error(clock()) {
                 error!(reason, "this node can't join through other nodes");
@@ -126,7 +125,7 @@ impl Membership {
         let member = MemberOptions {
             node,
             cluster: claim.cluster,
-            shard_count: ShardCount::new(claim.shard_count).ok_or_else(|| wrong("shard_count"))?,
+            shard_count: ShardCount::new(claim.shard_count).ok_or_else(|| invalid("shard_count"))?,
             first_epoch: claim.first_epoch,
             release,
             finalized,
@@ -156,58 +155,58 @@ impl Membership {
         &self.handle
     }
 
-    /// Waits until the cluster has admitted this node, and notes in the store that the cluster is founded.
+    /// Waits until the cluster has admitted this node, and records in the store that the cluster exists.
     pub async fn wait_until_admitted(&self, store: &NodeStore, wait: &StartWait) -> Result<(), NodeError> {
-        self.admission(wait).await?;
+        self.await_admission(wait).await?;
         let Some(store) = store.scylla() else { return Ok(()) };
         if let Err(error) = store.record_founded().await {
             warn!(%error, "could not record the cluster's creation in the store; the next node to start \
                 will record it");
         }
-        // Before the first turn: a copy of the keyspace has to notice that a node serves it.
+        // Write a heartbeat before the first turn, so that a running copy of the keyspace detects this node.
         if let Err(error) = store.takes_writes(self.handle.node().as_str()).await {
             warn!(%error, "the store is not accepting writes yet");
         }
         Ok(())
     }
 
-    async fn admission(&self, wait: &StartWait) -> Result<(), NodeError> {
-        // Wakers are kept as long as the node runs: who asks again and again must not leave one each time.
+    async fn await_admission(&self, wait: &StartWait) -> Result<(), NodeError> {
+        // Return early: wakers are never removed, so repeated calls must not each register one.
         if self.handle.standing() == Standing::Member {
             return Ok(());
         }
-        let changed = self.changes();
+        let changed = self.subscribe();
         loop {
             match self.handle.standing() {
                 Standing::Member => return Ok(()),
                 Standing::Refused(refusal) => return Err(NodeError::NotAdmitted(refusal)),
-                Standing::Over(why) => return Err(NodeError::LeftCluster(why)),
+                Standing::Over(reason) => return Err(NodeError::LeftCluster(reason)),
                 Standing::Joining => {}
             }
-            if timeout(LOOK_EVERY, changed.notified()).await.is_err() {
+            if timeout(ADMISSION_CHECK_INTERVAL, changed.notified()).await.is_err() {
                 if let Some(refusal) = self.peers.handshake().protocol_mismatch() {
                     return Err(NodeError::NotAdmitted(refusal));
                 }
-                if let Err(why) = check_membership(&self.handle.view()) {
-                    wait.report(&why.to_string());
+                if let Err(reason) = check_membership(&self.handle.view()) {
+                    wait.report(&reason.to_string());
                 }
             }
         }
     }
 
-    /// Waits until this node is no member any more, and says why: its process has to end.
-    pub async fn ended(&self) -> NodeError {
-        let changed = self.changes();
+    /// Waits until this node's membership ends, and returns the reason. The process must then exit.
+    pub async fn wait_until_ended(&self) -> NodeError {
+        let changed = self.subscribe();
         loop {
-            if let Standing::Over(why) = self.handle.standing() {
-                return NodeError::LeftCluster(why);
+            if let Standing::Over(reason) = self.handle.standing() {
+                return NodeError::LeftCluster(reason);
             }
             changed.notified().await;
         }
     }
 
-    /// Has the cluster decide on its first playbook: `id`, unless it has one by then. Waits for a leader.
-    pub async fn begin_with(
+    /// Proposes `id` as the cluster's first playbook, unless it has one by then. Waits for a leader.
+    pub async fn propose_first_playbook(
         &self,
         id: &str,
         playbooks: &Playbooks,
@@ -221,8 +220,8 @@ impl Membership {
                 }
                 Err(error) => return Err(playbook_error(error)),
             }
-            sleep(POLL_EVERY).await;
-            self.admission(wait).await?;
+            sleep(POLL_INTERVAL).await;
+            self.await_admission(wait).await?;
         }
     }
 
@@ -232,16 +231,16 @@ impl Membership {
         core.router.set_peers(Arc::clone(&self.peers));
         core.node.require_lease();
         let job = |name| Job::continuous(name).stops(StopPhase::Last);
-        let changed = self.changes();
+        let changed = self.subscribe();
         core.on_every_node(job("unserved_shards"), async move |core, _| {
             release_unserved_shards(&core.node, &changed).await;
             Ok(())
         });
-        let changed = self.changes();
+        let changed = self.subscribe();
         core.on_every_node(job("cluster_playbook"), async move |core, _| {
             follow_playbook(core, &changed).await
         });
-        core.on_every_node(Job::periodic("cluster_version", COMPARE_VERSION_EVERY), async |core, _| {
+        core.on_every_node(Job::periodic("cluster_version", VERSION_CHECK_INTERVAL), async |core, _| {
             let handle = core.node.ownership();
             if !ClusterVersion(version::finalized(handle).version).is_active() {
                 version::advance(&*core.store, handle).await?;
@@ -253,16 +252,19 @@ impl Membership {
         });
         playbook_failure::start_job(core);
         let stored = RefCell::new(None);
-        core.on_every_node(Job::periodic("playbook_record", COMPARE_PLAYBOOK_EVERY), async move |core, _| {
-            // The node that had it activated may have ended before it could store this. A cluster that is recovered finds it there.
-            let handle = core.node.ownership();
-            let agreed = handle.view().state.playbook.clone();
-            if agreed != *stored.borrow() {
-                core.state::<Playbooks>().note_agreed(handle).await?;
-                stored.replace(agreed);
-            }
-            Ok(())
-        });
+        core.on_every_node(
+            Job::periodic("playbook_record", PLAYBOOK_CHECK_INTERVAL),
+            async move |core, _| {
+                // The activating node may have exited before storing this record, which cluster recovery needs.
+                let handle = core.node.ownership();
+                let agreed = handle.view().state.playbook.clone();
+                if agreed != *stored.borrow() {
+                    core.state::<Playbooks>().note_agreed(handle).await?;
+                    stored.replace(agreed);
+                }
+                Ok(())
+            },
+        );
         if let Some(store) = store.scylla() {
             core.on_every_node(job("store_check"), async move |core, _| {
                 watch_store(&store, &core.node).await
@@ -270,29 +272,29 @@ impl Membership {
         }
     }
 
-    /// Hands all shards over while still serving, until `until` at the latest. Returns immediately if no node can take them, as
-    /// in a cluster-wide shutdown.
-    pub async fn hand_over_shards(&self, state: &NodeState, until: Instant) {
+    /// Hands all shards over while still serving, until `deadline` at the latest. Returns immediately if no node can take them, as in a
+    /// cluster-wide shutdown.
+    pub async fn hand_over_shards(&self, state: &NodeState, deadline: Instant) {
         state.announce_stop();
         let unready_until = Instant::now() + UNREADY_MIN;
         tokio::select! {
             () = self.drain() => {}
-            () = self.wait_until_nobody_takes() => {}
-            () = sleep_until(until) => {}
+            () = self.wait_until_no_successor() => {}
+            () = sleep_until(deadline) => {}
         }
-        let kept = self.handle.placement().owned_by(self.handle.node());
-        if !self.is_another_there(|member| member.phase == Phase::Active) {
+        let remaining_shards = self.handle.placement().owned_by(self.handle.node());
+        if !self.has_reachable_peer(|member| member.phase == Phase::Active) {
             state.stop_waiting_for_owners();
-            info!(shards = kept, "stopping at once: no other node is there to serve");
+            info!(shards = remaining_shards, "stopping at once: no other node is there to serve");
             return;
         }
-        if kept > 0 {
+        if remaining_shards > 0 {
             warn!(
-                shards = kept,
+                shards = remaining_shards,
                 "stopping while still owning shards: other nodes take them over when the lease has expired"
             );
         }
-        sleep_until(unready_until.min(until)).await;
+        sleep_until(unready_until.min(deadline)).await;
     }
 
     /// Asks the cluster to give this node's shards to others, and waits until it has.
@@ -301,7 +303,7 @@ impl Membership {
         match change_cluster(&self.handle, Ask::Drain { node: node.clone() }, None).await {
             Ok(_) => {
                 while self.handle.placement().owned_by(node) > 0 {
-                    sleep(POLL_EVERY).await;
+                    sleep(POLL_INTERVAL).await;
                 }
             }
             Err(refusal) => {
@@ -310,36 +312,36 @@ impl Membership {
         }
     }
 
-    async fn wait_until_nobody_takes(&self) {
-        while self.is_another_there(Member::takes_shards) {
-            sleep(POLL_EVERY).await;
+    async fn wait_until_no_successor(&self) {
+        while self.has_reachable_peer(Member::takes_shards) {
+            sleep(POLL_INTERVAL).await;
         }
     }
 
-    /// Is notified of every change of the view. The cluster keeps each waker as long as the node runs.
-    fn changes(&self) -> Arc<Notify> {
+    /// Subscribes to view changes. The subscription lasts as long as the node runs.
+    fn subscribe(&self) -> Arc<Notify> {
         let changed = Arc::new(Notify::new());
         let waker = Arc::clone(&changed);
         self.handle.on_change(Box::new(move || waker.notify_one()));
         changed
     }
 
-    /// Whether another node of this kind can be reached.
-    fn is_another_there(&self, is_wanted: impl Fn(&Member) -> bool) -> bool {
+    /// Whether another member that matches `predicate` is reachable.
+    fn has_reachable_peer(&self, predicate: impl Fn(&Member) -> bool) -> bool {
         let view = self.handle.view();
         view.state.members.iter().any(|(node, member)| {
             node != self.handle.node()
-                && is_wanted(member)
-                && self.peers.unreachable_for(&member.address) < UNREACHED_MAX
+                && predicate(member)
+                && self.peers.unreachable_for(&member.address) < UNREACHABLE_AFTER
         })
     }
 
-    /// Ends the part in the cluster and all connections to other nodes.
+    /// Stops the consensus thread and closes all peer connections.
     pub async fn stop(self) {
         let running = self.running;
-        // Waits for the cluster's thread: not on the one that serves.
-        let ended = rt::task::spawn_blocking(move || running.stop()).await;
-        if let Err(error) = ended {
+        // Joining the consensus thread blocks, so do it off the serving thread.
+        let result = rt::task::spawn_blocking(move || running.stop()).await;
+        if let Err(error) = result {
             warn!(%error, "the thread of the cluster panicked");
         }
         self.peers.stop();
@@ -349,34 +351,34 @@ impl Membership {
 /// Keeps the agreed playbook active.
 async fn follow_playbook(core: &Core, changed: &Notify) -> JobResult {
     let handle = core.node.ownership();
-    let (mut followed_version, mut is_quiet) = (None, false);
+    let (mut followed_version, mut is_view_stable) = (None, false);
     loop {
         let state = Arc::clone(&handle.view().state);
-        if let Some(wanted) = state.playbook.as_deref() {
+        if let Some(agreed_id) = state.playbook.as_deref() {
             let active = core.node.playbook().map(|active| active.playbook);
-            let is_new = active.as_ref().is_none_or(|playbook| written_id(&playbook.id) != wanted);
+            let is_new = active.as_ref().is_none_or(|playbook| written_id(&playbook.id) != agreed_id);
             // A node that missed both an activation and its rollback has the right playbook, but outdated phases.
-            let may_lack_phases = is_quiet
+            let may_lack_phases = is_view_stable
                 && followed_version != Some(state.version)
                 && active.is_some_and(|playbook| !playbook.experiments.is_empty());
             if is_new || may_lack_phases {
                 match core.state::<Playbooks>().follow_cluster(&core.node).await {
-                    Ok(()) if is_new => info!(playbook = wanted, "activated the playbook of the cluster"),
+                    Ok(()) if is_new => info!(playbook = agreed_id, "activated the playbook of the cluster"),
                     Ok(()) => followed_version = Some(state.version),
                     Err(PlaybookError::Unreadable(diagnostics)) if is_new => {
-                        playbook_failure::record(core, wanted, &diagnostics);
+                        playbook_failure::record(core, agreed_id, &diagnostics);
                     }
                     Err(error) => {
-                        warn!(playbook = wanted, %error, "could not activate the playbook of the cluster");
+                        warn!(playbook = agreed_id, %error, "could not activate the playbook of the cluster");
                     }
                 }
             }
-            if core.node.playbook().is_some_and(|active| written_id(&active.playbook.id) == wanted) {
+            if core.node.playbook().is_some_and(|active| written_id(&active.playbook.id) == agreed_id) {
                 core.node.set_playbook_failure(None);
             }
         }
-        // Compared now and then besides: the playbook may not have been readable the first time.
-        is_quiet = timeout(COMPARE_PLAYBOOK_EVERY, changed.notified()).await.is_err();
+        // Also compare periodically: the playbook may have been unreadable the first time.
+        is_view_stable = timeout(PLAYBOOK_CHECK_INTERVAL, changed.notified()).await.is_err();
     }
 }
 
@@ -395,39 +397,39 @@ async fn release_unserved_shards(state: &NodeState, changed: &Notify) {
     }
 }
 
-/// Notes whether the store answers. It is asked for a write, since a store that only reads serves no
-/// customer. The epochs written are for the day on which the cluster can't agree any more.
+/// Tracks the store's health by probing it with writes, since a read-only store can't serve customers. Also records the highest epoch, for
+/// recovery after a loss of quorum.
 async fn watch_store(store: &storage::Scylla, state: &NodeState) -> JobResult {
     let handle = state.ownership();
     let node = handle.node().to_string();
-    let (mut answered, mut noted) = (true, 0);
+    let (mut was_healthy, mut recorded_epoch) = (true, 0);
     loop {
         let epoch = handle.placement().owners().map(|(_, _, epoch)| epoch.0).max().unwrap_or(0);
-        let notes = async {
-            if epoch > noted {
+        let probe = async {
+            if epoch > recorded_epoch {
                 store.record_epoch(epoch).await?;
             }
             store.takes_writes(&node).await
         };
-        let answers = match timeout(CHECK_STORE_EVERY, notes).await {
+        let is_healthy = match timeout(STORE_CHECK_INTERVAL, probe).await {
             Ok(Ok(())) => {
-                noted = epoch;
+                recorded_epoch = epoch;
                 true
             }
             Ok(Err(error)) => {
-                if answered {
+                if was_healthy {
                     warn!(%error, "the store does not answer");
                 }
                 false
             }
             Err(_) => false,
         };
-        if answers && !answered {
+        if is_healthy && !was_healthy {
             info!("the store is responding again");
         }
-        answered = answers;
-        state.set_store_reachable(answers);
-        sleep(CHECK_STORE_EVERY).await;
+        was_healthy = is_healthy;
+        state.set_store_reachable(is_healthy);
+        sleep(STORE_CHECK_INTERVAL).await;
     }
 }
 
@@ -438,7 +440,7 @@ fn tls(options: &NodeOptions) -> Result<Option<Tls>, NodeError> {
     tls.map(Some).map_err(NodeError::Options)
 }
 
-/// A number that no other node draws.
+/// A random number from the operating system, distinct between nodes.
 fn random_number() -> std::io::Result<u64> {
     let mut bytes = [0; 8];
     File::open("/dev/urandom")?.read_exact(&mut bytes)?;

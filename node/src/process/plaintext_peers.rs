@@ -7,7 +7,7 @@ use node_web::Core;
 use node_web::access::auth_mode::AuthMode;
 use node_web::access::token_registry::TokenRegistry;
 
-/// Refuses to found a cluster that asks for tokens and has such a port. An existing cluster starts as before.
+/// Refuses to create a cluster that requires tokens but exposes a plaintext peer port. Existing clusters still start.
 pub(super) async fn check_new_cluster(options: &NodeOptions, store: &NodeStore) -> Result<(), NodeError> {
     let Some(address) = options.exposed_peer_address() else { return Ok(()) };
     let shared = store.as_dyn();
@@ -21,7 +21,7 @@ pub(super) async fn check_new_cluster(options: &NodeOptions, store: &NodeStore) 
     }
 }
 
-/// What the log and `cluster status` say of a member with such a port.
+/// The warning in the log and `cluster status` for a member with an exposed plaintext peer port.
 pub(crate) fn warning(core: &Core) -> Option<String> {
     let is_member = !core.node.ownership().decides_alone();
     core.options

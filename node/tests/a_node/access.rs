@@ -3,7 +3,7 @@
 use crate::client::{Client, Reply};
 use crate::{PLAYBOOK, event, start_with_playbook};
 use node::ROUTES;
-use node::{AccessMode, Background};
+use node::{AccessMode, BackgroundNode};
 use node_web::access::rights::{ROLES, Right, Role};
 use node_web::routes::Route;
 use serde_json::{Value as Json, json};
@@ -12,7 +12,11 @@ use std::path::Path;
 pub const ADMIN: &str = "the-admins-own-secret-of-this-test";
 
 /// A node that asks everybody for a token.
-pub fn closed(dir: &Path, playbook: &str, more: impl FnOnce(&mut node::NodeOptions)) -> (Background, Client) {
+pub fn closed(
+    dir: &Path,
+    playbook: &str,
+    more: impl FnOnce(&mut node::NodeOptions),
+) -> (BackgroundNode, Client) {
     let (playbook_dir, token) = (dir.join("playbook"), dir.join("admin-token"));
     std::fs::create_dir_all(&playbook_dir).unwrap();
     std::fs::write(playbook_dir.join("all.yaml"), playbook).unwrap();

@@ -9,7 +9,7 @@ mod slips;
 use crate::client::{Client, Reply};
 use bodies::{Body, Sent};
 use node::ROUTES;
-use node::{Background, NodeOptions};
+use node::{BackgroundNode, NodeOptions};
 use serde_json::{Value as Json, json};
 use slips::{Kind, Slip};
 use std::collections::BTreeSet;
@@ -416,7 +416,7 @@ fn refused_lines(reply: &Reply) -> Result<String, String> {
     }
 }
 
-fn start(dir: &Path) -> (Background, Client) {
+fn start(dir: &Path) -> (BackgroundNode, Client) {
     let playbook = dir.join("playbook");
     std::fs::create_dir_all(&playbook).unwrap();
     std::fs::write(playbook.join("all.yaml"), bodies::PLAYBOOK).unwrap();
@@ -429,7 +429,7 @@ fn start(dir: &Path) -> (Background, Client) {
         playbook_dir: Some(playbook),
         ..NodeOptions::default()
     };
-    let node = Background::start(options).unwrap_or_else(|error| panic!("{error}"));
+    let node = BackgroundNode::start(options).unwrap_or_else(|error| panic!("{error}"));
     let client = Client(node.address());
     (node, client)
 }

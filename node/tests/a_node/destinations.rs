@@ -4,7 +4,7 @@ use crate::access::{ADMIN, ask, closed, code, token};
 use crate::client::{Client, Reply};
 use crate::{PLAYBOOK, start};
 use node::harness::TestCluster;
-use node::{AccessMode, Background, Environment, NodeOptions, TestClock};
+use node::{AccessMode, BackgroundNode, Environment, NodeOptions, TestClock};
 use serde_json::{Value as Json, json};
 use std::sync::Arc;
 use storage::{Memory, Store};
@@ -188,7 +188,8 @@ fn a_new_cluster_that_asks_for_tokens_needs_tls_between_its_nodes() {
         };
         change(&mut options);
         let store: Arc<dyn Store> = Arc::new(Memory::default());
-        let node = Background::start_in(options, Environment { store: Some(store), ..Environment::system() });
+        let node =
+            BackgroundNode::start_in(options, Environment { store: Some(store), ..Environment::system() });
         node.map(|node| Client(node.address()).get("/v1/cluster").json()["access_warning"].take())
             .map_err(|error| error.to_string())
     };

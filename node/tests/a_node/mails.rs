@@ -1,6 +1,6 @@
 //! Designed e-mails at a running node: full contents, unsubscribe links, previews, and variants of journey messages.
 
-use super::{Background, Client, Json, Path, json, poll, start};
+use super::{BackgroundNode, Client, Json, Path, json, poll, start};
 
 const LINKS_URL: &str = "https://links.example";
 const PLAYBOOK: &str = r#"
@@ -48,7 +48,7 @@ fn post(client: &Client, path: &str, body: &Json) -> Json {
     reply.json()
 }
 
-fn start_with_links(dir: &Path) -> (Background, Client) {
+fn start_with_links(dir: &Path) -> (BackgroundNode, Client) {
     let (node, client) = start(dir, |options| options.links_url = Some(LINKS_URL.into()));
     publish(&client, PLAYBOOK);
     (node, client)

@@ -44,7 +44,7 @@ mod sign_on;
 
 use client::{Client, Reply};
 use node::ROUTES;
-use node::{Background, NodeOptions};
+use node::{BackgroundNode, NodeOptions};
 use serde_json::{Value as Json, json};
 use std::io::{Read, Write};
 use std::net::{SocketAddr, TcpStream};
@@ -76,7 +76,7 @@ offers:
     content: {app: {title: "More data"}}
 "#;
 
-fn start(dir: &Path, change: impl FnOnce(&mut NodeOptions)) -> (Background, Client) {
+fn start(dir: &Path, change: impl FnOnce(&mut NodeOptions)) -> (BackgroundNode, Client) {
     let mut options = NodeOptions {
         data_dir: dir.join("data"),
         http: "127.0.0.1:0".into(),
@@ -86,16 +86,16 @@ fn start(dir: &Path, change: impl FnOnce(&mut NodeOptions)) -> (Background, Clie
         ..NodeOptions::default()
     };
     change(&mut options);
-    let node = Background::start(options).unwrap_or_else(|error| panic!("{error}"));
+    let node = BackgroundNode::start(options).unwrap_or_else(|error| panic!("{error}"));
     let client = Client(node.address());
     (node, client)
 }
 
-fn start_with_playbook(dir: &Path) -> (Background, Client) {
+fn start_with_playbook(dir: &Path) -> (BackgroundNode, Client) {
     start_with(dir, PLAYBOOK)
 }
 
-fn start_with(dir: &Path, text: &str) -> (Background, Client) {
+fn start_with(dir: &Path, text: &str) -> (BackgroundNode, Client) {
     let playbook = dir.join("playbook");
     std::fs::create_dir_all(&playbook).unwrap();
     std::fs::write(playbook.join("all.yaml"), text).unwrap();
@@ -500,7 +500,7 @@ fn a_node_that_cannot_start_says_why() {
         ..NodeOptions::default()
     };
     let check = |options: NodeOptions, expected: &str| {
-        let error = Background::start(options).err().expect("refused").to_string();
+        let error = BackgroundNode::start(options).err().expect("refused").to_string();
         assert!(error.contains(expected), "{error}");
     };
     check(options(&taken.local_addr().unwrap().to_string()), "can't listen on");

@@ -2,7 +2,7 @@
 
 use crate::access::{ADMIN, ask, closed, code, token};
 use crate::client::{Client, Reply};
-use node::Background;
+use node::BackgroundNode;
 use node_api::url::encode;
 use serde_json::{Value as Json, json};
 use std::collections::BTreeSet;
@@ -33,7 +33,7 @@ offers:
 const CUSTOMERS: u64 = 61;
 
 struct Setup {
-    _node: Background,
+    _node: BackgroundNode,
     client: Client,
     _dir: tempfile::TempDir,
 }

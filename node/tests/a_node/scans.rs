@@ -5,7 +5,7 @@ use super::opt_outs::site::{Site, ok, until};
 use super::{Client, Json, PLAYBOOK, json};
 use actors::serving::shard::unsent_index;
 use node::harness::TestCluster;
-use node::{Background, Environment, NodeOptions, TestClock};
+use node::{BackgroundNode, Environment, NodeOptions, TestClock};
 use node_runtime::peer::in_process::InProcessNetwork;
 use playbook::Timestamp;
 use playbook::base::customer_id::CustomerId;
@@ -22,7 +22,7 @@ const SHARDS: u64 = 16;
 const CUSTOMERS: usize = 12_000;
 
 struct Node {
-    process: Background,
+    process: BackgroundNode,
     client: Client,
     store: Arc<Faulty>,
 }
@@ -76,7 +76,7 @@ impl Cluster {
             network: Some(self.network.clone()),
             ..Environment::system()
         };
-        let process = Background::start_in(options, environment).unwrap();
+        let process = BackgroundNode::start_in(options, environment).unwrap();
         self.nodes.push(Node { client: Client(process.address()), process, store });
     }
 

@@ -2,7 +2,7 @@
 
 use crate::client::{Client, Reply};
 use base64::prelude::{BASE64_STANDARD, Engine};
-use node::{AccessMode, Background};
+use node::{AccessMode, BackgroundNode};
 use serde_json::{Value as Json, json};
 use std::io::Write;
 use tempfile::TempDir;
@@ -49,7 +49,7 @@ channels: {sms: {kind: file, path: sms.ndjson}, app: {kind: inbound}}
 /// A node that asks for tokens, and an `ingest` token of it.
 pub struct Site {
     pub dir: TempDir,
-    node: Background,
+    node: BackgroundNode,
     pub client: Client,
     pub key: String,
 }

@@ -22,7 +22,7 @@ use crate::interrupt::Interrupt;
 use crate::output::{format_count, print, say};
 use clap::Args;
 use history::History;
-use node::{Background, Environment, NodeOptions, TestClock};
+use node::{BackgroundNode, Environment, NodeOptions, TestClock};
 use std::net::IpAddr;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -81,7 +81,7 @@ pub fn run(args: &DemoArgs) -> Result<(), Failure> {
         console_banner: Some(BANNER.to_owned()),
         ..NodeOptions::default()
     };
-    let node = Background::start_in(options, environment).map_err(|error| node_failure(&error))?;
+    let node = BackgroundNode::start_in(options, environment).map_err(|error| node_failure(&error))?;
     let serve = || {
         let client = connect(&node, token_file.as_deref())?;
         if is_new {
@@ -107,7 +107,7 @@ pub fn run(args: &DemoArgs) -> Result<(), Failure> {
     served
 }
 
-fn connect(node: &Background, token_file: Option<&Path>) -> Result<Client, Failure> {
+fn connect(node: &BackgroundNode, token_file: Option<&Path>) -> Result<Client, Failure> {
     let read =
         |file: &Path| std::fs::read_to_string(file).map_err(|error| file_failure("read", file, &error));
     let token = token_file.map(read).transpose()?.map(|token| Secret::new(&token));

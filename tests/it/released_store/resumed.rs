@@ -6,7 +6,7 @@ use super::demo::{STATEMENTS, embedded, text};
 use super::open_work::{LINKS_URL, OpenWork, SENT_FILE};
 use super::{answers, assert_playbook_ids_unchanged, load, released};
 use crate::harness::{Client, Home, until};
-use node::{Background, Environment, NodeOptions, StoreKind, TestClock};
+use node::{BackgroundNode, Environment, NodeOptions, StoreKind, TestClock};
 use playbook::base::timestamp::Timestamp;
 use playbook::base::version::ClusterVersion;
 use serde_json::json;
@@ -64,7 +64,7 @@ fn check(dir: &Path, store: &str, home: &Home, options: NodeOptions) {
 }
 
 /// The node's clock shows `origin` plus its uptime.
-fn start_node(options: NodeOptions, origin: &TestClock) -> Background {
+fn start_node(options: NodeOptions, origin: &TestClock) -> BackgroundNode {
     let origin = origin.clock();
     let uptime = node_runtime::clock::uptime();
     let clock = Arc::new(move || Timestamp::from_ms(origin().ms() + uptime.ms() as i64));
@@ -75,11 +75,11 @@ fn start_node(options: NodeOptions, origin: &TestClock) -> Background {
         log: "warn".to_owned(),
         ..options
     };
-    Background::start_in(options, Environment { clock, ..Environment::system() }).unwrap()
+    BackgroundNode::start_in(options, Environment { clock, ..Environment::system() }).unwrap()
 }
 
 /// The release erased the customers that it trained on, so a new model can only have their examples from the stored sums.
-fn assert_model_accumulates(node: &Background, client: &Client, origin: &TestClock) {
+fn assert_model_accumulates(node: &BackgroundNode, client: &Client, origin: &TestClock) {
     let model = || client.get("/v1/learning").ok()["model"].take();
     let examples = || model()["learned_from"].as_u64().expect("a count");
     let stored = until("the stored model", || Some(examples()).filter(|count| *count >= 1_000));

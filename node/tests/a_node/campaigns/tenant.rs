@@ -3,7 +3,7 @@
 use crate::opt_outs::site::{GatewayState, LINKS, ok, start_gateway, until};
 use crate::{Client, Json, json};
 use node::harness::TestCluster;
-use node::{Background, Environment, NodeOptions, TestClock};
+use node::{BackgroundNode, Environment, NodeOptions, TestClock};
 use node_runtime::peer::in_process::InProcessNetwork;
 use playbook::Timestamp;
 use std::collections::{BTreeMap, BTreeSet};
@@ -32,7 +32,7 @@ channels:
 "#;
 
 pub struct Node {
-    process: Background,
+    process: BackgroundNode,
     pub client: Client,
     pub store: Arc<Faulty>,
 }
@@ -90,7 +90,7 @@ impl Tenant {
             network: Some(self.network.clone()),
             ..Environment::system()
         };
-        let process = Background::start_in(options, environment).unwrap();
+        let process = BackgroundNode::start_in(options, environment).unwrap();
         self.nodes.push(Node { client: Client(process.address()), process, store });
     }
 
