@@ -1,8 +1,8 @@
-//! One member of a source's consumer group, on a thread of its own.
+//! One member of a source's consumer group, running on a dedicated thread.
 //!
-//! It goes in rounds: take what has come, apply it, write down what can't be used, commit. Nothing is under way between two rounds, and
-//! only there do partitions come and go: what is not settled by then belongs to the next owner. A partition with records that have to
-//! wait is paused, so that memory stays bounded, and the others go on.
+//! Each round polls records, applies them, dead-letters the unusable ones and commits. Nothing is in flight between rounds, and rebalances
+//! take effect only then: unsettled records go to the next owner. A partition whose records await a retry is paused, which bounds memory
+//! while the others continue.
 
 use super::assigned_partition::AssignedPartition;
 use super::connection::client_config;
@@ -26,47 +26,47 @@ use tokio::runtime::Runtime;
 use tokio::time::Instant;
 use tracing::{debug, info, warn};
 
-/// Records of one round at most, and their bytes: as much as a batch of a stream by HTTP.
+/// Maximum records and bytes per round, as for a batch of an HTTP stream.
 const ROUND_RECORDS: usize = 2_000;
 const ROUND_BYTES: usize = 1 << 20;
-/// While records of this many bytes wait in all, no more are taken.
+/// All partitions are paused while more than this many bytes await a retry.
 const WAITING_BYTES_MAX: usize = 8 << 20;
-/// How long a round waits for its first record: a stop, and records that have to be tried again, wait no longer.
-const POLL_FOR: Duration = Duration::from_millis(100);
-/// How often offsets are committed: what a dead node has read since is read again.
-const COMMIT_EVERY: Duration = Duration::from_secs(1);
+/// How long a round waits for its first record. Also bounds the delay of shutdown and of retries.
+const POLL_TIMEOUT: Duration = Duration::from_millis(100);
+/// How often offsets are committed. After a crash, records since the last commit are read again.
+const COMMIT_INTERVAL: Duration = Duration::from_secs(1);
 /// Failed attempts before the error is reported to operators.
 const REPORT_AFTER_FAILURES: u32 = 3;
 const RECONNECT_AFTER: Duration = Duration::from_secs(5);
-/// How long the brokers may take to say who they are.
-const PATIENCE: Duration = Duration::from_secs(5);
+/// The timeout of metadata requests, and the interval between checks of an unavailable topic.
+const METADATA_TIMEOUT: Duration = Duration::from_secs(5);
 /// A node that is silent this long loses its partitions, in milliseconds.
 const SESSION_MS: &str = "10000";
-/// What the client fetches ahead, in KiB.
-const AHEAD_KIB: &str = "16384";
-/// How often the client says how far behind it is, in milliseconds.
+/// The size of the client's prefetch queue.
+const PREFETCH_KIB: &str = "16384";
+/// How often the client reports its lag.
 const STATISTICS_MS: &str = "2000";
-/// New topics and partitions are found this soon, in milliseconds.
+/// The metadata refresh interval, within which new topics and partitions are found.
 const METADATA_MS: &str = "10000";
-/// Records that a round refuses and logs one by one; the others are counted.
+/// Maximum rejected records logged individually per round; the rest are only counted.
 const REFUSED_LOGGED_MAX: usize = 20;
 
 /// Consumes a source until stopped, and reconnects after fatal errors.
 pub fn read_source(source: &EventSource, context: &SourceContext, stop_requested: &AtomicBool) {
-    let stops = || stop_requested.load(Ordering::Acquire);
-    while !stops() {
+    let should_stop = || stop_requested.load(Ordering::Acquire);
+    while !should_stop() {
         let result = GroupMember::join(source, context).and_then(|mut member| {
-            while !stops() {
+            while !should_stop() {
                 member.do_round()?;
             }
             member.leave();
             Ok(())
         });
-        if let Err(why) = result {
-            context.health.set_error(&source.id, Some(why));
-            let again_at = Instant::now() + RECONNECT_AFTER;
-            while !stops() && Instant::now() < again_at {
-                std::thread::sleep(POLL_FOR);
+        if let Err(reason) = result {
+            context.health.set_error(&source.id, Some(reason));
+            let retry_at = Instant::now() + RECONNECT_AFTER;
+            while !should_stop() && Instant::now() < retry_at {
+                std::thread::sleep(POLL_TIMEOUT);
             }
         }
     }
@@ -84,33 +84,33 @@ struct GroupMember<'a> {
     fault: Option<ReadFault>,
 }
 
-/// Why nothing is read, until something shows that it is over.
+/// The reason that consumption is blocked, until recovery is observed.
 #[derive(Clone, Copy)]
 enum ReadFault {
-    /// No broker answers.
+    /// No broker is reachable.
     Brokers,
     /// The topic is unavailable. Request it again at this time, because the client reports the error only once.
     Topic(Instant),
-    /// The group does not let us in.
+    /// This node can't join the consumer group.
     Group,
 }
 
-/// What becomes of a record.
-enum RecordFate {
+/// The result of processing a record.
+enum RecordStatus {
     Settled(&'static str),
-    Dead(FieldError),
-    Later(String),
+    Unusable(FieldError),
+    Retry(String),
 }
 
 impl<'a> GroupMember<'a> {
     fn join(source: &'a EventSource, context: &'a SourceContext) -> Result<Self, String> {
-        let told = |error: KafkaError| error.to_string();
+        let describe = |error: KafkaError| error.to_string();
         let runtime = tokio::runtime::Builder::new_current_thread().enable_time().build();
         let runtime = runtime.map_err(|error| format!("no runtime: {error}"))?;
         let mut config = client_config(source, context)?;
         let dead_letters = match &source.dead_letter {
             Some(topic) => {
-                Some(DeadLetterProducer::new(&config, &source.id, &source.topic, topic).map_err(told)?)
+                Some(DeadLetterProducer::new(&config, &source.id, &source.topic, topic).map_err(describe)?)
             }
             None => None,
         };
@@ -122,13 +122,13 @@ impl<'a> GroupMember<'a> {
             // A partition that stays is not interrupted when another one moves.
             .set("partition.assignment.strategy", "cooperative-sticky")
             .set("session.timeout.ms", SESSION_MS)
-            .set("queued.max.messages.kbytes", AHEAD_KIB)
+            .set("queued.max.messages.kbytes", PREFETCH_KIB)
             .set("statistics.interval.ms", STATISTICS_MS)
             .set("topic.metadata.refresh.interval.ms", METADATA_MS);
         let consumer: BaseConsumer<GroupEvents> =
-            config.create_with_context(GroupEvents::default()).map_err(told)?;
-        consumer.subscribe(&[&source.topic]).map_err(told)?;
-        let (partitions, commit_at) = (BTreeMap::new(), Instant::now() + COMMIT_EVERY);
+            config.create_with_context(GroupEvents::default()).map_err(describe)?;
+        consumer.subscribe(&[&source.topic]).map_err(describe)?;
+        let (partitions, commit_at) = (BTreeMap::new(), Instant::now() + COMMIT_INTERVAL);
         Ok(GroupMember {
             source,
             context,
@@ -138,151 +138,152 @@ impl<'a> GroupMember<'a> {
             dead_letters,
             partitions,
             commit_at,
-            // Until the first broker answers: what was wrong before may still be.
+            // Assume that an earlier fault persists until a broker responds.
             fault: Some(ReadFault::Brokers),
         })
     }
 
     /// After an error the caller must reconnect.
     fn do_round(&mut self) -> Result<(), String> {
-        self.take_records()?;
+        self.poll_records()?;
         let errors = self.settle_records();
-        self.note_settled();
+        self.publish_settled_offsets();
         self.pause_and_resume();
         if Instant::now() >= self.commit_at {
             self.commit(CommitMode::Async);
-            self.commit_at = Instant::now() + COMMIT_EVERY;
+            self.commit_at = Instant::now() + COMMIT_INTERVAL;
         }
         self.report_status(errors);
         Ok(())
     }
 
-    /// Takes what has come, and partitions that came and went.
-    fn take_records(&mut self) -> Result<(), String> {
-        let (mut count, mut bytes, mut patience) = (0, 0, POLL_FOR);
+    /// Polls the available records and handles rebalances.
+    fn poll_records(&mut self) -> Result<(), String> {
+        let (mut count, mut bytes, mut timeout) = (0, 0, POLL_TIMEOUT);
         while count < ROUND_RECORDS && bytes < ROUND_BYTES {
-            let polled = self.consumer.poll(patience).map(|message| message.map(|one| read_message(&one)));
-            self.follow_group();
+            let polled =
+                self.consumer.poll(timeout).map(|message| message.map(|message| read_message(&message)));
+            self.apply_group_updates();
             match polled {
                 Some(Ok(record)) => {
-                    (count, bytes, patience) = (count + 1, bytes + record.bytes(), Duration::ZERO);
+                    (count, bytes, timeout) = (count + 1, bytes + record.bytes(), Duration::ZERO);
                     self.partitions.entry(record.partition).or_default().buffered.push(record);
                 }
-                Some(Err(error)) => return self.take_error(&error),
+                Some(Err(error)) => return self.handle_error(&error),
                 None => break,
             }
         }
         Ok(())
     }
 
-    /// Most faults pass by themselves: the client goes on trying.
-    fn take_error(&mut self, error: &KafkaError) -> Result<(), String> {
+    /// Records a consumer error. Most are transient, and the client retries by itself.
+    fn handle_error(&mut self, error: &KafkaError) -> Result<(), String> {
         use RDKafkaErrorCode as Code;
         let topic = &self.source.topic;
-        let told = || {
+        let describe = || {
             let reason = self.consumer.context().updates().last_connection_error.take();
             format!("{}: {}", self.source.brokers.addresses, reason.unwrap_or_else(|| error.to_string()))
         };
-        let (fault, why) = match error.rdkafka_error_code() {
-            // One broker of several, or the first sign that all are gone.
+        let (fault, reason) = match error.rdkafka_error_code() {
+            // Either one broker of several is down, or `AllBrokersDown` will follow.
             Some(Code::BrokerTransportFailure | Code::Resolve | Code::OperationTimedOut) => return Ok(()),
-            Some(Code::AllBrokersDown) => (ReadFault::Brokers, told()),
+            Some(Code::AllBrokersDown) => (ReadFault::Brokers, describe()),
             Some(Code::UnknownTopicOrPartition | Code::UnknownTopic) => {
-                let why = format!("topic {topic} does not exist: create it, or correct its name");
-                (ReadFault::Topic(Instant::now() + PATIENCE), why)
+                let reason = format!("topic {topic} does not exist: create it, or correct its name");
+                (ReadFault::Topic(Instant::now() + METADATA_TIMEOUT), reason)
             }
             Some(Code::TopicAuthorizationFailed) => {
-                let why = format!("topic {topic} may not be read: grant the node's user read access");
-                (ReadFault::Topic(Instant::now() + PATIENCE), why)
+                let reason = format!("topic {topic} may not be read: grant the node's user read access");
+                (ReadFault::Topic(Instant::now() + METADATA_TIMEOUT), reason)
             }
-            // A new password, or a new member, comes with a new connection.
-            Some(Code::Authentication | Code::Fatal) => return Err(told()),
-            _ if matches!(error, KafkaError::MessageConsumptionFatal(_)) => return Err(told()),
-            _ => (ReadFault::Group, told()),
+            // Reconnect, which rereads the password and joins as a new member.
+            Some(Code::Authentication | Code::Fatal) => return Err(describe()),
+            _ if matches!(error, KafkaError::MessageConsumptionFatal(_)) => return Err(describe()),
+            _ => (ReadFault::Group, describe()),
         };
         self.fault = Some(fault);
-        self.context.health.set_error(&self.source.id, Some(why));
+        self.context.health.set_error(&self.source.id, Some(reason));
         Ok(())
     }
 
-    /// Whether what went wrong is over.
+    /// Checks whether the fault has ended, and clears it if so.
     fn has_recovered(&mut self) -> bool {
-        let is_over = match self.fault {
+        let is_recovered = match self.fault {
             None => true,
             Some(ReadFault::Brokers) => self.consumer.context().updates().has_brokers,
             Some(ReadFault::Group) => false,
-            Some(ReadFault::Topic(ask_at)) if Instant::now() < ask_at => false,
+            Some(ReadFault::Topic(check_at)) if Instant::now() < check_at => false,
             Some(ReadFault::Topic(_)) => {
-                self.fault = Some(ReadFault::Topic(Instant::now() + PATIENCE));
-                let found = self.consumer.fetch_metadata(Some(&self.source.topic), PATIENCE);
-                found.is_ok_and(|found| {
-                    found
+                self.fault = Some(ReadFault::Topic(Instant::now() + METADATA_TIMEOUT));
+                let metadata = self.consumer.fetch_metadata(Some(&self.source.topic), METADATA_TIMEOUT);
+                metadata.is_ok_and(|metadata| {
+                    metadata
                         .topics()
                         .iter()
                         .any(|topic| topic.error().is_none() && !topic.partitions().is_empty())
                 })
             }
         };
-        if is_over {
+        if is_recovered {
             self.fault = None;
         }
-        is_over
+        is_recovered
     }
 
-    fn follow_group(&mut self) {
+    fn apply_group_updates(&mut self) {
         let (changes, committed) = {
-            let mut group = self.consumer.context().updates();
-            (std::mem::take(&mut group.changes), std::mem::take(&mut group.committed))
+            let mut updates = self.consumer.context().updates();
+            (std::mem::take(&mut updates.changes), std::mem::take(&mut updates.committed))
         };
         if !committed.is_empty() {
-            self.note_committed(committed);
+            self.record_committed(committed);
         }
         for change in changes {
             let (GroupChange::Assigned(partitions) | GroupChange::Revoked(partitions)) = &change;
-            let is_ours = matches!(change, GroupChange::Assigned(_));
-            if is_ours {
+            let is_assigned = matches!(change, GroupChange::Assigned(_));
+            if is_assigned {
                 self.fault = self.fault.filter(|fault| !matches!(fault, ReadFault::Group));
             }
             let source = &self.source.id;
-            match is_ours {
+            match is_assigned {
                 _ if partitions.is_empty() => {}
                 true => info!(%source, ?partitions, "reads partitions"),
                 false => info!(%source, ?partitions, "releasing partitions to other nodes"),
             }
             for partition in partitions {
                 self.partitions.remove(partition);
-                if is_ours {
+                if is_assigned {
                     self.partitions.insert(*partition, AssignedPartition::default());
                 }
             }
         }
     }
 
-    fn note_committed(&mut self, committed: BTreeMap<i32, i64>) {
-        let mut read = PartitionMarks::new();
+    fn record_committed(&mut self, committed: BTreeMap<i32, i64>) {
+        let mut new_marks = PartitionMarks::new();
         for (partition, next) in committed {
-            let Some(own) = self.partitions.get_mut(&partition) else { continue };
-            own.committed = Some(next);
-            if let Some(progress) = &own.progress {
-                read.insert(partition, ReadMark { next, ..progress.committable() });
+            let Some(state) = self.partitions.get_mut(&partition) else { continue };
+            state.committed = Some(next);
+            if let Some(progress) = &state.progress {
+                new_marks.insert(partition, ReadMark { next, ..progress.committable() });
             }
         }
         let Some(marks) = &self.marks else { return };
-        if let Err(error) = self.runtime.block_on(marks.save_next(&read)) {
-            // The next commit says more.
+        if let Err(error) = self.runtime.block_on(marks.save_next(&new_marks)) {
+            // The next commit stores a later offset.
             debug!(%error, "could not store the consumed offsets");
         }
     }
 
-    /// Applies the records that are due. Why some have to wait.
+    /// Applies the records that are due. Returns the errors of those that must be retried.
     fn settle_records(&mut self) -> Vec<String> {
         let started = Instant::now();
         let due: Vec<i32> =
-            self.partitions.iter().filter(|(_, own)| own.is_due(started)).map(|(id, _)| *id).collect();
+            self.partitions.iter().filter(|(_, state)| state.is_due(started)).map(|(id, _)| *id).collect();
         let mut errors = Vec::new();
         for partition in &due {
-            if let Err(why) = self.sort_arrivals(*partition) {
-                errors.push(why);
+            if let Err(reason) = self.enqueue_new_records(*partition) {
+                errors.push(reason);
             }
         }
         let records: Vec<&SourceRecord> = due
@@ -290,26 +291,26 @@ impl<'a> GroupMember<'a> {
             .filter_map(|id| self.partitions.get(id))
             .flat_map(AssignedPartition::waiting)
             .collect();
-        let fates = self.bury(&records, self.apply(&records));
+        let statuses = self.dead_letter_unusable(&records, self.apply(&records));
         let mut counts: BTreeMap<&'static str, u64> = BTreeMap::new();
-        let mut is_settled = Vec::with_capacity(fates.len());
-        for fate in fates {
-            is_settled.push(matches!(fate, RecordFate::Settled(_)));
-            match fate {
-                RecordFate::Settled(outcome) => *counts.entry(outcome).or_default() += 1,
-                RecordFate::Dead(unfit) => errors.push(unfit.detail),
-                RecordFate::Later(why) => errors.push(why),
+        let mut is_settled = Vec::with_capacity(statuses.len());
+        for status in statuses {
+            is_settled.push(matches!(status, RecordStatus::Settled(_)));
+            match status {
+                RecordStatus::Settled(outcome) => *counts.entry(outcome).or_default() += 1,
+                RecordStatus::Unusable(error) => errors.push(error.detail),
+                RecordStatus::Retry(reason) => errors.push(reason),
             }
         }
         let mut is_settled = is_settled.into_iter();
         for partition in due {
-            let Some(own) = self.partitions.get_mut(&partition) else { continue };
-            let count = own.waiting().count();
-            let settled = match &mut own.progress {
+            let Some(state) = self.partitions.get_mut(&partition) else { continue };
+            let count = state.waiting().count();
+            let settled = match &mut state.progress {
                 Some(progress) => progress.settle(is_settled.by_ref().take(count).collect::<Vec<_>>()),
                 None => 0,
             };
-            own.record_attempt(settled, Instant::now());
+            state.record_attempt(settled, Instant::now());
         }
         if counts.contains_key("accepted") {
             let now = (self.context.clock)();
@@ -321,32 +322,32 @@ impl<'a> GroupMember<'a> {
         errors
     }
 
-    /// Puts what arrived in a partition behind what waits, without what was read before.
-    fn sort_arrivals(&mut self, partition: i32) -> Result<(), String> {
-        let Some(own) = self.partitions.get_mut(&partition) else { return Ok(()) };
+    /// Appends a partition's new records to its waiting queue, skipping those that were read before.
+    fn enqueue_new_records(&mut self, partition: i32) -> Result<(), String> {
+        let Some(state) = self.partitions.get_mut(&partition) else { return Ok(()) };
         let source = self.source;
         if self.marks.is_none() {
-            let brokers = self.consumer.client().fetch_cluster_id(PATIENCE);
-            let brokers = brokers.ok_or("the brokers did not report their cluster id")?;
+            let cluster_id = self.consumer.client().fetch_cluster_id(METADATA_TIMEOUT);
+            let cluster_id = cluster_id.ok_or("the brokers did not report their cluster id")?;
             let store = std::sync::Arc::clone(&self.context.store);
-            self.marks = Some(SourceMarks::new(store, &brokers, &source.group, &source.topic));
+            self.marks = Some(SourceMarks::new(store, &cluster_id, &source.group, &source.topic));
         }
         let Some(marks) = &self.marks else { return Ok(()) };
-        let is_first = own.progress.is_none();
-        let progress = match &mut own.progress {
+        let is_first = state.progress.is_none();
+        let progress = match &mut state.progress {
             Some(progress) => progress,
             None => {
                 let mark = self.runtime.block_on(marks.load(partition)).map_err(|error| error.to_string())?;
-                own.progress.insert(PartitionProgress::new(mark))
+                state.progress.insert(PartitionProgress::new(mark))
             }
         };
         let read_until = progress.committable().next;
         // Transaction markers and compaction leave gaps too. Only offsets before the partition's start were deleted.
-        let gaps = progress.gaps(&own.buffered);
+        let gaps = progress.gaps(&state.buffered);
         if gaps.iter().any(|gap| is_first || gap.end - gap.start > 1) {
             let (start, _) = self
                 .consumer
-                .fetch_watermarks(&source.topic, partition, PATIENCE)
+                .fetch_watermarks(&source.topic, partition, METADATA_TIMEOUT)
                 .map_err(|error| error.to_string())?;
             let lost: i64 = gaps.iter().map(|gap| (gap.end.min(start) - gap.start).max(0)).sum();
             if lost > 0 {
@@ -354,18 +355,18 @@ impl<'a> GroupMember<'a> {
                 warn!(source = %source.id, topic = %source.topic, partition, lost, "Kafka deleted records before they were read; raise the topic's retention");
             }
         }
-        let arrived = progress.enqueue(own.buffered.drain(..), (self.context.clock)().ms());
-        if arrived.is_new_topic {
-            own.has_old_mark = true;
+        let outcome = progress.enqueue(state.buffered.drain(..), (self.context.clock)().ms());
+        if outcome.is_new_topic {
+            state.has_old_mark = true;
             metrics::count_recreated_partition(&source.id);
             warn!(source = %source.id, topic = %source.topic, partition, "the topic was recreated and is read from its beginning");
         }
-        if own.has_old_mark {
+        if state.has_old_mark {
             self.runtime.block_on(marks.restart(partition)).map_err(|error| error.to_string())?;
-            own.has_old_mark = false;
+            state.has_old_mark = false;
         }
-        if arrived.skipped > 0 {
-            metrics::count_source_records(&source.id, "skipped", arrived.skipped as u64);
+        if outcome.skipped > 0 {
+            metrics::count_source_records(&source.id, "skipped", outcome.skipped as u64);
             if is_first {
                 metrics::count_source_reset(&source.id);
                 warn!(
@@ -379,78 +380,85 @@ impl<'a> GroupMember<'a> {
     }
 
     /// Sends the events of these records to their customers.
-    fn apply(&self, records: &[&SourceRecord]) -> Vec<RecordFate> {
+    fn apply(&self, records: &[&SourceRecord]) -> Vec<RecordStatus> {
         let now = (self.context.clock)();
         let (topic, mapping) = (&self.source.topic, self.source.mapping.as_ref());
-        let (mut events, mut fates) = (Vec::new(), Vec::with_capacity(records.len()));
+        let (mut events, mut statuses) = (Vec::new(), Vec::with_capacity(records.len()));
         for record in records {
             let size = record.value.as_ref().map_or(0, Vec::len);
-            let read = match size <= self.context.event_bytes_max {
-                true => record.read(topic, mapping, now),
+            let parsed = match size <= self.context.event_bytes_max {
+                true => record.decode(topic, mapping, now),
                 false => {
-                    let most = self.context.event_bytes_max;
-                    Err(FieldError::new("line_too_long", format!("the record has more than {most} bytes")))
+                    let bytes_max = self.context.event_bytes_max;
+                    Err(FieldError::new(
+                        "line_too_long",
+                        format!("the record has more than {bytes_max} bytes"),
+                    ))
                 }
             };
-            fates.push(match read {
+            statuses.push(match parsed {
                 Ok(event) => {
                     events.push(event);
                     None
                 }
-                Err(unfit) => Some(RecordFate::Dead(unfit)),
+                Err(error) => Some(RecordStatus::Unusable(error)),
             });
         }
         if events.is_empty() {
-            return fates.into_iter().flatten().collect();
+            return statuses.into_iter().flatten().collect();
         }
         let mut applied = self.runtime.block_on((self.context.apply)(self.source, events)).into_iter();
-        let fate = |known: Option<RecordFate>| match known {
-            Some(known) => known,
+        let resolve = |parse_failure: Option<RecordStatus>| match parse_failure {
+            Some(failure) => failure,
             None => match applied.next() {
-                Some(EventStatus::Accepted) => RecordFate::Settled("accepted"),
-                Some(EventStatus::Duplicate) => RecordFate::Settled("duplicate"),
-                Some(EventStatus::Refused(why)) => RecordFate::Dead(why),
-                Some(EventStatus::Retry(why)) => RecordFate::Later(why),
-                None => RecordFate::Later("the event has no answer".to_owned()),
+                Some(EventStatus::Accepted) => RecordStatus::Settled("accepted"),
+                Some(EventStatus::Duplicate) => RecordStatus::Settled("duplicate"),
+                Some(EventStatus::Refused(reason)) => RecordStatus::Unusable(reason),
+                Some(EventStatus::Retry(reason)) => RecordStatus::Retry(reason),
+                None => RecordStatus::Retry("the event has no answer".to_owned()),
             },
         };
-        fates.into_iter().map(fate).collect()
+        statuses.into_iter().map(resolve).collect()
     }
 
-    /// Writes records that can't be used where they belong. Those that could not be written wait.
-    fn bury(&self, records: &[&SourceRecord], fates: Vec<RecordFate>) -> Vec<RecordFate> {
+    /// Writes unusable records to the dead-letter topic, or logs them if there is none. Failed writes are retried.
+    fn dead_letter_unusable(
+        &self,
+        records: &[&SourceRecord],
+        statuses: Vec<RecordStatus>,
+    ) -> Vec<RecordStatus> {
         let letters: Vec<DeadLetter<'_>> = records
             .iter()
-            .zip(&fates)
-            .filter_map(|(record, fate)| match fate {
-                RecordFate::Dead(reason) => Some(DeadLetter { record, reason }),
+            .zip(&statuses)
+            .filter_map(|(record, status)| match status {
+                RecordStatus::Unusable(reason) => Some(DeadLetter { record, reason }),
                 _ => None,
             })
             .collect();
         if letters.is_empty() {
-            return fates;
+            return statuses;
         }
         let Some(dead_letters) = &self.dead_letters else {
             self.log_refused(&letters);
-            let settle = |fate| match fate {
-                RecordFate::Dead(_) => RecordFate::Settled("refused"),
+            let settle = |status| match status {
+                RecordStatus::Unusable(_) => RecordStatus::Settled("refused"),
                 other => other,
             };
-            return fates.into_iter().map(settle).collect();
+            return statuses.into_iter().map(settle).collect();
         };
-        let mut written = dead_letters.write(&letters).into_iter();
-        let settle = |fate| match fate {
-            RecordFate::Dead(_) => match written.next() {
-                Some(Ok(())) => RecordFate::Settled("dead_letter"),
-                Some(Err(why)) => RecordFate::Later(why),
-                None => RecordFate::Later("the dead letter was not acknowledged".to_owned()),
+        let mut results = dead_letters.write(&letters).into_iter();
+        let settle = |status| match status {
+            RecordStatus::Unusable(_) => match results.next() {
+                Some(Ok(())) => RecordStatus::Settled("dead_letter"),
+                Some(Err(reason)) => RecordStatus::Retry(reason),
+                None => RecordStatus::Retry("the dead letter was not acknowledged".to_owned()),
             },
             other => other,
         };
-        fates.into_iter().map(settle).collect()
+        statuses.into_iter().map(settle).collect()
     }
 
-    /// Names places and reasons. What a record says of a customer stays out of the log.
+    /// Logs positions and error codes, but not the records' customer data.
     fn log_refused(&self, letters: &[DeadLetter<'_>]) {
         let (source, topic) = (&self.source.id, &self.source.topic);
         for DeadLetter { record, reason } in letters.iter().take(REFUSED_LOGGED_MAX) {
@@ -463,25 +471,27 @@ impl<'a> GroupMember<'a> {
         }
     }
 
-    /// Leaves word of what could be committed: partitions may be taken away while the next records are taken.
-    fn note_settled(&mut self) {
-        let uncommitted = |(id, own): (&i32, &AssignedPartition)| Some((*id, own.uncommitted()?.next));
+    /// Publishes the committable offsets to the rebalance callback, since partitions may be revoked during the next poll.
+    fn publish_settled_offsets(&mut self) {
+        let uncommitted = |(id, state): (&i32, &AssignedPartition)| Some((*id, state.uncommitted()?.next));
         self.consumer.context().updates().settled = self.partitions.iter().filter_map(uncommitted).collect();
     }
 
-    /// Takes no more of partitions whose records wait, and of none while too much waits in all.
+    /// Pauses partitions with waiting records, and all partitions while too many bytes are waiting.
     fn pause_and_resume(&mut self) {
         let bytes: usize = self.partitions.values().map(AssignedPartition::waiting_bytes).sum();
         let (mut pause, mut resume) = (TopicPartitionList::new(), TopicPartitionList::new());
-        for (id, own) in &mut self.partitions {
-            let is_wanted = own.has_waiting() || bytes > WAITING_BYTES_MAX;
-            if is_wanted != own.is_paused {
-                own.is_paused = is_wanted;
-                let list = if is_wanted { &mut pause } else { &mut resume };
+        for (id, state) in &mut self.partitions {
+            let should_pause = state.has_waiting() || bytes > WAITING_BYTES_MAX;
+            if should_pause != state.is_paused {
+                state.is_paused = should_pause;
+                let list = if should_pause { &mut pause } else { &mut resume };
                 list.add_partition(&self.source.topic, *id);
             }
         }
-        for (list, change) in [(&pause, BaseConsumer::pause as Change), (&resume, BaseConsumer::resume)] {
+        for (list, change) in
+            [(&pause, BaseConsumer::pause as PauseOrResume), (&resume, BaseConsumer::resume)]
+        {
             if list.count() > 0
                 && let Err(error) = change(&self.consumer, list)
             {
@@ -490,30 +500,30 @@ impl<'a> GroupMember<'a> {
         }
     }
 
-    /// Commits up to where everything is settled.
+    /// Commits the settled offsets.
     fn commit(&mut self, mode: CommitMode) {
-        let uncommitted = |(id, own): (&i32, &AssignedPartition)| Some((*id, own.uncommitted()?));
-        let read: PartitionMarks = self.partitions.iter().filter_map(uncommitted).collect();
-        let Some(marks) = self.marks.as_ref().filter(|_| !read.is_empty()) else { return };
-        if let Err(error) = self.runtime.block_on(marks.save_newest(&read)) {
+        let uncommitted = |(id, state): (&i32, &AssignedPartition)| Some((*id, state.uncommitted()?));
+        let new_marks: PartitionMarks = self.partitions.iter().filter_map(uncommitted).collect();
+        let Some(marks) = self.marks.as_ref().filter(|_| !new_marks.is_empty()) else { return };
+        if let Err(error) = self.runtime.block_on(marks.save_newest(&new_marks)) {
             return debug!(%error, "could not store the consumed offsets");
         }
-        let offsets = read.into_iter().map(|(id, mark)| (id, mark.next)).collect();
+        let offsets = new_marks.into_iter().map(|(id, mark)| (id, mark.next)).collect();
         commit_offsets(&self.consumer, &self.source.topic, offsets, mode);
     }
 
-    /// Says how the source is: an error stays until records are settled again and the brokers answer.
+    /// Updates the source's health. An error remains until all records are settled and the brokers respond.
     fn report_status(&mut self, errors: Vec<String>) {
         let lag = self.consumer.context().updates().lag;
-        let waiting = self.partitions.values().map(|own| own.waiting().count()).sum();
+        let waiting = self.partitions.values().map(|state| state.waiting().count()).sum();
         let partitions = self.partitions.len();
         self.context.health.update(&self.source.id, |status| {
             (status.partitions, status.lag, status.waiting) = (partitions, lag, waiting);
         });
-        // What helps at the second try is no news.
-        let stands = self.partitions.values().any(|own| own.failed_attempts >= REPORT_AFTER_FAILURES);
-        match errors.into_iter().next().filter(|_| stands) {
-            Some(why) => self.context.health.set_error(&self.source.id, Some(why)),
+        // Brief failures are not reported.
+        let is_stalled = self.partitions.values().any(|state| state.failed_attempts >= REPORT_AFTER_FAILURES);
+        match errors.into_iter().next().filter(|_| is_stalled) {
+            Some(reason) => self.context.health.set_error(&self.source.id, Some(reason)),
             None if waiting == 0 && self.has_recovered() => {
                 self.context.health.set_error(&self.source.id, None);
             }
@@ -521,14 +531,14 @@ impl<'a> GroupMember<'a> {
         }
     }
 
-    /// Commits what is settled and gives the partitions back.
+    /// Commits the settled offsets and leaves the group.
     fn leave(mut self) {
         self.commit(CommitMode::Sync);
-        self.follow_group();
+        self.apply_group_updates();
     }
 }
 
-type Change = fn(&BaseConsumer<GroupEvents>, &TopicPartitionList) -> KafkaResult<()>;
+type PauseOrResume = fn(&BaseConsumer<GroupEvents>, &TopicPartitionList) -> KafkaResult<()>;
 
 fn read_message(message: &BorrowedMessage<'_>) -> SourceRecord {
     let headers = message.headers().into_iter().flat_map(|headers| headers.iter());
@@ -536,7 +546,7 @@ fn read_message(message: &BorrowedMessage<'_>) -> SourceRecord {
     SourceRecord {
         partition: message.partition(),
         offset: message.offset(),
-        written_ms: message.timestamp().to_millis(),
+        timestamp_ms: message.timestamp().to_millis(),
         key: message.key().map(<[u8]>::to_vec),
         headers: headers.collect(),
         value: message.payload().map(<[u8]>::to_vec),

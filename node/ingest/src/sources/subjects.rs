@@ -24,45 +24,45 @@ pub(super) async fn apply(
     policy: UnknownSubjects,
     events: Vec<(CustomerId, Event)>,
 ) -> (Vec<EventStatus>, u64) {
-    let obstacles = match policy {
+    let failures = match policy {
         UnknownSubjects::Create => HashMap::new(),
         UnknownSubjects::Reject => check_subjects(core, &events).await,
     };
-    let (mut fates, mut admitted) = (Vec::new(), Vec::new());
+    let (mut statuses, mut admitted) = (Vec::new(), Vec::new());
     for (customer, event) in events {
-        let obstacle = obstacles.get(&customer).cloned();
-        match &obstacle {
+        let failure = failures.get(&customer).cloned();
+        match &failure {
             None => admitted.push((customer, event)),
-            Some(EventStatus::Refused(why)) => {
-                let sent = (event.id.as_str(), event.kind.as_str());
+            Some(EventStatus::Refused(reason)) => {
+                let id_and_type = (event.id.as_str(), event.kind.as_str());
                 core.state::<RecentEvents>().record_rejected(
                     (core.clock)(),
                     &customer,
-                    sent,
-                    (why.code, &why.detail),
+                    id_and_type,
+                    (reason.code, &reason.detail),
                 );
                 metrics::count_events(0, 0, 1);
             }
             Some(_) => {}
         }
-        fates.push(obstacle);
+        statuses.push(failure);
     }
     let (applied, created) = apply_each(core, admitted).await;
     metrics::count_created_customers(source, created);
     let mut applied = applied.into_iter();
-    (fates.into_iter().filter_map(|fate| fate.or_else(|| applied.next())).collect(), created)
+    (statuses.into_iter().filter_map(|status| status.or_else(|| applied.next())).collect(), created)
 }
 
 /// The subjects that are unknown or could not be checked, each with the result for its events.
 async fn check_subjects(core: &Core, events: &[(CustomerId, Event)]) -> HashMap<CustomerId, EventStatus> {
-    // A retirement creates nobody, and its subject is unknown when it is repeated.
+    // A retirement creates no customer, and its subject is unknown when it is repeated.
     let events = events.iter().filter(|(_, event)| event.kind != RETIRED_EVENT);
     let subjects: HashSet<&CustomerId> = events.map(|(subject, _)| subject).collect();
     let checks =
-        subjects.into_iter().map(|subject| Check { subject: subject.clone(), reply: None }).collect();
-    let mut obstacles = HashMap::new();
-    let finished = |check: Check| {
-        let fate = match check.reply {
+        subjects.into_iter().map(|subject| SubjectCheck { subject: subject.clone(), reply: None }).collect();
+    let mut failures = HashMap::new();
+    let on_finished = |check: SubjectCheck| {
+        let status = match check.reply {
             Some(Ok(Reply::Identity(IdentityReply::NotFound))) => {
                 let detail =
                     "no customer has this id; import the customer or the alias, and send the event again";
@@ -72,18 +72,18 @@ async fn check_subjects(core: &Core, events: &[(CustomerId, Event)]) -> HashMap<
             // An unreadable customer exists, and applying the event reports the error.
             _ => return,
         };
-        obstacles.insert(check.subject, fate);
+        failures.insert(check.subject, status);
     };
-    run_queues(core, checks, finished).await;
-    obstacles
+    run_queues(core, checks, on_finished).await;
+    failures
 }
 
-struct Check {
+struct SubjectCheck {
     subject: CustomerId,
     reply: Option<Result<Reply, CallError>>,
 }
 
-impl CommandQueue for Check {
+impl CommandQueue for SubjectCheck {
     fn customer(&self) -> &CustomerId {
         &self.subject
     }
@@ -92,7 +92,7 @@ impl CommandQueue for Check {
         self.reply.is_none().then(lookup_command)
     }
 
-    fn record_reply(&mut self, answer: Result<Reply, CallError>) {
-        self.reply = Some(answer);
+    fn record_reply(&mut self, reply: Result<Reply, CallError>) {
+        self.reply = Some(reply);
     }
 }
