@@ -141,7 +141,7 @@ pub async fn cluster(core: web::Data<Core>) -> JsonResponse<ClusterAnswer> {
 /// The agreed cluster state, with each member's connection status as seen from this node.
 fn consensus_state(core: &Core, clocks: Clocks) -> AgreedAnswer {
     let ownership = core.node.ownership();
-    let mut state = AgreedAnswer::at(clocks, &ownership.status());
+    let mut state = AgreedAnswer::new(clocks, &ownership.status());
     let Some(peers) = core.router.peers() else { return state };
     for member in &mut state.members {
         if member.node == ownership.node().as_str() {

@@ -1,4 +1,4 @@
-//! Tokens: who may do what.
+//! API tokens and the authentication mode.
 
 use crate::limits;
 use crate::limits::{FieldError, NAME_BYTES_MAX};
@@ -9,29 +9,29 @@ use playbook::{Name, Timestamp};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-/// The largest number of calls in a second that can be asked for.
+/// The highest rate limit that a token can have, in calls per second.
 const RATE_MAX: u32 = 1_000_000;
-/// How far ahead a token may end: ten years.
-const LIFE_DAYS_MAX: i64 = 3_653;
-/// Channels, and event types, of one token at most.
+/// The maximum lifetime of a token: ten years.
+const LIFETIME_DAYS_MAX: i64 = 3_653;
+/// Maximum channels, and maximum event types, per token.
 const NAMES_MAX: usize = 64;
 
-/// What a token is to be, as the node understands it.
+/// The validated specification of a new token.
 #[derive(Clone, Debug)]
-pub struct TokenWish {
+pub struct TokenSpec {
     /// Its owner.
     pub name: Name,
-    /// Its role, as written.
+    /// The role name, not yet resolved.
     pub role: String,
-    /// The channels that it is for; `None`: all.
+    /// The allowed channels; `None` allows all.
     pub channels: Option<Vec<Name>>,
     /// For the role `channel`: the event types that it may send.
     pub events: Option<Vec<Name>>,
     /// The team of its owner.
     pub team: Option<Name>,
-    /// Calls in a second at most.
+    /// The rate limit in calls per second.
     pub rate: Option<u32>,
-    /// When it ends.
+    /// The expiry time, if any.
     pub expires_at: Option<Timestamp>,
 }
 
@@ -64,44 +64,48 @@ pub struct TokenBody {
 }
 
 impl TokenBody {
-    /// The token that is wished for.
+    /// Validates the request.
     ///
     /// # Errors
-    /// `bad_request`, `bad_text`, `text_too_long`. Whether there is such a role is the table's to say.
-    pub fn into_wish(self, now: Timestamp) -> Result<TokenWish, FieldError> {
+    /// `bad_request`, `bad_text`, `text_too_long`. The role's existence is not checked here.
+    pub fn into_spec(self, now: Timestamp) -> Result<TokenSpec, FieldError> {
         limits::check_name("name", &self.name, NAME_BYTES_MAX)?;
         limits::check_name("role", &self.role, NAME_BYTES_MAX)?;
         limits::check_optional_name("team", self.team.as_deref(), NAME_BYTES_MAX)?;
-        let bad = |detail: String| FieldError::new("bad_request", detail);
-        for (field, names, without) in
+        let invalid = |detail: String| FieldError::new("bad_request", detail);
+        for (field, names, default_scope) in
             [("channels", &self.channels, "all channels"), ("events", &self.events, "none")]
         {
             let Some(names) = names else { continue };
             if names.is_empty() || names.len() > NAMES_MAX {
-                return Err(bad(format!("{field} must name 1 to {NAMES_MAX}; omit it for {without}")));
+                return Err(invalid(format!(
+                    "{field} must name 1 to {NAMES_MAX}; omit it for {default_scope}"
+                )));
             }
-            for (place, name) in names.iter().enumerate() {
-                limits::check_name(&format!("{field}[{place}]"), name, NAME_BYTES_MAX)?;
+            for (ix, name) in names.iter().enumerate() {
+                limits::check_name(&format!("{field}[{ix}]"), name, NAME_BYTES_MAX)?;
             }
         }
         if self.events.is_some() && *self.role != *"channel" {
-            return Err(bad("events is for the role channel; the role ingest sends all events".to_owned()));
+            return Err(invalid(
+                "events is for the role channel; the role ingest sends all events".to_owned(),
+            ));
         }
         let rate = match self.rate.map(u32::try_from) {
             None => None,
             Some(Ok(rate)) if (1..=RATE_MAX).contains(&rate) => Some(rate),
-            Some(_) => return Err(bad(format!("rate must be 1 to {RATE_MAX} calls per second"))),
+            Some(_) => return Err(invalid(format!("rate must be 1 to {RATE_MAX} calls per second"))),
         };
         let expires_at = self.expires_at.map(|at| at.0);
-        if expires_at.is_some_and(|at| at <= now || at > now.plus_ms(LIFE_DAYS_MAX * DAY_MS)) {
-            return Err(bad("expires_at must be in the future, by at most ten years".to_owned()));
+        if expires_at.is_some_and(|at| at <= now || at > now.plus_ms(LIFETIME_DAYS_MAX * DAY_MS)) {
+            return Err(invalid("expires_at must be in the future, by at most ten years".to_owned()));
         }
         let Self { name, role, channels, events, team, .. } = self;
-        Ok(TokenWish { name, role: role.to_string(), channels, events, team, rate, expires_at })
+        Ok(TokenSpec { name, role: role.to_string(), channels, events, team, rate, expires_at })
     }
 }
 
-/// A token. Nobody can read its secret again.
+/// A token's metadata. Its secret can't be retrieved.
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct TokenAnswer {
     /// Its id; not secret.
@@ -118,13 +122,13 @@ pub struct TokenAnswer {
     pub team: Option<Name>,
     /// Rate limit in calls per second on each node; null: unlimited.
     pub rate: Option<u32>,
-    /// When it was made.
+    /// The creation time.
     pub created_at: Time,
-    /// Who made it.
+    /// The name of its creator.
     pub created_by: Name,
     /// When it expires; null: never.
     pub expires_at: Option<Time>,
-    /// When it was revoked; null: it was not.
+    /// When it was revoked; null if it is not revoked.
     pub revoked_at: Option<Time>,
     /// When it was last used on this node; null: not since the node started.
     pub used_at: Option<Time>,
@@ -133,16 +137,16 @@ pub struct TokenAnswer {
 /// All tokens.
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct TokensAnswer {
-    /// The newest last.
+    /// The tokens, oldest first.
     pub tokens: Vec<TokenAnswer>,
 }
 
-/// A token that was just made.
+/// A newly created token.
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct MadeTokenAnswer {
-    /// Names it in the list of tokens.
+    /// The token's id; not secret.
     pub id: String,
-    /// What its owner sends with every request, as `authorization: Bearer TOKEN`. It is shown only once.
+    /// The secret to send with every request, as `authorization: Bearer TOKEN`. It is shown only once.
     pub token: String,
     /// For the role `web`: the secret under which the site's server signs `userId`s. It is shown only once,
     /// and never goes into a page.

@@ -5,8 +5,8 @@ use playbook::base::customer_id::CustomerId;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-/// Ids in a list at most: more say nothing new.
-pub const LISTED_MAX: usize = 1_000;
+/// Maximum seed ids; more would not improve the result.
+pub const SEED_IDS_MAX: usize = 1_000;
 
 /// The seed of a lookalike audience: a segment, a list, or both.
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
@@ -14,37 +14,37 @@ pub const LISTED_MAX: usize = 1_000;
 pub struct AlikeQuestion {
     /// Customers who match this rule. The tags that it reads are not compared.
     pub segment: Option<String>,
-    /// Their ids, 1,000 at most.
+    /// The ids of up to 1,000 seed customers.
     pub customers: Option<Vec<String>>,
 }
 
 impl AlikeQuestion {
-    /// The ids of the list.
+    /// Validates and returns the seed ids.
     ///
     /// # Errors
-    /// `bad_request` for a question about nobody or too many, `bad_customer_id`.
+    /// `bad_request` if the seed is empty or too large, `bad_customer_id`.
     pub fn ids(&self) -> Result<Vec<CustomerId>, FieldError> {
         if !self
             .customers
             .as_ref()
-            .map_or(self.segment.is_some(), |ids| (1..=LISTED_MAX).contains(&ids.len()))
+            .map_or(self.segment.is_some(), |ids| (1..=SEED_IDS_MAX).contains(&ids.len()))
         {
             return Err(FieldError::new(
                 "bad_request",
-                format!("send a segment, or 1 to {LISTED_MAX} ids as customers"),
+                format!("send a segment, or 1 to {SEED_IDS_MAX} ids as customers"),
             ));
         }
-        let bad = |place| {
+        let invalid = |ix| {
             FieldError::new(
                 "bad_customer_id",
-                format!("customers[{place}] must be 1 to 128 bytes without control characters"),
+                format!("customers[{ix}] must be 1 to 128 bytes without control characters"),
             )
         };
         self.customers
             .iter()
             .flatten()
             .enumerate()
-            .map(|(place, id)| CustomerId::new(id).ok_or_else(|| bad(place)))
+            .map(|(ix, id)| CustomerId::new(id).ok_or_else(|| invalid(ix)))
             .collect()
     }
 }
@@ -52,20 +52,20 @@ impl AlikeQuestion {
 /// A lookalike audience, from a sample of all customers. Customers without consent to profiling are excluded.
 #[derive(Clone, Debug, Default, Serialize, Deserialize, JsonSchema)]
 pub struct AlikeAnswer {
-    /// Who is alike, as a segment; null: nothing sets them apart, or fewer than 20 of them were found.
+    /// The segment rule that selects similar customers; null if nothing distinguishes the seed, or fewer than 20 seed customers were found.
     pub rule: Option<String>,
-    /// The same in words: groups, of which a customer must match one.
+    /// The rule as readable descriptions of groups, of which a customer must match one.
     pub groups: Vec<String>,
     /// How many seed customers were compared.
     pub these: u64,
-    /// Of those, for how many the rule holds.
+    /// The number of compared seed customers who match the rule.
     pub overlap: u64,
     /// Customers in the sample.
     pub walked: u64,
     /// The sampled fraction of all customers; null: unknown.
     pub share: Option<f64>,
-    /// Of the sample, for how many the rule holds.
+    /// The number of sampled customers who match the rule.
     pub size: u64,
-    /// Of those, how many are not in the seed.
+    /// The number of matching customers who are not in the seed.
     pub others: u64,
 }

@@ -1,17 +1,17 @@
-//! Named audiences, and changes of the members of those that are lists.
+//! Named audiences, and membership changes of list audiences.
 
 use crate::time::Time;
 use playbook::Name;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-/// Customers of one request at most: each takes a turn.
+/// Maximum customers per request; each takes a turn.
 pub const CUSTOMERS_MAX: usize = 5_000;
 
 /// The members of a list among one page of customers.
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct AudienceMembersPage {
-    /// Their ids, with or without consent to profiling.
+    /// The members' ids, with or without consent to profiling.
     pub customers: Vec<String>,
     /// Cursor of the next page; null: this was the last.
     pub next_cursor: Option<String>,
@@ -45,7 +45,7 @@ pub struct AudienceAnswer {
 /// The size of a list audience.
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct AudienceSizeAnswer {
-    /// Its members, whatever their consents; null until a count is complete.
+    /// The number of members, regardless of consent; null until a count is complete.
     pub size: Option<u64>,
     /// When that count started.
     pub counted_at: Option<Time>,
@@ -65,23 +65,23 @@ pub struct AudienceChange {
     #[serde(default)]
     #[schemars(length(max = 5_000))]
     pub remove: Vec<String>,
-    /// The load that `add` is a part of.
+    /// The load to which `add` belongs.
     pub load: Option<i64>,
     /// With `load`: the customers of `add` join only when it is committed. By default they join at once.
     #[serde(default)]
     pub staged: bool,
 }
 
-/// What a change did. `matched + unknown` is the number of ids.
+/// The result of a change. `matched + unknown` is the number of ids.
 #[derive(Clone, Debug, Default, Serialize, Deserialize, JsonSchema)]
 pub struct AudienceChangeAnswer {
     /// Ids that belong to a customer.
     pub matched: u64,
-    /// Those among them whose customer joined or left.
+    /// Matched ids whose customer joined or left.
     pub changed: u64,
-    /// Ids that belong to nobody. No customer is created for them.
+    /// Ids that match no customer. No customer is created for them.
     pub unknown: u64,
-    /// Their positions from 0, in `add` followed by `remove`.
+    /// The zero-based indexes of the unknown ids, in `add` followed by `remove`.
     pub unknown_indexes: Vec<usize>,
 }
 
@@ -90,7 +90,7 @@ pub struct AudienceChangeAnswer {
 pub struct AudienceLoadAnswer {
     /// Its number.
     pub load: i64,
-    /// Once it is committed, the job that adds its staged customers and removes the members whom it did not name.
+    /// After the commit, the job that adds the staged customers and removes the members missing from the load.
     pub job: Option<String>,
     /// The state of that job.
     pub state: Option<crate::job::ScanState>,

@@ -7,19 +7,19 @@ use playbook::Name;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-/// Entries on a page when the query does not say.
+/// The default page size.
 const PAGE_ENTRIES: i64 = 100;
-/// Entries on a page at most.
+/// The maximum page size.
 const PAGE_ENTRIES_MAX: i64 = 1_000;
 
 /// An audit log entry.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 pub struct AuditEntry {
-    /// Its place in the order of all entries.
+    /// The entry's id, which also orders the log.
     pub id: String,
-    /// When it was done.
+    /// The time of the action.
     pub at: Time,
-    /// The name of the token that was shown; `anybody` where none was needed.
+    /// The name of the caller's token; `anybody` if none was required.
     pub who: Name,
     /// The token; null: none was needed.
     pub token: Option<String>,
@@ -28,11 +28,11 @@ pub struct AuditEntry {
     /// The actor's team; null if not given.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub team: Option<Name>,
-    /// What was done: the name of the route in `/openapi.json`, such as `activatePlaybook`.
+    /// The action, as its operation id in `/openapi.json`, such as `activatePlaybook`.
     pub what: Name,
-    /// Whose data it was, as a keyed pseudonym; null if no customer's data was used.
+    /// The keyed pseudonym of the affected customer; null if no customer's data was used.
     pub customer: Option<String>,
-    /// What it was done to: a playbook, a hold, a node, a token; null: nothing with a name.
+    /// The target of the action, such as a playbook, hold, node or token; null if it has no named target.
     pub about: Option<String>,
     /// The summary of the playbook version, or the name of the draft or campaign, at that time.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -41,20 +41,20 @@ pub struct AuditEntry {
     pub before: Option<String>,
     /// The new value, if it is short; null: not recorded.
     pub after: Option<String>,
-    /// Whether an operation that can make a change was only checked.
+    /// Whether a mutating operation was only validated.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub dry_run: bool,
-    /// The HTTP status; 400 or above means that it was not done.
+    /// The HTTP status; 400 or above means that the action failed.
     pub status: u16,
-    /// Why it was not done; null: it was.
+    /// The error code; null on success.
     pub code: Option<String>,
     /// The address that the request came from.
     pub from: String,
-    /// For whom a proxy says that it sent the request; null: no proxy said so.
+    /// The client address reported by a proxy; null if none was reported.
     pub forwarded_for: Option<String>,
 }
 
-/// Which entries to read.
+/// Filters for the audit log.
 #[derive(Clone, Debug, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct AuditQuery {
@@ -62,9 +62,9 @@ pub struct AuditQuery {
     pub from: Option<Time>,
     /// Only before this time.
     pub to: Option<Time>,
-    /// Only what was done with tokens of this name.
+    /// Only actions by tokens with this name.
     pub who: Option<String>,
-    /// Only what was done to this customer, by whichever id.
+    /// Only actions on this customer, under any of their ids.
     pub customer: Option<String>,
     /// `true`: only changes, without reads, counts, dry runs, decisions and responses.
     pub changes: Option<bool>,
@@ -77,11 +77,13 @@ pub struct AuditQuery {
 }
 
 impl AuditQuery {
-    /// How many entries are wanted.
+    /// The validated page size.
     pub fn entries_max(&self) -> Result<usize, FieldError> {
         let limit = self.limit.unwrap_or(PAGE_ENTRIES);
-        let fits = (1..=PAGE_ENTRIES_MAX).contains(&limit).then(|| usize::try_from(limit).ok()).flatten();
-        fits.ok_or_else(|| FieldError::new("bad_limit", format!("limit must be 1 to {PAGE_ENTRIES_MAX}")))
+        let valid_limit =
+            (1..=PAGE_ENTRIES_MAX).contains(&limit).then(|| usize::try_from(limit).ok()).flatten();
+        valid_limit
+            .ok_or_else(|| FieldError::new("bad_limit", format!("limit must be 1 to {PAGE_ENTRIES_MAX}")))
     }
 }
 

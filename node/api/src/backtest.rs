@@ -1,4 +1,4 @@
-//! A backtest: which playbook is tried on which decisions, how far it is, and what it found.
+//! Backtests of a playbook on logged decisions: request, progress and report.
 
 use crate::lenient;
 use crate::playbook::{BringsPlaybook, PlaybookFile};
@@ -36,7 +36,7 @@ impl BringsPlaybook for BacktestQuestion {
 pub struct BacktestAnswer {
     /// Its id.
     pub backtest: String,
-    /// The playbook that is tried.
+    /// The playbook under test.
     pub playbook: Name,
     /// Its state.
     pub state: BacktestState,
@@ -45,12 +45,12 @@ pub struct BacktestAnswer {
     pub detail: Option<String>,
     /// Decisions replayed so far.
     pub decisions: u64,
-    /// When it is done: what it found.
+    /// The result, once the backtest is done.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub report: Option<BacktestReport>,
 }
 
-/// A backtest's progress.
+/// The state of a backtest.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "snake_case")]
 pub enum BacktestState {
@@ -62,58 +62,58 @@ pub enum BacktestState {
     Failed,
 }
 
-/// What another playbook would have changed.
+/// The changes that another playbook would have caused.
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct BacktestReport {
-    /// Decisions in that time.
+    /// Decisions logged in the period.
     pub logged: u64,
-    /// Those that were replayed.
+    /// Decisions replayed.
     pub decisions: u64,
-    /// Those of them that could not be read, or are not kept any more.
+    /// Sampled decisions that were unreadable or are no longer stored.
     pub unreadable: u64,
-    /// Those whose top recommendation differs from that of the active playbook, under the same model.
+    /// Decisions whose top recommendation differs from that of the active playbook, under the same model.
     pub changed: u64,
     /// Sampled decisions that were skipped because they are older than `decision_inputs_days`.
     #[serde(default)]
     pub inputs_expired: u64,
-    /// How often each offer led, the largest change first.
+    /// How often each offer ranked first, the largest change first.
     pub offers: Vec<OfferShift>,
-    /// Which offer led instead of which, the most frequent change first, 20 at most.
+    /// The 20 most frequent changes of the top recommendation, in descending order.
     pub moves: Vec<OfferMove>,
-    /// The share of decisions whose top recommendation would be accepted; null: the log can't say.
+    /// The share of decisions whose top recommendation would be accepted; null if it can't be estimated from the log.
     pub acceptance: Option<PolicyAnswer>,
-    /// What that is worth for each decision, in `kpi`; null: the log can't say, or the active playbook has another KPI.
+    /// The expected value per decision, in `kpi`; null if it can't be estimated from the log, or the active playbook has another KPI.
     pub value: Option<PolicyAnswer>,
-    /// The KPI of the playbook that is tried.
+    /// The KPI of the playbook under test.
     pub kpi: Option<Name>,
 }
 
-/// How often an offer led.
+/// How often an offer ranked first.
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct OfferShift {
     /// The offer; null: nothing was offered.
     pub offer: Option<Name>,
     /// Under the active playbook.
     pub before: u64,
-    /// Under the playbook.
+    /// Under the playbook being tested.
     pub after: u64,
 }
 
-/// An offer that led instead of another.
+/// A change of the top recommendation from one offer to another.
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct OfferMove {
     /// Under the active playbook; null: nothing was offered.
     pub before: Option<Name>,
-    /// Under the playbook; null: nothing would be.
+    /// Under the playbook being tested; null: nothing would be offered.
     pub after: Option<Name>,
-    /// How often.
+    /// The number of decisions with this change.
     pub decisions: u64,
 }
 
 /// Off-policy estimates of another policy's reward per decision.
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct PolicyAnswer {
-    /// Decisions by which it is judged: those that were a choice.
+    /// The number of decisions in the estimate: only those that involved a choice.
     pub rows: usize,
     /// Observed under the logging policy.
     pub logged: EstimateAnswer,
@@ -125,29 +125,29 @@ pub struct PolicyAnswer {
     pub dr: EstimateAnswer,
     /// Direct method; optimistically biased.
     pub dm: EstimateAnswer,
-    /// How much more than under the active playbook, doubly robust.
+    /// The doubly robust estimate of the gain over the active playbook.
     pub gain: EstimateAnswer,
     /// The effective sample size.
     pub effective_sample_size: f64,
     /// The largest weight of a decision.
     pub largest_weight: f64,
-    /// The mean weight; far from 1, the log says little.
+    /// The mean importance weight. A value far from 1 indicates unreliable estimates.
     pub mean_weight: f64,
-    /// Whether the log can say anything.
+    /// Whether the log has enough data for an estimate.
     pub enough: bool,
 }
 
-/// An estimate and its 95 % interval.
+/// An estimate and its 95 % confidence interval.
 #[derive(Clone, Copy, Debug, Serialize, Deserialize, JsonSchema)]
 #[schemars(rename = "EstimateAnswer2")]
 pub struct EstimateAnswer {
     /// The estimate.
     #[serde(deserialize_with = "lenient::number")]
     pub value: f64,
-    /// The lower end.
+    /// The lower bound.
     #[serde(deserialize_with = "lenient::number")]
     pub low: f64,
-    /// The upper end.
+    /// The upper bound.
     #[serde(deserialize_with = "lenient::number")]
     pub high: f64,
     /// The standard error.
@@ -156,9 +156,14 @@ pub struct EstimateAnswer {
 }
 
 impl From<Estimate> for EstimateAnswer {
-    fn from(one: Estimate) -> Self {
-        let interval = one.interval();
-        EstimateAnswer { value: one.value, low: interval.low, high: interval.high, error: one.standard_error }
+    fn from(estimate: Estimate) -> Self {
+        let interval = estimate.interval();
+        EstimateAnswer {
+            value: estimate.value,
+            low: interval.low,
+            high: interval.high,
+            error: estimate.standard_error,
+        }
     }
 }
 

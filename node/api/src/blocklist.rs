@@ -1,14 +1,14 @@
-//! Blocklists: their state, changes of them, and whether an address is on them.
+//! Blocklists: status, changes and address lookups.
 
 use crate::time::Time;
 use playbook::Name;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-/// Addresses of one request at most.
+/// Maximum addresses per request.
 pub const ADDRESSES_MAX: usize = 20_000;
 
-/// Addresses to add or remove. Those that can't be read are reported, and the others applied. Safe to repeat.
+/// Addresses to add or remove. Invalid addresses are reported, and the rest are applied. Safe to repeat.
 #[derive(Clone, Debug, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct BlocklistChange {
@@ -16,29 +16,29 @@ pub struct BlocklistChange {
     #[serde(default)]
     #[schemars(length(max = 20_000))]
     pub add: Vec<String>,
-    /// Those to take off it.
+    /// Addresses to remove from the list.
     #[serde(default)]
     #[schemars(length(max = 20_000))]
     pub remove: Vec<String>,
-    /// The load that `add` is a part of. Without it the change applies at once.
+    /// The load to which `add` belongs. Without it, the change applies immediately.
     pub load: Option<i64>,
 }
 
-/// What a change did.
+/// The result of a change.
 #[derive(Clone, Debug, Default, Serialize, Deserialize, JsonSchema)]
 pub struct BlocklistChangeAnswer {
     /// Addresses that were added or removed.
     pub applied: usize,
-    /// The others.
+    /// The invalid addresses.
     pub rejected: Vec<RejectedAddress>,
 }
 
-/// A text that is no address of the list's kind.
+/// An entry that is not a valid address of the list's kind.
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct RejectedAddress {
     /// Its position from 0, in `add` followed by `remove`.
     pub index: usize,
-    /// What was expected.
+    /// A description of the expected format.
     pub detail: String,
 }
 
@@ -58,7 +58,7 @@ pub struct BlocklistAnswer {
     pub channels: Vec<Name>,
     /// When it was last imported or changed through the API.
     pub updated_at: Option<Time>,
-    /// Whether that is longer ago than its `max_age`, so that marketing on its channels waits.
+    /// Whether the last update is older than `max_age`, which pauses marketing on the list's channels.
     pub stale: bool,
     /// A load that has begun and is not committed.
     pub load: Option<i64>,
@@ -85,7 +85,7 @@ pub struct AddressLookup {
 /// Whether an address is on a list.
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct ListedAnswer {
-    /// The address as it is compared.
+    /// The normalised address.
     pub address: String,
     /// Whether it is on the list.
     pub listed: bool,
@@ -103,7 +103,7 @@ pub struct BlocklistLift {
     pub to: Option<Time>,
 }
 
-/// A cause that can be lifted by period. A STOP can't.
+/// A cause whose entries can be removed by period. Entries caused by a STOP can't be removed this way.
 #[derive(Clone, Copy, Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "snake_case")]
 #[allow(missing_docs, reason = "the words are those of responses")]

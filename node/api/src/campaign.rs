@@ -17,13 +17,12 @@ use serde::{Deserialize, Serialize};
 use serde_json::Value as Json;
 use std::collections::BTreeMap;
 
-/// What messages are for when the caller does not say.
-const PURPOSE: &str = "marketing";
-/// Offers that a run can name one by one; a use case has any number.
+const DEFAULT_PURPOSE: &str = "marketing";
+/// Maximum offers that a run can list individually; a use case may have any number.
 const OFFERS_MAX: usize = 100;
-/// Letters of a run's name at most.
+/// The maximum length of a run's name.
 const RUN_BYTES_MAX: usize = 64;
-/// The longest rule that is taken.
+/// The maximum length of a segment rule.
 pub(crate) const SEGMENT_BYTES_MAX: usize = 16 << 10;
 
 /// A campaign to run.
@@ -48,13 +47,13 @@ pub struct CampaignBody {
     /// Enter the customers into this journey instead of sending them an offer.
     #[schemars(length(min = 1, max = 128))]
     pub journey: Option<Name>,
-    /// What messages are for; default: marketing.
+    /// The purpose of the messages; default: marketing.
     #[schemars(length(min = 1, max = 128))]
     pub purpose: Option<Name>,
     /// The offers to send. Customers who qualify for none are not contacted. Default: the best offer for each
     /// customer.
     pub offers: Option<Vec<Name>>,
-    /// The use case whose offers it is for, instead of `offers`.
+    /// The use case whose offers to send, instead of `offers`.
     #[schemars(length(min = 1, max = 128))]
     pub use_case: Option<Name>,
     /// Maximum customers evaluated per second; default: 100.
@@ -63,11 +62,11 @@ pub struct CampaignBody {
     /// When it begins: RFC 3339, or without an offset as local time in the playbook's zone. At once if
     /// omitted.
     pub start: Option<String>,
-    /// When it ends and cancels what it has deferred, written as `start`. A date without a time counts in full.
+    /// When the run ends and cancels its deferred messages, in the same format as `start`. A date without a time includes that whole day.
     pub end: Option<String>,
     /// Repeat at this interval from `start`, by the calendar of the playbook's zone: `day`, `week`, `month`, `3 months`, `14d`, `6h`.
     pub every: Option<String>,
-    /// Messages to pay for at most, counted in parts of text messages.
+    /// The maximum number of billable message parts.
     #[serde(default, deserialize_with = "strict::whole")]
     pub budget: Option<u64>,
     /// Instead of `budget`: the most to spend on messages, in the tenant's currency. It is converted to parts at the channel's `cost`.
@@ -80,7 +79,7 @@ pub struct CampaignBody {
     /// every round. It can't be changed once customers have been evaluated.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub control_share: Option<f64>,
-    /// Times of day at which it asks, in the playbook's zone, such as `09:00-18:00`; default: all day.
+    /// Times of day at which customers are evaluated, in the playbook's zone, such as `09:00-18:00`; default: all day.
     pub hours: Option<Vec<String>>,
     /// Days on which these hours begin: mon, tue, wed, thu, fri, sat, sun; default: every day.
     pub days: Option<Vec<String>>,
@@ -88,7 +87,7 @@ pub struct CampaignBody {
     pub after: Option<String>,
 }
 
-/// Whom a campaign would reach.
+/// A request to estimate a campaign's reach.
 #[derive(Clone, Debug, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct ReachBody {
@@ -100,12 +99,12 @@ pub struct ReachBody {
     /// The channel to send by, or `preferred`.
     #[schemars(length(min = 1, max = 128))]
     pub channel: Name,
-    /// What messages are for; default: marketing.
+    /// The purpose of the messages; default: marketing.
     #[schemars(length(min = 1, max = 128))]
     pub purpose: Option<Name>,
-    /// The offers it is for; default: whichever is best for each customer.
+    /// The offers to send; default: the best offer for each customer.
     pub offers: Option<Vec<Name>>,
-    /// The use case whose offers it is for, instead of `offers`.
+    /// The use case whose offers to send, instead of `offers`.
     #[schemars(length(min = 1, max = 128))]
     pub use_case: Option<Name>,
     /// Count who would enter this journey, instead of who would get an offer.
@@ -141,20 +140,20 @@ pub struct CampaignQuery {
     pub replace: bool,
 }
 
-/// Whom a campaign asks for what, as far as it can be read without a playbook.
+/// A campaign's audience and decision request, validated as far as possible without a playbook.
 #[derive(Clone, Debug)]
-pub struct CampaignAsk {
+pub struct CampaignTargeting {
     /// The audience that `segment` includes.
     pub audience: Option<Name>,
     /// The rule that picks customers.
     pub segment: Option<String>,
-    /// The journey that they enter instead of getting an offer.
+    /// The journey that customers enter instead of getting an offer.
     pub journey: Option<Name>,
-    /// The decision request for each of them.
-    pub question: DecisionRequest,
+    /// The decision request for each customer.
+    pub request: DecisionRequest,
 }
 
-/// The rule for the customers of an audience for whom a segment's rule holds.
+/// Combines an audience and a segment rule into one rule that requires both.
 pub fn audience_rule(audience: Option<&str>, segment: Option<&str>) -> Option<String> {
     match (audience, segment) {
         (Some(audience), Some(segment)) => Some(format!("in_audience('{audience}') && ({segment})")),
@@ -171,7 +170,7 @@ pub fn part_cost(playbook: &Playbook, channel: &str) -> Option<f64> {
     costs.map(|(_, cost)| *cost).reduce(f64::max).filter(|cost| *cost > 0.0)
 }
 
-struct AskFields {
+struct TargetingFields {
     segment: Option<String>,
     audience: Option<Name>,
     channel: Name,
@@ -180,8 +179,8 @@ struct AskFields {
     use_case: Option<Name>,
 }
 
-impl AskFields {
-    fn read(self) -> Result<CampaignAsk, FieldError> {
+impl TargetingFields {
+    fn validate(self) -> Result<CampaignTargeting, FieldError> {
         limits::check_name("channel", &self.channel, NAME_BYTES_MAX)?;
         limits::check_optional_name("purpose", self.purpose.as_deref(), NAME_BYTES_MAX)?;
         limits::check_optional_name("use_case", self.use_case.as_deref(), NAME_BYTES_MAX)?;
@@ -195,7 +194,7 @@ impl AskFields {
         if let Some(segment) = &self.segment {
             limits::check_name("segment", segment, SEGMENT_BYTES_MAX)?;
         }
-        let about = match (self.offers, self.use_case) {
+        let offer_filter = match (self.offers, self.use_case) {
             (None, None) => None,
             (Some(_), Some(_)) => {
                 let detail = "offers and use_case are both set; specify only one of them";
@@ -208,21 +207,21 @@ impl AskFields {
                         format!("offers must name 1 to {OFFERS_MAX}; omit it for all, or name a use_case");
                     return Err(FieldError::new("bad_campaign", detail));
                 }
-                for (place, id) in ids.iter().enumerate() {
-                    limits::check_name(&format!("offers[{place}]"), id, NAME_BYTES_MAX)?;
+                for (ix, id) in ids.iter().enumerate() {
+                    limits::check_name(&format!("offers[{ix}]"), id, NAME_BYTES_MAX)?;
                 }
                 Some(OfferFilter::Offers(ids))
             }
         };
-        let question = DecisionRequest {
-            purpose: Some(self.purpose.unwrap_or_else(|| PURPOSE.into())),
+        let request = DecisionRequest {
+            purpose: Some(self.purpose.unwrap_or_else(|| DEFAULT_PURPOSE.into())),
             limit: 1,
             delivery: Delivery::Outbox,
-            offer_filter: about,
+            offer_filter,
             ..DecisionRequest::new(self.channel, Direction::Outbound)
         };
         let segment = audience_rule(self.audience.as_deref(), self.segment.as_deref());
-        Ok(CampaignAsk { audience: self.audience, segment, journey: None, question })
+        Ok(CampaignTargeting { audience: self.audience, segment, journey: None, request })
     }
 }
 
@@ -240,10 +239,10 @@ impl CampaignBody {
         }
     }
 
-    /// Whom it asks for what.
-    pub fn ask(&self) -> Result<CampaignAsk, FieldError> {
-        let is_letter = |letter: char| letter.is_ascii_alphanumeric() || "-_.".contains(letter);
-        if !(1..=RUN_BYTES_MAX).contains(&self.run.len()) || !self.run.chars().all(is_letter) {
+    /// Validates the body and returns its targeting.
+    pub fn targeting(&self) -> Result<CampaignTargeting, FieldError> {
+        let is_allowed = |ch: char| ch.is_ascii_alphanumeric() || "-_.".contains(ch);
+        if !(1..=RUN_BYTES_MAX).contains(&self.run.len()) || !self.run.chars().all(is_allowed) {
             let detail =
                 format!("run must be 1 to {RUN_BYTES_MAX} letters, digits, dots, dashes or underscores");
             return Err(FieldError::new("bad_campaign", detail));
@@ -259,8 +258,9 @@ impl CampaignBody {
             ));
         }
         let has_budget = self.budget.is_some() || self.budget_amount.is_some();
-        let sends = offers.is_some() || use_case.is_some() || has_budget || self.best_first == Some(true);
-        if journey.is_some() && sends {
+        let has_send_options =
+            offers.is_some() || use_case.is_some() || has_budget || self.best_first == Some(true);
+        if journey.is_some() && has_send_options {
             let detail = "a journey sends its own messages; omit offers, use_case, budget and best_first";
             return Err(FieldError::new("bad_campaign", detail));
         }
@@ -270,9 +270,9 @@ impl CampaignBody {
                 "channel is missing; name a channel, or a journey to enter",
             ));
         };
-        Ok(CampaignAsk {
+        Ok(CampaignTargeting {
             journey,
-            ..AskFields { segment, audience, channel, purpose, offers, use_case }.read()?
+            ..TargetingFields { segment, audience, channel, purpose, offers, use_case }.validate()?
         })
     }
 }
@@ -294,17 +294,18 @@ impl ReachBody {
         }
     }
 
-    /// Whom it asks for what, and the page of customers to look at.
-    pub fn read(self) -> Result<(CampaignAsk, ScanPage), FieldError> {
+    /// Validates the body, and returns its targeting and the page of customers to scan.
+    pub fn validate(self) -> Result<(CampaignTargeting, ScanPage), FieldError> {
         let page = read_page(self.limit, self.cursor.as_ref())?;
         // Without a name, the control group has the right size but other members.
         let (run, control_share) =
             (self.run.clone().unwrap_or_else(|| "unnamed".to_owned()), self.control_share);
         let campaign = CampaignBody { control_share, ..self.into_campaign(run) };
-        let (mut ask, control_buckets) = (campaign.ask()?, campaign.control_buckets()?.unwrap_or(0));
-        let terms = RunParams { run: campaign.run.into(), control_buckets, ..RunParams::default() };
-        ask.question.run = Some(Box::new(terms));
-        Ok((ask, page))
+        let (mut targeting, control_buckets) =
+            (campaign.targeting()?, campaign.control_buckets()?.unwrap_or(0));
+        let run_params = RunParams { run: campaign.run.into(), control_buckets, ..RunParams::default() };
+        targeting.request.run = Some(Box::new(run_params));
+        Ok((targeting, page))
     }
 }
 
@@ -315,7 +316,7 @@ pub struct CampaignAnswer {
     pub run: String,
     /// Its display name; null: it has none.
     pub title: Option<String>,
-    /// Whether it has been archived. Lists for people hide it then.
+    /// Whether the run is archived, which hides it from default lists.
     #[serde(default)]
     pub archived: bool,
     /// running, waiting (for its start, its hours or the release of a hold), paused or ended.
@@ -326,7 +327,7 @@ pub struct CampaignAnswer {
     pub ended_by: Option<Word>,
     /// The node that starts its rounds. All nodes do the work.
     pub node: String,
-    /// What blocks it; null: nothing.
+    /// The problem that blocks the run; null if there is none.
     pub trouble: Option<CampaignTrouble>,
     /// Only customers who match this rule.
     pub segment: Option<String>,
@@ -336,17 +337,17 @@ pub struct CampaignAnswer {
     pub journey: Option<Name>,
     /// The channel to send by.
     pub channel: Name,
-    /// What messages are for.
+    /// The purpose of the messages.
     pub purpose: Name,
-    /// The offers it is for.
+    /// The offers that the run sends.
     pub offers: Option<Vec<Name>>,
-    /// The use case it is for.
+    /// The use case whose offers the run sends.
     pub use_case: Option<Name>,
     /// Maximum customers evaluated per second.
     pub rate: u32,
     /// When it ends at the latest.
     pub end: Option<Time>,
-    /// After how many seconds everybody is evaluated again; null also for an interval of months.
+    /// The interval between rounds in seconds; null if the run does not repeat, or repeats by months.
     pub every_s: Option<i64>,
     /// The interval in words, such as `minute`, `7 days` or `month`.
     pub every: Option<String>,
@@ -354,10 +355,10 @@ pub struct CampaignAnswer {
     pub start: Option<Time>,
     /// The planned start of the next round that has not begun; null: there is none.
     pub next_start: Option<Time>,
-    /// Times of day at which it works; empty: all day.
+    /// Times of day at which the run is active; empty: all day.
     #[serde(default)]
     pub hours: Vec<String>,
-    /// Days on which it works; empty: every day.
+    /// Days on which the run is active; empty: every day.
     #[serde(default)]
     pub days: Vec<String>,
     /// Whether the budget goes to the customers with the highest priority.
@@ -371,24 +372,24 @@ pub struct CampaignAnswer {
     pub cancelled: bool,
     /// The hold that it waits for.
     pub held_by: Option<String>,
-    /// The job of the current pass, as `GET /v1/jobs/{id}` knows it.
+    /// The id of the current pass's job, for `GET /v1/jobs/{id}`.
     pub job: Option<String>,
-    /// Messages to pay for at most, in parts.
+    /// The maximum number of billable message parts.
     pub budget: Option<u64>,
     /// The budget in the tenant's currency, if it was set that way.
     pub budget_amount: Option<f64>,
     /// Whether it has spent its budget, and a higher one would continue it.
     #[serde(default)]
     pub resumable: bool,
-    /// When it was begun.
+    /// The creation time.
     pub created_at: Time,
-    /// Which round this is, from 1.
+    /// The current round, from 1.
     pub round: u32,
     /// When this round begins, or began.
     pub round_at: Time,
     /// The fraction of all customers that this round has scanned, 0 to 1; null if unknown.
     pub progress: Option<f64>,
-    /// About how many customers there are, by that part.
+    /// The total number of customers, extrapolated from `progress`.
     pub customers_total: Option<u64>,
     /// Customers evaluated per minute of the latest round, not counting the time that it has waited.
     pub asked_per_minute: u64,
@@ -400,13 +401,13 @@ pub struct CampaignAnswer {
     /// Its messages across all rounds, with their receipts, responses and cost. For a journey: those to the customers that it entered.
     #[serde(default)]
     pub messages: MessageTotals,
-    /// Whether it began before origins were recorded. `messages` lacks what it decided until then.
+    /// Whether the run started before origins were recorded. If so, `messages` omits its earlier messages.
     #[serde(default)]
     pub legacy: bool,
     /// The share of the eligible customers in its own control group.
     #[serde(default)]
     pub control_share: f64,
-    /// Messages that wait for the channel's gateway, of whatever campaign, as far as this node knows.
+    /// Messages of all campaigns that are queued for the channel's gateway, as seen by this node.
     pub waiting: usize,
     /// Its problems under the active playbook, until it has ended. Advice on its settings is returned only when it is started.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
@@ -414,42 +415,42 @@ pub struct CampaignAnswer {
 }
 
 /// Explains `rounded` in a run and its report.
-pub const ROUNDED: &str = "Some figures are rounded, and small ones show as 0, because the campaign selects by a private attribute.";
+pub const ROUNDING_NOTICE: &str = "Some figures are rounded, and small ones show as 0, because the campaign selects by a private attribute.";
 
 /// Customer counts of a campaign, by result.
 #[derive(Clone, Debug, Default, Serialize, Deserialize, JsonSchema)]
 pub struct CampaignCounts {
     /// Customers scanned.
     pub walked: u64,
-    /// Of those, customers whose tags the segment may not read: they have not consented to profiling.
+    /// Scanned customers whose tags the segment may not read, because they have not consented to profiling.
     pub not_looked_at: u64,
-    /// Of the segment, and evaluated: the sum of the next six.
+    /// Segment members who were evaluated: the sum of `delivered`, `entered`, `deferred`, `nothing`, `refused` and `failed`.
     pub asked: u64,
-    /// With a message handed to the channel. For receipts, see `messages.delivered`.
+    /// Customers whose message was handed to the channel. For receipts, see `messages.delivered`.
     pub delivered: u64,
-    /// Entered into the run's journey.
+    /// Customers entered into the run's journey.
     #[serde(default)]
     pub entered: u64,
-    /// Decided again when quiet hours end.
+    /// Customers who are evaluated again when quiet hours end.
     pub deferred: u64,
-    /// For whom nothing fits or may be sent.
+    /// Customers with no offer that is eligible and may be sent.
     pub nothing: u64,
-    /// For whom the decision request was refused.
+    /// Customers whose decision request was rejected.
     pub refused: u64,
-    /// For whom nothing could be decided.
+    /// Customers whose decision failed.
     pub failed: u64,
-    /// Messages to pay for, in parts of text messages with their short links. One that is deferred counts with its expected parts.
+    /// Billable message parts, including short links. A deferred message counts with its expected parts.
     pub parts: u64,
-    /// Why customers got nothing at once, by code.
+    /// The number of customers who got no immediate message, by reason code.
     pub reasons: BTreeMap<String, u64>,
 }
 
-/// What blocks a campaign.
+/// A problem that blocks a campaign.
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct CampaignTrouble {
-    /// What it is.
+    /// A description of the problem.
     pub why: String,
-    /// Since when.
+    /// When the problem began.
     pub since: Time,
 }
 
@@ -458,7 +459,7 @@ pub struct CampaignTrouble {
 pub struct CampaignWarning {
     /// Advice: `no_control_group`, `faster_than_gateway`. Problems: `cannot_send`, `offer_unavailable`, `cap_collision`, `price_increase`.
     pub code: Word,
-    /// What it is, and what to do.
+    /// The warning, with advice.
     pub text: String,
 }
 
@@ -476,42 +477,42 @@ pub struct CampaignsAnswer {
     pub campaigns: Vec<CampaignAnswer>,
 }
 
-/// Customers for whom a run decided nothing.
+/// Customers for whom a run could not make a decision.
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct CampaignRejects {
-    /// The first 1,000 of them.
+    /// The first 1,000 such customers.
     pub rejects: Vec<CampaignReject>,
 }
 
-/// A customer for whom a run decided nothing.
+/// A customer for whom a run could not make a decision.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct CampaignReject {
     /// The customer's id.
     pub customer: String,
     /// The error code.
     pub code: String,
-    /// What is wrong.
+    /// The error message.
     pub detail: String,
 }
 
-/// Whom a campaign would reach, of a page of customers. To add up over all pages.
+/// A campaign's reach within one page of customers. Sum all pages for the total.
 #[derive(Clone, Debug, Default, Serialize, Deserialize, JsonSchema)]
 pub struct ReachPage {
     /// Customers scanned for this page.
     pub walked: usize,
-    /// Of those, customers whose tags the segment may not read: they have not consented to profiling.
+    /// Scanned customers whose tags the segment may not read, because they have not consented to profiling.
     pub not_looked_at: u64,
-    /// Customers of the segment.
+    /// Customers in the segment.
     pub customers: u64,
-    /// Of them, those whom the rules let have one of the offers, whatever was consented to.
+    /// Segment members who pass the rules of at least one offer, regardless of consent.
     pub could_get: u64,
-    /// Of them, those who would get one now if its use case had reached everybody.
+    /// Customers in `could_get` who would get an offer now if its use case were fully rolled out.
     pub would_get: u64,
-    /// Of them, those who get one now.
+    /// Customers in `would_get` who get an offer now.
     pub gets_now: u64,
-    /// Why the others of the segment get nothing now, by code: each customer once, by the offer that came furthest.
+    /// The other segment members, by exclusion code. Each counts once, for the offer that passed the most checks.
     pub out: BTreeMap<String, u64>,
-    /// Messages to pay for, in parts of text messages, for those who get one now.
+    /// Billable message parts for the customers in `gets_now`.
     pub parts: u64,
     /// Some customers of the segment, at most 10; none if the segment reads a private tag that the caller may not see.
     pub examples: Vec<SegmentExample>,
@@ -536,7 +537,7 @@ pub struct ReachCountAnswer {
 pub struct SegmentExample {
     /// The pseudonym that logs use.
     pub pseudonym: String,
-    /// What the segment's rule reads of the customer, without private tags; `string` tags only for callers who may list customers.
+    /// The tags that the segment's rule reads, without private tags; `string` tags only for callers who may list customers.
     pub tags: BTreeMap<Name, Json>,
 }
 

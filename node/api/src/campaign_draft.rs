@@ -14,9 +14,9 @@ pub struct CampaignDraft {
     /// The request for `POST /v1/campaigns` that launches it.
     #[schemars(with = "serde_json::Map<String, serde_json::Value>")]
     pub campaign: CampaignBody,
-    /// Who last changed or submitted it.
+    /// The user who last changed or submitted the draft.
     pub author: String,
-    /// When that was.
+    /// The time of the last change or submission.
     pub updated_at: Time,
     /// Whether it waits for a publisher. A change withdraws it.
     pub submitted: bool,

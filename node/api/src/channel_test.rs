@@ -6,7 +6,7 @@ use playbook::Name;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-/// Which channel to test.
+/// A request to test a channel.
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct ChannelTest {
@@ -23,6 +23,6 @@ pub struct ChannelTest {
 pub struct ChannelTestAnswer {
     /// Whether the test passed.
     pub ok: bool,
-    /// What was checked, or what failed.
+    /// A description of the checks, or of the failure.
     pub detail: String,
 }

@@ -1,7 +1,7 @@
 //! The cluster as one node sees it, for operators.
 //!
-//! Every answer says whose view it is and at which version of the agreed state: what is asked for afterwards
-//! may name that version, and is refused when something changed in between.
+//! Every response names the responding node and the version of the agreed state. A later change request may pass that version, and is
+//! rejected if the state has changed since.
 
 use crate::time::Time;
 use crate::words::{PhaseWord, StandingWord, Word};
@@ -18,14 +18,14 @@ pub use cluster::membership::voter_count;
 /// The cluster's replicated state, as one node sees it.
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct AgreedAnswer {
-    /// The cluster's own name.
+    /// The cluster's id.
     pub cluster: String,
     /// `joining`, `member` or `refused`.
     #[schemars(with = "StandingWord")]
     pub standing: Word,
     /// The version of the agreed state.
     pub state_version: u64,
-    /// Who leads, if this node knows.
+    /// The Raft leader, if known.
     pub leader: Option<String>,
     /// Raft's term.
     pub term: u64,
@@ -35,7 +35,7 @@ pub struct AgreedAnswer {
     pub frozen: bool,
     /// The playbook that all nodes must activate.
     pub agreed_playbook: Option<String>,
-    /// The members, those that left included.
+    /// The members, including those that have left.
     pub members: Vec<MemberAnswer>,
     /// Shard moves in progress.
     pub handovers: Vec<HandoverAnswer>,
@@ -43,7 +43,7 @@ pub struct AgreedAnswer {
     pub paused: Vec<u32>,
     /// How many members vote.
     pub voters: usize,
-    /// How many of them are not down, as far as this node can tell.
+    /// How many voters are up, as seen by this node.
     pub voters_answering: usize,
     /// Whether there is a quorum. Without one no shard gets a new owner.
     pub majority: bool,
@@ -75,13 +75,13 @@ pub struct MemberAnswer {
     pub outgoing_count: usize,
     /// Milliseconds since the leader last had contact with it; null on other nodes.
     pub silent_ms: Option<u64>,
-    /// Whether it is down: lost, or not answering while nobody leads. `phase` is what was agreed last.
+    /// Whether the member is down: declared lost, or unresponsive while there is no leader. `phase` is the last agreed phase.
     pub down: bool,
-    /// Since when it is down; null when it is not, and when it was before this node was started.
+    /// When the member went down; null if it is up, or was already down when this node started.
     pub down_since: Option<Time>,
-    /// Why this node has no connection to it; null when it has one, or needs none.
+    /// The error of this node's connection to the member; null if it is connected, or no connection is needed.
     pub unreached: Option<String>,
-    /// The version of its time zones; null before this node has spoken to it.
+    /// The version of its time zone database; null until this node has connected to it.
     pub time_zones: Option<String>,
 }
 
@@ -114,7 +114,7 @@ pub struct NodeVersionAnswer {
 pub struct HandoverAnswer {
     /// The shard.
     pub shard: u32,
-    /// Its owner until it has arrived.
+    /// The owner until the move completes.
     pub from: String,
     /// Its next owner.
     pub to: String,
@@ -122,17 +122,17 @@ pub struct HandoverAnswer {
     pub epoch: u64,
 }
 
-/// What should move, in one node's view.
+/// The planned shard moves, in one node's view.
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 #[schemars(rename = "PlanAnswer2")]
 pub struct MovePlanAnswer {
-    /// Whose view it is made of.
+    /// The node that computed the plan.
     pub node: String,
-    /// The version of the agreed state it is made of.
+    /// The version of the agreed state on which the plan is based.
     pub state_version: u64,
     /// The moves, in their order.
     pub moves: Vec<MoveAnswer>,
-    /// What keeps other shards where they are.
+    /// The reasons that other shards do not move.
     pub notes: Vec<String>,
 }
 
@@ -152,7 +152,7 @@ pub struct MoveAnswer {
 /// All shards, in one node's view.
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct ShardsAnswer {
-    /// Whose view it is.
+    /// The responding node.
     pub node: String,
     /// The version of the agreed state.
     pub state_version: u64,
@@ -179,44 +179,44 @@ pub struct ShardAnswer {
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 #[schemars(rename = "AgreedStep")]
 pub struct ClusterChangeAnswer {
-    /// The version of the state in which it is.
+    /// The version of the agreed state that includes the change.
     pub state_version: u64,
 }
 
-/// How a change of the cluster is bound to what the caller has seen.
+/// The precondition and target of a cluster change.
 #[derive(Clone, Debug, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 #[schemars(rename = "SeenQuery")]
 pub struct ClusterChangeQuery {
-    /// Refuse it when the agreed state is no longer this version.
+    /// Reject the change unless the agreed state still has this version.
     pub seen: Option<u64>,
-    /// For a move: who is to own the shard.
+    /// For a move: the shard's new owner.
     pub to: Option<String>,
 }
 
-/// Which plan is asked for.
+/// Options for a move plan.
 #[derive(Clone, Debug, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 #[schemars(rename = "PlanQuery")]
 pub struct MovePlanQuery {
-    /// What would move if this node were drained.
+    /// Plan the moves as if this node were drained.
     pub drain: Option<String>,
 }
 
-/// Which shards are asked for.
+/// A filter for the shard list.
 #[derive(Clone, Debug, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct ShardsQuery {
-    /// Only those of this node.
+    /// Only the shards that this node owns.
     pub node: Option<String>,
 }
 
 /// The same moment on a node's two clocks.
 #[derive(Clone, Copy, Debug)]
 pub struct Clocks {
-    /// The one that never goes back, by which a node sees its cluster, in milliseconds.
+    /// The monotonic clock used for cluster timing, in milliseconds.
     pub uptime_ms: u64,
-    /// The one on the wall.
+    /// The wall clock.
     pub now: Timestamp,
 }
 
@@ -228,8 +228,8 @@ impl Clocks {
 }
 
 impl AgreedAnswer {
-    /// What a node knows at a moment.
-    pub fn at(clocks: Clocks, status: &Status) -> Self {
+    /// Converts a node's cluster status, using `clocks` to derive wall-clock times.
+    pub fn new(clocks: Clocks, status: &Status) -> Self {
         AgreedAnswer {
             cluster: status.cluster.to_string(),
             standing: match status.standing {
@@ -245,7 +245,7 @@ impl AgreedAnswer {
             applied: status.applied,
             frozen: status.frozen,
             agreed_playbook: status.playbook.clone(),
-            members: status.members.iter().map(|member| MemberAnswer::at(clocks, member)).collect(),
+            members: status.members.iter().map(|member| MemberAnswer::new(clocks, member)).collect(),
             handovers: status.handovers.iter().map(HandoverAnswer::from).collect(),
             paused: status.paused.iter().map(|shard| shard.0).collect(),
             voters: status.voters_count,
@@ -256,7 +256,7 @@ impl AgreedAnswer {
 }
 
 impl MemberAnswer {
-    fn at(clocks: Clocks, status: &MemberStatus) -> Self {
+    fn new(clocks: Clocks, status: &MemberStatus) -> Self {
         MemberAnswer {
             node: status.node.to_string(),
             phase: status.member.phase.as_str().into(),
@@ -289,39 +289,40 @@ impl From<&Handover> for HandoverAnswer {
 }
 
 impl MovePlanAnswer {
-    /// A plan made of the view of `node`.
-    pub fn of(node: &NodeId, version: u64, plan: &Plan) -> Self {
-        let answer = |one: &PlannedMove| MoveAnswer {
-            shard: one.shard.0,
-            from: one.from.to_string(),
-            to: one.to.to_string(),
-            reason: one.reason.to_string(),
+    /// Converts a plan that was computed on `node`.
+    pub fn new(node: &NodeId, version: u64, plan: &Plan) -> Self {
+        let to_move = |planned: &PlannedMove| MoveAnswer {
+            shard: planned.shard.0,
+            from: planned.from.to_string(),
+            to: planned.to.to_string(),
+            reason: planned.reason.to_string(),
         };
         MovePlanAnswer {
             node: node.to_string(),
             state_version: version,
-            moves: plan.moves.iter().map(answer).collect(),
+            moves: plan.moves.iter().map(to_move).collect(),
             notes: plan.notes.iter().map(ToString::to_string).collect(),
         }
     }
 }
 
 impl ShardsAnswer {
-    /// The shards in the view of `node`; only those of `owner` when one is given.
-    pub fn of(node: &NodeId, version: u64, placement: &Placement, owner: Option<&str>) -> Self {
-        let answer = |(shard, owner, epoch): (ShardId, &NodeId, cluster::Epoch)| ShardAnswer {
+    /// Lists the shards as `node` sees them, optionally only those of `owner`.
+    pub fn new(node: &NodeId, version: u64, placement: &Placement, owner: Option<&str>) -> Self {
+        let to_shard = |(shard, owner, epoch): (ShardId, &NodeId, cluster::Epoch)| ShardAnswer {
             shard: shard.0,
             node: owner.to_string(),
             epoch: epoch.0,
             to: placement.handovers().get(&shard).map(NodeId::to_string),
             paused: placement.paused().contains(&shard),
         };
-        let wanted =
-            |(_, of, _): &(ShardId, &NodeId, cluster::Epoch)| owner.is_none_or(|owner| of.as_str() == owner);
+        let matches_owner = |(_, shard_owner, _): &(ShardId, &NodeId, cluster::Epoch)| {
+            owner.is_none_or(|owner| shard_owner.as_str() == owner)
+        };
         ShardsAnswer {
             node: node.to_string(),
             state_version: version,
-            shards: placement.owners().filter(wanted).map(answer).collect(),
+            shards: placement.owners().filter(matches_owner).map(to_shard).collect(),
         }
     }
 }

@@ -1,4 +1,4 @@
-//! Consents: noted, and shown with their history.
+//! Recording consents, and reading them with their history.
 
 use crate::limits;
 use crate::limits::{FieldError, NAME_BYTES_MAX, NOTE_BYTES_MAX, SOURCE_BYTES_MAX};
@@ -21,24 +21,24 @@ pub struct ConsentBody {
     /// A channel, or `any`.
     #[schemars(length(min = 1, max = 128))]
     pub channel: Name,
-    /// What the customer said.
+    /// The customer's choice.
     pub state: ConsentWord,
     /// Lawful basis.
     #[schemars(length(max = 512))]
     pub basis: Option<String>,
-    /// Who recorded it.
+    /// The system or person that recorded the consent.
     #[schemars(length(min = 1, max = 64))]
     pub source: Option<String>,
     /// Version of the text the customer saw.
     #[schemars(length(max = 512))]
     pub text_version: Option<String>,
-    /// When the customer said it; default: now. A grant without it undoes no withdrawal.
+    /// When the customer made the choice; default: now. A grant without `at` undoes no withdrawal.
     pub at: Option<Time>,
-    /// When it ends.
+    /// The expiry time.
     pub expires_at: Option<Time>,
 }
 
-/// What a customer said to a purpose.
+/// A customer's consent state for a purpose.
 #[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "snake_case")]
 pub enum ConsentWord {
@@ -53,10 +53,10 @@ pub enum ConsentWord {
 }
 
 impl ConsentBody {
-    /// The record as the actors know it.
+    /// Validates the body and converts it to the engine's record.
     ///
     /// # Errors
-    /// `bad_text`, `text_too_long`; the sentence begins with the field.
+    /// `bad_text`, `text_too_long`. The message starts with the field's name.
     pub fn into_record(self, now: Timestamp) -> Result<ConsentRecord, FieldError> {
         for (field, text) in [("purpose", &self.purpose), ("channel", &self.channel)] {
             limits::check_name(field, text, NAME_BYTES_MAX)?;
@@ -95,23 +95,23 @@ pub struct ConsentAnswer {
     pub purpose: Name,
     /// A channel, or `any`.
     pub channel: Name,
-    /// What the customer said.
+    /// The customer's choice.
     pub state: ConsentWord,
     /// Lawful basis.
     pub basis: Option<String>,
-    /// Who recorded it.
+    /// The system or person that recorded the consent.
     pub source: Option<String>,
     /// Version of the text the customer saw.
     pub text_version: Option<String>,
-    /// When the customer said it.
+    /// When the customer made the choice.
     pub at: Time,
-    /// When it ends.
+    /// The expiry time.
     pub expires_at: Option<Time>,
 }
 
 impl ConsentAnswer {
-    /// As JSON.
-    pub fn of(record: &ConsentRecord) -> Self {
+    /// Converts a stored consent record.
+    pub fn from_record(record: &ConsentRecord) -> Self {
         ConsentAnswer {
             purpose: record.purpose.clone(),
             channel: record.channel.clone(),
@@ -133,9 +133,9 @@ impl ConsentAnswer {
 /// Consents with their history.
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct ConsentsAnswer {
-    /// What holds now.
+    /// The current consents.
     pub consents: Vec<ConsentAnswer>,
-    /// All ever recorded, oldest first.
+    /// All recorded consents, oldest first.
     pub history: Vec<ConsentAnswer>,
     /// By purpose, and by each channel of the playbook or `any`: whether these records and the default bases permit it now.
     #[serde(default)]
@@ -152,7 +152,7 @@ pub struct PutConsentsAnswer {
     /// check the id.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub matched: Option<bool>,
-    /// Words that were normalised.
+    /// Names that were normalised to the playbook's spelling.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub understood: Vec<UnderstoodWord>,
     /// Each opt-out that stays in effect because the matching grant had no `at`.
@@ -169,16 +169,16 @@ pub struct StandingNoAnswer {
     pub channel: Name,
     /// denied or withdrawn.
     pub state: ConsentWord,
-    /// When the customer said so.
+    /// When the customer opted out.
     pub at: Time,
-    /// What to do.
+    /// Advice on how to record the grant.
     pub detail: &'static str,
 }
 
 impl StandingNoAnswer {
-    /// As JSON.
-    pub fn of(record: &ConsentRecord) -> Self {
-        let ConsentAnswer { purpose, channel, state, at, .. } = ConsentAnswer::of(record);
+    /// Describes the opt-out that remains in effect.
+    pub fn from_record(record: &ConsentRecord) -> Self {
+        let ConsentAnswer { purpose, channel, state, at, .. } = ConsentAnswer::from_record(record);
         let detail =
             "a grant without `at` does not undo this; send `at`, the time at which the customer agreed";
         StandingNoAnswer { purpose, channel, state, at, detail }

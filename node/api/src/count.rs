@@ -8,7 +8,7 @@ use playbook::Name;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-/// Whom to count.
+/// The customers to count.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct CountBody {
@@ -20,7 +20,7 @@ pub struct CountBody {
 }
 
 impl CountBody {
-    /// Checks what can be checked without a playbook.
+    /// Validates the fields that need no playbook.
     ///
     /// # Errors
     /// A field that is empty, too long or has control characters.
@@ -35,7 +35,7 @@ impl CountBody {
 pub struct CountAnswer {
     /// The job, whose id is also that of the count.
     pub job: ScanAnswer,
-    /// Customers in the segment, of those read so far. Null for a rounded count that is not complete.
+    /// Segment members among the customers scanned so far. Null for a rounded count that is not complete.
     pub count: Option<u64>,
     /// Customers whose tags the rule may not read: they have not consented to profiling.
     pub not_looked_at: u64,

@@ -28,18 +28,18 @@ use serde::{Deserialize, Serialize};
 use serde_json::Value as Json;
 use std::collections::{BTreeMap, BTreeSet};
 
-/// Everything known of a customer.
+/// The 360-degree view of a customer.
 #[derive(Clone, Debug, Default, Serialize, Deserialize, JsonSchema)]
 pub struct CustomerAnswer {
     /// The customer's id.
     pub customer: String,
     /// Saved turns so far; 0 for a customer never seen.
     pub revision: u64,
-    /// By id.
+    /// The customer's tags, by id.
     pub tags: BTreeMap<Name, TagAnswer>,
     /// Current consents.
     pub consents: Vec<ConsentAnswer>,
-    /// Journeys under way.
+    /// Active journeys.
     pub journeys: Vec<JourneyAnswer>,
     /// The last journey that was not entered because the customer was in too many others; omitted when there
     /// was none.
@@ -47,21 +47,21 @@ pub struct CustomerAnswer {
     pub journey_turned_away: Option<RefusedJourneyAnswer>,
     /// Contacts inside the longest cap window, oldest first.
     pub contacts: Vec<ContactAnswer>,
-    /// What was answered to offers and messages in the last 30 days, oldest first.
+    /// Responses to offers and messages in the last 30 days, oldest first.
     pub answers: Vec<GivenAnswer>,
-    /// Caps and how far they are used.
+    /// Frequency caps and their usage.
     pub caps: Vec<CapAnswer>,
-    /// What is suppressed.
+    /// Active suppressions.
     pub refusals: Vec<RefusalAnswer>,
     /// Active overrides.
     pub overrides: Vec<OverrideAnswer>,
-    /// What agents said of offers, oldest first.
+    /// Agents' feedback on offers, oldest first.
     pub feedback: Vec<FeedbackAnswer>,
     /// Decisions that are still valid.
     pub open_decisions: Vec<OpenDecisionAnswer>,
     /// The customer's other active ids.
     pub aliases: Vec<String>,
-    /// All other ids, with their lines and how far they have come.
+    /// All other ids, with their lines and link states.
     pub links: Vec<LinkAnswer>,
     /// Customers that were merged in, oldest first.
     pub merges: Vec<MergedAnswer>,
@@ -70,7 +70,7 @@ pub struct CustomerAnswer {
     /// The list audiences that the customer is in.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub audiences: Vec<Name>,
-    /// What waits to be sent, and what was not sent after all.
+    /// Queued and abandoned messages.
     pub outbox: OutboxAnswer,
     /// Orders to other systems without a result, and those of the last 90 days, oldest first.
     pub orders: Vec<OrderAnswer>,
@@ -81,7 +81,7 @@ pub struct CustomerAnswer {
 pub struct TagAnswer {
     /// Its value.
     pub value: Json,
-    /// When it was true.
+    /// The time at which the value was observed.
     pub as_of: Time,
     /// The source.
     pub source: Name,
@@ -96,22 +96,22 @@ pub struct TagAnswer {
     pub hidden: Option<bool>,
 }
 
-/// A journey under way.
+/// An active journey.
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct JourneyAnswer {
     /// Its id.
     pub journey: Name,
-    /// Where the customer is.
+    /// The customer's current step.
     pub step: Name,
     /// When the customer came to this step.
     pub since: Time,
-    /// The version of its definition that the customer is in: a hash of what the playbook says.
+    /// The version of the journey that the customer is in: a hash of its definition.
     pub version: Name,
     /// The offer that the step makes; null: none.
     pub offer: Option<Name>,
     /// The offer's title; null: the active playbook has no such offer.
     pub title: Option<Name>,
-    /// When it goes on by itself; null: not before something happens.
+    /// When the journey advances automatically; null if it waits for an event.
     pub next_at: Option<Time>,
 }
 
@@ -143,25 +143,25 @@ pub struct ContactAnswer {
     pub state: Word,
     /// When it was reserved.
     pub at: Time,
-    /// What the customer answered: accepted, accepted_late, rejected or ignored; null: nothing yet.
+    /// The customer's response: accepted, accepted_late, rejected or ignored; null: none yet.
     #[schemars(with = "Option<AnswerWord>")]
     pub answer: Option<Word>,
     /// The offer's title; null: the active playbook has no such offer.
     pub title: Option<Name>,
-    /// The journey whose own message it is; null for an offer.
+    /// The journey that sent this as its own message; null for an offer.
     pub journey: Option<Name>,
-    /// What the journey's message said, its first 480 bytes; null for an offer, and when it is not known any more.
+    /// The first 480 bytes of a journey's message; null for an offer, or if the text is no longer known.
     pub text: Option<Name>,
-    /// By when it had been sent, as far as is known.
+    /// The time by which the message is known to have been sent.
     pub sent_at: Option<Time>,
     /// outbound: sent to the customer; inbound: presented during the customer's own visit.
     pub direction: Option<Word>,
 }
 
-/// An answer to an offer or a message.
+/// A customer's response to an offer or a message.
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct GivenAnswer {
-    /// The offer's id; the journey's for its own message.
+    /// The offer's id, or the journey's id for a journey's own message.
     pub offer: Name,
     /// The offer's title; null: the active playbook has no such offer.
     pub title: Option<Name>,
@@ -171,44 +171,44 @@ pub struct GivenAnswer {
     pub contact_id: Option<String>,
     /// accepted, accepted_late, rejected, ignored, or stopped for a customer who wrote STOP.
     pub answer: Word,
-    /// When.
+    /// The time of the response.
     pub at: Time,
 }
 
-/// Something that is not offered.
+/// A suppression of one or more offers.
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct RefusalAnswer {
     /// offer, family, group, partner or all.
     #[schemars(with = "RefusalScopeWord")]
     pub scope: Word,
-    /// The id of what is refused; `*` for all.
+    /// The id of the suppressed offer, family, group or partner; `*` for all.
     pub id: Name,
     /// Only in these channels; empty: all.
     pub channels: Vec<Name>,
     /// When the refusal began.
     pub at: Time,
-    /// Until when; null: for ever.
+    /// The expiry time; null if permanent.
     pub until: Option<Time>,
-    /// The title of a single offer; null: it is more than one, or the active playbook does not have it.
+    /// The offer's title; null if the scope is wider than one offer, or the active playbook has no such offer.
     pub title: Option<Name>,
-    /// The answer that led to it: accepted, rejected, ignored or clicked; null: it is not known any more.
+    /// The response that caused the suppression: accepted, rejected, ignored or clicked; null if no longer known.
     pub after: Option<Word>,
 }
 
-/// What an agent has said about an offer.
+/// An agent's feedback on an offer.
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct FeedbackAnswer {
     /// The offer.
     pub offer: Name,
-    /// What the agent said became of it.
+    /// The response that the agent reported.
     #[schemars(with = "ResponseWord")]
     pub response: Word,
     /// The agent's reason.
     pub reason: Option<Name>,
-    /// Who said it: `agent`.
+    /// The reporter: `agent`.
     #[schemars(with = "ByWord")]
     pub by: Word,
-    /// When the agent said it.
+    /// The time of the feedback.
     pub at: Time,
 }
 
@@ -219,11 +219,11 @@ pub struct OpenDecisionAnswer {
     pub decision_id: String,
     /// Its top recommendation.
     pub offer: Name,
-    /// When it was taken.
+    /// The time of the decision.
     pub at: Time,
     /// When it expires.
     pub expires_at: Time,
-    /// The channel it was first given in.
+    /// The channel for which the decision was first made.
     pub channel: Name,
     /// The title of its top recommendation; null: the active playbook has no such offer.
     pub title: Option<Name>,
@@ -232,25 +232,25 @@ pub struct OpenDecisionAnswer {
 }
 
 impl CustomerAnswer {
-    /// As JSON.
-    pub fn of(view: &CustomerView, revision: u64) -> Self {
+    /// Converts the engine's view of a customer.
+    pub fn from_view(view: &CustomerView, revision: u64) -> Self {
         CustomerAnswer {
             customer: view.customer.as_str().to_owned(),
             revision,
-            tags: view.tags.iter().map(|tag| (tag.id.clone(), TagAnswer::of(tag))).collect(),
-            consents: view.consents.iter().map(ConsentAnswer::of).collect(),
-            journeys: view.journeys.iter().map(JourneyAnswer::of).collect(),
-            journey_turned_away: view
-                .missed_journey
-                .as_ref()
-                .map(|one| RefusedJourneyAnswer { journey: one.journey.clone(), at: Time(one.at) }),
-            contacts: view.contacts.iter().map(ContactAnswer::of).collect(),
-            answers: view.responses.iter().map(GivenAnswer::of).collect(),
+            tags: view.tags.iter().map(|tag| (tag.id.clone(), TagAnswer::from_view(tag))).collect(),
+            consents: view.consents.iter().map(ConsentAnswer::from_record).collect(),
+            journeys: view.journeys.iter().map(JourneyAnswer::from_view).collect(),
+            journey_turned_away: view.missed_journey.as_ref().map(|refused| RefusedJourneyAnswer {
+                journey: refused.journey.clone(),
+                at: Time(refused.at),
+            }),
+            contacts: view.contacts.iter().map(ContactAnswer::from_view).collect(),
+            answers: view.responses.iter().map(GivenAnswer::from_view).collect(),
             caps: view.caps.iter().map(CapAnswer::of).collect(),
-            refusals: view.refusals.iter().map(RefusalAnswer::of).collect(),
+            refusals: view.refusals.iter().map(RefusalAnswer::from_view).collect(),
             overrides: view.overrides.iter().map(OverrideAnswer::of).collect(),
-            feedback: view.feedback.iter().map(FeedbackAnswer::of).collect(),
-            open_decisions: view.open_decisions.iter().map(OpenDecisionAnswer::of).collect(),
+            feedback: view.feedback.iter().map(FeedbackAnswer::from_feedback).collect(),
+            open_decisions: view.open_decisions.iter().map(OpenDecisionAnswer::from_view).collect(),
             aliases: active_aliases(&view.links),
             links: view.links.iter().map(LinkAnswer::of).collect(),
             merges: view.merges.iter().map(MergedAnswer::of).collect(),
@@ -263,7 +263,7 @@ impl CustomerAnswer {
 }
 
 impl JourneyAnswer {
-    fn of(view: &JourneyView) -> Self {
+    fn from_view(view: &JourneyView) -> Self {
         JourneyAnswer {
             journey: view.journey.clone(),
             step: view.step.clone(),
@@ -277,7 +277,7 @@ impl JourneyAnswer {
 }
 
 impl TagAnswer {
-    fn of(tag: &TagView) -> Self {
+    fn from_view(tag: &TagView) -> Self {
         TagAnswer {
             value: value::to_json(&tag.value),
             as_of: Time(tag.as_of),
@@ -290,19 +290,19 @@ impl TagAnswer {
 }
 
 impl ContactAnswer {
-    /// Whether it was shown to a customer who came to us, rather than sent.
+    /// Whether the offer was presented in an inbound interaction, rather than sent.
     pub fn is_inbound(&self) -> bool {
         self.direction.as_deref() == Some(Direction::Inbound.as_str())
     }
 
     /// The response to this contact, or else the last later response to the same offer.
-    pub fn response<'a>(&'a self, answers: &'a [GivenAnswer]) -> Option<&'a str> {
-        let later = answers.iter().rfind(|one| one.offer == self.offer && one.at >= self.at);
-        self.answer.as_deref().or(later.map(|one| &*one.answer))
+    pub fn response<'a>(&'a self, responses: &'a [GivenAnswer]) -> Option<&'a str> {
+        let later = responses.iter().rfind(|response| response.offer == self.offer && response.at >= self.at);
+        self.answer.as_deref().or(later.map(|response| &*response.answer))
     }
 
-    /// As JSON.
-    pub fn of(contact: &ContactView) -> Self {
+    /// Converts the engine's view of a contact.
+    pub fn from_view(contact: &ContactView) -> Self {
         ContactAnswer {
             contact_id: contact.contact_id.clone(),
             offer: contact.offer.clone(),
@@ -322,20 +322,20 @@ impl ContactAnswer {
 }
 
 impl GivenAnswer {
-    fn of(answer: &OfferResponseView) -> Self {
+    fn from_view(view: &OfferResponseView) -> Self {
         GivenAnswer {
-            offer: answer.offer.clone(),
-            title: answer.title.clone(),
-            channel: answer.channel.clone(),
-            contact_id: answer.contact_id.clone(),
-            answer: answer.response.into(),
-            at: Time(answer.at),
+            offer: view.offer.clone(),
+            title: view.title.clone(),
+            channel: view.channel.clone(),
+            contact_id: view.contact_id.clone(),
+            answer: view.response.into(),
+            at: Time(view.at),
         }
     }
 }
 
 impl FeedbackAnswer {
-    fn of(feedback: &AgentFeedback) -> Self {
+    fn from_feedback(feedback: &AgentFeedback) -> Self {
         FeedbackAnswer {
             offer: feedback.offer.clone(),
             response: feedback.kind.as_str().into(),
@@ -347,7 +347,7 @@ impl FeedbackAnswer {
 }
 
 impl RefusalAnswer {
-    fn of(refusal: &RefusalView) -> Self {
+    fn from_view(refusal: &RefusalView) -> Self {
         RefusalAnswer {
             scope: refusal.scope.as_str().into(),
             id: refusal.id.clone(),
@@ -361,7 +361,7 @@ impl RefusalAnswer {
 }
 
 impl OpenDecisionAnswer {
-    fn of(open: &OpenDecision) -> Self {
+    fn from_view(open: &OpenDecision) -> Self {
         OpenDecisionAnswer {
             decision_id: open.decision_id.clone(),
             offer: open.offer.clone(),
@@ -381,7 +381,7 @@ pub struct TagsPatch {
     /// The source, at most 64 bytes.
     #[schemars(length(min = 1, max = 64))]
     pub source: String,
-    /// When it was true; default: now.
+    /// The time at which the values were observed; default: now.
     pub as_of: Option<Time>,
     /// Tags to set; null unsets one.
     #[serde(default, deserialize_with = "strict::map")]
@@ -393,35 +393,35 @@ pub struct TagsPatch {
 }
 
 impl TagsPatch {
-    /// The patch as the actors know it.
+    /// Validates the body and converts it to the engine's patch.
     ///
     /// # Errors
-    /// `bad_text` and `text_too_long` for what is no name; `bad_request` for a tag that is named twice.
+    /// `bad_text` or `text_too_long` for an invalid name; `bad_request` for a duplicate tag.
     pub fn into_patch(self) -> Result<TagPatch, FieldError> {
         limits::check_name("source", &self.source, SOURCE_BYTES_MAX)?;
-        let mut named = BTreeSet::new();
-        for (place, tag) in self.unset.iter().enumerate() {
-            limits::check_name(&format!("unset[{place}]"), tag, NAME_BYTES_MAX)?;
-            if !named.insert(tag) || self.set.contains_key(tag) {
+        let mut seen = BTreeSet::new();
+        for (ix, tag) in self.unset.iter().enumerate() {
+            limits::check_name(&format!("unset[{ix}]"), tag, NAME_BYTES_MAX)?;
+            if !seen.insert(tag) || self.set.contains_key(tag) {
                 return Err(FieldError::new(
                     "bad_request",
-                    format!("unset[{place}]: tag {tag} is named twice; keep one"),
+                    format!("unset[{ix}]: tag {tag} is named twice; keep one"),
                 ));
             }
         }
-        let (gone, set): (Vec<_>, Vec<_>) =
+        let (nulls, set): (Vec<_>, Vec<_>) =
             self.set.into_iter().partition(|(_, value)| *value == Value::Null);
-        let unset = self.unset.into_iter().chain(gone.into_iter().map(|(tag, _)| tag)).collect();
+        let unset = self.unset.into_iter().chain(nulls.into_iter().map(|(tag, _)| tag)).collect();
         Ok(TagPatch { source: self.source, as_of: self.as_of.map(|at| at.0), set, unset })
     }
 }
 
-/// What a tag patch did.
+/// The result of a tag patch.
 #[derive(Clone, Debug, Serialize, JsonSchema)]
 pub struct TagsAnswer {
     /// Tags changed.
     pub changed: usize,
-    /// Tags left alone because a newer (or the same) value was there.
+    /// Tags left unchanged because they had a newer or identical value.
     pub kept: usize,
 }
 
@@ -431,18 +431,18 @@ impl From<PatchOutcome> for TagsAnswer {
     }
 }
 
-/// Proof of an erasure, without saying of whom.
+/// Proof of an erasure, which does not identify the customer.
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct ReceiptAnswer {
-    /// Names the erasure.
+    /// The erasure's id.
     pub receipt_id: String,
     /// When the customer was erased.
     pub at: Time,
-    /// What was removed.
+    /// The number of rows removed, by kind.
     pub removed: RemovedRows,
 }
 
-/// What an erasure removed.
+/// The number of rows that an erasure removed, by kind.
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 #[schemars(rename = "Removed")]
 pub struct RemovedRows {

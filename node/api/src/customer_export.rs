@@ -10,7 +10,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::Value as Json;
 use std::collections::BTreeMap;
 
-/// Which page.
+/// Selects a page of the export.
 #[derive(Clone, Debug, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct CustomerExportQuery {
@@ -20,10 +20,10 @@ pub struct CustomerExportQuery {
     pub limit: Option<i64>,
     /// `next_cursor` of the previous page.
     pub cursor: Option<String>,
-    /// Only this one of `parts`, from 0.
+    /// The zero-based part to read, out of `parts`.
     #[serde(default, deserialize_with = "strict::whole_in_query")]
     pub part: Option<i64>,
-    /// Into how many parts the customers are split, 1 to 4096. Parts can be read at the same time, from any nodes.
+    /// The number of parts to split the customers into, 1 to 4096. Parts can be read concurrently, from any node.
     #[serde(default, deserialize_with = "strict::whole_in_query")]
     pub parts: Option<i64>,
 }

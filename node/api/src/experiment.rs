@@ -1,6 +1,6 @@
 //! What the arms of an experiment gained.
 
-use crate::cursor::{decode_hex, encode_hex, read_place};
+use crate::cursor::{decode_hex, encode_hex, parse_store_cursor};
 use crate::time::Time;
 use crate::words::{VerdictWord, Word};
 use learning::lift::{ArmCounts, Lift};
@@ -118,7 +118,7 @@ impl ReportProgress {
     /// What a cursor holds, for so many arms; `None`: it is none of ours.
     pub fn read(cursor: &str, arms: usize) -> Option<Self> {
         let progress: ReportProgress = serde_json::from_str(&decode_hex(cursor)?).ok()?;
-        let place = progress.place.as_deref().map(read_place);
+        let place = progress.place.as_deref().map(parse_store_cursor);
         (progress.arms.len() == arms && matches!(place, Some(Ok(_)))).then_some(progress)
     }
 

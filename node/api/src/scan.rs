@@ -1,6 +1,6 @@
 //! Scans of all stored customers, page by page.
 
-use crate::cursor::read_place;
+use crate::cursor::parse_store_cursor;
 use crate::lenient;
 use crate::limits::FieldError;
 use crate::outbound::UnsentAnswer;
@@ -93,7 +93,7 @@ pub(super) fn read_page(limit: Option<i64>, cursor: Option<&String>) -> Result<S
     if !(1..=PAGE_ROWS_MAX).contains(&limit) {
         return Err(FieldError::new("bad_limit", format!("limit must be 1 to {PAGE_ROWS_MAX}")));
     }
-    let after = cursor.map(|cursor| read_place(cursor)).transpose()?;
+    let after = cursor.map(|cursor| parse_store_cursor(cursor)).transpose()?;
     Ok(ScanPage::of_all(after, limit as usize))
 }
 

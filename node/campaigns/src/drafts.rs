@@ -42,7 +42,7 @@ pub async fn save(
     body: Body<CampaignBody>,
 ) -> ApiResult<CampaignDraft> {
     let campaign = body.read(&core).await?;
-    campaign.ask()?;
+    campaign.targeting()?;
     audit_summary(&request, campaign.title.as_deref());
     pace(&campaign, &core.node.require_playbook()?.playbook)?;
     cursor(&campaign)?;

@@ -16,10 +16,10 @@ use futures_util::future::join_all;
 use jiff::tz::TimeZone;
 use learning::active::PlaybookState;
 use node_api::campaign::{
-    CampaignAnswer, CampaignAsk, CampaignBody, CampaignCounts, CampaignQuery, CampaignRejects,
+    CampaignAnswer, CampaignBody, CampaignCounts, CampaignQuery, CampaignRejects, CampaignTargeting,
     CampaignTrouble, CampaignWarning, CampaignsAnswer, audience_rule, part_cost,
 };
-use node_api::cursor::read_place;
+use node_api::cursor::parse_store_cursor;
 use node_api::limits::FieldError;
 use node_api::time::Time;
 use node_delivery::gateway::Gateway;
@@ -70,30 +70,30 @@ pub async fn begin(
     audit_summary(&request, Some(body.title.as_ref().unwrap_or(&body.run)));
     let active = core.node.require_playbook()?;
     let now = (core.clock)();
-    let ask = check_ask(body.ask()?, &active)?;
+    let ask = check_ask(body.targeting()?, &active)?;
     let segment = ask.segment.as_deref().map(|text| compile_active_segment(text, &active)).transpose()?;
     let mask = TagMask::from_request(&request, &core);
     mask.rounding_for_rule(&request, segment.as_ref(), None)?;
     let mut pace = pace(&body, &active.playbook)?;
     pace.money = body
         .budget_amount
-        .map(|amount| money_budget(amount, &ask.question.channel, &active.playbook))
+        .map(|amount| money_budget(amount, &ask.request.channel, &active.playbook))
         .transpose()?;
     pace.budget = pace.budget.or(pace.money.map(MoneyBudget::parts));
     let journey = body.journey.as_ref().and_then(|id| active.playbook.journeys.get(id));
-    let purpose = journey.map(|journey| &journey.purpose).or(ask.question.purpose.as_ref());
+    let purpose = journey.map(|journey| &journey.purpose).or(ask.request.purpose.as_ref());
     if let Some(purpose) = purpose.filter(|purpose| is_service(purpose) && pace.control_buckets > Some(0)) {
         let detail = format!("control_share: {purpose} messages reach every customer; omit it");
         return Err(Problem::bad_request("bad_campaign", detail));
     }
-    let has_control_group = has_control_group(&ask.question, &active.playbook, now);
+    let has_control_group = has_control_group(&ask.request, &active.playbook, now);
     let question = RunQuestion {
         segment: body.segment.clone(),
         audience: ask.audience,
         journey: body.journey.clone(),
-        channel: ask.question.channel,
-        purpose: ask.question.purpose.unwrap_or_default(),
-        about: ask.question.offer_filter,
+        channel: ask.request.channel,
+        purpose: ask.request.purpose.unwrap_or_default(),
+        about: ask.request.offer_filter,
     };
     let cursor = cursor(&body)?;
     let mut run = CampaignRun::new(body.run, question, pace.clone(), now);
@@ -216,9 +216,12 @@ async fn count_pass(core: &Core, run: &mut CampaignRun) -> Result<Option<Scan>, 
 }
 
 /// The question in the playbook's words. What the playbook does not have is refused: nobody would get anything, and nobody would notice.
-pub(crate) fn check_ask(ask: CampaignAsk, active: &PlaybookState) -> Result<CampaignAsk, Problem> {
+pub(crate) fn check_ask(
+    ask: CampaignTargeting,
+    active: &PlaybookState,
+) -> Result<CampaignTargeting, Problem> {
     let playbook = &active.playbook;
-    let question = playbook.vocabulary.normalize_request(&ask.question)?.into_owned();
+    let question = playbook.vocabulary.normalize_request(&ask.request)?.into_owned();
     if *question.channel != *PREFERRED && playbook.adapter(&question.channel).is_none() {
         let senders: Vec<&str> = playbook.adapters().map(|(name, _)| name).collect();
         let detail = format!("channel {} can't send; these can: {}", question.channel, senders.join(", "));
@@ -264,12 +267,12 @@ pub(crate) fn check_ask(ask: CampaignAsk, active: &PlaybookState) -> Result<Camp
     if let Some(segment) = &ask.segment {
         read_stored_segment(segment, active)?;
     }
-    Ok(CampaignAsk { question, ..ask })
+    Ok(CampaignTargeting { request: question, ..ask })
 }
 
 pub(crate) fn cursor(body: &CampaignBody) -> Result<Option<String>, FieldError> {
     let Some(after) = &body.after else { return Ok(None) };
-    let place = read_place(after)
+    let place = parse_store_cursor(after)
         .map_err(|error| FieldError::new("bad_cursor", format!("after: {}", error.detail)))?;
     Ok(Some(place.as_str().to_owned()))
 }

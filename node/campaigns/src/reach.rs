@@ -8,7 +8,7 @@ use engine::decision::reach::Reach;
 use engine::decision::script::external_value;
 use engine::decision::segment::{is_member, lacks_profiling_consent};
 use learning::active::PlaybookState;
-use node_api::campaign::{CampaignAsk, ReachBody, ReachCountAnswer, ReachPage, SegmentExample};
+use node_api::campaign::{CampaignTargeting, ReachBody, ReachCountAnswer, ReachPage, SegmentExample};
 use node_api::job::ScanState;
 use node_api::value::to_json;
 use node_delivery::gateway::{Gateway, MessageLinks};
@@ -79,7 +79,7 @@ pub async fn page(
     core: web::Data<Core>,
     body: Body<ReachBody>,
 ) -> ApiResult<ReachPage> {
-    let (ask, page) = body.read(&core).await?.read()?;
+    let (ask, page) = body.read(&core).await?.validate()?;
     let dry_run = DryRun::from_request(&core, ask)?;
     let mask = TagMask::from_request(&request, &core);
     let roundings = dry_run.roundings(&request, &mask, page.after.as_ref().map(ScanCursor::as_str))?;
@@ -111,7 +111,7 @@ pub async fn begin(
             "a count reads all customers; omit limit and cursor",
         ));
     }
-    let dry_run = DryRun::from_request(&core, body.clone().read()?.0)?;
+    let dry_run = DryRun::from_request(&core, body.clone().validate()?.0)?;
     dry_run.roundings(&request, &TagMask::from_request(&request, &core), None)?;
     let private_tags = private_tags(dry_run.segment.as_ref(), &dry_run.active.playbook);
     let scan = scan::start_count(&core, KIND.name, json!(ScanParams { body, private_tags })).await?;
@@ -136,7 +136,7 @@ fn answer(request: &HttpRequest, core: &Core, scan: &Scan) -> ApiResult<ReachCou
     let question = RunRule { segment: body.segment.clone(), audience: body.audience.clone() };
     let at_start =
         mask.rounding_for_run(&RunSelection { rule: question, round: 1, private_tags: Some(private_tags) });
-    let dry_run = DryRun::new(core, body.read()?.0, core.node.require_playbook()?)?;
+    let dry_run = DryRun::new(core, body.validate()?.0, core.node.require_playbook()?)?;
     let mut roundings = dry_run.roundings(request, &mask, None)?;
     if at_start.is_rounded() && !roundings.segment.is_rounded() {
         roundings = Roundings { segment: at_start, offers: at_start };
@@ -150,7 +150,7 @@ fn answer(request: &HttpRequest, core: &Core, scan: &Scan) -> ApiResult<ReachCou
 async fn count_part(core: &Core, part: &mut ScanPart) -> JobResult {
     let ScanParams { body, .. } = ScanParams::deserialize(&part.scan().params)?;
     let active = core.node.require_playbook()?;
-    let Some(dry_run) = body.read().ok().and_then(|(ask, _)| DryRun::new(core, ask, active).ok()) else {
+    let Some(dry_run) = body.validate().ok().and_then(|(ask, _)| DryRun::new(core, ask, active).ok()) else {
         // A later playbook lacks something that the request names.
         scan::cancel(core, &part.scan().id).await?;
         return Ok(());
@@ -166,7 +166,7 @@ async fn count_part(core: &Core, part: &mut ScanPart) -> JobResult {
 
 impl DryRun {
     /// Unlike a stored count, a request is limited to the active cluster version.
-    fn from_request(core: &Core, ask: CampaignAsk) -> Result<DryRun, Problem> {
+    fn from_request(core: &Core, ask: CampaignTargeting) -> Result<DryRun, Problem> {
         let active = core.node.require_playbook()?;
         if let Some(segment) = &ask.segment {
             compile_active_segment(segment, &active)?;
@@ -174,16 +174,16 @@ impl DryRun {
         DryRun::new(core, ask, active)
     }
 
-    fn new(core: &Core, ask: CampaignAsk, active: PlaybookState) -> Result<DryRun, Problem> {
-        let CampaignAsk { segment, question, journey, .. } = check_ask(ask, &active)?;
+    fn new(core: &Core, ask: CampaignTargeting, active: PlaybookState) -> Result<DryRun, Problem> {
+        let CampaignTargeting { segment, request, journey, .. } = check_ask(ask, &active)?;
         let segment = segment.map(|text| read_stored_segment(&text, &active)).transpose()?;
         let links = Arc::clone(&core.state::<Gateway>().links);
         let now = (core.clock)();
-        let entry = journey.zip(question.run.as_ref()).map(|(journey, terms)| {
+        let entry = journey.zip(request.run.as_ref()).map(|(journey, terms)| {
             let run = Some(RunRound { run: terms.run.clone(), round: 1 });
             RunEntry { journey, since: now, run, control_buckets: terms.control_buckets }
         });
-        Ok(DryRun { segment, question, entry, active, links, now })
+        Ok(DryRun { segment, question: request, entry, active, links, now })
     }
 
     /// `None` outside the segment. A reach without customers: the segment may not read this one's tags.

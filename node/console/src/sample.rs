@@ -3,7 +3,7 @@
 use crate::formatting::grouped;
 use crate::own_api::ApiRefusal;
 
-use node_api::cursor::read_place;
+use node_api::cursor::parse_store_cursor;
 use node_web::sample::should_continue;
 use std::time::Duration;
 use tokio::time::Instant;
@@ -46,7 +46,7 @@ pub async fn scan(
     loop {
         let (scanned, next) = read_page(cursor).await?;
         (walked, cursor) = (walked + scanned as u64, next);
-        let share = cursor.as_deref().map_or(Some(1.0), |cursor| read_place(cursor).ok()?.share());
+        let share = cursor.as_deref().map_or(Some(1.0), |cursor| parse_store_cursor(cursor).ok()?.share());
         if cursor.is_none() || !should_continue(begun.elapsed(), patience, share) {
             return Ok((Looked { walked, share }, cursor));
         }

@@ -33,7 +33,7 @@ const CONSENTS_MAX: usize = 1000;
 pub async fn show(core: web::Data<Core>, caller: Caller, customer: CustomerId) -> ApiResult<CustomerAnswer> {
     let (origin, view) = load_view(&core, &customer).await?;
     let mask = TagMask::new(caller, core.node.playbook().map(|active| active.playbook));
-    Ok(reply::customer_json(origin, &mask.apply(CustomerAnswer::of(&view, origin.revision()))))
+    Ok(reply::customer_json(origin, &mask.apply(CustomerAnswer::from_view(&view, origin.revision()))))
 }
 
 /// `GET /v1/customers/{id}/consents`
@@ -55,8 +55,8 @@ pub async fn consents(core: web::Data<Core>, customer: CustomerId) -> ApiResult<
     };
     let response = ConsentsAnswer {
         permitted: core.node.playbook().map(|active| permitted(&active.playbook)).unwrap_or_default(),
-        consents: view.consents.iter().map(ConsentAnswer::of).collect(),
-        history: view.consent_history.iter().map(ConsentAnswer::of).collect(),
+        consents: view.consents.iter().map(ConsentAnswer::from_record).collect(),
+        history: view.consent_history.iter().map(ConsentAnswer::from_record).collect(),
     };
     Ok(reply::customer_json(origin, &response))
 }
@@ -103,7 +103,7 @@ pub async fn put_consents(
         .unwrap_or_default();
     let RecordedConsents { origin, recorded, prevailing_opt_outs, matched } =
         record_consents(&core, &customer, records, Priority::Event).await?;
-    let remaining_opt_outs = prevailing_opt_outs.iter().map(StandingNoAnswer::of).collect();
+    let remaining_opt_outs = prevailing_opt_outs.iter().map(StandingNoAnswer::from_record).collect();
     Ok(reply::customer_json(
         origin,
         &PutConsentsAnswer {

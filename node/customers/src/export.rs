@@ -62,8 +62,8 @@ pub async fn export(
     let head = ExportHead {
         customer: view.customer.as_str().to_owned(),
         exported_at: Time((core.clock)()),
-        view: mask.apply(CustomerAnswer::of(view, origin.revision())),
-        consent_history: view.consent_history.iter().map(ConsentAnswer::of).collect(),
+        view: mask.apply(CustomerAnswer::from_view(view, origin.revision())),
+        consent_history: view.consent_history.iter().map(ConsentAnswer::from_record).collect(),
         state,
         adapters,
     };

@@ -138,5 +138,5 @@ pub fn contact_response(core: &Core, row: &ContactRow) -> Result<ContactAnswer, 
     let view = view_from_row(&row.body, (core.clock)())?;
     let active = core.node.playbook().filter(|_| view.journey.is_none());
     let offer = active.as_ref().and_then(|active| active.playbook.offer(&view.offer));
-    Ok(ContactAnswer { title: offer.map(|offer| offer.title.clone()), ..ContactAnswer::of(&view) })
+    Ok(ContactAnswer { title: offer.map(|offer| offer.title.clone()), ..ContactAnswer::from_view(&view) })
 }

@@ -43,7 +43,7 @@ pub async fn export_customers(
                 .map(|id| id.as_str().to_owned())
                 .collect(),
             tags: values.map(|tag| (tag.id.clone(), to_json(&tag.value))).collect(),
-            consents: view.consents.iter().map(ConsentAnswer::of).collect(),
+            consents: view.consents.iter().map(ConsentAnswer::from_record).collect(),
         })
     });
     let (customers, _, next_cursor) = scan.await?;

@@ -244,7 +244,7 @@ async fn find(
 ) -> Result<Option<Json>, Problem> {
     let Some((party, known)) = load(core, id).await? else { return Ok(None) };
     let mask = TagMask::new(caller.clone(), core.node.playbook().map(|active| active.playbook));
-    let answer = mask.apply(CustomerAnswer::of(&party.view, party.revision));
+    let answer = mask.apply(CustomerAnswer::from_view(&party.view, party.revision));
     let mut resource = known.map_or_else(|| of_nothing(request, id), |known| known.body);
     (resource["id"], resource["href"]) = (json!(id), json!(ids::href(request, COLLECTION, id)));
     let others: Vec<Json> = resource[TAGS].as_array().cloned().unwrap_or_default();

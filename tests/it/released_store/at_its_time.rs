@@ -95,7 +95,7 @@ async fn export(region: &Region, customer: &str) -> Json {
     let (reply, revision) = call(region, customer, Command::Export).await;
     let Reply::Export(export) = reply else { panic!("{reply:?}") };
     let ExportPayload::Local(state) = &export.state else { panic!("it is kept here") };
-    json!({"view": CustomerAnswer::of(&export.view, revision), "state": state})
+    json!({"view": CustomerAnswer::from_view(&export.view, revision), "state": state})
 }
 
 /// The story's own event, see `story.rs`.

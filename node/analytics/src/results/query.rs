@@ -7,7 +7,7 @@ use crate::results::rounding::round_groups;
 use crate::results::rows::{GroupsByDay, groups_of};
 use crate::results::summary::sentences;
 use engine::customer::results::{FOLLOW_UP, ReportKind, period_id};
-use node_api::campaign::ROUNDED;
+use node_api::campaign::ROUNDING_NOTICE;
 use node_api::report::{ResultsAnswer, ResultsQuery, read_day};
 use node_api::time::Time;
 use node_delivery::gateway::holds::run_key;
@@ -56,7 +56,7 @@ pub async fn report_of(
     let mut notes = Vec::new();
     if rounding.is_rounded() {
         groups = round_groups(&groups, rounding);
-        notes.push(ROUNDED.to_owned());
+        notes.push(ROUNDING_NOTICE.to_owned());
     }
     if is_programme {
         // The shortest calendar period that contains both days.

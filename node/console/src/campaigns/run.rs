@@ -60,7 +60,7 @@ pub(super) async fn show(visit: Visit, id: web::Path<String>) -> Result<HttpResp
             @if let Some(trouble) = run.trouble.as_ref().filter(|_| !run.cannot_send()) {
                 (ui::notice(Tone::Bad, html! { "Failing since " (visit.formatter.moment(trouble.since)) ": " (trouble.why) }))
             }
-            @if run.rounded { (ui::notice(Tone::Info, node_api::campaign::ROUNDED)) }
+            @if run.rounded { (ui::notice(Tone::Info, node_api::campaign::ROUNDING_NOTICE)) }
             @if run.held_by.is_some() {
                 (ui::notice(Tone::Warn, html! { "Sending is paused under " a href={ (CONSOLE_PREFIX) "/operations" } { "Operations" } ", so the campaign waits." }))
             }

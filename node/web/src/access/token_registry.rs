@@ -9,7 +9,7 @@ use crate::access::token::{
 };
 use crate::access::write_key::SiteSecret;
 use actors::serving::options::Clock;
-use node_api::access::TokenWish;
+use node_api::access::TokenSpec;
 use node_runtime::options::AccessMode;
 use node_runtime::store::ACCESS_KEY;
 use node_runtime::store::kv::Document;
@@ -167,7 +167,7 @@ impl TokenRegistry {
         self.snapshot().list.tokens.iter().any(|token| token.is_valid_admin(now))
     }
 
-    pub async fn create(&self, spec: TokenWish, created_by: &str) -> Result<NewToken, AccessError> {
+    pub async fn create(&self, spec: TokenSpec, created_by: &str) -> Result<NewToken, AccessError> {
         let secret = new_secret().map_err(AccessError::NoRandomness)?;
         let stored = self.stored_token(spec, created_by, &hash_secret(&secret))?;
         self.update(&mut |list, now| list.add(stored.clone(), now)).await?;
@@ -189,7 +189,7 @@ impl TokenRegistry {
         let StoredToken { name, role, channels, events, team, rate, .. } = old;
         let expires_at = old.expires_at.map(|end| now.plus_ms(end.since_ms(old.created_at)));
         let secret = new_secret().map_err(AccessError::NoRandomness)?;
-        let spec = TokenWish { name, role, channels, events, team, rate, expires_at };
+        let spec = TokenSpec { name, role, channels, events, team, rate, expires_at };
         let stored = self.stored_token(spec, created_by, &hash_secret(&secret))?;
         let mut change = |list: &mut TokenList, now: Timestamp| {
             list.add(stored.clone(), now)?;
@@ -206,11 +206,11 @@ impl TokenRegistry {
 
     fn stored_token(
         &self,
-        spec: TokenWish,
+        spec: TokenSpec,
         created_by: &str,
         hash: &SecretHash,
     ) -> Result<StoredToken, AccessError> {
-        let TokenWish { name, role, channels, events, team, rate, expires_at } = spec;
+        let TokenSpec { name, role, channels, events, team, rate, expires_at } = spec;
         let site_secret = SiteSecret::for_role(&role).map_err(AccessError::NoRandomness)?;
         Ok(StoredToken {
             id: new_id().map_err(AccessError::NoRandomness)?,
@@ -299,7 +299,7 @@ impl TokenRegistry {
         let hash = hash_secret(secret);
         let (name, role) = (name.into(), super::rights::Role::admin().to_string());
         let spec =
-            TokenWish { name, role, channels: None, events: None, team: None, rate: None, expires_at: None };
+            TokenSpec { name, role, channels: None, events: None, team: None, rate: None, expires_at: None };
         let stored = self.stored_token(spec, "the start of a node", &hash)?;
         let mut is_valid = false;
         let mut change = |list: &mut TokenList, now: Timestamp| {
@@ -400,9 +400,9 @@ mod tests {
         registry
     }
 
-    fn spec(role: &str) -> TokenWish {
+    fn spec(role: &str) -> TokenSpec {
         let (name, role) = ("crm".into(), role.to_owned());
-        TokenWish { name, role, channels: None, events: None, team: None, rate: None, expires_at: None }
+        TokenSpec { name, role, channels: None, events: None, team: None, rate: None, expires_at: None }
     }
 
     #[tokio::test]

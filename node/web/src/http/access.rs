@@ -32,7 +32,7 @@ pub async fn create(
     body: Body<TokenBody>,
 ) -> ApiResult<MadeTokenAnswer> {
     let body = body.read(&core).await?;
-    let mut spec = body.into_wish((core.clock)())?;
+    let mut spec = body.into_spec((core.clock)())?;
     if let Err(detail) = Role::parse(&spec.role) {
         return Err(Problem::invalid("unknown_role", detail));
     }

@@ -31,7 +31,7 @@ pub async fn plan(core: web::Data<Core>, query: web::Query<MovePlanQuery>) -> Ap
         Some(node) => ownership.plan_after(&Ask::Drain { node: node_id(node)? })?,
         None => ownership.plan(),
     };
-    Ok(reply::json(&MovePlanAnswer::of(ownership.node(), version, &plan)))
+    Ok(reply::json(&MovePlanAnswer::new(ownership.node(), version, &plan)))
 }
 
 /// `GET /v1/cluster/shards`
@@ -42,7 +42,7 @@ pub async fn shards(core: web::Data<Core>, query: web::Query<ShardsQuery>) -> Ap
     let ownership = core.node.ownership();
     let state = &ownership.view().state;
     let owner = query.node.as_deref();
-    let response = ShardsAnswer::of(ownership.node(), state.version, &state.placement, owner);
+    let response = ShardsAnswer::new(ownership.node(), state.version, &state.placement, owner);
     if let Some(name) = owner.filter(|_| response.shards.is_empty()) {
         let is_member = ownership.status().members.iter().any(|member| member.node.as_str() == name);
         if !is_member && name != ownership.node().as_str() {

@@ -8,7 +8,7 @@ use crate::cmd::segment_scan::run_count;
 use crate::error::Failure;
 use crate::output::{Shape, format_count, print, print_json, say};
 use node_api::campaign::{ReachBody, ReachCountAnswer, ReachPage};
-use node_api::cursor::read_place;
+use node_api::cursor::parse_store_cursor;
 use node_api::estimate::{about, bounds};
 use serde_json::json;
 use std::time::Duration;
@@ -59,7 +59,7 @@ fn sample(client: &Client, args: &CampaignRunArgs) -> Result<(ReachPage, Option<
         let page = page?;
         sums.add(&page, EXAMPLES_MAX);
         if let Some(cursor) = page.next_cursor.as_ref().filter(|_| stopwatch.elapsed() >= SAMPLE_TIME) {
-            return Ok((sums, read_place(cursor).ok().and_then(|place| place.share())));
+            return Ok((sums, parse_store_cursor(cursor).ok().and_then(|place| place.share())));
         }
     }
     Ok((sums, Some(1.0)))

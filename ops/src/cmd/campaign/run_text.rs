@@ -3,7 +3,7 @@
 use super::follow::RunCounts;
 use crate::cmd::customer::words;
 use crate::output::{Show, Table, format_count};
-use node_api::campaign::{CampaignAnswer, CampaignTrouble, ROUNDED, audience_rule};
+use node_api::campaign::{CampaignAnswer, CampaignTrouble, ROUNDING_NOTICE, audience_rule};
 use std::collections::BTreeMap;
 
 /// Maximum reasons on one line.
@@ -82,7 +82,7 @@ pub fn in_full(run: &CampaignAnswer) -> String {
         "  {sent} sent, {delivered} delivered, {accepted} accepted; cost {:.2}{legacy}",
         run.messages.cost
     ));
-    lines.extend(run.rounded.then(|| format!("  {ROUNDED}")));
+    lines.extend(run.rounded.then(|| format!("  {ROUNDING_NOTICE}")));
     for (why, count) in run.messages.unsent_reasons() {
         lines.push(format!("  {} {why}", format_count(count)));
     }

@@ -6,7 +6,7 @@ use crate::error::Failure;
 use crate::output::{Show, format_count};
 use clap::Args;
 use learning::lookalike::SEEDS_MIN;
-use node_api::alike::{AlikeAnswer, AlikeQuestion, LISTED_MAX};
+use node_api::alike::{AlikeAnswer, AlikeQuestion, SEED_IDS_MAX};
 use node_tables::fields::RowKind;
 use node_tables::mapping::Mapping;
 use std::path::{Path, PathBuf};
@@ -35,7 +35,7 @@ pub fn run(args: &AlikeArgs) -> Result<(), Failure> {
 
 fn read_ids(path: &Path) -> Result<Vec<String>, Failure> {
     let ids = read_list(path, &Mapping::default(), RowKind::Customers)?;
-    let step = ids.len().div_ceil(LISTED_MAX).max(1);
+    let step = ids.len().div_ceil(SEED_IDS_MAX).max(1);
     Ok(ids.into_iter().step_by(step).collect())
 }
 
