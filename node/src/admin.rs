@@ -118,7 +118,7 @@ pub async fn cluster(core: web::Data<Core>) -> JsonResponse<ClusterAnswer> {
         misspelt_rules: misspelt
             .map(|misspelling| format!("{}; {}", misspelling.message, misspelling.fix))
             .collect(),
-        holds: HoldsAnswer::of(&node.holds()).holds,
+        holds: HoldsAnswer::from_holds(&node.holds()).holds,
         gateways,
         sources: core.state::<Arc<SourceHealth>>().statuses().into_iter().map(source_response).collect(),
         consumers,

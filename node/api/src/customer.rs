@@ -246,14 +246,14 @@ impl CustomerAnswer {
             }),
             contacts: view.contacts.iter().map(ContactAnswer::from_view).collect(),
             answers: view.responses.iter().map(GivenAnswer::from_view).collect(),
-            caps: view.caps.iter().map(CapAnswer::of).collect(),
+            caps: view.caps.iter().map(CapAnswer::from_usage).collect(),
             refusals: view.refusals.iter().map(RefusalAnswer::from_view).collect(),
             overrides: view.overrides.iter().map(OverrideAnswer::of).collect(),
             feedback: view.feedback.iter().map(FeedbackAnswer::from_feedback).collect(),
             open_decisions: view.open_decisions.iter().map(OpenDecisionAnswer::from_view).collect(),
             aliases: active_aliases(&view.links),
-            links: view.links.iter().map(LinkAnswer::of).collect(),
-            merges: view.merges.iter().map(MergedAnswer::of).collect(),
+            links: view.links.iter().map(LinkAnswer::from_link).collect(),
+            merges: view.merges.iter().map(MergedAnswer::from_view).collect(),
             products: view.products.clone(),
             audiences: view.audiences.clone(),
             outbox: OutboxAnswer::of(&view.outbox),
@@ -369,7 +369,7 @@ impl OpenDecisionAnswer {
             expires_at: Time(open.expires_at),
             channel: open.channel.clone(),
             title: open.title.clone(),
-            told: open.presentations.iter().map(EarlierContactAnswer::of).collect(),
+            told: open.presentations.iter().map(EarlierContactAnswer::from_presentation).collect(),
         }
     }
 }

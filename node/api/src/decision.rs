@@ -26,7 +26,7 @@ use serde_json::Value as Json;
 #[derive(Clone, Debug, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct DecisionQuestion {
-    /// Where the answer will be shown or sent.
+    /// The channel in which the decision will be shown or sent.
     #[schemars(length(min = 1, max = 128))]
     pub channel: Name,
     /// The place within the channel.
@@ -44,14 +44,14 @@ pub struct DecisionQuestion {
     #[serde(default, deserialize_with = "strict::map_or_null")]
     #[schemars(with = "Option<serde_json::Map<String, Json>>")]
     pub context: Option<ValueMap>,
-    /// How many items at most, 1 to 13; default: 13.
+    /// The maximum number of items, 1 to 13; default: 13.
     #[schemars(range(min = 1, max = 13))]
     #[serde(default, deserialize_with = "strict::whole")]
     pub limit: Option<i64>,
     /// An idempotency key: the same id returns the same decision.
     #[schemars(length(min = 1, max = 256))]
     pub request_id: Option<String>,
-    /// The customer's line or device that the answer is for; default: `line` of the context.
+    /// The customer's line or device that the decision is for; default: `line` of the context.
     #[schemars(length(min = 1, max = 128))]
     pub line: Option<Name>,
     /// Whether the top recommendation of an outbound decision is sent by the channel's adapter; if omitted,
@@ -78,7 +78,7 @@ pub enum DirectionWord {
 }
 
 impl DecisionQuestion {
-    /// The question as the actors know it.
+    /// Validates the body and converts it to the engine's request.
     pub fn into_request(self) -> Result<DecisionRequest, FieldError> {
         let limit = usize::try_from(self.limit.unwrap_or(ITEMS_MAX as i64)).unwrap_or(0);
         if !(1..=ITEMS_MAX).contains(&limit) {
@@ -100,11 +100,11 @@ impl DecisionQuestion {
             let detail = format!("offers must name 1 to {ITEMS_MAX}; omit it for all");
             return Err(FieldError::new("bad_request", detail));
         }
-        for (place, id) in self.offers.iter().flatten().enumerate() {
-            limits::check_name(&format!("offers[{place}]"), id, NAME_BYTES_MAX)?;
+        for (ix, id) in self.offers.iter().flatten().enumerate() {
+            limits::check_name(&format!("offers[{ix}]"), id, NAME_BYTES_MAX)?;
         }
         let context = self.context.unwrap_or_default();
-        let of_context = match context.get("line") {
+        let context_line = match context.get("line") {
             None | Some(Value::Null) => None,
             Some(Value::Text(line)) => {
                 limits::check_name("context.line", line, NAME_BYTES_MAX)?;
@@ -112,9 +112,9 @@ impl DecisionQuestion {
             }
             Some(_) => return Err(FieldError::new("bad_request", "context.line must be a line's name")),
         };
-        let line = self.line.or(of_context);
-        let (deliver, later) = (self.deliver == Some(true), self.precomputed == Some(true));
-        if later && (deliver || matches!(self.direction, Some(DirectionWord::Outbound))) {
+        let line = self.line.or(context_line);
+        let (deliver, is_precomputed) = (self.deliver == Some(true), self.precomputed == Some(true));
+        if is_precomputed && (deliver || matches!(self.direction, Some(DirectionWord::Outbound))) {
             let detail = "precomputed applies only to inbound requests without deliver";
             return Err(FieldError::new("bad_request", detail));
         }
@@ -123,9 +123,14 @@ impl DecisionQuestion {
                  later";
             return Err(FieldError::new("bad_request", detail));
         }
-        let not_taken =
-            [("deliver", deliver), ("precomputed", later), ("fallback", self.fallback == Some(true))];
-        if let Some((field, _)) = not_taken.iter().find(|(_, is_set)| self.look == Some(true) && *is_set) {
+        let dry_run_conflicts = [
+            ("deliver", deliver),
+            ("precomputed", is_precomputed),
+            ("fallback", self.fallback == Some(true)),
+        ];
+        if let Some((field, _)) =
+            dry_run_conflicts.iter().find(|(_, is_set)| self.look == Some(true) && *is_set)
+        {
             let detail = format!("{field} can't be combined with look, which is a preview: omit one of them");
             return Err(FieldError::new("bad_request", detail));
         }
@@ -142,7 +147,7 @@ impl DecisionQuestion {
             limit,
             request_id: self.request_id,
             line,
-            delivery: match (deliver, later) {
+            delivery: match (deliver, is_precomputed) {
                 (true, _) => Delivery::Outbox,
                 (false, true) => Delivery::Prefetch,
                 (false, false) => Delivery::Caller,
@@ -158,18 +163,17 @@ impl DecisionQuestion {
 /// A decision.
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct DecisionAnswer {
-    /// Unique. That of a fallback begins with `f-`, that of a preview with `look-`, and no response can name
-    /// them.
+    /// The unique id. A fallback's begins with `f-` and a preview's with `look-`; responses can't refer to either.
     pub decision_id: String,
     /// The customer's id.
     pub customer: String,
-    /// When it was taken.
+    /// The time of the decision.
     pub at: Time,
     /// When it expires.
     pub expires_at: Time,
     /// The playbook it was taken with; after a dot the catalogue version, if that had offers on sale.
     pub playbook: Name,
-    /// Where it is shown or sent.
+    /// The channel in which the decision is shown or sent.
     pub channel: Name,
     /// inbound or outbound.
     #[schemars(with = "DirectionWord")]
@@ -182,19 +186,19 @@ pub struct DecisionAnswer {
     /// full, context_only, or fallback.
     #[schemars(with = "BasisWord")]
     pub basis: Word,
-    /// Best first.
+    /// The selected offers, best first.
     pub items: Vec<ItemAnswer>,
     /// Why other offers were held back.
     pub withheld: Vec<WithheldAnswer>,
-    /// When the first offer that only a cap or quiet hours held back becomes possible.
+    /// The earliest time at which an offer blocked only by a cap or quiet hours becomes available.
     pub next_free_at: Option<Time>,
     /// The decision whose top recommendation this one repeats.
     pub lineage: Option<LineageAnswer>,
-    /// The line it is for.
+    /// The customer's line that the decision is for.
     pub line: Option<Name>,
-    /// The override that put the first item first.
+    /// The override that pinned the first item.
     pub pinned: Option<OverrideAnswer>,
-    /// Words of the decision request that were normalised.
+    /// Names in the decision request that were normalised to the playbook's spelling.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub understood: Vec<UnderstoodWord>,
 }
@@ -209,7 +213,7 @@ pub struct TreatmentAnswer {
 }
 
 impl TreatmentAnswer {
-    fn of(treatment: &Treatment) -> Self {
+    fn from_treatment(treatment: &Treatment) -> Self {
         TreatmentAnswer { id: treatment.experiment.clone(), arm: treatment.arm.clone() }
     }
 }
@@ -224,7 +228,7 @@ pub struct ItemAnswer {
     /// offer, service, retention, info or survey.
     #[schemars(with = "OfferKindWord")]
     pub kind: Name,
-    /// What the channel does with it.
+    /// The action that the channel performs.
     pub action: Name,
     /// The reserved contact.
     pub contact_id: Option<String>,
@@ -248,13 +252,13 @@ pub struct ItemAnswer {
     pub price: Option<f64>,
     /// Content for the channel.
     pub content: Json,
-    /// What an agent can say.
+    /// A script for agents.
     pub script: String,
     /// The strongest reasons.
     pub reasons: Vec<ReasonAnswer>,
-    /// What the partner pays for it; null for an offer of our own.
+    /// The amount that the partner pays; null for the operator's own offer.
     pub partner_pays: Option<f64>,
-    /// The plan made for the customer; null for an offer without one. Its price is the item's.
+    /// The customer's personal price plan, at the item's price; null for an offer without one.
     pub plan: Option<PlanAnswer>,
     /// The offer's title; omitted when the playbook has no such offer any more.
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -268,9 +272,9 @@ pub struct ItemAnswer {
 /// A reason in plain words.
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct ReasonAnswer {
-    /// For an agent or the customer.
+    /// The text, for an agent or the customer.
     pub text: String,
-    /// The tag behind it.
+    /// The tag on which the reason is based.
     pub tag: Option<Name>,
     /// Its share of the log-odds.
     pub contribution: f64,
@@ -283,48 +287,48 @@ pub struct WithheldAnswer {
     pub code: Name,
     /// How many offers it held back.
     pub offers: usize,
-    /// For code `cap`: which.
+    /// For code `cap`: the cap's id.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub cap: Option<Name>,
-    /// For code `cap`: contacts that count.
+    /// For code `cap`: the number of contacts counted against it.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub used: Option<u32>,
-    /// For code `cap`: how many may.
+    /// For code `cap`: the maximum number of contacts.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub limit: Option<u32>,
-    /// For code `held`: who stopped the sending, and why.
+    /// For code `held`: the holds that apply.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub holds: Vec<HoldAnswer>,
-    /// When it ends, if it does by itself.
+    /// When the restriction ends, if it expires automatically.
     pub next_free_at: Option<Time>,
 }
 
-/// Where a repeated top recommendation comes from.
+/// The origin of a repeated top recommendation.
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct LineageAnswer {
-    /// The first decision that put this offer first.
+    /// The earliest decision that ranked this offer first.
     pub decision_id: String,
     /// When that decision was taken.
     pub at: Time,
     /// The channel.
     pub channel: Name,
-    /// When and by which channel the customer has seen the offer already.
+    /// The earlier presentation of the offer to the customer, if any.
     pub told: Option<EarlierContactAnswer>,
 }
 
-/// When and by which channel a customer has seen an offer.
+/// An earlier presentation of an offer to a customer.
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 #[schemars(rename = "ToldAnswer")]
 pub struct EarlierContactAnswer {
     /// The channel.
     pub channel: Name,
-    /// When the customer has seen it.
+    /// The time of the presentation.
     pub at: Time,
 }
 
 impl DecisionAnswer {
-    /// A customer's decision for the wire.
-    pub fn of(customer: &CustomerId, decision: &Decision) -> Self {
+    /// Converts a decision to its API form.
+    pub fn new(customer: &CustomerId, decision: &Decision) -> Self {
         DecisionAnswer {
             decision_id: decision.decision_id.clone(),
             customer: customer.as_str().to_string(),
@@ -334,12 +338,16 @@ impl DecisionAnswer {
             channel: decision.channel.clone(),
             direction: decision.direction.as_str().into(),
             arm: decision.arm.as_str().into(),
-            experiment: decision.experiment.as_ref().map(TreatmentAnswer::of),
+            experiment: decision.experiment.as_ref().map(TreatmentAnswer::from_treatment),
             basis: decision.basis.as_str().into(),
-            items: decision.items.iter().map(ItemAnswer::of).collect(),
-            withheld: decision.withheld.iter().map(|one| WithheldAnswer::of(one, &decision.holds)).collect(),
+            items: decision.items.iter().map(ItemAnswer::from_item).collect(),
+            withheld: decision
+                .withheld
+                .iter()
+                .map(|withheld| WithheldAnswer::new(withheld, &decision.holds))
+                .collect(),
             next_free_at: decision.next_free_at.map(Time),
-            lineage: decision.lineage.as_ref().map(LineageAnswer::of),
+            lineage: decision.lineage.as_ref().map(LineageAnswer::from_lineage),
             line: decision.line.clone(),
             pinned: decision.pinned.as_ref().map(OverrideAnswer::of),
             understood: Vec::new(),
@@ -348,7 +356,7 @@ impl DecisionAnswer {
 }
 
 impl DecisionAnswer {
-    /// The same with the titles that offers have in this playbook.
+    /// Adds the offers' titles from `playbook`.
     #[must_use]
     pub fn with_titles(mut self, playbook: &Playbook) -> Self {
         for item in &mut self.items {
@@ -358,18 +366,18 @@ impl DecisionAnswer {
     }
 }
 
-/// The basis of an answer without the customer's turn.
+/// The `basis` of a decision made without the customer's turn.
 const FALLBACK: &str = "fallback";
 
 impl DecisionAnswer {
-    /// A decision that could not be taken in time, and that nobody remembers.
-    pub fn without_turn(customer: &CustomerId, decision: &Decision) -> Self {
-        DecisionAnswer { basis: FALLBACK.into(), ..DecisionAnswer::of(customer, decision) }
+    /// Converts a fallback decision, which is not stored.
+    pub fn from_fallback(customer: &CustomerId, decision: &Decision) -> Self {
+        DecisionAnswer { basis: FALLBACK.into(), ..DecisionAnswer::new(customer, decision) }
     }
 
-    /// The same as a look: nobody took the decision, so it names nothing that could be answered.
+    /// Marks the decision as a dry run, leaving no id to which a response could refer.
     #[must_use]
-    pub fn into_look(mut self) -> Self {
+    pub fn into_dry_run(mut self) -> Self {
         self.decision_id = format!("{DRY_RUN_ID_PREFIX}{}", self.decision_id.trim_start_matches("d-"));
         self.items.iter_mut().for_each(|item| item.contact_id = None);
         self
@@ -377,7 +385,7 @@ impl DecisionAnswer {
 }
 
 impl ItemAnswer {
-    fn of(item: &Item) -> Self {
+    fn from_item(item: &Item) -> Self {
         ItemAnswer {
             rank: item.rank,
             offer: item.offer.clone(),
@@ -394,7 +402,7 @@ impl ItemAnswer {
             price: item.price,
             content: value::to_json(&item.content),
             script: item.script.clone(),
-            reasons: item.reasons.iter().map(ReasonAnswer::of).collect(),
+            reasons: item.reasons.iter().map(ReasonAnswer::from_reason).collect(),
             partner_pays: item.partner_pays,
             plan: item.plan.as_ref().map(PlanAnswer::of),
             title: None,
@@ -404,42 +412,43 @@ impl ItemAnswer {
 }
 
 impl ReasonAnswer {
-    fn of(reason: &ReasonText) -> Self {
+    fn from_reason(reason: &ReasonText) -> Self {
         ReasonAnswer { text: reason.text.clone(), tag: reason.tag.clone(), contribution: reason.contribution }
     }
 }
 
 impl WithheldAnswer {
-    fn of(withheld: &Withheld, held: &[Hold]) -> Self {
+    fn new(withheld: &Withheld, active_holds: &[Hold]) -> Self {
         let cap = withheld.cap.as_ref();
-        let held = if *withheld.code == *holds::CODE { held } else { &[] };
+        let active_holds = if *withheld.code == *holds::CODE { active_holds } else { &[] };
         WithheldAnswer {
             code: withheld.code.clone(),
             offers: withheld.offers,
             cap: cap.map(|cap| cap.id.clone()),
             used: cap.map(|cap| cap.used),
             limit: cap.map(|cap| cap.limit),
-            holds: held.iter().map(HoldAnswer::of).collect(),
+            holds: active_holds.iter().map(HoldAnswer::from_hold).collect(),
             next_free_at: withheld.next_free_at.or(cap.and_then(|cap| cap.next_free_at)).map(Time),
         }
     }
 }
 
 impl EarlierContactAnswer {
-    /// As JSON.
-    pub fn of(telling: &ChannelPresentation) -> Self {
-        EarlierContactAnswer { channel: telling.channel.clone(), at: Time(telling.at) }
+    /// Converts a presentation to its API form.
+    pub fn from_presentation(presentation: &ChannelPresentation) -> Self {
+        EarlierContactAnswer { channel: presentation.channel.clone(), at: Time(presentation.at) }
     }
 }
 
 impl LineageAnswer {
-    fn of(lineage: &Lineage) -> Self {
-        let told = lineage.last_presented.as_ref();
+    fn from_lineage(lineage: &Lineage) -> Self {
+        let presented = lineage.last_presented.as_ref();
         LineageAnswer {
             decision_id: lineage.decision_id.clone(),
             at: Time(lineage.at),
             channel: lineage.channel.clone(),
-            told: told.map(|(channel, at)| EarlierContactAnswer { channel: channel.clone(), at: Time(*at) }),
+            told: presented
+                .map(|(channel, at)| EarlierContactAnswer { channel: channel.clone(), at: Time(*at) }),
         }
     }
 }
@@ -451,38 +460,40 @@ mod tests {
     use playbook::Timestamp;
     use serde_json::json;
 
-    fn read(json: Json) -> Result<DecisionRequest, FieldError> {
+    fn parse_request(json: Json) -> Result<DecisionRequest, FieldError> {
         serde_json::from_value::<DecisionQuestion>(json).unwrap().into_request()
     }
 
     #[test]
-    fn what_a_question_leaves_out_has_its_default() {
-        let request = read(json!({"channel": "app"})).unwrap();
+    fn omitted_request_fields_have_defaults() {
+        let request = parse_request(json!({"channel": "app"})).unwrap();
         assert_eq!((request.limit, request.direction), (13, Direction::Inbound));
         assert_eq!((request.purpose, request.context), (None, playbook::Value::Map(Default::default())));
-        let line = |question| read(question).unwrap().line;
+        let line = |request| parse_request(request).unwrap().line;
         assert_eq!(line(json!({"channel": "app"})), None);
         assert_eq!(line(json!({"channel": "app", "context": {"line": "fixed"}})), Some("fixed".into()));
         assert_eq!(
             line(json!({"channel": "app", "line": "m", "context": {"line": "fixed"}})),
             Some("m".into())
         );
-        let request = read(json!({"channel": "sms", "direction": "outbound", "limit": 1})).unwrap();
+        let request = parse_request(json!({"channel": "sms", "direction": "outbound", "limit": 1})).unwrap();
         assert_eq!((request.limit, request.direction), (1, Direction::Outbound));
     }
 
     #[test]
-    fn a_question_out_of_bounds_is_refused_by_name() {
-        let check = |json: Json, code: &str| assert_eq!(read(json.clone()).unwrap_err().code, code, "{json}");
+    fn invalid_request_field_is_rejected_by_name() {
+        let check = |json: Json, code: &str| {
+            assert_eq!(parse_request(json.clone()).unwrap_err().code, code, "{json}")
+        };
         for limit in [0, 14, -1, i64::MAX] {
             check(json!({"channel": "app", "limit": limit}), "bad_limit");
         }
         check(json!({"channel": ""}), "bad_channel");
         check(json!({"channel": "sms", "deliver": true, "fallback": true}), "bad_request");
-        for taken in ["deliver", "precomputed", "fallback"] {
-            let question = json!({"channel": "app", "look": true, taken: true});
-            check(question.clone(), "bad_request");
-            assert!(read(question).unwrap_err().detail.starts_with(taken));
+        for conflicting_field in ["deliver", "precomputed", "fallback"] {
+            let request = json!({"channel": "app", "look": true, conflicting_field: true});
+            check(request.clone(), "bad_request");
+            assert!(parse_request(request).unwrap_err().detail.starts_with(conflicting_field));
         }
         check(json!({"channel": "app", "request_id": "x".repeat(257)}), "id_too_long");
         check(json!({"channel": "app", "line": "x".repeat(129)}), "text_too_long");
@@ -493,7 +504,7 @@ mod tests {
         let at = Timestamp::parse("2026-04-01T00:00:00Z").unwrap();
         let cap = CapUse { id: "month4".into(), used: 4, limit: 4, next_free_at: Some(at) };
         let check = |withheld: Withheld, expected: Json| {
-            assert_eq!(serde_json::to_value(WithheldAnswer::of(&withheld, &[])).unwrap(), expected);
+            assert_eq!(serde_json::to_value(WithheldAnswer::new(&withheld, &[])).unwrap(), expected);
         };
         check(
             Withheld { code: "cap".into(), offers: 2, cap: Some(cap), next_free_at: None },

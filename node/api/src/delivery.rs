@@ -1,4 +1,4 @@
-//! A customer's delivery log, what a campaign run did with one customer, and the messages of a journey's steps.
+//! A customer's delivery log, a campaign run's result for one customer, and the messages of a journey's steps.
 
 use crate::origin::{MessageTotals, OriginAnswer};
 use crate::plain_words;
@@ -27,19 +27,19 @@ pub struct DeliveryAnswer {
     pub at: Time,
     /// The channel; `preferred` if none has been chosen.
     pub channel: Name,
-    /// What caused it; null for a message of an earlier release.
+    /// The message's origin; null for a message from an earlier release.
     pub origin: Option<OriginAnswer>,
     /// Its contact; null if none was reserved.
     pub contact_id: Option<String>,
     /// Its offer; null for a journey's own message, and without a contact.
     pub offer: Option<Name>,
-    /// The code of why it waits or was not sent. `doubtful`: it may have been sent.
+    /// The reason code for a waiting or unsent message. `doubtful` means that it may have been sent.
     pub reason: Option<Name>,
     /// More about the reason, such as the gateway's last error.
     pub detail: Option<String>,
     /// When it was sent.
     pub sent_at: Option<Time>,
-    /// What was reported after it was sent, such as `delivered` or `failed`.
+    /// The receipt reported after sending, such as `delivered` or `failed`.
     #[schemars(with = "Option<ContactStateWord>")]
     pub receipt: Option<Word>,
     /// When a waiting message is tried or decided again.
@@ -47,7 +47,7 @@ pub struct DeliveryAnswer {
 }
 
 impl DeliveryAnswer {
-    /// Its state and reason in words.
+    /// A human-readable summary of the state and reason.
     pub fn summary(&self) -> String {
         match (&*self.state, self.reason.as_deref().unwrap_or_default(), &self.receipt) {
             ("waiting", reason, _) => format!("waiting: {}", plain_words::waiting(reason)),
@@ -59,7 +59,7 @@ impl DeliveryAnswer {
     }
 }
 
-/// What a campaign run did with a customer, in the latest round that evaluated the customer.
+/// A campaign run's result for a customer, from the latest round that evaluated them.
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct RunExplanation {
     /// `queued`, `deferred` or `withheld` by a decision; `entered` if the customer has entered the run's journey since the run
@@ -71,14 +71,14 @@ pub struct RunExplanation {
     pub reason: Option<String>,
     /// The decision, which `GET /v1/customers/{id}/explain/{what}` explains.
     pub decision_id: Option<String>,
-    /// When it was made.
+    /// The time of the decision.
     pub at: Option<Time>,
-    /// In which round.
+    /// The round of the decision.
     pub round: Option<u32>,
 }
 
 impl RunExplanation {
-    /// Its result and reason in words.
+    /// A human-readable summary of the result and reason.
     pub fn summary(&self) -> String {
         let result = match &*self.result {
             "queued" => "a message was queued",
@@ -110,6 +110,6 @@ pub struct JourneyMessages {
 pub struct StepMessages {
     /// The step's id.
     pub step: Name,
-    /// What became of them.
+    /// The step's message counts, by outcome.
     pub messages: MessageTotals,
 }

@@ -12,7 +12,7 @@ use serde::{Deserialize, Serialize};
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct DraftEdit {
-    /// The draft's name. Left out: the name that it has, or else its id.
+    /// The draft's name; default: its current name, or else its id.
     #[schemars(length(min = 1, max = 256))]
     pub name: Option<String>,
     /// A draft holds one edit for each item, and 50 at most.
@@ -25,7 +25,7 @@ pub struct DraftEdit {
     pub began_from: Option<String>,
 }
 
-/// When and what to publish.
+/// Options for publishing a draft.
 #[derive(Clone, Debug, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct PublishQuery {
@@ -47,31 +47,31 @@ pub enum DraftState {
     Rejected,
     /// It will be published at `scheduled_at`.
     Scheduled,
-    /// Only in the answer to publishing, which removes the draft.
+    /// Appears only in the response to publishing, which removes the draft.
     Published,
 }
 
 /// A draft.
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct DraftAnswer {
-    /// Chosen by whoever created it.
+    /// The id, chosen by the draft's creator.
     pub id: String,
-    /// For people.
+    /// The display name.
     pub name: String,
     /// Its status.
     pub state: DraftState,
-    /// Everybody who has edited it with a token. None of them can approve it.
+    /// The authenticated users who have edited the draft. None of them can approve it.
     pub authors: Vec<Name>,
     /// When it was last edited or submitted.
     pub updated_at: Time,
     /// The playbook that was active when edits were last added.
     pub began_from: String,
-    /// That playbook with the edits. Approvals and rejections name this id.
+    /// The id of `began_from` with the edits applied. Approvals and rejections refer to this id.
     pub version: String,
-    /// One for each item, with the changes of all authors.
+    /// One edit per item, combining the changes of all authors.
     #[schemars(with = "Vec<serde_json::Value>")]
     pub edits: Vec<ItemEdit>,
-    /// Who has approved this version.
+    /// The users who have approved this version.
     pub approved_by: Vec<Name>,
     /// How many more people have to approve it.
     pub approvals_missing: usize,
@@ -79,12 +79,12 @@ pub struct DraftAnswer {
     pub rejection: Option<Rejection>,
     /// Null unless it is scheduled.
     pub scheduled_at: Option<Time>,
-    /// Why it was not published at that time.
+    /// The reason that scheduled publishing failed.
     pub error: Option<String>,
     /// Only from `GET /v1/drafts/{id}`: the edits whose items were changed by a later version, as `SECTION/ID`.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub conflicts: Vec<String>,
-    /// From that route, with the right `report`, and from publishing: the campaigns and journeys that it breaks.
+    /// The campaigns and journeys that the draft breaks. Returned by publishing, and by `GET /v1/drafts/{id}` with the right `report`.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub breaks: Vec<Breakage>,
 }

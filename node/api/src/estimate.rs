@@ -2,18 +2,19 @@
 
 use playbook::statistics::Z_95;
 
-/// The estimate for all customers, of what a sample of this share has so often.
-pub fn about(seen: u64, share: f64) -> u64 {
-    two_digits((seen as f64 / share).round(), f64::round)
+/// Estimates the count among all customers from the count in a sample. `share` is the sampled fraction.
+pub fn extrapolate(sample_count: u64, share: f64) -> u64 {
+    two_digits((sample_count as f64 / share).round(), f64::round)
 }
 
 /// The 95 % confidence interval, rounded outwards so that it loses no coverage.
-pub fn bounds(seen: u64, share: f64, count_max: Option<u64>) -> (u64, u64) {
-    // The size of the base is unknown too. Each of N customers is sampled with this probability: the score interval of N.
-    let (seen, spread) = (seen as f64, Z_95 * Z_95 * (1.0 - share) / 2.0);
-    let margin = (2.0 * seen * spread + spread * spread).sqrt();
-    let most = count_max.map_or(f64::INFINITY, |count| count as f64);
-    let [low, high] = [-margin, margin].map(|margin| ((seen + spread + margin) / share).min(most).max(seen));
+pub fn bounds(sample_count: u64, share: f64, count_max: Option<u64>) -> (u64, u64) {
+    // The base size is unknown too. Each of the N matching customers is sampled with probability `share`; this is the score interval for N.
+    let (sample_count, spread) = (sample_count as f64, Z_95 * Z_95 * (1.0 - share) / 2.0);
+    let margin = (2.0 * sample_count * spread + spread * spread).sqrt();
+    let upper_limit = count_max.map_or(f64::INFINITY, |count| count as f64);
+    let [low, high] = [-margin, margin]
+        .map(|margin| ((sample_count + spread + margin) / share).min(upper_limit).max(sample_count));
     (two_digits(low, f64::floor), two_digits(high, f64::ceil))
 }
 

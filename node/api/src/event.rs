@@ -1,4 +1,4 @@
-//! Events: CloudEvents 1.0 in, a count of what became of them out.
+//! Incoming CloudEvents 1.0, and the counts of their outcomes.
 
 use crate::limits::{FieldError, ID_BYTES_MAX};
 use crate::strict;
@@ -52,16 +52,16 @@ pub struct CloudEvent {
     /// Fields declared for the type.
     #[schemars(with = "Json")]
     pub data: Value,
-    /// The same in base64, in the place of `data`.
+    /// The data in base64, as an alternative to `data`.
     #[schemars(with = "Option<String>")]
     pub data_base64: Option<ShortText>,
 }
 
-/// Extension attributes of an event that are looked at, at most: more than a sender has use for.
+/// Maximum extension attributes per event.
 const EXTENSIONS_MAX: usize = 64;
 
-/// Attributes come once each. One that is not of the standard has a name of small letters and digits and no
-/// structure, as the standard has it: anything else is a known one misspelt.
+/// Rejects duplicate attributes. As the specification requires, an extension attribute must have a lowercase alphanumeric name and a scalar
+/// value; anything else is probably a misspelt standard attribute.
 impl<'de> Deserialize<'de> for CloudEvent {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
         struct EventVisitor;
@@ -76,8 +76,9 @@ impl<'de> Deserialize<'de> for CloudEvent {
                 let mut event = CloudEvent::default();
                 let (mut seen, mut extensions) = ([false; 9], BTreeSet::new());
                 while let Some(AttributeName(name)) = access.next_key()? {
-                    let twice = || A::Error::custom("the attribute is given twice; keep one of them");
-                    let (place, attribute) = match &*name {
+                    let duplicate_error =
+                        || A::Error::custom("the attribute is given twice; keep one of them");
+                    let (ix, attribute) = match &*name {
                         "specversion" => (0, &mut event.specversion),
                         "id" => (1, &mut event.id),
                         "source" => (2, &mut event.source),
@@ -88,14 +89,14 @@ impl<'de> Deserialize<'de> for CloudEvent {
                         "datacontenttype" => (8, &mut event.datacontenttype),
                         "data" => {
                             if std::mem::replace(&mut seen[7], true) {
-                                return Err(twice());
+                                return Err(duplicate_error());
                             }
                             event.data = access.next_value::<EventData>()?.0;
                             continue;
                         }
                         other => {
-                            let plain = |byte: u8| byte.is_ascii_lowercase() || byte.is_ascii_digit();
-                            if other.is_empty() || !other.bytes().all(plain) {
+                            let is_name_byte = |byte: u8| byte.is_ascii_lowercase() || byte.is_ascii_digit();
+                            if other.is_empty() || !other.bytes().all(is_name_byte) {
                                 let detail = "unknown attribute; extension names consist of lower-case \
                                     letters and digits";
                                 return Err(A::Error::custom(detail));
@@ -105,14 +106,14 @@ impl<'de> Deserialize<'de> for CloudEvent {
                                 return Err(A::Error::custom(detail));
                             }
                             if !extensions.insert(name) {
-                                return Err(twice());
+                                return Err(duplicate_error());
                             }
                             access.next_value::<ExtensionValue>()?;
                             continue;
                         }
                     };
-                    if std::mem::replace(&mut seen[place], true) {
-                        return Err(twice());
+                    if std::mem::replace(&mut seen[ix], true) {
+                        return Err(duplicate_error());
                     }
                     *attribute = access.next_value()?;
                 }
@@ -123,7 +124,7 @@ impl<'de> Deserialize<'de> for CloudEvent {
     }
 }
 
-/// Not copied out of the body, unless it is written with escapes.
+/// An attribute name, borrowed from the body unless it contains escapes.
 #[derive(Deserialize)]
 struct AttributeName<'a>(#[serde(borrow)] Cow<'a, str>);
 
@@ -131,7 +132,7 @@ struct AttributeName<'a>(#[serde(borrow)] Cow<'a, str>);
 #[derive(Debug, Deserialize)]
 pub struct EventData(#[serde(deserialize_with = "strict::value")] pub Value);
 
-/// What an extension attribute may hold: a text, a whole number, a truth or null.
+/// Validates and discards an extension attribute's value: a string, an integer, a boolean or null.
 struct ExtensionValue;
 
 impl<'de> Deserialize<'de> for ExtensionValue {
@@ -169,66 +170,68 @@ impl<'de> Deserialize<'de> for ExtensionValue {
 }
 
 impl CloudEvent {
-    /// Whom it is about, and the event.
+    /// Validates the CloudEvent, and returns its customer and the engine's event.
     ///
     /// # Errors
     /// The first attribute that is missing or wrong, and the event's id if it has one.
     pub fn into_event(mut self) -> Result<(CustomerId, Event), (Option<String>, FieldError)> {
-        let (customer, at) = match self.checked().and_then(|checked| self.decode_data().map(|()| checked)) {
-            Ok(checked) => checked,
-            Err(bad) => return Err((self.id.map(String::from), bad)),
-        };
+        let (customer, at) =
+            match self.validate().and_then(|validated| self.decode_data().map(|()| validated)) {
+                Ok(validated) => validated,
+                Err(error) => return Err((self.id.map(String::from), error)),
+            };
         let (id, source, kind) = (self.id, self.source, self.kind);
         let [id, source, kind] = [id, source, kind].map(Option::unwrap_or_default);
         Ok((customer, Event { id, source, kind, at, data: self.data }))
     }
 
-    /// Puts data that came in base64 into its place.
+    /// Decodes `data_base64` into `data`.
     fn decode_data(&mut self) -> Result<(), FieldError> {
         let Some(encoded) = self.data_base64.take() else { return Ok(()) };
-        let bad = |detail: String| FieldError::new("bad_event", detail);
+        let bad_event = |detail: String| FieldError::new("bad_event", detail);
         if self.data != Value::Null {
-            return Err(bad("data_base64 and data are both set; keep one of them".to_owned()));
+            return Err(bad_event("data_base64 and data are both set; keep one of them".to_owned()));
         }
         let kind = self.datacontenttype.as_deref().unwrap_or("application/json");
         if !is_json(kind) {
-            return Err(bad(format!("data_base64 contains {kind}, which is not supported; send JSON")));
+            return Err(bad_event(format!("data_base64 contains {kind}, which is not supported; send JSON")));
         }
         let text = BASE64_STANDARD
             .decode(encoded)
-            .map_err(|error| bad(format!("data_base64 is not valid base64: {error}")))?;
+            .map_err(|error| bad_event(format!("data_base64 is not valid base64: {error}")))?;
         let data = strict::check_values(&text).and_then(|()| strict::read::<EventData>(&text));
-        self.data = data.map_err(|unfit| bad(format!("data_base64 is not valid JSON: {}", unfit.detail)))?.0;
+        self.data =
+            data.map_err(|error| bad_event(format!("data_base64 is not valid JSON: {}", error.detail)))?.0;
         Ok(())
     }
 
-    /// Whom it is about, and when it happened.
-    fn checked(&self) -> Result<(CustomerId, Option<Timestamp>), FieldError> {
+    /// Validates the attributes, and returns the customer and the event time.
+    fn validate(&self) -> Result<(CustomerId, Option<Timestamp>), FieldError> {
         match self.specversion.as_deref() {
             Some("1.0") => {}
             Some(_) => return Err(FieldError::new("bad_event", "specversion must be 1.0")),
             None => return Err(FieldError::new("bad_event", "specversion is missing; it must be 1.0")),
         }
-        attribute("id", self.id.as_deref())?;
-        attribute("source", self.source.as_deref())?;
-        attribute("type", self.kind.as_deref())?;
+        check_attribute("id", self.id.as_deref())?;
+        check_attribute("source", self.source.as_deref())?;
+        check_attribute("type", self.kind.as_deref())?;
         let subject = self.subject.as_deref().filter(|text| !text.is_empty());
         let subject = subject
             .ok_or_else(|| FieldError::new("bad_event", "subject is missing; it is the customer's id"))?;
         let customer = CustomerId::new(subject).ok_or_else(|| {
             FieldError::new("bad_customer_id", "subject must be 1 to 128 bytes without control characters")
         })?;
-        Ok((customer, self.time.as_deref().map(time).transpose()?))
+        Ok((customer, self.time.as_deref().map(parse_time).transpose()?))
     }
 }
 
-/// Whether a media type is JSON, whatever its parameters and letters.
+/// Whether a media type is JSON, ignoring parameters and case.
 pub fn is_json(kind: &str) -> bool {
     let kind = kind.split(';').next().unwrap_or_default().trim().to_ascii_lowercase();
     matches!(&*kind, "application/json" | "text/json") || kind.ends_with("+json")
 }
 
-fn attribute(name: &'static str, text: Option<&str>) -> Result<(), FieldError> {
+fn check_attribute(name: &'static str, text: Option<&str>) -> Result<(), FieldError> {
     match text {
         None => Err(FieldError::new("bad_event", format!("{name} is missing"))),
         Some("") => Err(FieldError::new("bad_event", format!("{name} is empty"))),
@@ -242,7 +245,7 @@ fn attribute(name: &'static str, text: Option<&str>) -> Result<(), FieldError> {
     }
 }
 
-fn time(text: &str) -> Result<Timestamp, FieldError> {
+fn parse_time(text: &str) -> Result<Timestamp, FieldError> {
     Timestamp::parse(text).ok_or_else(|| {
         FieldError::new("bad_time", "time must be RFC 3339 with its offset, such as 2026-03-01T09:00:00Z")
     })
@@ -251,18 +254,18 @@ fn time(text: &str) -> Result<Timestamp, FieldError> {
 /// The outcome of a body of events. `accepted + duplicate + rejected_count` is their number.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 pub struct EventsAnswer {
-    /// Applied, durably.
+    /// Events applied durably.
     pub accepted: u64,
-    /// Received before; no second effect.
+    /// Events that had already been received, and were ignored.
     pub duplicate: u64,
     /// Customers that did not exist before. Only imports report it.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub created: Option<u64>,
-    /// How many were not applied.
+    /// The number of rejected events.
     pub rejected_count: u64,
-    /// The first 1,000 that were not applied.
+    /// The first 1,000 rejected events.
     pub rejected: Vec<RejectedEvent>,
-    /// How the body was read, if it was a table or not in UTF-8.
+    /// The detected format of the body, if it was a table or not in UTF-8.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub found: Option<String>,
 }
@@ -270,7 +273,7 @@ pub struct EventsAnswer {
 /// An event that was not applied.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 pub struct RejectedEvent {
-    /// Its place in the body, from 0; the line, for a stream.
+    /// The zero-based index in the body; for a stream, the line.
     pub index: u64,
     /// Its id, if it could be read.
     pub id: Option<String>,
@@ -288,32 +291,33 @@ mod tests {
     use super::*;
     use serde_json::json;
 
-    fn read(mut json: Json, key: &str, value: Json) -> Result<(CustomerId, Event), FieldError> {
+    fn parse_with_field(mut json: Json, key: &str, value: Json) -> Result<(CustomerId, Event), FieldError> {
         json[key] = value;
-        serde_json::from_value::<CloudEvent>(json).unwrap().into_event().map_err(|(_, bad)| bad)
+        serde_json::from_value::<CloudEvent>(json).unwrap().into_event().map_err(|(_, error)| error)
     }
 
-    fn good() -> Json {
+    fn valid_event() -> Json {
         json!({"specversion": "1.0", "id": "e1", "source": "/bss", "type": "telco.usage.data", "subject": "c-1",
                "time": "2026-03-01T10:00:00+01:00", "data": {"mb": 12.5}, "traceparent": "ignored"})
     }
 
     #[test]
-    fn an_event_keeps_what_its_sender_said() {
-        let (customer, event) = serde_json::from_value::<CloudEvent>(good()).unwrap().into_event().unwrap();
+    fn event_preserves_its_attributes() {
+        let (customer, event) =
+            serde_json::from_value::<CloudEvent>(valid_event()).unwrap().into_event().unwrap();
         assert_eq!(customer.as_str(), "c-1");
         assert_eq!((event.id.as_str(), event.source.as_str()), ("e1", "/bss"));
         assert_eq!(event.kind, "telco.usage.data");
         assert_eq!(event.at.map(|at| at.to_string()).as_deref(), Some("2026-03-01T09:00:00Z"));
         assert_eq!(event.data.at("mb"), Some(&playbook::Value::Number(12.5)));
-        let (_, event) = read(good(), "time", Json::Null).unwrap();
+        let (_, event) = parse_with_field(valid_event(), "time", Json::Null).unwrap();
         assert_eq!(event.at, None);
     }
 
     #[test]
     fn an_attribute_that_is_missing_or_wrong_is_named() {
         let check = |key: &str, value: Json, code: &str| {
-            let error = read(good(), key, value.clone()).unwrap_err();
+            let error = parse_with_field(valid_event(), key, value.clone()).unwrap_err();
             assert_eq!(error.code, code, "{key}: {value}");
             assert!(error.detail.contains(key), "{error:?}");
         };
@@ -323,7 +327,7 @@ mod tests {
         }
         for key in ["id", "source", "type"] {
             check(key, json!("x".repeat(257)), "id_too_long");
-            assert!(read(good(), key, json!("x".repeat(256))).is_ok());
+            assert!(parse_with_field(valid_event(), key, json!("x".repeat(256))).is_ok());
         }
         check("specversion", json!("0.3"), "bad_event");
         check("subject", json!("x".repeat(129)), "bad_customer_id");
@@ -334,19 +338,21 @@ mod tests {
     }
 
     #[test]
-    fn data_in_base64_is_read_as_if_it_stood_there() {
+    fn base64_data_is_equivalent_to_inline_data() {
         let encoded = BASE64_STANDARD.encode("{\"mb\": 2.5}");
         let check = |change: Json, expected: Result<f64, &str>| {
-            let mut event = good();
+            let mut event = valid_event();
             event.as_object_mut().unwrap().remove("data");
             event.as_object_mut().unwrap().extend(change.as_object().unwrap().clone());
-            let read = serde_json::from_value::<CloudEvent>(event).unwrap().into_event();
-            match (read, expected) {
+            let actual = serde_json::from_value::<CloudEvent>(event).unwrap().into_event();
+            match (actual, expected) {
                 (Ok((_, event)), Ok(mb)) => {
                     assert_eq!(event.data.at("mb"), Some(&Value::Number(mb)), "{change}");
                 }
-                (Err((_, bad)), Err(told)) => assert!(bad.detail.contains(told), "{bad:?}"),
-                (read, _) => panic!("{change}: {read:?}"),
+                (Err((_, error)), Err(expected_detail)) => {
+                    assert!(error.detail.contains(expected_detail), "{error:?}")
+                }
+                (actual, _) => panic!("{change}: {actual:?}"),
             }
         };
         check(json!({"data_base64": encoded}), Ok(2.5));
@@ -362,10 +368,10 @@ mod tests {
     }
 
     #[test]
-    fn an_attribute_that_is_no_extension_is_refused_by_its_name() {
+    fn invalid_extension_attribute_is_rejected_by_name() {
         let check = |pairs: &str, expected: Option<&str>| {
-            let text = good().to_string().replacen('{', &format!("{{{pairs},"), 1);
-            let error = strict::read::<CloudEvent>(text.as_bytes()).err().map(|unfit| unfit.detail);
+            let text = valid_event().to_string().replacen('{', &format!("{{{pairs},"), 1);
+            let error = strict::read::<CloudEvent>(text.as_bytes()).err().map(|error| error.detail);
             let is_named =
                 error.as_deref().zip(expected).is_some_and(|(error, field)| error.starts_with(field));
             assert!(is_named || (error.is_none() && expected.is_none()), "{pairs}: {error:?}");

@@ -1,4 +1,4 @@
-//! What the arms of an experiment gained.
+//! Experiment reports: the lift of each arm.
 
 use crate::cursor::{decode_hex, encode_hex, parse_store_cursor};
 use crate::time::Time;
@@ -26,7 +26,7 @@ pub struct PhaseAnswer {
 
 impl PhaseAnswer {
     /// The API form of a phase.
-    pub fn of(phase: &Phase) -> Self {
+    pub fn from_phase(phase: &Phase) -> Self {
         PhaseAnswer {
             phase: phase.number,
             reason: phase.cause.description().to_owned(),
@@ -36,7 +36,7 @@ impl PhaseAnswer {
     }
 }
 
-/// Where the report goes on, and what to compare with.
+/// The control arm and page of an experiment report.
 #[derive(Clone, Debug, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct ReportQuery {
@@ -54,7 +54,7 @@ pub struct ExperimentReport {
     pub experiment: Name,
     /// The arm that the others are compared with.
     pub control: Name,
-    /// Customers scanned so far; those who never came to a decision in it are in no arm.
+    /// Customers scanned so far, including those who had no decision in the experiment and so are in no arm.
     pub walked: u64,
     /// Each arm, in the order of the playbook.
     pub arms: Vec<ArmReport>,
@@ -69,111 +69,112 @@ pub struct ArmReport {
     pub arm: Name,
     /// Customers assigned to it who received a decision.
     pub customers: u64,
-    /// Of those, shown a top recommendation.
+    /// The arm's customers who were shown a top recommendation.
     pub shown: u64,
-    /// Of those, clicking one.
+    /// The arm's customers who clicked a top recommendation.
     pub clicked: u64,
-    /// Of those, accepting one.
+    /// The arm's customers who accepted a top recommendation.
     pub accepted: u64,
     /// The share of its customers that accepted.
     pub acceptance: f64,
-    /// What it gained in acceptances over the control arm; null for that arm, and where fewer than five
-    /// accepted.
+    /// The lift in acceptance over the control arm; null for the control arm, and if fewer than five customers accepted.
     pub lift: Option<LiftAnswer>,
-    /// The same in a sentence.
+    /// A one-sentence summary of the result.
     pub told: String,
 }
 
-/// A gain, as parts of the control arm's share: 0.1 is a tenth more.
+/// A lift relative to the control arm's rate: 0.1 means 10 % higher.
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct LiftAnswer {
     /// The point estimate.
     pub gain: f64,
-    /// The lower end of the 95 % interval.
+    /// The lower bound of the 95 % confidence interval.
     pub from: f64,
-    /// The upper end of the 95 % interval.
+    /// The upper bound of the 95 % confidence interval.
     pub to: f64,
-    /// better, worse, or not_told_apart from chance.
+    /// better, worse, or not_told_apart (not statistically significant).
     #[schemars(with = "VerdictWord")]
     pub verdict: Word,
 }
 
-/// What was counted so far: travels in the cursor, so that the last part tells it all and nobody keeps
-/// anything meanwhile.
+/// The counts so far. They are carried in the cursor, so that the last page has the totals and the server keeps no state.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub struct ReportProgress {
-    /// Customers looked at.
-    pub walked: u64,
+    /// Customers scanned.
+    #[serde(rename = "walked")]
+    pub scanned: u64,
     /// By arm, in the order of the playbook.
     pub arms: Vec<ArmCounts>,
-    place: Option<String>,
+    #[serde(rename = "place")]
+    position: Option<String>,
 }
 
 impl ReportProgress {
-    /// Nothing yet, for so many arms.
-    pub fn begin(arms: usize) -> Self {
-        ReportProgress { arms: vec![ArmCounts::default(); arms], ..ReportProgress::default() }
+    /// Starts with zero counts for each arm.
+    pub fn new(arm_count: usize) -> Self {
+        ReportProgress { arms: vec![ArmCounts::default(); arm_count], ..ReportProgress::default() }
     }
 
-    /// What a cursor holds, for so many arms; `None`: it is none of ours.
-    pub fn read(cursor: &str, arms: usize) -> Option<Self> {
+    /// Decodes a cursor. Returns `None` if it is invalid or has a different number of arms.
+    pub fn from_cursor(cursor: &str, arm_count: usize) -> Option<Self> {
         let progress: ReportProgress = serde_json::from_str(&decode_hex(cursor)?).ok()?;
-        let place = progress.place.as_deref().map(parse_store_cursor);
-        (progress.arms.len() == arms && matches!(place, Some(Ok(_)))).then_some(progress)
+        let position = progress.position.as_deref().map(parse_store_cursor);
+        (progress.arms.len() == arm_count && matches!(position, Some(Ok(_)))).then_some(progress)
     }
 
-    /// Where the scan goes on.
-    pub fn place(&self) -> Option<ScanCursor> {
-        self.place.clone().map(ScanCursor::from)
+    /// The position at which the scan resumes.
+    pub fn position(&self) -> Option<ScanCursor> {
+        self.position.clone().map(ScanCursor::from)
     }
 
-    /// The report, and the cursor that goes on at `next`.
+    /// Builds the report, with a cursor that resumes at `next`.
     pub fn report(
         mut self,
         experiment: &Experiment,
         control: usize,
         next: Option<&ScanCursor>,
     ) -> ExperimentReport {
-        self.place = next.map(|place| place.as_str().to_owned());
+        self.position = next.map(|position| position.as_str().to_owned());
         let next_cursor = next.and_then(|_| serde_json::to_string(&self).ok()).map(|text| encode_hex(&text));
         let arms = experiment.arms.iter().zip(&self.arms).enumerate();
-        let of = |(ix, (arm, counts)): (usize, (&playbook::experiments::ExperimentArm, &ArmCounts))| {
-            let lift = (ix != control).then(|| Lift::from_counts(counts, &self.arms[control])).flatten();
-            ArmReport {
-                arm: Name::clone(&arm.id),
-                customers: counts.assigned,
-                shown: counts.shown,
-                clicked: counts.clicked,
-                accepted: counts.accepted,
-                acceptance: counts.acceptance_rate(),
-                told: sentence(
-                    &arm.id,
-                    counts,
-                    lift.as_ref(),
-                    (ix != control).then(|| &*experiment.arms[control].id),
-                ),
-                lift: lift.map(LiftAnswer::of),
-            }
-        };
+        let arm_report =
+            |(ix, (arm, counts)): (usize, (&playbook::experiments::ExperimentArm, &ArmCounts))| {
+                let lift = (ix != control).then(|| Lift::from_counts(counts, &self.arms[control])).flatten();
+                ArmReport {
+                    arm: Name::clone(&arm.id),
+                    customers: counts.assigned,
+                    shown: counts.shown,
+                    clicked: counts.clicked,
+                    accepted: counts.accepted,
+                    acceptance: counts.acceptance_rate(),
+                    told: summarise(
+                        &arm.id,
+                        counts,
+                        lift.as_ref(),
+                        (ix != control).then(|| &*experiment.arms[control].id),
+                    ),
+                    lift: lift.map(LiftAnswer::from_lift),
+                }
+            };
         ExperimentReport {
             experiment: Name::clone(&experiment.id),
             control: Name::clone(&experiment.arms[control].id),
-            walked: self.walked,
-            arms: arms.map(of).collect(),
+            walked: self.scanned,
+            arms: arms.map(arm_report).collect(),
             next_cursor,
         }
     }
 }
 
 impl LiftAnswer {
-    fn of(lift: Lift) -> Self {
+    fn from_lift(lift: Lift) -> Self {
         LiftAnswer { gain: lift.gain, from: lift.lower, to: lift.upper, verdict: lift.verdict().into() }
     }
 }
 
-/// A sentence for people. `control`: what it is compared with; `None` for that arm itself.
-fn sentence(arm: &str, counts: &ArmCounts, lift: Option<&Lift>, control: Option<&str>) -> String {
-    let percent = |part: f64| format!("{:+.1} %", part * 100.0);
+/// A human-readable summary of an arm. `control` is `None` for the control arm itself.
+fn summarise(arm: &str, counts: &ArmCounts, lift: Option<&Lift>, control: Option<&str>) -> String {
+    let percent = |fraction: f64| format!("{:+.1} %", fraction * 100.0);
     let share =
         format!("{:.2} % of {} customers accepted", counts.acceptance_rate() * 100.0, counts.assigned);
     let Some(control) = control else { return format!("{arm}: {share}; the others are compared with it") };
@@ -219,19 +220,19 @@ mod tests {
     }
 
     #[test]
-    fn the_counts_travel_in_the_cursor_and_the_sentences_say_what_they_mean() {
-        let mut progress = ReportProgress::begin(2);
+    fn cursor_carries_the_counts_and_summaries_match_them() {
+        let mut progress = ReportProgress::new(2);
         progress.arms[0] = ArmCounts { assigned: 10_000, shown: 9_000, clicked: 2_000, accepted: 1_000 };
         progress.arms[1] = ArmCounts { assigned: 10_000, shown: 9_000, clicked: 2_000, accepted: 1_200 };
-        let part = progress.report(&experiment(), 0, Some(&ScanCursor::from("77".to_owned())));
-        let cursor = part.next_cursor.expect("it goes on");
-        assert!(ReportProgress::read(&cursor, 3).is_none(), "another experiment's");
-        assert!(ReportProgress::read("zz", 2).is_none());
-        let goes_on = ReportProgress::read(&cursor, 2).expect("ours");
-        assert_eq!(goes_on.place().map(|place| place.as_str().to_owned()), Some("77".to_owned()));
-        let whole = goes_on.report(&experiment(), 0, None);
-        assert_eq!(whole.next_cursor, None);
-        let sentences: Vec<&str> = whole.arms.iter().map(|arm| arm.told.as_str()).collect();
+        let first_page = progress.report(&experiment(), 0, Some(&ScanCursor::from("77".to_owned())));
+        let cursor = first_page.next_cursor.expect("it goes on");
+        assert!(ReportProgress::from_cursor(&cursor, 3).is_none(), "another experiment's");
+        assert!(ReportProgress::from_cursor("zz", 2).is_none());
+        let resumed = ReportProgress::from_cursor(&cursor, 2).expect("a valid cursor");
+        assert_eq!(resumed.position().map(|position| position.as_str().to_owned()), Some("77".to_owned()));
+        let final_page = resumed.report(&experiment(), 0, None);
+        assert_eq!(final_page.next_cursor, None);
+        let sentences: Vec<&str> = final_page.arms.iter().map(|arm| arm.told.as_str()).collect();
         assert_eq!(
             sentences,
             [
@@ -239,7 +240,7 @@ mod tests {
                 "list: 12.00 % of 10000 customers accepted, +20.0 % against as-is (+10.9 % to +29.9 %): better",
             ]
         );
-        assert_eq!(whole.arms[1].lift.as_ref().map(|lift| &*lift.verdict), Some("better"));
-        assert!(whole.arms[0].lift.is_none());
+        assert_eq!(final_page.arms[1].lift.as_ref().map(|lift| &*lift.verdict), Some("better"));
+        assert!(final_page.arms[0].lift.is_none());
     }
 }

@@ -1,4 +1,4 @@
-//! A decision explained: the answer again, and what became of every offer.
+//! The explanation of a decision, with the result for every offer.
 
 use crate::decision::DecisionAnswer;
 use crate::lenient;
@@ -19,20 +19,19 @@ use std::collections::BTreeMap;
 /// A decision, replayed from the log.
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct ExplanationAnswer {
-    /// The decision as it was answered.
+    /// The decision as originally returned.
     #[serde(flatten, deserialize_with = "lenient::flattened")]
     pub decision: DecisionAnswer,
     /// The place within the channel.
     pub placement: Option<Name>,
-    /// The context it was taken in.
+    /// The context of the decision request.
     pub context: Json,
-    /// The models that gave probabilities, and the evidence that had moved their priors.
+    /// The models that supplied propensities, and the outcome counts that had updated their priors.
     pub models: Vec<String>,
-    /// The model tier that would have decided, and what was wrong with it: `missing`, `broken`, `slow` or
-    /// `drifting`.
+    /// The model tier that was bypassed, and its fault: `missing`, `broken`, `slow` or `drifting`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub fallback: Option<Name>,
-    /// Whether the replay agrees with the log in arm, offers, ranks, priorities, probabilities and prices. False is an alarm.
+    /// Whether the replay agrees with the log in arm, offers, ranks, priorities, probabilities and prices. A mismatch needs investigation.
     /// Null if the inputs have expired.
     pub replay_matches: Option<bool>,
     /// The decision is older than `decision_inputs_days`, so it was not replayed and has no `candidates`.
@@ -41,15 +40,15 @@ pub struct ExplanationAnswer {
     /// The version of the time zone database that was used; null if not recorded. A replay with another
     /// version may differ.
     pub time_zones: Option<Name>,
-    /// Tags that offers read and that name a lawful basis: which, and whether it was in effect.
+    /// The lawful bases of the tags that offers read, and whether each was in effect.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub grounds: Vec<GroundAnswer>,
     /// For a customer in a control group: the offer that would have been first.
     pub ghost: Option<Name>,
-    /// Talking points for each presented offer: first the reasons, then what its rules found.
+    /// Talking points for each presented offer: its reasons, followed by the findings of its rules.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub speaks_for: BTreeMap<Name, Vec<String>>,
-    /// Every offer of the playbook (or the one asked for), those shown first, then by how far they came.
+    /// Every offer of the playbook, or only the requested one. Shown offers come first, then the rest by the stage that they reached.
     pub candidates: Vec<CandidateAnswer>,
 }
 
@@ -61,41 +60,41 @@ pub struct CandidateAnswer {
     pub offer: Name,
     /// The offer's title.
     pub title: Name,
-    /// The stage at which it left, or `shown`.
+    /// The stage that excluded the offer, or `shown`.
     #[schemars(with = "StageWord")]
     pub stage: Word,
     /// The reason's code.
     pub code: Word,
     /// The failing predicate as its author wrote it.
     pub needed: Option<String>,
-    /// What was found instead.
+    /// The actual value that failed the predicate.
     pub actual: Option<String>,
     /// The cap that held it back.
     pub cap: Option<CapAnswer>,
-    /// Every cap that is about it, and how far each is used.
+    /// Every cap that applies to the offer, with its usage.
     pub caps: Vec<CapAnswer>,
-    /// When it becomes possible by itself.
+    /// When the offer becomes available, if the restriction expires automatically.
     pub next_free_at: Option<Time>,
-    /// Its score, when it came that far.
+    /// The score, if the offer reached scoring.
     pub score: Option<ScoreAnswer>,
-    /// Its place in the list.
+    /// The offer's rank in the decision.
     pub rank: Option<usize>,
 }
 
-/// The progress of a cap used.
+/// The usage of a frequency cap.
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct CapAnswer {
     /// The cap's id.
     pub id: Name,
-    /// Contacts that count.
+    /// The number of contacts counted against the cap.
     pub used: u32,
-    /// How many may.
+    /// The maximum number of contacts.
     pub limit: u32,
-    /// When the next one becomes possible; null: now.
+    /// When the next contact is allowed; null: now.
     pub next_free_at: Option<Time>,
 }
 
-/// P x C x V x L, and what P is made of.
+/// P x C x V x L, with the components of P.
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct ScoreAnswer {
     /// P, the propensity.
@@ -135,7 +134,7 @@ pub struct GroundAnswer {
     pub tag: Name,
     /// Such as `contract`, or `consent to enrichment`.
     pub basis: String,
-    /// If not, the tag counted as missing.
+    /// Whether the basis was in effect. If not, the tag counted as missing.
     pub in_force: bool,
 }
 
@@ -145,28 +144,33 @@ pub struct GroundAnswer {
 pub struct ContributionAnswer {
     /// The tag; `private` for a private one.
     pub tag: Name,
-    /// Natural logarithm.
+    /// The contribution, in natural log-odds.
     #[serde(deserialize_with = "lenient::number")]
     pub contribution: f64,
 }
 
 impl ExplanationAnswer {
-    /// As JSON; with `offer`, only what became of that one, `None` when the playbook has no such offer.
-    pub fn of(
+    /// Converts an explanation, optionally for one offer only. Returns `None` if the playbook has no such offer.
+    pub fn new(
         customer: &CustomerId,
         request: &DecisionRequest,
         explanation: &Explanation,
         offer: Option<&str>,
     ) -> Option<Self> {
-        let asked = |fate: &&OfferExplanation| offer.is_none_or(|offer| *fate.offer == *offer);
-        let candidates: Vec<_> =
-            explanation.offer_results.iter().filter(asked).map(CandidateAnswer::of).collect();
-        let mut decision = DecisionAnswer::of(customer, &explanation.decision);
+        let is_requested = |outcome: &&OfferExplanation| offer.is_none_or(|offer| *outcome.offer == *offer);
+        let candidates: Vec<_> = explanation
+            .offer_results
+            .iter()
+            .filter(is_requested)
+            .map(CandidateAnswer::from_outcome)
+            .collect();
+        let mut decision = DecisionAnswer::new(customer, &explanation.decision);
         for item in &mut decision.items {
-            let fate = explanation.offer_results.iter().find(|fate| fate.offer == item.offer);
-            item.title = fate.map(|fate| fate.title.clone());
+            let outcome = explanation.offer_results.iter().find(|outcome| outcome.offer == item.offer);
+            item.title = outcome.map(|outcome| outcome.title.clone());
         }
-        let speaking = explanation.offer_results.iter().filter(|fate| !fate.reasons.is_empty());
+        let with_talking_points =
+            explanation.offer_results.iter().filter(|outcome| !outcome.reasons.is_empty());
         (offer.is_none() || !candidates.is_empty()).then(|| ExplanationAnswer {
             decision,
             placement: request.placement.clone(),
@@ -176,17 +180,19 @@ impl ExplanationAnswer {
             replay_matches: Some(explanation.replay_matches),
             inputs_expired: false,
             time_zones: None,
-            grounds: explanation.lawful_bases.iter().map(GroundAnswer::of).collect(),
+            grounds: explanation.lawful_bases.iter().map(GroundAnswer::from_basis).collect(),
             ghost: explanation.decision.counterfactual.clone(),
-            speaks_for: speaking.map(|fate| (fate.offer.clone(), fate.reasons.clone())).collect(),
+            speaks_for: with_talking_points
+                .map(|outcome| (outcome.offer.clone(), outcome.reasons.clone()))
+                .collect(),
             candidates,
         })
     }
 
-    /// What is known of a decision whose inputs have expired.
+    /// Builds the partial explanation of a decision whose inputs have expired.
     pub fn without_replay(customer: &CustomerId, logged: &LoggedDecision) -> Self {
         ExplanationAnswer {
-            decision: DecisionAnswer::of(customer, &logged.decision),
+            decision: DecisionAnswer::new(customer, &logged.decision),
             placement: logged.request.placement.clone(),
             context: value::to_json(&logged.request.context),
             models: Vec::new(),
@@ -203,26 +209,26 @@ impl ExplanationAnswer {
 }
 
 impl CandidateAnswer {
-    fn of(fate: &OfferExplanation) -> Self {
+    fn from_outcome(outcome: &OfferExplanation) -> Self {
         CandidateAnswer {
-            offer: fate.offer.clone(),
-            title: fate.title.clone(),
-            stage: fate.stage.as_str().into(),
-            code: fate.code.into(),
-            needed: fate.needed.clone(),
-            actual: fate.actual.clone(),
-            cap: fate.cap.as_ref().map(CapAnswer::of),
-            caps: fate.caps.iter().map(CapAnswer::of).collect(),
-            next_free_at: fate.next_free_at.map(Time),
-            score: fate.score.as_ref().map(ScoreAnswer::of),
-            rank: fate.rank,
+            offer: outcome.offer.clone(),
+            title: outcome.title.clone(),
+            stage: outcome.stage.as_str().into(),
+            code: outcome.code.into(),
+            needed: outcome.needed.clone(),
+            actual: outcome.actual.clone(),
+            cap: outcome.cap.as_ref().map(CapAnswer::from_usage),
+            caps: outcome.caps.iter().map(CapAnswer::from_usage).collect(),
+            next_free_at: outcome.next_free_at.map(Time),
+            score: outcome.score.as_ref().map(ScoreAnswer::from_score),
+            rank: outcome.rank,
         }
     }
 }
 
 impl CapAnswer {
-    /// As JSON.
-    pub fn of(cap: &CapUse) -> Self {
+    /// Converts a cap's usage to its API form.
+    pub fn from_usage(cap: &CapUse) -> Self {
         CapAnswer {
             id: cap.id.clone(),
             used: cap.used,
@@ -233,13 +239,17 @@ impl CapAnswer {
 }
 
 impl GroundAnswer {
-    fn of(ground: &TagBasisStatus) -> Self {
-        GroundAnswer { tag: ground.tag.clone(), basis: ground.basis.clone(), in_force: ground.applies }
+    fn from_basis(tag_basis: &TagBasisStatus) -> Self {
+        GroundAnswer {
+            tag: tag_basis.tag.clone(),
+            basis: tag_basis.basis.clone(),
+            in_force: tag_basis.applies,
+        }
     }
 }
 
 impl ScoreAnswer {
-    fn of(score: &Score) -> Self {
+    fn from_score(score: &Score) -> Self {
         let contribution = |(tag, contribution): &(Name, f64)| ContributionAnswer {
             tag: tag.clone(),
             contribution: *contribution,

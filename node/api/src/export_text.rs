@@ -1,8 +1,8 @@
-//! A customer's export as text for the person whom it is about: a section for each kind of data, and every value under its name.
+//! Renders a customer's export as text for the data subject, with a section per kind of data and a label for every value.
 
 use serde_json::Value as Json;
 
-/// Where a part of the export is, and its heading. Parts that are not listed follow under their own names.
+/// The JSON pointer and heading of each section. Other fields follow under their own names.
 const SECTIONS: [(&str, &str); 12] = [
     ("/view", "What is known now: attributes, other ids, consents and products"),
     ("/consent_history", "Consents and opt-outs, oldest first"),
@@ -18,7 +18,7 @@ const SECTIONS: [(&str, &str); 12] = [
     ("/state", "Internal state"),
 ];
 
-/// The whole export.
+/// Renders the whole export.
 pub fn render(export: &Json) -> String {
     let mut rest = export.clone();
     let mut take = |path: &str| rest.pointer_mut(path).map(Json::take).unwrap_or_default();
@@ -28,12 +28,14 @@ pub fn render(export: &Json) -> String {
     let adapters = take("/adapters");
     let others = [&adapters, &rest].into_iter().filter_map(Json::as_object).flatten();
     sections.extend(
-        others.filter(|(_, part)| !is_empty(part)).map(|(name, part)| (name.replace('_', " "), part.clone())),
+        others
+            .filter(|(_, content)| !is_empty(content))
+            .map(|(name, content)| (name.replace('_', " "), content.clone())),
     );
     let mut lines = vec![format!("Data stored about {customer}, as of {at}")];
-    for (heading, part) in sections {
+    for (heading, content) in sections {
         lines.extend([String::new(), heading.clone(), "-".repeat(heading.len())]);
-        lines.extend(if is_empty(&part) { vec!["None.".to_owned()] } else { outline(&part) });
+        lines.extend(if is_empty(&content) { vec!["None.".to_owned()] } else { outline(&content) });
     }
     lines.join("\n") + "\n"
 }
@@ -53,8 +55,8 @@ fn outline(value: &Json) -> Vec<String> {
             }
         }
         Json::Array(items) => {
-            for (place, line) in items.iter().flat_map(|item| outline(item).into_iter().enumerate()) {
-                lines.push(format!("{} {line}", if place == 0 { '-' } else { ' ' }));
+            for (ix, line) in items.iter().flat_map(|item| outline(item).into_iter().enumerate()) {
+                lines.push(format!("{} {line}", if ix == 0 { '-' } else { ' ' }));
             }
         }
         other => lines.push(scalar(other)),
@@ -65,12 +67,12 @@ fn outline(value: &Json) -> Vec<String> {
 fn scalar(value: &Json) -> String {
     match value {
         Json::String(text) => printable(text),
-        Json::Bool(truth) => if *truth { "yes" } else { "no" }.to_owned(),
+        Json::Bool(flag) => if *flag { "yes" } else { "no" }.to_owned(),
         other => other.to_string(),
     }
 }
 
-/// Other systems' text must not break the outline, or steer a terminal.
+/// Replaces control characters, so that external text can't break the outline or inject terminal escapes.
 fn printable(text: &str) -> String {
     text.replace(char::is_control, " ")
 }

@@ -16,7 +16,7 @@ pub struct ContactReport {
     /// The tool that made it, at most 64 bytes.
     #[schemars(length(min = 1, max = 64))]
     pub source: Name,
-    /// The contact's id there: the same one is recorded once.
+    /// The contact's id in that tool, by which reports are deduplicated.
     #[schemars(length(min = 1, max = 256))]
     pub id: String,
     /// The campaign it belongs to.
@@ -36,7 +36,7 @@ pub struct ContactReport {
 }
 
 impl ContactReport {
-    /// The contact as the actors know it.
+    /// Validates the report and converts it to the engine's contact.
     pub fn into_contact(self) -> Result<ExternalContact, FieldError> {
         limits::check_name("source", &self.source, SOURCE_BYTES_MAX)?;
         limits::check_optional_id("id", Some(&self.id))?;
@@ -60,11 +60,11 @@ impl ContactReport {
 #[derive(Clone, Debug, Serialize, JsonSchema)]
 #[schemars(rename = "ContactNoted")]
 pub struct NoteContactAnswer {
-    /// The contact's id with us.
+    /// The contact's id in Rapport.
     pub contact_id: String,
-    /// False when it was known, or is so old that it counts nowhere.
+    /// False if the contact was already recorded, or is too old to have any effect.
     pub applied: bool,
-    /// Words that were normalised.
+    /// Names that were normalised to the playbook's spelling.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub understood: Vec<UnderstoodWord>,
 }

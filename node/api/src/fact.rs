@@ -1,4 +1,4 @@
-//! What happened, as lines of CloudEvents, and the positions from which readers go on.
+//! The outbound event log (facts) as CloudEvents lines, and the offsets (positions) from which readers resume.
 
 use crate::cursor::checksum;
 use crate::limits::FieldError;
@@ -14,20 +14,20 @@ use serde::{Deserialize, Serialize};
 use serde_json::Value as Json;
 use storage::{FactPlace, StoredFacts};
 
-/// Lines of a page when the caller does not say.
+/// The default page size, in lines.
 pub const FACTS_PAGE: u64 = 1_000;
-/// Most lines of a page: a few megabytes.
+/// The maximum page size, in lines; a few megabytes.
 pub const FACTS_PAGE_MAX: u64 = 10_000;
-/// Stands before the kind of a fact in the type of its event.
+/// The prefix of a fact's CloudEvents type.
 const TYPE_PREFIX: &str = "rapport.";
 
-/// Which facts, and from where.
+/// The start position and filter for reading facts.
 #[derive(Clone, Debug, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct FactsQuery {
-    /// The `position` of the last line that was read; default: from the first that is kept.
+    /// The `position` of the last line that was read; default: from the oldest retained fact.
     pub after: Option<String>,
-    /// Most lines, 1 to 10000; default: 1000, or all that come with `follow`.
+    /// The maximum number of lines, 1 to 10000; default: 1000, or unlimited with `follow`.
     #[schemars(range(min = 1, max = 10000))]
     #[serde(default, deserialize_with = "strict::whole_in_query")]
     pub limit: Option<i64>,
@@ -38,20 +38,20 @@ pub struct FactsQuery {
     pub follow: Option<bool>,
 }
 
-/// Kinds of facts that a reader wants.
+/// The kinds of facts that a reader subscribes to.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct WantedFacts(Option<Vec<&'static str>>);
+pub struct FactFilter(Option<Vec<&'static str>>);
 
 /// One fact: a CloudEvent in JSON.
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct FactAnswer {
     /// `1.0`.
     pub specversion: Word,
-    /// Unique; a fact that is read twice has the same.
+    /// The unique id, which is stable when a fact is read again.
     pub id: String,
     /// `rapport`.
     pub source: Word,
-    /// What it is about, such as `rapport.decision`.
+    /// The type of fact, such as `rapport.decision`.
     #[serde(rename = "type")]
     pub kind: String,
     /// The customer; omitted when the customer was erased since.
@@ -61,47 +61,47 @@ pub struct FactAnswer {
     pub time: Time,
     /// Its offset: pass it as `after` to continue from here.
     pub position: String,
-    /// In a parallel feed: the revision of the customer that the turn made. A customer's facts are in order by it, and then by `id`.
+    /// In a parallel feed: the customer's revision after the turn. A customer's facts are ordered by `revision`, then by `id`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub revision: Option<u64>,
-    /// What happened.
+    /// The fact's payload.
     pub data: serde_json::Map<String, Json>,
 }
 
-/// How far a reader has come.
+/// A reader's offset in the fact log.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Default)]
 pub struct FactPosition {
-    /// The turn read last.
-    place: FactPlace,
-    /// How many of its facts were read; 0: all.
-    read: usize,
+    /// The offset of the last turn that was read.
+    turn: FactPlace,
+    /// The number of that turn's facts that were read; 0 means all.
+    facts_read: usize,
 }
 
 impl FactsQuery {
-    /// Which kinds are asked for.
-    pub fn wanted(&self) -> Result<WantedFacts, FieldError> {
-        let Some(types) = &self.types else { return Ok(WantedFacts(None)) };
+    /// Parses `types` into a filter.
+    pub fn filter(&self) -> Result<FactFilter, FieldError> {
+        let Some(types) = &self.types else { return Ok(FactFilter(None)) };
         let kind = |name: &str| {
             let name = name.trim();
             let name = name.strip_prefix(TYPE_PREFIX).unwrap_or(name);
-            let known = FactKind::ALL.iter().map(|kind| kind.as_str());
-            known.clone().find(|word| *word == name).ok_or_else(|| {
-                let known: Vec<_> = known.collect();
+            let kind_names = FactKind::ALL.iter().map(|kind| kind.as_str());
+            kind_names.clone().find(|kind_name| *kind_name == name).ok_or_else(|| {
+                let kind_names: Vec<_> = kind_names.collect();
                 FieldError::new(
                     "unknown_type",
-                    format!("unknown fact type {name:?}; types accepts {}", known.join(", ")),
+                    format!("unknown fact type {name:?}; types accepts {}", kind_names.join(", ")),
                 )
             })
         };
-        types.split(',').map(kind).collect::<Result<_, _>>().map(|kinds| WantedFacts(Some(kinds)))
+        types.split(',').map(kind).collect::<Result<_, _>>().map(|kinds| FactFilter(Some(kinds)))
     }
 
-    /// Where to begin.
+    /// Parses the start position.
     pub fn position(&self) -> Result<Option<FactPosition>, FieldError> {
-        self.after.as_deref().map(FactPosition::read_text).transpose()
+        self.after.as_deref().map(FactPosition::parse).transpose()
     }
 
-    /// Most lines of a page.
+    /// The validated `limit`.
     pub fn lines_max(&self) -> Result<Option<u64>, FieldError> {
         match self.limit.map(u64::try_from) {
             None => Ok(None),
@@ -111,15 +111,15 @@ impl FactsQuery {
     }
 }
 
-impl WantedFacts {
-    /// These kinds, by their words; all when none is named. A word that names none is passed over.
-    pub fn of(kinds: &[Name]) -> Self {
-        let known = FactKind::ALL.iter().map(|kind| kind.as_str());
-        let chosen = known.filter(|word| kinds.iter().any(|kind| **kind == **word)).collect();
-        WantedFacts((!kinds.is_empty()).then_some(chosen))
+impl FactFilter {
+    /// Selects kinds by name, or all kinds if the list is empty. Unknown names are ignored.
+    pub fn from_names(kinds: &[Name]) -> Self {
+        let kind_names = FactKind::ALL.iter().map(|kind| kind.as_str());
+        let chosen = kind_names.filter(|kind_name| kinds.iter().any(|kind| **kind == **kind_name)).collect();
+        FactFilter((!kinds.is_empty()).then_some(chosen))
     }
 
-    /// Whether no kind is left out.
+    /// Whether the filter includes every kind.
     pub fn is_all(&self) -> bool {
         self.0.is_none()
     }
@@ -130,63 +130,63 @@ impl WantedFacts {
 }
 
 impl FactPosition {
-    /// Behind all facts of the turns up to here.
-    pub fn behind(place: FactPlace) -> Self {
-        FactPosition { place, read: 0 }
+    /// The position after all facts of `turn` and earlier turns.
+    pub fn after_turn(turn: FactPlace) -> Self {
+        FactPosition { turn, facts_read: 0 }
     }
 
-    /// When the turn was that was read last.
+    /// The time of the last turn that was read.
     pub fn at(self) -> Timestamp {
-        Timestamp::from_ms(self.place.at_us / 1_000)
+        Timestamp::from_ms(self.turn.at_us / 1_000)
     }
 
-    /// As callers get it: letters that nobody reads a meaning into.
-    pub fn text(self) -> String {
-        let FactPosition { place, read } = self;
-        let text = format!("{:x}.{:x}.{read:x}", place.at_us, place.log);
+    /// Encodes the position as an opaque string for clients.
+    pub fn encode(self) -> String {
+        let FactPosition { turn, facts_read } = self;
+        let text = format!("{:x}.{:x}.{facts_read:x}", turn.at_us, turn.log);
         format!("{text}.{:04x}", checksum(&text) & 0xffff)
     }
 
-    /// What [`text`](Self::text) wrote.
-    pub fn read_text(text: &str) -> Result<Self, FieldError> {
-        let read = || {
+    /// Parses the output of [`Self::encode`].
+    pub fn parse(text: &str) -> Result<Self, FieldError> {
+        let try_parse = || {
             let (numbers, _) = text.rsplit_once('.')?;
             let mut parts = numbers.split('.');
             let at_us = i64::from_str_radix(parts.next()?, 16).ok()?;
             let log = u32::from_str_radix(parts.next()?, 16).ok()?;
-            let read = usize::from_str_radix(parts.next()?, 16).ok()?;
-            let position = FactPosition { place: FactPlace { at_us, log }, read };
-            (position.text() == text).then_some(position)
+            let facts_read = usize::from_str_radix(parts.next()?, 16).ok()?;
+            let position = FactPosition { turn: FactPlace { at_us, log }, facts_read };
+            (position.encode() == text).then_some(position)
         };
-        read().ok_or_else(|| {
+        try_parse().ok_or_else(|| {
             FieldError::new("bad_position", "after must be the position of a fact that was read")
         })
     }
 
-    /// From where the store has to read: the turn itself once more, when some of its facts are left.
+    /// The offset after which the store resumes. If the last turn was only partly read, it is included again.
     pub fn after(self) -> FactPlace {
-        match (self.read, self.place) {
-            (0, place) => place,
+        match (self.facts_read, self.turn) {
+            (0, turn) => turn,
             (_, FactPlace { at_us, log: 0 }) => FactPlace { at_us: at_us - 1, log: u32::MAX },
             (_, FactPlace { at_us, log }) => FactPlace { at_us, log: log - 1 },
         }
     }
 }
 
-/// The facts of a turn that are wanted and were not read before, at most so many.
-pub fn lines_of(
+/// Up to `lines_max` facts of a turn that match the filter and lie after `from`.
+pub fn fact_lines(
     turn: &StoredFacts,
     from: Option<FactPosition>,
-    wanted: &WantedFacts,
+    filter: &FactFilter,
     lines_max: usize,
 ) -> Result<Vec<FactAnswer>, Unreadable> {
     let facts: Vec<DecodedFact<serde_json::Map<String, Json>>> = decode(&turn.body, &turn.personal)?;
-    let read = from.filter(|from| from.place == turn.place).map_or(0, |from| from.read);
+    let facts_read = from.filter(|from| from.turn == turn.place).map_or(0, |from| from.facts_read);
     let count = facts.len();
-    let answer = |(index, fact): (usize, DecodedFact<serde_json::Map<String, Json>>)| {
+    let to_line = |(index, fact): (usize, DecodedFact<serde_json::Map<String, Json>>)| {
         let mut data = fact.body;
         data.extend(fact.personal.unwrap_or_default());
-        let read = if index + 1 == count { 0 } else { index + 1 };
+        let facts_read = if index + 1 == count { 0 } else { index + 1 };
         FactAnswer {
             specversion: "1.0".into(),
             id: format!("{:x}.{:x}.{index:x}", turn.place.at_us, turn.place.log),
@@ -198,13 +198,14 @@ pub fn lines_of(
                 .filter(|_| !JOURNAL_KINDS.contains(&&*fact.kind))
                 .map(str::to_owned),
             time: Time(fact.at),
-            position: FactPosition { place: turn.place, read }.text(),
+            position: FactPosition { turn: turn.place, facts_read }.encode(),
             revision: None,
             data,
         }
     };
-    let left = facts.into_iter().enumerate().skip(read).filter(|(_, fact)| wanted.includes(&fact.kind));
-    Ok(left.take(lines_max).map(answer).collect())
+    let remaining =
+        facts.into_iter().enumerate().skip(facts_read).filter(|(_, fact)| filter.includes(&fact.kind));
+    Ok(remaining.take(lines_max).map(to_line).collect())
 }
 
 #[cfg(test)]
@@ -213,36 +214,36 @@ mod tests {
     use engine::customer::fact::{Fact, FactFields, encode};
 
     fn turn(at_us: i64, log: u32) -> StoredFacts {
-        let fact = |kind, what: &str| Fact {
+        let fact = |kind, label: &str| Fact {
             kind,
             at: Timestamp::from_ms(1),
-            body: FactFields::new().with("what", what),
+            body: FactFields::new().with("what", label),
             personal: FactFields::new().with("whose", "c"),
         };
         let facts = [(FactKind::Decision, "a"), (FactKind::Contact, "b"), (FactKind::Contact, "c")];
-        let (body, personal) = encode(&facts.map(|(kind, what)| fact(kind, what)));
+        let (body, personal) = encode(&facts.map(|(kind, label)| fact(kind, label)));
         let (body, personal) = (body.into(), personal.into());
         StoredFacts { place: FactPlace { at_us, log }, customer: Some("c".into()), personal, body }
     }
 
-    fn said(lines: &[FactAnswer]) -> Vec<&str> {
+    fn summarise(lines: &[FactAnswer]) -> Vec<&str> {
         lines.iter().filter_map(|line| line.data["what"].as_str()).collect()
     }
 
     #[test]
-    fn a_reader_goes_on_in_the_middle_of_a_turn() {
-        let all = WantedFacts(None);
+    fn reader_resumes_in_the_middle_of_a_turn() {
+        let all = FactFilter(None);
         for log in [0, 3] {
             let turn = turn(0x1234, log);
-            let lines = lines_of(&turn, None, &all, 9).expect("readable");
-            assert_eq!(said(&lines), ["a", "b", "c"]);
+            let lines = fact_lines(&turn, None, &all, 9).expect("readable");
+            assert_eq!(summarise(&lines), ["a", "b", "c"]);
             for (index, line) in lines.iter().enumerate() {
-                let position = FactPosition::read_text(&line.position).expect("ours");
+                let position = FactPosition::parse(&line.position).expect("a valid position");
                 let is_read_again = position.after() < turn.place;
                 assert_eq!(is_read_again, index < 2, "{position:?}");
                 if is_read_again {
-                    let rest = lines_of(&turn, Some(position), &all, 9).expect("readable");
-                    assert_eq!(said(&rest), ["a", "b", "c"][index + 1..]);
+                    let rest = fact_lines(&turn, Some(position), &all, 9).expect("readable");
+                    assert_eq!(summarise(&rest), ["a", "b", "c"][index + 1..]);
                 }
             }
         }
@@ -250,20 +251,22 @@ mod tests {
 
     #[test]
     fn only_requested_kinds_are_returned_and_unknown_ones_rejected() {
-        let wanted = |types: &str| FactsQuery { types: Some(types.into()), ..FactsQuery::default() }.wanted();
-        let contacts = wanted("rapport.contact, plan").expect("known");
-        assert_eq!(said(&lines_of(&turn(5, 0), None, &contacts, 1).expect("readable")), ["b"]);
-        let error = wanted("contact,cats").expect_err("unknown");
+        let parse_filter =
+            |types: &str| FactsQuery { types: Some(types.into()), ..FactsQuery::default() }.filter();
+        let contacts = parse_filter("rapport.contact, plan").expect("valid types");
+        assert_eq!(summarise(&fact_lines(&turn(5, 0), None, &contacts, 1).expect("readable")), ["b"]);
+        let error = parse_filter("contact,cats").expect_err("unknown");
         assert!(error.detail.contains("\"cats\"") && error.detail.contains("decision, contact"), "{error:?}");
     }
 
     #[test]
-    fn what_is_no_position_is_refused() {
-        let ours = FactPosition { place: FactPlace { at_us: 1_766_000_000_000_000, log: 2 }, read: 1 };
-        assert_eq!(FactPosition::read_text(&ours.text()), Ok(ours));
-        for wrong in ["", "0", "1.2.3.4", "zz", &ours.text().replace('.', "-"), &format!("{}0", ours.text())]
+    fn invalid_position_is_rejected() {
+        let valid = FactPosition { turn: FactPlace { at_us: 1_766_000_000_000_000, log: 2 }, facts_read: 1 };
+        assert_eq!(FactPosition::parse(&valid.encode()), Ok(valid));
+        for invalid in
+            ["", "0", "1.2.3.4", "zz", &valid.encode().replace('.', "-"), &format!("{}0", valid.encode())]
         {
-            assert!(FactPosition::read_text(wrong).is_err(), "{wrong}");
+            assert!(FactPosition::parse(invalid).is_err(), "{invalid}");
         }
     }
 }

@@ -7,7 +7,7 @@ use serde::{Deserialize, Deserializer, Serialize};
 /// All feeds of the active playbook.
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct FeedsAnswer {
-    /// Each, by id.
+    /// The feeds, ordered by id.
     pub feeds: Vec<FeedAnswer>,
 }
 
@@ -18,7 +18,7 @@ pub struct FeedAnswer {
     pub id: String,
     /// The transport.
     pub kind: FeedKind,
-    /// Where they go: a URL without its credentials and query, a path, or brokers and a topic.
+    /// The destination: a URL without its credentials and query, a path, or brokers and a topic.
     #[serde(default)]
     pub address: String,
     /// The position of the last acknowledged fact; `null`: before the oldest retained one.
@@ -27,9 +27,9 @@ pub struct FeedAnswer {
     pub behind_seconds: f64,
     /// Whether it waits for an operator. Then `last_error` says why.
     pub stopped: bool,
-    /// Why the last attempt failed; `null`: it did not.
+    /// The error of the last attempt; `null` if it succeeded.
     pub last_error: Option<String>,
-    /// Since when attempts fail.
+    /// When the current run of failures began.
     pub failing_since: Option<Time>,
     /// The node that sends; for a parallel feed all of them, separated by commas.
     pub node: String,
@@ -39,13 +39,13 @@ pub struct FeedAnswer {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "snake_case")]
 pub enum FeedKind {
-    /// Posted in lines.
+    /// Posted as JSON lines.
     Webhook,
-    /// Added to a file.
+    /// Appended to a file.
     File,
-    /// A record each.
+    /// One Kafka record per fact.
     Kafka,
-    /// In Parquet files.
+    /// Written to Parquet files.
     Parquet,
 }
 
@@ -78,11 +78,11 @@ pub struct HubAnswer {
 #[serde(deny_unknown_fields)]
 pub struct ReplayBody {
     /// Replay the facts after this `position`; `null`: replay all retained facts.
-    #[serde(deserialize_with = "given")]
+    #[serde(deserialize_with = "required_nullable")]
     pub after: Option<String>,
 }
 
-/// A value that may be null, and not left out: nobody replays everything by mistake.
-fn given<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Option<String>, D::Error> {
+/// Makes a nullable field mandatory, so that omitting it can't replay everything by accident.
+fn required_nullable<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Option<String>, D::Error> {
     Option::deserialize(deserializer)
 }

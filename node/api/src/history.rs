@@ -1,4 +1,4 @@
-//! A customer's past, in pages: contacts, decisions, and the export of everything.
+//! A customer's paginated history of contacts and decisions, and the full export.
 
 use crate::consent::ConsentAnswer;
 use crate::cursor::read_row_cursor;
@@ -14,9 +14,9 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use serde_json::Value as Json;
 
-/// Rows of a page when the caller does not say.
+/// The default page size.
 pub const PAGE_ROWS: usize = 50;
-/// Most rows of a page: a decision takes some 10 KB.
+/// The maximum page size; a decision takes about 10 KB.
 pub const PAGE_ROWS_MAX: usize = 500;
 
 /// The time range and page.
@@ -35,11 +35,11 @@ pub struct PageQuery {
     pub cursor: Option<String>,
 }
 
-/// Which offer to explain.
+/// Selects the offer to explain.
 #[derive(Clone, Debug, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct OfferQuery {
-    /// Only this offer: why it, or why not.
+    /// Explain only why this offer was or was not selected.
     pub offer: Option<String>,
 }
 
@@ -47,7 +47,7 @@ impl PageQuery {
     /// The page for the store.
     ///
     /// # Errors
-    /// `bad_limit`, `bad_cursor`, `bad_query` for a time that ends before it begins.
+    /// `bad_limit`, `bad_cursor`, or `bad_query` if `to` is before `from`.
     pub fn page(&self) -> Result<storage::Page, FieldError> {
         let rows_max = usize::try_from(self.limit.unwrap_or(PAGE_ROWS as i64)).unwrap_or(0);
         if !(1..=PAGE_ROWS_MAX).contains(&rows_max) {
@@ -81,10 +81,10 @@ pub struct DecisionsPage {
     pub next_cursor: Option<String>,
 }
 
-/// Everything known of a customer, in one document.
+/// All data about a customer, in one document.
 #[derive(Clone, Debug, Serialize, JsonSchema)]
 pub struct ExportAnswer {
-    /// What is known now.
+    /// The customer's current state.
     #[serde(flatten)]
     pub head: ExportHead,
     /// All contacts, newest first.
@@ -93,39 +93,39 @@ pub struct ExportAnswer {
     pub decisions: Vec<ExportedDecision>,
     /// The ledger of plans issued to the customer.
     pub plans: Vec<LedgerEntryAnswer>,
-    /// The customer's facts that are still kept, id by id, newest first. Empty for callers who may not see all tags.
+    /// The customer's retained facts, grouped by customer id, newest first. Empty for callers who may not see all tags.
     pub facts: Vec<FactAnswer>,
 }
 
-/// An export up to its lists.
+/// The part of an export that precedes its lists.
 #[derive(Clone, Debug, Serialize, JsonSchema)]
 pub struct ExportHead {
     /// The customer's id.
     pub customer: String,
-    /// When it was written.
+    /// The time of the export.
     pub exported_at: Time,
-    /// What is known now.
+    /// The customer's current 360-degree view.
     pub view: CustomerAnswer,
     /// All consents ever recorded, oldest first.
     pub consent_history: Vec<ConsentAnswer>,
-    /// What is kept beyond that, in the program's own form, which may change with it: tags of earlier
-    /// playbooks, what derived tags are made of, responses that may add up to a refusal, hashes of ids seen
-    /// before, stages, links and merges. Null for callers who may not see all tags.
+    /// Further stored state, in an internal format that may change between releases: tags of earlier playbooks, the inputs of derived tags,
+    /// responses that may add up to a refusal, hashes of ids seen before, stages, links and merges. Null for callers who may not see all
+    /// tags.
     pub state: Json,
-    /// What adapters store about the customer, by adapter: `tmf` has the TM Forum resources as their clients sent them. Empty for
-    /// callers who may not see all tags.
+    /// The data that each adapter stores about the customer: `tmf` has the TM Forum resources as their clients sent them. Empty for callers
+    /// who may not see all tags.
     pub adapters: serde_json::Map<String, Json>,
 }
 
 /// A decision with its decision request.
 #[derive(Clone, Debug, Serialize, JsonSchema)]
 pub struct ExportedDecision {
-    /// The answer.
+    /// The decision.
     #[serde(flatten)]
     pub decision: DecisionAnswer,
-    /// Where it was asked for.
+    /// The placement in the request.
     pub placement: Option<Name>,
-    /// What was known of the moment.
+    /// The context in the request.
     pub context: Json,
     /// The caller's id of the request.
     pub request_id: Option<String>,
@@ -144,8 +144,8 @@ mod tests {
         check(None, Some(50));
         check(Some(1), Some(1));
         check(Some(500), Some(500));
-        for wrong in [0, -1, 501, i64::MAX] {
-            check(Some(wrong), None);
+        for invalid in [0, -1, 501, i64::MAX] {
+            check(Some(invalid), None);
         }
     }
 }

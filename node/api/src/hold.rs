@@ -11,35 +11,35 @@ use playbook::{Name, Timestamp};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-/// Who holds something when the caller does not say.
-const SOMEBODY: &str = "somebody";
+/// The author of a hold if the caller names none.
+const DEFAULT_AUTHOR: &str = "somebody";
 
-/// Something to stop sending.
+/// A request to pause sending.
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct HoldBody {
-    /// What kind of thing.
+    /// The kind of target.
     pub scope: HoldScopeWord,
-    /// Which channel, campaign, offer, journey, experiment, run or import; omitted for `all`.
+    /// The id of the channel, campaign, offer, journey, experiment, run or import; omitted for `all`.
     #[schemars(length(min = 1, max = 128))]
     pub id: Option<Name>,
-    /// Why, 1 to 256 bytes.
+    /// The reason, 1 to 256 bytes.
     #[schemars(length(min = 1, max = 256))]
     pub reason: Name,
-    /// The source, at most 256 bytes. With a token, the token's name is recorded instead.
+    /// The hold's author, at most 256 bytes. With a token, the token's name is recorded instead.
     #[schemars(length(min = 1, max = 256))]
     pub by: Option<Name>,
 }
 
-/// What a hold stops.
+/// The scope of a hold.
 #[derive(Clone, Copy, Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "snake_case")]
 pub enum HoldScopeWord {
     /// Every message.
     All,
-    /// What needs a consent, while those of an import are recorded.
+    /// Messages that need consent, during a consent import.
     Marketing,
-    /// What goes by a channel.
+    /// All messages of one channel.
     Channel,
     /// Offers of a campaign of the calendar.
     Campaign,
@@ -47,63 +47,63 @@ pub enum HoldScopeWord {
     Offer,
     /// Messages and offers of a journey.
     Journey,
-    /// An experiment: no sending is stopped, and everybody is decided for as without it.
+    /// An experiment: sending continues, and decisions are made as if it did not exist.
     Experiment,
     /// A campaign run, and the messages that it has decided or deferred.
     Run,
 }
 
 impl HoldBody {
-    /// The hold as the actors know it, beginning now.
+    /// Validates the body and converts it to a hold that starts at `now`.
     ///
     /// # Errors
-    /// `bad_hold` when scope and id do not fit, `bad_text`, `text_too_long`.
+    /// `bad_hold` if `scope` and `id` are inconsistent, `bad_text`, `text_too_long`.
     pub fn into_hold(self, now: Timestamp) -> Result<Hold, FieldError> {
-        let of_marketing = matches!(self.scope, HoldScopeWord::Marketing);
-        let of_experiment = matches!(self.scope, HoldScopeWord::Experiment);
+        let is_marketing = matches!(self.scope, HoldScopeWord::Marketing);
+        let is_experiment = matches!(self.scope, HoldScopeWord::Experiment);
         let scope = match self.scope {
             HoldScopeWord::All | HoldScopeWord::Marketing => HoldScope::All,
             HoldScopeWord::Channel => HoldScope::Channel,
             HoldScopeWord::Campaign => HoldScope::Campaign,
             HoldScopeWord::Offer => HoldScope::Offer,
             HoldScopeWord::Run => HoldScope::Run,
-            // Distinguished by the field `of_experiment`.
+            // Distinguished by the hold's experiment flag.
             HoldScopeWord::Journey | HoldScopeWord::Experiment => HoldScope::Journey,
         };
         let subject = match (scope, self.id) {
-            (HoldScope::All, None) if !of_marketing => "".into(),
-            (HoldScope::All, Some(id)) if !of_marketing => {
+            (HoldScope::All, None) if !is_marketing => "".into(),
+            (HoldScope::All, Some(id)) if !is_marketing => {
                 let detail =
                     format!("scope all holds everything and takes no id; omit {id}, or name its scope");
                 return Err(FieldError::new("bad_hold", detail));
             }
             (scope, None) => {
-                let what = match (of_marketing, of_experiment) {
+                let target = match (is_marketing, is_experiment) {
                     (true, _) => "import",
                     (_, true) => "experiment",
                     _ => scope.as_str(),
                 };
-                let detail = format!("id is required: specify which {what} to hold");
+                let detail = format!("id is required: specify which {target} to hold");
                 return Err(FieldError::new("bad_hold", detail));
             }
             (_, Some(id)) => id,
         };
         limits::check_optional_name(
             "id",
-            Some(&*subject).filter(|_| scope != HoldScope::All || of_marketing),
+            Some(&*subject).filter(|_| scope != HoldScope::All || is_marketing),
             NAME_BYTES_MAX,
         )?;
         limits::check_name("reason", &self.reason, OVERRIDE_TEXT_BYTES_MAX)?;
         limits::check_optional_name("by", self.by.as_deref(), OVERRIDE_TEXT_BYTES_MAX)?;
-        let by = self.by.unwrap_or_else(|| SOMEBODY.into());
+        let by = self.by.unwrap_or_else(|| DEFAULT_AUTHOR.into());
         Ok(Hold {
             scope,
             subject,
             reason: self.reason,
             by,
             at: now,
-            marketing_only: of_marketing,
-            stops_experiment: of_experiment,
+            marketing_only: is_marketing,
+            stops_experiment: is_experiment,
             is_recovery: false,
         })
     }
@@ -117,19 +117,19 @@ pub struct HoldAnswer {
     /// all, marketing, channel, campaign, offer, journey, experiment or run.
     #[schemars(with = "HoldScopeWord")]
     pub scope: Word,
-    /// Which one; null for `all`.
+    /// The id of the target; null for `all`.
     pub id: Option<Name>,
-    /// Why.
+    /// The reason for the hold.
     pub reason: Name,
-    /// The source.
+    /// The hold's author.
     pub by: Name,
-    /// Since when.
+    /// When the hold began.
     pub at: Time,
 }
 
 impl HoldAnswer {
-    /// As JSON.
-    pub fn of(hold: &Hold) -> Self {
+    /// Converts a hold to its API form.
+    pub fn from_hold(hold: &Hold) -> Self {
         HoldAnswer {
             hold: hold.id(),
             scope: hold.scope_name().into(),
@@ -141,14 +141,13 @@ impl HoldAnswer {
     }
 }
 
-/// A hold that has just been asked for.
+/// The result of placing a hold.
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct HeldAnswer {
     /// The active hold. An existing hold keeps its reason.
     #[serde(flatten, deserialize_with = "lenient::flattened")]
     pub hold: HoldAnswer,
-    /// Messages that gateways were being handed at that moment: they can't be called back. Null in a cluster, where each node
-    /// knows only its own.
+    /// Messages that were already in flight to gateways, and can't be recalled. Null in a cluster, where each node knows only its own.
     pub in_flight: Option<usize>,
 }
 
@@ -156,16 +155,16 @@ pub struct HeldAnswer {
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct HeldCustomersBody {
-    /// How many were sent before; 0 restarts the list.
+    /// The number of ids sent in earlier batches; 0 restarts the list.
     pub after: u64,
-    /// Their ids, in whatever spelling.
+    /// The customers' ids, in any spelling.
     pub customers: Vec<String>,
     /// This is the last batch: the hold is lifted for everybody else.
     #[serde(default)]
     pub last: bool,
 }
 
-/// How many customers a hold names by now.
+/// The number of customers that a hold lists so far.
 #[derive(Clone, Debug, Serialize, JsonSchema)]
 pub struct HeldCustomersAnswer {
     /// The hold.
@@ -182,9 +181,9 @@ pub struct HoldsAnswer {
 }
 
 impl HoldsAnswer {
-    /// As JSON.
-    pub fn of(holds: &Holds) -> Self {
-        HoldsAnswer { holds: holds.iter().map(HoldAnswer::of).collect() }
+    /// Converts the active holds to their API form.
+    pub fn from_holds(holds: &Holds) -> Self {
+        HoldsAnswer { holds: holds.iter().map(HoldAnswer::from_hold).collect() }
     }
 }
 
@@ -194,12 +193,12 @@ mod tests {
     use serde_json::json;
 
     #[test]
-    fn a_hold_names_what_it_stops_or_everything() {
+    fn hold_requires_an_id_unless_its_scope_is_all() {
         let check = |body: serde_json::Value, expected: Result<&str, &str>| {
-            let read: HoldBody = serde_json::from_value(body.clone()).expect("a body");
-            let hold = read.into_hold(Timestamp::from_ms(0));
-            let told = hold.as_ref().map(Hold::id).map_err(|error| error.code);
-            assert_eq!(told.as_deref().map_err(|code| *code), expected, "{body}");
+            let parsed: HoldBody = serde_json::from_value(body.clone()).expect("a body");
+            let hold = parsed.into_hold(Timestamp::from_ms(0));
+            let actual = hold.as_ref().map(Hold::id).map_err(|error| error.code);
+            assert_eq!(actual.as_deref().map_err(|code| *code), expected, "{body}");
         };
         check(json!({"scope": "all", "reason": "x"}), Ok("all"));
         check(json!({"scope": "channel", "id": "sms", "reason": "x", "by": "ann"}), Ok("channel:sms"));

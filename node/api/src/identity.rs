@@ -1,4 +1,4 @@
-//! Who is who: other ids of a customer.
+//! Customer identity: aliases, merges and erasure requests.
 
 use crate::limits;
 use crate::limits::{FieldError, NAME_BYTES_MAX, SOURCE_BYTES_MAX};
@@ -20,21 +20,21 @@ pub struct LinkAnswer {
     pub line: Option<Name>,
     /// When the alias was added.
     pub since: Time,
-    /// active; pending or ending when a change was not brought to its end: repeat it.
+    /// active, or pending or ending if a change was interrupted and should be repeated.
     #[schemars(with = "LinkStateWord")]
     pub state: Word,
-    /// The id was a customer of its own, before a merge.
+    /// Whether the id was a separate customer before a merge.
     pub merged: bool,
 }
 
-/// The known customers whom an id, a phone number or an e-mail address may stand for.
+/// The customers that match an id, a phone number or an e-mail address.
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct MatchesAnswer {
     /// Their ids; empty if no customer matches.
     pub customers: Vec<String>,
 }
 
-/// Requests for erasure that wait for somebody who may erase.
+/// Open erasure requests.
 #[derive(Clone, Debug, Default, Serialize, Deserialize, JsonSchema)]
 pub struct ErasureRequestsAnswer {
     /// The oldest first; at most 1,000.
@@ -48,7 +48,7 @@ pub struct ErasureRequest {
     pub customer: String,
     /// When it was recorded.
     pub at: Time,
-    /// Who recorded it.
+    /// The user who recorded the request.
     pub by: String,
     /// Whether it has been open for longer than the node option `erasure_due_days`.
     #[serde(default)]
@@ -56,8 +56,8 @@ pub struct ErasureRequest {
 }
 
 impl LinkAnswer {
-    /// As JSON.
-    pub fn of(link: &Link) -> Self {
+    /// Converts a link to its API form.
+    pub fn from_link(link: &Link) -> Self {
         LinkAnswer {
             alias: link.alias.as_str().to_owned(),
             line: link.pointer.line.clone(),
@@ -68,13 +68,13 @@ impl LinkAnswer {
     }
 }
 
-/// The ids that stand for the customer for certain.
+/// The aliases whose links are active, excluding pending and ending ones.
 pub fn active_aliases(links: &[Link]) -> Vec<String> {
     let active = links.iter().filter(|link| link.state == LinkState::Active);
     active.map(|link| link.alias.as_str().to_owned()).collect()
 }
 
-/// What goes with a new alias.
+/// Options for a new alias.
 #[derive(Clone, Debug, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct AliasBody {
@@ -84,7 +84,7 @@ pub struct AliasBody {
 }
 
 impl AliasBody {
-    /// The line as the actors know it.
+    /// Validates and returns the line.
     pub fn into_line(self) -> Result<Option<Name>, FieldError> {
         limits::check_optional_name("line", self.line.as_deref(), SOURCE_BYTES_MAX)?;
         Ok(self.line.as_deref().map(Name::from))
@@ -102,20 +102,19 @@ pub struct AliasAnswer {
     pub applied: bool,
 }
 
-/// Which customer to merge in.
+/// A request to merge two customers.
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct MergeBody {
     /// Any id of the customer to merge in.
     #[schemars(length(min = 1, max = 128))]
     pub from: String,
-    /// Names the merge: repeated with the same name, it has one effect; to undo it, name it again. 1 to 128
-    /// bytes.
+    /// The merge's id, 1 to 128 bytes. It makes the request idempotent, and is needed to undo the merge.
     #[schemars(length(min = 1, max = 128))]
     pub merge_id: String,
 }
 
-/// Which merge to undo.
+/// A request to undo a merge.
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct UnmergeBody {
@@ -125,26 +124,26 @@ pub struct UnmergeBody {
 }
 
 impl MergeBody {
-    /// Who is taken in, and the merge's name.
+    /// Validates and returns the customer to merge in and the merge's id.
     ///
     /// # Errors
-    /// `bad_request` for what is no id; `bad_text`, `text_too_long` for what is no name.
+    /// `bad_request` for an invalid `from`; `bad_text` or `text_too_long` for an invalid `merge_id`.
     pub fn into_merge(self) -> Result<(CustomerId, Name), FieldError> {
         let from = CustomerId::new(&self.from).ok_or_else(|| {
             FieldError::new("bad_request", "from must be 1 to 128 bytes without control characters")
         })?;
-        Ok((from, merge_id(&self.merge_id)?))
+        Ok((from, parse_merge_id(&self.merge_id)?))
     }
 }
 
 impl UnmergeBody {
-    /// The merge's name.
+    /// Validates and returns the merge's id.
     pub fn into_merge_id(self) -> Result<Name, FieldError> {
-        merge_id(&self.merge_id)
+        parse_merge_id(&self.merge_id)
     }
 }
 
-fn merge_id(text: &str) -> Result<Name, FieldError> {
+fn parse_merge_id(text: &str) -> Result<Name, FieldError> {
     limits::check_name("merge_id", text, NAME_BYTES_MAX)?;
     Ok(text.into())
 }
@@ -167,15 +166,15 @@ pub struct MergeAnswer {
 pub struct MergedAnswer {
     /// The merge's name.
     pub merge_id: Name,
-    /// Who was merged in.
+    /// The id of the customer that was merged in.
     pub from: String,
     /// When the customers were merged.
     pub at: Time,
 }
 
 impl MergedAnswer {
-    /// As JSON.
-    pub fn of(merge: &MergeView) -> Self {
+    /// Converts a merge to its API form.
+    pub fn from_view(merge: &MergeView) -> Self {
         MergedAnswer {
             merge_id: merge.merge_id.clone(),
             from: merge.from.as_str().to_owned(),

@@ -1,4 +1,4 @@
-//! Whom a changed playbook would touch.
+//! The customers that a playbook change would affect.
 
 use crate::playbook::{BringsPlaybook, PlaybookFile};
 use crate::strict;
@@ -21,28 +21,28 @@ impl BringsPlaybook for ImpactQuestion {
     }
 }
 
-/// Customers whom the change touches, among those scanned.
+/// The impact of the change on the scanned customers.
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct ImpactAnswer {
     /// Customers scanned.
     pub walked: u64,
-    /// The part of all customers that they are, between 0 and 1; null: unknown.
+    /// The scanned fraction of all customers, 0 to 1; null: unknown.
     pub share: Option<f64>,
-    /// Offers that differ, the first 100.
+    /// The first 100 changed offers.
     pub offers: Vec<OfferImpactAnswer>,
-    /// Steps of journeys that differ or are gone, the first 100.
+    /// The first 100 changed or removed journey steps.
     pub steps: Vec<StepImpactAnswer>,
 }
 
-/// Who may have a changed offer.
+/// The change in the number of customers who qualify for an offer.
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 #[schemars(rename = "OfferImpact")]
 pub struct OfferImpactAnswer {
     /// The offer.
     pub offer: Name,
-    /// Customers whose rules let them have it from then on, and not now.
+    /// Customers who would newly pass the offer's rules.
     pub gains: u64,
-    /// Customers whose rules let them have it now, and no longer from then on.
+    /// Customers who would no longer pass the offer's rules.
     pub loses: u64,
 }
 
@@ -54,6 +54,6 @@ pub struct StepImpactAnswer {
     pub journey: Name,
     /// The step.
     pub step: Name,
-    /// Customers who are there now.
+    /// Customers currently at this step.
     pub people: u64,
 }

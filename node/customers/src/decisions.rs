@@ -84,7 +84,7 @@ impl DecisionReply {
     /// Builds the HTTP response.
     pub fn to_response(&self, core: &Core, mask: &TagMask) -> JsonResponse<DecisionAnswer> {
         let normalised_names = self.normalised_names.clone();
-        let body = with_titles(core, mask.mask_decision(DecisionAnswer::of(&self.customer, &self.decision)));
+        let body = with_titles(core, mask.mask_decision(DecisionAnswer::new(&self.customer, &self.decision)));
         let body = DecisionAnswer { understood: normalised_names, ..body };
         let mut response = reply::customer_json(self.origin, &body);
         if self.is_repeated {

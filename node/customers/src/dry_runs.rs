@@ -52,8 +52,10 @@ pub async fn dry_run(
 ) -> ApiResult<DecisionAnswer> {
     let normalised = normalised_names(core, &request);
     let (origin, customer, preview) = dry_run_in_turn(core, customer, request).await?;
-    let response =
-        with_titles(core, mask.mask_decision(DecisionAnswer::of(&customer, &preview.decision)).into_look());
+    let response = with_titles(
+        core,
+        mask.mask_decision(DecisionAnswer::new(&customer, &preview.decision)).into_dry_run(),
+    );
     let response = DecisionAnswer { understood: normalised, ..response };
     Ok(reply::customer_json(origin, &response))
 }
@@ -90,7 +92,7 @@ pub async fn explain_dry_run(
             dry_run_with_draft(&core, mask, &customer, decision_request, files, offer).await?
         }
     };
-    let explanation = ExplanationAnswer { decision: explanation.decision.into_look(), ..explanation };
+    let explanation = ExplanationAnswer { decision: explanation.decision.into_dry_run(), ..explanation };
     Ok(reply::customer_json(origin, &explanation))
 }
 
@@ -152,7 +154,7 @@ async fn dry_run_with_draft(
         let (outcome, _) = entry.apply(&customer, &command, None, turn);
         let preview = into_preview(outcome.reply)?;
         let explanation = preview.explain(&customer, &active.playbook, &active.priors)?;
-        ExplanationAnswer::of(&customer, &preview.request, &explanation, offer.as_deref())
+        ExplanationAnswer::new(&customer, &preview.request, &explanation, offer.as_deref())
             .map(|response| mask.mask_explanation(response, &active.playbook))
             .ok_or_else(|| Problem::not_found("unknown_offer", "the draft has no such offer"))
     };

@@ -14,7 +14,7 @@ use futures_util::stream;
 use node_api::consent::ConsentAnswer;
 use node_api::customer::CustomerAnswer;
 use node_api::decision::DecisionAnswer;
-use node_api::fact::{WantedFacts, lines_of};
+use node_api::fact::{FactFilter, fact_lines};
 use node_api::history::{ExportHead, ExportedDecision};
 use node_api::plan::LedgerEntryAnswer;
 use node_api::time::Time;
@@ -156,7 +156,7 @@ impl ExportStream {
             let turns = self.core.store.facts_of(&storage_key(id), before, TURNS_PER_READ).await?;
             let mut facts = Vec::new();
             for turn in &turns {
-                for fact in lines_of(turn, None, &WantedFacts::of(&[]), usize::MAX)?.iter().rev() {
+                for fact in fact_lines(turn, None, &FactFilter::from_names(&[]), usize::MAX)?.iter().rev() {
                     facts.push(json(fact)?);
                 }
             }
@@ -194,7 +194,7 @@ fn state_to_json(state: &ExportPayload) -> serde_json::Result<serde_json::Value>
 
 fn exported_decision(customer: &CustomerId, mask: &TagMask, logged: &LoggedDecision) -> ExportedDecision {
     ExportedDecision {
-        decision: mask.mask_decision(DecisionAnswer::of(customer, &logged.decision)),
+        decision: mask.mask_decision(DecisionAnswer::new(customer, &logged.decision)),
         placement: logged.request.placement.clone(),
         context: value::to_json(&logged.request.context),
         request_id: logged.request.request_id.clone(),

@@ -64,7 +64,7 @@ pub async fn decide_or_fall_back(
     debug!(code = problem.code(), "returned a fallback decision");
     metrics::count_fallback();
     let normalised = normalised_names(core, &request);
-    let response = with_titles(core, mask.mask_decision(DecisionAnswer::without_turn(&customer, &decision)));
+    let response = with_titles(core, mask.mask_decision(DecisionAnswer::from_fallback(&customer, &decision)));
     Ok(reply::json(&DecisionAnswer { understood: normalised, ..response }))
 }
 

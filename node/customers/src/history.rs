@@ -57,7 +57,7 @@ pub async fn decisions(
     let next_cursor = row_page.next.map(|(at_ms, id)| write_row_cursor(at_ms, &id));
     let mask = TagMask::from_request(&request, &core);
     let to_response = |logged: &LoggedDecision| {
-        with_titles(&core, mask.mask_decision(DecisionAnswer::of(&view.customer, &logged.decision)))
+        with_titles(&core, mask.mask_decision(DecisionAnswer::new(&view.customer, &logged.decision)))
     };
     let decisions = read_decisions(&core, &row_page.rows).await?.iter().map(to_response).collect();
     Ok(reply::customer_json(origin, &DecisionsPage { decisions, next_cursor }))
@@ -103,7 +103,7 @@ pub(super) async fn explain_logged(
     // Explaining every offer of a large catalogue is slow, so keep it off the request thread.
     let task = web::block(move || {
         let explanation = logged.explain(&customer, &playbook, &priors)?;
-        let response = ExplanationAnswer::of(&customer, &logged.request, &explanation, offer.as_deref());
+        let response = ExplanationAnswer::new(&customer, &logged.request, &explanation, offer.as_deref());
         let response = response.map(|response| mask.mask_explanation(response, &playbook));
         let response =
             response.map(|response| ExplanationAnswer { time_zones: logged.time_zones.clone(), ..response });

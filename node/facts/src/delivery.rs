@@ -46,7 +46,7 @@ impl FactLine {
         Ok(FactLine {
             customer: fact.subject.clone().unwrap_or_default(),
             position: fact.position.clone(),
-            at: FactPosition::read_text(&fact.position).unwrap_or_default().at(),
+            at: FactPosition::parse(&fact.position).unwrap_or_default().at(),
             json: serde_json::to_vec(fact)?,
             is_taken: false,
         })

@@ -13,7 +13,7 @@ use crate::hubs::Hub;
 use crate::metrics;
 use crate::reader::{FactReadError, FactReader};
 use actors::serving::options::Clock;
-use node_api::fact::{FactPosition, WantedFacts};
+use node_api::fact::{FactFilter, FactPosition};
 use node_outbound::transport::Transport;
 use node_runtime::jobs::JobContext;
 use node_runtime::routing::NodeState;
@@ -144,7 +144,7 @@ impl FeedSender {
     }
 
     fn reader(&self, position: Option<FactPosition>) -> FactReader {
-        FactReader::new(Arc::clone(&self.store), position, WantedFacts::of(&self.feed.kinds()))
+        FactReader::new(Arc::clone(&self.store), position, FactFilter::from_names(&self.feed.kinds()))
             .of_log(self.log)
             .reporting_to(&self.job, &self.clock)
     }
@@ -249,7 +249,7 @@ impl FeedRun<'_> {
             let line = line.map_err(|error| Interruption::Stopped(error.to_string()))?;
             bytes += line.json.len();
             if let Some(last) = self.batch.last().filter(|_| bytes > BYTES_MAX) {
-                self.reader = self.sender.reader(FactPosition::read_text(&last.position).ok());
+                self.reader = self.sender.reader(FactPosition::parse(&last.position).ok());
                 break;
             }
             self.batch.push(line);

@@ -59,12 +59,12 @@ impl FeedFailure {
 impl FeedState {
     /// A healthy state that resumes after `position`.
     pub fn after(position: Option<FactPosition>) -> Self {
-        FeedState { after: position.map(FactPosition::text), ..FeedState::default() }
+        FeedState { after: position.map(FactPosition::encode), ..FeedState::default() }
     }
 
     /// Where the feed goes on.
     pub fn position(&self) -> Result<Option<FactPosition>, String> {
-        let read = self.after.as_deref().map(FactPosition::read_text).transpose();
+        let read = self.after.as_deref().map(FactPosition::parse).transpose();
         read.map_err(|_| format!("the stored position {:?} can't be read", self.after))
     }
 }

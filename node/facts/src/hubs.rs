@@ -119,7 +119,7 @@ impl Hub {
     /// Where its feed resumes. The stored position may be that of an earlier hub in the same slot.
     pub fn resume_at(&self, stored: Option<FactPosition>) -> Option<FactPosition> {
         let since = self.since.map(|since| FactPlace { at_us: since.ms() * 1_000, log: 0 });
-        if since > stored.map(FactPosition::after) { since.map(FactPosition::behind) } else { stored }
+        if since > stored.map(FactPosition::after) { since.map(FactPosition::after_turn) } else { stored }
     }
 
     /// The same to the sender of facts.
@@ -216,7 +216,7 @@ mod tests {
     #[tokio::test]
     async fn a_new_hub_gets_no_facts_from_before_its_registration() {
         let added = add(&Memory::new(), hub(), Timestamp::from_ms(5)).await.unwrap().unwrap();
-        let at = |at_us| Some(FactPosition::behind(FactPlace { at_us, log: 0 }));
+        let at = |at_us| Some(FactPosition::after_turn(FactPlace { at_us, log: 0 }));
         assert_eq!(
             [None, at(1), at(9_000)].map(|stored| added.resume_at(stored)),
             [at(5_000), at(5_000), at(9_000)]

@@ -2,7 +2,7 @@
 
 use actors::serving::options::Clock;
 use engine::customer::fact;
-use node_api::fact::{FactAnswer, FactPosition, WantedFacts, lines_of};
+use node_api::fact::{FactAnswer, FactFilter, FactPosition, fact_lines};
 use node_runtime::consumer::{Checkpoint, Consumer};
 use node_runtime::jobs::JobContext;
 use playbook::Timestamp;
@@ -17,7 +17,7 @@ const STALLED_AFTER_MS: i64 = 5_000;
 pub struct FactReader {
     store: Arc<dyn Store>,
     position: Option<FactPosition>,
-    wanted: WantedFacts,
+    wanted: FactFilter,
     /// `None`: all logs, in order.
     log: Option<u32>,
     reporting: Option<(JobContext, Clock)>,
@@ -41,7 +41,7 @@ pub enum FactReadError {
 
 impl FactReader {
     /// One that goes on behind `position`, or begins with the first fact that is kept.
-    pub fn new(store: Arc<dyn Store>, position: Option<FactPosition>, wanted: WantedFacts) -> Self {
+    pub fn new(store: Arc<dyn Store>, position: Option<FactPosition>, wanted: FactFilter) -> Self {
         FactReader {
             store,
             position,
@@ -110,18 +110,18 @@ impl FactReader {
         let mut facts = Vec::new();
         for turn in &turns {
             let revision = self.log.and_then(|_| fact::revision(&turn.personal));
-            let lines = lines_of(turn, from, &self.wanted, facts_max - facts.len())?;
+            let lines = fact_lines(turn, from, &self.wanted, facts_max - facts.len())?;
             facts.extend(lines.into_iter().map(|line| FactAnswer { revision, ..line }));
             if facts.len() == facts_max {
                 // Behind the last one, which may stand in the middle of a turn.
-                let last = facts.last().and_then(|last| FactPosition::read_text(&last.position).ok());
+                let last = facts.last().and_then(|last| FactPosition::parse(&last.position).ok());
                 self.position = last.or(from);
                 return Ok(facts);
             }
         }
         if *consumer.checkpoint() != began {
             let of_log = self.log.zip(consumer.position_us()).map(|(log, at_us)| FactPlace { at_us, log });
-            self.position = of_log.or(consumer.checkpoint().offset()).map(FactPosition::behind);
+            self.position = of_log.or(consumer.checkpoint().offset()).map(FactPosition::after_turn);
         }
         Ok(facts)
     }

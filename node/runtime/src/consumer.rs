@@ -105,7 +105,7 @@ impl From<Checkpoint> for StoredCheckpoint {
     fn from(Checkpoint { all_logs, ahead }: Checkpoint) -> Self {
         let offsets = [all_logs.unwrap_or_default()].into_iter().chain(ahead.into_values());
         StoredCheckpoint(
-            offsets.map(|offset| FactPosition::behind(offset).text()).collect::<Vec<_>>().join(" "),
+            offsets.map(|offset| FactPosition::after_turn(offset).encode()).collect::<Vec<_>>().join(" "),
         )
     }
 }
@@ -116,7 +116,7 @@ impl TryFrom<StoredCheckpoint> for Checkpoint {
     fn try_from(StoredCheckpoint(text): StoredCheckpoint) -> Result<Self, String> {
         let mut checkpoint = Checkpoint::default();
         for (index, position) in text.split(' ').enumerate() {
-            let offset = FactPosition::read_text(position)
+            let offset = FactPosition::parse(position)
                 .map_err(|_| format!("{position:?} is not a valid position"))?
                 .after();
             match index {
@@ -259,7 +259,7 @@ mod tests {
 
     #[test]
     fn a_released_position_is_a_checkpoint_of_all_logs() {
-        let released = format!("{:?}", FactPosition::behind(offset_at(5, 2)).text());
+        let released = format!("{:?}", FactPosition::after_turn(offset_at(5, 2)).encode());
         let mut checkpoint: Checkpoint = serde_json::from_str(&released).unwrap();
         assert_eq!(serde_json::to_string(&checkpoint).unwrap(), released);
         checkpoint.advance_log(offset_at(9, 1));

@@ -247,7 +247,7 @@ fn resource(
 ) -> Json {
     let answer = with_titles(
         core,
-        TagMask::from_request(request, core).mask_decision(DecisionAnswer::of(customer, decision)),
+        TagMask::from_request(request, core).mask_decision(DecisionAnswer::new(customer, decision)),
     );
     let id = ids::of_customer(customer, &answer.decision_id);
     let mut resource = asked.clone();

@@ -64,7 +64,7 @@ impl Progress {
         let behind = logs.iter().filter(|info| self.position(info.log).unwrap_or(0) < info.last_us);
         let newest = logs.iter().filter_map(|info| self.position(info.log)).max();
         let until = behind.map(|info| self.position(info.log)).min().unwrap_or(newest);
-        Ok(until.map(|at_us| Time(FactPosition::behind(FactPlace { at_us, log: 0 }).at())))
+        Ok(until.map(|at_us| Time(FactPosition::after_turn(FactPlace { at_us, log: 0 }).at())))
     }
 
     pub(super) async fn write(&self, store: &dyn Store) -> Result<(), StoreError> {

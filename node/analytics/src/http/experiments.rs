@@ -38,12 +38,12 @@ pub async fn report(
     let experiment = &playbook.experiments[place];
     let control = control(experiment, query.control.as_deref())?;
     let progress = match &query.cursor {
-        None => ReportProgress::begin(experiment.arms.len()),
-        Some(cursor) => ReportProgress::read(cursor, experiment.arms.len()).ok_or_else(|| {
+        None => ReportProgress::new(experiment.arms.len()),
+        Some(cursor) => ReportProgress::from_cursor(cursor, experiment.arms.len()).ok_or_else(|| {
             Problem::bad_request("bad_cursor", "cursor must be the next_cursor of the previous page")
         })?,
     };
-    let (page, playbook) = (ScanPage::of_all(progress.place(), PAGE_ROWS), Arc::clone(&playbook));
+    let (page, playbook) = (ScanPage::of_all(progress.position(), PAGE_ROWS), Arc::clone(&playbook));
     let report_id = phases.report_id(&experiment.id);
     let visit = move |progress: &mut _, customer| {
         count(&customer, &playbook.experiments[place], &report_id, progress);
@@ -66,7 +66,7 @@ fn control(experiment: &Experiment, wanted: Option<&str>) -> Result<usize, Probl
 
 /// Counts a customer in the arm in which it came to a decision.
 fn count(customer: &Customer, experiment: &Experiment, report_id: &str, progress: &mut ReportProgress) {
-    progress.walked += 1;
+    progress.scanned += 1;
     for (arm, counts) in experiment.arms.iter().zip(&mut progress.arms) {
         if let Some(reached) = reached(customer, experiment, report_id, &arm.id) {
             counts.record(reached);

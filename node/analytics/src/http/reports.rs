@@ -110,7 +110,7 @@ async fn phase_report(
         Rounding::default(),
     )
     .await?;
-    report.phases = phases.iter().map(PhaseAnswer::of).collect();
+    report.phases = phases.iter().map(PhaseAnswer::from_phase).collect();
     let stop = active.experiment_stop(id).filter(|_| phase.ended_at.is_none());
     report.stopped = stop.map(|hold| hold.reason.clone());
     if let [_, .., latest] = phases {

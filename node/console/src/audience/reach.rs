@@ -9,7 +9,7 @@ use crate::visit::Visit;
 use maud::{Markup, html};
 use node_api::audience::AudienceSizeAnswer;
 use node_api::campaign::{ReachBody, ReachPage, audience_rule};
-use node_api::estimate::{about, bounds};
+use node_api::estimate::{bounds, extrapolate};
 use node_api::plain_words::reason;
 use node_api::scan::{SegmentPage, SegmentQuery};
 use node_api::url::encode;
@@ -73,7 +73,7 @@ impl Sample {
     fn count(&self, seen: u64) -> String {
         match self.share() {
             _ if self.is_all() => grouped(seen),
-            Some(share) => format!("about {}", grouped(about(seen, share))),
+            Some(share) => format!("about {}", grouped(extrapolate(seen, share))),
             None => format!("{} of all", percent(Share { count: seen, total: self.looked.walked }.rate())),
         }
     }

@@ -20,7 +20,7 @@ path_parameter!(HoldPath, "hold", "hold");
 
 /// `GET /v1/holds`
 pub async fn list(core: web::Data<Core>) -> ApiResult<HoldsAnswer> {
-    Ok(reply::json(&HoldsAnswer::of(&*core.state::<HoldRegistry>().look(&core.node).await?)))
+    Ok(reply::json(&HoldsAnswer::from_holds(&*core.state::<HoldRegistry>().look(&core.node).await?)))
 }
 
 /// `POST /v1/holds`
@@ -51,7 +51,7 @@ pub async fn hold(
     audit_change(&request, None, Some(held.id()));
     let is_alone = core.node.ownership().decides_alone();
     let in_flight = is_alone.then(|| core.state::<HoldRegistry>().under_way.count(&held));
-    Ok(reply::json(&HeldAnswer { hold: HoldAnswer::of(&held), in_flight }))
+    Ok(reply::json(&HeldAnswer { hold: HoldAnswer::from_hold(&held), in_flight }))
 }
 
 /// `POST /v1/holds/{hold}/customers`: lets go of everybody else, while consents are imported.
@@ -84,7 +84,7 @@ pub async fn name_customers(
 /// `DELETE /v1/holds/{hold}`
 pub async fn release(core: web::Data<Core>, HoldPath(hold): HoldPath) -> ApiResult<HoldAnswer> {
     let released = core.state::<HoldRegistry>().release(&hold, &core.node).await?;
-    Ok(reply::json(&HoldAnswer::of(&released)))
+    Ok(reply::json(&HoldAnswer::from_hold(&released)))
 }
 
 /// Refuses what the playbook does not have: a slip of the pen would stop nothing, and nobody would notice.

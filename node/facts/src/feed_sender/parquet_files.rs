@@ -175,7 +175,7 @@ impl FeedRun<'_> {
 }
 
 fn recorded_at(fact: &FactAnswer) -> Timestamp {
-    FactPosition::read_text(&fact.position).unwrap_or_default().at()
+    FactPosition::parse(&fact.position).unwrap_or_default().at()
 }
 
 fn row(fact: FactAnswer, zone: &TimeZone, key: &SubjectKey) -> Json {

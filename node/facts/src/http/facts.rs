@@ -35,14 +35,14 @@ const FOLLOWERS_MAX: usize = 64;
 /// 400 for a wrong query, 410 `position_expired`, 429 when too many follow, those of the store.
 pub async fn facts(query: web::Query<FactsQuery>, core: web::Data<Core>) -> Result<HttpResponse, Problem> {
     let asked = query.into_inner();
-    let (position, wanted, lines_max) = (asked.position()?, asked.wanted()?, asked.lines_max()?);
+    let (position, wanted, lines_max) = (asked.position()?, asked.filter()?, asked.lines_max()?);
     let reader = FactReader::new(Arc::clone(&core.store), position, wanted);
     let mut lines = FactLines { core, reader };
     if asked.follow != Some(true) {
         let lines_max = lines_max.unwrap_or(FACTS_PAGE);
         let (lines, until) = (lines.page(lines_max).await?, lines.reader.position().unwrap_or_default());
         let answer =
-            HttpResponse::Ok().content_type(NDJSON).insert_header((POSITION, until.text())).body(lines);
+            HttpResponse::Ok().content_type(NDJSON).insert_header((POSITION, until.encode())).body(lines);
         return Ok(answer);
     }
     let permit = FOLLOWERS.try_acquire().map_err(|_| {

@@ -8,7 +8,7 @@ use crate::http::facts::read_problem;
 use crate::reader::FactReader;
 use actix_web::web;
 use compiler::text::suggestion_suffix;
-use node_api::fact::{FactPosition, WantedFacts};
+use node_api::fact::{FactFilter, FactPosition};
 use node_api::feed::{FeedAnswer, FeedKind, FeedsAnswer, ReplayBody};
 use node_api::time::Time;
 use node_outbound::allowlist::address;
@@ -50,7 +50,7 @@ pub async fn replay_from(
     body: Body<ReplayBody>,
 ) -> ApiResult<FeedAnswer> {
     let body = body.read(&core).await?;
-    let position = body.after.as_deref().map(FactPosition::read_text).transpose()?;
+    let position = body.after.as_deref().map(FactPosition::parse).transpose()?;
     let playbook = core.node.require_playbook()?.playbook;
     let feed = find(&id, &playbook)?;
     // Whether facts after the position are gone is said now, and not by a feed that has stopped.
@@ -144,12 +144,12 @@ async fn first_waiting(
     core: &Core,
 ) -> Result<Option<Timestamp>, Problem> {
     let mut reader =
-        FactReader::new(Arc::clone(&core.store), position, WantedFacts::of(&feed.kinds())).of_log(log);
+        FactReader::new(Arc::clone(&core.store), position, FactFilter::from_names(&feed.kinds())).of_log(log);
     for _ in 0..LOOKS_MAX {
         let facts = reader.read_on(TURNS_AT_ONCE, 1).await;
         let facts = facts.map_err(|error| read_problem(error, core.options.facts_days))?;
         if let Some(fact) = facts.first() {
-            return Ok(Some(FactPosition::read_text(&fact.position)?.at()));
+            return Ok(Some(FactPosition::parse(&fact.position)?.at()));
         }
         if reader.is_at_end() {
             return Ok(reader.stalled_since((core.clock)()));

@@ -9,7 +9,7 @@ use crate::error::Failure;
 use crate::output::{Shape, format_count, print, print_json, say};
 use node_api::campaign::{ReachBody, ReachCountAnswer, ReachPage};
 use node_api::cursor::parse_store_cursor;
-use node_api::estimate::{about, bounds};
+use node_api::estimate::{bounds, extrapolate};
 use serde_json::json;
 use std::time::Duration;
 
@@ -71,7 +71,7 @@ fn describe_estimate(sample: &ReachPage, share: f64) -> Option<String> {
         let (low, high) = bounds(seen, share, None);
         format!(
             "about {} ({} to {})",
-            format_count(about(seen, share)),
+            format_count(extrapolate(seen, share)),
             format_count(low),
             format_count(high)
         )

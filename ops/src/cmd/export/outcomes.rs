@@ -154,7 +154,7 @@ fn is_end(before: Option<&str>, next: Option<&str>, began: Timestamp) -> bool {
 }
 
 fn time_of_position(text: &str) -> Option<Timestamp> {
-    Some(node_api::fact::FactPosition::read_text(text).ok()?.at())
+    Some(node_api::fact::FactPosition::parse(text).ok()?.at())
 }
 
 fn key(customer: &str, offer: &str) -> u64 {

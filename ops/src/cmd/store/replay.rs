@@ -190,8 +190,7 @@ fn each_line<'a>(
             let fact =
                 serde_json::from_slice::<FactAnswer>(&text).map_err(|error| format!("not a fact: {error}"));
             let line = fact.and_then(|fact| {
-                let position =
-                    FactPosition::read_text(&fact.position).map_err(|_| "its position is damaged")?;
+                let position = FactPosition::parse(&fact.position).map_err(|_| "its position is damaged")?;
                 Ok(Line { fact, recorded_at: position.at(), place })
             });
             if !line.as_ref().is_ok_and(|line| since.is_some_and(|since| line.recorded_at < since.0)) {

@@ -25,7 +25,7 @@ const TURNS: usize = 500;
 pub async fn list(query: web::Query<ShowingsQuery>, core: web::Data<Core>) -> ApiResult<ShowingsPage> {
     let ShowingsQuery { after, with_control } = query.into_inner();
     let asked = FactsQuery { after, types: Some("decision".to_owned()), limit: None, follow: None };
-    let mut reader = FactReader::new(Arc::clone(&core.store), asked.position()?, asked.wanted()?);
+    let mut reader = FactReader::new(Arc::clone(&core.store), asked.position()?, asked.filter()?);
     let in_force = core.node.require_playbook()?.playbook;
     let facts = reader.read_on(TURNS, TURNS).await;
     let mut showings = Vec::new();
@@ -36,7 +36,7 @@ pub async fn list(query: web::Query<ShowingsQuery>, core: web::Data<Core>) -> Ap
         in_force.results.outcomes.iter().map(|one| (one.id.clone(), one.within_ms)).collect();
     let page = ShowingsPage {
         showings,
-        position: reader.position().map(|position| position.text()),
+        position: reader.position().map(|position| position.encode()),
         outcome_windows_ms,
     };
     Ok(reply::json_bytes(core.blocking_pool.run(move || serde_json::to_vec(&page)).await?))
