@@ -5,7 +5,7 @@
 
 use cluster::command::Ask;
 use cluster::membership::Phase;
-use node_api::limits::shortened;
+use node_api::limits::elide_middle;
 use node_runtime::jobs::{Job, JobResult};
 use node_runtime::routing::cluster_change::change_cluster;
 use node_runtime::store::status_rows::{SHARE_EVERY, StatusRows};
@@ -29,7 +29,7 @@ pub(crate) fn record(core: &Core, playbook_id: &str, diagnostics: &str) {
         "{} can't compile the active playbook {playbook_id}, and {effect}: {}. Run `rapport playbook rollback ID`, or \
          install the release that published it",
         core.options.node_id,
-        shortened(diagnostics.lines().next().unwrap_or_default().to_owned())
+        elide_middle(diagnostics.lines().next().unwrap_or_default().to_owned())
     );
     if core.node.playbook_failure().as_ref() != Some(&failure) {
         error!(playbook = playbook_id, diagnostics, "can't compile the active playbook");

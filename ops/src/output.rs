@@ -3,8 +3,8 @@
 //! Data goes to stdout. Bars go to stderr and only when that is a terminal.
 
 use indicatif::{ProgressBar, ProgressStyle};
+use node_api::enums::Word;
 use node_api::time::Time;
-use node_api::words::Word;
 use playbook::{Name, Timestamp};
 use serde_json::Value;
 use std::fmt;

@@ -1,5 +1,6 @@
 //! Campaign runs: parameters, schedule, progress and reach.
 
+use crate::enums::{RunEndWord, RunStateWord, Word};
 use crate::job::ScanAnswer;
 use crate::limits;
 use crate::limits::{FieldError, NAME_BYTES_MAX};
@@ -7,7 +8,6 @@ use crate::origin::MessageTotals;
 use crate::scan::{ScanPage, read_page};
 use crate::strict;
 use crate::time::Time;
-use crate::words::{RunEndWord, RunStateWord, Word};
 use playbook::arms::BUCKETS;
 use playbook::base::decision_request::{DecisionRequest, Delivery, Direction, OfferFilter, RunParams};
 use playbook::channels::PREFERRED;

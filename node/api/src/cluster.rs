@@ -3,8 +3,8 @@
 //! Every response names the responding node and the version of the agreed state. A later change request may pass that version, and is
 //! rejected if the state has changed since.
 
+use crate::enums::{PhaseWord, StandingWord, Word};
 use crate::time::Time;
-use crate::words::{PhaseWord, StandingWord, Word};
 use cluster::placement::Placement;
 use cluster::placement::planner::{Plan, PlannedMove};
 use cluster::view::{Handover, MemberStatus, Standing, Status};

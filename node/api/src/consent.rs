@@ -2,8 +2,8 @@
 
 use crate::limits;
 use crate::limits::{FieldError, NAME_BYTES_MAX, NOTE_BYTES_MAX, SOURCE_BYTES_MAX};
+use crate::normalisation::UnderstoodWord;
 use crate::time::Time;
-use crate::understood::UnderstoodWord;
 use playbook::base::consent::{ConsentRecord, ConsentState};
 use playbook::{Name, Timestamp};
 use schemars::JsonSchema;

@@ -2,6 +2,7 @@
 
 use crate::consent::ConsentAnswer;
 use crate::decision::EarlierContactAnswer;
+use crate::enums::{AnswerWord, ContactStateWord, RefusalScopeWord, Word};
 use crate::explanation::CapAnswer;
 use crate::identity::{LinkAnswer, MergedAnswer, active_aliases};
 use crate::limits;
@@ -11,7 +12,6 @@ use crate::outbound::OutboxAnswer;
 use crate::overrides::OverrideAnswer;
 use crate::response::{ByWord, ResponseWord};
 use crate::time::Time;
-use crate::words::{AnswerWord, ContactStateWord, RefusalScopeWord, Word};
 use crate::{strict, value};
 use engine::command::Receipt;
 use engine::command::tags::{PatchOutcome, TagPatch};
@@ -248,7 +248,7 @@ impl CustomerAnswer {
             answers: view.responses.iter().map(GivenAnswer::from_view).collect(),
             caps: view.caps.iter().map(CapAnswer::from_usage).collect(),
             refusals: view.refusals.iter().map(RefusalAnswer::from_view).collect(),
-            overrides: view.overrides.iter().map(OverrideAnswer::of).collect(),
+            overrides: view.overrides.iter().map(OverrideAnswer::from_override).collect(),
             feedback: view.feedback.iter().map(FeedbackAnswer::from_feedback).collect(),
             open_decisions: view.open_decisions.iter().map(OpenDecisionAnswer::from_view).collect(),
             aliases: active_aliases(&view.links),
@@ -256,8 +256,8 @@ impl CustomerAnswer {
             merges: view.merges.iter().map(MergedAnswer::from_view).collect(),
             products: view.products.clone(),
             audiences: view.audiences.clone(),
-            outbox: OutboxAnswer::of(&view.outbox),
-            orders: view.orders.iter().map(OrderAnswer::of).collect(),
+            outbox: OutboxAnswer::from_outbox(&view.outbox),
+            orders: view.orders.iter().map(OrderAnswer::from_order).collect(),
         }
     }
 }

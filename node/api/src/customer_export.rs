@@ -1,9 +1,9 @@
 //! A snapshot of all customers' tags and consents, page by page, for a warehouse.
 
 use crate::consent::ConsentAnswer;
+use crate::enums::Word;
 use crate::strict;
 use crate::time::Time;
-use crate::words::Word;
 use playbook::Name;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};

@@ -1,13 +1,13 @@
 //! Decision requests and responses.
 
+use crate::enums::{ArmWord, BasisWord, OfferKindWord, Word};
 use crate::hold::HoldAnswer;
 use crate::limits;
 use crate::limits::{FieldError, NAME_BYTES_MAX};
+use crate::normalisation::UnderstoodWord;
 use crate::overrides::OverrideAnswer;
 use crate::plan::PlanAnswer;
 use crate::time::Time;
-use crate::understood::UnderstoodWord;
-use crate::words::{ArmWord, BasisWord, OfferKindWord, Word};
 use crate::{strict, value};
 use engine::command::dry_run::DRY_RUN_ID_PREFIX;
 use engine::customer::recommendations::ChannelPresentation;
@@ -349,7 +349,7 @@ impl DecisionAnswer {
             next_free_at: decision.next_free_at.map(Time),
             lineage: decision.lineage.as_ref().map(LineageAnswer::from_lineage),
             line: decision.line.clone(),
-            pinned: decision.pinned.as_ref().map(OverrideAnswer::of),
+            pinned: decision.pinned.as_ref().map(OverrideAnswer::from_override),
             understood: Vec::new(),
         }
     }

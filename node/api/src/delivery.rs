@@ -1,9 +1,9 @@
 //! A customer's delivery log, a campaign run's result for one customer, and the messages of a journey's steps.
 
+use crate::code_labels;
+use crate::enums::{ContactStateWord, DeliveryStateWord, RunResultWord, Word};
 use crate::origin::{MessageTotals, OriginAnswer};
-use crate::plain_words;
 use crate::time::Time;
-use crate::words::{ContactStateWord, DeliveryStateWord, RunResultWord, Word};
 use playbook::Name;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -50,9 +50,9 @@ impl DeliveryAnswer {
     /// A human-readable summary of the state and reason.
     pub fn summary(&self) -> String {
         match (&*self.state, self.reason.as_deref().unwrap_or_default(), &self.receipt) {
-            ("waiting", reason, _) => format!("waiting: {}", plain_words::waiting(reason)),
-            (_, "doubtful", _) => plain_words::not_sent("doubtful"),
-            ("not_sent", reason, _) => format!("not sent: {}", plain_words::not_sent(reason)),
+            ("waiting", reason, _) => format!("waiting: {}", code_labels::waiting(reason)),
+            (_, "doubtful", _) => code_labels::not_sent("doubtful"),
+            ("not_sent", reason, _) => format!("not sent: {}", code_labels::not_sent(reason)),
             (state, _, Some(receipt)) => format!("{state}, {receipt}"),
             (state, _, None) => state.to_owned(),
         }
@@ -87,7 +87,7 @@ impl RunExplanation {
             other => other,
         };
         let round = self.round.map_or_else(String::new, |round| format!(" in round {round}"));
-        match self.reason.as_deref().map(plain_words::reason) {
+        match self.reason.as_deref().map(code_labels::reason) {
             Some(reason) if self.decision_id.is_none() => format!("{result}; as of now: {reason}"),
             Some(reason) => format!("{result}{round}: {reason}"),
             None => format!("{result}{round}"),

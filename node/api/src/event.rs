@@ -1,8 +1,8 @@
 //! Incoming CloudEvents 1.0, and the counts of their outcomes.
 
+use crate::enums::ErrorCode;
 use crate::limits::{FieldError, ID_BYTES_MAX};
 use crate::strict;
-use crate::words::ErrorCode;
 use base64::prelude::{BASE64_STANDARD, Engine};
 use engine::command::event::Event;
 use playbook::base::customer_id::CustomerId;

@@ -1,8 +1,8 @@
 //! Experiment reports: the lift of each arm.
 
 use crate::cursor::{decode_hex, encode_hex, parse_store_cursor};
+use crate::enums::{VerdictWord, Word};
 use crate::time::Time;
-use crate::words::{VerdictWord, Word};
 use learning::lift::{ArmCounts, Lift};
 use playbook::Name;
 use playbook::experiments::Experiment;

@@ -1,10 +1,10 @@
 //! The explanation of a decision, with the result for every offer.
 
 use crate::decision::DecisionAnswer;
+use crate::enums::{StageWord, Word};
 use crate::lenient;
 use crate::time::Time;
 use crate::value;
-use crate::words::{StageWord, Word};
 use engine::decision::CapUse;
 use engine::decision::explanation::{Explanation, OfferExplanation, Score, TagBasisStatus};
 use engine::decision::log::LoggedDecision;

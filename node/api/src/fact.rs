@@ -1,10 +1,10 @@
 //! The outbound event log (facts) as CloudEvents lines, and the offsets (positions) from which readers resume.
 
 use crate::cursor::checksum;
+use crate::enums::Word;
 use crate::limits::FieldError;
 use crate::strict;
 use crate::time::Time;
-use crate::words::Word;
 use engine::customer::fact::{DecodedFact, FactKind, decode};
 use playbook::base::unreadable::Unreadable;
 use playbook::feeds::JOURNAL_KINDS;

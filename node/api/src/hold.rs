@@ -1,10 +1,10 @@
 //! Holds (manual sending pauses).
 
+use crate::enums::Word;
 use crate::lenient;
 use crate::limits;
 use crate::limits::{FieldError, NAME_BYTES_MAX};
 use crate::time::Time;
-use crate::words::Word;
 use engine::customer::overrides::OVERRIDE_TEXT_BYTES_MAX;
 use playbook::base::hold::{Hold, HoldScope, Holds};
 use playbook::{Name, Timestamp};

@@ -1,9 +1,9 @@
 //! Customer identity: aliases, merges and erasure requests.
 
+use crate::enums::{LinkStateWord, Word};
 use crate::limits;
 use crate::limits::{FieldError, NAME_BYTES_MAX, SOURCE_BYTES_MAX};
 use crate::time::Time;
-use crate::words::{LinkStateWord, Word};
 use engine::command::view::MergeView;
 use playbook::Name;
 use playbook::base::customer_id::CustomerId;

@@ -1,17 +1,17 @@
-//! Imports of tags, aliases, contacts and consents: a line for each, and what became of the lines.
+//! The line formats and results of imports of tags, aliases, contacts and consents.
 
 use crate::consent::{ConsentBody, ConsentWord};
 use crate::external_contact::ContactReport;
+use crate::normalisation::UnderstoodWord;
 use crate::strict;
 use crate::time::Time;
-use crate::understood::UnderstoodWord;
 use playbook::{Name, Value};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use serde_json::Value as Json;
 use std::collections::BTreeMap;
 
-/// How a body is to be read that is a table, or not in UTF-8.
+/// Options for reading a body that is a table, or not in UTF-8.
 #[derive(Clone, Debug, Default, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct ImportQuery {
@@ -19,7 +19,7 @@ pub struct ImportQuery {
     pub mapping: Option<String>,
     /// The source, for table rows that have none.
     pub source: Option<String>,
-    /// When it was true, for rows of a table that don't say; default: the time of arrival.
+    /// The observation time, for table rows that have none; default: the time of arrival.
     pub as_of: Option<Time>,
 }
 
@@ -31,7 +31,7 @@ pub struct TagLine {
     pub customer: String,
     /// The source, at most 64 bytes.
     pub source: String,
-    /// When it was true; default: the time of arrival.
+    /// The time at which the values were observed; default: the time of arrival.
     pub as_of: Option<Time>,
     /// Tags to set.
     #[serde(default, deserialize_with = "strict::map")]
@@ -76,7 +76,7 @@ pub struct ContactLine {
     pub customer: String,
     /// The tool that made it, at most 64 bytes.
     pub source: Name,
-    /// The contact's id there: the same one is recorded once.
+    /// The contact's id in that tool, by which reports are deduplicated.
     pub id: String,
     /// The campaign it belongs to.
     pub campaign: Name,
@@ -91,7 +91,7 @@ pub struct ContactLine {
 }
 
 impl ContactLine {
-    /// Whose contact, and the contact.
+    /// Splits the line into the customer's id and the contact.
     pub fn split(self) -> (String, ContactReport) {
         let ContactLine { customer, source, id, campaign, channel, purpose, at, line } = self;
         (customer, ContactReport { source, id, campaign, channel, purpose, at, line })
@@ -108,17 +108,17 @@ pub struct ConsentLine {
     pub purpose: Name,
     /// A channel, or `any`.
     pub channel: Name,
-    /// What the customer said.
+    /// The customer's choice.
     pub state: ConsentWord,
     /// Lawful basis.
     pub basis: Option<String>,
-    /// Who recorded it.
+    /// The system or person that recorded the consent.
     pub source: Option<String>,
     /// Version of the text the customer saw.
     pub text_version: Option<String>,
-    /// When the customer said it; default: now. A grant without it undoes no withdrawal.
+    /// When the customer made the choice; default: now. A grant without `at` undoes no withdrawal.
     pub at: Option<Time>,
-    /// When it ends.
+    /// The expiry time.
     pub expires_at: Option<Time>,
     /// The source gave `at` without an offset, and UTC was assumed. A grant then undoes a withdrawal only if it is later in the
     /// tenant's zone too.
@@ -126,7 +126,7 @@ pub struct ConsentLine {
 }
 
 impl ConsentLine {
-    /// Whose consent, and the consent.
+    /// Splits the line into the customer's id and the consent.
     pub fn split(self) -> (String, ConsentBody) {
         let ConsentLine {
             customer,
@@ -149,33 +149,33 @@ impl ConsentLine {
 pub struct ImportAnswer {
     /// Lines that changed something, durably.
     pub applied: u64,
-    /// Lines that said nothing new.
+    /// Lines that changed nothing.
     pub unchanged: u64,
     /// Customers that did not exist before.
     #[serde(default)]
     pub created: u64,
-    /// Opt-outs among both whose id is no known customer's. They are still stored.
-    #[serde(default, skip_serializing_if = "is_none")]
+    /// Applied or unchanged opt-outs whose id matches no known customer. They are still stored.
+    #[serde(default, skip_serializing_if = "is_zero")]
     pub unmatched: u64,
-    /// How many were not applied.
+    /// The number of rejected lines.
     pub rejected_count: u64,
-    /// The first 1,000 that were not applied.
+    /// The first 1,000 rejected lines.
     pub rejected: Vec<RejectedLine>,
-    /// How many lines have words that were normalised.
-    #[serde(default, skip_serializing_if = "is_none")]
+    /// The number of lines with names that were normalised to the playbook's spelling.
+    #[serde(default, skip_serializing_if = "is_zero")]
     pub understood_count: u64,
-    /// Examples of such words, each once.
+    /// Distinct examples of normalised names.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub understood: Vec<UnderstoodWord>,
-    /// How the body was read, if it was a table or not in UTF-8.
+    /// The detected format of the body, if it was a table or not in UTF-8.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub found: Option<String>,
-    /// What still holds sending, since some consents could not be recorded: the same import again ends it.
+    /// The hold that remains because some consents could not be recorded. Repeating the import releases it.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub hold: Option<String>,
 }
 
-fn is_none(count: &u64) -> bool {
+fn is_zero(count: &u64) -> bool {
     *count == 0
 }
 

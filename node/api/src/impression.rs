@@ -1,14 +1,14 @@
 //! First-position impressions with their point-in-time tags. Joined with responses, they form a training set.
 
+use crate::enums::Word;
 use crate::time::Time;
-use crate::words::Word;
 use playbook::Name;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value as Json};
 use std::collections::BTreeMap;
 
-/// Where to continue.
+/// The start position and options for reading impressions.
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct ShowingsQuery {
@@ -24,7 +24,7 @@ pub struct ShowingsQuery {
 pub struct ShowingsPage {
     /// Oldest first.
     pub showings: Vec<ShowingAnswer>,
-    /// Where to continue. More may follow as long as it advances.
+    /// The position to resume from. More may follow as long as it advances.
     pub position: Option<String>,
     /// For each outcome of the active playbook: how long after a decision it counts, in milliseconds.
     #[serde(default)]
@@ -34,19 +34,19 @@ pub struct ShowingsPage {
 /// The top recommendation of one decision.
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct ShowingAnswer {
-    /// For whom.
+    /// The customer's id.
     pub customer: String,
     /// The decision.
     pub decision_id: String,
-    /// When it was taken.
+    /// The time of the decision.
     pub at: Time,
     /// When the response window closes.
     pub ripe_at: Time,
-    /// Where.
+    /// The channel.
     pub channel: Name,
     /// `inbound` or `outbound`.
     pub direction: Word,
-    /// What was presented, or withheld.
+    /// The offer that was presented or withheld.
     pub offer: Name,
     /// Whether the offer was withheld. Then `propensity`, `shown_probability` and `value` are 0.
     #[serde(default)]
@@ -55,7 +55,7 @@ pub struct ShowingAnswer {
     pub treatment_probability: Option<f64>,
     /// The predicted probability of acceptance.
     pub propensity: f64,
-    /// With which probability it was put first.
+    /// The probability with which the offer was ranked first.
     pub shown_probability: f64,
     /// The value of an acceptance, in units of the active KPI.
     pub value: f64,

@@ -5,7 +5,7 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
-/// The background jobs of the node that answers.
+/// The background jobs of the responding node.
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct JobsAnswer {
     /// The node.
@@ -21,7 +21,7 @@ pub struct JobsAnswer {
 pub struct ScanAnswer {
     /// Its id.
     pub id: String,
-    /// What it does, such as `count` or `campaign`.
+    /// The kind of scan, such as `count` or `campaign`.
     pub kind: String,
     /// Whether it has ended, and how.
     pub state: ScanState,
@@ -33,11 +33,11 @@ pub struct ScanAnswer {
     pub progress: f64,
     /// Customers that it has read.
     pub walked: u64,
-    /// The same by node. A part counts for the node that last worked on it.
+    /// Customers read, by node. A part counts for the node that last worked on it.
     pub walked_by_node: BTreeMap<String, u64>,
-    /// Its parts.
+    /// The number of parts.
     pub parts: usize,
-    /// Those that are finished.
+    /// The number of finished parts.
     pub parts_done: usize,
 }
 
@@ -62,7 +62,7 @@ pub struct JobAnswer {
     pub scope: JobScope,
     /// The node that runs it; null for a job that runs on every node.
     pub owner: Option<String>,
-    /// What it is doing on this node.
+    /// The job's state on this node.
     pub state: JobState,
     /// For how long it has worked without catching up; null for a job that serves a queue.
     pub lag_ms: Option<u64>,
@@ -70,11 +70,11 @@ pub struct JobAnswer {
     pub consumer_lag_ms: Option<u64>,
     /// Errors and panics on this node.
     pub failure_count: u64,
-    /// The last of them, also after the job has recovered.
+    /// The latest error or panic, which is kept after the job has recovered.
     pub last_error: Option<String>,
 }
 
-/// How far a consumer of facts is behind the clock.
+/// The lag of a consumer of facts.
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct ConsumerAnswer {
     /// The node that runs it.
@@ -97,8 +97,8 @@ pub enum JobScope {
     PerKey,
 }
 
-/// What a job is doing. `idle`: it has caught up. `standby`: another node runs it, or this node is not ready. `failing`: it is
-/// restarted until it succeeds. `finished`: it has no work left.
+/// A job's state. `idle`: it has caught up. `standby`: another node runs it, or this node is not ready. `failing`: it is restarted until it
+/// succeeds. `finished`: it has no work left.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "snake_case")]
 #[allow(missing_docs, reason = "as `JobScope`")]

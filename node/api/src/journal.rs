@@ -4,21 +4,21 @@ use crate::time::Time;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-/// Lines of one request at most.
+/// Maximum lines per request.
 pub const LINES_MAX: usize = 200;
 
 /// Facts to apply again. Safe to repeat.
 #[derive(Clone, Debug, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct JournalLines {
-    /// Each a fact in JSON, as a feed wrote it. An erasure needs a `subject`: the stored customer that one of its hashes stands for.
+    /// One JSON fact per line, as a feed wrote it. An erasure needs a `subject`: the stored customer that matches one of its hashes.
     #[schemars(length(min = 1, max = 200))]
     pub lines: Vec<String>,
     /// Erasures from this time on are repeated, even if the store has recorded them as done.
     pub since: Option<Time>,
 }
 
-/// What a replay did.
+/// The result of a replay.
 #[derive(Clone, Debug, Default, Serialize, Deserialize, JsonSchema)]
 pub struct JournalAnswer {
     /// Consent records that the store lacked.
@@ -34,7 +34,7 @@ pub struct JournalAnswer {
     pub blocklist_entries: u64,
     /// Voucher codes that will not be issued again.
     pub vouchers: u64,
-    /// The lines that can't be applied. The others were.
+    /// The lines that could not be applied. All others were applied.
     pub rejected: Vec<RejectedFact>,
 }
 
@@ -43,6 +43,6 @@ pub struct JournalAnswer {
 pub struct RejectedFact {
     /// Its position in `lines`, from 0.
     pub index: usize,
-    /// Why.
+    /// The error message.
     pub detail: String,
 }

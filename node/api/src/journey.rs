@@ -1,4 +1,4 @@
-//! Customers in a journey: who is at which step, and how they go on in a newer version.
+//! Customers' positions in a journey, and their migration to a newer version.
 
 pub mod preview;
 
@@ -15,10 +15,10 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
-/// Steps of one move at most: as many as a journey has.
+/// Maximum step mappings per migration, equal to a journey's step limit.
 const STEPS_MAX: usize = 64;
 
-/// Which journey to look at.
+/// Selects a journey and a page of customers.
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 #[schemars(rename = "StandingQuery")]
@@ -73,8 +73,8 @@ pub struct JourneyPositionAnswer {
 }
 
 impl JourneyPositionAnswer {
-    /// As JSON.
-    pub fn of(customer: &str, instance: &JourneyInstance) -> Self {
+    /// Describes a customer's position in a journey.
+    pub fn new(customer: &str, instance: &JourneyInstance) -> Self {
         let (version, step) = (Name::clone(&instance.version), Name::clone(&instance.step));
         JourneyPositionAnswer { customer: customer.to_owned(), version, step, since: Time(instance.since) }
     }
@@ -93,7 +93,7 @@ pub struct JourneyMoveBody {
 }
 
 impl JourneyMoveBody {
-    /// As the actors know it.
+    /// Validates the body and converts it to the engine's command.
     pub fn into_move(self) -> Result<JourneyMigration, FieldError> {
         limits::check_name("journey", &self.journey, NAME_BYTES_MAX)?;
         if self.steps.is_empty() || self.steps.len() > STEPS_MAX {

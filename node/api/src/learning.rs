@@ -1,16 +1,16 @@
-//! What was learned from responses.
+//! The priors and models learned from responses.
 
+use crate::enums::Word;
 use crate::strict;
 use crate::time::Time;
-use crate::words::Word;
 use playbook::Name;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-/// Pairs in one answer at most.
+/// Maximum offer-channel pairs per response.
 pub const PAIRS_MAX: usize = 10_000;
 
-/// Which pairs to show.
+/// Filters for the offer-channel pairs.
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct LearningQuery {
@@ -23,61 +23,61 @@ pub struct LearningQuery {
     pub limit: Option<usize>,
 }
 
-/// What was learned from responses.
+/// The priors and model learned from responses.
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct LearningAnswer {
-    /// Whether the active playbook lets evidence move its priors.
+    /// Whether the active playbook lets outcome counts update its priors.
     pub enabled: bool,
     /// The prior's strength, in equivalent impressions.
     pub strength: Option<f64>,
-    /// The table of evidence that decisions are taken with; null: priors are as written.
+    /// The table of outcome counts that decisions use; null: the playbook's priors apply unchanged.
     pub evidence: Option<Name>,
-    /// What decides beyond the priors.
+    /// The learned model that refines the priors.
     pub model: LearnedModelAnswer,
-    /// Impressions in that table, each once, whether it was accepted or not.
+    /// Impressions in the `evidence` table, each counted once, whether accepted or not.
     #[serde(default)]
     pub impressions: u64,
-    /// Of those, accepted.
+    /// Accepted impressions in the `evidence` table.
     #[serde(default)]
     pub accepted: u64,
-    /// Updates of the counts, ever: one for an impression, and one more for each response to it.
+    /// The total number of count updates: one per impression, and one more per response to it.
     pub counted: u64,
-    /// Of those, how many are not in the table yet.
+    /// Updates that are not in the table yet.
     pub waiting: u64,
-    /// Offers of the playbook in channels in which something was counted, by offer and channel.
+    /// The offer-channel pairs that have counts, ordered by offer and channel.
     pub items: Vec<LearnedPriorAnswer>,
     /// Whether there are more than are shown.
     pub truncated: bool,
 }
 
-/// The model that learns which customers like which offers: what it reads, since when, how good.
+/// The inputs, age and quality of the learned propensity model.
 #[derive(Clone, Debug, Default, Serialize, Deserialize, JsonSchema)]
 pub struct LearnedModelAnswer {
-    /// What scores offers: `interactions`, `touchpoint` or `trees`, or `bayes`: priors and affinities alone.
+    /// The model tier that scores offers: `interactions`, `touchpoint`, `trees`, or `bayes` (priors and affinities only).
     pub decides: Word,
-    /// Why, in a few words.
+    /// A short explanation of why this tier is in use.
     pub why: Word,
     /// The preferred model tier and why it is unhealthy; null: all are healthy.
     pub fallback: Option<Name>,
-    /// The table that it decides by; null: it has learned nothing yet.
+    /// The id of the model's table; null if it has not been trained yet.
     pub table: Option<Name>,
-    /// When it was learned.
+    /// The time of training.
     pub learned_at: Option<Time>,
     /// Matured outcomes so far.
     pub outcomes: u64,
-    /// Outcomes that the table was learned from: the latest.
+    /// The number of most recent outcomes on which the model was trained.
     pub learned_from: u64,
     /// The tags that it reads.
     pub reads: Vec<Name>,
-    /// Later outcomes that it was judged on.
+    /// The number of later outcomes on which the model was evaluated.
     pub judged: u64,
     /// Its gain over priors and affinities, in log-likelihood per outcome; above 0 is better.
     pub gain: f64,
-    /// What a top recommendation brought on average, in units of the active KPI.
+    /// The mean reward of a top recommendation, in units of the active KPI.
     pub reward: f64,
-    /// The best offer to show to everybody; null: too few were shown to tell.
+    /// The best single offer for all customers; null if there are too few impressions.
     pub best_for_all: Option<Name>,
-    /// What that would have brought.
+    /// The estimated mean reward of `best_for_all`.
     pub best_for_all_reward: Option<f64>,
 }
 
@@ -89,14 +89,14 @@ pub struct LearnedPriorAnswer {
     pub offer: Name,
     /// The channel.
     pub channel: Name,
-    /// The prior as written.
+    /// The prior in the playbook.
     pub prior: f64,
-    /// Shown as the top recommendation.
+    /// Impressions as the top recommendation.
     pub shown: u64,
-    /// Of those, clicked.
+    /// Impressions that were clicked.
     pub clicked: u64,
-    /// Of those, accepted.
+    /// Impressions that were accepted.
     pub accepted: u64,
-    /// The prior as decisions use it.
+    /// The updated prior that decisions use.
     pub learned: f64,
 }

@@ -1,4 +1,4 @@
-//! Deserializers for fields of answers, used by clients.
+//! Deserializers for response fields, used by clients.
 
 use serde::de::{DeserializeOwned, Error};
 use serde::{Deserialize, Deserializer};

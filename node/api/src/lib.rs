@@ -1,22 +1,19 @@
-//! What goes over HTTP, as JSON: every request and answer is a plain struct here, turned into a command or
-//! made from an answer, and nothing else.
+//! The JSON types of the HTTP API. Requests and responses are plain structs, with conversions to commands and from replies.
 //!
-//! Names are the contract with clients: they are added to, not changed. A field that a request does not know
-//! is refused like one of the wrong type ([`strict`]): what its sender meant by it would not happen.
+//! Field names are a contract with clients: they may be added, but never changed. An unknown request field is rejected like one of the
+//! wrong type ([`strict`]), since it would otherwise silently have no effect.
 //!
-//! The CLI and the console send and read these same types, so renaming a field breaks their build. Clients ignore unknown
-//! fields in answers; a field that is skipped when empty needs `#[serde(default)]`. See [`url`], [`page`] and [`lenient`].
+//! The CLI and the console use these same types, so renaming a field breaks their build. Clients ignore unknown fields in responses; a
+//! field that is skipped when empty needs `#[serde(default)]`. See [`url`], [`page`] and [`lenient`].
 //!
-//! The schema of a type in `/openapi.json` is part of the contract as well: a type that is called otherwise
-//! here keeps the schema's name by `schemars(rename)`.
+//! Schema names in `/openapi.json` are part of the contract too: a renamed type keeps its schema name through `schemars(rename)`.
 //!
-//! Reading order: how JSON is read and what it may hold ([`strict`], [`time`], [`value`], [`limits`],
-//! [`cursor`]), how its words are understood ([`understood`]) and which there are in answers ([`words`]), what comes in ([`event`], [`recent_event`], [`segment`], [`import`],
-//! [`external_contact`], [`response`], [`text_reply`]), decisions ([`decision`], [`explanation`]), what gateways are
-//! sent ([`outbound`], [`order`], [`hold`], what they may promise ([`voucher`])), a customer
+//! Reading order: parsing and limits ([`strict`], [`time`], [`value`], [`limits`], [`cursor`]), term normalisation ([`normalisation`]),
+//! response enums ([`enums`]), inputs ([`event`], [`recent_event`], [`segment`], [`import`], [`external_contact`], [`response`],
+//! [`text_reply`]), decisions ([`decision`], [`explanation`]), sending ([`outbound`], [`order`], [`hold`], [`voucher`]), one customer
 //! ([`customer`], [`consent`], [`identity`], [`plan`], [`overrides`], [`history`]), all customers ([`scan`], [`fact`], [`feed`],
-//! [`waiting`], [`journey`], [`learning`], [`experiment`]), one message ([`trace`]), playbooks ([`playbook`], [`preflight`], [`schema`]), nodes
-//! ([`node_status`], [`cluster`]), who may do what and who did ([`access`], [`audit`]), and errors ([`problem`]).
+//! [`waiting`], [`journey`], [`learning`], [`experiment`]), one message ([`trace`]), playbooks ([`playbook`], [`preflight`], [`schema`]),
+//! nodes ([`node_status`], [`cluster`]), access control ([`access`], [`audit`]), and errors ([`problem`]).
 
 // Doc comments of this crate become user documentation.
 #![warn(missing_docs)]
@@ -30,9 +27,9 @@ pub mod value;
 pub mod merge_patch;
 pub mod limits;
 pub mod cursor;
-pub mod understood;
-pub mod words;
-pub mod plain_words;
+pub mod normalisation;
+pub mod enums;
+pub mod code_labels;
 pub mod event;
 pub mod recent_event;
 pub mod segment;
@@ -42,7 +39,7 @@ pub mod response;
 pub mod text_reply;
 pub mod callback;
 pub mod decision;
-pub mod look;
+pub mod dry_run;
 pub mod explanation;
 pub mod outbound;
 pub mod delivery;
@@ -70,7 +67,7 @@ pub mod trace;
 pub mod journey;
 pub mod learning;
 pub mod model;
-pub mod alike;
+pub mod lookalike;
 pub mod impression;
 pub mod experiment;
 pub mod report;

@@ -4,27 +4,27 @@
 
 use playbook::base::value_map::ValueMap;
 
-/// Names of channels, placements and purposes, in bytes: no playbook has longer ones.
+/// The maximum length of channel, placement and purpose names, as in playbooks.
 pub const NAME_BYTES_MAX: usize = 128;
-/// Sources of tags, consents and contacts, in bytes.
+/// The maximum length of the source of a tag, consent or contact.
 pub const SOURCE_BYTES_MAX: usize = 64;
-/// Remarks that go with a consent, in bytes: a citation, not the text that was consented to.
+/// The maximum length of a note on a consent: enough for a reference, but not for the consent text.
 pub const NOTE_BYTES_MAX: usize = 512;
-/// The context of a question as JSON, in bytes: it is logged with every decision.
+/// The maximum JSON size of a request's context, which is logged with every decision.
 pub const CONTEXT_BYTES_MAX: usize = 64 << 10;
 
-/// Ids that callers give their questions, responses and events, in bytes: they are stored with the customer.
+/// The maximum length of caller-supplied request, response and event ids, which are stored with the customer.
 pub const ID_BYTES_MAX: usize = 256;
 
-/// Values in one event or request: far above what a customer can keep, and as many as fit into a line of a stream.
-/// Each takes many times its own size in memory.
+/// Maximum JSON values per event or request: far more than a customer can store, and as many as fit into one line of a stream. Each takes
+/// many times its own size in memory.
 pub const VALUES_MAX: usize = 256 << 10;
 
-/// Bytes of a message that repeats what was sent.
+/// The maximum length of an error message that quotes input.
 const MESSAGE_BYTES_MAX: usize = 1024;
 
 /// Elides the middle of a long message, so that oversized input is not echoed.
-pub fn shortened(mut message: String) -> String {
+pub fn elide_middle(mut message: String) -> String {
     if message.len() > MESSAGE_BYTES_MAX {
         let start = message.floor_char_boundary(MESSAGE_BYTES_MAX / 2);
         let end = message.ceil_char_boundary(message.len() - MESSAGE_BYTES_MAX / 2);
@@ -34,12 +34,12 @@ pub fn shortened(mut message: String) -> String {
     message
 }
 
-/// A field of a request that can't be used.
+/// An invalid request field.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct FieldError {
-    /// For programs: one of a closed list.
+    /// A machine-readable code from a fixed list.
     pub code: &'static str,
-    /// What is wrong, naming the field.
+    /// The error message, which names the field.
     pub detail: String,
 }
 
@@ -79,7 +79,7 @@ pub fn check_optional_id(field: &str, text: Option<&str>) -> Result<(), FieldErr
     }
 }
 
-/// Checks a text that may hold anything: not too long.
+/// Checks the length of free text.
 pub fn check_text(field: &str, text: &str, bytes_max: usize) -> Result<(), FieldError> {
     match text.len() {
         length if length > bytes_max => Err(FieldError::new(
@@ -123,9 +123,9 @@ mod tests {
     }
 
     #[test]
-    fn a_message_that_repeats_a_book_keeps_its_beginning_and_its_end() {
-        assert_eq!(shortened("unknown tag x".into()), "unknown tag x");
-        let long = shortened(format!("unknown tag {}; keep one", "ü".repeat(1 << 20)));
+    fn long_message_keeps_its_beginning_and_end() {
+        assert_eq!(elide_middle("unknown tag x".into()), "unknown tag x");
+        let long = elide_middle(format!("unknown tag {}; keep one", "ü".repeat(1 << 20)));
         assert!(long.len() <= MESSAGE_BYTES_MAX + 5, "{}", long.len());
         assert!(
             long.starts_with("unknown tag ü") && long.ends_with("ü; keep one") && long.contains("ü ... ü")
@@ -133,7 +133,7 @@ mod tests {
     }
 
     #[test]
-    fn a_name_has_something_in_it_and_no_control_characters() {
+    fn name_must_be_non_empty_without_control_characters() {
         let check = |content: &str, expected: Option<&str>| {
             assert_eq!(
                 check_name("source", content, 4).err().map(|error| error.code),

@@ -1,8 +1,8 @@
-//! JSON merge patches (RFC 7396), by which the TM Forum's resources are changed.
+//! JSON merge patches (RFC 7396), for updating TM Forum resources.
 
 use serde_json::{Map, Value as Json, json};
 
-/// A resource with the changes of a JSON merge patch. Its id and address stay.
+/// Applies a merge patch to a resource. `id` and `href` are never changed.
 pub fn merged(mut resource: Json, patch: &Map<String, Json>) -> Json {
     for (name, value) in patch.iter().filter(|(name, _)| !matches!(name.as_str(), "id" | "href")) {
         merge(&mut resource, name, value);
@@ -16,7 +16,7 @@ fn merge(target: &mut Json, name: &str, value: &Json) {
     }
     match value {
         Json::Null => drop(target.as_object_mut().and_then(|attributes| attributes.remove(name))),
-        Json::Object(inner) => inner.iter().for_each(|(below, value)| merge(&mut target[name], below, value)),
+        Json::Object(inner) => inner.iter().for_each(|(child, value)| merge(&mut target[name], child, value)),
         other => target[name] = other.clone(),
     }
 }

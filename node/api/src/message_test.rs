@@ -1,10 +1,10 @@
 //! Previews of the messages of offers and journey steps, and test messages.
 
+use crate::enums::{TestResultWord, Word};
 use crate::limits;
 use crate::limits::{FieldError, NAME_BYTES_MAX};
 use crate::playbook_edit::ItemEdit;
 use crate::strict;
-use crate::words::{TestResultWord, Word};
 use engine::command::dispatch_report::DispatchResult;
 use playbook::Name;
 use playbook::addresses::ADDRESS_BYTES_MAX;
@@ -14,10 +14,10 @@ use serde::{Deserialize, Serialize};
 use serde_json::Value as Json;
 use std::collections::BTreeMap;
 
-/// The id of the customer without data, for whom a message is written when no other is named.
+/// The id of the empty customer for whom messages are rendered by default.
 pub const BLANK_CUSTOMER: &str = "preview";
 
-/// Somebody to whom marketers may send test messages.
+/// A recipient to whom marketers may send test messages.
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct TestRecipient {
@@ -36,27 +36,28 @@ pub struct TestRecipient {
 /// All test recipients.
 #[derive(Clone, Debug, Default, Serialize, Deserialize, JsonSchema)]
 pub struct TestRecipients {
-    /// By id.
+    /// The recipients, by id.
     pub recipients: BTreeMap<String, TestRecipient>,
 }
 
-/// Which messages to preview.
+/// A request to preview messages.
 #[derive(Clone, Debug, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct MessagePreview {
     /// The offer, or a journey's message as `JOURNEY/STEP`.
     #[schemars(length(min = 1, max = 128))]
     pub offer: Name,
-    /// Left out: each channel of the offer.
+    /// The channel; default: each channel of the offer.
     #[schemars(length(min = 1, max = 128))]
     pub channel: Option<Name>,
-    /// Whose data fills the texts; needs the right `look`, or `draft` for a test recipient's customer. If omitted, no customer's data is used.
+    /// The customer whose data fills the texts; needs the right `look`, or `draft` for a test recipient's customer. If omitted, no
+    /// customer's data is used.
     #[schemars(length(min = 1, max = 128))]
     pub customer: Option<String>,
-    /// Left out: the customer's, and without a customer each language of the offer.
+    /// The language; default: the customer's, or without a customer each language of the offer.
     #[schemars(length(min = 1, max = 128))]
     pub language: Option<Name>,
-    /// Use the text of this arm: `EXPERIMENT/ARM`. Left out: the customer's arm, if any.
+    /// Use the text of this arm: `EXPERIMENT/ARM`. Default: the customer's arm, if any.
     #[schemars(length(min = 1, max = 128))]
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub arm: Option<Name>,
@@ -70,45 +71,45 @@ pub struct MessagePreview {
 pub struct MessagePreviewAnswer {
     /// ISO 4217 code of the costs.
     pub currency: Name,
-    /// By language, then by channel.
+    /// The messages, ordered by language, then by channel.
     pub messages: Vec<PreviewedMessage>,
-    /// What to correct before publishing, such as a missing unsubscribe link.
+    /// Problems to fix before publishing, such as a missing unsubscribe link.
     pub warnings: Vec<String>,
 }
 
-/// What a customer would read in one channel.
+/// A rendered message for one channel.
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct PreviewedMessage {
     /// The channel, or a placement in it: `web:home_banner`.
     pub channel: Name,
-    /// Null: the customer's, or without a customer the playbook's own.
+    /// The language; null: the customer's, or without a customer the playbook's default.
     pub language: Option<Name>,
-    /// With its placeholders filled. A value that is not known reads `[label]`.
+    /// The content with its placeholders filled. An unknown value appears as `[label]`.
     pub content: Json,
     /// The placeholders whose values are not known. A real message is not sent without them.
     pub missing: Vec<String>,
-    /// Whether the channel sends messages, rather than showing offers when the customer comes.
+    /// Whether the channel sends messages, rather than showing offers in inbound interactions.
     pub is_sent: bool,
-    /// Of an SMS, as networks count them, before links are shortened; null for other channels.
+    /// The length of an SMS as networks count it, before links are shortened; null for other channels.
     pub characters: Option<usize>,
-    /// The parts that are paid for.
+    /// The number of billable parts.
     pub parts: u32,
-    /// Of one message; null: the channel has no `cost`.
+    /// The cost of one message; null if the channel has no `cost`.
     pub cost: Option<f64>,
     /// Why the customer would not get it now; null if they would, or none was named. Stock and budgets are not checked.
     pub not_sent: Option<NotSent>,
 }
 
-/// What keeps a message from a customer.
+/// The reason that a customer would not get a message.
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct NotSent {
     /// As in a decision's `withheld`, or `profiling` or `no_links_url`.
     pub code: Name,
-    /// For people.
+    /// A human-readable explanation.
     pub detail: String,
 }
 
-/// A message to be tried out.
+/// A request to send a test message.
 #[derive(Clone, Debug, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct MessageTest {
@@ -118,14 +119,14 @@ pub struct MessageTest {
     /// The number or address it goes to; without the right `publish`, that of a test recipient. Phone numbers are sent in E.164.
     #[schemars(length(min = 1, max = 254))]
     pub to: String,
-    /// The channel; may be left out when the offer is sent by one only.
+    /// The channel; optional if the offer has only one sending channel.
     #[schemars(length(min = 1, max = 128))]
     pub channel: Option<Name>,
-    /// Left out: the customer's.
+    /// The language; default: the customer's.
     #[schemars(length(min = 1, max = 128))]
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub language: Option<Name>,
-    /// Use the text of this arm: `EXPERIMENT/ARM`. Left out: the customer's arm, if any.
+    /// Use the text of this arm: `EXPERIMENT/ARM`. Default: the customer's arm, if any.
     #[schemars(length(min = 1, max = 128))]
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub arm: Option<Name>,
@@ -134,26 +135,26 @@ pub struct MessageTest {
     pub edits: Vec<ItemEdit>,
 }
 
-/// What became of a message that was tried out.
+/// The result of a test message.
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct MessageTestAnswer {
-    /// The key under which the gateway got it.
+    /// The idempotency key sent to the gateway.
     pub contact_id: String,
     /// The channel.
     pub channel: Name,
-    /// Where it went.
+    /// The recipient's address.
     pub to: String,
     /// sent, not_sent, doubtful or refused.
     #[schemars(with = "TestResultWord")]
     pub result: Word,
-    /// Why it was not sent, or perhaps not.
+    /// The reason for any result other than `sent`.
     pub detail: Option<String>,
-    /// What was sent.
+    /// The rendered content.
     pub content: Json,
 }
 
 impl MessagePreview {
-    /// The customer, if one is named.
+    /// Validates the names and returns the customer's id, if there is one.
     pub fn customer(&self) -> Result<Option<CustomerId>, FieldError> {
         limits::check_name("offer", &self.offer, NAME_BYTES_MAX)?;
         limits::check_optional_name("channel", self.channel.as_deref(), NAME_BYTES_MAX)?;
@@ -165,7 +166,7 @@ impl MessagePreview {
 }
 
 impl MessageTest {
-    /// The address, which stands in the customer's place. One that is longer than an id, such as a push token, is cut.
+    /// Validates the request and returns the address as a stand-in customer id. A longer address, such as a push token, is truncated.
     pub fn address(&self) -> Result<CustomerId, FieldError> {
         limits::check_name("offer", &self.offer, NAME_BYTES_MAX)?;
         limits::check_optional_name("channel", self.channel.as_deref(), NAME_BYTES_MAX)?;
@@ -177,7 +178,7 @@ impl MessageTest {
     }
 }
 
-/// The word for a result, and its reason.
+/// The API name of a dispatch result, and its reason.
 pub fn describe_result(result: DispatchResult) -> (&'static str, Option<String>) {
     match result {
         DispatchResult::Sent => ("sent", None),

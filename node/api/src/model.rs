@@ -1,9 +1,9 @@
-//! Models: the card of each, and one that was trained elsewhere on its way in.
+//! Model cards, and the upload of externally trained models.
 
+use crate::enums::Word;
 use crate::playbook::{ScheduledEntry, SentFileAnswer};
 use crate::strict;
 use crate::time::Time;
-use crate::words::Word;
 use playbook::Name;
 use schemars::JsonSchema;
 use serde::{Deserialize, Deserializer, Serialize};
@@ -33,7 +33,7 @@ pub struct ModelUpload {
     /// Omitted: true if the scikit-learn interface saved the file, as that interface predicts.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub best_iteration: Option<bool>,
-    /// For categorical features whose file does not name their categories: these in the order of their codes, separated by commas.
+    /// For categorical features whose file does not name their categories: the category names in code order, separated by commas.
     #[serde(default, deserialize_with = "features_or_null", skip_serializing_if = "Option::is_none")]
     pub categories: Option<BTreeMap<String, String>>,
     /// A CSV table with a column for each feature or tag, and the column `score`. A model that does not reproduce these scores is refused.
@@ -48,16 +48,16 @@ pub struct ImportedModelAnswer {
     pub id: String,
     /// The active playbook.
     pub playbook: Name,
-    /// Whether the model is part of it.
+    /// Whether the model is part of the active playbook.
     pub active: bool,
-    /// What it reads, feature by feature.
+    /// The input of each feature.
     pub inputs: Vec<String>,
     /// Its file, for the directory of the playbook.
     pub file: SentFileAnswer,
     /// How many rows of `check` it reproduced.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub checked: Option<usize>,
-    /// What was assumed about the model.
+    /// Assumptions made while importing the model.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub notes: Vec<String>,
     /// Playbooks that are scheduled to replace the one with this model.
@@ -79,17 +79,17 @@ pub struct ModelCard {
     pub id: Name,
     /// Whether it was trained elsewhere.
     pub imported: bool,
-    /// What it does, in a sentence.
+    /// A one-sentence description.
     pub does: String,
     /// Whether decisions use it now.
     pub decides: bool,
     /// The tags that it reads.
     pub reads: Vec<Name>,
-    /// When it was learned or imported.
+    /// When the model was trained or imported.
     pub since: Option<Time>,
-    /// The number of outcomes behind it; null if unknown.
+    /// The number of outcomes on which it was trained; null if unknown.
     pub learned_from: Option<u64>,
-    /// How it was judged; null: it is not.
+    /// The champion/challenger check; null if the model has none.
     pub gate: Option<ModelGate>,
     /// Calibration: predicted and observed acceptance by probability band. The scoring tier's card covers all
     /// offers; an offer's model covers its own.
@@ -98,7 +98,7 @@ pub struct ModelCard {
     pub calibration_error: Option<f64>,
     /// The area under the ROC curve, on the later outcomes of `gate`: 0.5 is chance, 1 is perfect.
     pub auc: Option<f64>,
-    /// Of the incremental model: the area between its Qini curve and that of a random order, in the tenant's currency per customer.
+    /// For the incremental model: the area between its Qini curve and that of a random order, in the tenant's currency per customer.
     pub qini: Option<f64>,
     /// How much each tag that it reads matters, the largest first.
     #[serde(default)]
@@ -106,7 +106,7 @@ pub struct ModelCard {
     /// The declared tags that it does not read, by reason.
     #[serde(default)]
     pub left_out: Vec<LeftOutTags>,
-    /// When customers last began to respond differently. Earlier examples count for less, and `gate` and `calibration` started over.
+    /// When drift was last detected. Earlier examples count for less, and `gate` and `calibration` started over.
     pub changed_at: Option<Time>,
 }
 
@@ -125,7 +125,7 @@ pub struct LeftOutTags {
     /// `private`, `learn_false`, `purposes`, `time`, `no_data` (too few customers have it, or all have the same value), or `not_selected`
     /// (it explained too little).
     pub reason: Word,
-    /// How many.
+    /// The number of tags.
     pub count: u64,
     /// Their ids, 1,000 at most. Private tags are not named.
     pub tags: Vec<Name>,
@@ -136,9 +136,9 @@ pub struct LeftOutTags {
 pub struct ModelGate {
     /// The champion that it is compared with, in addition to the best single offer.
     pub against: Word,
-    /// On how many outcomes.
+    /// The number of outcomes evaluated.
     pub judged: u64,
-    /// For each of them, above 0 is better: log-likelihood; of the central policy, units of the active KPI.
+    /// The gain per outcome; above 0 is better. It is in log-likelihood, or for the central policy in units of the active KPI.
     pub gain: f64,
     /// Whether it passed.
     pub passed: bool,
@@ -160,7 +160,7 @@ pub struct ModelGate {
 /// Outcomes with a similar predicted probability.
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct CalibrationAnswer {
-    /// How many.
+    /// The number of outcomes in the band.
     pub outcomes: u64,
     /// The mean predicted probability.
     pub told: f64,

@@ -1,9 +1,9 @@
 //! The state of one node, for operators.
 
 use crate::cluster::AgreedAnswer;
+use crate::enums::{StatusWord, Word};
 use crate::hold::HoldAnswer;
 use crate::time::Time;
-use crate::words::{StatusWord, Word};
 use playbook::Name;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -11,7 +11,7 @@ use serde::{Deserialize, Serialize};
 /// The state of a node, as the node itself sees it.
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct ClusterAnswer {
-    /// Whose view this is.
+    /// The responding node.
     pub node: String,
     /// The version of the program.
     pub version: Word,
@@ -23,15 +23,15 @@ pub struct ClusterAnswer {
     pub shard_count: u32,
     /// How many of them this node owns.
     pub owned_shards: usize,
-    /// What is in memory.
+    /// Statistics on the customers in memory.
     pub residency: ResidencyAnswer,
-    /// Calls admitted and not yet answered.
+    /// Calls in flight.
     pub calls_in_hand: usize,
     /// The active playbook.
     pub playbook: Option<String>,
     /// Active holds.
     pub holds: Vec<HoldAnswer>,
-    /// The gateways that this node sends by, one for each channel that sends.
+    /// The gateway of each sending channel, as seen by this node.
     pub gateways: Vec<GatewayAnswer>,
     /// The playbook's sources of events, as this node reads them.
     pub sources: Vec<SourceAnswer>,
@@ -44,14 +44,14 @@ pub struct ClusterAnswer {
     pub misspelt_rules: Vec<String>,
     /// Whether customers are served.
     pub ready: bool,
-    /// Why not, and what to do.
+    /// The reason that the node is not ready, with advice.
     pub not_ready: Option<String>,
     /// The version of this node's time zone database.
     pub time_zones: String,
     /// The authentication mode: `tokens`, always required; `loopback`, required except from local programs;
     /// `open`, disabled.
     pub access: Word,
-    /// What an operator should do about that; null: nothing.
+    /// A warning about the access configuration, with advice; null if there is none.
     pub access_warning: Option<Word>,
     /// A warning for each `ingest` token that a browser has used, until it is revoked.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
@@ -66,52 +66,52 @@ pub struct ClusterAnswer {
     pub agreed: AgreedAnswer,
 }
 
-/// A channel's gateway, as far as this node has tried it.
+/// The status of a channel's gateway, based on this node's attempts.
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct GatewayAnswer {
     /// The channel, or `billing`.
     pub channel: Name,
     /// Whether it accepts messages.
     pub up: bool,
-    /// Since when it has been down.
+    /// When the gateway went down.
     pub down_since: Option<Time>,
-    /// When this node last tried a message that it took or refused.
+    /// The time of this node's last attempt that the gateway accepted or refused.
     pub answered_at: Option<Time>,
     /// Messages queued for it on this node; at most 100,000 are counted.
     pub waiting: usize,
-    /// When the one that waits longest was first tried.
+    /// The time of the first attempt of the oldest queued message.
     pub waiting_since: Option<Time>,
-    /// Why the last attempt failed; null: it did not.
+    /// The error of the last attempt; null if it succeeded.
     pub last_error: Option<String>,
 }
 
-/// A source of events, as far as this node reads it: the others read other partitions.
+/// The status of an event source, for the partitions that this node reads.
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct SourceAnswer {
     /// Its id in the playbook.
     pub source: Name,
     /// Partitions that this node reads.
     pub partitions: usize,
-    /// Records of these partitions that were not applied yet, as the brokers said last.
+    /// Unapplied records in these partitions, as last reported by the brokers.
     pub lag: u64,
     /// Records that were read and can't be applied at this moment.
     pub waiting: usize,
     /// When an event was last applied.
     pub applied_at: Option<Time>,
-    /// Why the source, or some of its partitions, is stalled; null: it does not.
+    /// The reason that the source, or some of its partitions, is stalled; null if it is running.
     pub last_error: Option<String>,
 }
 
-/// A node's certificate for other nodes.
+/// A node's peer certificate.
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct CertificateAnswer {
-    /// When it, or the first certificate in its chain, expires.
+    /// The earliest expiry in the certificate's chain.
     pub expires_at: Time,
-    /// What to do when that is soon, or past; null while there is time.
+    /// Advice if the certificate has expired or expires soon; otherwise null.
     pub warning: Option<Word>,
 }
 
-/// What is in memory.
+/// Statistics on the customers in memory.
 #[derive(Clone, Copy, Debug, Default, Serialize, Deserialize, JsonSchema)]
 pub struct ResidencyAnswer {
     /// Customers.
@@ -128,7 +128,7 @@ pub struct StatusAnswer {
     /// `ok` or `ready`.
     #[schemars(with = "StatusWord")]
     pub status: &'static str,
-    /// The health of the background jobs; only in the answer of `/readyz`.
+    /// The health of the background jobs; only in the response of `/readyz`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub jobs: Option<crate::job::JobsHealth>,
 }

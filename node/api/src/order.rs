@@ -1,10 +1,10 @@
 //! Fulfilment orders to other systems: requests, result reports and status.
 
+use crate::enums::{OrderStateWord, Word};
 use crate::limits;
 use crate::limits::{FieldError, NAME_BYTES_MAX, NOTE_BYTES_MAX};
 use crate::time::Time;
 use crate::value;
-use crate::words::{OrderStateWord, Word};
 use engine::command::orders::{OrderReceipt, OrderReport};
 use engine::command::send_and_retry::OutboundMessage;
 use engine::customer::orders::Order;
@@ -19,7 +19,7 @@ use std::collections::BTreeMap;
 pub struct OrderBody {
     /// The idempotency key: fulfil each key once, however often it is delivered.
     pub order_id: Name,
-    /// What is ordered, as the playbook names it.
+    /// The order's name in the playbook.
     pub order: Name,
     /// The customer's id.
     pub customer: String,
@@ -28,11 +28,11 @@ pub struct OrderBody {
     pub to: Option<String>,
     /// The customer's line that it is for; null: all of them.
     pub line: Option<Name>,
-    /// The offer that was accepted; null: a journey orders.
+    /// The offer that was accepted; null if a journey placed the order.
     pub offer: Option<Name>,
-    /// The journey that orders, or waits for the result; null: none does.
+    /// The journey that placed the order or awaits its result, if any.
     pub journey: Option<Name>,
-    /// What the playbook adds. What is not known of the customer is left out.
+    /// Extra data defined by the playbook. Values that are unknown for the customer are omitted.
     pub data: BTreeMap<Name, Json>,
     /// When it was ordered.
     pub ordered_at: Time,
@@ -45,8 +45,8 @@ pub struct OrderBody {
 }
 
 impl OrderBody {
-    /// As JSON.
-    pub fn of(message: &OutboundMessage, order: &Order) -> Self {
+    /// Builds the body for one dispatch of an order.
+    pub fn new(message: &OutboundMessage, order: &Order) -> Self {
         let field = |(name, value): &(Name, _)| (name.clone(), value::to_json(value));
         OrderBody {
             to: message.to.clone(),
@@ -55,7 +55,7 @@ impl OrderBody {
             customer: message.customer.as_str().to_owned(),
             line: order.line.clone(),
             offer: order.offer.clone(),
-            journey: order.journey.as_ref().map(|way| way.journey.clone()),
+            journey: order.journey.as_ref().map(|origin| origin.journey.clone()),
             data: order.data.iter().map(field).collect(),
             ordered_at: Time(order.created_at),
             attempt: message.attempt,
@@ -74,9 +74,9 @@ pub struct OrderResult {
     /// Why it failed. The first 200 bytes are kept.
     #[schemars(length(min = 1, max = 512))]
     pub reason: Option<String>,
-    /// When. Of several results the latest counts. Omitted: now, and only the first result counts.
+    /// The time of the result; the latest result wins. Default: now, in which case only the first result counts.
     pub at: Option<Time>,
-    /// What the customer gets by it and needs to know: an activation key, a voucher. Texts of journeys name it `order.code`.
+    /// A code for the customer, such as an activation key or a voucher. Journey texts read it as `order.code`.
     #[schemars(length(min = 1, max = 128))]
     pub code: Option<String>,
 }
@@ -85,14 +85,14 @@ pub struct OrderResult {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize, JsonSchema)]
 #[serde(rename_all = "snake_case")]
 pub enum OrderResultWord {
-    /// The system did it.
+    /// The order was fulfilled.
     Done,
-    /// The system did not do it, and will not.
+    /// The order failed permanently.
     Failed,
 }
 
 impl OrderResult {
-    /// The report as the actors know it.
+    /// Validates the result and converts it to the engine's report.
     pub fn into_report(self, order_id: String) -> Result<OrderReport, FieldError> {
         limits::check_optional_name("reason", self.reason.as_deref(), NOTE_BYTES_MAX)?;
         limits::check_optional_name("code", self.code.as_deref(), NAME_BYTES_MAX)?;
@@ -106,25 +106,25 @@ impl OrderResult {
         })
     }
 
-    /// The answer of a pool of vouchers.
-    pub fn gives(code: &str) -> Vec<u8> {
+    /// The response body with which a voucher pool issues `code`.
+    pub fn voucher_response(code: &str) -> Vec<u8> {
         serde_json::json!({ "state": "done", "code": code }).to_string().into_bytes()
     }
 
-    /// What a system says in its very answer; `None`: only that it has taken the order. Whatever else the answer holds is its own.
-    pub fn in_answer(answer: &[u8], order_id: &str) -> Option<OrderReport> {
+    /// Parses a result from the immediate response to an order, ignoring other fields. `None` means that the order was only acknowledged.
+    pub fn parse_response(body: &[u8], order_id: &str) -> Option<OrderReport> {
         #[derive(Deserialize)]
-        struct Answer {
+        struct ResponseFields {
             state: OrderResultWord,
             #[serde(default)]
             reason: Option<String>,
             #[serde(default)]
             code: Option<Json>,
         }
-        let Answer { state, reason, code } = serde_json::from_slice(answer).ok()?;
+        let ResponseFields { state, reason, code } = serde_json::from_slice(body).ok()?;
         let is_done = state == OrderResultWord::Done;
         let reason = reason.map(|reason| reason.replace(char::is_control, " "));
-        // Systems that answered before there were codes may mean something else by the word.
+        // Ignore invalid codes: systems that predate this field may use `code` for something else.
         let code = code.as_ref().and_then(Json::as_str).map(str::to_owned);
         let code =
             code.filter(|code| limits::check_optional_name("code", Some(code), NAME_BYTES_MAX).is_ok());
@@ -132,10 +132,10 @@ impl OrderResult {
     }
 }
 
-/// What a reported result did.
+/// The effect of reporting a result.
 #[derive(Clone, Debug, Serialize, JsonSchema)]
 pub struct OrderResultAnswer {
-    /// False when it said nothing new.
+    /// False if the report changed nothing.
     pub applied: bool,
     /// The order afterwards.
     #[serde(flatten)]
@@ -147,14 +147,14 @@ pub struct OrderResultAnswer {
 pub struct OrderReceiptAnswer {
     /// Its key.
     pub order_id: Name,
-    /// What was ordered, as the playbook names it.
+    /// The order's name in the playbook.
     pub order: Name,
     /// waiting (for the system to take it), taken, done or failed.
     #[schemars(with = "OrderStateWord")]
     pub state: Word,
     /// Why it failed, or why it still waits; null: nothing went wrong.
     pub reason: Option<Name>,
-    /// What the customer gets by it and needs to know, such as a voucher's code; null: nothing, or not yet.
+    /// A code for the customer, such as a voucher; null if there is none, or none yet.
     pub code: Option<Name>,
 }
 
@@ -165,41 +165,41 @@ impl From<OrderReceipt> for OrderReceiptAnswer {
     }
 }
 
-/// An order to another system, and how far it has come.
+/// An order to another system, and its status.
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct OrderAnswer {
     /// Its key.
     pub order_id: Name,
-    /// What was ordered, as the playbook names it.
+    /// The order's name in the playbook.
     pub order: Name,
-    /// The channel that leads to the system.
+    /// The channel of the fulfilling system.
     pub to: Name,
     /// waiting (for the system to take it), taken, done or failed.
     #[schemars(with = "OrderStateWord")]
     pub state: Word,
     /// Why it failed, or why it still waits; null: nothing went wrong.
     pub reason: Option<Name>,
-    /// What the customer gets by it and needs to know, such as a voucher's code; null: nothing, or not yet.
+    /// A code for the customer, such as a voucher; null if there is none, or none yet.
     pub code: Option<Name>,
-    /// The offer whose acceptance ordered it; null: a journey did.
+    /// The offer whose acceptance placed the order; null if a journey placed it.
     pub offer: Option<Name>,
     /// The journey that ordered it, or waits for its result; null: none.
     pub journey: Option<Name>,
     /// When it was ordered.
     pub ordered_at: Time,
-    /// Since when it is in this state.
+    /// When the order entered this state.
     pub since: Time,
     /// How often it was dispatched.
     pub attempts: u32,
-    /// When it is dispatched again, or abandoned; null: it is over.
+    /// When the order is dispatched again or abandoned; null if it is finished.
     pub next_at: Option<Time>,
-    /// Whether an attempt ended without an answer, so that the system may have carried it out though it failed here.
+    /// Whether an attempt got no response, so that the order may have been fulfilled even if it failed here.
     pub doubtful: bool,
 }
 
 impl OrderAnswer {
-    /// As JSON.
-    pub fn of(order: &Order) -> Self {
+    /// Converts an order to its API form.
+    pub fn from_order(order: &Order) -> Self {
         OrderAnswer {
             order_id: order.key.clone(),
             order: order.order.clone(),
@@ -208,7 +208,7 @@ impl OrderAnswer {
             reason: order.reason.clone(),
             code: order.code.clone(),
             offer: order.offer.clone(),
-            journey: order.journey.as_ref().map(|way| way.journey.clone()),
+            journey: order.journey.as_ref().map(|origin| origin.journey.clone()),
             ordered_at: Time(order.created_at),
             since: Time(order.changed_at),
             attempts: order.attempts,
@@ -223,13 +223,13 @@ mod tests {
     use super::*;
 
     #[test]
-    fn an_answer_holds_a_result_or_only_says_that_the_order_was_taken() {
-        let check = |answer: &str, expected: Option<(bool, Option<&str>)>| {
-            let told = OrderResult::in_answer(answer.as_bytes(), "o-1");
-            let told = told
+    fn response_contains_a_result_or_only_acknowledges_the_order() {
+        let check = |body: &str, expected: Option<(bool, Option<&str>)>| {
+            let report = OrderResult::parse_response(body.as_bytes(), "o-1");
+            let report = report
                 .as_ref()
                 .map(|report| (report.is_done, report.reason.as_deref().or(report.code.as_deref())));
-            assert_eq!(told, expected, "{answer}");
+            assert_eq!(report, expected, "{body}");
         };
         check("", None);
         check("OK", None);

@@ -1,15 +1,15 @@
-//! What caused a message, and the totals of one cause.
+//! Message origins, and the totals per origin.
 
-use crate::plain_words::not_sent;
+use crate::code_labels::not_sent;
+use crate::enums::Word;
 use crate::report::ShareAnswer;
-use crate::words::Word;
 use playbook::Name;
 use playbook::base::origin::Origin;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
-/// What caused a message.
+/// The cause of a message.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 pub struct OriginAnswer {
     /// `campaign`, `journey`, `trigger`, `request`, `inbound`, `external` or `resend`.
@@ -29,7 +29,7 @@ pub struct OriginAnswer {
 }
 
 impl OriginAnswer {
-    /// In words, such as `campaign spring, round 2`.
+    /// A human-readable summary, such as `campaign spring, round 2`.
     pub fn summary(&self) -> String {
         match (self.journey.as_ref().zip(self.step.as_ref()), &self.campaign, self.round) {
             (Some((journey, step)), ..) => format!("journey {journey}, step {step}"),
@@ -45,15 +45,15 @@ impl From<&Origin> for OriginAnswer {
         let (journey, step) = origin.step().unzip();
         OriginAnswer {
             kind: origin.kind().into(),
-            campaign: origin.run().map(|of| Name::clone(&of.run)),
-            round: origin.run().map(|of| of.round).filter(|round| *round > 0),
+            campaign: origin.run().map(|campaign| Name::clone(&campaign.run)),
+            round: origin.run().map(|campaign| campaign.round).filter(|round| *round > 0),
             journey: journey.cloned(),
             step: step.cloned(),
         }
     }
 }
 
-/// What became of the messages of one origin, since it began. Counted from facts, a few seconds after they happen.
+/// All-time message totals of one origin. They are counted from facts, with a lag of a few seconds.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(default)]
 pub struct MessageTotals {
@@ -65,7 +65,7 @@ pub struct MessageTotals {
     pub waiting: u64,
     /// Messages that were queued or deferred and then abandoned, by code. Those under `doubtful` may have been sent.
     pub not_sent: BTreeMap<String, u64>,
-    /// Messages that a gateway has taken.
+    /// Messages that a gateway has accepted.
     pub sent: u64,
     /// Messages with a delivery receipt, or a response that proves delivery.
     pub delivered: u64,
@@ -86,12 +86,12 @@ pub struct MessageTotals {
 }
 
 impl MessageTotals {
-    /// Acceptances per offer presented; `None`: there was neither.
+    /// Acceptances per offer presented, or `None` if both counts are zero.
     pub fn acceptance_rate(&self) -> Option<ShareAnswer> {
         ShareAnswer::of(self.accepted, self.offered.max(self.accepted))
     }
 
-    /// The messages that have not been sent, by state and reason in words.
+    /// The counts of unsent messages, labelled by state and reason.
     pub fn unsent_reasons(&self) -> Vec<(String, u64)> {
         let mut reasons = Vec::from_iter((self.waiting > 0).then(|| ("waiting".to_owned(), self.waiting)));
         for (state, counts) in [("withheld", &self.withheld), ("not sent", &self.not_sent)] {
@@ -101,19 +101,20 @@ impl MessageTotals {
         reasons
     }
 
-    /// Makes stored sums fit to be read: none is negative, and no code has a count of zero.
-    pub fn settle(&mut self) {
+    /// Clamps negative sums to zero, and removes codes without a positive count.
+    pub fn normalise(&mut self) {
         self.waiting = (self.waiting as i64).max(0) as u64;
         self.withheld.retain(|_, count| *count as i64 > 0);
         self.not_sent.retain(|_, count| *count as i64 > 0);
     }
 
-    /// Adds others. A decrease may arrive before its increase, so sums wrap below zero until they are settled.
-    pub fn absorb(&mut self, other: &MessageTotals) {
+    /// Adds `other`. A decrease may arrive before its increase, so sums may wrap below zero until `normalise` is called.
+    pub fn merge(&mut self, other: &MessageTotals) {
         self.waiting = self.waiting.wrapping_add(other.waiting);
-        for (sums, added) in [(&mut self.withheld, &other.withheld), (&mut self.not_sent, &other.not_sent)] {
+        for (totals, added) in [(&mut self.withheld, &other.withheld), (&mut self.not_sent, &other.not_sent)]
+        {
             for (code, count) in added {
-                let sum = sums.entry(code.clone()).or_default();
+                let sum = totals.entry(code.clone()).or_default();
                 *sum = sum.wrapping_add(*count);
             }
         }

@@ -1,4 +1,4 @@
-//! What a channel's gateway is sent, and what waits to be.
+//! The payloads sent to gateways, and a customer's outbox.
 
 use crate::origin::OriginAnswer;
 use crate::plan::LedgerEntryAnswer;
@@ -26,17 +26,17 @@ pub struct MessageBody {
     pub channel: Name,
     /// The purpose.
     pub purpose: Name,
-    /// About which offer; the journey for its messages.
+    /// The offer's id, or the journey's id for a journey's own message.
     pub offer: Name,
-    /// What to show.
+    /// The rendered content.
     pub content: Json,
-    /// What to say.
+    /// The script for an agent.
     pub script: String,
     /// The number of this attempt, from 1.
     pub attempt: u32,
     /// When it was dispatched.
     pub at: Time,
-    /// Not to be sent to the customer at or after this.
+    /// The expiry time, from which the message must not be sent to the customer.
     pub expires_at: Time,
     /// For mails that need a consent, if the node has `links_url`: send it with the headers
     /// `List-Unsubscribe: <URL>` and `List-Unsubscribe-Post: List-Unsubscribe=One-Click`. People who open it
@@ -55,8 +55,8 @@ pub struct MessageBody {
 }
 
 impl MessageBody {
-    /// As JSON.
-    pub fn of(message: &OutboundMessage) -> Self {
+    /// Builds the body of an outbound message.
+    pub fn from_message(message: &OutboundMessage) -> Self {
         MessageBody {
             contact_id: message.contact_id.clone(),
             customer: message.customer.as_str().to_owned(),
@@ -76,18 +76,17 @@ impl MessageBody {
         }
     }
 
-    /// A message that is only tried out.
-    pub fn of_test(message: &OutboundMessage, filled_for: &CustomerId) -> Self {
+    /// Builds the body of a test message.
+    pub fn for_test(message: &OutboundMessage, personalised_for: &CustomerId) -> Self {
         MessageBody {
             test: true,
-            filled_for: Some(filled_for.as_str().to_owned()),
-            ..MessageBody::of(message)
+            filled_for: Some(personalised_for.as_str().to_owned()),
+            ..MessageBody::from_message(message)
         }
     }
 }
 
-/// An instruction for billing: an entry of the ledger of plans. Of one customer they come in the order of the
-/// ledger.
+/// A billing event: an entry of the plan ledger. Each customer's events arrive in ledger order.
 #[derive(Clone, Debug, Serialize, JsonSchema)]
 pub struct InstructionBody {
     /// The idempotency key: apply each key once, however often it is delivered.
@@ -96,13 +95,13 @@ pub struct InstructionBody {
     pub attempt: u32,
     /// When it was dispatched.
     pub at: Time,
-    /// What billing is to do.
+    /// The ledger entry for billing to apply.
     pub instruction: LedgerEntryAnswer,
 }
 
 impl InstructionBody {
-    /// As JSON.
-    pub fn of(message: &OutboundMessage, instruction: &Instruction) -> Self {
+    /// Builds the body for one dispatch of a billing event.
+    pub fn new(message: &OutboundMessage, instruction: &Instruction) -> Self {
         InstructionBody {
             key: message.contact_id.clone(),
             attempt: message.attempt,
@@ -112,18 +111,18 @@ impl InstructionBody {
     }
 }
 
-/// What waits to be sent to a customer, and what was not sent after all.
+/// A customer's queued, deferred and abandoned messages.
 #[derive(Clone, Debug, Default, Serialize, Deserialize, JsonSchema)]
 pub struct OutboxAnswer {
-    /// Messages that wait.
+    /// Queued messages.
     pub waiting: Vec<WaitingAnswer>,
-    /// Decision requests that are decided again.
+    /// Deferred decision requests.
     pub deferred: Vec<DeferredAnswer>,
     /// Messages that were abandoned, oldest first.
     pub unsent: Vec<UnsentAnswer>,
 }
 
-/// A message that waits.
+/// A queued message.
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct WaitingAnswer {
     /// Its contact.
@@ -138,12 +137,12 @@ pub struct WaitingAnswer {
     pub last_error: Option<Name>,
 }
 
-/// A decision request that is decided again.
+/// A deferred decision request, which will be evaluated again.
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct DeferredAnswer {
-    /// The channel asked for.
+    /// The requested channel.
     pub channel: Name,
-    /// When it was first asked.
+    /// The time of the original request.
     pub since: Time,
     /// When it is decided again.
     pub next_at: Time,
@@ -158,7 +157,7 @@ pub struct UnsentAnswer {
     pub contact_id: Option<String>,
     /// The channel.
     pub channel: Name,
-    /// expired, failed, doubtful, no_adapter, or why it was not to leave.
+    /// expired, failed, doubtful, no_adapter, or the code of the rule that blocked sending.
     pub code: Name,
     /// A human-readable description.
     pub detail: String,
@@ -166,49 +165,49 @@ pub struct UnsentAnswer {
     pub at: Time,
     /// How often it was handed to its channel's adapter.
     pub attempts: u32,
-    /// Whether it may have been sent all the same; it counts then.
+    /// Whether the message may have been sent anyway, in which case it counts as a contact.
     pub doubtful: bool,
-    /// What caused it; absent for orders, billing events and messages of earlier releases.
+    /// The message's origin; absent for orders, billing events and messages of earlier releases.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub origin: Option<OriginAnswer>,
 }
 
 impl OutboxAnswer {
-    /// As JSON.
-    pub fn of(outbox: &Outbox) -> Self {
-        let waiting = |one: &WaitingMessage| WaitingAnswer {
-            contact_id: one.contact_id.clone(),
-            attempts: one.attempts,
-            next_at: Time(one.next_at),
-            give_up_at: Time(one.give_up_at),
-            last_error: one.last_error.clone(),
+    /// Converts an outbox to its API form.
+    pub fn from_outbox(outbox: &Outbox) -> Self {
+        let waiting = |message: &WaitingMessage| WaitingAnswer {
+            contact_id: message.contact_id.clone(),
+            attempts: message.attempts,
+            next_at: Time(message.next_at),
+            give_up_at: Time(message.give_up_at),
+            last_error: message.last_error.clone(),
         };
-        let deferred = |one: &DeferredRequest| DeferredAnswer {
-            channel: one.request.channel.clone(),
-            since: Time(one.since),
-            next_at: Time(one.next_at),
-            give_up_at: Time(one.give_up_at),
+        let deferred = |deferral: &DeferredRequest| DeferredAnswer {
+            channel: deferral.request.channel.clone(),
+            since: Time(deferral.since),
+            next_at: Time(deferral.next_at),
+            give_up_at: Time(deferral.give_up_at),
         };
         OutboxAnswer {
             waiting: outbox.waiting().map(waiting).collect(),
             deferred: outbox.deferred().map(deferred).collect(),
-            unsent: outbox.unsent().iter().map(UnsentAnswer::of).collect(),
+            unsent: outbox.unsent().iter().map(UnsentAnswer::from_message).collect(),
         }
     }
 }
 
 impl UnsentAnswer {
-    /// As JSON.
-    pub fn of(one: &UnsentMessage) -> Self {
+    /// Converts an abandoned message to its API form.
+    pub fn from_message(message: &UnsentMessage) -> Self {
         UnsentAnswer {
-            contact_id: one.contact_id.clone(),
-            channel: one.channel.clone(),
-            code: one.code.clone(),
-            detail: one.detail.clone(),
-            at: Time(one.at),
-            attempts: one.attempts,
-            doubtful: one.doubtful,
-            origin: one.origin.as_ref().map(OriginAnswer::from),
+            contact_id: message.contact_id.clone(),
+            channel: message.channel.clone(),
+            code: message.code.clone(),
+            detail: message.detail.clone(),
+            at: Time(message.at),
+            attempts: message.attempts,
+            doubtful: message.doubtful,
+            origin: message.origin.as_ref().map(OriginAnswer::from),
         }
     }
 }

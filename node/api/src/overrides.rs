@@ -1,34 +1,34 @@
 //! Overrides: manually pinning or blocking an offer for one customer.
 
+use crate::enums::Word;
 use crate::limits;
 use crate::limits::{FieldError, NAME_BYTES_MAX};
 use crate::time::Time;
-use crate::words::Word;
 use engine::customer::overrides::{OVERRIDE_TEXT_BYTES_MAX, Override, OverrideAction};
 use playbook::{Name, Timestamp};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-/// An override to put.
+/// An override to set.
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct OverrideBody {
     /// The offer.
     #[schemars(length(min = 1, max = 128))]
     pub offer: Name,
-    /// What becomes of it.
+    /// Whether to pin or block the offer.
     pub action: ActionWord,
-    /// Why, 1 to 256 bytes.
+    /// The reason, 1 to 256 bytes.
     #[schemars(length(min = 1, max = 256))]
     pub reason: Name,
-    /// The source, 1 to 256 bytes.
+    /// The override's author, 1 to 256 bytes.
     #[schemars(length(min = 1, max = 256))]
     pub by: Name,
-    /// The first moment at which it is over; at most 90 days from now.
+    /// The expiry time, exclusive; at most 90 days from now.
     pub expires_at: Time,
 }
 
-/// What becomes of an offer.
+/// The action of an override.
 #[derive(Clone, Copy, Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "snake_case")]
 pub enum ActionWord {
@@ -39,7 +39,7 @@ pub enum ActionWord {
 }
 
 impl OverrideBody {
-    /// The override as the actors know it, beginning now.
+    /// Validates the body and converts it to an override that starts at `now`.
     ///
     /// # Errors
     /// `bad_text` when it lacks a reason or a name, `text_too_long`.
@@ -56,16 +56,16 @@ impl OverrideBody {
     }
 }
 
-/// Which override to end.
+/// Selects the override to end.
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct OverrideQuery {
-    /// The offer it is about; needed.
+    /// The overridden offer; required.
     #[schemars(required)]
     pub offer: Option<Name>,
 }
 
-/// What putting or ending an override did.
+/// The result of setting or ending an override.
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 #[schemars(rename = "OverriddenAnswer")]
 pub struct OverrideChangeAnswer {
@@ -83,24 +83,24 @@ pub struct OverrideAnswer {
     pub action: Word,
     /// The reason for it.
     pub reason: Name,
-    /// The source.
+    /// The override's author.
     pub by: Name,
-    /// When it was put.
+    /// When the override was set.
     pub at: Time,
-    /// The first moment at which it is over.
+    /// The expiry time, exclusive.
     pub expires_at: Time,
 }
 
 impl OverrideAnswer {
-    /// As JSON.
-    pub fn of(one: &Override) -> Self {
+    /// Converts an override to its API form.
+    pub fn from_override(offer_override: &Override) -> Self {
         OverrideAnswer {
-            offer: one.offer.clone(),
-            action: one.action.as_str().into(),
-            reason: one.reason.clone(),
-            by: one.by.clone(),
-            at: Time(one.at),
-            expires_at: Time(one.expires_at),
+            offer: offer_override.offer.clone(),
+            action: offer_override.action.as_str().into(),
+            reason: offer_override.reason.clone(),
+            by: offer_override.by.clone(),
+            at: Time(offer_override.at),
+            expires_at: Time(offer_override.expires_at),
         }
     }
 }
@@ -111,18 +111,20 @@ mod tests {
     use serde_json::json;
 
     #[test]
-    fn an_override_says_who_decided_what_and_why() {
+    fn override_requires_an_offer_an_author_and_a_reason() {
         let body = |reason: &str, by: &str| {
             let body = json!({"offer": "data-xl", "action": "pin", "reason": reason, "by": by,
                               "expires_at": "2026-12-01T00:00:00Z"});
             let body: OverrideBody = serde_json::from_value(body).expect("a body");
-            body.into_override(Timestamp::from_ms(5)).map(|one| one.at.ms()).map_err(|error| error.code)
+            body.into_override(Timestamp::from_ms(5))
+                .map(|offer_override| offer_override.at.ms())
+                .map_err(|error| error.code)
         };
         assert_eq!(body("asked for", "desk"), Ok(5));
         assert_eq!(body("", "desk"), Err("bad_text"));
         assert_eq!(body("asked for", ""), Err("bad_text"));
         assert_eq!(body(&"x".repeat(257), "desk"), Err("text_too_long"));
-        let eternal = json!({"offer": "a", "action": "pin", "reason": "b", "by": "c"});
-        assert!(serde_json::from_value::<OverrideBody>(eternal).is_err(), "every override ends");
+        let without_expiry = json!({"offer": "a", "action": "pin", "reason": "b", "by": "c"});
+        assert!(serde_json::from_value::<OverrideBody>(without_expiry).is_err(), "every override ends");
     }
 }

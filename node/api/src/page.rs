@@ -1,10 +1,10 @@
-//! Answers that come in pages.
+//! Paginated responses.
 
 use crate::{
     audit, campaign, customer_export, delivery, experiment, journey, plan, scan, tag_quality, waiting,
 };
 
-/// One page of a paginated answer.
+/// One page of a paginated response.
 pub trait Page {
     /// The `cursor` of the next request; `None` on the last page.
     fn next_cursor(&self) -> Option<String>;

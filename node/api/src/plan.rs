@@ -1,10 +1,10 @@
 //! Price plans made for one customer: their terms, how to rate at a moment, and the ledger.
 
+use crate::enums::{LedgerWord, NoPlanWord, Word};
 use crate::lenient;
 use crate::limits::FieldError;
 use crate::response::ByWord;
 use crate::time::Time;
-use crate::words::{LedgerWord, NoPlanWord, Word};
 use engine::command::plans::PlanCancel;
 use engine::customer::billing::BillingState;
 use engine::customer::plans::{IssuedPlan, LedgerEntry, NoPlan, Rate};

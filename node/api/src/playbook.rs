@@ -1,10 +1,10 @@
 //! Playbooks, for operators.
 
+use crate::enums::{MistakeWord, OfferKindWord, Word};
 use crate::playbook_edit::{ItemChange, Rejection};
 use crate::strict;
 use crate::time::Time;
 use crate::uses::Breakage;
-use crate::words::{MistakeWord, OfferKindWord, Word};
 use compiler::source::Source;
 use playbook::offer::Offer;
 use playbook::{Diagnostic, Name, Playbook, Severity};

@@ -1,9 +1,9 @@
 //! A preflight: what is asked, how far it is, and what it found.
 
+use crate::enums::{FindingWord, PreflightStateWord, Word};
 use crate::playbook::{BringsPlaybook, PlaybookFile};
 use crate::strict;
 use crate::time::Time;
-use crate::words::{FindingWord, PreflightStateWord, Word};
 use engine::decision::calendar::CalendarOverlap;
 use engine::decision::coverage::{CoverageReport, Disparity, Exclusion, Group, TagGroups};
 use engine::decision::preflight::{Finding, OfferCount};

@@ -1,8 +1,8 @@
 //! Errors on the wire: RFC 9457 problem+json.
 
+use crate::enums::{ErrorCode, Word};
 use crate::event::RejectedEvent;
 use crate::playbook::MistakeAnswer;
-use crate::words::{ErrorCode, Word};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::fmt;

@@ -1,6 +1,6 @@
 //! The last events that nodes were sent, and what became of them.
 
-use crate::limits::{FieldError, shortened};
+use crate::limits::{FieldError, elide_middle};
 use crate::strict;
 use crate::time::Time;
 use schemars::JsonSchema;
@@ -62,7 +62,7 @@ pub struct RecentEvent {
 impl RecentEvent {
     /// An event that could not be read.
     pub fn unread(at: Time, node: &str, id: Option<String>, code: &str, detail: &str) -> Self {
-        let (code, detail) = (Some(code.to_owned()), Some(shortened(detail.to_owned())));
+        let (code, detail) = (Some(code.to_owned()), Some(elide_middle(detail.to_owned())));
         RecentEvent { at, node: node.to_owned(), id, kind: None, customer: None, code, detail }
     }
 }

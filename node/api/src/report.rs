@@ -1,10 +1,10 @@
 //! Reports and KPI time series.
 
+use crate::enums::Word;
 use crate::experiment::PhaseAnswer;
 use crate::lenient;
 use crate::limits::FieldError;
 use crate::time::Time;
-use crate::words::Word;
 use playbook::Name;
 use playbook::base::day::Day;
 use playbook::statistics::shares::Share;

@@ -1,10 +1,10 @@
 //! Responses: what became of a contact or an offer.
 
+use crate::enums::{ContactStateWord, NotAppliedWord, NotIssuedWord, Word};
 use crate::limits;
 use crate::limits::{FieldError, NAME_BYTES_MAX, NOTE_BYTES_MAX};
 use crate::order::OrderReceiptAnswer;
 use crate::time::Time;
-use crate::words::{ContactStateWord, NotAppliedWord, NotIssuedWord, Word};
 use engine::command::respond::{Response, ResponseOutcome};
 use engine::customer::plans::Acceptance;
 use engine::decision::clearance::Objection;

@@ -4,7 +4,7 @@
 //! event data) allow any key, but no duplicates, which are ambiguous. Every event has one, so they are parsed directly into a
 //! [`Value`] with no intermediate form. The path of an error is computed only on failure, at no cost to valid input.
 
-use crate::limits::{VALUES_MAX, shortened};
+use crate::limits::{VALUES_MAX, elide_middle};
 use playbook::Value;
 use playbook::base::value_map::{ShortText, ValueMap};
 use serde::de::{
@@ -103,7 +103,7 @@ impl JsonError {
         }
         let field = field_at(text, end);
         let field = join(within, &field, if field.starts_with('[') { "" } else { "." });
-        JsonError { is_malformed: !error.is_data(), detail: join(&field, &shortened(detail), ": ") }
+        JsonError { is_malformed: !error.is_data(), detail: join(&field, &elide_middle(detail), ": ") }
     }
 }
 

@@ -1,9 +1,9 @@
 //! What customers write back to messages, as gateways bring it.
 
+use crate::enums::{MeaningWord, NotAppliedWord, Word};
 use crate::limits;
 use crate::limits::{FieldError, NAME_BYTES_MAX};
 use crate::time::Time;
-use crate::words::{MeaningWord, NotAppliedWord, Word};
 use engine::command::text_reply::{TextOutcome, TextReply};
 use playbook::Name;
 use playbook::replies::ReplyIntent;

@@ -1,10 +1,10 @@
 //! One message or decision of the past with all that is known of it: why, by which channel, each attempt and receipt, the answer.
 
+use crate::enums::{AnswerWord, ChosenByWord, ContactStateWord, TraceWord, Word};
 use crate::explanation::ExplanationAnswer;
 use crate::outbound::UnsentAnswer;
 use crate::time::Time;
 use crate::waiting::WaitingDispatch;
-use crate::words::{AnswerWord, ChosenByWord, ContactStateWord, TraceWord, Word};
 use engine::customer::contact_history::{Contact, EXTERNAL, MESSAGE};
 use engine::customer::trace::{TraceEvent, TraceStep};
 use playbook::Name;

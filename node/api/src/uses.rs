@@ -1,6 +1,6 @@
 //! What uses the items of a playbook, and what another version would break.
 
-use crate::words::Word;
+use crate::enums::Word;
 use playbook::Name;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};

@@ -1,9 +1,9 @@
 //! Messages that were decided and have not left, of all customers, page by page.
 
+use crate::enums::{WaitWord, Word};
 use crate::origin::OriginAnswer;
 use crate::strict;
 use crate::time::Time;
-use crate::words::{WaitWord, Word};
 use engine::command::waiting::PendingDispatch;
 use playbook::Name;
 use schemars::JsonSchema;

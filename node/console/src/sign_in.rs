@@ -8,7 +8,7 @@ use crate::visit::Visit;
 use actix_web::http::{Method, StatusCode};
 use actix_web::{HttpRequest, HttpResponse, web};
 use maud::{Markup, html};
-use node_api::limits::shortened;
+use node_api::limits::elide_middle;
 use node_api::url::encode;
 use node_web::access::sign_on::code_flow::{AuthorizationCode, Session, TOKEN_BYTES_MAX, describe_error};
 use node_web::access::token::new_secret;
@@ -149,7 +149,7 @@ fn failed(visit: &Visit, to: &str, why: TokenError) -> HttpResponse {
     if visit.request.method() == Method::POST {
         return ask_again(visit, to, &text);
     }
-    let mut response = visit.answer(&form(visit, to, Some(&shortened(text))));
+    let mut response = visit.answer(&form(visit, to, Some(&elide_middle(text))));
     *response.status_mut() = status;
     response
 }

@@ -12,7 +12,7 @@ use crate::sms_text;
 use actix_web::http::StatusCode;
 use actix_web::{HttpMessage, HttpRequest, HttpResponse, web};
 use futures_util::{StreamExt, stream};
-use node_api::limits::{check_optional_id, shortened};
+use node_api::limits::{check_optional_id, elide_middle};
 use node_api::response::{ResponseAnswer, ResponseReport, ResponseWord};
 use node_api::text_reply::{ReplyAnswer, ReplyReport, TEXT_BYTES_MAX};
 use node_api::value::text_at;
@@ -229,7 +229,7 @@ async fn find_message(core: &Core, callback: &Callback, id: &str) -> Result<(Cus
             return Ok((message.customer, message.contact_id));
         }
     }
-    let detail = shortened(format!("no message of the last 7 days has the id {id:?}"));
+    let detail = elide_middle(format!("no message of the last 7 days has the id {id:?}"));
     Err(Problem::invalid("unknown_contact", detail))
 }
 

@@ -172,6 +172,6 @@ fn describe_message(core: &Core, customer: &Customer, contact: &Contact) -> Trac
     message.waiting = waiting_dispatches(core, customer)
         .into_iter()
         .find(|dispatch| dispatch.contact_id.as_ref() == Some(&contact.id));
-    message.given_up = customer.outbox.abandoned(&contact.id).map(UnsentAnswer::of);
+    message.given_up = customer.outbox.abandoned(&contact.id).map(UnsentAnswer::from_message);
     message
 }

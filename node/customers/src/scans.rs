@@ -113,8 +113,10 @@ pub async fn duplicates(core: web::Data<Core>, query: web::Query<EngagedQuery>) 
 pub async fn unsent(core: web::Data<Core>, query: web::Query<EngagedQuery>) -> ApiResult<UnsentPage> {
     let page = IndexPage::new(Index::Unsent, query.limit, query.cursor.as_ref())?;
     let scan = page.read(&core, move |customer: Customer| {
-        let with_customer =
-            |message| UnsentMessage { customer: customer.id().to_owned(), unsent: UnsentAnswer::of(message) };
+        let with_customer = |message| UnsentMessage {
+            customer: customer.id().to_owned(),
+            unsent: UnsentAnswer::from_message(message),
+        };
         let abandoned: Vec<UnsentMessage> = customer
             .outbox
             .unsent()
@@ -228,7 +230,7 @@ pub async fn journey_positions(
     let scan = scan_page(&core, query.page()?, move |customer: Customer| {
         let in_journey = customer.journeys.running().filter(|position| *position.journey == *journey);
         let positions: Vec<_> =
-            in_journey.map(|position| JourneyPositionAnswer::of(customer.id(), position)).collect();
+            in_journey.map(|position| JourneyPositionAnswer::new(customer.id(), position)).collect();
         (!positions.is_empty()).then_some(positions)
     });
     let (positions, scanned, next_cursor) = scan.await?;

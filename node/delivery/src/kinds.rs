@@ -120,12 +120,12 @@ impl Outgoing<'_> {
     fn json(&self) -> Result<Vec<u8>, Attempt> {
         let message = self.message;
         let json = match (&message.instruction, &message.order, &self.queued.trial) {
-            (Some(instruction), ..) => serde_json::to_vec(&InstructionBody::of(message, instruction)),
-            (_, Some(order), _) => serde_json::to_vec(&OrderBody::of(message, order)),
-            (.., Some(trial)) => serde_json::to_vec(&MessageBody::of_test(message, &trial.filled_for)),
+            (Some(instruction), ..) => serde_json::to_vec(&InstructionBody::new(message, instruction)),
+            (_, Some(order), _) => serde_json::to_vec(&OrderBody::new(message, order)),
+            (.., Some(trial)) => serde_json::to_vec(&MessageBody::for_test(message, &trial.filled_for)),
             _ => {
                 let unsubscribe_url = self.unsubscribe_url.clone();
-                serde_json::to_vec(&MessageBody { unsubscribe_url, ..MessageBody::of(message) })
+                serde_json::to_vec(&MessageBody { unsubscribe_url, ..MessageBody::from_message(message) })
             }
         };
         json.map_err(|error| Attempt::refused(error.to_string()))

@@ -20,7 +20,7 @@ use engine::command::event::{Event, EventOutcome};
 use engine::command::{Command, Reply};
 use futures_util::{StreamExt, stream};
 use node_api::event::{CloudEvent, EventsAnswer, RejectedEvent};
-use node_api::limits::{FieldError, shortened};
+use node_api::limits::{FieldError, elide_middle};
 use node_api::strict;
 use node_runtime::call_error::CallError;
 use node_runtime::routing::Priority;
@@ -201,7 +201,7 @@ pub(super) fn check_type(caller: &Caller, event: &Event) -> Result<(), FieldErro
         Some(allowed) if !allowed.iter().any(|kind| **kind == *event.kind) => {
             let detail =
                 format!("this token may send the events {}, and not {}", allowed.join(", "), event.kind);
-            Err(FieldError::new("forbidden", shortened(detail)))
+            Err(FieldError::new("forbidden", elide_middle(detail)))
         }
         _ => Ok(()),
     }
@@ -248,7 +248,7 @@ impl LineFormat for EventLines {
 
 /// Describes an invalid event.
 fn rejected_event(index: u64, id: Option<String>, code: &str, detail: String) -> RejectedEvent {
-    let (id, detail) = (id.map(shortened), shortened(detail));
+    let (id, detail) = (id.map(elide_middle), elide_middle(detail));
     RejectedEvent { index, id, code: code.to_owned(), detail, retryable: false }
 }
 

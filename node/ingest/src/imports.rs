@@ -23,9 +23,9 @@ use learning::active::PlaybookState;
 use node_api::consent::ConsentWord;
 use node_api::event::EventsAnswer;
 use node_api::import::{ConsentLine, ContactLine, ImportAnswer, ImportQuery, RejectedLine};
-use node_api::limits::shortened;
+use node_api::limits::elide_middle;
+use node_api::normalisation::UnderstoodWord;
 use node_api::strict;
-use node_api::understood::UnderstoodWord;
 use node_delivery::gateway::holds::HoldRegistry;
 use node_runtime::call_error::CallError;
 use node_tables::column_plan::TableSubject;
@@ -387,7 +387,7 @@ impl BadLine {
 }
 
 fn rejected_line(index: u64, customer: Option<String>, code: &str, detail: String) -> RejectedLine {
-    let (customer, detail) = (customer.map(shortened), shortened(detail));
+    let (customer, detail) = (customer.map(elide_middle), elide_middle(detail));
     RejectedLine { index, customer, code: code.to_owned(), detail, retryable: false }
 }
 

@@ -8,7 +8,7 @@ use crate::merge::{Versions, is_same_item, merge};
 use crate::price_check::{find_price, is_large_change};
 use crate::yaml_edit::{YamlFile, may_have_key, new_file};
 use crate::{AcceptedPlaybook, PlaybookFiles, Playbooks, editions::written_id};
-use node_api::limits::shortened;
+use node_api::limits::elide_middle;
 use node_api::playbook::MistakeAnswer;
 use node_api::playbook_edit::{EditAction, ItemChange, ItemEdit, check_edits};
 use node_api::value::plain_text;
@@ -220,7 +220,7 @@ fn rebase_edit(edit: ItemEdit, known: &PlaybookFiles, current: &PlaybookFiles) -
     }
     let versions = Versions { base: base.as_ref(), edited: edited.as_ref(), current: current.as_ref() };
     let item = merge(versions, &format!("{}.{}", edit.section, edit.id)).map_err(|field| {
-        shortened(format!(
+        elide_middle(format!(
             "somebody else has changed {field} meanwhile; open it again and repeat your change"
         ))
     })?;

@@ -9,7 +9,7 @@ use crate::compiling::run_blocking;
 use crate::edits::{apply_all, conflicts};
 use crate::sent_files::SentFiles;
 use crate::{PlaybookError, PlaybookFiles, Playbooks};
-use node_api::limits::shortened;
+use node_api::limits::elide_middle;
 use node_api::playbook_edit::{EditAction, ItemEdit};
 use node_runtime::routing::NodeState;
 use node_runtime::store::kv::Document;
@@ -120,7 +120,7 @@ impl Playbooks {
                 "another published change has modified {} since; remove that from the draft and edit it again",
                 conflicts.join(", ")
             );
-            return Err(Problem::conflict("draft_conflict", shortened(detail)).into());
+            return Err(Problem::conflict("draft_conflict", elide_middle(detail)).into());
         }
         Ok(())
     }

@@ -26,7 +26,7 @@ use actix_web::{HttpMessage, HttpRequest, HttpResponse, web};
 use actors::serving::rate_limiter::Allowance;
 use base64::prelude::{BASE64_STANDARD, Engine};
 use node_api::audit::AuditEntry;
-use node_api::limits::shortened;
+use node_api::limits::elide_middle;
 use node_api::time::Time;
 use std::borrow::Cow;
 use std::net::IpAddr;
@@ -226,7 +226,7 @@ pub fn require_channel(caller: &Caller, channel: &str) -> Result<(), Problem> {
     }
     metrics::count_refused_access("forbidden");
     let allowed = caller.channels().unwrap_or_default().join(", ");
-    let detail = shortened(format!("this token is for the channels {allowed}, and not for {channel}"));
+    let detail = elide_middle(format!("this token is for the channels {allowed}, and not for {channel}"));
     Err(Problem::forbidden("forbidden", detail))
 }
 
@@ -318,7 +318,7 @@ pub async fn refuse_token(error: &TokenError) -> HttpResponse {
     sleep(REJECTION_DELAY).await;
     let detail = match error {
         TokenError::Refused(reason) => {
-            shortened(format!("this single sign-on token can't be used: {reason}"))
+            elide_middle(format!("this single sign-on token can't be used: {reason}"))
         }
         TokenError::Unavailable(_) | TokenError::Unknown => {
             "this token is unknown or was revoked; ask an admin for another one".to_owned()
@@ -368,7 +368,7 @@ struct AuditedSummary(Option<String>);
 
 /// Adds a human-readable summary to the request's audit entry.
 pub fn audit_summary(request: &HttpRequest, summary: Option<&str>) {
-    request.extensions_mut().insert(AuditedSummary(summary.map(|text| shortened(text.to_owned()))));
+    request.extensions_mut().insert(AuditedSummary(summary.map(|text| elide_middle(text.to_owned()))));
 }
 
 struct AuditedDryRun;
@@ -435,7 +435,7 @@ fn begin_entry(core: &Core, caller: &Caller, route: &Route, request: &HttpReques
         team: token.and_then(|token| token.stored.team.clone()),
         what: route.operation.into(),
         customer: customer.map(|customer| customer.as_str().to_owned()).or(in_body),
-        about: Some(shortened(about.join(" "))).filter(|about| !about.is_empty()),
+        about: Some(elide_middle(about.join(" "))).filter(|about| !about.is_empty()),
         summary: None,
         before: None,
         after: None,
@@ -443,7 +443,7 @@ fn begin_entry(core: &Core, caller: &Caller, route: &Route, request: &HttpReques
         status: 0,
         code: None,
         from: request.peer_addr().map_or_else(String::new, |peer| peer.ip().to_string()),
-        forwarded_for: header("x-forwarded-for").or_else(|| header("forwarded")).map(shortened),
+        forwarded_for: header("x-forwarded-for").or_else(|| header("forwarded")).map(elide_middle),
     }
 }
 
@@ -455,14 +455,14 @@ fn end_entry(entry: AuditEntry, response: &ServiceResponse<BoxBody>, at: Time) -
         entry.about.iter().cloned().chain(subject).reduce(|path, subject| format!("{path}; {subject}"));
     AuditEntry {
         at,
-        about: about.map(shortened),
+        about: about.map(elide_middle),
         summary: response
             .request()
             .extensions()
             .get::<AuditedSummary>()
             .and_then(|summary| summary.0.clone()),
-        before: change.before.map(shortened),
-        after: change.after.map(shortened),
+        before: change.before.map(elide_middle),
+        after: change.after.map(elide_middle),
         status: response.status().as_u16(),
         code: error.map(|problem| problem.code().to_owned()),
         ..entry

@@ -6,7 +6,7 @@ use actix_web::http::header::RETRY_AFTER;
 use actix_web::{HttpRequest, HttpResponse, Responder, ResponseError};
 use actors::serving::error::TurnError;
 use node_api::event::{EventsAnswer, RejectedEvent};
-use node_api::limits::{FieldError, shortened};
+use node_api::limits::{FieldError, elide_middle};
 use node_api::playbook::MistakeAnswer;
 use node_api::problem::ProblemAnswer;
 use node_runtime::call_error::CallError;
@@ -204,14 +204,14 @@ impl From<NotReady> for Problem {
 
 impl From<FieldError> for Problem {
     fn from(error: FieldError) -> Self {
-        Problem::bad_request(error.code, shortened(error.detail))
+        Problem::bad_request(error.code, elide_middle(error.detail))
     }
 }
 
 /// The customer's turn rejected the command. Nothing was changed.
 impl From<CommandError> for Problem {
     fn from(error: CommandError) -> Self {
-        Problem::invalid(error.code, shortened(error.detail))
+        Problem::invalid(error.code, elide_middle(error.detail))
     }
 }
 

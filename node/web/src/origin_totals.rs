@@ -16,6 +16,6 @@ pub async fn read(store: &dyn Store, key: &str) -> Result<MessageTotals, StoreEr
     };
     let mut totals: MessageTotals = msgpack::from_slice(&row.value)
         .map_err(|error| StoreError::Corrupt(format!("the totals of {key} can't be read: {error}")))?;
-    totals.settle();
+    totals.normalise();
     Ok(totals)
 }

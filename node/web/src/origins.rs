@@ -14,7 +14,7 @@ use actix_web::http::header::{
     ACCESS_CONTROL_EXPOSE_HEADERS, ACCESS_CONTROL_MAX_AGE, ACCESS_CONTROL_REQUEST_METHOD, HOST, HeaderMap,
     HeaderValue, ORIGIN, VARY,
 };
-use node_api::limits::shortened;
+use node_api::limits::elide_middle;
 
 const METHODS: HeaderValue = HeaderValue::from_static("GET, HEAD, POST, PUT, PATCH, DELETE");
 const HEADERS: HeaderValue = HeaderValue::from_static(
@@ -47,7 +47,7 @@ pub fn check(
         return Ok(());
     }
     metrics::count_refused_access("foreign_origin");
-    let origin = shortened(String::from_utf8_lossy(origin.as_bytes()).into_owned());
+    let origin = elide_middle(String::from_utf8_lossy(origin.as_bytes()).into_owned());
     let detail =
         format!("pages of {origin} may not call this node; list their site under web_origins if they should");
     Err(Problem::forbidden("foreign_origin", detail).response().into())

@@ -4,9 +4,9 @@ use crate::cmd::flags::CallArgs;
 use crate::error::Failure;
 use crate::output::{Shape, Table, print, print_json};
 use clap::{ArgGroup, Subcommand};
+use node_api::enums::word_of;
 use node_api::feed::{FeedAnswer, FeedsAnswer, ReplayBody};
 use node_api::url::encode;
-use node_api::words::word_of;
 use serde::de::IgnoredAny;
 
 /// `rapport feed`.

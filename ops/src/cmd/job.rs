@@ -4,9 +4,9 @@ use crate::cmd::flags::CallArgs;
 use crate::error::Failure;
 use crate::output::{Table, format_count};
 use clap::Subcommand;
+use node_api::enums::word_of;
 use node_api::job::{JobAnswer, JobsAnswer, ScanAnswer};
 use node_api::url::encode;
-use node_api::words::word_of;
 
 /// `rapport job`.
 #[derive(Debug, Subcommand)]

@@ -6,12 +6,12 @@ use crate::error::{Failure, file_failure};
 use crate::output::{Shape, Show, Table, format_count, print, print_json, say, show_or};
 use crate::text_file::read_text;
 use clap::Subcommand;
+use node_api::enums::word_of;
 use node_api::playbook::{MistakeAnswer, PlaybookFile};
 use node_api::proposal::{
     AudienceAnswer, AudienceQuery, ProposalAnswer, ProposalBody, ProposalsAnswer, RefusalBody,
 };
 use node_api::url::encode;
-use node_api::words::word_of;
 use serde::de::IgnoredAny;
 use std::fs;
 use std::path::{Path, PathBuf};

@@ -14,11 +14,11 @@ use clap::{Args, Subcommand};
 use feedback::FeedbackArgs;
 use kpis::KpisArgs;
 use leads::LeadsArgs;
+use node_api::enums::word_of;
 use node_api::report::{
     GroupAnswer, MoneyAnswer, OutcomeAnswer, ResultWord, ResultsAnswer, ResultsQuery, unit_label,
 };
 use node_api::url::encode;
-use node_api::words::word_of;
 use node_tables::cells::csv_line;
 use serde_json::{Value, json};
 use teams::TeamsArgs;

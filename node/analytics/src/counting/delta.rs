@@ -77,7 +77,7 @@ impl Delta {
             }
             let totals = fact.body.totals(&fact.kind);
             if totals != MessageTotals::default() {
-                fact.body.origin_keys().for_each(|key| self.origins.entry(key).or_default().absorb(&totals));
+                fact.body.origin_keys().for_each(|key| self.origins.entry(key).or_default().merge(&totals));
             }
             for entry in fact.body.counts.iter().filter(|entry| !entry.day.is_empty()) {
                 let days = self.groups.entry(groups_partition(&entry.kind, &entry.id)).or_default();

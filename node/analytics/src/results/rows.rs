@@ -36,7 +36,7 @@ impl Total for GroupCounts {
 
 impl Total for MessageTotals {
     fn add_all(&mut self, other: &Self) {
-        self.absorb(other);
+        self.merge(other);
     }
 }
 

@@ -18,7 +18,7 @@ pub struct JourneyPreview {
     /// The journey's id.
     #[schemars(length(min = 1, max = 128))]
     pub journey: Name,
-    /// A stored customer, of whom a copy is used; needs the right `look`. Left out: a test customer who consents to everything.
+    /// A stored customer, of whom a copy is used; needs the right `look`. Default: a test customer who consents to everything.
     #[schemars(length(min = 1, max = 128))]
     pub customer: Option<String>,
     /// Tags to set first; null unsets one.
@@ -29,7 +29,7 @@ pub struct JourneyPreview {
     #[serde(default, deserialize_with = "strict::map")]
     #[schemars(with = "serde_json::Map<String, Json>")]
     pub data: BTreeMap<String, Value>,
-    /// Whether the customer accepts or rejects each offer. Left out: there is no response.
+    /// Whether the customer accepts or rejects each offer. If omitted, the customer does not respond.
     pub accepts: Option<bool>,
     /// Whether the events that steps wait for arrive.
     #[serde(default)]
@@ -45,7 +45,7 @@ pub struct JourneyPreview {
 /// The customer's path through the journey.
 #[derive(Clone, Debug, Default, Serialize, Deserialize, JsonSchema)]
 pub struct JourneyPreviewAnswer {
-    /// The code of what keeps the customer out; null: the customer enters.
+    /// The reason code that prevents entry; null if the customer enters.
     pub obstacle: Option<String>,
     /// The steps in the order in which they are reached.
     pub steps: Vec<PreviewedStep>,
@@ -53,7 +53,7 @@ pub struct JourneyPreviewAnswer {
     pub end: Option<Name>,
 }
 
-/// A step on that path.
+/// A step that the customer reaches in a dry run.
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct PreviewedStep {
     /// The step's id.
@@ -62,16 +62,16 @@ pub struct PreviewedStep {
     pub at: Time,
     /// When its message or offer is sent or shown; null: never.
     pub sent_at: Option<Time>,
-    /// By which channel.
+    /// The channel of the step's message or offer.
     pub channel: Option<Name>,
-    /// What the customer reads.
+    /// The rendered content.
     pub content: Option<Json>,
-    /// The code of what keeps its message or offer from the customer.
+    /// The reason code for withholding the step's message or offer.
     pub obstacle: Option<String>,
 }
 
 impl JourneyPreview {
-    /// The customer, if one is named.
+    /// Validates the names and returns the customer's id, if there is one.
     pub fn customer(&self) -> Result<Option<CustomerId>, FieldError> {
         limits::check_name("journey", &self.journey, NAME_BYTES_MAX)?;
         limits::check_optional_name("customer", self.customer.as_deref(), NAME_BYTES_MAX)?;

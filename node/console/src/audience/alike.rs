@@ -10,7 +10,7 @@ use crate::visit::Visit;
 use actix_web::HttpResponse;
 use learning::lookalike::SEEDS_MIN;
 use maud::html;
-use node_api::alike::{AlikeAnswer, AlikeQuestion};
+use node_api::lookalike::{AlikeAnswer, AlikeQuestion};
 use node_api::url::encode;
 use node_web::page_session::CONSOLE_PREFIX;
 

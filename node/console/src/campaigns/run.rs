@@ -15,7 +15,7 @@ use actix_web::{HttpResponse, web};
 use futures_util::future::join;
 use maud::{Markup, html};
 use node_api::campaign::CampaignAnswer;
-use node_api::plain_words::reason;
+use node_api::code_labels::reason;
 use node_api::url::encode;
 use node_web::access::rights::Right;
 use node_web::error::Problem;

@@ -5,10 +5,10 @@ use crate::formatting::{channel, percent, sentence};
 use crate::ui;
 use crate::visit::Visit;
 use maud::{Markup, html};
+use node_api::code_labels::reason;
 use node_api::customer::CustomerAnswer;
 use node_api::decision::ItemAnswer;
 use node_api::explanation::ExplanationAnswer;
-use node_api::plain_words::reason;
 use node_web::access::rights::Right;
 
 /// Offers below the first that are shown.

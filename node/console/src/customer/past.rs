@@ -5,10 +5,10 @@ use crate::layout::refusal;
 use crate::visit::Visit;
 use engine::customer::trace::summarize_content;
 use maud::{Markup, html};
+use node_api::code_labels::response_label;
 use node_api::customer::{ContactAnswer, CustomerAnswer};
 use node_api::decision::DecisionAnswer;
 use node_api::delivery::{DeliveriesPage, DeliveryAnswer};
-use node_api::plain_words::answer;
 use node_api::time::Time;
 use node_api::url::customer_path;
 use playbook::Name;
@@ -29,7 +29,7 @@ pub(super) async fn section(
     let messages = deliveries.iter().map(|one| {
         let contact = customer.contacts.iter().find(|contact| is_of(one, contact));
         let response = contact.and_then(|contact| contact.response(&customer.answers));
-        let result = response.filter(|_| one.state == "sent").map_or_else(|| one.summary(), answer);
+        let result = response.filter(|_| one.state == "sent").map_or_else(|| one.summary(), response_label);
         let body = html! {
             @if let Some(contact) = contact { (words(visit, contact, decisions)) }
             @else if let Some(offer) = &one.offer { p { bdi { (visit.formatter.offer(offer)) } } }
@@ -49,7 +49,7 @@ pub(super) async fn section(
     });
     let answers = customer.answers.iter().filter(|one| one.contact_id.is_none()).map(|one| {
         let title = html! { p { bdi { (visit.formatter.titled(&one.offer, one.title.as_deref())) } } };
-        (one.at, entry(visit, one.at, one.channel.as_ref(), &answer(&one.answer), &title))
+        (one.at, entry(visit, one.at, one.channel.as_ref(), &response_label(&one.answer), &title))
     });
     let mut all = Vec::from_iter(messages.chain(others).chain(answers));
     all.sort_by_key(|(at, _)| std::cmp::Reverse(*at));
@@ -101,7 +101,7 @@ fn words(visit: &Visit, one: &ContactAnswer, decisions: &[DecisionAnswer]) -> Ma
 /// The answer, also one that was given elsewhere to the same offer, else how far the message came.
 fn outcome(contact: &ContactAnswer, customer: &CustomerAnswer) -> String {
     match (contact.response(&customer.answers), &*contact.state) {
-        (Some(said), _) => answer(said),
+        (Some(said), _) => response_label(said),
         (None, _) if contact.is_inbound() => "shown".to_owned(),
         (None, "reserved") => "not sent yet".to_owned(),
         (None, state) => plain(state),

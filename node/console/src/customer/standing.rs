@@ -5,9 +5,9 @@ use crate::formatting::{Formatter, channel, many, plain, sentence};
 use crate::ui;
 use crate::visit::Visit;
 use maud::{Markup, html};
+use node_api::code_labels::response_label;
 use node_api::customer::{CustomerAnswer, RefusalAnswer};
 use node_api::explanation::{CapAnswer, ExplanationAnswer};
-use node_api::plain_words::answer;
 use node_web::access::rights::Right;
 use playbook::Playbook;
 use playbook::base::timestamp::DAY_MS;
@@ -73,7 +73,7 @@ pub(super) fn overrides(visit: &Visit, customer: &CustomerAnswer) -> Markup {
                         bdi { (suppressed(formatter, one)) } ": " strong { "suppressed" }
                         span.quiet {
                             @if one.until.is_some() { " until " (formatter.moment(one.until)) } @else { " for good" }
-                            @if let Some(after) = &one.after { ", the customer " (answer(after)) }
+                            @if let Some(after) = &one.after { ", the customer " (response_label(after)) }
                         }
                     }
                 }

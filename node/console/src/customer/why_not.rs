@@ -7,10 +7,10 @@ use crate::layout::refusal;
 use crate::rules;
 use crate::visit::Visit;
 use maud::{Markup, html};
+use node_api::code_labels::reason;
 use node_api::decision::DirectionWord;
+use node_api::dry_run::LookQuestion;
 use node_api::explanation::{CandidateAnswer, ExplanationAnswer};
-use node_api::look::LookQuestion;
-use node_api::plain_words::reason;
 use node_web::access::rights::Right;
 use playbook::{Name, Playbook};
 

@@ -9,7 +9,7 @@ use crate::visit::Visit;
 use actix_web::HttpResponse;
 use maud::{Markup, html};
 use node_api::campaign::CampaignsAnswer;
-use node_api::plain_words::waiting;
+use node_api::code_labels::waiting;
 use node_api::url::encode;
 use node_api::waiting::{WaitingDispatch, WaitingPage, WaitingQuery};
 use node_web::access::rights::Right;

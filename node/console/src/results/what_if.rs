@@ -15,7 +15,7 @@ use actix_web::http::Method;
 use actix_web::{HttpResponse, web};
 use maud::{Markup, html};
 use node_api::backtest::{BacktestReport, OfferShift, PolicyAnswer};
-use node_api::plain_words::reason;
+use node_api::code_labels::reason;
 use node_api::url::encode;
 use node_api::what_if::{WhatIfAnswer, WhatIfSample, WhatIfState};
 use node_playbooks::editions::written_id;

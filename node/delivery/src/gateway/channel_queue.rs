@@ -268,7 +268,7 @@ impl QueueWorker {
         let report = (is_repeatable && result == DispatchResult::Sent).then(|| Arc::clone(&self.reports));
         let _permit = report.and_then(|reports| reports.try_acquire_owned().ok()).unwrap_or(slot);
         let is_order = queued.message.order.is_some() && result == DispatchResult::Sent;
-        match OrderResult::in_answer(&answer, contact_id).filter(|_| is_order) {
+        match OrderResult::parse_response(&answer, contact_id).filter(|_| is_order) {
             Some(reported) => {
                 self.context.health.note_result(&queued.message, &result);
                 self.deliver_result(queued, &Command::ReportOrder(reported), REPORT_TRIES_MAX).await;
@@ -356,7 +356,9 @@ impl QueueWorker {
         let asks_again = order.attempts > 1;
         let asked = CodeOrder { key: &order.key, asks_again, made_at: order.created_at };
         match self.context.vouchers.give(pool, asked).await {
-            Ok(Some(code)) => Attempt { response: OrderResult::gives(&code), ..DispatchResult::Sent.into() },
+            Ok(Some(code)) => {
+                Attempt { response: OrderResult::voucher_response(&code), ..DispatchResult::Sent.into() }
+            }
             Ok(None) => {
                 Attempt::not_sent(format!("pool {pool} has no code left: `rapport voucher add` adds some"))
             }

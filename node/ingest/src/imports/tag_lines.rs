@@ -8,7 +8,7 @@ use engine::command::tag_row::{TagColumns, TagRow};
 use learning::active::PlaybookState;
 use node_api::customer::TagsPatch;
 use node_api::import::{RejectedLine, TagHeader, TagLine};
-use node_api::limits::{SOURCE_BYTES_MAX, check_name, shortened};
+use node_api::limits::{SOURCE_BYTES_MAX, check_name, elide_middle};
 use node_api::strict;
 use node_web::error::Problem;
 use playbook::base::customer_id::CustomerId;
@@ -112,8 +112,9 @@ impl Header {
 }
 
 fn read_columns(header: &str, active: Option<&PlaybookState>) -> Result<TagColumns, Problem> {
-    let invalid =
-        |detail: &str| Problem::bad_request("bad_request", shortened(format!("the header line: {detail}")));
+    let invalid = |detail: &str| {
+        Problem::bad_request("bad_request", elide_middle(format!("the header line: {detail}")))
+    };
     let TagHeader { columns, source } =
         strict::object(header.as_bytes(), "").map_err(|error| invalid(&error.detail))?;
     let mut seen = HashSet::new();

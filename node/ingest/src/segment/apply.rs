@@ -14,7 +14,7 @@ use actors::serving::identity::{link_previous_id, sign_in};
 use engine::command::event::Event;
 use engine::command::tags::TagPatch;
 use engine::command::{Command, Reply};
-use node_api::limits::{FieldError, shortened};
+use node_api::limits::{FieldError, elide_middle};
 use node_api::segment::{RejectedCall, SegmentAnswer};
 use node_runtime::call_error::CallError;
 use node_runtime::routing::Priority;
@@ -225,7 +225,7 @@ impl<'a> CallApplier<'a> {
     fn record_rejection(&mut self, call: &Call, error: &FieldError) {
         self.rejected.insert(call.index);
         let (recent, now) = (self.core.state::<RecentEvents>(), (self.core.clock)());
-        let detail = shortened(error.detail.clone());
+        let detail = elide_middle(error.detail.clone());
         match &call.subject {
             Some((customer, ..)) => {
                 recent.record_rejected(now, customer, (&call.id, &call.label), (error.code, &detail));
@@ -236,7 +236,7 @@ impl<'a> CallApplier<'a> {
 
     fn add_rejected(&mut self, index: usize, error: &FieldError) {
         if self.response.rejected.len() < LISTED_MAX {
-            let (code, detail) = (error.code.to_owned(), shortened(error.detail.clone()));
+            let (code, detail) = (error.code.to_owned(), elide_middle(error.detail.clone()));
             self.response.rejected.push(RejectedCall { index, code, detail });
         }
     }

@@ -4,7 +4,7 @@ use super::values::{NameIndex, coerce, normalise_name, parse_text, parse_time, t
 use super::{SharedFields, consent};
 use engine::command::event::Event;
 use engine::command::tags::check_timestamp;
-use node_api::limits::{FieldError, ID_BYTES_MAX, shortened};
+use node_api::limits::{FieldError, ID_BYTES_MAX, elide_middle};
 use node_api::strict;
 use node_web::access::write_key::SiteSecret;
 use playbook::base::consent::{ConsentRecord, ConsentState};
@@ -93,7 +93,7 @@ impl Translator {
     fn fill(&self, call: &mut Call, json: &Json) -> Result<(), FieldError> {
         let kind = self.shared.kind.or(json["type"].as_str()).unwrap_or_default().to_ascii_lowercase();
         let name = parse_text(&json["event"]).filter(|_| kind == "track");
-        call.label = shortened(name.clone().unwrap_or_else(|| kind.clone()));
+        call.label = elide_middle(name.clone().unwrap_or_else(|| kind.clone()));
         let message_id = parse_text(&json["messageId"]).filter(|id| !id.is_empty());
         let is_too_long = message_id.as_ref().is_some_and(|id| id.len() > ID_BYTES_MAX);
         if let Some(id) = message_id.filter(|_| !is_too_long) {
@@ -127,7 +127,7 @@ impl Translator {
             ("alias", _) => call.link = Some(self.previous_id(json, id_kind)?),
             _ => {
                 let detail = format!("type {kind:?} must be identify, track, page, screen, group or alias");
-                return Err(FieldError::new("bad_request", shortened(detail)));
+                return Err(FieldError::new("bad_request", elide_middle(detail)));
             }
         }
         self.add_tags(call, traits);

@@ -1,7 +1,7 @@
 //! Playbook errors as HTTP responses.
 
 use crate::PlaybookError;
-use node_api::limits::shortened;
+use node_api::limits::elide_middle;
 use node_api::playbook::MistakeAnswer;
 use node_web::error::Problem;
 
@@ -13,10 +13,10 @@ impl From<PlaybookError> for Problem {
                 .with_diagnostics(mistakes.iter().map(MistakeAnswer::of).collect()),
             PlaybookError::StageSkipped(_) => Problem::invalid("stage_skipped", text),
             PlaybookError::Newer { .. } | PlaybookError::Undoes { .. } | PlaybookError::Overwrites(_) => {
-                Problem::conflict("newer_playbook", shortened(text))
+                Problem::conflict("newer_playbook", elide_middle(text))
             }
             PlaybookError::NotApproved { .. } => Problem::conflict("not_approved", text),
-            PlaybookError::OwnPlaybook(_) => Problem::conflict("own_playbook", shortened(text)),
+            PlaybookError::OwnPlaybook(_) => Problem::conflict("own_playbook", elide_middle(text)),
             PlaybookError::TooManyScheduled(_) => Problem::invalid("too_many_scheduled", text),
             PlaybookError::NotBuilt(_) | PlaybookError::SourceNotBuilt(_) => {
                 Problem::invalid("not_built", text)

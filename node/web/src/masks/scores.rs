@@ -7,8 +7,8 @@ use super::TagMask;
 use crate::access::rights::Right;
 use engine::decision::propensity::probability;
 use node_api::decision::{DecisionAnswer, ItemAnswer};
+use node_api::enums::Word;
 use node_api::explanation::ExplanationAnswer;
-use node_api::words::Word;
 use playbook::{Playbook, TagNumber};
 
 const PROPENSITY: &str = "propensity";

@@ -3,9 +3,9 @@
 use super::{summary, words};
 use crate::output::{Show, Table, format_count, show_or};
 use node_api::customer::{ContactAnswer, CustomerAnswer, GivenAnswer, ReceiptAnswer, RemovedRows};
+use node_api::enums::word_of;
 use node_api::explanation::ExplanationAnswer;
 use node_api::time::Time;
-use node_api::words::word_of;
 use playbook::Timestamp;
 use serde_json::Value;
 
@@ -125,7 +125,7 @@ fn answers(view: &CustomerAnswer) -> Table {
     let mut table = Table::new(&["at", "offer", "channel", "response"]).indented(2);
     for one in view.answers.iter().filter(|one| one.contact_id.is_none()) {
         let offer = words::title_and_id(&one.offer, &one.title);
-        table.push(&[&one.at, &offer, &one.channel, &words::answer(&one.answer)]);
+        table.push(&[&one.at, &offer, &one.channel, &words::response_label(&one.answer)]);
     }
     table
 }
@@ -188,7 +188,7 @@ fn caps(view: &CustomerAnswer) -> Table {
 fn refusals(view: &CustomerAnswer) -> Table {
     let mut table = Table::new(&["scope", "what", "why", "since", "until"]).indented(2);
     for one in &view.refusals {
-        let why = one.after.as_deref().map_or_else(|| "answered before".to_owned(), words::answer);
+        let why = one.after.as_deref().map_or_else(|| "answered before".to_owned(), words::response_label);
         let what = words::title_and_id(&one.id, &one.title);
         table.push(&[&one.scope, &what, &why, &one.at, &show_or(&one.until, "for ever")]);
     }

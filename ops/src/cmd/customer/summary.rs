@@ -124,7 +124,11 @@ fn earlier(first: Option<&Name>, view: &CustomerAnswer) -> Vec<String> {
                 one.channel.as_ref().map_or_else(|| one.at.show(), |channel| by_and_when(channel, one.at));
             (
                 one.at,
-                format!("{given}: {}, {}", words::title(&one.offer, &one.title), words::answer(&one.answer)),
+                format!(
+                    "{given}: {}, {}",
+                    words::title(&one.offer, &one.title),
+                    words::response_label(&one.answer)
+                ),
             )
         });
     let mut earlier: Vec<(Time, String)> = messages.chain(answers).collect();

@@ -1,11 +1,11 @@
 //! Human-readable text for offers and responses. The labels of single codes are shared with the console.
 
 use crate::output::{Show, show_or};
+pub use node_api::code_labels::{arm, basis, reason, response_label, step, waiting};
 use node_api::customer::{ContactAnswer, GivenAnswer, JourneyAnswer};
 use node_api::decision::{DecisionAnswer, ItemAnswer};
 use node_api::explanation::ExplanationAnswer;
 use node_api::order::OrderAnswer;
-pub use node_api::plain_words::{answer, arm, basis, reason, step, waiting};
 use playbook::Name;
 
 /// An offer as people call it.
@@ -65,7 +65,7 @@ pub fn main_obstacle(decision: &DecisionAnswer) -> String {
 /// What became of a contact: the answer, also one that was given elsewhere to the same offer, else how far it came.
 pub fn outcome(contact: &ContactAnswer, answers: &[GivenAnswer]) -> String {
     match (contact.response(answers), &*contact.state) {
-        (Some(said), _) => answer(said),
+        (Some(said), _) => response_label(said),
         (None, _) if contact.is_inbound() => "shown".to_owned(),
         (None, "reserved") => "not sent yet".to_owned(),
         (None, state @ ("sent" | "delivered" | "seen" | "clicked")) if contact.journey.is_none() => {

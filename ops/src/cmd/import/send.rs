@@ -11,7 +11,7 @@ use crate::text_file::read_text;
 use clap::Args;
 use node_api::event::EventsAnswer;
 use node_api::import::ImportAnswer;
-use node_api::understood::UnderstoodWord;
+use node_api::normalisation::UnderstoodWord;
 use node_tables::mapping::Mapping;
 use node_tables::row::Row;
 use parking_lot::Mutex;

@@ -6,7 +6,7 @@ use crate::error::Failure;
 use crate::output::{Show, format_count};
 use clap::Args;
 use learning::lookalike::SEEDS_MIN;
-use node_api::alike::{AlikeAnswer, AlikeQuestion, SEED_IDS_MAX};
+use node_api::lookalike::{AlikeAnswer, AlikeQuestion, SEED_IDS_MAX};
 use node_tables::fields::RowKind;
 use node_tables::mapping::Mapping;
 use std::path::{Path, PathBuf};

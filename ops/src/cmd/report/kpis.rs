@@ -4,7 +4,7 @@ use super::{PrintArgs, amount, in_unit, percent};
 use crate::error::Failure;
 use crate::output::{Show, Table, format_count};
 use clap::{Args, ValueEnum};
-use node_api::plain_words::reason;
+use node_api::code_labels::reason;
 use node_api::report::{DriftAnswer, KpisAnswer, KpisQuery, ShareAnswer, unit_label};
 use serde_json::{Value, json};
 

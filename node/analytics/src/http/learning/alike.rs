@@ -9,7 +9,7 @@ use engine::decision::script::external_value;
 use engine::decision::segment::is_member;
 use learning::binary_features::TagTest;
 use learning::lookalike::{LookalikeExample, LookalikeModel, SEEDS_MIN};
-use node_api::alike::{AlikeAnswer, AlikeQuestion};
+use node_api::lookalike::{AlikeAnswer, AlikeQuestion};
 use node_web::access::caller::Caller;
 use node_web::error::Problem;
 use node_web::masks::TagMask;

@@ -2,9 +2,9 @@
 //!
 //! Unknown codes are shown verbatim, since a node may be newer than its client.
 
-/// What a customer answered.
-pub fn answer(answer: &str) -> String {
-    let words = match answer {
+/// The label of a customer's response.
+pub fn response_label(code: &str) -> String {
+    let label = match code {
         "accepted" => "accepted",
         "rejected" => "declined",
         "ignored" => "did not answer in time",
@@ -13,12 +13,12 @@ pub fn answer(answer: &str) -> String {
         "clicked" => "opened it",
         other => return other.replace('_', " "),
     };
-    words.to_owned()
+    label.to_owned()
 }
 
-/// Why offers were held back.
+/// The label of a reason for withholding offers.
 pub fn reason(code: &str) -> String {
-    let words = match code {
+    let label = match code {
         "channel" => "not available on this channel",
         "purpose" => "has a different purpose than requested",
         "inbound_only" => "inbound only, can't be sent",
@@ -86,12 +86,12 @@ pub fn reason(code: &str) -> String {
         "shown" => "chosen",
         other => return other.replace('_', " "),
     };
-    words.to_owned()
+    label.to_owned()
 }
 
-/// Why a message was withheld or abandoned.
+/// The label of a reason that a message was withheld or abandoned.
 pub fn not_sent(code: &str) -> String {
-    let words = match code {
+    let label = match code {
         "expired" => "it waited too long",
         "failed" => "the gateway rejected it",
         "doubtful" => "unconfirmed, may have been sent",
@@ -104,12 +104,12 @@ pub fn not_sent(code: &str) -> String {
         "decided_again" => "replaced by a new decision",
         other => return reason(other),
     };
-    words.to_owned()
+    label.to_owned()
 }
 
-/// Why a message has not left.
+/// The label of a reason that a message is still queued.
 pub fn waiting(reason: &str) -> String {
-    let words = match reason {
+    let label = match reason {
         "gateway_down" => "the gateway is down",
         "retry" => "the last attempt failed",
         "caller" => "the system that requested it has not reported it as sent",
@@ -121,12 +121,12 @@ pub fn waiting(reason: &str) -> String {
         "held" => "sending is on hold",
         other => return other.replace('_', " "),
     };
-    words.to_owned()
+    label.to_owned()
 }
 
-/// What became of a message.
+/// The label of an event in a message's trace.
 pub fn step(event: &str) -> String {
-    let words = match event {
+    let label = match event {
         "not_taken" => "not accepted by the gateway",
         "perhaps_taken" => "the gateway did not confirm whether it accepted it",
         "refused" => "refused by the gateway",
@@ -135,10 +135,10 @@ pub fn step(event: &str) -> String {
         "accepted_late" => "accepted after the response window closed",
         other => return other.replace('_', " "),
     };
-    words.to_owned()
+    label.to_owned()
 }
 
-/// Which list a decision gave.
+/// The label of a decision's arm.
 pub fn arm(arm: &str) -> &str {
     match arm {
         "optimised" => "the best list",
@@ -148,7 +148,7 @@ pub fn arm(arm: &str) -> &str {
     }
 }
 
-/// What a decision was based on.
+/// The label of a decision's basis.
 pub fn basis(basis: &str) -> &str {
     match basis {
         "full" => "everything known",

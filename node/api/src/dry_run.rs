@@ -16,7 +16,7 @@ use serde_json::Value as Json;
 #[derive(Clone, Debug, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct LookQuestion {
-    /// Where the answer would be shown or sent.
+    /// The channel in which the decision would be shown or sent.
     #[schemars(length(min = 1, max = 128))]
     pub channel: Name,
     /// The place within the channel.
@@ -31,33 +31,33 @@ pub struct LookQuestion {
     #[serde(default, deserialize_with = "strict::map_or_null")]
     #[schemars(with = "Option<serde_json::Map<String, Json>>")]
     pub context: Option<ValueMap>,
-    /// How many items at most, 1 to 13; default: 13.
+    /// The maximum number of items, 1 to 13; default: 13.
     #[schemars(range(min = 1, max = 13))]
     #[serde(default, deserialize_with = "strict::whole")]
     pub limit: Option<i64>,
-    /// The customer's line or device that the answer is for; default: `line` of the context.
+    /// The customer's line or device that the decision is for; default: `line` of the context.
     #[schemars(length(min = 1, max = 128))]
     pub line: Option<Name>,
     /// Explain only this offer; default: all offers.
     #[schemars(length(min = 1, max = 128))]
     pub offer: Option<Name>,
-    /// The files of a draft to decide by, which is not stored; default: the active playbook.
+    /// The files of a draft playbook to use, which are not stored; default: the active playbook.
     #[serde(default, deserialize_with = "strict::objects_or_null")]
     pub files: Option<Vec<PlaybookFile>>,
 }
 
 impl LookQuestion {
-    /// The question as the actors know it.
+    /// Validates the body and converts it to the engine's request.
     ///
     /// # Errors
-    /// Those of a [`DecisionQuestion`], `bad_text` and `text_too_long` for the offer, `bad_request` for a draft without files.
+    /// The errors of a [`DecisionQuestion`], `bad_text` or `text_too_long` for the offer, or `bad_request` for a draft without files.
     pub fn to_request(&self) -> Result<DecisionRequest, FieldError> {
         limits::check_optional_name("offer", self.offer.as_deref(), NAME_BYTES_MAX)?;
         if self.files.as_ref().is_some_and(Vec::is_empty) {
             let detail = "files is empty; a playbook has at least one. Omit it for the active playbook";
             return Err(FieldError::new("bad_request", detail));
         }
-        let question = DecisionQuestion {
+        let params = DecisionQuestion {
             channel: self.channel.clone(),
             placement: self.placement.clone(),
             direction: self.direction,
@@ -68,6 +68,6 @@ impl LookQuestion {
             look: Some(true),
             ..DecisionQuestion::default()
         };
-        question.into_request()
+        params.into_request()
     }
 }
