@@ -1,7 +1,7 @@
 //! Backtests of a playbook on logged decisions: request, progress and report.
 
 use crate::lenient;
-use crate::playbook::{BringsPlaybook, PlaybookFile};
+use crate::playbook::{HasPlaybookFiles, PlaybookFile};
 use crate::strict;
 use crate::time::Time;
 use playbook::Name;
@@ -25,7 +25,7 @@ pub struct BacktestQuestion {
     pub decisions_max: Option<u64>,
 }
 
-impl BringsPlaybook for BacktestQuestion {
+impl HasPlaybookFiles for BacktestQuestion {
     fn files(&self) -> &[PlaybookFile] {
         &self.files
     }

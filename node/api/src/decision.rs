@@ -404,7 +404,7 @@ impl ItemAnswer {
             script: item.script.clone(),
             reasons: item.reasons.iter().map(ReasonAnswer::from_reason).collect(),
             partner_pays: item.partner_pays,
-            plan: item.plan.as_ref().map(PlanAnswer::of),
+            plan: item.plan.as_ref().map(PlanAnswer::from_terms),
             title: None,
             hidden: Vec::new(),
         }

@@ -1,6 +1,6 @@
 //! The customers that a playbook change would affect.
 
-use crate::playbook::{BringsPlaybook, PlaybookFile};
+use crate::playbook::{HasPlaybookFiles, PlaybookFile};
 use crate::strict;
 use playbook::Name;
 use schemars::JsonSchema;
@@ -15,7 +15,7 @@ pub struct ImpactQuestion {
     pub files: Vec<PlaybookFile>,
 }
 
-impl BringsPlaybook for ImpactQuestion {
+impl HasPlaybookFiles for ImpactQuestion {
     fn files(&self) -> &[PlaybookFile] {
         &self.files
     }

@@ -88,7 +88,7 @@ pub struct MessageTotals {
 impl MessageTotals {
     /// Acceptances per offer presented, or `None` if both counts are zero.
     pub fn acceptance_rate(&self) -> Option<ShareAnswer> {
-        ShareAnswer::of(self.accepted, self.offered.max(self.accepted))
+        ShareAnswer::from_counts(self.accepted, self.offered.max(self.accepted))
     }
 
     /// The counts of unsent messages, labelled by state and reason.

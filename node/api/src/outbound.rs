@@ -106,7 +106,7 @@ impl InstructionBody {
             key: message.contact_id.clone(),
             attempt: message.attempt,
             at: Time(message.dispatched_at),
-            instruction: LedgerEntryAnswer::of(&instruction.holder, &instruction.entry),
+            instruction: LedgerEntryAnswer::new(&instruction.holder, &instruction.entry),
         }
     }
 }

@@ -1,4 +1,4 @@
-//! Price plans made for one customer: their terms, how to rate at a moment, and the ledger.
+//! Personal price plans: their terms, rating at a given time, and the ledger.
 
 use crate::enums::{LedgerWord, NoPlanWord, Word};
 use crate::lenient;
@@ -15,7 +15,7 @@ use playbook::base::response::ResponseBy;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-/// A reason for a cancellation may be this long.
+/// The maximum length of a cancellation reason.
 const REASON_BYTES_MAX: usize = 256;
 
 /// A plan as offered to one customer.
@@ -25,31 +25,31 @@ pub struct PlanAnswer {
     pub instance: Name,
     /// The kind of plan.
     pub id: Name,
-    /// How much it holds.
+    /// The included volume.
     pub volume: f64,
-    /// What the volume is counted in.
+    /// The unit of `volume`.
     pub unit: Name,
-    /// What it costs for its whole time, in the currency's smallest parts.
+    /// The price for the whole validity period, in minor currency units.
     pub price_minor: i64,
-    /// The same in the currency.
+    /// The price in major currency units.
     pub price: f64,
     /// ISO 4217 code.
     pub currency: Name,
     /// The line it is for; null: all of them.
     pub line: Option<Name>,
-    /// From when on it may be used.
+    /// The start of the validity period.
     pub valid_from: Time,
-    /// The first moment at which it may not.
+    /// The end of the validity period, exclusive.
     pub valid_to: Time,
-    /// The first moment at which it can't be accepted any more.
+    /// The deadline for acceptance, exclusive.
     pub accept_until: Time,
-    /// The playbook whose formulas made it.
+    /// The playbook whose formulas computed the plan.
     pub playbook: Name,
 }
 
 impl PlanAnswer {
-    /// As JSON.
-    pub fn of(terms: &PlanTerms) -> Self {
+    /// Converts a plan's terms to their API form.
+    pub fn from_terms(terms: &PlanTerms) -> Self {
         PlanAnswer {
             instance: terms.instance.clone(),
             id: terms.plan.clone(),
@@ -70,28 +70,28 @@ impl PlanAnswer {
 /// An accepted plan.
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct IssuedAnswer {
-    /// What was agreed.
+    /// The agreed terms.
     #[serde(flatten, deserialize_with = "lenient::flattened")]
     pub plan: PlanAnswer,
-    /// The offer it was offered by.
+    /// The offer that carried the plan.
     pub offer: Name,
     /// The id it was issued to.
     pub holder: String,
     /// When it was accepted.
     pub accepted_at: Time,
-    /// From when on it counts.
+    /// When the plan takes effect.
     pub begins_at: Time,
-    /// The first moment at which it counts no more, unless a newer one replaces it before.
+    /// When the plan ends (exclusive), unless a newer plan replaces it earlier.
     pub ends_at: Time,
     /// When it was cancelled.
     pub cancelled_at: Option<Time>,
 }
 
 impl IssuedAnswer {
-    /// As JSON.
-    pub fn of(issued: &IssuedPlan) -> Self {
+    /// Converts an issued plan to its API form.
+    pub fn from_issued(issued: &IssuedPlan) -> Self {
         IssuedAnswer {
-            plan: PlanAnswer::of(&issued.terms),
+            plan: PlanAnswer::from_terms(&issued.terms),
             offer: issued.terms.offer.clone(),
             holder: issued.holder.as_str().to_owned(),
             accepted_at: Time(issued.accepted_at),
@@ -102,20 +102,20 @@ impl IssuedAnswer {
     }
 }
 
-/// Which moment to rate.
+/// Selects the time for rating.
 #[derive(Clone, Debug, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct RateQuery {
-    /// The moment; default: now.
+    /// The time; default: now.
     pub at: Option<Time>,
 }
 
-/// How to rate a customer at a moment.
+/// The price plans that apply to a customer at a given time.
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct RatesAnswer {
-    /// Whom.
+    /// The customer's id.
     pub customer: String,
-    /// The moment.
+    /// The time at which the rates apply.
     pub at: Time,
     /// One entry for each unit and line that ever had a plan; empty: no plan was ever issued.
     pub rates: Vec<RateAnswer>,
@@ -126,41 +126,41 @@ pub struct RatesAnswer {
 /// Instructions that billing has not received yet.
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct BillingAnswer {
-    /// How many.
+    /// The number of queued instructions.
     pub waiting: usize,
-    /// How often the first of them was dispatched.
+    /// The number of delivery attempts of the oldest instruction.
     pub attempts: u32,
     /// The last error.
     pub last_error: Option<Name>,
 }
 
 impl BillingAnswer {
-    /// As JSON.
-    pub fn of(state: BillingState) -> Option<Self> {
+    /// Converts the billing state, or returns `None` if there is no backlog.
+    pub fn from_state(state: BillingState) -> Option<Self> {
         let BillingState { waiting, attempts, last_error } = state;
         (waiting > 0).then_some(BillingAnswer { waiting, attempts, last_error })
     }
 }
 
-/// How to rate one unit on one line.
+/// The plan that applies to one unit on one line.
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct RateAnswer {
-    /// What is counted.
+    /// The unit of usage.
     pub unit: Name,
-    /// On which line; null: on any that has no plan of its own.
+    /// The line; null: any line that has no plan of its own.
     pub line: Option<Name>,
     /// The plan to rate by.
     pub plan: Option<IssuedAnswer>,
-    /// Why there is none: `not_begun`, `expired` or `cancelled`.
+    /// The reason that no plan applies: `not_begun`, `expired` or `cancelled`.
     #[schemars(with = "Option<NoPlanWord>")]
     pub reason: Option<Word>,
-    /// When the first one begins, or the last one ended.
+    /// If no plan applies: when the first plan begins, or the last one ended.
     pub since: Option<Time>,
 }
 
 impl RateAnswer {
-    /// As JSON.
-    pub fn of(rate: &Rate<'_>) -> Self {
+    /// Converts a rate to its API form.
+    pub fn from_rate(rate: &Rate<'_>) -> Self {
         let (reason, since) = match rate.plan {
             Ok(_) => (None, None),
             Err(NoPlan::NotBegun(at)) => (Some("not_begun"), Some(at)),
@@ -170,27 +170,27 @@ impl RateAnswer {
         RateAnswer {
             unit: rate.unit.clone(),
             line: rate.line.cloned(),
-            plan: rate.plan.ok().map(IssuedAnswer::of),
+            plan: rate.plan.ok().map(IssuedAnswer::from_issued),
             reason: reason.map(Into::into),
             since: since.map(Time),
         }
     }
 }
 
-/// How a plan is cancelled.
+/// Options for cancelling a plan.
 #[derive(Clone, Debug, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct CancelQuery {
-    /// From when on; default: now.
+    /// When the cancellation takes effect; default: now.
     pub at: Option<Time>,
-    /// Why, as a code or in words.
+    /// The reason, as a code or free text.
     pub reason: Option<Name>,
-    /// The source; default: the customer.
+    /// The party that cancels; default: the customer.
     pub by: Option<ByWord>,
 }
 
 impl CancelQuery {
-    /// The cancellation as the actors know it.
+    /// Validates the query and converts it to the engine's cancellation.
     pub fn into_cancel(self, instance: Name) -> Result<PlanCancel, FieldError> {
         if self.reason.as_ref().is_some_and(|reason| reason.len() > REASON_BYTES_MAX) {
             return Err(FieldError::new(
@@ -203,16 +203,16 @@ impl CancelQuery {
     }
 }
 
-/// What a cancellation did.
+/// The result of a cancellation.
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct CancelAnswer {
     /// The plan.
     pub instance: Name,
-    /// False when it was cancelled or over already.
+    /// False if the plan was already cancelled or had ended.
     pub applied: bool,
 }
 
-/// Where the ledger goes on.
+/// Selects a page of the ledger.
 #[derive(Clone, Debug, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct LedgerQuery {
@@ -220,14 +220,14 @@ pub struct LedgerQuery {
     pub cursor: Option<String>,
 }
 
-/// A part of the ledger of all plans. It may hold no entry before the end.
+/// A page of the ledger of all plans. A page may be empty without being the last.
 #[derive(Clone, Debug, Default, Serialize, Deserialize, JsonSchema)]
 pub struct LedgerPage {
     /// Entries, customer by customer, newest first.
     pub entries: Vec<LedgerEntryAnswer>,
     /// Customers scanned.
     pub customers: u64,
-    /// Entries that customers have made and the ledger does not hold: an alarm.
+    /// Entries that should exist according to customer state, but are missing from the ledger. Any value above 0 needs investigation.
     pub missing: u64,
     /// Customers whose state can't be read.
     pub unreadable: u64,
@@ -239,7 +239,7 @@ pub struct LedgerPage {
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 #[schemars(rename = "EntryAnswer")]
 pub struct LedgerEntryAnswer {
-    /// Under whose id it was written.
+    /// The customer id under which the entry was written.
     pub customer: String,
     /// Unique for the customer.
     pub entry_id: String,
@@ -250,18 +250,18 @@ pub struct LedgerEntryAnswer {
     pub at: Time,
     /// The plan.
     pub instance: Name,
-    /// For `issued`: what was agreed.
+    /// For `issued`: the agreed plan.
     pub plan: Option<IssuedAnswer>,
-    /// For `cancelled`: why.
+    /// For `cancelled`: the reason.
     pub reason: Option<Name>,
 }
 
 impl LedgerEntryAnswer {
-    /// As JSON.
-    pub fn of(customer: &CustomerId, entry: &LedgerEntry) -> Self {
-        let (word, instance, plan, reason) = match entry {
+    /// Converts a customer's ledger entry to its API form.
+    pub fn new(customer: &CustomerId, entry: &LedgerEntry) -> Self {
+        let (kind, instance, plan, reason) = match entry {
             LedgerEntry::Issued(issued) => {
-                ("issued", &issued.terms.instance, Some(IssuedAnswer::of(issued)), None)
+                ("issued", &issued.terms.instance, Some(IssuedAnswer::from_issued(issued)), None)
             }
             LedgerEntry::Cancelled(cancelled) => {
                 ("cancelled", &cancelled.instance, None, cancelled.reason.clone())
@@ -270,7 +270,7 @@ impl LedgerEntryAnswer {
         LedgerEntryAnswer {
             customer: customer.as_str().to_owned(),
             entry_id: entry.id(),
-            entry: word.into(),
+            entry: kind.into(),
             at: Time(entry.at()),
             instance: instance.clone(),
             plan,

@@ -37,7 +37,7 @@ pub struct PlaybookFilesAnswer {
     pub id: String,
     /// The version that its author started from; null if not given.
     pub began_from: Option<String>,
-    /// Its files. Sent again they have the same id.
+    /// The files. Uploading them again yields the same id.
     pub files: Vec<SentFileAnswer>,
 }
 
@@ -51,32 +51,32 @@ pub struct SentFileAnswer {
     pub text: String,
 }
 
-/// What to compare a playbook with.
+/// Selects the baseline of a comparison.
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct ChangesQuery {
-    /// Another playbook. Omitted: the one of whose files the first draft was made that led to this one.
+    /// The baseline playbook; default: the version on which the first draft that led to this playbook was based.
     pub from: Option<String>,
 }
 
-/// What a playbook changed in another one.
+/// The changes from a baseline to a playbook.
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct ChangesAnswer {
     /// The playbook.
     pub id: String,
-    /// The other one.
+    /// The baseline playbook.
     pub from: String,
-    /// Sections that differ, each with the ids of what is new, changed or gone.
+    /// Sections that differ, each with the ids of added, changed or removed items.
     pub changed: Vec<String>,
-    /// The change of the files, as `git apply` takes it; null: of one of them only the canonical form is kept.
+    /// The diff of the files, for `git apply`; null if either playbook is stored only in canonical form.
     pub patch: Option<String>,
     /// The first 100 items that differ, before and after; empty without a patch.
     #[serde(default)]
     pub items: Vec<ItemChange>,
 }
 
-/// A question about a playbook that comes with it.
-pub trait BringsPlaybook {
+/// A request body that includes a playbook's files.
+pub trait HasPlaybookFiles {
     /// The playbook's files.
     fn files(&self) -> &[PlaybookFile];
 }
@@ -100,7 +100,7 @@ fn is_zero(count: &usize) -> bool {
 #[derive(Clone, Copy, Debug, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct UploadQuery {
-    /// Only say whether it is valid; store nothing.
+    /// Only validate the playbook; store nothing.
     #[serde(default)]
     pub dry_run: bool,
     /// Also activate a bare playbook object.
@@ -108,7 +108,7 @@ pub struct UploadQuery {
     pub activate: bool,
 }
 
-/// A playbook was accepted.
+/// An accepted playbook.
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct PlaybookAnswer {
     /// SHA-256 of its canonical form.
@@ -152,7 +152,7 @@ pub struct ActivateQuery {
 /// Playbooks that are to be activated.
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct ScheduledAnswer {
-    /// In the order of time.
+    /// The entries, in chronological order.
     pub scheduled: Vec<ScheduledEntry>,
 }
 
@@ -161,20 +161,21 @@ pub struct ScheduledAnswer {
 pub struct ScheduledEntry {
     /// The playbook.
     pub id: String,
-    /// When.
+    /// The scheduled time.
     pub at: Time,
-    /// Why it could not be activated at its time; omitted while it waits for it.
+    /// The reason that the scheduled activation failed; omitted while it is pending.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub error: Option<String>,
-    /// How many people have to approve it until then; omitted when nobody has to.
+    /// The number of approvals still required before that time; omitted if none is.
     #[serde(default, skip_serializing_if = "is_zero")]
     pub approvals_missing: usize,
-    /// What was changed since it was scheduled, and it lacks. It is not activated unless it is scheduled again.
+    /// Changes published since scheduling that this playbook would overwrite. If there are any, it is not activated unless it is scheduled
+    /// again.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub overwrites: Vec<String>,
 }
 
-/// Something wrong with a playbook.
+/// A diagnostic for a playbook.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 pub struct MistakeAnswer {
     /// error or warning.
@@ -184,28 +185,28 @@ pub struct MistakeAnswer {
     pub file: String,
     /// The line, from 1.
     pub line: usize,
-    /// What is wrong.
+    /// The diagnostic message.
     pub what: String,
-    /// What to do about it.
+    /// The suggested fix.
     pub fix: String,
-    /// In the answer to an edit: the place in an edited item, such as `offers.data-m.price`.
+    /// In the response to an edit: the path within an edited item, such as `offers.data-m.price`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub path: Option<String>,
 }
 
 impl MistakeAnswer {
-    /// As JSON.
-    pub fn of(mistake: &Diagnostic) -> Self {
+    /// Converts a diagnostic to its API form.
+    pub fn from_diagnostic(diagnostic: &Diagnostic) -> Self {
         MistakeAnswer {
-            severity: match mistake.severity {
+            severity: match diagnostic.severity {
                 Severity::Error => "error",
                 Severity::Warning => "warning",
             }
             .into(),
-            file: mistake.file.clone(),
-            line: mistake.line,
-            what: mistake.message.clone(),
-            fix: mistake.fix.clone(),
+            file: diagnostic.file.clone(),
+            line: diagnostic.line,
+            what: diagnostic.message.clone(),
+            fix: diagnostic.fix.clone(),
             path: None,
         }
     }
@@ -214,9 +215,9 @@ impl MistakeAnswer {
 /// All playbooks ever accepted.
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct PlaybooksAnswer {
-    /// The active one.
+    /// The id of the active playbook.
     pub active: Option<String>,
-    /// How many people besides its author have to approve a playbook before it can follow that one.
+    /// The number of approvals, besides the author's, that a playbook needs to replace the active one.
     pub approvals: usize,
     /// Oldest first.
     pub playbooks: Vec<PlaybookEntry>,
@@ -233,10 +234,10 @@ pub struct PlaybookEntry {
     pub stored_at: Time,
     /// Whether it is active.
     pub active: bool,
-    /// Who submitted it; omitted if no token was used.
+    /// The submitter; omitted if no token was used.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub handed_in_by: Option<Name>,
-    /// Who else has approved it.
+    /// Approvals by users other than the submitter.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub approved_by: Vec<ApprovalEntry>,
     /// How many more people have to approve it before it can be activated.
@@ -244,10 +245,10 @@ pub struct PlaybookEntry {
     /// When it was last submitted. Undoing a change submits an earlier version again.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub submitted_at: Option<Time>,
-    /// What its author said the change is.
+    /// The author's summary of the change.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub summary: Option<String>,
-    /// The version that it was made from, if that is known. It can follow that one only.
+    /// The version on which it is based, if known. It can replace only that version.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub began_from: Option<String>,
     /// Omitted unless it was rejected since it was last submitted or approved.
@@ -258,16 +259,16 @@ pub struct PlaybookEntry {
     pub draft: Option<String>,
 }
 
-/// Who has approved a playbook.
+/// An approval of a playbook.
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct ApprovalEntry {
-    /// The name.
+    /// The approver's name.
     pub who: Name,
-    /// When.
+    /// The time of the approval.
     pub at: Time,
 }
 
-/// When a playbook was activated.
+/// An activation of a playbook.
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct ActivationEntry {
     /// The playbook's id.
@@ -298,7 +299,7 @@ pub struct PlaybookSummary<Document = Source> {
     pub caps: Vec<String>,
     /// Names of its channels.
     pub channels: Vec<String>,
-    /// What its author wrote, section by section.
+    /// The source document, by section.
     #[schemars(with = "Json")]
     pub document: Document,
     /// After activating or scheduling it: the campaigns and journeys that it breaks.
@@ -329,8 +330,8 @@ pub struct OfferSummary {
 }
 
 impl PlaybookSummary {
-    /// As JSON.
-    pub fn of(playbook: &Playbook, written: Source, active: bool) -> Self {
+    /// Summarises a compiled playbook and its source.
+    pub fn new(playbook: &Playbook, source: Source, active: bool) -> Self {
         let mut tags: Vec<_> = playbook.tag_numbers.keys().map(ToString::to_string).collect();
         let mut events: Vec<_> = playbook.events.keys().map(ToString::to_string).collect();
         tags.sort();
@@ -342,10 +343,10 @@ impl PlaybookSummary {
             currency: playbook.tenant.currency.to_string(),
             tags,
             events,
-            offers: playbook.offers.iter().map(OfferSummary::of).collect(),
+            offers: playbook.offers.iter().map(OfferSummary::from_offer).collect(),
             caps: playbook.caps.iter().map(|cap| cap.id.to_string()).collect(),
             channels: playbook.channels.keys().map(ToString::to_string).collect(),
-            document: written,
+            document: source,
             breaks: Vec::new(),
             preflight: None,
             scheduled: Vec::new(),
@@ -354,7 +355,7 @@ impl PlaybookSummary {
 }
 
 impl OfferSummary {
-    fn of(offer: &Offer) -> Self {
+    fn from_offer(offer: &Offer) -> Self {
         OfferSummary {
             id: offer.id.to_string(),
             title: offer.title.to_string(),

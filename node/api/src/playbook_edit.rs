@@ -9,9 +9,9 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Deserializer, Serialize};
 use serde_json::Value as Json;
 
-/// Edits of one call. Each reads and writes a whole file.
+/// Maximum edits per call. Each reads and writes a whole file.
 pub const EDITS_MAX: usize = 50;
-/// The length of a summary, in bytes.
+/// The maximum length of a summary.
 pub const SUMMARY_BYTES_MAX: usize = 256;
 
 /// Edits that together make a new version of the active playbook.
@@ -25,7 +25,7 @@ pub struct PlaybookEdit {
     /// The version in which the author read the items. Later changes of other fields are kept; one of the same field is a conflict.
     #[schemars(length(min = 1, max = 256))]
     pub began_from: Option<String>,
-    /// What the change is, for the list of versions.
+    /// A summary of the change, for the list of versions.
     #[schemars(length(min = 1, max = 256))]
     pub summary: Option<String>,
     /// Activate the new version as well.
@@ -51,14 +51,14 @@ pub struct ItemEdit {
     /// The item's id.
     #[schemars(length(min = 1, max = 128))]
     pub id: String,
-    /// What to do.
+    /// The operation to perform.
     pub action: EditAction,
     /// The whole item with the keys of a playbook file; `id` may be omitted. Not for `remove`.
     #[serde(default, deserialize_with = "item")]
     pub item: Option<Json>,
 }
 
-/// What an edit does.
+/// The operation of an edit.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "snake_case")]
 pub enum EditAction {
@@ -70,16 +70,16 @@ pub enum EditAction {
     Remove,
 }
 
-/// The version that edits made.
+/// The version that results from the edits.
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct EditAnswer {
     /// The version.
     pub playbook: PlaybookAnswer,
     /// The items that differ from the active playbook; empty: the edits change nothing.
     pub items: Vec<ItemChange>,
-    /// The change of the files, as `git apply` takes it.
+    /// The diff of the files, for `git apply`.
     pub patch: String,
-    /// In a check that changes offers or existing journeys: whom that affects, if the caller may know.
+    /// In a check that changes offers or existing journeys: the impact on customers, if the caller may see it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub impact: Option<ImpactAnswer>,
 }
@@ -91,9 +91,9 @@ pub struct ItemChange {
     pub section: String,
     /// The item's id.
     pub id: String,
-    /// Null: it is new.
+    /// The item before the change; null if it is new.
     pub before: Option<Json>,
-    /// Null: it is removed.
+    /// The item after the change; null if it is removed.
     pub after: Option<Json>,
     /// Whether an offer's price changes by a quarter or more.
     pub is_large_price_change: bool,
@@ -101,7 +101,7 @@ pub struct ItemChange {
     pub old_price_in: Vec<String>,
 }
 
-/// An item as its file has it.
+/// An item as written in its file.
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 #[schemars(rename = "ItemAnswer2")]
 pub struct ItemAnswer {
@@ -113,12 +113,12 @@ pub struct ItemAnswer {
     pub item: Json,
 }
 
-/// Who rejected a version, and why.
+/// The rejection of a version.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 pub struct Rejection {
-    /// The name.
+    /// The reviewer's name.
     pub who: Name,
-    /// For the author.
+    /// The reason, for the author.
     pub reason: Name,
 }
 
@@ -149,15 +149,15 @@ impl ItemEdit {
     }
 }
 
-/// Checks the form of edits; the compiler checks what they say.
+/// Checks the structure of edits. The compiler checks their content.
 pub fn check_edits(edits: &[ItemEdit]) -> Result<(), FieldError> {
     if !(1..=EDITS_MAX).contains(&edits.len()) {
         return Err(FieldError::new("bad_request", format!("edits must have 1 to {EDITS_MAX} entries")));
     }
-    for (at, edit) in edits.iter().enumerate() {
-        limits::check_name(&format!("edits[{at}].section"), &edit.section, NAME_BYTES_MAX)?;
-        limits::check_name(&format!("edits[{at}].id"), &edit.id, NAME_BYTES_MAX)?;
-        let fault = match (&edit.item, edit.action == EditAction::Remove) {
+    for (ix, edit) in edits.iter().enumerate() {
+        limits::check_name(&format!("edits[{ix}].section"), &edit.section, NAME_BYTES_MAX)?;
+        limits::check_name(&format!("edits[{ix}].id"), &edit.id, NAME_BYTES_MAX)?;
+        let problem = match (&edit.item, edit.action == EditAction::Remove) {
             (Some(_), true) => "must be omitted for the action remove",
             (None, false) => "is missing; send the whole item",
             (Some(item), false) if item.get("id").is_some_and(|id| value::plain_text(id) != edit.id) => {
@@ -165,7 +165,7 @@ pub fn check_edits(edits: &[ItemEdit]) -> Result<(), FieldError> {
             }
             _ => continue,
         };
-        return Err(FieldError::new("bad_request", format!("edits[{at}].item {fault}")));
+        return Err(FieldError::new("bad_request", format!("edits[{ix}].item {problem}")));
     }
     Ok(())
 }

@@ -1,7 +1,7 @@
-//! A preflight: what is asked, how far it is, and what it found.
+//! Preflights: request, progress and findings.
 
 use crate::enums::{FindingWord, PreflightStateWord, Word};
-use crate::playbook::{BringsPlaybook, PlaybookFile};
+use crate::playbook::{HasPlaybookFiles, PlaybookFile};
 use crate::strict;
 use crate::time::Time;
 use engine::decision::calendar::CalendarOverlap;
@@ -11,7 +11,7 @@ use playbook::{Name, Playbook};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-/// A playbook to look at with the stored customers.
+/// A playbook to simulate on the stored customers.
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct PreflightQuestion {
@@ -28,7 +28,7 @@ pub struct PreflightQuestion {
     /// Fail when messages with some offer would reach fewer customers.
     #[serde(default, deserialize_with = "strict::whole")]
     pub reach_min: Option<u64>,
-    /// Fail when more offers than this are never shown though they fit.
+    /// Fail when more offers than this are never shown although customers qualify for them.
     #[serde(default, deserialize_with = "strict::whole")]
     pub starved_max: Option<u64>,
     /// Fail when decisions take longer than this on average, in microseconds.
@@ -36,17 +36,17 @@ pub struct PreflightQuestion {
     pub decision_us_max: Option<u64>,
 }
 
-impl BringsPlaybook for PreflightQuestion {
+impl HasPlaybookFiles for PreflightQuestion {
     fn files(&self) -> &[PlaybookFile] {
         &self.files
     }
 }
 
-/// Which preflight to show.
+/// Selects the preflight to show.
 #[derive(Clone, Copy, Debug, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct PreflightQuery {
-    /// That of the last activation, even if this node has run another one since.
+    /// Show the preflight of the last activation, even if this node has run another since.
     #[serde(default)]
     pub activation: bool,
 }
@@ -56,9 +56,9 @@ pub struct PreflightQuery {
 pub struct PreflightAnswer {
     /// Its id.
     pub preflight: String,
-    /// The playbook looked at.
+    /// The playbook being checked.
     pub playbook: Name,
-    /// walking, done, stopped or failed.
+    /// walking (in progress), done, stopped or failed.
     #[schemars(with = "PreflightStateWord")]
     pub state: Word,
     /// Why it failed.
@@ -66,14 +66,14 @@ pub struct PreflightAnswer {
     pub detail: Option<String>,
     /// Customers scanned so far.
     pub customers: u64,
-    /// Those of them whose state could not be read.
+    /// Scanned customers whose state could not be read.
     pub unreadable: u64,
-    /// When it is done: what it found.
+    /// The report, once the preflight is done.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub report: Option<PreflightReport>,
 }
 
-/// What a preflight found.
+/// The results of a preflight.
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct PreflightReport {
     /// Whether nothing was found that should keep the playbook from becoming active.
@@ -88,11 +88,11 @@ pub struct PreflightReport {
     pub decision_us_mean: f64,
     /// The longest mean time of one customer's decisions, in microseconds.
     pub decision_us_max: f64,
-    /// What looks wrong, the gravest first.
+    /// The findings, most severe first.
     pub findings: Vec<FindingAnswer>,
     /// Every offer, by id.
     pub offers: Vec<OfferAnswer>,
-    /// What exclusive entries of the calendar take from others, by people.
+    /// Overlaps between exclusive calendar entries and other marketing, by number of customers.
     pub calendar: Vec<CalendarMeetingAnswer>,
     /// Customers who get no relevant offer.
     #[serde(default)]
@@ -105,11 +105,11 @@ pub struct PreflightReport {
 /// Customers to whom no channel shows an offer of the kind `offer` or `retention`, other than a service message.
 #[derive(Clone, Debug, Default, Serialize, Deserialize, JsonSchema)]
 pub struct UnderservedAnswer {
-    /// How many.
+    /// The number of underserved customers.
     pub customers: u64,
-    /// Each of them under the reason of the offers that came furthest.
+    /// The customers, grouped by the exclusion reason of the offers that passed the most checks.
     pub reasons: Vec<UnderservedReason>,
-    /// What keeps each offer from them: the 50 largest counts.
+    /// The 50 most frequent combinations of offer and exclusion reason.
     pub rules: Vec<UnderservedRule>,
 }
 
@@ -118,20 +118,20 @@ pub struct UnderservedAnswer {
 pub struct UnderservedReason {
     /// The reason's code.
     pub code: String,
-    /// How many.
+    /// The number of customers.
     pub customers: u64,
 }
 
-/// One reason that keeps one offer from underserved customers.
+/// One reason that excludes underserved customers from one offer.
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct UnderservedRule {
     /// The offer's id.
     pub offer: Name,
     /// The reason's code.
     pub code: Word,
-    /// The rule's text; null: the reason is none of the offer's rules.
+    /// The rule's text; null if the reason is not one of the offer's rules.
     pub rule: Option<String>,
-    /// How many.
+    /// The number of customers.
     pub customers: u64,
 }
 
@@ -142,7 +142,7 @@ pub struct TagGroupsAnswer {
     pub tag: Name,
     /// Its most common values, or bands of a number.
     pub groups: Vec<TagGroupAnswer>,
-    /// Offers that one group gets at less than four fifths of another's rate, beyond chance.
+    /// Offers that one group gets at less than four fifths of another's rate, with statistical significance.
     pub disparities: Vec<DisparityAnswer>,
 }
 
@@ -151,15 +151,15 @@ pub struct TagGroupsAnswer {
 pub struct TagGroupAnswer {
     /// The value or band, or `(other)`; null: the tag is missing, or the customer has not consented to profiling.
     pub value: Option<String>,
-    /// How many.
+    /// The number of customers.
     pub customers: u64,
-    /// Those who get no relevant offer.
+    /// Customers in the group who get no relevant offer.
     pub underserved: u64,
     /// The same offers for every group, 20 at most: those with a disparity, then the most shown.
     pub offers: Vec<OfferRateAnswer>,
 }
 
-/// How many of a group get an offer.
+/// The rates at which a group gets an offer.
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct OfferRateAnswer {
     /// The offer's id.
@@ -175,7 +175,7 @@ pub struct OfferRateAnswer {
 pub struct DisparityAnswer {
     /// The offer's id.
     pub offer: Name,
-    /// Which rate: `shown` or `first`.
+    /// The compared rate: `shown` or `first`.
     pub measure: Word,
     /// The group with the lowest rate.
     pub lowest: String,
@@ -187,20 +187,20 @@ pub struct DisparityAnswer {
     pub highest_rate: f64,
 }
 
-/// Two things that want the same customers over the same days.
+/// An overlap of two marketing activities that target the same customers on the same days.
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct CalendarMeetingAnswer {
     /// The exclusive entry of the calendar.
     pub campaign: Name,
     /// The other entry; null: business as usual, which is marketing that belongs to no campaign.
     pub other: Option<Name>,
-    /// Whether the offers of the other one are suppressed for these customers; else they get both.
+    /// Whether the offers of `other` are suppressed for these customers; otherwise they get both.
     pub rests: bool,
-    /// The first moment of both.
+    /// The start of the overlap.
     pub from: Time,
-    /// The first moment after one of them.
+    /// The end of the overlap, exclusive.
     pub to: Time,
-    /// Customers of both.
+    /// The number of customers targeted by both.
     pub customers: u64,
 }
 
@@ -214,16 +214,16 @@ pub struct FindingAnswer {
     pub code: Word,
     /// The offer it is about.
     pub offer: Option<Name>,
-    /// What was found and what to do.
+    /// The finding, with advice.
     pub text: String,
 }
 
-/// What was counted of one offer.
+/// The preflight counts of one offer.
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct OfferAnswer {
     /// The offer's id.
     pub offer: Name,
-    /// Customers whom its rules, relations and fit let through.
+    /// Customers who pass the offer's rules and product relations, and whose usage matches the offer.
     pub audience: u64,
     /// Customers for whom its eligible rule holds.
     pub eligible: u64,
@@ -235,17 +235,17 @@ pub struct OfferAnswer {
     pub shown: u64,
     /// Decisions in which it has the highest priority.
     pub first: u64,
-    /// Customers for whom its value or its plan is no number, so that decisions drop it.
+    /// Customers for whom the offer's value or plan is not a finite number, so that decisions drop it.
     pub not_finite: u64,
-    /// Customers who would get it in a message now, if its use case had reached everybody.
+    /// Customers who would get it in a message now, if its use case were fully rolled out.
     pub would_get: u64,
     /// Customers who get it in a message now.
     pub gets_now: u64,
 }
 
 impl FindingAnswer {
-    /// As JSON.
-    pub fn of(finding: &Finding) -> Self {
+    /// Converts a finding to its API form.
+    pub fn from_finding(finding: &Finding) -> Self {
         FindingAnswer {
             severity: finding.severity.as_str().into(),
             code: finding.code.into(),
@@ -256,8 +256,8 @@ impl FindingAnswer {
 }
 
 impl UnderservedAnswer {
-    /// As JSON.
-    pub fn of(report: &CoverageReport) -> Self {
+    /// Converts a coverage report to its API form.
+    pub fn from_report(report: &CoverageReport) -> Self {
         let reason = |(code, customers)| UnderservedReason { code, customers };
         let rule = |Exclusion { offer, code, rule, customers }| UnderservedRule {
             offer,
@@ -274,8 +274,8 @@ impl UnderservedAnswer {
 }
 
 impl TagGroupsAnswer {
-    /// As JSON.
-    pub fn of(tag: &TagGroups) -> Self {
+    /// Converts a tag's group counts to rates.
+    pub fn from_groups(tag: &TagGroups) -> Self {
         let group = |(value, group): &(Option<String>, Group)| {
             let rate = |offer: &Name| {
                 let counts = group.offers.get(offer).copied().unwrap_or_default();
@@ -307,8 +307,8 @@ impl TagGroupsAnswer {
 }
 
 impl OfferAnswer {
-    /// As JSON.
-    pub fn of(offer: &Name, count: &OfferCount) -> Self {
+    /// Converts an offer's counts to their API form.
+    pub fn new(offer: &Name, count: &OfferCount) -> Self {
         let [eligible, applicable, suitable] = count.rule_matches;
         OfferAnswer {
             offer: Name::clone(offer),
@@ -326,16 +326,16 @@ impl OfferAnswer {
 }
 
 impl CalendarMeetingAnswer {
-    /// As JSON.
-    pub fn of(meeting: &CalendarOverlap, playbook: &Playbook) -> Self {
-        let name = |place: usize| Name::clone(&playbook.calendar[place].id);
+    /// Converts a calendar overlap, resolving its entries' names in `playbook`.
+    pub fn new(overlap: &CalendarOverlap, playbook: &Playbook) -> Self {
+        let name = |ix: usize| Name::clone(&playbook.calendar[ix].id);
         CalendarMeetingAnswer {
-            campaign: name(meeting.entry),
-            other: meeting.other.map(name),
-            rests: meeting.other.is_none_or(|other| !playbook.calendar[other].exclusive),
-            from: Time(meeting.from),
-            to: Time(meeting.to),
-            customers: meeting.customers,
+            campaign: name(overlap.entry),
+            other: overlap.other.map(name),
+            rests: overlap.other.is_none_or(|other| !playbook.calendar[other].exclusive),
+            from: Time(overlap.from),
+            to: Time(overlap.to),
+            customers: overlap.customers,
         }
     }
 }

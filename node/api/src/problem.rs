@@ -7,23 +7,23 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::fmt;
 
-/// What went wrong.
+/// An error response.
 #[derive(Clone, Debug, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(default)]
 pub struct ProblemAnswer {
-    /// `about:blank`: the code says it all.
+    /// Always `about:blank`; `code` identifies the error.
     #[serde(rename = "type")]
     pub kind: Word,
-    /// The HTTP status in words.
+    /// The HTTP reason phrase.
     pub title: String,
     /// The HTTP status.
     pub status: u16,
-    /// What is wrong and what to do.
+    /// The error message, with advice.
     pub detail: String,
-    /// One of a closed list, for programs.
+    /// A machine-readable code from a fixed list.
     #[schemars(with = "ErrorCode")]
     pub code: String,
-    /// For an invalid playbook: everything that is wrong with it.
+    /// For an invalid playbook: all diagnostics.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub mistakes: Vec<MistakeAnswer>,
     /// For a batch of CloudEvents: the first 1,000 that were refused.

@@ -1,6 +1,6 @@
 //! Offers that partners propose for a publisher to activate.
 
-use crate::playbook::{BringsPlaybook, MistakeAnswer, PlaybookFile};
+use crate::playbook::{HasPlaybookFiles, MistakeAnswer, PlaybookFile};
 use crate::playbook_edit::ItemEdit;
 use crate::strict;
 use crate::time::Time;
@@ -9,7 +9,7 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use serde_json::Value as Json;
 
-/// The keys of its own offers that a partner sees and sets. Values, costs and levers are the operator's.
+/// The offer keys that a partner can read and set. Values, costs and levers are reserved for the operator.
 pub const PARTNER_KEYS: [&str; 8] =
     ["title", "price", "partner_pays", "valid", "rules", "channels", "content", "variants"];
 
@@ -17,23 +17,23 @@ pub const PARTNER_KEYS: [&str; 8] =
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct ProposalBody {
-    /// All of its offers, in files of a playbook that have the section `offers` alone. They take the place of those it has.
+    /// All of the partner's offers, in playbook files with only the section `offers`. They replace its current offers.
     #[schemars(length(min = 1))]
     #[serde(deserialize_with = "strict::objects")]
     pub files: Vec<PlaybookFile>,
 }
 
-impl BringsPlaybook for ProposalBody {
+impl HasPlaybookFiles for ProposalBody {
     fn files(&self) -> &[PlaybookFile] {
         &self.files
     }
 }
 
-/// Why a proposal or a submitted playbook is not taken.
+/// The rejection of a proposal or a submitted playbook.
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct RefusalBody {
-    /// Why, for its author, 1 to 256 bytes.
+    /// The reason, for the author; 1 to 256 bytes.
     #[schemars(length(min = 1, max = 256))]
     pub reason: Name,
 }
@@ -42,7 +42,7 @@ pub struct RefusalBody {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "snake_case")]
 pub enum ProposalState {
-    /// Nobody has decided yet.
+    /// Awaiting review.
     Waiting,
     /// A publisher rejected it.
     Refused,
@@ -50,16 +50,16 @@ pub enum ProposalState {
     InForce,
 }
 
-/// What a partner proposes.
+/// A partner's proposal.
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct ProposalAnswer {
-    /// The partner, as behind `partner:` of its offers.
+    /// The partner's name, as it follows `partner:` in its offers.
     pub partner: Name,
     /// When it was proposed.
     pub at: Time,
     /// Its status.
     pub state: ProposalState,
-    /// Why it is not taken; null: it is not refused.
+    /// The reason for rejection; null unless it is refused.
     pub reason: Option<Name>,
     /// Its offers.
     pub offers: Vec<Name>,
@@ -83,10 +83,10 @@ pub struct ProposedFile {
     pub text: String,
 }
 
-/// What partners propose.
+/// The proposals of all partners.
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct ProposalsAnswer {
-    /// By partner.
+    /// The proposals, ordered by partner.
     pub proposals: Vec<ProposalAnswer>,
     /// Offers that were proposed one by one, and are waiting or refused.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
@@ -114,11 +114,11 @@ pub struct PartnerOffer {
     pub item: Json,
     /// Whether the active playbook has a version of it.
     pub is_published: bool,
-    /// Whether its rules are the operator's, which the partner neither sees nor sets.
+    /// Whether the operator defined its rules, in which case the partner can neither read nor change them.
     pub has_locked_rules: bool,
-    /// `in_force`: no change is proposed.
+    /// The state of the proposal; `in_force` if no change is proposed.
     pub state: ProposalState,
-    /// Null: no change is proposed.
+    /// The time of the proposal; null if no change is proposed.
     pub proposed_at: Option<Time>,
     /// Why it was refused.
     pub reason: Option<Name>,
@@ -131,20 +131,20 @@ pub struct PartnerOffer {
 /// A partner's offers.
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct PartnerOffersAnswer {
-    /// By id.
+    /// The offers, ordered by id.
     pub offers: Vec<PartnerOffer>,
 }
 
 /// The acceptances that a partner pays for, in the last 30 days.
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct PartnerLeadsAnswer {
-    /// By offer, rounded down to a multiple of `step`. Offers with fewer are left out.
+    /// Leads per offer, rounded down to a multiple of `step`. Offers with fewer than `step` are omitted.
     pub leads: std::collections::BTreeMap<String, u64>,
-    /// Smaller counts could identify a customer.
+    /// The rounding step, since smaller counts could identify a customer.
     pub step: u64,
 }
 
-/// Whom a partner would like to reach.
+/// The audience that a partner wants to size.
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct AudienceQuery {
@@ -153,7 +153,7 @@ pub struct AudienceQuery {
     pub matches: String,
 }
 
-/// How many customers a rule holds for, never who.
+/// The number of customers who match a rule, without their identities.
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 #[schemars(rename = "AudienceAnswer2")]
 pub struct AudienceAnswer {

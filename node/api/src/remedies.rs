@@ -1,11 +1,11 @@
-//! What to do about a request that was refused, by its code.
+//! Remedies for rejected requests, by error code.
 //!
-//! docs/reference/errors.md is made of these lists, and a test finds every code that the sources answer with. Leaves out calls
-//! that got no answer (`node_runtime::call_error`), and the cluster's refusals, whose texts say the right command.
+//! docs/reference/errors.md is generated from these lists, and a test checks that they cover every code in the source. There are no
+//! remedies here for failed calls (`node_runtime::call_error`), or for cluster refusals, whose messages name the command to run.
 
 use std::collections::BTreeSet;
 
-/// Codes of one kind, each with what its reader does: in their order on the page.
+/// The codes of one category with their remedies, in the order of the reference page.
 pub type Remedies = &'static [(&'static str, &'static str)];
 
 /// The request can't be read.
@@ -45,7 +45,7 @@ pub const REQUEST: Remedies = &[
     ),
 ];
 
-/// Data about a customer does not fit.
+/// Customer data is invalid.
 pub const DATA: Remedies = &[
     ("line_too_long", "Send a shorter line, or raise `line_bytes_max`."),
     ("no_room_on_disk", "Free disk space of the node, or send the table in parts."),
@@ -145,7 +145,7 @@ pub const IDENTITY: Remedies = &[
     ("erasure_begun", "Finish the erasure: `DELETE` the customer again."),
 ];
 
-/// What operators ask for: playbooks, preflights, changes of the cluster.
+/// Operator requests: playbooks, preflights and cluster changes.
 pub const OPERATION: Remedies = &[
     (
         "not_built",
@@ -186,8 +186,8 @@ pub const OPERATION: Remedies = &[
     ("last_admin", "Create another admin token first, then revoke this one."),
 ];
 
-/// Rapport did what its authors thought impossible.
-pub const FAULT: Remedies = &[
+/// Internal errors that indicate a bug.
+pub const INTERNAL: Remedies = &[
     ("internal", "Report it, with the log of the node."),
     ("not_a_step_of_a_customer", "Report it, with the log of the node."),
     ("erase_is_not_a_turn", "Report it, with the log of the node."),
@@ -290,8 +290,8 @@ pub const SELF_EXPLANATORY: &[&str] = &[
     "wrong_offer",
 ];
 
-/// Codes of calls that got no answer (`node_runtime::call_error`).
-pub const CALLS: &[&str] = &[
+/// Codes of failed calls (`node_runtime::call_error`).
+pub const CALL_ERRORS: &[&str] = &[
     "corrupt",
     "deadline_passed",
     "maybe_applied",
@@ -303,7 +303,7 @@ pub const CALLS: &[&str] = &[
 ];
 
 /// Codes of changes that the cluster refuses ([`cluster::state::Refusal`]).
-pub const CHANGES: &[&str] = &[
+pub const CLUSTER_REFUSALS: &[&str] = &[
     "used_id",
     "wiped_disk",
     "removed",
@@ -334,8 +334,11 @@ pub const CHANGES: &[&str] = &[
     "alone",
 ];
 
-/// Every code that an answer can have, once.
+/// Every error code that a response can have.
 pub fn all_codes() -> BTreeSet<&'static str> {
-    let refused = [REQUEST, DATA, DECISION, PLAN, IDENTITY, OPERATION, FAULT].into_iter().flatten();
-    refused.map(|(code, _)| *code).chain([SELF_EXPLANATORY, CALLS, CHANGES].concat()).collect()
+    let with_remedy = [REQUEST, DATA, DECISION, PLAN, IDENTITY, OPERATION, INTERNAL].into_iter().flatten();
+    with_remedy
+        .map(|(code, _)| *code)
+        .chain([SELF_EXPLANATORY, CALL_ERRORS, CLUSTER_REFUSALS].concat())
+        .collect()
 }

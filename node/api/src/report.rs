@@ -12,7 +12,7 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
-/// What a report counts.
+/// The period and filters of a report.
 #[derive(Clone, Debug, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct ResultsQuery {
@@ -27,7 +27,7 @@ pub struct ResultsQuery {
     pub against: Option<String>,
     /// Only customers whose first decision was for this channel.
     pub channel: Option<String>,
-    /// `true`: only customers counted under the earlier exposure rule. `false`: only those counted under today's.
+    /// `true`: only customers counted under the earlier exposure rule. `false`: only those counted under the current rule.
     pub legacy: Option<bool>,
     /// The phase of an experiment; default: the latest.
     pub phase: Option<u32>,
@@ -44,15 +44,15 @@ pub struct ResultsAnswer {
     pub from: Option<String>,
     /// The last day; null: until today.
     pub to: Option<String>,
-    /// What happened up to here is counted; null: nothing yet.
+    /// The time up to which facts are counted; null: none yet.
     pub counted_until: Option<Time>,
-    /// What an experiment is to show, in its author's words.
+    /// The experiment's hypothesis.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub hypothesis: Option<Name>,
-    /// What decides an experiment.
+    /// The experiment's primary outcome.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub decided_by: Option<Name>,
-    /// Which figure of that decides: `rate` or `amount`.
+    /// The primary outcome's deciding measure: `rate` or `amount`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub measure: Option<String>,
     /// The smallest relative difference that matters to an experiment.
@@ -80,8 +80,8 @@ pub struct ResultsAnswer {
     pub kpi: Option<Name>,
     /// The unit of costs and net values.
     pub currency: Option<Name>,
-    /// Whether it includes customers counted under the earlier exposure rule, or messages that were credited by offer and
-    /// charged as one part. `told` says which.
+    /// Whether it includes customers counted under the earlier exposure rule, or messages that were credited by offer and charged as a
+    /// single SMS part. The summary in `told` has the details.
     #[serde(default)]
     pub legacy: bool,
     /// True if `against` is a universal holdout: the difference is then the effect of all marketing on these customers.
@@ -94,47 +94,48 @@ pub struct ResultsAnswer {
     /// The same comparison within each segment that customers were in at their exposure. Segments may overlap.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub segments: BTreeMap<String, Vec<GroupAnswer>>,
-    /// What may be said of them, in sentences.
+    /// A summary of the results, in sentences.
     pub told: Vec<String>,
 }
 
 /// Customers of one group. Each counts once, on the day of its exposure; in a recurring run once per round.
 #[derive(Clone, Debug, Default, Serialize, Deserialize, JsonSchema)]
 pub struct GroupAnswer {
-    /// The arm, the control group, or `optimised` (the offer led because it was best), `test` (it led through
-    /// exploration), `listed` (another led, and it was accepted all the same), `follow_up` (it led only
-    /// because of earlier marketing). A campaign run's own control group is `campaign_control`.
+    /// The arm, the control group, or `optimised` (the offer ranked first because it was best), `test` (it ranked first through
+    /// exploration), `listed` (it was accepted although another ranked first), `follow_up` (it ranked first only because of earlier
+    /// marketing). A campaign run's own control group is `campaign_control`.
     pub id: String,
-    /// Customers who received a decision, shown something or not.
+    /// Customers who received a decision, whether or not it contained an offer.
     pub customers: u64,
     /// The expected size relative to the comparison group; null if unknown.
     pub expected_customers: Option<f64>,
     /// Whether the group sizes pass the sample ratio check. If not, no difference can be trusted.
     pub fair: Option<bool>,
-    /// Of the customers, those who clicked an offer.
+    /// Customers who clicked an offer.
     pub clicked: u64,
-    /// Of the customers, those who accepted one.
+    /// Customers who accepted an offer.
     pub accepted: u64,
-    /// What was accepted while the active KPI was active is worth in that KPI.
+    /// The value, in the active KPI, of the offers accepted while that KPI was active.
     pub value: f64,
-    /// The same for each KPI that was ever active. They have different units, and are never added.
+    /// The accepted value for each KPI that was ever active. The values have different units, and are never added.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub values: BTreeMap<String, f64>,
-    /// What messages and accepted offers cost, in `currency`.
+    /// The cost of messages and accepted offers, in `currency`.
     #[serde(default)]
     pub cost: f64,
-    /// The same per customer who accepted; null: nobody did.
+    /// The cost per customer who accepted; null if none did.
     pub cost_per_acquired_customer: Option<f64>,
     /// Messages delivered per message sent; null: none was sent.
     pub delivery_rate: Option<ShareAnswer>,
     /// Messages opened per message delivered; null: none was delivered.
     pub open_rate: Option<ShareAnswer>,
-    /// Gains minus losses minus costs, beyond those of the group compared with. Only where an outcome has a `worth`.
+    /// Gains minus losses minus costs, relative to the comparison group. Present only if an outcome has a `worth`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub net_value: Option<NetValueAnswer>,
-    /// `accepted`, `clicked`, and the stages of messages in detail. Compared between arms, not with a control group: it is shown nothing.
+    /// `accepted`, `clicked`, and the stages of messages in detail. Compared between arms, but not with a control group, which is shown
+    /// nothing.
     pub responses: BTreeMap<String, OutcomeAnswer>,
-    /// What the playbook's `outcomes` count.
+    /// The results for each of the playbook's `outcomes`.
     pub outcomes: BTreeMap<String, OutcomeAnswer>,
     /// Goals of a journey.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
@@ -146,13 +147,13 @@ pub struct GroupAnswer {
 pub struct NetValueAnswer {
     /// `gains` minus `losses` minus `costs`.
     pub total: f64,
-    /// Its 95 % confidence interval.
+    /// The lower bound of the 95 % confidence interval of `total`.
     pub low: f64,
-    /// The upper end.
+    /// The upper bound of that interval.
     pub high: f64,
-    /// The incremental worth of outcomes of which more is better.
+    /// The incremental worth of outcomes where more is better.
     pub gains: f64,
-    /// The incremental loss by outcomes of which less is better, such as churn. Negative: there was less of it.
+    /// The incremental loss from outcomes where less is better, such as churn. Negative if they decreased.
     pub losses: f64,
     /// The incremental cost of messages and accepted offers.
     pub costs: f64,
@@ -160,44 +161,44 @@ pub struct NetValueAnswer {
     pub per_customer: MoneyAnswer,
 }
 
-/// What came of a group's customers, and whether that is more than in the group compared with.
+/// One outcome in a group, and its lift over the comparison group.
 #[derive(Clone, Debug, Default, Serialize, Deserialize, JsonSchema)]
 pub struct OutcomeAnswer {
-    /// Customers with at least one.
+    /// Customers with at least one occurrence.
     pub count: u64,
-    /// How often it happened.
+    /// The total number of occurrences.
     pub events: u64,
     /// The share of the group's customers.
     pub rate: f64,
-    /// The 95 % interval of the rate.
+    /// The lower bound of the rate's 95 % confidence interval.
     pub rate_low: f64,
-    /// Its upper end.
+    /// The upper bound of the rate's 95 % confidence interval.
     pub rate_high: f64,
-    /// What all are worth together; null: it has no amount.
+    /// The total amount; null if the outcome has none.
     pub amount: Option<f64>,
-    /// The rate less that of the group compared with: 0.01 is a percentage point. Null: it is not compared.
+    /// The rate minus the comparison group's: 0.01 is one percentage point. Null without a comparison.
     pub lift: Option<f64>,
-    /// The 95 % interval of the lift, for a single, fixed-horizon analysis.
+    /// The lower bound of the lift's 95 % confidence interval, for a single, fixed-horizon analysis.
     pub low: Option<f64>,
-    /// Its upper end.
+    /// The upper bound of the lift's 95 % confidence interval.
     pub high: Option<f64>,
-    /// The lift as a part of the other's rate: 0.1 is a tenth more.
+    /// The lift relative to the comparison group's rate: 0.1 means 10 % higher.
     pub relative: Option<f64>,
     /// The minimum detectable lift so far, at 80 % power.
     pub visible: Option<f64>,
     /// The sequential verdict, valid however often it is checked; `same`: a relevant difference would have
     /// been detected.
     pub verdict: Option<ResultWord>,
-    /// While it is too early: the days until a verdict is likely, if customers keep coming and the difference stays.
+    /// With the verdict `too_early`: the estimated days until a verdict, at the current traffic and difference.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub days_needed: Option<u32>,
     /// The incremental cost per incremental customer with this outcome, in `currency`. Only where the verdict is `better`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub cost_per_incremental_customer: Option<f64>,
-    /// The lift in customers: how many more of the whole group had it than would have in the group compared with.
+    /// The lift in customers: how many more had the outcome than expected at the comparison group's rate.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub incremental: Option<EstimateAnswer>,
-    /// The same for amounts.
+    /// The comparison of the outcome's amounts.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub money: Option<MoneyAnswer>,
 }
@@ -207,11 +208,11 @@ pub struct OutcomeAnswer {
 pub struct EstimateAnswer {
     /// The estimate.
     pub total: f64,
-    /// The lower end of its 95 % confidence interval.
+    /// The lower bound of the 95 % confidence interval.
     pub low: f64,
-    /// The upper end.
+    /// The upper bound of the 95 % confidence interval.
     pub high: f64,
-    /// The verdict, which may be read at any time.
+    /// The sequential verdict, valid however often it is checked.
     pub verdict: ResultWord,
 }
 
@@ -223,34 +224,34 @@ pub enum ResultWord {
     Better,
     /// It did worse.
     Worse,
-    /// A difference that matters would have been seen.
+    /// No relevant difference, with enough data to have detected one.
     Same,
     /// Not enough data yet.
     TooEarly,
 }
 
-/// Amounts for each customer of a group, those without one included. The score of a survey is the mean over its respondents.
+/// The mean amount per customer of a group, including customers with none. A survey's score is the mean over its respondents.
 #[derive(Clone, Debug, Default, Serialize, Deserialize, JsonSchema)]
 pub struct MoneyAnswer {
-    /// The currency, the KPI, `nps`, `csat`, or the formula of the outcome's `amount`; null: the playbook no longer says.
+    /// The currency, the KPI, `nps`, `csat`, or the formula of the outcome's `amount`; null if the playbook no longer defines it.
     pub unit: Option<String>,
-    /// For each customer.
+    /// The mean per customer.
     #[serde(deserialize_with = "lenient::number")]
     pub mean: f64,
-    /// The standard error of that. The customer is the unit, however often it bought.
+    /// The standard error of the mean. The unit of analysis is the customer, regardless of the number of purchases.
     #[serde(deserialize_with = "lenient::number")]
     pub error: f64,
-    /// More than in the group compared with. Null: it is not compared.
+    /// The mean minus the comparison group's. Null without a comparison.
     pub lift: Option<f64>,
-    /// The 95 % interval of the lift, for a single, fixed-horizon analysis.
+    /// The lower bound of the lift's 95 % confidence interval, for a single, fixed-horizon analysis.
     pub low: Option<f64>,
-    /// Its upper end.
+    /// The upper bound of the lift's 95 % confidence interval.
     pub high: Option<f64>,
     /// The minimum detectable lift so far, at 80 % power.
     pub visible: Option<f64>,
     /// The sequential verdict, valid however often it is checked.
     pub verdict: Option<ResultWord>,
-    /// While it is too early: the days until a verdict is likely, if customers keep coming and the difference stays.
+    /// With the verdict `too_early`: the estimated days until a verdict, at the current traffic and difference.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub days_needed: Option<u32>,
 }
@@ -276,36 +277,36 @@ pub struct KpisAnswer {
     pub to: String,
     /// `day`, `offer`, `channel`, `origin`, `segment` or `arm`.
     pub by: Word,
-    /// What happened up to here is counted; null: nothing yet.
+    /// The time up to which facts are counted; null: none yet.
     pub counted_until: Option<Time>,
-    /// All days together.
+    /// The total over all days.
     pub total: KpiAnswer,
-    /// Each day, offer, channel, segment or arm of which there is something. Except for segments they add up to `total`: what has no
+    /// One row per day, offer, channel, segment or arm with activity. Except for segments, the rows add up to `total`: activity without an
     /// offer, channel or arm is in the row `none`.
     pub items: Vec<KpiAnswer>,
     /// The unit of costs.
     pub currency: Option<Name>,
-    /// What agents did with recommendations, by offer.
+    /// Agents' feedback on recommendations, by offer.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub feedback: BTreeMap<String, FeedbackAnswer>,
-    /// How many decisions each reason kept offers away from, on all days.
+    /// The number of decisions in which offers were withheld, by reason, over all days.
     pub withheld: BTreeMap<String, u64>,
     /// Rates of offers, channels, segments and arms that deviate from their baseline: in the week up to the
     /// last day, against the four weeks before.
     pub drifts: Vec<DriftAnswer>,
 }
 
-/// What agents did with the recommendations of one offer.
+/// Agents' feedback on the recommendations of one offer.
 #[derive(Clone, Debug, Default, Serialize, Deserialize, JsonSchema)]
 #[schemars(rename = "FeedbackAnswer2")]
 pub struct FeedbackAnswer {
-    /// An agent accepted it, or presented it at the desk and recorded the customer's answer.
+    /// Recommendations that an agent accepted, or presented at the desk and recorded the customer's response to.
     pub followed: u64,
-    /// An agent rejected or ignored it.
+    /// Recommendations that an agent rejected or ignored.
     pub dismissed: u64,
-    /// The share of both that was followed.
+    /// `followed` as a share of `followed` plus `dismissed`.
     pub follow_rate: ShareAnswer,
-    /// The dismissed ones by reason. `none`: no reason was given; `other`: it was free text.
+    /// Dismissals by reason. `none`: no reason was given; `other`: it was free text.
     pub reasons: BTreeMap<String, u64>,
 }
 
@@ -324,16 +325,16 @@ pub struct DriftAnswer {
     pub now: ShareAnswer,
 }
 
-/// What happened, by the day on which it did.
+/// Activity counts, attributed to the day on which each event happened.
 #[derive(Clone, Debug, Default, Serialize, Deserialize, JsonSchema)]
 pub struct KpiAnswer {
     /// The day, the offer, the channel, the origin, the segment, or the arm as `EXPERIMENT/ARM`; `total`.
     pub id: String,
     /// Decisions.
     pub decisions: u64,
-    /// Of those, with an offer. The first of a list counts.
+    /// Decisions with an offer. Only the top recommendation counts.
     pub offered: u64,
-    /// Messages sent. Any later receipt or answer proves that.
+    /// Messages sent, including those known only from a later receipt or response.
     pub sent: u64,
     /// Messages delivered.
     #[serde(default)]
@@ -359,9 +360,9 @@ pub struct KpiAnswer {
     pub click_rate: ShareAnswer,
     /// Acceptances per offer presented.
     pub acceptance_rate: ShareAnswer,
-    /// What messages and accepted offers cost, by the playbook of their time; null: nothing.
+    /// The cost of messages and accepted offers, under the playbook active at the time; null if there is none.
     pub cost: Option<f64>,
-    /// The same for each acceptance.
+    /// The cost per acceptance.
     pub cost_per_acceptance: Option<f64>,
     /// The parts of the sent messages. Only an SMS has more than one.
     #[serde(default)]
@@ -372,12 +373,12 @@ pub struct KpiAnswer {
     /// Whether some messages have no origin. They were charged as one part, and may be missing from `parts` and `message_cost`.
     #[serde(default)]
     pub legacy: bool,
-    /// What the playbook's `outcomes` count. By offer and channel they are all in the row `none`: reports link outcomes to those.
+    /// The totals of the playbook's `outcomes`. By offer or channel they are all in the row `none`; use reports to attribute them.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub outcomes: BTreeMap<String, KpiOutcomeAnswer>,
 }
 
-/// Which partners' leads.
+/// The period and partner for listing leads.
 #[derive(Clone, Debug, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct LeadsQuery {
@@ -385,7 +386,7 @@ pub struct LeadsQuery {
     pub from: Option<String>,
     /// The last day; default: today.
     pub to: Option<String>,
-    /// Only this partner, as behind `partner:` of its offers.
+    /// Only this partner, named as it follows `partner:` in its offers.
     pub partner: Option<String>,
 }
 
@@ -396,19 +397,19 @@ pub struct LeadLedgerAnswer {
     pub from: String,
     /// The last day.
     pub to: String,
-    /// What happened up to here is counted; null: nothing yet.
+    /// The time up to which facts are counted; null: none yet.
     pub counted_until: Option<Time>,
     /// All leads of these days.
     pub leads: u64,
-    /// What is owed for them, in the tenant's currency.
+    /// The total amount owed, in the tenant's currency.
     pub amount: f64,
-    /// That currency.
+    /// The tenant's currency.
     pub currency: Option<Name>,
     /// By day, partner and offer.
     pub items: Vec<LeadsAnswer>,
 }
 
-/// What a partner owes for the acceptances of an offer on one day.
+/// A partner's billable acceptances of one offer on one day.
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct LeadsAnswer {
     /// The day.
@@ -419,18 +420,18 @@ pub struct LeadsAnswer {
     pub offer: String,
     /// Acceptances, each once.
     pub leads: u64,
-    /// What it owes for them, by the playbook of their time.
+    /// The amount owed, under the playbook active at the time.
     pub amount: f64,
 }
 
-/// A rate and its 95 % interval.
+/// A rate and its 95 % confidence interval.
 #[derive(Clone, Copy, Debug, Default, Serialize, Deserialize, JsonSchema)]
 pub struct ShareAnswer {
     /// The point estimate.
     pub rate: f64,
-    /// The lower end.
+    /// The lower bound.
     pub low: f64,
-    /// The upper end.
+    /// The upper bound.
     pub high: f64,
 }
 
@@ -442,32 +443,33 @@ impl From<Share> for ShareAnswer {
 }
 
 impl ShareAnswer {
-    /// So many of all; `None` when there are none. A count beyond `all` is capped: what began on one day may end on the next.
-    pub fn of(count: u64, all: u64) -> Option<Self> {
-        (all > 0).then(|| Share { count: count.min(all), total: all }.into())
+    /// The rate `count / total`, or `None` if `total` is 0. `count` is capped at `total`, since a response may fall on the day after its
+    /// message.
+    pub fn from_counts(count: u64, total: u64) -> Option<Self> {
+        (total > 0).then(|| Share { count: count.min(total), total }.into())
     }
 }
 
-/// Events that count.
+/// The totals of one outcome.
 #[derive(Clone, Debug, Default, Serialize, Deserialize, JsonSchema)]
 pub struct KpiOutcomeAnswer {
-    /// How many.
+    /// The number of events.
     pub events: u64,
-    /// What all are worth together.
+    /// The total amount.
     #[serde(deserialize_with = "lenient::number")]
     pub amount: f64,
-    /// For each event; the score of a survey.
+    /// The mean amount per event; for a survey, its score.
     #[serde(deserialize_with = "lenient::number")]
     pub mean: f64,
     /// The unit of `amount` and `mean`: `nps`, `csat`, or the formula of the outcome's `amount`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub unit: Option<String>,
-    /// The `worth` of all of them in the tenant's currency; a loss is negative.
+    /// The total `worth` in the tenant's currency; a loss is negative.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub worth: Option<f64>,
 }
 
-/// Which period to summarise.
+/// Selects the period to summarise.
 #[derive(Clone, Debug, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct OverviewQuery {
@@ -475,7 +477,7 @@ pub struct OverviewQuery {
     pub period: Option<String>,
 }
 
-/// The whole programme in one calendar period, beside the period before.
+/// Results of the whole marketing programme in one calendar period and in the previous one.
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct OverviewAnswer {
     /// The period that was requested, until today at most.
@@ -490,7 +492,7 @@ pub struct OverviewAnswer {
     pub churn_outcome: Option<Name>,
     /// The unit of costs and net values.
     pub currency: Option<Name>,
-    /// What happened up to here is counted; null: nothing yet.
+    /// The time up to which facts are counted; null: none yet.
     pub counted_until: Option<Time>,
     /// Up to twelve months that end with the current period, oldest first.
     pub months: Vec<ProgrammeAnswer>,
@@ -509,7 +511,7 @@ pub struct PeriodAnswer {
     pub from: String,
     /// Its last day.
     pub to: String,
-    /// What happened on these days.
+    /// The activity between `from` and `to`.
     pub activity: KpiAnswer,
     /// The effect in the whole period; null: the universal holdout or the rest has no customers.
     pub programme: Option<ProgrammeAnswer>,
@@ -522,7 +524,7 @@ pub struct ProgrammeAnswer {
     pub period: String,
     /// Customers outside the holdout.
     pub customers: u64,
-    /// Customers in it.
+    /// Customers in the holdout.
     pub control_customers: u64,
     /// Whether these sizes pass the sample ratio check. If not, no difference can be trusted.
     pub fair: Option<bool>,
@@ -532,16 +534,16 @@ pub struct ProgrammeAnswer {
     pub churn_avoided: Option<EstimateAnswer>,
 }
 
-/// A day of the calendar: `2026-01-31`, or the date of a time.
-pub fn read_day(field: &str, text: Option<&str>) -> Result<Option<Day>, FieldError> {
+/// Parses a calendar day, from a date such as `2026-01-31` or from a timestamp.
+pub fn parse_day(field: &str, text: Option<&str>) -> Result<Option<Day>, FieldError> {
     let Some(text) = text else { return Ok(None) };
     Day::parse(text).map(Some).ok_or_else(|| {
         FieldError::new("bad_date", format!("{field} must be a day, such as 2026-01-31, not {text:?}"))
     })
 }
 
-/// A playbook does not declare the unit of an outcome's amount. A field with a usual name for money is in the tenant's currency, and any
-/// other formula stands for itself.
+/// Infers the unit of an outcome's amount, which playbooks do not declare: the tenant's currency for common money fields, and otherwise the
+/// formula itself.
 pub fn unit_label<'a>(formula: &'a str, currency: Option<&'a str>) -> &'a str {
     let field = formula.trim().trim_start_matches("data.");
     currency.filter(|_| ["amount", "price", "revenue"].contains(&field)).unwrap_or(field)
@@ -551,8 +553,8 @@ pub fn unit_label<'a>(formula: &'a str, currency: Option<&'a str>) -> &'a str {
 mod tests {
     #[test]
     fn only_money_is_labelled_with_the_currency() {
-        let labels =
-            ["data.amount", "data.mb", "data.amount_mb"].map(|it| super::unit_label(it, Some("EUR")));
+        let labels = ["data.amount", "data.mb", "data.amount_mb"]
+            .map(|formula| super::unit_label(formula, Some("EUR")));
         assert_eq!(labels, ["EUR", "mb", "amount_mb"]);
     }
 }

@@ -136,7 +136,7 @@ impl ExportStream {
             }
             NextSection::Plans => {
                 let entries = self.rows.ledger(&*self.core.store).await?;
-                let entries = entries.iter().map(|(id, entry)| json(&LedgerEntryAnswer::of(id, entry)));
+                let entries = entries.iter().map(|(id, entry)| json(&LedgerEntryAnswer::new(id, entry)));
                 let text = entries.collect::<Result<Vec<_>, Problem>>()?.join(",") + "],\"facts\":[";
                 (text, NextSection::Facts { before: None, is_first: true })
             }

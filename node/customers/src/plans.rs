@@ -41,7 +41,7 @@ pub async fn rate(
         other => return Err(reply::into_problem(other)),
     };
     let IssuedPlans { issued, complete_since, billing } = *plans;
-    let billing = BillingAnswer::of(billing);
+    let billing = BillingAnswer::from_state(billing);
     let at = query.at.map_or_else(|| (core.clock)(), |at| at.0);
     let issued = match complete_since {
         Some(since) if at < since => {
@@ -56,7 +56,7 @@ pub async fn rate(
         }
         _ => issued,
     };
-    let rates = rates(&issued, at).iter().map(RateAnswer::of).collect();
+    let rates = rates(&issued, at).iter().map(RateAnswer::from_rate).collect();
     Ok(reply::customer_json(
         origin,
         &RatesAnswer { customer: customer.as_str().to_owned(), at: Time(at), rates, billing },
@@ -95,7 +95,7 @@ pub async fn ledger(core: web::Data<Core>, query: web::Query<LedgerQuery>) -> Ap
     for (id, expected_count) in with_plans {
         let entries = CustomerRows::from_id(id).ledger(&*core.store).await?;
         ledger_page.missing += expected_count.saturating_sub(entries.len() as u64);
-        ledger_page.entries.extend(entries.iter().map(|(id, entry)| LedgerEntryAnswer::of(id, entry)));
+        ledger_page.entries.extend(entries.iter().map(|(id, entry)| LedgerEntryAnswer::new(id, entry)));
     }
     ledger_page.next_cursor = next.as_ref().map(write_scan_cursor);
     Ok(reply::json(&ledger_page))

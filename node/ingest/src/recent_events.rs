@@ -93,7 +93,7 @@ impl RecentEvents {
 
     /// Records an event that could not be parsed.
     pub fn record_unreadable(&self, now: Timestamp, id: Option<&str>, code: &str, detail: &str) {
-        self.push(RecentEvent::unread(Time(now), &self.node, id.map(str::to_owned), code, detail));
+        self.push(RecentEvent::unreadable(Time(now), &self.node, id.map(str::to_owned), code, detail));
     }
 
     fn event(&self, now: Timestamp, customer: &CustomerId, id: &str, kind: &str) -> RecentEvent {

@@ -217,21 +217,21 @@ fn report(
         empty_decisions: report.empty_decisions,
         decision_us_mean: mean,
         decision_us_max: tally.us_max,
-        findings: report.findings.iter().take(LISTED_MAX).map(FindingAnswer::of).collect(),
+        findings: report.findings.iter().take(LISTED_MAX).map(FindingAnswer::from_finding).collect(),
         offers: report
             .offers
             .iter()
             .take(LISTED_MAX)
-            .map(|(offer, count)| OfferAnswer::of(offer, count))
+            .map(|(offer, count)| OfferAnswer::new(offer, count))
             .collect(),
         calendar: report
             .calendar_overlaps
             .iter()
             .take(LISTED_MAX)
-            .map(|one| CalendarMeetingAnswer::of(one, playbook))
+            .map(|one| CalendarMeetingAnswer::new(one, playbook))
             .collect(),
-        underserved: UnderservedAnswer::of(&report.coverage),
-        bias: report.coverage.tags.iter().map(TagGroupsAnswer::of).collect(),
+        underserved: UnderservedAnswer::from_report(&report.coverage),
+        bias: report.coverage.tags.iter().map(TagGroupsAnswer::from_groups).collect(),
     }
 }
 

@@ -11,7 +11,7 @@ use actix_web::http::header::CONTENT_LENGTH;
 use actix_web::{HttpMessage, HttpRequest, web};
 use bytes::{Buf, Bytes, BytesMut};
 use futures_util::StreamExt;
-use node_api::playbook::BringsPlaybook;
+use node_api::playbook::HasPlaybookFiles;
 use node_api::strict;
 use node_api::strict::JsonError;
 use node_runtime::call_error::CallError;
@@ -342,7 +342,7 @@ impl<T: DeserializeOwned + Send + 'static> Body<T> {
     /// 400 `bad_request` without a file, and those of [`Self::read_playbook`].
     pub async fn read_with_files(self, core: &Core) -> Result<T, Problem>
     where
-        T: BringsPlaybook,
+        T: HasPlaybookFiles,
     {
         let parse = |body: &Bytes| {
             let parsed: T = parse_object(body)?;

@@ -12,7 +12,7 @@ use node_api::experiment::PhaseAnswer;
 use node_api::proposal::PartnerLeadsAnswer;
 use node_api::report::{
     KpiAnswer, KpisAnswer, KpisQuery, LeadLedgerAnswer, LeadsQuery, OverviewAnswer, OverviewQuery,
-    ResultsAnswer, ResultsQuery, read_day,
+    ResultsAnswer, ResultsQuery, parse_day,
 };
 use node_delivery::gateway::holds::run_key;
 use node_playbooks::Playbooks;
@@ -226,8 +226,8 @@ pub async fn partner_leads(
 
 /// The first and the last day of a query.
 fn days_asked(core: &Core, from: Option<&str>, to: Option<&str>) -> Result<(Day, Day), Problem> {
-    let to = read_day("to", to)?.unwrap_or_else(|| today(core));
-    let from = read_day("from", from)?.unwrap_or_else(|| to.plus(1 - DAYS));
+    let to = parse_day("to", to)?.unwrap_or_else(|| today(core));
+    let from = parse_day("from", from)?.unwrap_or_else(|| to.plus(1 - DAYS));
     let count = to.since(from) + 1;
     if (1..=DAYS_MAX).contains(&count) {
         return Ok((from, to));

@@ -8,7 +8,7 @@ use crate::results::rows::{GroupsByDay, groups_of};
 use crate::results::summary::sentences;
 use engine::customer::results::{FOLLOW_UP, ReportKind, period_id};
 use node_api::campaign::ROUNDING_NOTICE;
-use node_api::report::{ResultsAnswer, ResultsQuery, read_day};
+use node_api::report::{ResultsAnswer, ResultsQuery, parse_day};
 use node_api::time::Time;
 use node_delivery::gateway::holds::run_key;
 use node_runtime::store::kv::Document;
@@ -32,7 +32,7 @@ pub async fn report_of(
     today: Day,
     rounding: Rounding,
 ) -> Result<ResultsAnswer, Problem> {
-    let (from, to) = (read_day("from", query.from.as_deref())?, read_day("to", query.to.as_deref())?);
+    let (from, to) = (parse_day("from", query.from.as_deref())?, parse_day("to", query.to.as_deref())?);
     let mut holdouts = playbook.iter().flat_map(|playbook| &playbook.holdouts);
     let is_programme = kind == ReportKind::Experiment
         && query.legacy != Some(true)

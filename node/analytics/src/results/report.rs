@@ -217,8 +217,8 @@ impl Reported<'_> {
             accepted,
             cost,
             cost_per_acquired_customer: (accepted > 0).then(|| cost / accepted as f64),
-            delivery_rate: ShareAnswer::of(delivered, sent),
-            open_rate: ShareAnswer::of(opened, delivered),
+            delivery_rate: ShareAnswer::from_counts(delivered, sent),
+            open_rate: ShareAnswer::from_counts(opened, delivered),
             net_value: self.net_value(pair),
             ..GroupAnswer::default()
         };

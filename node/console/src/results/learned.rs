@@ -63,7 +63,7 @@ pub(super) async fn show(visit: Visit) -> Result<HttpResponse, ApiRefusal> {
 fn curve(kpis: &KpisAnswer) -> Markup {
     const TITLE: &str = "Acceptance rate by week";
     let point = |(label, [accepted, offered]): (String, [u64; 2])| {
-        let share = ShareAnswer::of(accepted, offered)?;
+        let share = ShareAnswer::from_counts(accepted, offered)?;
         Some(Point {
             label,
             value: share.rate * 100.0,

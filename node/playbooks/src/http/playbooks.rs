@@ -433,7 +433,7 @@ async fn playbook_summary(core: &Core, id: &str, activated: Activated) -> ApiRes
             preflight,
             scheduled,
             breaks,
-            ..PlaybookSummary::of(&playbook, written, in_force)
+            ..PlaybookSummary::new(&playbook, written, in_force)
         })
     };
     Ok(reply::json_bytes(core.state::<Playbooks>().with_source(id, summary).await?))
@@ -448,7 +448,7 @@ fn playbook_answer(accepted: &AcceptedPlaybook, stored: bool, active: bool) -> P
         approvals_missing: 0,
         offers: accepted.playbook.offers.len(),
         tags: accepted.playbook.tags.len(),
-        warnings: accepted.warnings.iter().map(MistakeAnswer::of).collect(),
+        warnings: accepted.warnings.iter().map(MistakeAnswer::from_diagnostic).collect(),
         breaks: Vec::new(),
         preflight: None,
         scheduled: Vec::new(),

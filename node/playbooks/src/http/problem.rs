@@ -10,7 +10,7 @@ impl From<PlaybookError> for Problem {
         let text = error.to_string();
         match error {
             PlaybookError::Invalid(mistakes) => Problem::invalid("invalid_playbook", text)
-                .with_diagnostics(mistakes.iter().map(MistakeAnswer::of).collect()),
+                .with_diagnostics(mistakes.iter().map(MistakeAnswer::from_diagnostic).collect()),
             PlaybookError::StageSkipped(_) => Problem::invalid("stage_skipped", text),
             PlaybookError::Newer { .. } | PlaybookError::Undoes { .. } | PlaybookError::Overwrites(_) => {
                 Problem::conflict("newer_playbook", elide_middle(text))

@@ -58,7 +58,8 @@ pub async fn put(
         let mistakes = view.redact_all(problem.to_document().mistakes, &written);
         problem.with_diagnostics(mistakes)
     })?;
-    let warnings = view.redact_all(sound.warnings.iter().map(MistakeAnswer::of).collect(), &written);
+    let warnings =
+        view.redact_all(sound.warnings.iter().map(MistakeAnswer::from_diagnostic).collect(), &written);
     Ok(reply::json(&ProposalAnswer { warnings, ..answer(view.partner, proposal, false) }))
 }
 

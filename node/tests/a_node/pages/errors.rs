@@ -6,7 +6,7 @@ use super::{Tables, table};
 use actix_web::http::header::RETRY_AFTER;
 use actors::serving::error::TurnError;
 use node_api::remedies::{
-    DATA, DECISION, FAULT, IDENTITY, OPERATION, PLAN, REQUEST, Remedies, SELF_EXPLANATORY, all_codes,
+    DATA, DECISION, IDENTITY, INTERNAL, OPERATION, PLAN, REQUEST, Remedies, SELF_EXPLANATORY, all_codes,
 };
 use node_runtime::call_error::{Applied, CallError};
 use node_web::error::Problem;
@@ -19,7 +19,7 @@ const KINDS: &[(&str, Remedies)] = &[
     ("plans", PLAN),
     ("identities", IDENTITY),
     ("operations", OPERATION),
-    ("faults", FAULT),
+    ("faults", INTERNAL),
 ];
 
 pub fn tables() -> Tables {
