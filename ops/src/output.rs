@@ -3,7 +3,7 @@
 //! Data goes to stdout. Bars go to stderr and only when that is a terminal.
 
 use indicatif::{ProgressBar, ProgressStyle};
-use node_api::enums::Word;
+use node_api::enums::EnumStr;
 use node_api::time::Time;
 use playbook::{Name, Timestamp};
 use serde_json::Value;
@@ -151,7 +151,7 @@ macro_rules! show_with {
         }
     )+};
 }
-show_with!(str::show: &str, String, Name, Word);
+show_with!(str::show: &str, String, Name, EnumStr);
 show_with!(ToString::to_string: u16, u32, u64, usize);
 
 impl Show for f64 {

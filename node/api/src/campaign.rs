@@ -1,11 +1,11 @@
 //! Campaign runs: parameters, schedule, progress and reach.
 
-use crate::enums::{RunEndWord, RunStateWord, Word};
+use crate::enums::{EnumStr, RunEndWord, RunStateWord};
 use crate::job::ScanAnswer;
 use crate::limits;
 use crate::limits::{FieldError, NAME_BYTES_MAX};
 use crate::origin::MessageTotals;
-use crate::scan::{ScanPage, read_page};
+use crate::scan::{ScanPage, parse_page};
 use crate::strict;
 use crate::time::Time;
 use playbook::arms::BUCKETS;
@@ -296,7 +296,7 @@ impl ReachBody {
 
     /// Validates the body, and returns its targeting and the page of customers to scan.
     pub fn validate(self) -> Result<(CampaignTargeting, ScanPage), FieldError> {
-        let page = read_page(self.limit, self.cursor.as_ref())?;
+        let page = parse_page(self.limit, self.cursor.as_ref())?;
         // Without a name, the control group has the right size but other members.
         let (run, control_share) =
             (self.run.clone().unwrap_or_else(|| "unnamed".to_owned()), self.control_share);
@@ -321,10 +321,10 @@ pub struct CampaignAnswer {
     pub archived: bool,
     /// running, waiting (for its start, its hours or the release of a hold), paused or ended.
     #[schemars(with = "RunStateWord")]
-    pub state: Word,
+    pub state: EnumStr,
     /// Why it has ended: done, time, budget or stopped.
     #[schemars(with = "Option<RunEndWord>")]
-    pub ended_by: Option<Word>,
+    pub ended_by: Option<EnumStr>,
     /// The node that starts its rounds. All nodes do the work.
     pub node: String,
     /// The problem that blocks the run; null if there is none.
@@ -458,7 +458,7 @@ pub struct CampaignTrouble {
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct CampaignWarning {
     /// Advice: `no_control_group`, `faster_than_gateway`. Problems: `cannot_send`, `offer_unavailable`, `cap_collision`, `price_increase`.
-    pub code: Word,
+    pub code: EnumStr,
     /// The warning, with advice.
     pub text: String,
 }

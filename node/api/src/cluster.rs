@@ -3,7 +3,7 @@
 //! Every response names the responding node and the version of the agreed state. A later change request may pass that version, and is
 //! rejected if the state has changed since.
 
-use crate::enums::{PhaseWord, StandingWord, Word};
+use crate::enums::{EnumStr, PhaseWord, StandingWord};
 use crate::time::Time;
 use cluster::placement::Placement;
 use cluster::placement::planner::{Plan, PlannedMove};
@@ -22,7 +22,7 @@ pub struct AgreedAnswer {
     pub cluster: String,
     /// `joining`, `member` or `refused`.
     #[schemars(with = "StandingWord")]
-    pub standing: Word,
+    pub standing: EnumStr,
     /// The version of the agreed state.
     pub state_version: u64,
     /// The Raft leader, if known.
@@ -56,7 +56,7 @@ pub struct MemberAnswer {
     pub node: String,
     /// `joining`, `active`, `draining`, `left` or `lost`.
     #[schemars(with = "PhaseWord")]
-    pub phase: Word,
+    pub phase: EnumStr,
     /// Whether it takes no more shards.
     pub cordoned: bool,
     /// Whether it votes.

@@ -2,7 +2,7 @@
 
 use crate::consent::ConsentAnswer;
 use crate::decision::EarlierContactAnswer;
-use crate::enums::{AnswerWord, ContactStateWord, RefusalScopeWord, Word};
+use crate::enums::{AnswerWord, ContactStateWord, EnumStr, RefusalScopeWord};
 use crate::explanation::CapAnswer;
 use crate::identity::{LinkAnswer, MergedAnswer, active_aliases};
 use crate::limits;
@@ -140,12 +140,12 @@ pub struct ContactAnswer {
     pub line: Option<Name>,
     /// reserved, sent, delivered, seen, clicked, failed, expired or cancelled.
     #[schemars(with = "ContactStateWord")]
-    pub state: Word,
+    pub state: EnumStr,
     /// When it was reserved.
     pub at: Time,
     /// The customer's response: accepted, accepted_late, rejected or ignored; null: none yet.
     #[schemars(with = "Option<AnswerWord>")]
-    pub answer: Option<Word>,
+    pub answer: Option<EnumStr>,
     /// The offer's title; null: the active playbook has no such offer.
     pub title: Option<Name>,
     /// The journey that sent this as its own message; null for an offer.
@@ -155,7 +155,7 @@ pub struct ContactAnswer {
     /// The time by which the message is known to have been sent.
     pub sent_at: Option<Time>,
     /// outbound: sent to the customer; inbound: presented during the customer's own visit.
-    pub direction: Option<Word>,
+    pub direction: Option<EnumStr>,
 }
 
 /// A customer's response to an offer or a message.
@@ -170,7 +170,7 @@ pub struct GivenAnswer {
     /// The contact that was answered; null: the offer was shown in an inbound interaction.
     pub contact_id: Option<String>,
     /// accepted, accepted_late, rejected, ignored, or stopped for a customer who wrote STOP.
-    pub answer: Word,
+    pub answer: EnumStr,
     /// The time of the response.
     pub at: Time,
 }
@@ -180,7 +180,7 @@ pub struct GivenAnswer {
 pub struct RefusalAnswer {
     /// offer, family, group, partner or all.
     #[schemars(with = "RefusalScopeWord")]
-    pub scope: Word,
+    pub scope: EnumStr,
     /// The id of the suppressed offer, family, group or partner; `*` for all.
     pub id: Name,
     /// Only in these channels; empty: all.
@@ -192,7 +192,7 @@ pub struct RefusalAnswer {
     /// The offer's title; null if the scope is wider than one offer, or the active playbook has no such offer.
     pub title: Option<Name>,
     /// The response that caused the suppression: accepted, rejected, ignored or clicked; null if no longer known.
-    pub after: Option<Word>,
+    pub after: Option<EnumStr>,
 }
 
 /// An agent's feedback on an offer.
@@ -202,12 +202,12 @@ pub struct FeedbackAnswer {
     pub offer: Name,
     /// The response that the agent reported.
     #[schemars(with = "ResponseWord")]
-    pub response: Word,
+    pub response: EnumStr,
     /// The agent's reason.
     pub reason: Option<Name>,
     /// The reporter: `agent`.
     #[schemars(with = "ByWord")]
-    pub by: Word,
+    pub by: EnumStr,
     /// The time of the feedback.
     pub at: Time,
 }

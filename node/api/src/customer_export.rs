@@ -1,7 +1,7 @@
 //! A snapshot of all customers' tags and consents, page by page, for a warehouse.
 
 use crate::consent::ConsentAnswer;
-use crate::enums::Word;
+use crate::enums::EnumStr;
 use crate::strict;
 use crate::time::Time;
 use playbook::Name;
@@ -32,7 +32,7 @@ pub struct CustomerExportQuery {
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct CustomerExportPage {
     /// The type of each tag that the caller may see.
-    pub tags: BTreeMap<Name, Word>,
+    pub tags: BTreeMap<Name, EnumStr>,
     /// The private tags that are omitted for this caller.
     pub hidden_tags: Vec<Name>,
     /// The customers of this page.

@@ -1,6 +1,6 @@
 //! Decision requests and responses.
 
-use crate::enums::{ArmWord, BasisWord, OfferKindWord, Word};
+use crate::enums::{ArmWord, BasisWord, EnumStr, OfferKindWord};
 use crate::hold::HoldAnswer;
 use crate::limits;
 use crate::limits::{FieldError, NAME_BYTES_MAX};
@@ -177,15 +177,15 @@ pub struct DecisionAnswer {
     pub channel: Name,
     /// inbound or outbound.
     #[schemars(with = "DirectionWord")]
-    pub direction: Word,
+    pub direction: EnumStr,
     /// optimised, test or control.
     #[schemars(with = "ArmWord")]
-    pub arm: Word,
+    pub arm: EnumStr,
     /// The experiment the customer takes part in, and the arm assigned to them.
     pub experiment: Option<TreatmentAnswer>,
     /// full, context_only, or fallback.
     #[schemars(with = "BasisWord")]
-    pub basis: Word,
+    pub basis: EnumStr,
     /// The selected offers, best first.
     pub items: Vec<ItemAnswer>,
     /// Why other offers were held back.
@@ -266,7 +266,7 @@ pub struct ItemAnswer {
     /// The factors that depend on a private tag which the caller may not see, and are replaced: `propensity` (without private tags),
     /// `context_weight` (1) and `value` (0). `priority` is the product of what is shown.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    pub hidden: Vec<Word>,
+    pub hidden: Vec<EnumStr>,
 }
 
 /// A reason in plain words.

@@ -1,7 +1,7 @@
 //! A customer's delivery log, a campaign run's result for one customer, and the messages of a journey's steps.
 
 use crate::code_labels;
-use crate::enums::{ContactStateWord, DeliveryStateWord, RunResultWord, Word};
+use crate::enums::{ContactStateWord, DeliveryStateWord, EnumStr, RunResultWord};
 use crate::origin::{MessageTotals, OriginAnswer};
 use crate::time::Time;
 use playbook::Name;
@@ -22,7 +22,7 @@ pub struct DeliveriesPage {
 pub struct DeliveryAnswer {
     /// `sent`, `waiting` or `not_sent`.
     #[schemars(with = "DeliveryStateWord")]
-    pub state: Word,
+    pub state: EnumStr,
     /// When it was decided, deferred or withheld.
     pub at: Time,
     /// The channel; `preferred` if none has been chosen.
@@ -41,7 +41,7 @@ pub struct DeliveryAnswer {
     pub sent_at: Option<Time>,
     /// The receipt reported after sending, such as `delivered` or `failed`.
     #[schemars(with = "Option<ContactStateWord>")]
-    pub receipt: Option<Word>,
+    pub receipt: Option<EnumStr>,
     /// When a waiting message is tried or decided again.
     pub next_at: Option<Time>,
 }
@@ -65,7 +65,7 @@ pub struct RunExplanation {
     /// `queued`, `deferred` or `withheld` by a decision; `entered` if the customer has entered the run's journey since the run
     /// began; otherwise `no_decision`.
     #[schemars(with = "RunResultWord")]
-    pub result: Word,
+    pub result: EnumStr,
     /// The code of the reason. With `no_decision` it is derived from the customer's current data, and null if it would reveal
     /// a private tag.
     pub reason: Option<String>,

@@ -6,15 +6,15 @@ use schemars::{JsonSchema, Schema, SchemaGenerator, json_schema};
 use serde::Serialize;
 use std::borrow::Cow;
 
-/// A fixed word in an answer. The node borrows it without allocating; a client owns it, and so accepts words added later.
-pub type Word = Cow<'static, str>;
+/// A string enum value in a response. The node borrows it without allocating; a client owns it, and so accepts values added later.
+pub type EnumStr = Cow<'static, str>;
 
-/// How a variant of an enum is written in JSON.
-pub fn word_of(variant: impl Serialize) -> String {
+/// The JSON name of an enum variant.
+pub fn variant_name(variant: impl Serialize) -> String {
     serde_json::to_string(&variant).unwrap_or_default().replace('"', "")
 }
 
-macro_rules! words {
+macro_rules! string_enums {
     ($($(#[$doc:meta])+ $name:ident: $($word:literal),+;)+) => {$(
         $(#[$doc])+
         pub struct $name;
@@ -31,71 +31,71 @@ macro_rules! words {
     )+};
 }
 
-words! {
+string_enums! {
     /// The group of a decision's customer.
     ArmWord: "optimised", "test", "control";
-    /// What a decision is based on.
+    /// The data on which a decision is based.
     BasisWord: "full", "context_only", "fallback";
-    /// How far a contact has come.
+    /// The state of a contact.
     ContactStateWord: "reserved", "sent", "delivered", "seen", "clicked", "failed", "expired", "cancelled";
-    /// What a customer answered.
+    /// A customer's response.
     AnswerWord: "accepted", "accepted_late", "rejected", "ignored";
-    /// How far a refusal reaches.
+    /// The scope of a refusal.
     RefusalScopeWord: "offer", "family", "group", "partner", "all";
-    /// How far a change of an alias has come.
+    /// The state of an alias link.
     LinkStateWord: "pending", "active", "ending";
-    /// What a text means.
+    /// The meaning of a text reply.
     MeaningWord: "stop", "start", "yes", "no", "unknown";
     /// Why nothing was applied.
     NotAppliedWord: "repeated", "expired", "out_of_stock", "no_offer", "unknown_contact", "wrong_offer", "wrong_decision",
         "time_in_future", "time_too_old", "needs_event";
     /// Why a plan was not issued.
     NotIssuedWord: "too_late", "not_told", "too_many_plans", "billing_behind";
-    /// How far an order to another system has come.
+    /// The state of an order.
     OrderStateWord: "waiting", "taken", "done", "failed";
-    /// Why no plan counts.
+    /// Why no plan applies.
     NoPlanWord: "not_begun", "expired", "cancelled";
     /// An entry in the ledger of plans.
     LedgerWord: "issued", "cancelled";
-    /// Whether a message has left.
+    /// The delivery state of a message.
     DeliveryStateWord: "sent", "waiting", "not_sent";
-    /// What a campaign run did with a customer.
+    /// A campaign run's result for a customer.
     RunResultWord: "queued", "deferred", "withheld", "entered", "no_decision";
     /// Why a message waits.
     WaitWord: "gateway_down", "retry", "in_hand", "queue_full", "quiet_hours", "best_hour", "in_order", "held", "blocklist";
-    /// What became of a message that was tried out.
+    /// The result of a test message.
     TestResultWord: "sent", "not_sent", "doubtful", "refused";
-    /// The stage of a decision at which an offer left.
+    /// The stage of a decision that excluded an offer.
     StageWord: "validity", "consent", "calendar", "eligible", "applicable", "suitable", "refusal", "caps", "quiet_hours",
         "holdout", "score", "diversity", "top", "shown";
-    /// Who chose a message.
+    /// The source of a message.
     ChosenByWord: "decision", "journey", "external";
-    /// A step of a message.
+    /// An event in a message's trace.
     TraceWord: "sent", "delivered", "seen", "clicked", "accepted", "rejected", "ignored", "failed", "expired", "cancelled",
         "not_taken", "perhaps_taken", "refused", "given_up", "stopped", "accepted_late", "told", "other";
-    /// Whether an arm gained something.
+    /// The verdict on an experiment arm.
     VerdictWord: "better", "worse", "not_told_apart";
-    /// Whether a campaign run goes on.
+    /// The state of a campaign run.
     RunStateWord: "running", "waiting", "paused", "ended";
     /// Why a campaign run has ended.
     RunEndWord: "done", "time", "budget", "stopped";
-    /// How far a preflight is.
+    /// The state of a preflight.
     PreflightStateWord: "walking", "done", "stopped", "failed";
-    /// How grave a finding is.
+    /// The severity of a finding.
     FindingWord: "fail", "warn", "note";
-    /// How grave a mistake is.
+    /// The severity of a diagnostic.
     MistakeWord: "error", "warning";
-    /// What an offer is.
+    /// The kind of an offer.
     OfferKindWord: "offer", "service", "retention", "info", "survey", "nothing";
-    /// How a node stands in its cluster.
+    /// A node's membership status.
     StandingWord: "joining", "member", "refused", "over";
-    /// Where a member is on its way through the cluster.
+    /// A member's lifecycle phase.
     PhaseWord: "joining", "active", "draining", "left", "lost";
-    /// Whether a node is well.
+    /// The result of a health probe.
     StatusWord: "ok", "ready";
 }
 
-/// The code of an error. The list is that of the docs, which the description fills in.
+/// An error code. The OpenAPI generator fills in the documented list of values.
 pub struct ErrorCode;
 
 impl JsonSchema for ErrorCode {

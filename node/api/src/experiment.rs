@@ -1,7 +1,7 @@
 //! Experiment reports: the lift of each arm.
 
 use crate::cursor::{decode_hex, encode_hex, parse_store_cursor};
-use crate::enums::{VerdictWord, Word};
+use crate::enums::{EnumStr, VerdictWord};
 use crate::time::Time;
 use learning::lift::{ArmCounts, Lift};
 use playbook::Name;
@@ -94,7 +94,7 @@ pub struct LiftAnswer {
     pub to: f64,
     /// better, worse, or not_told_apart (not statistically significant).
     #[schemars(with = "VerdictWord")]
-    pub verdict: Word,
+    pub verdict: EnumStr,
 }
 
 /// The counts so far. They are carried in the cursor, so that the last page has the totals and the server keeps no state.

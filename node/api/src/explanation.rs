@@ -1,7 +1,7 @@
 //! The explanation of a decision, with the result for every offer.
 
 use crate::decision::DecisionAnswer;
-use crate::enums::{StageWord, Word};
+use crate::enums::{EnumStr, StageWord};
 use crate::lenient;
 use crate::time::Time;
 use crate::value;
@@ -62,9 +62,9 @@ pub struct CandidateAnswer {
     pub title: Name,
     /// The stage that excluded the offer, or `shown`.
     #[schemars(with = "StageWord")]
-    pub stage: Word,
+    pub stage: EnumStr,
     /// The reason's code.
-    pub code: Word,
+    pub code: EnumStr,
     /// The failing predicate as its author wrote it.
     pub needed: Option<String>,
     /// The actual value that failed the predicate.
@@ -124,7 +124,7 @@ pub struct ScoreAnswer {
     /// The factors that depend on a private tag which the caller may not see, and are replaced: `propensity` (without private tags),
     /// `context_weight` (1) and `value` (0). `priority` is the product of what is shown.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    pub hidden: Vec<Word>,
+    pub hidden: Vec<EnumStr>,
 }
 
 /// The lawful basis of a tag.

@@ -1,7 +1,7 @@
 //! The outbound event log (facts) as CloudEvents lines, and the offsets (positions) from which readers resume.
 
 use crate::cursor::checksum;
-use crate::enums::Word;
+use crate::enums::EnumStr;
 use crate::limits::FieldError;
 use crate::strict;
 use crate::time::Time;
@@ -46,11 +46,11 @@ pub struct FactFilter(Option<Vec<&'static str>>);
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct FactAnswer {
     /// `1.0`.
-    pub specversion: Word,
+    pub specversion: EnumStr,
     /// The unique id, which is stable when a fact is read again.
     pub id: String,
     /// `rapport`.
-    pub source: Word,
+    pub source: EnumStr,
     /// The type of fact, such as `rapport.decision`.
     #[serde(rename = "type")]
     pub kind: String,

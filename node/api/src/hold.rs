@@ -1,6 +1,6 @@
 //! Holds (manual sending pauses).
 
-use crate::enums::Word;
+use crate::enums::EnumStr;
 use crate::lenient;
 use crate::limits;
 use crate::limits::{FieldError, NAME_BYTES_MAX};
@@ -116,7 +116,7 @@ pub struct HoldAnswer {
     pub hold: String,
     /// all, marketing, channel, campaign, offer, journey, experiment or run.
     #[schemars(with = "HoldScopeWord")]
-    pub scope: Word,
+    pub scope: EnumStr,
     /// The id of the target; null for `all`.
     pub id: Option<Name>,
     /// The reason for the hold.

@@ -1,6 +1,6 @@
 //! Customer identity: aliases, merges and erasure requests.
 
-use crate::enums::{LinkStateWord, Word};
+use crate::enums::{EnumStr, LinkStateWord};
 use crate::limits;
 use crate::limits::{FieldError, NAME_BYTES_MAX, SOURCE_BYTES_MAX};
 use crate::time::Time;
@@ -22,7 +22,7 @@ pub struct LinkAnswer {
     pub since: Time,
     /// active, or pending or ending if a change was interrupted and should be repeated.
     #[schemars(with = "LinkStateWord")]
-    pub state: Word,
+    pub state: EnumStr,
     /// Whether the id was a separate customer before a merge.
     pub merged: bool,
 }

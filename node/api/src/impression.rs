@@ -1,6 +1,6 @@
 //! First-position impressions with their point-in-time tags. Joined with responses, they form a training set.
 
-use crate::enums::Word;
+use crate::enums::EnumStr;
 use crate::time::Time;
 use playbook::Name;
 use schemars::JsonSchema;
@@ -45,7 +45,7 @@ pub struct ShowingAnswer {
     /// The channel.
     pub channel: Name,
     /// `inbound` or `outbound`.
-    pub direction: Word,
+    pub direction: EnumStr,
     /// The offer that was presented or withheld.
     pub offer: Name,
     /// Whether the offer was withheld. Then `propensity`, `shown_probability` and `value` are 0.

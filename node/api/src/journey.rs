@@ -36,7 +36,7 @@ pub struct JourneyPositionsQuery {
 impl JourneyPositionsQuery {
     /// The page to read.
     pub fn page(&self) -> Result<ScanPage, FieldError> {
-        scan::read_page(self.limit, self.cursor.as_ref())
+        scan::parse_page(self.limit, self.cursor.as_ref())
     }
 }
 

@@ -1,6 +1,6 @@
 //! The priors and models learned from responses.
 
-use crate::enums::Word;
+use crate::enums::EnumStr;
 use crate::strict;
 use crate::time::Time;
 use playbook::Name;
@@ -54,9 +54,9 @@ pub struct LearningAnswer {
 #[derive(Clone, Debug, Default, Serialize, Deserialize, JsonSchema)]
 pub struct LearnedModelAnswer {
     /// The model tier that scores offers: `interactions`, `touchpoint`, `trees`, or `bayes` (priors and affinities only).
-    pub decides: Word,
+    pub decides: EnumStr,
     /// A short explanation of why this tier is in use.
-    pub why: Word,
+    pub why: EnumStr,
     /// The preferred model tier and why it is unhealthy; null: all are healthy.
     pub fallback: Option<Name>,
     /// The id of the model's table; null if it has not been trained yet.

@@ -1,6 +1,6 @@
 //! Previews of the messages of offers and journey steps, and test messages.
 
-use crate::enums::{TestResultWord, Word};
+use crate::enums::{EnumStr, TestResultWord};
 use crate::limits;
 use crate::limits::{FieldError, NAME_BYTES_MAX};
 use crate::playbook_edit::ItemEdit;
@@ -146,7 +146,7 @@ pub struct MessageTestAnswer {
     pub to: String,
     /// sent, not_sent, doubtful or refused.
     #[schemars(with = "TestResultWord")]
-    pub result: Word,
+    pub result: EnumStr,
     /// The reason for any result other than `sent`.
     pub detail: Option<String>,
     /// The rendered content.

@@ -1,6 +1,6 @@
 //! Model cards, and the upload of externally trained models.
 
-use crate::enums::Word;
+use crate::enums::EnumStr;
 use crate::playbook::{ScheduledEntry, SentFileAnswer};
 use crate::strict;
 use crate::time::Time;
@@ -124,7 +124,7 @@ pub struct TagImportance {
 pub struct LeftOutTags {
     /// `private`, `learn_false`, `purposes`, `time`, `no_data` (too few customers have it, or all have the same value), or `not_selected`
     /// (it explained too little).
-    pub reason: Word,
+    pub reason: EnumStr,
     /// The number of tags.
     pub count: u64,
     /// Their ids, 1,000 at most. Private tags are not named.
@@ -135,7 +135,7 @@ pub struct LeftOutTags {
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct ModelGate {
     /// The champion that it is compared with, in addition to the best single offer.
-    pub against: Word,
+    pub against: EnumStr,
     /// The number of outcomes evaluated.
     pub judged: u64,
     /// The gain per outcome; above 0 is better. It is in log-likelihood, or for the central policy in units of the active KPI.
@@ -149,7 +149,7 @@ pub struct ModelGate {
     pub interval: Option<[f64; 2]>,
     /// `better` or `worse` if the interval excludes 0, else `undecided`.
     #[serde(default)]
-    pub verdict: Word,
+    pub verdict: EnumStr,
     /// The comparison in a sentence.
     #[serde(default)]
     pub summary: String,

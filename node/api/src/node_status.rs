@@ -1,7 +1,7 @@
 //! The state of one node, for operators.
 
 use crate::cluster::AgreedAnswer;
-use crate::enums::{StatusWord, Word};
+use crate::enums::{EnumStr, StatusWord};
 use crate::hold::HoldAnswer;
 use crate::time::Time;
 use playbook::Name;
@@ -14,7 +14,7 @@ pub struct ClusterAnswer {
     /// The responding node.
     pub node: String,
     /// The version of the program.
-    pub version: Word,
+    pub version: EnumStr,
     /// The commit that it was built from, if known.
     pub commit: Option<String>,
     /// The newest epoch under which this node owns a shard.
@@ -50,9 +50,9 @@ pub struct ClusterAnswer {
     pub time_zones: String,
     /// The authentication mode: `tokens`, always required; `loopback`, required except from local programs;
     /// `open`, disabled.
-    pub access: Word,
+    pub access: EnumStr,
     /// A warning about the access configuration, with advice; null if there is none.
-    pub access_warning: Option<Word>,
+    pub access_warning: Option<EnumStr>,
     /// A warning for each `ingest` token that a browser has used, until it is revoked.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub token_warnings: Vec<String>,
@@ -108,7 +108,7 @@ pub struct CertificateAnswer {
     /// The earliest expiry in the certificate's chain.
     pub expires_at: Time,
     /// Advice if the certificate has expired or expires soon; otherwise null.
-    pub warning: Option<Word>,
+    pub warning: Option<EnumStr>,
 }
 
 /// Statistics on the customers in memory.

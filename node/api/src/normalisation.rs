@@ -9,64 +9,67 @@ use playbook::base::decision_request::DecisionRequest;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-/// Stands for every channel or purpose that a word could have meant.
+/// The reported value of an unknown term, which applies to every channel or purpose that it could mean.
 const ANY: &str = "any";
 
-/// A word of a request that was normalised.
+/// A term in a request that was normalised to the playbook's spelling.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct UnderstoodWord {
     /// The field, such as `channel` or `[1].purpose`.
     pub field: String,
-    /// As it was written.
+    /// The term as it was sent.
     pub written: String,
-    /// What it counts as; `any` for a word that the playbook does not have: everything that it could have meant.
+    /// The normalised term. `any` means that the playbook does not have the term, so it applies to everything that it could mean.
     #[serde(rename = "as")]
     pub counts_as: String,
 }
 
 impl UnderstoodWord {
-    fn differing(field: impl Into<String>, written: &str, counts_as: &str) -> Option<Self> {
-        (written != counts_as).then(|| UnderstoodWord {
+    fn if_changed(field: impl Into<String>, original: &str, canonical: &str) -> Option<Self> {
+        (original != canonical).then(|| UnderstoodWord {
             field: field.into(),
-            written: written.to_owned(),
-            counts_as: counts_as.to_owned(),
+            written: original.to_owned(),
+            counts_as: canonical.to_owned(),
         })
     }
 
     /// The normalised terms of a decision request. Rejected terms are reported in the error instead.
-    pub fn in_question(asked: &DecisionRequest, words: &Vocabulary) -> Vec<Self> {
-        let Ok(understood) = words.normalize_request(asked) else { return Vec::new() };
-        let channel = Self::differing("channel", &asked.channel, &understood.channel);
-        let purpose = asked.purpose.as_ref().zip(understood.purpose.as_ref());
-        let purpose = purpose.and_then(|(written, word)| Self::differing("purpose", written, word));
+    pub fn in_request(request: &DecisionRequest, vocabulary: &Vocabulary) -> Vec<Self> {
+        let Ok(normalised) = vocabulary.normalize_request(request) else { return Vec::new() };
+        let channel = Self::if_changed("channel", &request.channel, &normalised.channel);
+        let purpose = request.purpose.as_ref().zip(normalised.purpose.as_ref());
+        let purpose =
+            purpose.and_then(|(original, canonical)| Self::if_changed("purpose", original, canonical));
         channel.into_iter().chain(purpose).collect()
     }
 
-    /// Those of consents, each field with its place in the list.
-    pub fn in_consents(said: &[ConsentRecord], words: &Vocabulary) -> Vec<Self> {
-        let mut found = Vec::new();
-        for (place, record) in said.iter().enumerate() {
-            let mut understood = words.normalize_consent(record);
-            if let [first, others @ ..] = &words.expand_opt_out(record, said)[..] {
-                understood.channel = first.channel.clone();
-                if words.purposes.is_unknown(&record.purpose) {
-                    understood.purpose = if others.is_empty() { first.purpose.clone() } else { ANY.into() };
+    /// The normalised terms of consent records. Each field is prefixed with its record's index.
+    pub fn in_consents(records: &[ConsentRecord], vocabulary: &Vocabulary) -> Vec<Self> {
+        let mut terms = Vec::new();
+        for (ix, record) in records.iter().enumerate() {
+            let mut normalised = vocabulary.normalize_consent(record);
+            if let [first, others @ ..] = &vocabulary.expand_opt_out(record, records)[..] {
+                normalised.channel = first.channel.clone();
+                if vocabulary.purposes.is_unknown(&record.purpose) {
+                    normalised.purpose = if others.is_empty() { first.purpose.clone() } else { ANY.into() };
                 }
             }
-            found.extend(Self::differing(format!("[{place}].purpose"), &record.purpose, &understood.purpose));
-            found.extend(Self::differing(format!("[{place}].channel"), &record.channel, &understood.channel));
+            terms.extend(Self::if_changed(format!("[{ix}].purpose"), &record.purpose, &normalised.purpose));
+            terms.extend(Self::if_changed(format!("[{ix}].channel"), &record.channel, &normalised.channel));
         }
-        found
+        terms
     }
 
-    /// Those of a contact that another tool made.
-    pub fn in_contact(told: &ExternalContact, words: &Vocabulary) -> Vec<Self> {
-        let fields =
-            [("channel", &told.channel, &words.channels), ("purpose", &told.purpose, &words.purposes)];
-        let differing = fields.into_iter().filter_map(|(field, written, list)| {
-            let counts_as = if list.is_unknown(written) { ANY.into() } else { list.canonical(written) };
-            Self::differing(field, written, &counts_as)
+    /// The normalised terms of an external contact.
+    pub fn in_contact(contact: &ExternalContact, vocabulary: &Vocabulary) -> Vec<Self> {
+        let fields = [
+            ("channel", &contact.channel, &vocabulary.channels),
+            ("purpose", &contact.purpose, &vocabulary.purposes),
+        ];
+        let terms = fields.into_iter().filter_map(|(field, original, list)| {
+            let canonical = if list.is_unknown(original) { ANY.into() } else { list.canonical(original) };
+            Self::if_changed(field, original, &canonical)
         });
-        differing.collect()
+        terms.collect()
     }
 }

@@ -1,6 +1,6 @@
 //! Fulfilment orders to other systems: requests, result reports and status.
 
-use crate::enums::{OrderStateWord, Word};
+use crate::enums::{EnumStr, OrderStateWord};
 use crate::limits;
 use crate::limits::{FieldError, NAME_BYTES_MAX, NOTE_BYTES_MAX};
 use crate::time::Time;
@@ -151,7 +151,7 @@ pub struct OrderReceiptAnswer {
     pub order: Name,
     /// waiting (for the system to take it), taken, done or failed.
     #[schemars(with = "OrderStateWord")]
-    pub state: Word,
+    pub state: EnumStr,
     /// Why it failed, or why it still waits; null: nothing went wrong.
     pub reason: Option<Name>,
     /// A code for the customer, such as a voucher; null if there is none, or none yet.
@@ -176,7 +176,7 @@ pub struct OrderAnswer {
     pub to: Name,
     /// waiting (for the system to take it), taken, done or failed.
     #[schemars(with = "OrderStateWord")]
-    pub state: Word,
+    pub state: EnumStr,
     /// Why it failed, or why it still waits; null: nothing went wrong.
     pub reason: Option<Name>,
     /// A code for the customer, such as a voucher; null if there is none, or none yet.

@@ -1,7 +1,7 @@
 //! Message origins, and the totals per origin.
 
 use crate::code_labels::not_sent;
-use crate::enums::Word;
+use crate::enums::EnumStr;
 use crate::report::ShareAnswer;
 use playbook::Name;
 use playbook::base::origin::Origin;
@@ -13,7 +13,7 @@ use std::collections::BTreeMap;
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 pub struct OriginAnswer {
     /// `campaign`, `journey`, `trigger`, `request`, `inbound`, `external` or `resend`.
-    pub kind: Word,
+    pub kind: EnumStr,
     /// The campaign run that sent it, or that entered the customer into its journey.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub campaign: Option<Name>,

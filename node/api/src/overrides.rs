@@ -1,6 +1,6 @@
 //! Overrides: manually pinning or blocking an offer for one customer.
 
-use crate::enums::Word;
+use crate::enums::EnumStr;
 use crate::limits;
 use crate::limits::{FieldError, NAME_BYTES_MAX};
 use crate::time::Time;
@@ -80,7 +80,7 @@ pub struct OverrideAnswer {
     pub offer: Name,
     /// pin or block.
     #[schemars(with = "ActionWord")]
-    pub action: Word,
+    pub action: EnumStr,
     /// The reason for it.
     pub reason: Name,
     /// The override's author.

@@ -1,6 +1,6 @@
 //! Personal price plans: their terms, rating at a given time, and the ledger.
 
-use crate::enums::{LedgerWord, NoPlanWord, Word};
+use crate::enums::{EnumStr, LedgerWord, NoPlanWord};
 use crate::lenient;
 use crate::limits::FieldError;
 use crate::response::ByWord;
@@ -153,7 +153,7 @@ pub struct RateAnswer {
     pub plan: Option<IssuedAnswer>,
     /// The reason that no plan applies: `not_begun`, `expired` or `cancelled`.
     #[schemars(with = "Option<NoPlanWord>")]
-    pub reason: Option<Word>,
+    pub reason: Option<EnumStr>,
     /// If no plan applies: when the first plan begins, or the last one ended.
     pub since: Option<Time>,
 }
@@ -245,7 +245,7 @@ pub struct LedgerEntryAnswer {
     pub entry_id: String,
     /// issued or cancelled.
     #[schemars(with = "LedgerWord")]
-    pub entry: Word,
+    pub entry: EnumStr,
     /// When it happened.
     pub at: Time,
     /// The plan.

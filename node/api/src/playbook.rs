@@ -1,6 +1,6 @@
 //! Playbooks, for operators.
 
-use crate::enums::{MistakeWord, OfferKindWord, Word};
+use crate::enums::{EnumStr, MistakeWord, OfferKindWord};
 use crate::playbook_edit::{ItemChange, Rejection};
 use crate::strict;
 use crate::time::Time;
@@ -180,7 +180,7 @@ pub struct ScheduledEntry {
 pub struct MistakeAnswer {
     /// error or warning.
     #[schemars(with = "MistakeWord")]
-    pub severity: Word,
+    pub severity: EnumStr,
     /// The file, as named by its author.
     pub file: String,
     /// The line, from 1.
@@ -322,7 +322,7 @@ pub struct OfferSummary {
     pub title: String,
     /// offer, service, retention, info or survey.
     #[schemars(with = "OfferKindWord")]
-    pub kind: Word,
+    pub kind: EnumStr,
     /// Its family.
     pub family: String,
     /// Its purpose.

@@ -1,6 +1,6 @@
 //! Preflights: request, progress and findings.
 
-use crate::enums::{FindingWord, PreflightStateWord, Word};
+use crate::enums::{EnumStr, FindingWord, PreflightStateWord};
 use crate::playbook::{HasPlaybookFiles, PlaybookFile};
 use crate::strict;
 use crate::time::Time;
@@ -60,7 +60,7 @@ pub struct PreflightAnswer {
     pub playbook: Name,
     /// walking (in progress), done, stopped or failed.
     #[schemars(with = "PreflightStateWord")]
-    pub state: Word,
+    pub state: EnumStr,
     /// Why it failed.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub detail: Option<String>,
@@ -128,7 +128,7 @@ pub struct UnderservedRule {
     /// The offer's id.
     pub offer: Name,
     /// The reason's code.
-    pub code: Word,
+    pub code: EnumStr,
     /// The rule's text; null if the reason is not one of the offer's rules.
     pub rule: Option<String>,
     /// The number of customers.
@@ -176,7 +176,7 @@ pub struct DisparityAnswer {
     /// The offer's id.
     pub offer: Name,
     /// The compared rate: `shown` or `first`.
-    pub measure: Word,
+    pub measure: EnumStr,
     /// The group with the lowest rate.
     pub lowest: String,
     /// Its rate.
@@ -209,9 +209,9 @@ pub struct CalendarMeetingAnswer {
 pub struct FindingAnswer {
     /// fail, warn or note.
     #[schemars(with = "FindingWord")]
-    pub severity: Word,
+    pub severity: EnumStr,
     /// The kind of finding.
-    pub code: Word,
+    pub code: EnumStr,
     /// The offer it is about.
     pub offer: Option<Name>,
     /// The finding, with advice.

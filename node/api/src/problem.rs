@@ -1,6 +1,6 @@
 //! Errors on the wire: RFC 9457 problem+json.
 
-use crate::enums::{ErrorCode, Word};
+use crate::enums::{EnumStr, ErrorCode};
 use crate::event::RejectedEvent;
 use crate::playbook::MistakeAnswer;
 use schemars::JsonSchema;
@@ -13,7 +13,7 @@ use std::fmt;
 pub struct ProblemAnswer {
     /// Always `about:blank`; `code` identifies the error.
     #[serde(rename = "type")]
-    pub kind: Word,
+    pub kind: EnumStr,
     /// The HTTP reason phrase.
     pub title: String,
     /// The HTTP status.

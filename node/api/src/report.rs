@@ -1,6 +1,6 @@
 //! Reports and KPI time series.
 
-use crate::enums::Word;
+use crate::enums::EnumStr;
 use crate::experiment::PhaseAnswer;
 use crate::lenient;
 use crate::limits::FieldError;
@@ -37,7 +37,7 @@ pub struct ResultsQuery {
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct ResultsAnswer {
     /// `use_case`, `offer`, `campaign`, `journey` or `experiment`.
-    pub kind: Word,
+    pub kind: EnumStr,
     /// Its id.
     pub id: String,
     /// The first day that is counted; null: from the beginning.
@@ -276,7 +276,7 @@ pub struct KpisAnswer {
     /// The last day.
     pub to: String,
     /// `day`, `offer`, `channel`, `origin`, `segment` or `arm`.
-    pub by: Word,
+    pub by: EnumStr,
     /// The time up to which facts are counted; null: none yet.
     pub counted_until: Option<Time>,
     /// The total over all days.

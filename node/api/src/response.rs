@@ -1,6 +1,6 @@
-//! Responses: what became of a contact or an offer.
+//! Responses to contacts and offers.
 
-use crate::enums::{ContactStateWord, NotAppliedWord, NotIssuedWord, Word};
+use crate::enums::{ContactStateWord, EnumStr, NotAppliedWord, NotIssuedWord};
 use crate::limits;
 use crate::limits::{FieldError, NAME_BYTES_MAX, NOTE_BYTES_MAX};
 use crate::order::OrderReceiptAnswer;
@@ -35,24 +35,24 @@ pub struct ResponseReport {
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(length(min = 1, max = 128))]
     pub channel: Option<Name>,
-    /// What happened. A hard bounce and a complaint put the address on the blocklist `suppression`.
+    /// The kind of response. A hard bounce and a complaint put the address on the blocklist `suppression`.
     pub response: ResponseWord,
     /// With `bounced`: false for a soft bounce. True if omitted.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub permanent: Option<bool>,
-    /// When; default: the time of arrival.
+    /// The time of the response; default: the time of arrival.
     pub at: Option<Time>,
     /// An idempotency key.
     #[schemars(length(min = 1, max = 256))]
     pub response_id: Option<String>,
-    /// Why, in the customer's or agent's words.
+    /// The customer's or agent's reason.
     #[schemars(length(max = 512))]
     pub reason: Option<String>,
-    /// The source; default: the customer.
+    /// The responding party; default: the customer.
     pub by: Option<ByWord>,
 }
 
-/// What can become of a contact or an offer.
+/// The kinds of response to a contact or an offer.
 #[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "snake_case")]
 #[allow(missing_docs, reason = "the words are the wire's")]
@@ -71,7 +71,7 @@ pub enum ResponseWord {
     Complained,
 }
 
-/// Who gives a response.
+/// The responding party.
 #[derive(Clone, Copy, Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "snake_case")]
 pub enum ByWord {
@@ -82,10 +82,10 @@ pub enum ByWord {
 }
 
 impl ResponseReport {
-    /// A response that does not name its subject yet.
-    pub fn of(response: ResponseWord) -> Self {
-        let named = ResponseReport::for_offer("", "", response, String::new());
-        ResponseReport { decision_id: None, offer: None, response_id: None, ..named }
+    /// Creates a response that does not yet refer to a contact, decision or address.
+    pub fn new(response: ResponseWord) -> Self {
+        let base = ResponseReport::for_offer("", "", response, String::new());
+        ResponseReport { decision_id: None, offer: None, response_id: None, ..base }
     }
 
     /// A response to one offer of a decision. `response_id` makes it safe to repeat.
@@ -105,10 +105,10 @@ impl ResponseReport {
         }
     }
 
-    /// The response as the actors know it.
+    /// Validates the report and converts it to the engine's response.
     ///
     /// # Errors
-    /// `bad_request` when it names neither contact nor decision, `bad_text`, `id_too_long`, `text_too_long`.
+    /// `bad_request` if it has no contact, decision or address; `bad_text`, `id_too_long`, `text_too_long`.
     pub fn into_response(self) -> Result<Response, FieldError> {
         if self.contact_id.is_none() && self.decision_id.is_none() && self.address.is_none() {
             return Err(FieldError::new("bad_request", "contact_id or decision_id is needed, or an address"));
@@ -121,7 +121,7 @@ impl ResponseReport {
         }
         limits::check_optional_name("address", self.address.as_deref(), ADDRESS_BYTES_MAX)?;
         limits::check_optional_name("channel", self.channel.as_deref(), NAME_BYTES_MAX)?;
-        let usual_reason = match self.response {
+        let default_reason = match self.response {
             ResponseWord::Bounced if self.permanent == Some(false) => Some("soft bounce"),
             ResponseWord::Bounced => Some("bounced"),
             ResponseWord::Complained => Some("complained"),
@@ -143,7 +143,7 @@ impl ResponseReport {
             kind: self.response.into(),
             at: self.at.map(|at| at.0),
             response_id: self.response_id,
-            reason: self.reason.or(usual_reason.map(str::to_owned)),
+            reason: self.reason.or(default_reason.map(str::to_owned)),
             by: self.by.map_or(ResponseBy::Customer, ResponseBy::from),
             shown: None,
             presentation: None,
@@ -152,8 +152,8 @@ impl ResponseReport {
 }
 
 impl From<ByWord> for ResponseBy {
-    fn from(word: ByWord) -> Self {
-        match word {
+    fn from(by: ByWord) -> Self {
+        match by {
             ByWord::Agent => ResponseBy::Agent,
             ByWord::Customer => ResponseBy::Customer,
         }
@@ -161,8 +161,8 @@ impl From<ByWord> for ResponseBy {
 }
 
 impl From<ResponseWord> for ResponseKind {
-    fn from(word: ResponseWord) -> Self {
-        match word {
+    fn from(response: ResponseWord) -> Self {
+        match response {
             ResponseWord::Sent => ResponseKind::Sent,
             ResponseWord::Delivered | ResponseWord::Complained => ResponseKind::Delivered,
             ResponseWord::Seen => ResponseKind::Seen,
@@ -177,7 +177,7 @@ impl From<ResponseWord> for ResponseKind {
     }
 }
 
-/// What a response did.
+/// The result of recording a response.
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct ResponseAnswer {
     /// False when it had been received before, or came after the response window closed.
@@ -185,22 +185,23 @@ pub struct ResponseAnswer {
     /// For a complaint, a hard bounce and a response by address: whether it is about a known customer.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub matched: Option<bool>,
-    /// For a complaint and a hard bounce: whether an address is on the blocklist `suppression` now. None is where the channel has no `to`.
+    /// For a complaint or a hard bounce: whether an address is now on the blocklist `suppression`. False if the channel has no `to`, so
+    /// that no address is known.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub blocklisted: Option<bool>,
     /// The contact's state afterwards.
     #[schemars(with = "Option<ContactStateWord>")]
-    pub contact_state: Option<Word>,
-    /// What is suppressed from now on, as `scope:id`.
+    pub contact_state: Option<EnumStr>,
+    /// The new suppressions, as `scope:id`.
     pub suppressed: Vec<String>,
     /// Why it was not applied: repeated, expired or out_of_stock.
     #[schemars(with = "Option<NotAppliedWord>")]
-    pub code: Option<Word>,
-    /// The same as a message.
+    pub code: Option<EnumStr>,
+    /// A human-readable explanation of `code`.
     pub detail: Option<String>,
-    /// For an acceptance: what became of the plan that was offered; null where there was none.
+    /// For an acceptance: the result of issuing the offered plan; null if there was none.
     pub plan: Option<AcceptanceAnswer>,
-    /// For an acceptance: the order that it made to another system; null where the offer has none.
+    /// For an acceptance: the resulting fulfilment order; null if the offer has none.
     pub order: Option<OrderReceiptAnswer>,
 }
 
@@ -223,13 +224,13 @@ impl From<ResponseOutcome> for ResponseAnswer {
 /// The outcome of the plan that an accepted offer came with.
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct AcceptanceAnswer {
-    /// The plan; null when none of that offer is known.
+    /// The plan's id; null if no plan is known for the offer.
     pub instance: Option<Name>,
     /// Whether it is issued, now or before.
     pub issued: bool,
-    /// Why it is not: `too_late`, `not_told`, `too_many_plans` or `billing_behind`.
+    /// The reason that the plan was not issued: `too_late`, `not_told` (no offered plan is stored), `too_many_plans` or `billing_behind`.
     #[schemars(with = "Option<NotIssuedWord>")]
-    pub reason: Option<Word>,
+    pub reason: Option<EnumStr>,
 }
 
 impl From<Acceptance> for AcceptanceAnswer {
@@ -242,11 +243,11 @@ impl From<Acceptance> for AcceptanceAnswer {
 /// Whether a contact may be sent now.
 #[derive(Clone, Debug, Serialize, JsonSchema)]
 pub struct ClearanceAnswer {
-    /// Which contact.
+    /// The contact's id.
     pub contact_id: String,
     /// Whether it may be sent.
     pub allowed: bool,
-    /// All reasons why not.
+    /// All reasons that block sending.
     pub reasons: Vec<ObjectionAnswer>,
 }
 
@@ -260,17 +261,17 @@ pub struct ObjectionAnswer {
     pub code: &'static str,
     /// A human-readable description.
     pub detail: String,
-    /// When it ends, if it does by itself.
+    /// When the restriction ends, if it expires automatically.
     pub until: Option<Time>,
 }
 
 impl ClearanceAnswer {
-    /// As JSON.
-    pub fn of(contact_id: String, objections: &[Objection]) -> Self {
-        let reason = |one: &Objection| ObjectionAnswer {
-            code: one.code,
-            detail: one.detail.clone(),
-            until: one.until.map(Time),
+    /// Builds the response. Sending is allowed if there are no objections.
+    pub fn new(contact_id: String, objections: &[Objection]) -> Self {
+        let reason = |objection: &Objection| ObjectionAnswer {
+            code: objection.code,
+            detail: objection.detail.clone(),
+            until: objection.until.map(Time),
         };
         let reasons = objections.iter().map(reason).collect();
         ClearanceAnswer { contact_id, allowed: objections.is_empty(), reasons }

@@ -11,16 +11,16 @@ use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use storage::{ScanCursor, TokenRange, token_range};
 
-/// Customers in a default sample: a share is then known to 0.3 points, with 95 % confidence.
+/// The default sample size. It estimates a proportion to within 0.3 percentage points at 95 % confidence.
 pub const SAMPLE_CUSTOMERS: u64 = 100_000;
-/// Customers read for a page when the query does not say.
-const PAGE_ROWS: i64 = 200;
-/// Customers read for a page at most: some megabytes, and tens of milliseconds of one core.
+/// The default number of customers per page.
+const PAGE_ROWS_DEFAULT: i64 = 200;
+/// Maximum customers per page: a few megabytes, and tens of milliseconds of CPU time.
 const PAGE_ROWS_MAX: i64 = 1_000;
-/// The most parts into which a caller may cut a scan.
+/// Maximum parts into which a caller may split a scan.
 const PARTS_MAX: i64 = 4_096;
 
-/// Whom to look for.
+/// Selects a segment and a page of customers.
 #[derive(Clone, Debug, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct SegmentQuery {
@@ -38,13 +38,13 @@ pub struct SegmentQuery {
     #[schemars(range(min = 0, max = 4095))]
     #[serde(default, deserialize_with = "strict::whole_in_query")]
     pub part: Option<i64>,
-    /// Into how many parts the customers are cut, 1 to 4096. Needs `part`.
+    /// The number of parts to split the customers into, 1 to 4096. Needs `part`.
     #[schemars(range(min = 1, max = 4096))]
     #[serde(default, deserialize_with = "strict::whole_in_query")]
     pub parts: Option<i64>,
 }
 
-/// Where to continue.
+/// Selects a page of customers.
 #[derive(Clone, Debug, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct EngagedQuery {
@@ -60,15 +60,15 @@ pub struct EngagedQuery {
 pub struct ScanPage {
     /// The range that is scanned.
     pub tokens: TokenRange,
-    /// Where the page before ended.
+    /// The end of the previous page.
     pub after: Option<ScanCursor>,
-    /// Customers at most.
+    /// The maximum number of customers.
     pub rows_max: usize,
 }
 
 impl ScanPage {
     /// A page of all customers.
-    pub fn of_all(after: Option<ScanCursor>, rows_max: usize) -> ScanPage {
+    pub fn full_range(after: Option<ScanCursor>, rows_max: usize) -> ScanPage {
         ScanPage { tokens: token_range(0, 1), after, rows_max }
     }
 }
@@ -76,35 +76,35 @@ impl ScanPage {
 impl SegmentQuery {
     /// The page to read.
     pub fn page(&self) -> Result<ScanPage, FieldError> {
-        read_part_page(self.limit, self.cursor.as_ref(), self.part, self.parts)
+        parse_part_page(self.limit, self.cursor.as_ref(), self.part, self.parts)
     }
 }
 
 impl EngagedQuery {
     /// The page to read.
     pub fn page(&self) -> Result<ScanPage, FieldError> {
-        read_page(self.limit, self.cursor.as_ref())
+        parse_page(self.limit, self.cursor.as_ref())
     }
 }
 
-/// A page to read.
-pub(super) fn read_page(limit: Option<i64>, cursor: Option<&String>) -> Result<ScanPage, FieldError> {
-    let limit = limit.unwrap_or(PAGE_ROWS);
+/// Validates a limit and a cursor.
+pub(super) fn parse_page(limit: Option<i64>, cursor: Option<&String>) -> Result<ScanPage, FieldError> {
+    let limit = limit.unwrap_or(PAGE_ROWS_DEFAULT);
     if !(1..=PAGE_ROWS_MAX).contains(&limit) {
         return Err(FieldError::new("bad_limit", format!("limit must be 1 to {PAGE_ROWS_MAX}")));
     }
     let after = cursor.map(|cursor| parse_store_cursor(cursor)).transpose()?;
-    Ok(ScanPage::of_all(after, limit as usize))
+    Ok(ScanPage::full_range(after, limit as usize))
 }
 
-/// A page of one part of the customers, or of all if no part is named.
-pub fn read_part_page(
+/// Validates paging parameters. Without `part` and `parts`, the page covers the full token range.
+pub fn parse_part_page(
     limit: Option<i64>,
     cursor: Option<&String>,
     part: Option<i64>,
     parts: Option<i64>,
 ) -> Result<ScanPage, FieldError> {
-    let page = read_page(limit, cursor)?;
+    let page = parse_page(limit, cursor)?;
     let tokens = match (part, parts) {
         (None, None) => return Ok(page),
         (Some(part), Some(parts @ 1..=PARTS_MAX)) if (0..parts).contains(&part) => {
@@ -126,13 +126,13 @@ pub fn read_part_page(
 /// Customers of a segment.
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct SegmentPage {
-    /// Their ids; none for callers who may only count them.
+    /// The members' ids; empty for callers who may only count them.
     pub customers: Vec<String>,
-    /// How many they are.
+    /// The number of members on this page.
     pub count: usize,
     /// Customers scanned for this page.
     pub walked: usize,
-    /// Of those, customers whose tags the rule may not read: they have not consented to profiling.
+    /// Scanned customers whose tags the rule may not read, because they have not consented to profiling.
     pub not_looked_at: usize,
     /// True if the counts depend on a private tag that the caller may not see: they are rounded to tens, and small ones are 0.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
@@ -141,10 +141,10 @@ pub struct SegmentPage {
     pub next_cursor: Option<String>,
 }
 
-/// Customers whom our own contacts keep engaged.
+/// Customers who count as engaged because Rapport has contacted them.
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct EngagedPage {
-    /// Each with the time until which it is engaged.
+    /// The customers, each with the end of their engagement.
     pub engaged: Vec<EngagedCustomer>,
     /// Customers scanned for this page.
     pub walked: usize,
@@ -152,21 +152,20 @@ pub struct EngagedPage {
     pub next_cursor: Option<String>,
 }
 
-/// A customer whom our own contacts keep engaged.
+/// A customer who counts as engaged because Rapport has contacted them.
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 #[schemars(rename = "Engaged")]
 pub struct EngagedCustomer {
     /// The customer's id.
     pub customer: String,
-    /// The first moment at which the customer is not engaged any more.
+    /// The end of the engagement, exclusive.
     pub engaged_until: Time,
 }
 
-/// Customers by the normalised form of their ids. Those who share one are one person, on this page or on
-/// another.
+/// Customers with the normalised forms of their ids. Customers who share a form, on any page, are duplicates.
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct SpellingsPage {
-    /// Those who have an id of a kind that the playbook declares.
+    /// Customers who have an id of a kind that the playbook declares.
     pub customers: Vec<CustomerSpellings>,
     /// Customers scanned for this page.
     pub walked: usize,
@@ -174,20 +173,20 @@ pub struct SpellingsPage {
     pub next_cursor: Option<String>,
 }
 
-/// A customer, and how its ids are spelled.
+/// A customer's ids and their normalised forms.
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct CustomerSpellings {
     /// The customer's id, as it is stored.
     pub customer: String,
-    /// By id, its own or an alias: the normalised form of the e-mail address or phone number, such as
-    /// `ann@example.com` or `+491701234567`.
+    /// Maps the customer's id and each alias to its normalised e-mail address or phone number, such as `ann@example.com` or
+    /// `+491701234567`.
     pub spellings: BTreeMap<String, String>,
 }
 
 /// Messages that were abandoned.
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct UnsentPage {
-    /// Each with its customer.
+    /// The messages, each with its customer.
     pub unsent: Vec<UnsentMessage>,
     /// Customers scanned for this page.
     pub walked: usize,
@@ -200,7 +199,7 @@ pub struct UnsentPage {
 pub struct UnsentMessage {
     /// The customer's id.
     pub customer: String,
-    /// What was abandoned and why.
+    /// The message, and the reason that it was abandoned.
     #[serde(flatten, deserialize_with = "lenient::flattened")]
     pub unsent: UnsentAnswer,
 }

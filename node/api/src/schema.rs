@@ -1,7 +1,6 @@
 //! The JSON Schema of a playbook's files, generated from the keys that the compiler declares.
 //!
-//! Says which keys there are and of what types. Leaves out what only the compiler knows: names that must
-//! exist, rules that must hold together.
+//! It covers keys and their types. References and consistency between rules are checked only by the compiler.
 
 /// JSON Schema (draft 2020-12) of one file of a playbook.
 pub const PLAYBOOK: &str = include_str!("../../../playbooks/schema.json");
@@ -19,30 +18,31 @@ mod tests {
         serde_json::from_str(PLAYBOOK).expect("the schema is JSON")
     }
 
-    /// What the reader says of a key it does not know: the keys it does.
-    fn known_to_the_reader(text: &str) -> BTreeSet<String> {
+    /// Extracts the accepted keys from the parser's diagnostic for an unknown key.
+    fn keys_accepted_by_parser(text: &str) -> BTreeSet<String> {
         let files = [("p.yaml".to_owned(), text.to_owned())];
-        let mistakes = compile(&files, &Dictionary::default()).expect_err("a key nobody knows");
-        let told = mistakes.iter().find(|mistake| mistake.message.contains("zzzzzzzzzzzz"));
-        let told = told.unwrap_or_else(|| panic!("{text}: {mistakes:?}"));
-        let (_, keys) = told.fix.split_once(" are ").unwrap_or_else(|| panic!("{told}"));
+        let diagnostics = compile(&files, &Dictionary::default()).expect_err("a key nobody knows");
+        let unknown_key = diagnostics.iter().find(|diagnostic| diagnostic.message.contains("zzzzzzzzzzzz"));
+        let unknown_key = unknown_key.unwrap_or_else(|| panic!("{text}: {diagnostics:?}"));
+        let (_, keys) = unknown_key.fix.split_once(" are ").unwrap_or_else(|| panic!("{unknown_key}"));
         keys.split(", ").map(str::to_owned).collect()
     }
 
     #[test]
-    fn the_schema_and_the_reader_know_the_same_keys() {
+    fn schema_and_parser_accept_the_same_keys() {
         let schema = schema();
         let check = |pointer: &str, text: &str| {
-            let at = schema.pointer(pointer).unwrap_or_else(|| panic!("the schema has no {pointer}"));
-            let properties = at["properties"].as_object().unwrap_or_else(|| panic!("{pointer} has no keys"));
-            let ours: BTreeSet<String> = properties.keys().cloned().collect();
-            assert_eq!(ours, known_to_the_reader(text), "{pointer}");
-            assert_eq!(at["additionalProperties"], false, "{pointer}");
+            let subschema = schema.pointer(pointer).unwrap_or_else(|| panic!("the schema has no {pointer}"));
+            let properties =
+                subschema["properties"].as_object().unwrap_or_else(|| panic!("{pointer} has no keys"));
+            let schema_keys: BTreeSet<String> = properties.keys().cloned().collect();
+            assert_eq!(schema_keys, keys_accepted_by_parser(text), "{pointer}");
+            assert_eq!(subschema["additionalProperties"], false, "{pointer}");
         };
-        let z = "zzzzzzzzzzzz: 1";
-        check("", z);
-        let map = |section: &str| format!("{section}: {{{z}}}");
-        let list = |section: &str| format!("{section}: [{{{z}}}]");
+        let bad_key = "zzzzzzzzzzzz: 1";
+        check("", bad_key);
+        let map = |section: &str| format!("{section}: {{{bad_key}}}");
+        let list = |section: &str| format!("{section}: [{{{bad_key}}}]");
         let item = |section: &str| format!("/properties/{section}/items");
         for section in [
             "tenant",
@@ -84,67 +84,82 @@ mod tests {
         ] {
             check(&item(section), &list(section));
         }
-        check("/properties/channels/additionalProperties", &format!("channels: {{app: {{{z}}}}}"));
-        check("/properties/replies/additionalProperties", &format!("replies: {{en: {{{z}}}}}"));
-        let inner = |section: &str, path: &str, inner: &str| {
+        check("/properties/channels/additionalProperties", &format!("channels: {{app: {{{bad_key}}}}}"));
+        check("/properties/replies/additionalProperties", &format!("replies: {{en: {{{bad_key}}}}}"));
+        let check_nested = |section: &str, path: &str, fields: &str| {
             check(
                 &format!("{}/properties/{path}", item(section)),
-                &format!("{section}: [{{id: a, {inner}}}]"),
+                &format!("{section}: [{{id: a, {fields}}}]"),
             );
         };
-        inner("tags", "translations/additionalProperties", &format!("translations: {{de: {{{z}}}}}"));
+        check_nested(
+            "tags",
+            "translations/additionalProperties",
+            &format!("translations: {{de: {{{bad_key}}}}}"),
+        );
         check(
             &format!("{}/properties/updates/items", item("events")),
-            &format!("events: [{{updates: [{{{z}}}]}}]"),
+            &format!("events: [{{updates: [{{{bad_key}}}]}}]"),
         );
         for key in ["valid", "rules", "place", "trigger"] {
-            inner("offers", key, &format!("{key}: {{{z}}}"));
+            check_nested("offers", key, &format!("{key}: {{{bad_key}}}"));
         }
         for key in ["affinity", "hours", "variants"] {
-            inner("offers", &format!("{key}/items"), &format!("{key}: [{{{z}}}]"));
+            check_nested("offers", &format!("{key}/items"), &format!("{key}: [{{{bad_key}}}]"));
         }
         for key in ["volume", "price"] {
-            inner("price_plans", key, &format!("{key}: {{{z}}}"));
+            check_nested("price_plans", key, &format!("{key}: {{{bad_key}}}"));
         }
-        inner("sources", "mapping", &format!("mapping: {{{z}}}"));
-        inner("caps", "window", &format!("window: {{{z}}}"));
-        inner("experiments", "arms/items", &format!("arms: [{{{z}}}]"));
-        inner("experiments", "arms/items/properties/levers/items", &format!("arms: [{{levers: [{{{z}}}]}}]"));
-        inner("journeys", "entry", &format!("entry: {{{z}}}"));
-        inner("journeys", "steps/items", &format!("steps: [{{id: s, {z}}}]"));
+        check_nested("sources", "mapping", &format!("mapping: {{{bad_key}}}"));
+        check_nested("caps", "window", &format!("window: {{{bad_key}}}"));
+        check_nested("experiments", "arms/items", &format!("arms: [{{{bad_key}}}]"));
+        check_nested(
+            "experiments",
+            "arms/items/properties/levers/items",
+            &format!("arms: [{{levers: [{{{bad_key}}}]}}]"),
+        );
+        check_nested("journeys", "entry", &format!("entry: {{{bad_key}}}"));
+        check_nested("journeys", "steps/items", &format!("steps: [{{id: s, {bad_key}}}]"));
         for key in ["wait", "message"] {
-            inner(
+            check_nested(
                 "journeys",
                 &format!("steps/items/properties/{key}"),
-                &format!("steps: [{{{key}: {{{z}}}}}]"),
+                &format!("steps: [{{{key}: {{{bad_key}}}}}]"),
             );
         }
-        inner(
+        check_nested(
             "journeys",
             "steps/items/properties/on_ignore/anyOf/1",
-            &format!("steps: [{{on_ignore: {{{z}}}}}]"),
+            &format!("steps: [{{on_ignore: {{{bad_key}}}}}]"),
         );
-        inner("journeys", "steps/items/properties/branch/items", &format!("steps: [{{branch: [{{{z}}}]}}]"));
-        check("/properties/lifecycle/properties/moves/items", &format!("lifecycle: {{moves: [{{{z}}}]}}"));
+        check_nested(
+            "journeys",
+            "steps/items/properties/branch/items",
+            &format!("steps: [{{branch: [{{{bad_key}}}]}}]"),
+        );
+        check(
+            "/properties/lifecycle/properties/moves/items",
+            &format!("lifecycle: {{moves: [{{{bad_key}}}]}}"),
+        );
         check(
             "/properties/languages/properties/words/additionalProperties",
-            &format!("languages: {{words: {{de: {{{z}}}}}}}"),
+            &format!("languages: {{words: {{de: {{{bad_key}}}}}}}"),
         );
     }
 
-    /// Holds a value against the parts of JSON Schema that ours uses; answers what does not fit.
-    fn faults(schema: &Json, value: &Json, at: &str, found: &mut Vec<String>) {
-        if let Some(ways) = schema["anyOf"].as_array() {
-            let fits = |way: &Json| {
-                let mut found = Vec::new();
-                faults(way, value, at, &mut found);
-                found.is_empty()
+    /// Validates a value against the subset of JSON Schema that the playbook schema uses.
+    fn collect_violations(schema: &Json, value: &Json, path: &str, violations: &mut Vec<String>) {
+        if let Some(alternatives) = schema["anyOf"].as_array() {
+            let is_valid = |alternative: &Json| {
+                let mut nested_violations = Vec::new();
+                collect_violations(alternative, value, path, &mut nested_violations);
+                nested_violations.is_empty()
             };
-            if !ways.iter().any(fits) {
-                found.push(format!("{at} fits none"));
+            if !alternatives.iter().any(is_valid) {
+                violations.push(format!("{path} fits none"));
             }
         }
-        let is = |kind: &str| match kind {
+        let has_type = |kind: &str| match kind {
             "object" => value.is_object(),
             "array" => value.is_array(),
             "string" => value.is_string(),
@@ -158,26 +173,32 @@ mod tests {
             Json::Array(kinds) => kinds.iter().filter_map(Json::as_str).collect(),
             _ => Vec::new(),
         };
-        if !kinds.is_empty() && !kinds.into_iter().any(is) {
-            found.push(format!("{at} is {value}, not {}", schema["type"]));
+        if !kinds.is_empty() && !kinds.into_iter().any(has_type) {
+            violations.push(format!("{path} is {value}, not {}", schema["type"]));
         }
-        if schema["enum"].as_array().is_some_and(|words| !words.contains(value)) {
-            found.push(format!("{at} is {value}, not one of {}", schema["enum"]));
+        if schema["enum"].as_array().is_some_and(|allowed| !allowed.contains(value)) {
+            violations.push(format!("{path} is {value}, not one of {}", schema["enum"]));
         }
-        for (place, item) in value.as_array().into_iter().flatten().enumerate() {
-            faults(&schema["items"], item, &format!("{at}[{place}]"), found);
+        for (index, item) in value.as_array().into_iter().flatten().enumerate() {
+            collect_violations(&schema["items"], item, &format!("{path}[{index}]"), violations);
         }
         let Some(fields) = value.as_object() else { return };
         for key in schema["required"].as_array().into_iter().flatten().filter_map(Json::as_str) {
             if !fields.contains_key(key) {
-                found.push(format!("{at} lacks {key}"));
+                violations.push(format!("{path} lacks {key}"));
             }
         }
         for (key, field) in fields {
             match (&schema["properties"][key], &schema["additionalProperties"]) {
-                (Json::Null, Json::Bool(false)) => found.push(format!("{at} has an unknown key {key}")),
-                (Json::Null, others) => faults(others, field, &format!("{at}.{key}"), found),
-                (known, _) => faults(known, field, &format!("{at}.{key}"), found),
+                (Json::Null, Json::Bool(false)) => {
+                    violations.push(format!("{path} has an unknown key {key}"))
+                }
+                (Json::Null, additional_schema) => {
+                    collect_violations(additional_schema, field, &format!("{path}.{key}"), violations)
+                }
+                (field_schema, _) => {
+                    collect_violations(field_schema, field, &format!("{path}.{key}"), violations)
+                }
             }
         }
     }
@@ -197,23 +218,23 @@ mod tests {
         }
     }
 
-    fn faults_of(name: &str, text: &str) -> Vec<String> {
-        let mut findings = DiagnosticSink::default();
-        let nodes = read_all(&[(name.to_owned(), text.to_owned())], &mut findings);
-        let mut found = Vec::new();
-        faults(&schema(), &as_json(nodes.first().expect("readable")), name, &mut found);
-        found
+    fn schema_violations(name: &str, text: &str) -> Vec<String> {
+        let mut diagnostics = DiagnosticSink::default();
+        let nodes = read_all(&[(name.to_owned(), text.to_owned())], &mut diagnostics);
+        let mut violations = Vec::new();
+        collect_violations(&schema(), &as_json(nodes.first().expect("readable")), name, &mut violations);
+        violations
     }
 
     #[test]
-    fn the_sample_playbook_fits_the_schema() {
+    fn sample_playbook_conforms_to_the_schema() {
         let dir = concat!(env!("CARGO_MANIFEST_DIR"), "/../../playbooks/telco");
         let mut files = 0;
         for entry in std::fs::read_dir(dir).expect("the sample playbook") {
             let path = entry.expect("an entry").path();
-            if path.extension().is_some_and(|ending| ending == "yaml") {
+            if path.extension().is_some_and(|extension| extension == "yaml") {
                 let text = std::fs::read_to_string(&path).expect("a file");
-                assert_eq!(faults_of(&path.display().to_string(), &text), Vec::<String>::new());
+                assert_eq!(schema_violations(&path.display().to_string(), &text), Vec::<String>::new());
                 files += 1;
             }
         }
@@ -221,8 +242,9 @@ mod tests {
     }
 
     #[test]
-    fn what_does_not_fit_the_schema_is_seen() {
-        let check = |text: &str, expected: &str| assert_eq!(faults_of("p", text), [expected], "{text}");
+    fn schema_violations_are_detected() {
+        let check =
+            |text: &str, expected: &str| assert_eq!(schema_violations("p", text), [expected], "{text}");
         check("offers: [{id: a, rulez: 1}]", "p.offers[0] has an unknown key rulez");
         check("offers: [{title: a}]", "p.offers[0] lacks id");
         check("offers: [{id: a, price: cheap}]", "p.offers[0].price is \"cheap\", not \"number\"");

@@ -1,7 +1,7 @@
-//! The bodies that Segment's SDKs send, and the answer.
+//! The request bodies of Segment's SDKs, and the response.
 //!
-//! SDKs pass on whatever an application gives them, and drop a whole batch at a 400. So a body is repaired before it is read, and its
-//! calls are read one by one. Leaves out what a call means (`node_ingest::segment`).
+//! SDKs forward whatever an application gives them, and drop a whole batch on a 400. A body is therefore repaired before parsing, and its
+//! calls are parsed individually. For the meaning of calls, see `node_ingest::segment`.
 
 use crate::strict;
 use crate::strict::JsonError;
@@ -10,7 +10,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::value::RawValue;
 use serde_json::{Map, Value as Json};
 
-/// The fields of a body beside its calls. They stay unparsed, so that an odd one fails nothing else.
+/// The top-level fields of a body. They stay unparsed, so that an invalid field does not affect the others.
 #[derive(Debug, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct SegmentEnvelope<'a> {
@@ -28,32 +28,32 @@ pub struct SegmentEnvelope<'a> {
 }
 
 impl<'a> SegmentEnvelope<'a> {
-    /// Reads a [`repaired`] body.
-    pub fn read(body: &'a [u8]) -> Result<Self, JsonError> {
+    /// Parses the output of [`repair_json`].
+    pub fn parse(body: &'a [u8]) -> Result<Self, JsonError> {
         strict::object(body, "")
     }
 
-    /// The key of SDKs that send none in a header.
+    /// The write key, for SDKs that send it in the body instead of a header.
     pub fn write_key(&self) -> Option<String> {
         serde_json::from_str(self.write_key?.get()).ok()
     }
 }
 
-/// Turns what SDKs send as JSON into JSON. Half a surrogate pair and invalid UTF-8 become U+FFFD, an unescaped control character
-/// a blank. `NaN` and infinite numbers become `{}`, which holds no value: `null` would unset a tag.
-pub fn repaired(body: &[u8]) -> Vec<u8> {
+/// Repairs the almost-JSON that SDKs send. Lone surrogates and invalid UTF-8 become U+FFFD, and unescaped control characters become spaces.
+/// `NaN` and infinite numbers become `{}`, which holds no value: `null` would unset a tag.
+pub fn repair_json(body: &[u8]) -> Vec<u8> {
     let text = String::from_utf8_lossy(body);
     let (mut rest, mut out) = (text.as_bytes(), Vec::with_capacity(text.len()));
-    let is_of_word = |byte: &&u8| byte.is_ascii_alphanumeric() || b"+-.".contains(byte);
+    let is_token_byte = |byte: &&u8| byte.is_ascii_alphanumeric() || b"+-.".contains(byte);
     while let Some(first) = rest.first() {
         if *first == b'"' {
             rest = copy_string(rest, &mut out);
             continue;
         }
-        let (word, after) = rest.split_at(rest.iter().take_while(is_of_word).count().max(1));
-        let number = || str::from_utf8(word).ok()?.parse::<f64>().ok();
-        let is_not_finite = word.len() > 2 && number().is_some_and(|number| !number.is_finite());
-        out.extend_from_slice(if is_not_finite { b"{}" } else { word });
+        let (token, after) = rest.split_at(rest.iter().take_while(is_token_byte).count().max(1));
+        let number = || str::from_utf8(token).ok()?.parse::<f64>().ok();
+        let is_not_finite = token.len() > 2 && number().is_some_and(|number| !number.is_finite());
+        out.extend_from_slice(if is_not_finite { b"{}" } else { token });
         rest = after;
     }
     out
@@ -61,19 +61,21 @@ pub fn repaired(body: &[u8]) -> Vec<u8> {
 
 /// Copies the string at the start of a text, and returns what follows it.
 fn copy_string<'a>(text: &'a [u8], out: &mut Vec<u8>) -> &'a [u8] {
-    let unit = |text: &[u8]| {
+    let code_unit = |text: &[u8]| {
         let digits = text.strip_prefix(b"\\u")?.get(..4)?;
         u16::from_str_radix(str::from_utf8(digits).ok()?, 16).ok()
     };
     out.push(b'"');
     let mut rest = &text[1..];
     while let Some(byte) = rest.first() {
-        let (length, replacement) = match (byte, unit(rest)) {
+        let (length, replacement) = match (byte, code_unit(rest)) {
             (b'"', _) => {
                 out.push(b'"');
                 return &rest[1..];
             }
-            (_, Some(0xD800..=0xDBFF)) if matches!(unit(&rest[6..]), Some(0xDC00..=0xDFFF)) => (12, None),
+            (_, Some(0xD800..=0xDBFF)) if matches!(code_unit(&rest[6..]), Some(0xDC00..=0xDFFF)) => {
+                (12, None)
+            }
             (_, Some(0xD800..=0xDFFF)) => (6, Some(r"\ufffd")),
             (b'\\', _) => (rest.len().min(2), None),
             (..0x20, _) => (1, Some(" ")),
@@ -89,7 +91,7 @@ fn copy_string<'a>(text: &'a [u8], out: &mut Vec<u8>) -> &'a [u8] {
 #[derive(JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct SegmentCall {
-    /// `identify`, `track`, `page`, `screen`, `group` or `alias`. Needed in a batch; else the path says it.
+    /// `identify`, `track`, `page`, `screen`, `group` or `alias`. Required in a batch; otherwise taken from the path.
     pub r#type: Option<String>,
     /// The customer's id.
     pub user_id: Option<String>,
@@ -115,31 +117,30 @@ pub struct SegmentCall {
     pub previous_id: Option<String>,
     /// Holds `consent.categoryPreferences`, and `userHash` for a `web` token.
     pub context: Option<Map<String, Json>>,
-    /// The token, of SDKs that send it in no header.
+    /// The token, for SDKs that do not send it in a header.
     pub write_key: Option<String>,
     /// `batch`: the calls.
     pub batch: Option<Vec<SegmentCall>>,
 }
 
-/// The outcome of calls. The SDKs read the status alone.
+/// The outcome of the calls. The SDKs read only the HTTP status.
 #[derive(Debug, Default, Serialize, JsonSchema)]
 pub struct SegmentAnswer {
-    /// Always: what could not be applied is listed.
+    /// Always true. Failed calls are listed in `rejected`.
     pub success: bool,
-    /// Calls that changed nothing and never will: the playbook has no event or tag for them, or opens none to this token.
+    /// Calls that were skipped, because the playbook has no event or tag for them that this token may write.
     pub passed_over: u64,
-    /// Calls that were dropped in whole or in part, the first hundred of them. For a `web` token only those that are wrong whoever
-    /// the customer is.
+    /// The first 100 calls that were dropped in whole or in part. A `web` token sees only errors that do not depend on the customer.
     pub rejected: Vec<RejectedCall>,
 }
 
-/// A call that has to be corrected.
+/// A rejected call.
 #[derive(Debug, Serialize, JsonSchema)]
 pub struct RejectedCall {
-    /// Its place in the batch, from 0.
+    /// The zero-based index in the batch.
     pub index: usize,
-    /// What is wrong.
+    /// The error code.
     pub code: String,
-    /// The same as a message.
+    /// The error message.
     pub detail: String,
 }

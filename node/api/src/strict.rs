@@ -16,41 +16,42 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 use std::marker::PhantomData;
 
-/// Why bytes can't be read as JSON of a given shape.
+/// A JSON syntax or shape error.
 #[derive(Debug)]
 pub struct JsonError {
-    /// Whether they are no JSON at all, rather than JSON of another shape.
+    /// True for invalid JSON, false for valid JSON of the wrong shape.
     pub is_malformed: bool,
-    /// What is wrong, with the field.
+    /// The error message, prefixed with the field's path.
     pub detail: String,
 }
 
-/// Bytes as JSON of the given shape.
+/// Parses JSON into `T`.
 pub fn read<'a, T: Deserialize<'a>>(text: &'a [u8]) -> Result<T, JsonError> {
-    serde_json::from_slice(text).map_err(|error| JsonError::of(&error, text, ""))
+    serde_json::from_slice(text).map_err(|error| JsonError::from_serde(&error, text, ""))
 }
 
-/// Bytes as an object, which lies at `within` of what was sent. A list of its values in their order is none.
-pub fn object<'a, T: Deserialize<'a>>(text: &'a [u8], within: &str) -> Result<T, JsonError> {
-    let read = serde_json::from_slice(text).map_err(|error| JsonError::of(&error, text, within));
-    match (text.trim_ascii_start().first(), read) {
+/// Parses a JSON object, rejecting the array form that serde accepts for structs. `path_prefix` locates it in the request, for errors.
+pub fn object<'a, T: Deserialize<'a>>(text: &'a [u8], path_prefix: &str) -> Result<T, JsonError> {
+    let result =
+        serde_json::from_slice(text).map_err(|error| JsonError::from_serde(&error, text, path_prefix));
+    match (text.trim_ascii_start().first(), result) {
         (Some(b'['), Ok(_)) => Err(JsonError {
             is_malformed: false,
-            detail: join(within, "expected an object, not a list", ": "),
+            detail: join(path_prefix, "expected an object, not a list", ": "),
         }),
-        (_, read) => read,
+        (_, result) => result,
     }
 }
 
 /// Parses an object without diagnostics, which cost more than the parsing.
-pub fn object_if_right<'a, T: Deserialize<'a>>(text: &'a [u8]) -> Option<T> {
+pub fn object_without_diagnostics<'a, T: Deserialize<'a>>(text: &'a [u8]) -> Option<T> {
     let is_list = text.trim_ascii_start().first() == Some(&b'[');
     if is_list { None } else { serde_json::from_slice(text).ok() }
 }
 
-/// Refuses an event or a request that is made of too many values, before any of them is made.
+/// Rejects a document with too many values, before any is allocated.
 pub fn check_values(text: &[u8]) -> Result<(), JsonError> {
-    // A value takes a byte, and a comma another one.
+    // Each value takes at least two bytes with its comma, so short documents need no scan.
     match text.len() / 2 > VALUES_MAX && has_more_items(text, VALUES_MAX, usize::MAX) {
         true => {
             let detail = format!("more than {VALUES_MAX} values; send it in parts");
@@ -60,7 +61,7 @@ pub fn check_values(text: &[u8]) -> Result<(), JsonError> {
     }
 }
 
-/// The items of a list, as they were sent; `None` when there are more than `items_max`.
+/// Splits a list into unparsed items. Returns `None` if there are more than `items_max`.
 pub fn items(text: &[u8], items_max: usize) -> Result<Option<Vec<&RawValue>>, JsonError> {
     match has_more_items(text, items_max, 1) {
         true => Ok(None),
@@ -68,16 +69,15 @@ pub fn items(text: &[u8], items_max: usize) -> Result<Option<Vec<&RawValue>>, Js
     }
 }
 
-/// Whether more than `items_max` items lie in the lists and maps of a document, down to a depth. Only counts: makes
-/// nothing, and reads no further than it has to.
+/// Whether the lists and maps of a document have more than `items_max` items, down to `depth_max`. Does not allocate, and stops early.
 fn has_more_items(text: &[u8], items_max: usize, depth_max: usize) -> bool {
-    let (mut at, mut depth, mut count) = (0, 0_usize, 1);
-    while let Some(byte) = text.get(at) {
-        at += 1;
+    let (mut offset, mut depth, mut count) = (0, 0_usize, 1);
+    while let Some(byte) = text.get(offset) {
+        offset += 1;
         match byte {
-            b'"' => at = string_end(text, at - 1),
+            b'"' => offset = string_end(text, offset - 1),
             b'[' | b'{' => {
-                // The first item of an inner list follows no comma, and takes memory all the same.
+                // The first item of an inner list has no preceding comma, but still counts.
                 count += usize::from((1..depth_max).contains(&depth));
                 depth += 1;
             }
@@ -93,31 +93,28 @@ fn has_more_items(text: &[u8], items_max: usize, depth_max: usize) -> bool {
 }
 
 impl JsonError {
-    fn of(error: &serde_json::Error, text: &[u8], within: &str) -> Self {
+    fn from_serde(error: &serde_json::Error, text: &[u8], path_prefix: &str) -> Self {
         let detail = error.to_string();
-        // A field that its own type refuses is reported when the object around it has ended.
-        let of_whole = detail.starts_with("missing field") || detail.starts_with("invalid length");
+        // serde reports a field's custom error only after the end of the enclosing object.
+        let concerns_container = detail.starts_with("missing field") || detail.starts_with("invalid length");
         let mut end = offset(text, error);
-        if !of_whole && matches!(text[..end].last(), Some(b'}' | b']')) {
+        if !concerns_container && matches!(text[..end].last(), Some(b'}' | b']')) {
             end -= 1;
         }
         let field = field_at(text, end);
-        let field = join(within, &field, if field.starts_with('[') { "" } else { "." });
+        let field = join(path_prefix, &field, if field.starts_with('[') { "" } else { "." });
         JsonError { is_malformed: !error.is_data(), detail: join(&field, &elide_middle(detail), ": ") }
     }
 }
 
-fn join(first: &str, second: &str, between: &str) -> String {
+fn join(first: &str, second: &str, separator: &str) -> String {
     match (first, second) {
         ("", other) | (other, "") => other.to_owned(),
-        (first, second) => format!("{first}{between}{second}"),
+        (first, second) => format!("{first}{separator}{second}"),
     }
 }
 
-/// A list of objects.
-///
-/// # Errors
-/// Those of the format, and an item that is no [`object`].
+/// Deserializes a list in which every item must be an [`object`].
 pub fn objects<'de, T: de::DeserializeOwned, D: Deserializer<'de>>(
     deserializer: D,
 ) -> Result<Vec<T>, D::Error> {
@@ -134,11 +131,11 @@ pub fn objects<'de, T: de::DeserializeOwned, D: Deserializer<'de>>(
             while let Some(item) = access.next_element::<Box<RawValue>>()? {
                 match object(item.get().as_bytes(), &format!("[{}]", objects.len())) {
                     Ok(object) => objects.push(object),
-                    Err(unfit) => {
-                        // The reader says of the list as a whole what is wrong with it.
+                    Err(error) => {
+                        // Consume the remaining items, so that the error is attributed to the whole list.
                         while access.next_element::<IgnoredAny>()?.is_some() {}
-                        // In brackets, or the reader would take the place within the item for the place within the whole.
-                        return Err(A::Error::custom(format!("({})", unfit.detail)));
+                        // The parentheses keep serde_json from taking the position within the item for one within the document.
+                        return Err(A::Error::custom(format!("({})", error.detail)));
                     }
                 }
             }
@@ -148,7 +145,7 @@ pub fn objects<'de, T: de::DeserializeOwned, D: Deserializer<'de>>(
     deserializer.deserialize_seq(ObjectsVisitor(PhantomData))
 }
 
-/// [`objects`], or nothing.
+/// Like [`objects`], but accepts null.
 pub fn objects_or_null<'de, T: de::DeserializeOwned, D: Deserializer<'de>>(
     deserializer: D,
 ) -> Result<Option<Vec<T>>, D::Error> {
@@ -158,30 +155,27 @@ pub fn objects_or_null<'de, T: de::DeserializeOwned, D: Deserializer<'de>>(
     Ok(Option::<Objects<T>>::deserialize(deserializer)?.map(|objects| objects.0))
 }
 
-/// A whole number, or nothing. Many languages write 2 as `2.0`.
-///
-/// # Errors
-/// Those of the format, and a number that is not whole, or does not fit.
+/// Deserializes an optional integer within the range of `T`. Accepts `2.0`, as many languages write it.
 pub fn whole<'de, T: TryFrom<i64>, D: Deserializer<'de>>(deserializer: D) -> Result<Option<T>, D::Error> {
-    deserializer.deserialize_option(WholeVisitor { takes_text: false })?.map(fitting).transpose()
+    deserializer.deserialize_option(IntegerVisitor { accepts_text: false })?.map(narrow).transpose()
 }
 
-/// The same in a query, where everything is text.
+/// Like [`whole`], for query strings, where every value is text.
 pub fn whole_in_query<'de, T: TryFrom<i64>, D: Deserializer<'de>>(
     deserializer: D,
 ) -> Result<Option<T>, D::Error> {
-    deserializer.deserialize_option(WholeVisitor { takes_text: true })?.map(fitting).transpose()
+    deserializer.deserialize_option(IntegerVisitor { accepts_text: true })?.map(narrow).transpose()
 }
 
-fn fitting<T: TryFrom<i64>, E: Error>(whole: i64) -> Result<T, E> {
-    T::try_from(whole).map_err(|_| E::custom(format!("{whole} is out of range")))
+fn narrow<T: TryFrom<i64>, E: Error>(integer: i64) -> Result<T, E> {
+    T::try_from(integer).map_err(|_| E::custom(format!("{integer} is out of range")))
 }
 
-struct WholeVisitor {
-    takes_text: bool,
+struct IntegerVisitor {
+    accepts_text: bool,
 }
 
-impl<'de> Visitor<'de> for WholeVisitor {
+impl<'de> Visitor<'de> for IntegerVisitor {
     type Value = Option<i64>;
 
     fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
@@ -197,43 +191,40 @@ impl<'de> Visitor<'de> for WholeVisitor {
     }
 
     fn visit_some<D: Deserializer<'de>>(self, deserializer: D) -> Result<Self::Value, D::Error> {
-        match self.takes_text {
+        match self.accepts_text {
             true => deserializer.deserialize_any(self),
             false => deserializer.deserialize_f64(self),
         }
     }
 
-    fn visit_i64<E: Error>(self, whole: i64) -> Result<Self::Value, E> {
-        Ok(Some(whole))
+    fn visit_i64<E: Error>(self, integer: i64) -> Result<Self::Value, E> {
+        Ok(Some(integer))
     }
 
-    fn visit_u64<E: Error>(self, whole: u64) -> Result<Self::Value, E> {
-        Ok(Some(i64::try_from(whole).unwrap_or(i64::MAX)))
+    fn visit_u64<E: Error>(self, integer: u64) -> Result<Self::Value, E> {
+        Ok(Some(i64::try_from(integer).unwrap_or(i64::MAX)))
     }
 
     fn visit_f64<E: Error>(self, number: f64) -> Result<Self::Value, E> {
-        // Above this not every whole number has a float of its own.
-        let is_whole = number.fract() == 0.0 && number.abs() <= (1_u64 << 53) as f64;
-        match is_whole {
+        // Above 2^53, an f64 can't represent every integer.
+        let is_integer = number.fract() == 0.0 && number.abs() <= (1_u64 << 53) as f64;
+        match is_integer {
             true => Ok(Some(number as i64)),
             false => Err(E::invalid_type(Unexpected::Float(number), &self)),
         }
     }
 
     fn visit_str<E: Error>(self, text: &str) -> Result<Self::Value, E> {
-        let (whole, rest) = text.split_once('.').unwrap_or((text, "0"));
-        let is_whole = self.takes_text && !rest.is_empty() && rest.bytes().all(|digit| digit == b'0');
-        match whole.parse::<i64>() {
-            Ok(whole) if is_whole => Ok(Some(whole)),
+        let (integer, rest) = text.split_once('.').unwrap_or((text, "0"));
+        let is_integer = self.accepts_text && !rest.is_empty() && rest.bytes().all(|digit| digit == b'0');
+        match integer.parse::<i64>() {
+            Ok(integer) if is_integer => Ok(Some(integer)),
             _ => Err(E::invalid_type(Unexpected::Str(text), &self)),
         }
     }
 }
 
-/// A map with any keys, none of them twice.
-///
-/// # Errors
-/// Those of the format, and a key that is given twice.
+/// Deserializes a free-form map, rejecting duplicate keys.
 pub fn map<'de, D: Deserializer<'de>>(deserializer: D) -> Result<BTreeMap<String, Value>, D::Error> {
     struct MapVisitor;
     impl<'de> Visitor<'de> for MapVisitor {
@@ -250,10 +241,7 @@ pub fn map<'de, D: Deserializer<'de>>(deserializer: D) -> Result<BTreeMap<String
     deserializer.deserialize_map(MapVisitor)
 }
 
-/// A map whose keys and values have types of their own, none of the keys twice.
-///
-/// # Errors
-/// Those of the format and of the types, and a key that is given twice.
+/// Deserializes a typed map, rejecting duplicate keys.
 pub fn typed_map<'de, D, K, V>(deserializer: D) -> Result<BTreeMap<K, V>, D::Error>
 where
     D: Deserializer<'de>,
@@ -282,7 +270,7 @@ where
     deserializer.deserialize_map(TypedVisitor(PhantomData))
 }
 
-/// [`map`], or nothing.
+/// Like [`map`], but accepts null.
 pub fn map_or_null<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Option<ValueMap>, D::Error> {
     match value(deserializer)? {
         Value::Null => Ok(None),
@@ -294,7 +282,7 @@ pub fn map_or_null<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Option<
     }
 }
 
-/// ValueVisitor, with no key twice. Whole numbers that do not fit 64 bits with a sign become other numbers.
+/// Deserializes any JSON value, rejecting duplicate keys. Integers outside the `i64` range become floats.
 pub fn value<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Value, D::Error> {
     ValueVisitor.deserialize(deserializer)
 }
@@ -320,16 +308,16 @@ impl<'de> Visitor<'de> for ValueVisitor {
         Ok(Value::Null)
     }
 
-    fn visit_bool<E: de::Error>(self, truth: bool) -> Result<Value, E> {
-        Ok(Value::Bool(truth))
+    fn visit_bool<E: de::Error>(self, flag: bool) -> Result<Value, E> {
+        Ok(Value::Bool(flag))
     }
 
-    fn visit_i64<E: de::Error>(self, whole: i64) -> Result<Value, E> {
-        Ok(Value::Int(whole))
+    fn visit_i64<E: de::Error>(self, integer: i64) -> Result<Value, E> {
+        Ok(Value::Int(integer))
     }
 
-    fn visit_u64<E: de::Error>(self, whole: u64) -> Result<Value, E> {
-        Ok(i64::try_from(whole).map_or(Value::Number(whole as f64), Value::Int))
+    fn visit_u64<E: de::Error>(self, integer: u64) -> Result<Value, E> {
+        Ok(i64::try_from(integer).map_or(Value::Number(integer as f64), Value::Int))
     }
 
     fn visit_f64<E: de::Error>(self, number: f64) -> Result<Value, E> {
@@ -357,13 +345,13 @@ impl<'de> Visitor<'de> for ValueVisitor {
     }
 }
 
-/// So many keys of a map are compared one by one; a set of them would cost more.
+/// Up to this many keys are checked for duplicates by linear search, which is cheaper than a set.
 const KEYS_SCANNED_MAX: usize = 16;
 
 fn entries<'de, A: MapAccess<'de>>(mut access: A) -> Result<ValueMap, A::Error> {
     let (mut entries, mut later_keys) = (Vec::<(ShortText, Value)>::new(), BTreeSet::new());
     while let Some(key) = access.next_key::<ShortText>()? {
-        let is_among_first = entries.iter().take(KEYS_SCANNED_MAX).any(|(known, _)| *known == key);
+        let is_among_first = entries.iter().take(KEYS_SCANNED_MAX).any(|(existing, _)| *existing == key);
         if is_among_first || (entries.len() >= KEYS_SCANNED_MAX && !later_keys.insert(key.clone())) {
             return Err(A::Error::custom("the key is given twice; keep one of them"));
         }
@@ -380,25 +368,24 @@ fn offset(text: &[u8], error: &serde_json::Error) -> usize {
     (line + error.column()).min(text.len())
 }
 
-/// Where in a document a reader is.
+/// One nesting level of the current position in a document.
 enum JsonLevel {
-    /// In a map; the key it has read last.
+    /// In a map, at this key.
     Map(String),
-    /// In a list; the item it is at.
+    /// In a list, at this index.
     List(usize),
 }
 
 /// Maximum characters of a key that an error quotes.
-const KEY_LETTERS_MAX: usize = 64;
+const KEY_CHARS_MAX: usize = 64;
 
-/// The field of a JSON text that is being read after so many bytes, as `context.place.lat` or `[1].purpose`;
-/// empty for the document itself.
+/// The path of the field at a byte offset, such as `context.place.lat` or `[1].purpose`; empty at the top level.
 fn field_at(text: &[u8], offset: usize) -> String {
     let mut levels: Vec<JsonLevel> = Vec::new();
-    let mut at = 0;
+    let mut cursor = 0;
     let mut key_follows = false;
-    while at < offset {
-        match text[at] {
+    while cursor < offset {
+        match text[cursor] {
             b'{' => {
                 levels.push(JsonLevel::Map(String::new()));
                 key_follows = true;
@@ -408,7 +395,7 @@ fn field_at(text: &[u8], offset: usize) -> String {
                 levels.pop();
             }
             b',' => match levels.last_mut() {
-                Some(JsonLevel::List(item)) => *item += 1,
+                Some(JsonLevel::List(index)) => *index += 1,
                 Some(JsonLevel::Map(key)) => {
                     key.clear();
                     key_follows = true;
@@ -416,36 +403,36 @@ fn field_at(text: &[u8], offset: usize) -> String {
                 None => {}
             },
             b'"' => {
-                let end = string_end(text, at);
+                let end = string_end(text, cursor);
                 if std::mem::take(&mut key_follows)
                     && let Some(JsonLevel::Map(key)) = levels.last_mut()
                 {
-                    *key = serde_json::from_slice(&text[at..end]).unwrap_or_default();
+                    *key = serde_json::from_slice(&text[cursor..end]).unwrap_or_default();
                 }
-                at = end;
+                cursor = end;
                 continue;
             }
             _ => {}
         }
-        at += 1;
+        cursor += 1;
     }
     let mut path = String::new();
     for level in &levels {
         match level {
-            JsonLevel::List(item) => path += &format!("[{item}]"),
+            JsonLevel::List(index) => path += &format!("[{index}]"),
             JsonLevel::Map(key) if key.is_empty() => {}
             JsonLevel::Map(key) => {
                 if !path.is_empty() {
                     path.push('.');
                 }
-                path.extend(key.chars().take(KEY_LETTERS_MAX));
+                path.extend(key.chars().take(KEY_CHARS_MAX));
             }
         }
     }
     path
 }
 
-/// Behind the closing quote of the string that opens at `at`, or the end of the text.
+/// The offset after the closing quote of the string that opens at `at`, or the end of the text.
 fn string_end(text: &[u8], at: usize) -> usize {
     let mut at = at + 1;
     while let Some(byte) = text.get(at) {
@@ -467,22 +454,22 @@ mod tests {
     #[derive(Debug, Deserialize)]
     #[serde(deny_unknown_fields)]
     #[allow(dead_code, reason = "only read")]
-    struct Question {
+    struct TestRequest {
         channel: String,
         #[serde(default, deserialize_with = "whole")]
         limit: Option<i64>,
         #[serde(default, deserialize_with = "map_or_null")]
         context: Option<ValueMap>,
         #[serde(default)]
-        parts: Vec<Question>,
+        parts: Vec<TestRequest>,
     }
 
     #[test]
     fn an_error_names_its_field() {
-        let check = |text: &str, field: &str, what: &str| {
-            let detail = read::<Question>(text.as_bytes()).expect_err(text).detail;
-            let told = format!("{field}{}{what}", if field.is_empty() { "" } else { ": " });
-            assert!(detail.starts_with(&told), "{text}: {detail}");
+        let check = |text: &str, field: &str, message: &str| {
+            let detail = read::<TestRequest>(text.as_bytes()).expect_err(text).detail;
+            let expected_detail = format!("{field}{}{message}", if field.is_empty() { "" } else { ": " });
+            assert!(detail.starts_with(&expected_detail), "{text}: {detail}");
         };
         check("{\"channel\": 7}", "channel", "invalid type: integer `7`");
         check("{\"channel\": \"a\", \"limit\": \"x\"}", "limit", "invalid type: string \"x\"");
@@ -513,38 +500,41 @@ mod tests {
     }
 
     #[test]
-    fn a_key_that_is_given_twice_is_found_among_any_number_of_others() {
+    fn duplicate_key_is_detected_in_maps_of_any_size() {
         let keys: String = (0..3 * KEYS_SCANNED_MAX).map(|key| format!("\"k{key}\": 1, ")).collect();
-        for twice in 0..3 * KEYS_SCANNED_MAX {
-            let text = format!("{{\"channel\": \"a\", \"context\": {{{keys}\"k{twice}\": 2}}}}");
-            let detail = read::<Question>(text.as_bytes()).expect_err(&text).detail;
-            assert!(detail.starts_with(&format!("context.k{twice}: the key is given twice")), "{detail}");
+        for duplicate in 0..3 * KEYS_SCANNED_MAX {
+            let text = format!("{{\"channel\": \"a\", \"context\": {{{keys}\"k{duplicate}\": 2}}}}");
+            let detail = read::<TestRequest>(text.as_bytes()).expect_err(&text).detail;
+            assert!(detail.starts_with(&format!("context.k{duplicate}: the key is given twice")), "{detail}");
         }
     }
 
     #[test]
-    fn what_has_no_key_twice_is_read_as_it_is() {
+    fn json_without_duplicate_keys_is_parsed_unchanged() {
         let text = json!({"channel": "a", "context": {"a": [1, -2, 1.5, null, true, {"": {}}], "b": "x"}});
-        let question: Question = read(text.to_string().as_bytes()).expect("good");
-        let context = question.context.map(|context| to_json(&Value::Map(context)));
+        let request: TestRequest = read(text.to_string().as_bytes()).expect("valid JSON");
+        let context = request.context.map(|context| to_json(&Value::Map(context)));
         assert_eq!(context, Some(text["context"].clone()));
         assert!(
-            read::<Question>(b"{\"channel\": \"a\", \"context\": null}").expect("good").context.is_none()
+            read::<TestRequest>(b"{\"channel\": \"a\", \"context\": null}")
+                .expect("valid JSON")
+                .context
+                .is_none()
         );
     }
 
     #[test]
-    fn a_whole_number_may_be_written_with_a_point() {
+    fn integer_may_have_a_decimal_point() {
         let limit = |limit: &str| {
-            let question = format!("{{\"channel\": \"a\", \"limit\": {limit}}}");
-            read::<Question>(question.as_bytes()).ok().map(|question| question.limit)
+            let request = format!("{{\"channel\": \"a\", \"limit\": {limit}}}");
+            read::<TestRequest>(request.as_bytes()).ok().map(|request| request.limit)
         };
-        for (written, expected) in [("2", 2), ("2.0", 2), ("-3.0", -3), ("1e2", 100)] {
-            assert_eq!(limit(written), Some(Some(expected)), "{written}");
+        for (raw, expected) in [("2", 2), ("2.0", 2), ("-3.0", -3), ("1e2", 100)] {
+            assert_eq!(limit(raw), Some(Some(expected)), "{raw}");
         }
         assert_eq!(limit("null"), Some(None));
-        for wrong in ["1.5", "1e300", "\"2\"", "true", "[2]"] {
-            assert_eq!(limit(wrong), None, "{wrong}");
+        for invalid in ["1.5", "1e300", "\"2\"", "true", "[2]"] {
+            assert_eq!(limit(invalid), None, "{invalid}");
         }
     }
 
@@ -567,17 +557,21 @@ mod tests {
     }
 
     #[test]
-    fn an_object_within_a_list_says_where_it_lies() {
-        let told = |text: &str| object::<Question>(text.as_bytes(), "[2]").expect_err(text).detail;
-        assert!(told("{\"channel\": 7}").starts_with("[2].channel: invalid type"));
-        assert!(told("{}").starts_with("[2]: missing field"));
-        assert_eq!(told("[\"app\", 1, null, []]"), "[2]: expected an object, not a list");
+    fn error_in_a_list_item_includes_its_index() {
+        let error_detail = |text: &str| object::<TestRequest>(text.as_bytes(), "[2]").expect_err(text).detail;
+        assert!(error_detail("{\"channel\": 7}").starts_with("[2].channel: invalid type"));
+        assert!(error_detail("{}").starts_with("[2]: missing field"));
+        assert_eq!(error_detail("[\"app\", 1, null, []]"), "[2]: expected an object, not a list");
     }
 
     #[test]
     fn invalid_json_text_is_distinguished_from_a_wrong_shape() {
         let check = |text: &str, expected: bool| {
-            assert_eq!(read::<Question>(text.as_bytes()).expect_err(text).is_malformed, expected, "{text}");
+            assert_eq!(
+                read::<TestRequest>(text.as_bytes()).expect_err(text).is_malformed,
+                expected,
+                "{text}"
+            );
         };
         for text in ["", "{", "{\"channel\": \"a", "{\"channel\": NaN}", "{\"channel\": \"\\", "\u{0}"] {
             check(text, true);

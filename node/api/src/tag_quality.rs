@@ -1,4 +1,4 @@
-//! How many customers have each tag, page by page.
+//! Paginated tag quality counts.
 
 use crate::strict;
 use playbook::Name;
@@ -6,10 +6,10 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
-/// Tags of the customers of a page. The counts of all pages add up.
+/// Tag counts for one page of customers. Sum all pages for the totals.
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct TagQualityPage {
-    /// On the first page every tag of the playbook, on the others those that some customer there has. Sorted by id.
+    /// The tags, sorted by id. The first page lists every tag of the playbook; later pages only those that their customers have.
     pub tags: Vec<TagQualityAnswer>,
     /// Customers scanned for this page.
     pub walked: usize,
@@ -17,7 +17,7 @@ pub struct TagQualityPage {
     pub next_cursor: Option<String>,
 }
 
-/// A tag, its owner and users, and how many customers have it. All others lack it.
+/// A tag's owner, use cases and coverage. Customers counted as neither fresh nor stale lack the tag.
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 #[schemars(rename = "TagQuality")]
 pub struct TagQualityAnswer {
@@ -29,21 +29,21 @@ pub struct TagQualityAnswer {
     pub owner_team: Option<Name>,
     /// The use cases that name it.
     pub use_cases: Vec<Name>,
-    /// Customers who have it, and not too old.
+    /// Customers with a value within the tag's `max_age`.
     pub fresh: usize,
-    /// Customers who have it, older than its `max_age`: it counts as missing.
+    /// Customers with a value older than `max_age`, which counts as missing.
     pub stale: usize,
-    /// Of both, customers whose value is outside its `range`.
+    /// Customers whose fresh or stale value is outside the tag's `range`.
     pub out_of_range: usize,
-    /// On the first page: values that the tag refused since the node started. They are stored nowhere.
+    /// On the first page: the number of values rejected since the node started. Rejected values are not stored.
     pub refused: u64,
 }
 
-/// Values that tags refused before they came to the node.
+/// Tag values that a client rejected before sending them.
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct RefusedValuesBody {
-    /// How many, by tag.
+    /// The number of rejected values, by tag.
     #[serde(deserialize_with = "strict::typed_map")]
     pub values: BTreeMap<String, u64>,
 }

@@ -1,6 +1,6 @@
-//! What customers write back to messages, as gateways bring it.
+//! Customers' text replies, as reported by gateways.
 
-use crate::enums::{MeaningWord, NotAppliedWord, Word};
+use crate::enums::{EnumStr, MeaningWord, NotAppliedWord};
 use crate::limits;
 use crate::limits::{FieldError, NAME_BYTES_MAX};
 use crate::time::Time;
@@ -10,29 +10,29 @@ use playbook::replies::ReplyIntent;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-/// A text at most, in bytes: ten parts of an SMS.
+/// The maximum length of a reply: ten SMS parts.
 pub const TEXT_BYTES_MAX: usize = 1_600;
 
-/// A text that a customer wrote back.
+/// A customer's text reply.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct ReplyReport {
-    /// Its id with the gateway: the same one has one effect.
+    /// The gateway's id for the reply, by which it is deduplicated.
     #[schemars(length(min = 1, max = 256))]
     pub reply_id: String,
     /// The phone number or e-mail address that it came from. Required by `POST /v1/replies`, and allowed only there.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(length(min = 1, max = 254))]
     pub address: Option<String>,
-    /// The channel by which it came.
+    /// The channel on which the reply arrived.
     #[schemars(length(min = 1, max = 128))]
     pub channel: Name,
-    /// As it was written, at most 1,600 bytes.
+    /// The verbatim text, at most 1,600 bytes.
     #[schemars(length(max = 1600))]
     pub text: String,
-    /// When; default: the time of arrival.
+    /// The time of the reply; default: the time of arrival.
     pub at: Option<Time>,
-    /// The contact that it answers; default: the last of the channel.
+    /// The contact that it answers; default: the latest contact on the channel.
     #[schemars(length(min = 1, max = 256))]
     pub contact_id: Option<String>,
     /// Its language; default: the customer's.
@@ -44,8 +44,8 @@ pub struct ReplyReport {
 }
 
 impl ReplyReport {
-    /// The text as the actors know it.
-    pub fn into_text(self) -> Result<TextReply, FieldError> {
+    /// Validates the report and converts it to the engine's reply.
+    pub fn into_reply(self) -> Result<TextReply, FieldError> {
         limits::check_optional_id("reply_id", Some(&self.reply_id))?;
         limits::check_name("channel", &self.channel, NAME_BYTES_MAX)?;
         limits::check_text("text", &self.text, TEXT_BYTES_MAX)?;
@@ -70,8 +70,8 @@ impl ReplyReport {
 pub struct ReplyAnswer {
     /// stop, start, yes, no or unknown.
     #[schemars(with = "MeaningWord")]
-    pub means: Word,
-    /// Whether a consent was withdrawn or an offer answered by it.
+    pub means: EnumStr,
+    /// Whether the reply withdrew a consent or responded to an offer.
     pub applied: bool,
     /// For a STOP, and a reply by address: whether it came from a known customer. If not, a STOP is still
     /// stored.
@@ -81,19 +81,19 @@ pub struct ReplyAnswer {
     pub contact_id: Option<String>,
     /// The purpose and channel for which consent was withdrawn.
     pub withdrawn: Option<WithdrawnConsent>,
-    /// The purposes and channels for which a START gave back the consent that STOP had taken.
+    /// The purposes and channels for which a START restored the consent that a STOP had withdrawn.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub given_back: Vec<WithdrawnConsent>,
     /// Whether it counts as an event `rapport.reply` as well.
     pub kept: bool,
     /// Why nothing was applied: repeated, expired, out_of_stock or no_offer.
     #[schemars(with = "Option<NotAppliedWord>")]
-    pub code: Option<Word>,
-    /// The same as a message.
+    pub code: Option<EnumStr>,
+    /// A human-readable explanation of `code`.
     pub detail: Option<String>,
 }
 
-/// A purpose and channel for which consent was withdrawn, or given back.
+/// A purpose and channel for which consent was withdrawn or restored.
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 #[schemars(rename = "Withdrawn")]
 pub struct WithdrawnConsent {
@@ -104,7 +104,7 @@ pub struct WithdrawnConsent {
 }
 
 impl From<TextOutcome> for ReplyAnswer {
-    fn from(heard: TextOutcome) -> Self {
+    fn from(outcome: TextOutcome) -> Self {
         let TextOutcome {
             meaning,
             applied,
@@ -116,11 +116,11 @@ impl From<TextOutcome> for ReplyAnswer {
             restored,
             matched,
             ..
-        } = heard;
+        } = outcome;
         let matched = (meaning == ReplyIntent::Stop).then_some(matched);
         let consent = |(purpose, channel)| WithdrawnConsent { purpose, channel };
         let withdrawn = withdrawn.map(consent);
-        let given_back = restored.into_iter().flatten().map(consent).collect();
+        let restored = restored.into_iter().flatten().map(consent).collect();
         let (means, code) = (meaning.as_str().into(), code.map(Into::into));
         ReplyAnswer {
             means,
@@ -128,7 +128,7 @@ impl From<TextOutcome> for ReplyAnswer {
             matched,
             contact_id,
             withdrawn,
-            given_back,
+            given_back: restored,
             kept: is_event_applied,
             code,
             detail,

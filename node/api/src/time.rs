@@ -1,11 +1,11 @@
-//! A moment on the wire: RFC 3339, read with any offset, written in UTC with `Z`.
+//! Timestamps in the API: RFC 3339, parsed with any offset and written in UTC with `Z`.
 
 use playbook::Timestamp;
 use schemars::{JsonSchema, Schema, SchemaGenerator, json_schema};
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 use std::borrow::Cow;
 
-/// A moment.
+/// A timestamp that serializes as RFC 3339.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Time(pub Timestamp);
 
@@ -25,7 +25,7 @@ impl<'de> Deserialize<'de> for Time {
 }
 
 impl JsonSchema for Time {
-    /// Some generators forget that a time may be null where they are led to its schema by name.
+    /// Inlined, because some client generators lose nullability through a `$ref`.
     fn inline_schema() -> bool {
         true
     }

@@ -1,6 +1,6 @@
-//! One message or decision of the past with all that is known of it: why, by which channel, each attempt and receipt, the answer.
+//! The trace of a past message or decision: its reason, channel, attempts, receipts and response.
 
-use crate::enums::{AnswerWord, ChosenByWord, ContactStateWord, TraceWord, Word};
+use crate::enums::{AnswerWord, ChosenByWord, ContactStateWord, EnumStr, TraceWord};
 use crate::explanation::ExplanationAnswer;
 use crate::outbound::UnsentAnswer;
 use crate::time::Time;
@@ -19,25 +19,26 @@ pub struct TraceAnswer {
     pub customer: String,
     /// The message; null: the decision reserved none.
     pub message: Option<TracedMessage>,
-    /// Attempts, receipts and answers, oldest first; those whose time is not known any more come last.
+    /// Attempts, receipts and responses, oldest first. Steps whose time is no longer known come last.
     pub steps: Vec<TraceStepAnswer>,
-    /// The decision that chose it, replayed; null: none did, or it is gone. Of its candidates only the offer in question.
+    /// The replayed decision that chose the message, with only the relevant offer as a candidate; null if there is none or it is
+    /// unavailable.
     pub decision: Option<ExplanationAnswer>,
-    /// Why there is no decision to explain; null: there is.
+    /// The reason that `decision` is null; otherwise null.
     pub unexplained: Option<String>,
 }
 
-/// A message, wherever it stands.
+/// A message, in any state.
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct TracedMessage {
     /// Its contact.
     pub contact_id: String,
-    /// Who chose it: `decision`, `journey`, or `external` for another tool.
+    /// The message's source: `decision`, `journey`, or `external` for another tool.
     #[schemars(with = "ChosenByWord")]
-    pub from: Word,
+    pub from: EnumStr,
     /// The offer; null for a journey's own text.
     pub offer: Option<Name>,
-    /// The journey that wrote it, or whose step offers this now.
+    /// The journey that sent the message, or whose current step makes this offer.
     pub journey: Option<Name>,
     /// The step of the journey, while the customer is in it.
     pub step: Option<Name>,
@@ -49,46 +50,46 @@ pub struct TracedMessage {
     pub line: Option<Name>,
     /// reserved, sent, delivered, seen, clicked, failed, expired or cancelled.
     #[schemars(with = "ContactStateWord")]
-    pub state: Word,
+    pub state: EnumStr,
     /// When it was decided.
     pub decided_at: Time,
-    /// By when it had been sent, as far as is known.
+    /// The time by which the message is known to have been sent.
     pub sent_at: Option<Time>,
-    /// What the customer answered: accepted, accepted_late, rejected or ignored; null: nothing yet.
+    /// The customer's response: accepted, accepted_late, rejected or ignored; null: none yet.
     #[schemars(with = "Option<AnswerWord>")]
-    pub answer: Option<Word>,
-    /// Why it has not been sent; null: it does not wait.
+    pub answer: Option<EnumStr>,
+    /// The queue status; null if the message is not waiting.
     pub waiting: Option<WaitingDispatch>,
-    /// Why it was abandoned, in the last 30 days; null: it was not.
+    /// The details if the message was abandoned in the last 30 days; otherwise null.
     pub given_up: Option<UnsentAnswer>,
 }
 
-/// One attempt, receipt or answer.
+/// One attempt, receipt or response.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 pub struct TraceStepAnswer {
     /// A response (sent, delivered, seen, clicked, accepted, rejected, ignored, failed, expired, cancelled),
     /// or not_taken, perhaps_taken, refused, given_up, stopped, accepted_late; told, when a journey's message
     /// was dispatched.
     #[schemars(with = "TraceWord")]
-    pub event: Word,
-    /// When; of several attempts the last. Null: not known any more.
+    pub event: EnumStr,
+    /// The time of the step, or of the last of several attempts; null if no longer known.
     pub at: Option<Time>,
-    /// How many attempts in a row ended so.
+    /// The number of consecutive attempts with this result.
     pub times: u32,
-    /// Why an attempt failed; which offer was answered; what the journey's message said.
+    /// The error of a failed attempt, the offer of a response, or the text of a journey's message.
     pub detail: Option<Name>,
 }
 
 impl TracedMessage {
-    /// What its contact says of it.
-    pub fn of(contact: &Contact, now: playbook::Timestamp) -> Self {
+    /// Fills in the fields that the contact itself provides.
+    pub fn from_contact(contact: &Contact, now: playbook::Timestamp) -> Self {
         let from = match &*contact.kind {
             MESSAGE => "journey",
             EXTERNAL => "external",
             _ => "decision",
         };
-        let about = Some(Name::clone(&contact.offer));
-        let (offer, journey) = if from == "journey" { (None, about) } else { (about, None) };
+        let subject = Some(Name::clone(&contact.offer));
+        let (offer, journey) = if from == "journey" { (None, subject) } else { (subject, None) };
         TracedMessage {
             contact_id: contact.id.clone(),
             from: from.into(),
@@ -110,13 +111,13 @@ impl TracedMessage {
 
 impl TraceStepAnswer {
     /// The recorded steps, together with the contact's responses.
-    pub fn all(noted: &[TraceStep], contact: Option<&Contact>) -> Vec<Self> {
-        let mut steps: Vec<Self> = noted.iter().map(TraceStepAnswer::of).collect();
+    pub fn from_trace(recorded: &[TraceStep], contact: Option<&Contact>) -> Vec<Self> {
+        let mut steps: Vec<Self> = recorded.iter().map(TraceStepAnswer::from_step).collect();
         steps.sort_by_key(|step| step.at.map(|at| at.0));
         let Some(contact) = contact else { return steps };
         for kind in TraceEvent::responses() {
             if contact.has_received(kind)
-                && !noted.iter().any(|step| step.event == TraceEvent::Response(kind))
+                && !recorded.iter().any(|step| step.event == TraceEvent::Response(kind))
             {
                 let at = contact.sent_at.filter(|_| kind == ResponseKind::Sent).map(Time);
                 steps.push(TraceStepAnswer { event: kind.as_str().into(), at, times: 1, detail: None });
@@ -125,7 +126,7 @@ impl TraceStepAnswer {
         steps
     }
 
-    fn of(step: &TraceStep) -> Self {
+    fn from_step(step: &TraceStep) -> Self {
         let (event, at) = (step.event.as_str().into(), Some(Time(step.at)));
         TraceStepAnswer { event, at, times: step.times, detail: step.note.clone() }
     }

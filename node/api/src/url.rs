@@ -19,7 +19,7 @@ pub fn customer_path(id: &str, rest: &str) -> String {
 /// `path` with the fields of `query` that are set.
 ///
 /// # Panics
-/// `query` is not a flat struct, as every query type of the API is.
+/// If `query` is not a flat struct. All query types of the API are flat.
 pub fn with_query(path: &str, query: &impl Serialize) -> String {
     let query = serde_urlencoded::to_string(query).expect("a query is a flat struct");
     if query.is_empty() { path.to_owned() } else { format!("{path}?{query}") }

@@ -1,6 +1,6 @@
-//! What uses the items of a playbook, and what another version would break.
+//! The dependants of playbook items, and the breakages that another version would cause.
 
-use crate::enums::Word;
+use crate::enums::EnumStr;
 use playbook::Name;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -20,7 +20,7 @@ pub enum UsedSection {
     Channels,
 }
 
-/// Whose uses to list.
+/// Selects the items whose uses are listed.
 #[derive(Clone, Debug, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct UsesQuery {
@@ -37,29 +37,29 @@ pub struct UsesAnswer {
     pub uses: Vec<ItemUses>,
 }
 
-/// What uses one item.
+/// The dependants of one item.
 #[derive(Clone, Debug, Default, Serialize, Deserialize, JsonSchema)]
 pub struct ItemUses {
     /// The item's id.
     pub id: Name,
-    /// How many use it.
+    /// The number of dependants.
     pub count: u64,
-    /// The first 100 of them, starting with campaigns and journeys.
+    /// The first 100 dependants, starting with campaigns and journeys.
     pub used_by: Vec<ItemUser>,
 }
 
-/// Something that uses an item.
+/// A dependant of an item.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct ItemUser {
     /// `campaign`, `journey`, `offer`, `audience`, `experiment`, `cap`, `calendar_entry` or `order`.
-    pub kind: Word,
+    pub kind: EnumStr,
     /// Its id.
     pub id: Name,
     /// Its title, or else its id.
     pub title: Name,
 }
 
-/// What activating a version would break.
+/// The breakages that activating a version would cause.
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct BreaksAnswer {
     /// Problems that the active playbook does not cause.
@@ -73,31 +73,31 @@ pub const NEW_PHASE: &str = "new_phase";
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct Breakage {
     /// `campaign`, `journey` or `experiment`.
-    pub kind: Word,
+    pub kind: EnumStr,
     /// Its id.
     pub id: Name,
     /// Its title, or else its id.
     pub title: Name,
     /// `cannot_send`, `offer_unavailable`, `cap_collision`, `price_increase` or `new_phase`.
-    pub code: Word,
-    /// What is wrong, and what to do.
+    pub code: EnumStr,
+    /// The problem, with advice.
     pub text: String,
 }
 
 impl UsesAnswer {
-    /// `None`: nothing uses the item.
-    pub fn of(&self, id: &str) -> Option<&ItemUses> {
+    /// Looks up an item's uses. Returns `None` if it is unused.
+    pub fn get(&self, id: &str) -> Option<&ItemUses> {
         self.uses.get(self.uses.binary_search_by(|item| (*item.id).cmp(id)).ok()?)
     }
 }
 
 impl ItemUser {
-    /// Without a title, the id stands in.
+    /// The title defaults to the id.
     pub fn new(kind: &'static str, id: &str, title: Option<&str>) -> Self {
         ItemUser { kind: kind.into(), id: id.into(), title: title.unwrap_or(id).into() }
     }
 
-    /// A problem of this campaign or journey.
+    /// Creates a breakage for this campaign or journey.
     pub fn breakage(self, code: &'static str, text: String) -> Breakage {
         Breakage { kind: self.kind, id: self.id, title: self.title, code: code.into(), text }
     }

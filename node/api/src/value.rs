@@ -1,4 +1,4 @@
-//! Loose values as JSON. How they are read is in [`super::strict`].
+//! Converts dynamic values to JSON. For parsing, see [`super::strict`].
 
 use playbook::Value;
 use serde_json::{Number, Value as Json};
@@ -7,8 +7,8 @@ use serde_json::{Number, Value as Json};
 pub fn to_json(value: &Value) -> Json {
     match value {
         Value::Null => Json::Null,
-        Value::Bool(truth) => Json::Bool(*truth),
-        Value::Int(whole) => Json::from(*whole),
+        Value::Bool(flag) => Json::Bool(*flag),
+        Value::Int(integer) => Json::from(*integer),
         Value::Number(number) => Number::from_f64(*number).map_or(Json::Null, Json::Number),
         Value::Text(text) => Json::from(text.as_str()),
         Value::List(list) => Json::Array(list.iter().map(to_json).collect()),
@@ -18,13 +18,13 @@ pub fn to_json(value: &Value) -> Json {
     }
 }
 
-/// The value under a key of a foreign document, or else at a path with dots between its steps. Null counts as absent.
+/// Looks up `path` in an external document, first as a literal key and then as a dotted path. Null counts as absent.
 pub fn at_path<'a>(json: &'a Json, path: &str) -> Option<&'a Json> {
     let step = |json: &'a Json, key: &str| json.get(key).or_else(|| json.get(key.parse::<usize>().ok()?));
     json.get(path).or_else(|| path.split('.').try_fold(json, step)).filter(|value| !value.is_null())
 }
 
-/// The same as [text](plain_text).
+/// Like [`at_path`], converted with [`plain_text`].
 pub fn text_at(json: &Json, path: &str) -> Option<String> {
     at_path(json, path).map(plain_text)
 }
@@ -50,7 +50,7 @@ mod tests {
     }
 
     #[test]
-    fn values_come_back_as_they_went() {
+    fn values_round_trip_through_json() {
         let check = |json: Json| assert_eq!(to_json(&from_json(&json)), json);
         check(json!(null));
         check(json!([1, -2.5, 1e300, i64::MIN, i64::MAX, true, "a\u{0}b", {"": {"x": []}}]));

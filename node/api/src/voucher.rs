@@ -1,49 +1,49 @@
-//! Pools of voucher codes: how full they are, and codes that are put in.
+//! Voucher pools: stock levels, and adding codes.
 
 use crate::limits;
 use crate::limits::FieldError;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-/// Codes of one request at most.
+/// Maximum codes per request.
 pub const CODES_MAX: usize = 50_000;
-/// Bytes of a code at most.
+/// The maximum length of a code.
 const CODE_BYTES_MAX: usize = 64;
 
 /// Codes for a pool.
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct VoucherCodes {
-    /// Each is given to one customer. Those that the pool had already are left out.
+    /// The codes, each of which is issued to one customer. Codes already in the pool are skipped.
     #[schemars(length(min = 1, max = 50_000))]
     pub codes: Vec<String>,
 }
 
 impl VoucherCodes {
-    /// The codes, without blanks around them.
+    /// Trims and validates the codes.
     ///
     /// # Errors
-    /// `bad_request` without any, or with too many; `bad_text`, `text_too_long`.
+    /// `bad_request` if there are no codes or too many; `bad_text`, `text_too_long`.
     pub fn into_codes(self) -> Result<Vec<String>, FieldError> {
         if !(1..=CODES_MAX).contains(&self.codes.len()) {
-            let what = format!("codes must be 1 to {CODES_MAX}, and are {}", self.codes.len());
-            return Err(FieldError::new("bad_request", what));
+            let detail = format!("codes must be 1 to {CODES_MAX}, and are {}", self.codes.len());
+            return Err(FieldError::new("bad_request", detail));
         }
-        let read = |(number, code): (usize, String)| {
+        let validate = |(index, code): (usize, String)| {
             let code = code.trim().to_owned();
-            limits::check_optional_name(&format!("codes[{number}]"), Some(&code), CODE_BYTES_MAX)?;
+            limits::check_optional_name(&format!("codes[{index}]"), Some(&code), CODE_BYTES_MAX)?;
             Ok(code)
         };
-        self.codes.into_iter().enumerate().map(read).collect()
+        self.codes.into_iter().enumerate().map(validate).collect()
     }
 }
 
 /// The result of adding codes.
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct AddedCodesAnswer {
-    /// New ones.
+    /// The number of new codes.
     pub added: u64,
-    /// Those that the pool had already, or that came twice.
+    /// The number of codes that were already in the pool, or repeated in the request.
     pub known: u64,
     /// The pool afterwards.
     pub pool: VoucherPoolAnswer,
@@ -52,23 +52,23 @@ pub struct AddedCodesAnswer {
 /// All pools of the active playbook.
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct VoucherPoolsAnswer {
-    /// Each, by id.
+    /// The pools, ordered by id.
     pub pools: Vec<VoucherPoolAnswer>,
 }
 
-/// How full a pool is.
+/// The stock of a voucher pool.
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct VoucherPoolAnswer {
     /// Its id in the playbook.
     pub id: String,
-    /// Codes that were ever put in.
+    /// The total number of codes ever added.
     pub codes: u64,
-    /// Those that customers got.
+    /// The number of codes issued to customers.
     pub given: u64,
-    /// Those that can still be given.
+    /// The number of codes still available.
     pub left: u64,
-    /// With fewer left than this, operators are warned.
+    /// The threshold for a low-stock warning.
     pub warn_below: u64,
-    /// Whether that is so.
+    /// Whether `left` is below `warn_below`.
     pub low: bool,
 }

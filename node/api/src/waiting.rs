@@ -1,6 +1,6 @@
-//! Messages that were decided and have not left, of all customers, page by page.
+//! The paginated list of all queued messages.
 
-use crate::enums::{WaitWord, Word};
+use crate::enums::{EnumStr, WaitWord};
 use crate::origin::OriginAnswer;
 use crate::strict;
 use crate::time::Time;
@@ -9,11 +9,11 @@ use playbook::Name;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-/// Which messages are asked for.
+/// The filter and page for queued messages.
 #[derive(Clone, Debug, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct WaitingQuery {
-    /// Only those of this channel; `billing` for instructions to billing.
+    /// Only messages of this channel; `billing` for instructions to billing.
     pub channel: Option<String>,
     /// Customers to scan, 1 to 1000; default: 200.
     #[schemars(range(min = 1, max = 1000))]
@@ -23,10 +23,10 @@ pub struct WaitingQuery {
     pub cursor: Option<String>,
 }
 
-/// Messages that wait.
+/// A page of queued messages.
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct WaitingPage {
-    /// Each with its customer.
+    /// The messages, each with its customer.
     pub waiting: Vec<WaitingDispatch>,
     /// Customers scanned for this page.
     pub walked: usize,
@@ -39,25 +39,24 @@ pub struct WaitingPage {
 pub struct WaitingDispatch {
     /// The customer's id.
     pub customer: String,
-    /// Its contact; null for a decision request that is decided again, which has none yet. For an order, and
-    /// an instruction to billing, its key.
+    /// The contact's id, or the key of an order or billing instruction; null for a deferred decision request, which has no contact yet.
     pub contact_id: Option<String>,
     /// The channel.
     pub channel: Name,
-    /// The purpose, `order` for an order to another system; null: whatever is best then.
+    /// The purpose, or `order` for an order to another system; null if a later decision chooses it.
     pub purpose: Option<Name>,
-    /// The offer; null: a journey writes without one, or it is chosen when the message may be sent.
+    /// The offer; null for a journey's own message, or if a later decision chooses it.
     pub offer: Option<Name>,
-    /// The journey that writes, or whose step offers this.
+    /// The journey that sends the message, or whose step makes this offer.
     pub journey: Option<Name>,
-    /// What caused it; absent for orders, billing events and messages of earlier releases.
+    /// The message's origin; absent for orders, billing events and messages of earlier releases.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub origin: Option<OriginAnswer>,
     /// When it was decided.
     pub since: Time,
-    /// Why it waits: gateway_down, retry, in_hand, queue_full, quiet_hours, best_hour, in_order or held.
+    /// The reason for waiting: gateway_down, retry, in_hand (in flight), queue_full, quiet_hours, best_hour, in_order or held.
     #[schemars(with = "WaitWord")]
-    pub reason: Word,
+    pub reason: EnumStr,
     /// How often it was handed to its gateway.
     pub attempts: u32,
     /// When it is tried, or decided, again.
@@ -69,8 +68,8 @@ pub struct WaitingDispatch {
 }
 
 impl WaitingDispatch {
-    /// As JSON.
-    pub fn of(customer: &str, pending: PendingDispatch) -> Self {
+    /// Converts a customer's pending dispatch to its API form.
+    pub fn new(customer: &str, pending: PendingDispatch) -> Self {
         WaitingDispatch {
             customer: customer.to_owned(),
             contact_id: pending.contact_id,

@@ -62,7 +62,7 @@ pub struct WhatIfSample {
     pub rounded: bool,
     /// Decisions under each playbook.
     pub decisions: u64,
-    /// Those whose top offer changes.
+    /// Decisions whose top offer changes.
     pub changed: u64,
     /// How often each offer ranks first, the largest change first.
     pub offers: Vec<OfferShift>,

@@ -97,7 +97,7 @@ async fn list(visit: Visit) -> Result<HttpResponse, ApiRefusal> {
     audiences.sort_by_cached_key(|audience| title(&visit, &audience.id).to_lowercase());
     let figures = recent::figures(&visit, Listed::Audiences, &[]).await;
     let uses = used_by::load(&visit, UsedSection::Audiences, None).await?;
-    let use_count = |one: &AudienceAnswer| uses.of(&one.id).map_or(0, |uses| uses.count);
+    let use_count = |one: &AudienceAnswer| uses.get(&one.id).map_or(0, |uses| uses.count);
     let new = html! {
         @if visit.may(Right::Draft) { (ui::link_button(&format!("{CONSOLE_PREFIX}/audiences/new"), "New audience", "primary")) }
     };
@@ -167,7 +167,7 @@ async fn page(visit: &Visit, id: &str, form: &Form, outcome: &Markup) -> Result<
     let audience = find(visit, id).await?;
     let (title, path) = (title(visit, id), path(id));
     let uses = used_by::load(visit, UsedSection::Audiences, Some(id)).await?;
-    let (status, tone) = status(&audience, uses.of(id).is_some());
+    let (status, tone) = status(&audience, uses.get(id).is_some());
     let with_audience = |page: &str| format!("{CONSOLE_PREFIX}/{page}/new?audience={}", encode(id));
     let buttons = html! {
         (ui::menu("More", actions(visit, &audience)))
@@ -185,7 +185,7 @@ async fn page(visit: &Visit, id: &str, form: &Form, outcome: &Markup) -> Result<
             }
         }
     };
-    let used = used_by::list(uses.of(id));
+    let used = used_by::list(uses.get(id));
     let report = html! {
         @if is_tracked(visit, id) {
             p.quiet { "Reports break their figures down by this audience." }

@@ -28,7 +28,7 @@ pub(crate) async fn load(
 
 pub(crate) async fn card(visit: &Visit, section: UsedSection, id: &str) -> Markup {
     let uses = load(visit, section, Some(id)).await;
-    ui::card("Used by", uses.map_or_else(|why| refusal("The list", &why), |uses| list(uses.of(id))))
+    ui::card("Used by", uses.map_or_else(|why| refusal("The list", &why), |uses| list(uses.get(id))))
 }
 
 pub(crate) fn list(uses: Option<&ItemUses>) -> Markup {

@@ -80,7 +80,7 @@ pub async fn record_reply(core: &Core, mut report: ReplyReport) -> Result<ReplyA
     {
         return Err(Problem::invalid("undecodable_text", report_undecodable()));
     }
-    let (address, text) = (required_address(report.address.as_deref(), &playbook)?, report.into_text()?);
+    let (address, text) = (required_address(report.address.as_deref(), &playbook)?, report.into_reply()?);
     let (_, outcome) = apply_reply_from_address(core, &playbook, &address, None, text).await?;
     Ok(ReplyAnswer { matched: Some(outcome.matched), ..outcome.into() })
 }
@@ -126,7 +126,7 @@ async fn apply_receipt(
         (customer, contact_id) = Some(find_message(core, callback, &id).await?).unzip();
     }
     let channel = Some(Name::clone(&callback.channel));
-    let report = ResponseReport { contact_id, address, channel, ..ResponseReport::of(response) };
+    let report = ResponseReport { contact_id, address, channel, ..ResponseReport::new(response) };
     record_receipt(core, caller, customer, report).await.map(drop)
 }
 

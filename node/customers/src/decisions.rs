@@ -105,7 +105,7 @@ pub fn with_titles(core: &Core, response: DecisionAnswer) -> DecisionAnswer {
 /// The names in the request that the playbook spells differently.
 pub fn normalised_names(core: &Core, request: &DecisionRequest) -> Vec<UnderstoodWord> {
     let active = core.node.playbook();
-    let names = active.map(|active| UnderstoodWord::in_question(request, &active.playbook.vocabulary));
+    let names = active.map(|active| UnderstoodWord::in_request(request, &active.playbook.vocabulary));
     names.unwrap_or_default()
 }
 
@@ -278,7 +278,7 @@ pub async fn clearance(
     let origin = (&response).into();
     match response.reply {
         Reply::Clearance(objections) => {
-            Ok(reply::customer_json(origin, &ClearanceAnswer::of(contact_id, &objections)))
+            Ok(reply::customer_json(origin, &ClearanceAnswer::new(contact_id, &objections)))
         }
         other => Err(reply::into_problem(other)),
     }

@@ -75,7 +75,7 @@ pub async fn explain(
     let response = TraceAnswer {
         customer: view.customer.as_str().to_owned(),
         message: contact.map(|contact| describe_message(&core, &customer, contact)),
-        steps: TraceStepAnswer::all(&steps, contact),
+        steps: TraceStepAnswer::from_trace(&steps, contact),
         decision,
         unexplained: no_explanation_reason,
     };
@@ -163,7 +163,7 @@ async fn explain_choice(
 
 fn describe_message(core: &Core, customer: &Customer, contact: &Contact) -> TracedMessage {
     let now: Timestamp = (core.clock)();
-    let mut message = TracedMessage::of(contact, now);
+    let mut message = TracedMessage::from_contact(contact, now);
     if message.from == "decision" {
         message.journey =
             customer.journeys.offering(&contact.offer).map(|position| Name::clone(&position.journey));

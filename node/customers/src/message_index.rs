@@ -10,7 +10,7 @@ use futures_util::future::try_join_all;
 use node_api::cursor::{read_row_cursor, write_row_cursor};
 use node_api::job::ScanState;
 use node_api::limits::FieldError;
-use node_api::scan::{ScanPage, read_part_page};
+use node_api::scan::{ScanPage, parse_part_page};
 use node_runtime::jobs::{Job, JobResult};
 use node_web::Core;
 use node_web::error::Problem;
@@ -66,7 +66,7 @@ impl IndexPage {
         Ok(IndexPage {
             index,
             after,
-            scan: read_part_page(limit, cursor.filter(|_| after.is_none()), None, None)?,
+            scan: parse_part_page(limit, cursor.filter(|_| after.is_none()), None, None)?,
         })
     }
 

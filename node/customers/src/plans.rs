@@ -89,7 +89,7 @@ pub async fn cancel(
 /// `GET /v1/plans`: one page of the ledger of all customers. Also counts entries that are missing from the ledger.
 pub async fn ledger(core: web::Data<Core>, query: web::Query<LedgerQuery>) -> ApiResult<LedgerPage> {
     let after = query.cursor.as_deref().map(read_scan_cursor).transpose()?;
-    let page = ScanPage::of_all(after, PAGE_ROWS);
+    let page = ScanPage::full_range(after, PAGE_ROWS);
     let ((mut ledger_page, with_plans), next) =
         fold_rows(&core, page, (LedgerPage::default(), Vec::new()), count_customer).await?;
     for (id, expected_count) in with_plans {

@@ -37,7 +37,7 @@ pub async fn post_for_customer(
             "address: the path names the customer; omit it, or post to /v1/replies",
         ));
     }
-    let text = report.into_text()?;
+    let text = report.into_reply()?;
     require_channel(&caller, &text.channel)?;
     let playbook = core.node.require_playbook()?.playbook;
     let has_addresses =
@@ -61,7 +61,7 @@ pub async fn post_by_address(
 ) -> ApiResult<ReplyAnswer> {
     let report = body.read(&core).await?;
     let playbook = core.node.require_playbook()?.playbook;
-    let (address, text) = (required_address(report.address.as_deref(), &playbook)?, report.into_text()?);
+    let (address, text) = (required_address(report.address.as_deref(), &playbook)?, report.into_reply()?);
     require_channel(&caller, &text.channel)?;
     let (origin, outcome) = apply_reply_from_address(&core, &playbook, &address, None, text).await?;
     Ok(json_response(origin, &ReplyAnswer { matched: Some(outcome.matched), ..outcome.into() }))

@@ -198,7 +198,7 @@ fn describe_waiting(
     let gateway_error =
         gateway.map(|gateway| &*gateway.last_error).filter(|error| was_breaker_open && !error.is_empty());
     let last_error = gateway_error.map(Name::from).or_else(|| pending.last_error.clone());
-    WaitingDispatch::of(customer, PendingDispatch { reason, last_error, ..pending })
+    WaitingDispatch::new(customer, PendingDispatch { reason, last_error, ..pending })
 }
 
 /// Updates the reason stored at the last attempt with this node's current view of the gateway's health.

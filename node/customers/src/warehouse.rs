@@ -4,7 +4,7 @@ use actix_web::{HttpRequest, web};
 use engine::customer::Customer;
 use node_api::consent::ConsentAnswer;
 use node_api::customer_export::{CustomerExportPage, CustomerExportQuery, ExportedCustomer};
-use node_api::scan::read_part_page;
+use node_api::scan::parse_part_page;
 use node_api::time::Time;
 use node_api::value::to_json;
 use node_web::Core;
@@ -22,7 +22,7 @@ pub async fn export_customers(
     core: web::Data<Core>,
     query: web::Query<CustomerExportQuery>,
 ) -> ApiResult<CustomerExportPage> {
-    let page = read_part_page(query.limit, query.cursor.as_ref(), query.part, query.parts)?;
+    let page = parse_part_page(query.limit, query.cursor.as_ref(), query.part, query.parts)?;
     let playbook = Arc::clone(&core.node.require_playbook()?.playbook);
     let mask = TagMask::from_request(&request, &core);
     let (hidden, visible): (Vec<&Tag>, _) = playbook.tags.values().partition(|tag| mask.hides(tag));

@@ -313,7 +313,7 @@ impl LineFormat for ContactLines {
     }
 
     fn parse_without_diagnostics(&self, line: &Line) -> Option<(CustomerId, Command)> {
-        contact_command(strict::object_if_right(line.text.as_ref().ok()?)?).ok()
+        contact_command(strict::object_without_diagnostics(line.text.as_ref().ok()?)?).ok()
     }
 }
 
@@ -365,7 +365,8 @@ impl LineFormat for ConsentLines {
 
     fn parse_without_diagnostics(&self, line: &Line) -> Option<(CustomerId, Command)> {
         consent_command(
-            strict::object_if_right(line.text.as_ref().ok()?).or_else(|| self.repair_opt_out(line))?,
+            strict::object_without_diagnostics(line.text.as_ref().ok()?)
+                .or_else(|| self.repair_opt_out(line))?,
             self,
         )
         .ok()

@@ -13,7 +13,7 @@ use actix_web::{HttpRequest, web};
 use apply::CallApplier;
 use bytes::Bytes;
 use call::{Sender, Translator};
-use node_api::segment::{SegmentAnswer, SegmentCall, SegmentEnvelope, repaired};
+use node_api::segment::{SegmentAnswer, SegmentCall, SegmentEnvelope, repair_json};
 use node_api::strict;
 use node_web::access::caller::Caller;
 use node_web::error::Problem;
@@ -118,8 +118,8 @@ struct SharedFields {
 /// The calls of a body, each as JSON text.
 fn split(body: &Bytes, kind: &'static str, calls_max: usize) -> Result<(Vec<Bytes>, SharedFields), Problem> {
     let digest = hex::encode(&ring::digest::digest(&SHA256, body).as_ref()[..16]);
-    let body = Bytes::from(repaired(body));
-    let envelope = SegmentEnvelope::read(&body)?;
+    let body = Bytes::from(repair_json(body));
+    let envelope = SegmentEnvelope::parse(&body)?;
     if kind != "batch" {
         let shared = SharedFields { kind: Some(kind), digest, sent_at: Json::Null, context: Json::Null };
         return Ok((vec![body.clone()], shared));

@@ -171,7 +171,7 @@ pub async fn scan(
     let customers_max = pace.customers_max.unwrap_or(u64::MAX);
     loop {
         let rows_max = (customers_max - work.1.customers).min(PAGE_ROWS as u64) as usize;
-        let (page, now) = (ScanPage::of_all(after, rows_max), (core.clock)());
+        let (page, now) = (ScanPage::full_range(after, rows_max), (core.clock)());
         (work, after) =
             fold_rows(core, page, work, move |work, id, stored| try_customer(work, id, stored, now)).await?;
         let Tally { customers, unreadable, .. } = work.1;

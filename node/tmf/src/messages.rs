@@ -380,7 +380,7 @@ async fn report_state(
         Some("cancelled") => ResponseWord::Cancelled,
         _ => return Ok(()),
     };
-    let report = ResponseReport { contact_id: Some(contact_id.to_owned()), ..ResponseReport::of(response) };
+    let report = ResponseReport { contact_id: Some(contact_id.to_owned()), ..ResponseReport::new(response) };
     Box::pin(record_response(core, caller, customer, report.into_response()?)).await.map(drop)
 }
 

@@ -45,7 +45,7 @@ pub async fn fold_for<T: Send + 'static>(
             accumulate(state, &customer, now);
         };
         let next;
-        (state, _, next) = fold_page(core, ScanPage::of_all(after, PAGE_ROWS), state, visit).await?;
+        (state, _, next) = fold_page(core, ScanPage::full_range(after, PAGE_ROWS), state, visit).await?;
         let Some(next) = next else { return Ok((state, Some(1.0))) };
         after = Some(next.into());
     }

@@ -4,7 +4,7 @@ use crate::cmd::flags::CallArgs;
 use crate::error::Failure;
 use crate::output::{Shape, Table, print, print_json};
 use clap::{ArgGroup, Subcommand};
-use node_api::enums::word_of;
+use node_api::enums::variant_name;
 use node_api::feed::{FeedAnswer, FeedsAnswer, ReplayBody};
 use node_api::url::encode;
 use serde::de::IgnoredAny;
@@ -58,7 +58,7 @@ fn render(feeds: &[FeedAnswer]) -> String {
             (_, None) => String::new(),
         };
         let behind = format!("{:.0} s", feed.behind_seconds);
-        table.push(&[&feed.id, &word_of(feed.kind), &feed.node, &behind, &feed.position, &state]);
+        table.push(&[&feed.id, &variant_name(feed.kind), &feed.node, &behind, &feed.position, &state]);
     }
     table.or_if_empty("the playbook has no feeds")
 }

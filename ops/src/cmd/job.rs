@@ -4,7 +4,7 @@ use crate::cmd::flags::CallArgs;
 use crate::error::Failure;
 use crate::output::{Table, format_count};
 use clap::Subcommand;
-use node_api::enums::word_of;
+use node_api::enums::variant_name;
 use node_api::job::{JobAnswer, JobsAnswer, ScanAnswer};
 use node_api::url::encode;
 
@@ -55,7 +55,7 @@ fn render_scans(scans: &[ScanAnswer]) -> Table {
         let ScanAnswer { id, kind, started_at, ended_at, .. } = scan;
         let (progress, walked) = (format!("{:.1} %", scan.progress * 100.0), format_count(scan.walked));
         let parts = format!("{} of {}", scan.parts_done, scan.parts);
-        table.push(&[id, kind, &word_of(scan.state), &progress, &walked, &parts, started_at, ended_at]);
+        table.push(&[id, kind, &variant_name(scan.state), &progress, &walked, &parts, started_at, ended_at]);
     }
     table
 }
@@ -69,7 +69,7 @@ fn render(jobs: &[JobAnswer]) -> String {
             .or(job.lag_ms)
             .map_or_else(String::new, |ms| format!("{:.1} s", ms as f64 / 1_000.0));
         let error = job.last_error.as_deref().unwrap_or("");
-        table.push(&[&job.name, &key, &owner, &word_of(job.state), &lag, &job.failure_count, &error]);
+        table.push(&[&job.name, &key, &owner, &variant_name(job.state), &lag, &job.failure_count, &error]);
     }
     table.to_string()
 }

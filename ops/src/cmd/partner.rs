@@ -6,7 +6,7 @@ use crate::error::{Failure, file_failure};
 use crate::output::{Shape, Show, Table, format_count, print, print_json, say, show_or};
 use crate::text_file::read_text;
 use clap::Subcommand;
-use node_api::enums::word_of;
+use node_api::enums::variant_name;
 use node_api::playbook::{MistakeAnswer, PlaybookFile};
 use node_api::proposal::{
     AudienceAnswer, AudienceQuery, ProposalAnswer, ProposalBody, ProposalsAnswer, RefusalBody,
@@ -129,7 +129,7 @@ fn write_files(dir: &Path, partner: &str, texts: &[&str]) -> Result<(), Failure>
 fn table(proposals: &[ProposalAnswer]) -> String {
     let mut table = Table::new(&["partner", "proposed", "offers>", "state", ""]);
     for one in proposals {
-        let state = word_of(one.state).replace('_', " ");
+        let state = variant_name(one.state).replace('_', " ");
         table.push(&[&one.partner, &one.at, &one.offers.len(), &state, &show_or(&one.reason, "")]);
     }
     table.or_if_empty("there are no proposals")

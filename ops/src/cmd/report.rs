@@ -14,7 +14,7 @@ use clap::{Args, Subcommand};
 use feedback::FeedbackArgs;
 use kpis::KpisArgs;
 use leads::LeadsArgs;
-use node_api::enums::word_of;
+use node_api::enums::variant_name;
 use node_api::report::{
     GroupAnswer, MoneyAnswer, OutcomeAnswer, ResultWord, ResultsAnswer, ResultsQuery, unit_label,
 };
@@ -217,7 +217,7 @@ fn report_table(report: &ResultsAnswer) -> String {
 
 /// The verdict for people.
 fn verdict_text(verdict: ResultWord) -> String {
-    if verdict == ResultWord::TooEarly { "too early to say".to_owned() } else { word_of(verdict) }
+    if verdict == ResultWord::TooEarly { "too early to say".to_owned() } else { variant_name(verdict) }
 }
 
 fn report_csv(report: &ResultsAnswer) -> Vec<Value> {

@@ -43,7 +43,7 @@ pub async fn report(
             Problem::bad_request("bad_cursor", "cursor must be the next_cursor of the previous page")
         })?,
     };
-    let (page, playbook) = (ScanPage::of_all(progress.position(), PAGE_ROWS), Arc::clone(&playbook));
+    let (page, playbook) = (ScanPage::full_range(progress.position(), PAGE_ROWS), Arc::clone(&playbook));
     let report_id = phases.report_id(&experiment.id);
     let visit = move |progress: &mut _, customer| {
         count(&customer, &playbook.experiments[place], &report_id, progress);

@@ -81,7 +81,7 @@ async fn run(
     loop {
         let count = move |comparison: &mut PlaybookComparison, customer| comparison.count(customer, now);
         let (counted, _, next) =
-            fold_page(core, ScanPage::of_all(after, PAGE_ROWS), comparison, count).await?;
+            fold_page(core, ScanPage::full_range(after, PAGE_ROWS), comparison, count).await?;
         (comparison, after) = (counted, next.map(Into::into));
         let wanted = if began.elapsed() < SAMPLE_TIME { CUSTOMERS_MAX } else { CUSTOMERS_MIN };
         if after.is_none() || comparison.customers >= wanted {

@@ -51,7 +51,7 @@ impl LineFormat for AliasLines {
     }
 
     fn parse_without_diagnostics(&self, line: &Line) -> Option<(CustomerId, NewAlias)> {
-        validate(strict::object_if_right(line.text.as_ref().ok()?)?).ok()
+        validate(strict::object_without_diagnostics(line.text.as_ref().ok()?)?).ok()
     }
 }
 

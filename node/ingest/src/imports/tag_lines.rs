@@ -72,7 +72,8 @@ impl ImportLines for TagLines {
         if let Some(first) = lines.first()
             && std::mem::take(&mut self.is_at_start)
             && let Ok(text) = &first.text
-            && (text.starts_with(b"{\"columns\"") || strict::object_if_right::<TagHeader>(text).is_some())
+            && (text.starts_with(b"{\"columns\"")
+                || strict::object_without_diagnostics::<TagHeader>(text).is_some())
         {
             self.header = Some(Header::read(&String::from_utf8_lossy(text), self.active.as_ref())?);
             lines.remove(0);
@@ -95,7 +96,7 @@ impl LineFormat for TagLines {
         if let Some(row) = self.read_row(line) {
             return row.ok();
         }
-        let line = strict::object_if_right(line.text.as_ref().ok()?)?;
+        let line = strict::object_without_diagnostics(line.text.as_ref().ok()?)?;
         tag_command(line, |tag| self.kind_of(tag)).ok()
     }
 }

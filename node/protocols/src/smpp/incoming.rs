@@ -121,7 +121,7 @@ impl Incoming {
                             if state == DELIVERED { ResponseWord::Delivered } else { ResponseWord::Failed };
                         let (contact_id, reason) =
                             (Some(sent.contact_id), (state != DELIVERED).then(|| state.to_owned()));
-                        let report = ResponseReport { contact_id, reason, ..ResponseReport::of(word) };
+                        let report = ResponseReport { contact_id, reason, ..ResponseReport::new(word) };
                         return callbacks::record_receipt(
                             &self.core,
                             &Caller::Anonymous,

@@ -60,7 +60,7 @@ async fn post(
             channel: Some(channel.into()),
             permanent: (!is_complaint).then_some(verdict == Verdict::HardBounce),
             reason: status.map(str::to_owned),
-            ..ResponseReport::of(if is_complaint { ResponseWord::Complained } else { ResponseWord::Bounced })
+            ..ResponseReport::new(if is_complaint { ResponseWord::Complained } else { ResponseWord::Bounced })
         };
         return match Box::pin(callbacks::record_receipt(&core, &caller, Some(sent.customer), response)).await
         {

@@ -10,7 +10,7 @@ use actix_web::http::header::ORIGIN;
 use actix_web::{HttpResponse, web};
 use bytes::Bytes;
 use futures_util::stream;
-use node_api::segment::{SegmentEnvelope, repaired};
+use node_api::segment::{SegmentEnvelope, repair_json};
 use node_runtime::random::random;
 use ring::hmac;
 use serde::{Deserialize, Serialize};
@@ -78,7 +78,7 @@ pub(crate) async fn read_from_body(
     let body = request::read_body(request.request(), core, payload, bytes_max).await.map_err(to_response)?;
     request.set_payload(Payload::Stream { payload: Box::pin(stream::iter([Ok(body.clone())])) });
     let find = |body: &Bytes| {
-        Ok(SegmentEnvelope::read(&repaired(body)).ok().and_then(|envelope| envelope.write_key()))
+        Ok(SegmentEnvelope::parse(&repair_json(body)).ok().and_then(|envelope| envelope.write_key()))
     };
     request::parse_body(core, body, find).await.map_err(to_response)
 }

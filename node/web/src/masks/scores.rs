@@ -7,7 +7,7 @@ use super::TagMask;
 use crate::access::rights::Right;
 use engine::decision::propensity::probability;
 use node_api::decision::{DecisionAnswer, ItemAnswer};
-use node_api::enums::Word;
+use node_api::enums::EnumStr;
 use node_api::explanation::ExplanationAnswer;
 use playbook::{Playbook, TagNumber};
 
@@ -80,7 +80,7 @@ impl TagMask {
     }
 
     /// The factors of an offer's priority that read a hidden tag. For a removed offer that is unknown, so all of them are assumed to.
-    fn hidden_factors(&self, offer: &str, playbook: &Playbook) -> Vec<Word> {
+    fn hidden_factors(&self, offer: &str, playbook: &Playbook) -> Vec<EnumStr> {
         let hides = |number| self.hides_number(number, playbook);
         let reads_hidden = playbook.offer_ix(offer).map(|ix| {
             let (offer, affinity) = (&playbook.offers[ix], &playbook.index.affinity);
@@ -112,7 +112,7 @@ impl TagMask {
 }
 
 /// Replaces C and V where they are hidden, and returns their product.
-fn mask_factors(hidden: &[Word], context_weight: &mut f64, value: &mut f64) -> f64 {
+fn mask_factors(hidden: &[EnumStr], context_weight: &mut f64, value: &mut f64) -> f64 {
     if contains_factor(hidden, CONTEXT_WEIGHT) {
         *context_weight = 1.0;
     }
@@ -122,6 +122,6 @@ fn mask_factors(hidden: &[Word], context_weight: &mut f64, value: &mut f64) -> f
     *context_weight * *value
 }
 
-fn contains_factor(hidden: &[Word], factor: &str) -> bool {
+fn contains_factor(hidden: &[EnumStr], factor: &str) -> bool {
     hidden.iter().any(|name| name == factor)
 }

@@ -3,7 +3,7 @@
 use super::{summary, words};
 use crate::output::{Show, Table, format_count, show_or};
 use node_api::customer::{ContactAnswer, CustomerAnswer, GivenAnswer, ReceiptAnswer, RemovedRows};
-use node_api::enums::word_of;
+use node_api::enums::variant_name;
 use node_api::explanation::ExplanationAnswer;
 use node_api::time::Time;
 use playbook::Timestamp;
@@ -95,7 +95,14 @@ fn value_of(value: &Value) -> String {
 fn consents(view: &CustomerAnswer) -> Table {
     let mut table = Table::new(&["purpose", "channel", "state", "since", "until", "source"]).indented(2);
     for one in &view.consents {
-        table.push(&[&one.purpose, &one.channel, &word_of(one.state), &one.at, &one.expires_at, &one.source]);
+        table.push(&[
+            &one.purpose,
+            &one.channel,
+            &variant_name(one.state),
+            &one.at,
+            &one.expires_at,
+            &one.source,
+        ]);
     }
     table
 }

@@ -152,7 +152,7 @@ impl<'a> Player<'a> {
         };
         let id = Some(message.contact_id.clone());
         let report =
-            ResponseReport { contact_id: id.clone(), response_id: id, ..ResponseReport::of(response) };
+            ResponseReport { contact_id: id.clone(), response_id: id, ..ResponseReport::new(response) };
         let is_accepted = self.report(customer, &report)? && response == ResponseWord::Accepted;
         let is_annoyed = channel == "sms" && offer.is_some() && response == ResponseWord::Seen;
         if is_annoyed && rng.happens(STOP_PROBABILITY) {

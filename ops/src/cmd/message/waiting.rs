@@ -7,7 +7,7 @@ use crate::cmd::customer::words;
 use crate::cmd::flags::CallArgs;
 use crate::error::Failure;
 use crate::output::{Shape, Table, format_count, print, print_json, show_or};
-use node_api::enums::Word;
+use node_api::enums::EnumStr;
 use node_api::time::Time;
 use node_api::waiting::{WaitingDispatch, WaitingPage, WaitingQuery};
 use playbook::Name;
@@ -40,7 +40,7 @@ pub fn run(channel: Option<&str>, call: &CallArgs) -> Result<(), Failure> {
 #[derive(Default)]
 struct WaitSummary {
     /// By channel and reason: how many, and since when the first.
-    counts: BTreeMap<(Name, Word), (u64, Time)>,
+    counts: BTreeMap<(Name, EnumStr), (u64, Time)>,
     oldest: Vec<WaitingDispatch>,
 }
 

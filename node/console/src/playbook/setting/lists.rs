@@ -111,7 +111,7 @@ fn channels(visit: &Visit, playbook: &Playbook, uses: &UsesAnswer) -> Markup {
             .note(destination.map(address).unwrap_or_default())
         })
         .column("Used by", |(id, _)| {
-            uses.of(id).map_or_else(Cell::none, |uses| {
+            uses.get(id).map_or_else(Cell::none, |uses| {
                 let count = many(uses.count, "item");
                 Cell::markup(&count, html! { details { summary { (count) } (used_by::list(Some(uses))) } })
             })
