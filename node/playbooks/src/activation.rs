@@ -21,7 +21,7 @@ use storage::{Activation, StoreError};
 use tracing::warn;
 
 /// Maximum attempts under concurrent changes.
-const TRIES_MAX: usize = 10;
+const ATTEMPTS_MAX: usize = 10;
 
 impl Playbooks {
     /// Activates a stored playbook across the cluster. It is active on this node on return. `scheduled` is its schedule entry, if
@@ -36,7 +36,7 @@ impl Playbooks {
         node: &NodeState,
         scheduled: Option<&ScheduledPlaybook>,
     ) -> Result<(), PlaybookError> {
-        let _one_at_a_time = self.changing.lock().await;
+        let _guard = self.changing.lock().await;
         let id = written_id(id);
         let next = self.by_id(id).await?;
         check_build(&next)?;
@@ -44,36 +44,36 @@ impl Playbooks {
         if self.store.playbook(id).await?.is_none() {
             self.store.put_playbook(self.chunked_row(id).await?).await?;
         }
-        let whole = self.with_catalogue(id).await?;
+        let with_catalogue = self.with_catalogue(id).await?;
         let active = node.playbook().map(|active| active.playbook);
         if node.ownership().decides_alone() {
             if !node.holds_lease() {
                 let detail = "it has not confirmed this node's shard ownership for too long";
                 return Err(StoreError::Unavailable(detail.into()).into());
             }
-            self.archive.record_change(active.as_ref(), &whole).await?;
+            self.archive.record_change(active.as_ref(), &with_catalogue).await?;
             let phases = self.checkpoint_phases(active.as_deref()).await?;
-            let checked = async |noted: &[Activation]| {
-                let last = noted.last().map(|last| last.playbook_id.as_str());
-                self.check_succession(last, &next, noted, scheduled).await.map(|()| Some(id.to_owned()))
+            let check_and_choose = async |history: &[Activation]| {
+                let last = history.last().map(|last| last.playbook_id.as_str());
+                self.check_succession(last, &next, history, scheduled).await.map(|()| Some(id.to_owned()))
             };
-            let noted = self.note(checked).await?;
-            let at = noted.last().map_or_else(|| (self.clock)(), |last| Timestamp::from_ms(last.at_ms));
-            let phases = with_playbook(phases, &whole, at);
+            let history = self.record_activation(check_and_choose).await?;
+            let at = history.last().map_or_else(|| (self.clock)(), |last| Timestamp::from_ms(last.at_ms));
+            let phases = with_playbook(phases, &with_catalogue, at);
             node.activate_playbook(PlaybookState {
                 phases,
-                ..PlaybookState::new(whole, self.learning_since(&noted))
+                ..PlaybookState::new(with_catalogue, self.learning_since(&history))
             });
             return Ok(());
         }
-        self.archive.record_change(active.as_ref(), &whole).await?;
+        self.archive.record_change(active.as_ref(), &with_catalogue).await?;
         self.checkpoint_phases(active.as_deref()).await?;
-        self.agree(&next, node.ownership(), scheduled).await?;
+        self.commit_in_cluster(&next, node.ownership(), scheduled).await?;
         // Committed. The job that follows the cluster repairs any failure from here on.
-        if let Err(error) = self.note_agreed(node.ownership()).await {
+        if let Err(error) = self.record_agreed(node.ownership()).await {
             warn!(playbook = id, %error, "could not record the playbook's activation yet");
         }
-        if let Err(error) = self.go_by_agreed(node).await {
+        if let Err(error) = self.activate_agreed(node).await {
             warn!(playbook = id, %error, "could not activate the playbook of the cluster yet");
         }
         Ok(())
@@ -85,27 +85,27 @@ impl Playbooks {
     /// [`PlaybookError::Unknown`], [`PlaybookError::Store`], [`PlaybookError::Unreadable`], and cluster errors until the first
     /// playbook is recorded.
     pub async fn follow_cluster(&self, node: &NodeState) -> Result<(), PlaybookError> {
-        let _one_at_a_time = self.changing.lock().await;
-        self.go_by_agreed(node).await
+        let _guard = self.changing.lock().await;
+        self.activate_agreed(node).await
     }
 
     /// Makes `id` the first playbook, unless another was ever active.
-    pub async fn begin_with(&self, id: &str, cluster: &cluster::Handle) -> Result<(), PlaybookError> {
+    pub async fn set_first_playbook(&self, id: &str, cluster: &cluster::Handle) -> Result<(), PlaybookError> {
         if cluster.decides_alone() {
-            let if_first = async |noted: &[Activation]| Ok(noted.is_empty().then(|| id.to_owned()));
-            return self.note(if_first).await.map(drop);
+            let if_first = async |history: &[Activation]| Ok(history.is_empty().then(|| id.to_owned()));
+            return self.record_activation(if_first).await.map(drop);
         }
         if cluster.view().state.playbook.is_some() {
             return Ok(());
         }
-        for _ in 0..TRIES_MAX {
+        for _ in 0..ATTEMPTS_MAX {
             let state = confirmed_state(cluster).await?;
             if state.playbook.is_some() {
-                return self.note_agreed(cluster).await.map(drop);
+                return self.record_agreed(cluster).await.map(drop);
             }
-            // Refused when another was named since: the next round sees it.
-            let seen = Some(state.version);
-            match change_cluster(cluster, Ask::SetPlaybook { id: id.to_owned() }, seen).await {
+            // Rejected if another playbook was set meanwhile, which the next iteration sees.
+            let seen_version = Some(state.version);
+            match change_cluster(cluster, Ask::SetPlaybook { id: id.to_owned() }, seen_version).await {
                 Ok(_) | Err(Refusal::Outdated { .. }) => {}
                 Err(refusal) => return Err(refusal.into()),
             }
@@ -113,27 +113,25 @@ impl Playbooks {
         Err(Refusal::Overloaded.into())
     }
 
-    /// The playbook that was decided on last: by the cluster, or by what is noted where no cluster has named
-    /// one. `None` before the first.
-    pub async fn last_decided(&self, cluster: &cluster::Handle) -> Result<Option<String>, PlaybookError> {
+    /// The id of the last committed playbook: the cluster's, or else the last in the store's history. `None` before the first.
+    pub async fn last_committed(&self, cluster: &cluster::Handle) -> Result<Option<String>, PlaybookError> {
         match cluster.view().state.playbook.clone() {
             Some(agreed) => Ok(Some(agreed)),
             None => Ok(self.store.activations().await?.pop().map(|last| last.playbook_id)),
         }
     }
 
-    /// Goes on after a start with the playbook that was decided on last, and with what was learned before.
-    /// Gives its id; `None`: there never was one.
+    /// Restores the last committed playbook and its outcome counts at startup. Returns its id, or `None` if there never was one.
     pub async fn resume(
         &self,
         node: &NodeState,
         evidence: Option<Arc<EvidenceTable>>,
     ) -> Result<Option<String>, PlaybookError> {
-        let _one_at_a_time = self.changing.lock().await;
-        let Some(id) = self.last_decided(node.ownership()).await? else { return Ok(None) };
-        let noted = self.store.activations().await?;
-        let mut active = PlaybookState::new(self.with_catalogue(&id).await?, self.learning_since(&noted));
-        active.phases = self.phases(&active.playbook, &noted).await?;
+        let _guard = self.changing.lock().await;
+        let Some(id) = self.last_committed(node.ownership()).await? else { return Ok(None) };
+        let history = self.store.activations().await?;
+        let mut active = PlaybookState::new(self.with_catalogue(&id).await?, self.learning_since(&history));
+        active.phases = self.phases(&active.playbook, &history).await?;
         node.activate_playbook(match evidence {
             Some(evidence) => active.with_evidence(evidence),
             None => active,
@@ -141,54 +139,53 @@ impl Playbooks {
         Ok(Some(id))
     }
 
-    /// Notes in the store what the members have agreed on, unless it is the last that was noted. Gives all
-    /// notes.
-    pub async fn note_agreed(&self, cluster: &cluster::Handle) -> Result<Vec<Activation>, PlaybookError> {
-        self.note(async |noted| {
-            let seen = cluster.view().state.playbook.clone();
-            if seen.is_none() || seen.as_ref() == noted.last().map(|last| &last.playbook_id) {
+    /// Appends the cluster's agreed playbook to the activation history, unless it is already the last entry. Returns the history.
+    pub async fn record_agreed(&self, cluster: &cluster::Handle) -> Result<Vec<Activation>, PlaybookError> {
+        self.record_activation(async |history| {
+            let agreed = cluster.view().state.playbook.clone();
+            if agreed.is_none() || agreed.as_ref() == history.last().map(|last| &last.playbook_id) {
                 return Ok(None);
             }
-            // Asked after the notes were read: whatever was agreed and noted later refuses this note.
+            // Confirmed after reading the history, so that any activation recorded later makes this write conflict.
             Ok(confirmed_state(cluster).await?.playbook.clone())
         })
         .await
     }
 
-    async fn go_by_agreed(&self, node: &NodeState) -> Result<(), PlaybookError> {
-        // Read first, so that it holds no later activation than the agreed one.
-        let mut noted = self.store.activations().await?;
+    async fn activate_agreed(&self, node: &NodeState) -> Result<(), PlaybookError> {
+        // Read the history first, so that it has no activation later than the agreed one.
+        let mut history = self.store.activations().await?;
         let Some(agreed) = node.ownership().view().state.playbook.clone() else { return Ok(()) };
         let playbook = self.with_catalogue(&agreed).await?;
-        if noted.is_empty() {
-            // All nodes count what they have learned from the same moment.
-            noted = self.note_agreed(node.ownership()).await?;
+        if history.is_empty() {
+            // Ensures that all nodes use the same start time for learning.
+            history = self.record_agreed(node.ownership()).await?;
         }
-        let phases = self.phases(&playbook, &noted).await?;
+        let phases = self.phases(&playbook, &history).await?;
         node.activate_playbook(PlaybookState {
             phases,
-            ..PlaybookState::new(playbook, self.learning_since(&noted))
+            ..PlaybookState::new(playbook, self.learning_since(&history))
         });
         Ok(())
     }
 
-    /// Has the members agree on a playbook that may follow the one before it.
-    async fn agree(
+    /// Commits `next` through consensus, after checking that it may succeed the current playbook.
+    async fn commit_in_cluster(
         &self,
         next: &Playbook,
         cluster: &cluster::Handle,
         scheduled: Option<&ScheduledPlaybook>,
     ) -> Result<(), PlaybookError> {
-        for _ in 0..TRIES_MAX {
-            // Without a majority nothing is proposed: a proposal could be agreed on when the others are back.
+        for _ in 0..ATTEMPTS_MAX {
+            // Propose nothing without a majority: the proposal could be committed later, when the other nodes return.
             let state = match confirmed_state(cluster).await {
                 Err(PlaybookError::Refused(_)) if cluster.standing() != Standing::Member => {
                     return Err(PlaybookError::NotAdmitted);
                 }
                 state => state?,
             };
-            let noted = self.store.activations().await?;
-            self.check_succession(state.playbook.as_deref(), next, &noted, scheduled).await?;
+            let history = self.store.activations().await?;
+            self.check_succession(state.playbook.as_deref(), next, &history, scheduled).await?;
             let change = Ask::SetPlaybook { id: next.id.to_string() };
             match change_cluster(cluster, change, Some(state.version)).await {
                 Ok(_) => return Ok(()),
@@ -199,43 +196,47 @@ impl Playbooks {
         Err(Refusal::Overloaded.into())
     }
 
-    /// Notes the playbook that `decide` names in view of all notes so far; `None`, or the last one again:
-    /// nothing. Gives all notes.
-    async fn note(
+    /// Appends the playbook that `decide` chooses, given the history so far. Writes nothing for `None` or a repeat of the last entry.
+    /// Returns the history.
+    async fn record_activation(
         &self,
         decide: impl AsyncFn(&[Activation]) -> Result<Option<String>, PlaybookError>,
     ) -> Result<Vec<Activation>, PlaybookError> {
-        let mut unheard = None;
-        for _ in 0..TRIES_MAX {
-            let tried = async {
-                let mut noted = self.store.activations().await?;
-                let last = noted.last().map(|last| last.playbook_id.clone());
-                if let Some(playbook_id) = decide(&noted).await?.filter(|id| last.as_ref() != Some(id)) {
+        let mut unconfirmed_write = None;
+        for _ in 0..ATTEMPTS_MAX {
+            let attempt = async {
+                let mut history = self.store.activations().await?;
+                let last = history.last().map(|last| last.playbook_id.clone());
+                if let Some(playbook_id) = decide(&history).await?.filter(|id| last.as_ref() != Some(id)) {
                     let next = Activation { playbook_id, at_ms: (self.clock)().ms() };
-                    self.store.activate(next.clone(), noted.len() as u64).await?;
-                    noted.push(next);
+                    self.store.activate(next.clone(), history.len() as u64).await?;
+                    history.push(next);
                 }
-                Ok(noted)
+                Ok(history)
             };
-            match (tried.await, unheard.take()) {
-                (Ok(noted), _) => return Ok(noted),
-                // Others have noted something, or the try before this one did.
-                (Err(PlaybookError::Store(StoreError::Conflict { .. })), before) => unheard = before,
+            match (attempt.await, unconfirmed_write.take()) {
+                (Ok(history), _) => return Ok(history),
+                // Another node, or the previous attempt, has appended an entry.
+                (Err(PlaybookError::Store(StoreError::Conflict { .. })), previous) => {
+                    unconfirmed_write = previous
+                }
                 // Retry to learn from the store whether the write was applied.
-                (Err(PlaybookError::Store(StoreError::MaybeApplied(why))), None) => unheard = Some(why),
-                (Err(_), Some(why)) => return Err(PlaybookError::Unsettled(why)),
+                (Err(PlaybookError::Store(StoreError::MaybeApplied(detail))), None) => {
+                    unconfirmed_write = Some(detail)
+                }
+                (Err(_), Some(detail)) => return Err(PlaybookError::Unsettled(detail)),
                 (Err(error), None) => return Err(error),
             }
         }
         Err(StoreError::Unavailable("other nodes are activating playbooks concurrently".into()).into())
     }
 
-    pub(super) fn learning_since(&self, noted: &[Activation]) -> Timestamp {
-        noted.first().map_or_else(|| (self.clock)(), |first| Timestamp::from_ms(first.at_ms))
+    pub(super) fn learning_since(&self, history: &[Activation]) -> Timestamp {
+        history.first().map_or_else(|| (self.clock)(), |first| Timestamp::from_ms(first.at_ms))
     }
 }
 
-/// What a majority has agreed on by now. Changes nothing, so a refusal is one for certain.
+/// The current state, confirmed by a majority. Read-only, so an error is never ambiguous.
 async fn confirmed_state(cluster: &cluster::Handle) -> Result<Arc<cluster::state::State>, PlaybookError> {
     match change_cluster(cluster, Ask::Confirm, None).await {
         Ok(_) => Ok(Arc::clone(&cluster.view().state)),
@@ -261,14 +262,16 @@ mod tests {
     use storage::faulty::{Fault, Faulty, Operation};
     use storage::{Memory, PlaybookRow, PlaybookStore};
 
-    fn alone() -> Handle {
+    fn standalone_cluster() -> Handle {
         let (node, shards) =
             (NodeId::new("n1").expect("a name"), ShardCount::new(4).expect("a power of two"));
         Handle::new(node.clone(), Placement::all_on(&node, Epoch(1), shards), Lease::unshared())
     }
 
-    /// What a node that serves alone answers when its store fails like this, and which playbooks are noted then.
-    async fn begin(faults: &[(Operation, Fault)]) -> (Result<(), PlaybookError>, Vec<String>) {
+    /// Sets the first playbook on a standalone node with injected store faults. Returns the result and the recorded activations.
+    async fn set_first_with_faults(
+        faults: &[(Operation, Fault)],
+    ) -> (Result<(), PlaybookError>, Vec<String>) {
         let store = Arc::new(Faulty::new(Arc::new(Memory::default())));
         let row = PlaybookRow { id: "p1".into(), stored_at_ms: 0, body: Arc::new([]) };
         store.put_playbook(row).await.expect("stored");
@@ -276,26 +279,36 @@ mod tests {
             store.queue(*operation, fault.clone());
         }
         let clock: Clock = Arc::new(|| Timestamp::from_ms(0));
-        let answer = Playbooks::new(Arc::clone(&store) as _, clock).begin_with("p1", &alone()).await;
+        let result = Playbooks::new(Arc::clone(&store) as _, clock)
+            .set_first_playbook("p1", &standalone_cluster())
+            .await;
         store.heal();
-        let noted = store.activations().await.expect("read");
-        (answer, noted.into_iter().map(|one| one.playbook_id).collect())
+        let recorded = store.activations().await.expect("read");
+        (result, recorded.into_iter().map(|activation| activation.playbook_id).collect())
     }
 
     #[actix_web::test]
-    async fn an_answer_says_what_is_noted_or_that_nobody_knows() {
-        let down = || Fault::FailBefore(StoreError::Unavailable("down".into()));
+    async fn result_matches_the_history_or_reports_an_unknown_outcome() {
+        let unavailable = || Fault::FailBefore(StoreError::Unavailable("down".into()));
         let (read, write) = (Operation::Activations, Operation::Activate);
-        for unheard in [Fault::ApplyThenUnknown, Fault::SkipThenUnknown] {
-            let (answer, noted) = begin(&[(write, unheard.clone())]).await;
+        for ambiguous_fault in [Fault::ApplyThenUnknown, Fault::SkipThenUnknown] {
+            let (result, recorded) = set_first_with_faults(&[(write, ambiguous_fault.clone())]).await;
             assert!(
-                answer.is_ok() && noted == ["p1"],
-                "{unheard:?}: the store is asked: {answer:?} {noted:?}"
+                result.is_ok() && recorded == ["p1"],
+                "{ambiguous_fault:?}: the store is asked: {result:?} {recorded:?}"
             );
-            let (answer, _) = begin(&[(write, unheard.clone()), (read, Fault::Pass), (read, down())]).await;
-            assert!(matches!(answer, Err(PlaybookError::Unsettled(_))), "{unheard:?}: {answer:?}");
+            let (result, _) = set_first_with_faults(&[
+                (write, ambiguous_fault.clone()),
+                (read, Fault::Pass),
+                (read, unavailable()),
+            ])
+            .await;
+            assert!(matches!(result, Err(PlaybookError::Unsettled(_))), "{ambiguous_fault:?}: {result:?}");
         }
-        let (answer, noted) = begin(&[(write, down())]).await;
-        assert!(matches!(answer, Err(PlaybookError::Store(_))) && noted.is_empty(), "{answer:?} {noted:?}");
+        let (result, recorded) = set_first_with_faults(&[(write, unavailable())]).await;
+        assert!(
+            matches!(result, Err(PlaybookError::Store(_))) && recorded.is_empty(),
+            "{result:?} {recorded:?}"
+        );
     }
 }

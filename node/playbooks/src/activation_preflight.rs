@@ -1,4 +1,4 @@
-//! The preflight that follows every activation, as a background job: it reports, and neither delays nor refuses.
+//! The background preflight that follows every activation. It only reports, and never delays or blocks the activation.
 //!
 //! The activation stores a record in the state `walking`. One node scans a sample of the customers and completes the record, which
 //! all nodes show. A later activation replaces it.
@@ -17,17 +17,17 @@ use storage::StoreError;
 use tracing::warn;
 
 const KEY: &str = "activation preflight";
-/// Covers a lost notification.
-const CHECK_EVERY: Duration = Duration::from_secs(60);
-/// The sample of `rapport playbook apply`: five seconds.
-const PACE: ScanPace = ScanPace { per_second: CUSTOMERS_PER_SECOND, customers_max: Some(10_000) };
-/// Findings, offers and calendar conflicts in the record, each: it is one value of the store.
-const LISTED_MAX: usize = 1_000;
-/// Findings that are logged, the gravest first.
-const LOGGED_MAX: usize = 20;
+/// The polling interval, in case a notification is lost.
+const POLL_INTERVAL: Duration = Duration::from_secs(60);
+/// The same sample as in `rapport playbook apply`; it takes five seconds.
+const SAMPLE_LIMITS: ScanPace = ScanPace { per_second: CUSTOMERS_PER_SECOND, customers_max: Some(10_000) };
+/// The limit on each list in the record (findings, offers, calendar conflicts), since the record is a single store value.
+const LIST_LEN_MAX: usize = 1_000;
+/// Maximum findings logged, most severe first.
+const LOGGED_FINDINGS_MAX: usize = 20;
 
 pub(crate) fn job() -> Job {
-    Job::periodic("activation_preflight", CHECK_EVERY).watching(KEY)
+    Job::periodic("activation_preflight", POLL_INTERVAL).watching(KEY)
 }
 
 /// Requests the preflight of a playbook that was just activated. Returns its id; `None` if the store failed, which is logged.
@@ -43,11 +43,11 @@ pub(crate) async fn request(core: &Core, playbook: &str) -> Option<String> {
         unreadable: 0,
         report: None,
     };
-    let stored = document(core).update_option(|record| {
+    let write = document(core).update_option(|record| {
         *record = Some(requested.clone());
         Ok::<_, StoreError>(())
     });
-    stored
+    write
         .await
         .inspect_err(|error| warn!(playbook, %error, "could not request the preflight"))
         .ok()
@@ -67,24 +67,28 @@ pub(crate) async fn run_requested(core: &Core) -> JobResult {
     }
     let playbook = core.state::<Playbooks>().with_catalogue(&requested.playbook).await?;
     let output = Mutex::default();
-    let result = scan(core, as_if_active(core, playbook), (PACE, ScanLimits::default()), &output).await;
-    let run =
+    let result =
+        scan(core, as_if_active(core, playbook), (SAMPLE_LIMITS, ScanLimits::default()), &output).await;
+    let task =
         Task { id: requested.preflight, state: TaskState::from_result(result), output: output.into_inner() };
-    let mut ended = PreflightAnswer { playbook: requested.playbook, ..answer(&run) };
-    if let Some(report) = &mut ended.report {
-        report.findings.truncate(LISTED_MAX);
-        report.offers.truncate(LISTED_MAX);
-        report.calendar.truncate(LISTED_MAX);
-        let is_news = |code: &str| code != "no_customers";
-        for finding in
-            report.findings.iter().filter(|it| it.severity != "note" && is_news(&it.code)).take(LOGGED_MAX)
+    let mut completed = PreflightAnswer { playbook: requested.playbook, ..answer(&task) };
+    if let Some(report) = &mut completed.report {
+        report.findings.truncate(LIST_LEN_MAX);
+        report.offers.truncate(LIST_LEN_MAX);
+        report.calendar.truncate(LIST_LEN_MAX);
+        let should_log = |code: &str| code != "no_customers";
+        for finding in report
+            .findings
+            .iter()
+            .filter(|finding| finding.severity != "note" && should_log(&finding.code))
+            .take(LOGGED_FINDINGS_MAX)
         {
-            let (playbook, offer) = (&*ended.playbook, finding.offer.as_deref());
+            let (playbook, offer) = (&*completed.playbook, finding.offer.as_deref());
             warn!(playbook, offer, code = %finding.code, finding = finding.text, "the preflight found a problem in the active playbook");
         }
     }
     // Fails if a later activation has replaced the request. The next pass runs that one.
-    document(core).replace(&mut revision, &ended).await?;
+    document(core).replace(&mut revision, &completed).await?;
     Ok(())
 }
 

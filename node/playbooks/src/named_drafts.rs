@@ -144,7 +144,7 @@ impl Playbooks {
     ) -> Result<String, PlaybookError> {
         let mut tries = 1;
         let version = loop {
-            let base = self.last_decided(node.ownership()).await?.unwrap_or_default();
+            let base = self.last_committed(node.ownership()).await?.unwrap_or_default();
             let sent =
                 SentFiles { files: self.draft_files(draft, &base).await?, began_from: Some(base.clone()) };
             if sent.files == self.kept_files(&base).await? {

@@ -60,7 +60,7 @@ impl Playbooks {
         at: Timestamp,
         node: &NodeState,
     ) -> Result<(), PlaybookError> {
-        let (id, base) = (written_id(id), self.last_decided(node.ownership()).await?);
+        let (id, base) = (written_id(id), self.last_committed(node.ownership()).await?);
         check_build(&*self.by_id(id).await?)?;
         let change = |list: &mut Vec<ScheduledPlaybook>| {
             list.retain(|one| one.id != id);
@@ -171,7 +171,7 @@ impl Playbooks {
             }
             return Box::pin(self.publish_draft(&draft, node)).await;
         }
-        let (active, mut followers) = (self.last_decided(node.ownership()).await?, Vec::new());
+        let (active, mut followers) = (self.last_committed(node.ownership()).await?, Vec::new());
         for other in self.scheduled().await? {
             match &active {
                 Some(active) if other == *due || !self.overwritten_by(&other, active).await?.is_empty() => {}

@@ -20,7 +20,7 @@ pub(super) async fn resume_playbook(
     wait: &StartWait,
 ) -> Result<bool, NodeError> {
     let (playbooks, cluster) = (core.state::<Playbooks>(), core.node.ownership());
-    let previous = playbooks.last_decided(cluster).await.map_err(playbook_error)?;
+    let previous = playbooks.last_committed(cluster).await.map_err(playbook_error)?;
     let initial = match (&previous, &core.options.playbook_dir) {
         (Some(previous), _) => Some(previous.clone()),
         (None, Some(dir)) => Some(store_directory(core, dir).await?),
@@ -29,7 +29,7 @@ pub(super) async fn resume_playbook(
     if let Some(initial) = initial {
         match member {
             Some(member) => member.propose_first_playbook(&initial, playbooks, wait).await?,
-            None => playbooks.begin_with(&initial, cluster).await.map_err(playbook_error)?,
+            None => playbooks.set_first_playbook(&initial, cluster).await.map_err(playbook_error)?,
         }
     }
     let evidence = actors::serving::evidence::load_initial_evidence(&*core.store, (core.clock)()).await?;

@@ -213,7 +213,7 @@ impl Membership {
         wait: &StartWait,
     ) -> Result<(), NodeError> {
         loop {
-            match playbooks.begin_with(id, &self.handle).await {
+            match playbooks.set_first_playbook(id, &self.handle).await {
                 Ok(()) => return Ok(()),
                 Err(error @ (PlaybookError::Refused(_) | PlaybookError::Unsettled(_))) => {
                     wait.report(&format!("for the cluster to agree on its first playbook: {error}"));
@@ -259,7 +259,7 @@ impl Membership {
                 let handle = core.node.ownership();
                 let agreed = handle.view().state.playbook.clone();
                 if agreed != *stored.borrow() {
-                    core.state::<Playbooks>().note_agreed(handle).await?;
+                    core.state::<Playbooks>().record_agreed(handle).await?;
                     stored.replace(agreed);
                 }
                 Ok(())
