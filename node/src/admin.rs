@@ -12,7 +12,7 @@ use node_api::time::Time;
 use node_delivery::gateway::Gateway;
 use node_delivery::gateway::health::GatewayStatus;
 use node_ingest::sources::health::{SourceHealth, SourceStatus};
-use node_playbooks::editions::written_id;
+use node_playbooks::editions::authored_id;
 use node_runtime::consumer::lag;
 use node_runtime::metrics;
 use node_runtime::peer::Peers;
@@ -114,7 +114,7 @@ pub async fn cluster(core: web::Data<Core>) -> JsonResponse<ClusterAnswer> {
             calls: residency.calls,
         },
         calls_in_hand: core.router.calls_in_flight(),
-        playbook: playbook.as_ref().map(|playbook| written_id(&playbook.id).to_owned()),
+        playbook: playbook.as_ref().map(|playbook| authored_id(&playbook.id).to_owned()),
         misspelt_rules: misspelt
             .map(|misspelling| format!("{}; {}", misspelling.message, misspelling.fix))
             .collect(),

@@ -128,7 +128,7 @@ async fn dry_run_with_draft(
         let overloaded = TurnError::Overloaded { queue: "drafts", retry_after_ms: RETRY_AFTER_MS };
         return Err(CallError::from(overloaded).into());
     };
-    let compiled = core.state::<Playbooks>().try_out(files).await?;
+    let compiled = core.state::<Playbooks>().check_with_catalogue(files).await?;
     let (usage, draft) = (draft_use(core, &mask, &compiled).await?, compiled.playbook);
     let (origin, view) = load_view(core, requested_id).await?;
     let link = view.links.iter().find(|link| link.alias == *requested_id);

@@ -5,7 +5,7 @@
 //! nowhere and can't take effect later.
 
 use super::compiling::check_build;
-use super::editions::written_id;
+use super::editions::authored_id;
 use super::phases::with_playbook;
 use super::{PlaybookError, Playbooks, ScheduledPlaybook};
 use cluster::command::Ask;
@@ -37,7 +37,7 @@ impl Playbooks {
         scheduled: Option<&ScheduledPlaybook>,
     ) -> Result<(), PlaybookError> {
         let _guard = self.changing.lock().await;
-        let id = written_id(id);
+        let id = authored_id(id);
         let next = self.by_id(id).await?;
         check_build(&next)?;
         self.check_destinations(&next, Arc::default()).await?;

@@ -4,7 +4,7 @@
 //! all nodes show. A later activation replaces it.
 
 use crate::Playbooks;
-use crate::editions::written_id;
+use crate::editions::authored_id;
 use crate::preflight::{CUSTOMERS_PER_SECOND, ScanLimits, ScanPace, answer, as_if_active, scan};
 use node_api::preflight::PreflightAnswer;
 use node_runtime::jobs::{Job, JobResult};
@@ -32,7 +32,7 @@ pub(crate) fn job() -> Job {
 
 /// Requests the preflight of a playbook that was just activated. Returns its id; `None` if the store failed, which is logged.
 pub(crate) async fn request(core: &Core, playbook: &str) -> Option<String> {
-    let playbook = written_id(playbook);
+    let playbook = authored_id(playbook);
     let id = format!("pf-{:x}-{playbook:.8}", (core.clock)().ms());
     let requested = PreflightAnswer {
         preflight: id.clone(),

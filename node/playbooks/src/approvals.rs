@@ -3,7 +3,7 @@
 //! If the active playbook requires approvals, its successor needs a review by somebody other than the author. The list is one
 //! shared document in the store.
 
-use super::editions::written_id;
+use super::editions::authored_id;
 use super::{PlaybookError, Playbooks};
 use node_api::playbook_edit::Rejection;
 use node_runtime::store::kv::Document;
@@ -12,12 +12,12 @@ use serde::{Deserialize, Serialize};
 use std::collections::{HashMap, HashSet};
 use storage::Activation;
 
-/// The key of the list.
+/// The store key of the list of submissions.
 const KEY: &str = "approvals of playbooks";
 /// How many recent submissions are kept. The author of an older playbook is unknown, so it needs one more approval.
-const LISTED_MAX: usize = 1_000;
+const SUBMISSIONS_MAX: usize = 1_000;
 
-/// Somebody who has shown a token.
+/// An authenticated user.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Person {
     /// The display name.
@@ -28,16 +28,14 @@ pub struct Person {
 
 impl Person {
     /// A person keeps their identity across tokens.
-    fn is(&self, other: &Person) -> bool {
+    fn is_same_person(&self, other: &Person) -> bool {
         self.token == other.token || self.name == other.name
     }
 }
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct Approval {
-    /// Whose it is.
     pub by: Person,
-    /// When it was given.
     pub at: Timestamp,
 }
 
@@ -45,16 +43,16 @@ pub struct Approval {
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub struct Submission {
     pub id: String,
-    /// The first who handed it in with a token; `None`: nobody did.
+    /// The first authenticated submitter, if any.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub by: Option<Person>,
     /// All authors of its draft. None of them can approve it.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub co_authors: Vec<Person>,
-    /// The draft that it is a version of.
+    /// The draft that produced this version.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub draft: Option<String>,
-    /// Everybody else who has approved it.
+    /// Approvals by people other than the authors.
     #[serde(default)]
     pub approvals: Vec<Approval>,
     /// When it was last submitted.
@@ -62,43 +60,45 @@ pub struct Submission {
     pub at: Option<Timestamp>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub summary: Option<String>,
-    /// The playbook that it was made from.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub began_from: Option<String>,
-    /// Stands until it is submitted or approved again.
+    /// The id of the base playbook.
+    #[serde(rename = "began_from", default, skip_serializing_if = "Option::is_none")]
+    pub base_id: Option<String>,
+    /// Cleared by the next submission or approval.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub rejection: Option<Rejection>,
 }
 
-/// What has to be approved, and what was, at one moment.
+/// A snapshot of the required and granted approvals.
 #[derive(Debug, Default)]
 pub struct Approvals {
     /// Approvals required for activation, not counting the author.
     pub needed: usize,
-    was_in_force: HashSet<String>,
-    handed_in: HashMap<String, Submission>,
+    previously_active: HashSet<String>,
+    submissions: HashMap<String, Submission>,
 }
 
 impl Approvals {
     /// Approvals still missing; zero for a playbook that was active before.
     pub fn missing(&self, id: &str) -> usize {
-        if self.was_in_force.contains(id) { 0 } else { self.missing_if_new(id) }
+        if self.previously_active.contains(id) { 0 } else { self.missing_if_new(id) }
     }
 
-    /// The same for a new playbook that takes over this one's approvals.
+    /// Approvals still missing for a new playbook that inherits the approvals of `id`.
     pub fn missing_if_new(&self, id: &str) -> usize {
         if self.needed == 0 {
             return 0;
         }
-        let known =
-            self.handed_in.get(id).map_or(0, |one| one.approvals.len() + usize::from(one.by.is_some()));
-        // Without an author the first who approves it stands for the author.
-        (self.needed + 1).saturating_sub(known)
+        let participants = self
+            .submissions
+            .get(id)
+            .map_or(0, |submission| submission.approvals.len() + usize::from(submission.by.is_some()));
+        // If the author is unknown, the first approver counts as the author.
+        (self.needed + 1).saturating_sub(participants)
     }
 
-    /// Who handed a playbook in and approved it, as far as that is known.
-    pub fn people(&self, id: &str) -> Option<&Submission> {
-        self.handed_in.get(id)
+    /// A playbook's submitter and approvers, if they are still on record.
+    pub fn submission(&self, id: &str) -> Option<&Submission> {
+        self.submissions.get(id)
     }
 }
 
@@ -106,88 +106,103 @@ impl Playbooks {
     /// The approval requirements, given the active playbook and its predecessors.
     pub async fn approvals(
         &self,
-        in_force: Option<&str>,
-        noted: &[Activation],
+        active_id: Option<&str>,
+        activations: &[Activation],
     ) -> Result<Approvals, PlaybookError> {
-        let in_force = in_force.map(written_id);
-        let mut was_in_force: HashSet<String> = noted.iter().map(|one| one.playbook_id.clone()).collect();
-        was_in_force.extend(in_force.map(str::to_owned));
-        let handed_in: Vec<Submission> = Document::new(&*self.store, KEY).get_or_default().await?;
+        let active_id = active_id.map(authored_id);
+        let mut previously_active: HashSet<String> =
+            activations.iter().map(|activation| activation.playbook_id.clone()).collect();
+        previously_active.extend(active_id.map(str::to_owned));
+        let submissions: Vec<Submission> = Document::new(&*self.store, KEY).get_or_default().await?;
         Ok(Approvals {
-            needed: match in_force {
-                Some(in_force) => self.approvals_needed(in_force, noted).await?,
+            needed: match active_id {
+                Some(active_id) => self.approvals_needed(active_id, activations).await?,
                 None => 0,
             },
-            was_in_force,
-            handed_in: handed_in.into_iter().map(|one| (one.id.clone(), one)).collect(),
+            previously_active,
+            submissions: submissions
+                .into_iter()
+                .map(|submission| (submission.id.clone(), submission))
+                .collect(),
         })
     }
 
     /// Records that a playbook was submitted. Its first author stays its author.
-    pub async fn note_submission(&self, new: &Submission) -> Result<(), PlaybookError> {
-        self.update_submission(&new.id, &|playbook| {
-            let before = playbook.clone();
-            let is_approver = |author: &Person| before.approvals.iter().any(|one| one.by.is(author));
-            playbook.by = before.by.clone().or_else(|| new.by.clone().filter(|author| !is_approver(author)));
-            playbook.summary = new.summary.clone().or_else(|| before.summary.clone());
-            (playbook.at, playbook.began_from, playbook.rejection) = (new.at, new.began_from.clone(), None);
-            playbook.draft.clone_from(&new.draft);
-            playbook
+    pub async fn record_submission(&self, new: &Submission) -> Result<(), PlaybookError> {
+        self.update_submission(&new.id, &|submission| {
+            let before = submission.clone();
+            let is_approver =
+                |author: &Person| before.approvals.iter().any(|approval| approval.by.is_same_person(author));
+            submission.by =
+                before.by.clone().or_else(|| new.by.clone().filter(|author| !is_approver(author)));
+            submission.summary = new.summary.clone().or_else(|| before.summary.clone());
+            (submission.at, submission.base_id, submission.rejection) = (new.at, new.base_id.clone(), None);
+            submission.draft.clone_from(&new.draft);
+            submission
                 .co_authors
-                .extend(new.co_authors.iter().filter(|one| !before.co_authors.contains(one)).cloned());
-            Ok(*playbook != before)
+                .extend(new.co_authors.iter().filter(|author| !before.co_authors.contains(author)).cloned());
+            Ok(*submission != before)
         })
         .await
     }
 
-    /// Gives the authors and approvals of a draft's version to the one that the same edits made of `base`.
+    /// Copies the authors and approvals of a draft version to the version that results from rebasing it onto `base`.
     pub(crate) async fn carry_over(&self, from: &str, to: &str, base: &str) -> Result<(), PlaybookError> {
-        let all: Vec<Submission> = Document::new(&*self.store, KEY).get_or_default().await?;
-        let Some(known) = all.into_iter().find(|one| one.id == from && from != to) else { return Ok(()) };
-        self.update_submission(to, &|playbook| {
-            *playbook = Submission { id: to.to_owned(), began_from: Some(base.to_owned()), ..known.clone() };
+        let submissions: Vec<Submission> = Document::new(&*self.store, KEY).get_or_default().await?;
+        let Some(original) = submissions.into_iter().find(|submission| submission.id == from && from != to)
+        else {
+            return Ok(());
+        };
+        self.update_submission(to, &|submission| {
+            *submission =
+                Submission { id: to.to_owned(), base_id: Some(base.to_owned()), ..original.clone() };
             Ok(true)
         })
         .await
     }
 
-    /// Rejects a stored playbook, which loses its approvals and its place in the schedule.
+    /// Rejects a stored playbook, clearing its approvals and cancelling any scheduled activation.
     pub async fn reject(&self, id: &str, rejection: &Rejection) -> Result<(), PlaybookError> {
-        let id = written_id(id);
+        let id = authored_id(id);
         self.row(id).await?;
         self.unschedule(id).await?;
-        self.update_submission(id, &|playbook| {
-            (playbook.approvals, playbook.rejection) = (Vec::new(), Some(rejection.clone()));
+        self.update_submission(id, &|submission| {
+            (submission.approvals, submission.rejection) = (Vec::new(), Some(rejection.clone()));
             Ok(true)
         })
         .await
     }
 
-    /// Notes that somebody approves a stored playbook. Doing it again changes nothing.
+    /// Records an approval of a stored playbook. Idempotent.
     pub async fn approve(&self, id: &str, person: &Person) -> Result<(), PlaybookError> {
-        let id = written_id(id);
+        let id = authored_id(id);
         self.by_id(id).await?;
         let at = (self.clock)();
-        self.update_submission(id, &|playbook| {
-            if playbook.by.iter().chain(&playbook.co_authors).any(|author| author.is(person)) {
+        self.update_submission(id, &|submission| {
+            if submission.by.iter().chain(&submission.co_authors).any(|author| author.is_same_person(person))
+            {
                 return Err(PlaybookError::OwnPlaybook(person.name.to_string()));
             }
-            let is_new = !playbook.approvals.iter().any(|one| one.by.is(person));
+            let is_new = !submission.approvals.iter().any(|approval| approval.by.is_same_person(person));
             if is_new {
-                playbook.approvals.push(Approval { by: person.clone(), at });
-                playbook.rejection = None;
+                submission.approvals.push(Approval { by: person.clone(), at });
+                submission.rejection = None;
             }
             Ok(is_new)
         })
         .await
     }
 
-    /// Going back to an earlier playbook lifts nothing: what was asked for before still counts, until a playbook that is new asks for
-    /// something else.
-    async fn approvals_needed(&self, in_force: &str, noted: &[Activation]) -> Result<usize, PlaybookError> {
-        let mut ids: Vec<&str> = noted.iter().map(|one| one.playbook_id.as_str()).collect();
-        if ids.last() != Some(&in_force) {
-            ids.push(in_force);
+    /// A rollback never lowers the requirement: the earlier one applies until a new playbook sets another.
+    async fn approvals_needed(
+        &self,
+        active_id: &str,
+        activations: &[Activation],
+    ) -> Result<usize, PlaybookError> {
+        let mut ids: Vec<&str> =
+            activations.iter().map(|activation| activation.playbook_id.as_str()).collect();
+        if ids.last() != Some(&active_id) {
+            ids.push(active_id);
         }
         let (mut needed, mut seen) = (0, HashSet::new());
         while let Some(id) = ids.pop() {
@@ -210,20 +225,20 @@ impl Playbooks {
         usize::try_from(count).map_err(|error| PlaybookError::Unreadable(format!("approvals: {error}")))
     }
 
-    /// `change` says whether it changed anything; it may be asked several times.
+    /// `change` returns whether it modified the submission, and may be called several times.
     async fn update_submission(
         &self,
         id: &str,
         change: &(dyn Fn(&mut Submission) -> Result<bool, PlaybookError> + Sync),
     ) -> Result<(), PlaybookError> {
         let edit = |list: &mut Vec<Submission>| {
-            let known = list.iter().find(|one| one.id == id).cloned();
-            let mut playbook =
-                known.unwrap_or_else(|| Submission { id: id.to_owned(), ..Submission::default() });
-            if change(&mut playbook)? {
-                list.retain(|one| one.id != id);
-                list.push(playbook);
-                list.drain(..list.len().saturating_sub(LISTED_MAX));
+            let existing = list.iter().find(|stored| stored.id == id).cloned();
+            let mut submission =
+                existing.unwrap_or_else(|| Submission { id: id.to_owned(), ..Submission::default() });
+            if change(&mut submission)? {
+                list.retain(|stored| stored.id != id);
+                list.push(submission);
+                list.drain(..list.len().saturating_sub(SUBMISSIONS_MAX));
             }
             Ok(())
         };
@@ -231,15 +246,15 @@ impl Playbooks {
     }
 }
 
-/// How many people are waited for, as in a sentence.
-pub fn who_has_to(missing: usize) -> String {
+/// Describes the missing approvals as a clause for a message.
+pub fn describe_missing_approvals(missing: usize) -> String {
     match missing {
         1 => "somebody else approves it".to_owned(),
         count => format!("{count} other people approve it"),
     }
 }
 
-/// As much of a playbook's id as people type.
-pub fn beginning(id: &str) -> String {
+/// The prefix of a playbook id that is shown to users.
+pub fn short_id(id: &str) -> String {
     id.chars().take(12).collect()
 }

@@ -11,7 +11,7 @@ pub(crate) use rows::reset_progress;
 
 use crate::PlaybookError;
 use crate::compiling::run_blocking;
-use crate::editions::{edition_in, written_id};
+use crate::editions::{authored_id, parse_catalogue_version};
 use actors::serving::options::Clock;
 use backfill::Task;
 use compiler::compile::excerpt::Extractor;
@@ -59,15 +59,15 @@ impl Archive {
         // An offer that passes from the playbook to the catalogue is recorded when it leaves the catalogue.
         let offers = active.offers.iter().filter(|offer| next.offer(&offer.id).is_none());
         removed.extend(offers.map(|offer| DefinitionKey::Offer(Name::clone(&offer.id))));
-        let playbook_id = written_id(&active.id);
-        let successor_id = written_id(&next.id);
+        let playbook_id = authored_id(&active.id);
+        let successor_id = authored_id(&next.id);
         if removed.is_empty() && playbook_id == successor_id {
             return Ok(());
         }
         let activations = self.store.activations().await?;
         let recorded = activations.iter().rposition(|activation| activation.playbook_id == playbook_id);
         let index = recorded.unwrap_or(activations.len());
-        let precedence = Precedence::for_removal(index, edition_in(&active.id).unwrap_or(0));
+        let precedence = Precedence::for_removal(index, parse_catalogue_version(&active.id).unwrap_or(0));
         self.write_from_playbook(active, removed, precedence, tier).await?;
         if playbook_id != successor_id {
             self.rows.mark_done(Task::for_activation(index, playbook_id, successor_id).name(), tier).await?;
@@ -86,7 +86,7 @@ impl Archive {
             return Ok(());
         }
         // A playbook that a restore has lost must remain replaceable.
-        let Some(row) = self.store.playbook(written_id(&playbook.id)).await? else { return Ok(()) };
+        let Some(row) = self.store.playbook(authored_id(&playbook.id)).await? else { return Ok(()) };
         let playbook = Arc::clone(playbook);
         let entries = run_blocking(move || extract(&row.body, Some(&playbook), keys)).await??;
         self.rows.write(entries, precedence, tier).await

@@ -1,4 +1,5 @@
-//! The campaigns and journeys that a valid version would break. They are warnings: an offer must be withdrawable at once.
+//! Finds the campaigns and journeys that a valid version would break. These are only warnings, because withdrawing an offer must never be
+//! blocked.
 
 use crate::compiling::run_blocking;
 use crate::named_drafts::Draft;
@@ -22,14 +23,14 @@ pub(crate) enum Candidate<'a> {
     Draft(&'a Draft),
 }
 
-/// Like [`find_breaks`], for the answer to a change. A failure is only logged, so that it can't prevent a rollback.
-pub(crate) async fn report_breaks(core: &Core, candidate: Candidate<'_>) -> Vec<Breakage> {
-    let found = Box::pin(find_breaks(core, candidate)).await;
-    found.inspect_err(|error| warn!(%error, "could not check what a playbook breaks")).unwrap_or_default()
+/// Like [`find_breakages`], for the response to a change. A failure is only logged, so that it can't prevent a rollback.
+pub(crate) async fn report_breakages(core: &Core, candidate: Candidate<'_>) -> Vec<Breakage> {
+    let result = Box::pin(find_breakages(core, candidate)).await;
+    result.inspect_err(|error| warn!(%error, "could not check what a playbook breaks")).unwrap_or_default()
 }
 
 /// The problems that a version would cause if it were activated now, and that the active one does not cause.
-pub(crate) async fn find_breaks(core: &Core, candidate: Candidate<'_>) -> Result<Vec<Breakage>, Problem> {
+pub(crate) async fn find_breakages(core: &Core, candidate: Candidate<'_>) -> Result<Vec<Breakage>, Problem> {
     let Some((active, phases)) = core.node.playbook().map(|active| (active.playbook, active.phases)) else {
         return Ok(Vec::new());
     };
@@ -45,13 +46,13 @@ pub(crate) async fn find_breaks(core: &Core, candidate: Candidate<'_>) -> Result
             playbooks.with_catalogue(&draft.version).await?
         }
         Candidate::Draft(draft) => {
-            playbooks.try_out(playbooks.draft_files(draft, &active.id).await?).await?.playbook
+            playbooks.check_with_catalogue(playbooks.draft_files(draft, &active.id).await?).await?.playbook
         }
     };
     let compare = move || {
-        let mut breaks = Vec::new();
+        let mut breakages = Vec::new();
         let mut add_new = |before: Vec<Breakage>, after: Vec<Breakage>| {
-            breaks.extend(after.into_iter().filter(|problem| !before.contains(problem)));
+            breakages.extend(after.into_iter().filter(|problem| !before.contains(problem)));
         };
         for dependent in &dependents {
             add_new(dependent.problems(&active, now), dependent.problems(&next, now));
@@ -61,24 +62,26 @@ pub(crate) async fn find_breaks(core: &Core, candidate: Candidate<'_>) -> Result
             let successor = next.journeys.get(&journey.id).unwrap_or(journey);
             add_new(journey_problems(journey, &active, now), journey_problems(successor, &next, now));
         }
-        breaks.extend(new_phases(&phases, &next, now));
-        breaks
+        breakages.extend(new_phases(&phases, &next, now));
+        breakages
     };
     Ok(run_blocking(compare).await?)
 }
 
 fn journey_problems(journey: &Journey, playbook: &Playbook, at: Timestamp) -> Vec<Breakage> {
     let problem = |step: &JourneyStep| {
-        let (code, why) = if let Action::Offer(offering) = &step.action {
-            let wanted = OfferUse { channel: offering.send.as_ref(), purpose: None, at };
-            let why = wanted.check_id(&offering.offer, playbook).err()?;
-            ("offer_unavailable", format!("offer {} {why}", offering.offer))
+        let (code, reason) = if let Action::Offer(offering) = &step.action {
+            let usage = OfferUse { channel: offering.send.as_ref(), purpose: None, at };
+            let reason = usage.check_id(&offering.offer, playbook).err()?;
+            ("offer_unavailable", format!("offer {} {reason}", offering.offer))
         } else {
             let channel = channel_of(&step.action)
                 .filter(|channel| playbook.sending_channels(channel).next().is_none())?;
             ("cannot_send", format!("the playbook can't send by {channel}; add that channel again"))
         };
-        Some(ItemUser::new("journey", &journey.id, None).breakage(code, format!("step {}: {why}", step.id)))
+        Some(
+            ItemUser::new("journey", &journey.id, None).breakage(code, format!("step {}: {reason}", step.id)),
+        )
     };
     journey.steps.iter().filter_map(problem).collect()
 }

@@ -15,19 +15,19 @@ use ring::digest::{SHA256, digest};
 use std::io::{self, Read};
 use storage::Store;
 
-/// The key of a chunk, before its hash.
+/// A chunk's key is this prefix followed by its hash.
 const KEY_PREFIX: &str = "playbook-chunk/";
 const CHUNK_BYTES_MIN: usize = 8 << 10;
 const CHUNK_BYTES_MAX: usize = 256 << 10;
 /// A chunk ends where the rolling hash has this many leading zeros: 32 KiB after the minimum, on average.
 const BOUNDARY_BITS: u32 = 15;
-/// Calls to the store in flight.
-const CALLS_MAX: usize = 16;
+/// Maximum concurrent store calls.
+const CONCURRENCY: usize = 16;
 
 /// Stores the chunks that are new, and returns the hashes of all.
 pub(crate) async fn write(store: &dyn Store, value: Bytes) -> Result<Vec<String>, PlaybookError> {
     let chunks = run_blocking(move || split(value)).await?;
-    for batch in chunks.chunks(CALLS_MAX) {
+    for batch in chunks.chunks(CONCURRENCY) {
         let writes =
             Vec::from_iter(batch.iter().map(|(hash, chunk)| write_chunk(store, hash, chunk.clone())));
         try_join_all(writes).await?;
@@ -35,10 +35,10 @@ pub(crate) async fn write(store: &dyn Store, value: Bytes) -> Result<Vec<String>
     Ok(chunks.into_iter().map(|(hash, _)| hash).collect())
 }
 
-/// The value that [`write()`] returned these hashes for.
+/// Reassembles a value from the hashes returned by [`write()`].
 pub(crate) async fn read(store: &dyn Store, hashes: &[String]) -> Result<Vec<u8>, PlaybookError> {
     let mut value = Vec::new();
-    for batch in hashes.chunks(CALLS_MAX) {
+    for batch in hashes.chunks(CONCURRENCY) {
         let reads = Vec::from_iter(batch.iter().map(|hash| read_chunk(store, hash)));
         value.extend(try_join_all(reads).await?.concat());
     }
@@ -62,7 +62,7 @@ async fn write_chunk(store: &dyn Store, hash: &str, chunk: Bytes) -> Result<(), 
     let key = format!("{KEY_PREFIX}{hash}");
     if Document::with_format(store, &key, Format::TEXT).peek().await?.is_none() {
         let packed = run_blocking(move || pack(&chunk)).await?;
-        // A writer that came first has stored the same content.
+        // A conflict is harmless: the other writer stored the same content.
         Document::with_format(store, &key, Format::TEXT).replace(&mut Revision::default(), &packed).await?;
     }
     Ok(())
@@ -80,13 +80,13 @@ async fn read_chunk(store: &dyn Store, hash: &str) -> Result<Vec<u8>, PlaybookEr
 fn split(mut value: Bytes) -> Vec<(String, Bytes)> {
     let mut chunks = Vec::new();
     while !value.is_empty() {
-        let (longest, mut rolling) = (value.len().min(CHUNK_BYTES_MAX), 0_u64);
-        let boundary = value[..longest].iter().skip(CHUNK_BYTES_MIN).position(|byte| {
-            let spread = (u64::from(*byte) + 1).wrapping_mul(0x9E37_79B9_7F4A_7C15);
-            rolling = (rolling << 1).wrapping_add(spread.wrapping_mul(spread >> 29));
-            rolling.leading_zeros() >= BOUNDARY_BITS
+        let (max_len, mut rolling_hash) = (value.len().min(CHUNK_BYTES_MAX), 0_u64);
+        let boundary = value[..max_len].iter().skip(CHUNK_BYTES_MIN).position(|byte| {
+            let mixed = (u64::from(*byte) + 1).wrapping_mul(0x9E37_79B9_7F4A_7C15);
+            rolling_hash = (rolling_hash << 1).wrapping_add(mixed.wrapping_mul(mixed >> 29));
+            rolling_hash.leading_zeros() >= BOUNDARY_BITS
         });
-        let chunk = value.split_to(boundary.map_or(longest, |at| CHUNK_BYTES_MIN + at));
+        let chunk = value.split_to(boundary.map_or(max_len, |offset| CHUNK_BYTES_MIN + offset));
         chunks.push((BASE64_URL_SAFE_NO_PAD.encode(digest(&SHA256, &chunk)), chunk));
     }
     chunks

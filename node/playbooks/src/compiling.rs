@@ -1,5 +1,4 @@
-//! Compiles a playbook, and refuses one that this build can't follow: messages to Kafka need a feature of the
-//! build.
+//! Compiles a playbook, and rejects one that needs a feature missing from this build, such as Kafka.
 
 use super::endpoints::Overrides;
 use super::{AcceptedPlaybook, PlaybookError, PlaybookFiles};
@@ -9,7 +8,7 @@ use playbook::channels::BILLING;
 use playbook::{Adapter, Destination, Diagnostic, Dictionary, EventSource, Name, Playbook};
 use std::sync::Arc;
 
-/// How the files are compiled: as new ones, or as those of a playbook that is stored.
+/// The compile function for either new or already stored files.
 pub(super) type Compiler = fn(&[(String, String)], &Dictionary) -> Result<CompiledPlaybook, Vec<Diagnostic>>;
 
 pub(super) async fn compile_files(
@@ -28,10 +27,13 @@ pub(super) async fn compile_files(
 
 /// Refuses a playbook whose messages this build can't send, or whose sources it can't read.
 pub(super) fn check_build(playbook: &Playbook) -> Result<(), PlaybookError> {
-    if let Some(lacking) =
-        playbook.sources.iter().find_map(what_source_lacks).or_else(|| what_sending_lacks(playbook))
+    if let Some(message) = playbook
+        .sources
+        .iter()
+        .find_map(missing_source_feature)
+        .or_else(|| missing_destination_feature(playbook))
     {
-        return Err(PlaybookError::SourceNotBuilt(lacking));
+        return Err(PlaybookError::SourceNotBuilt(message));
     }
     let kafka_channels = kafka_channels(playbook);
     if kafka::BUILT || kafka_channels.is_empty() {
@@ -41,8 +43,8 @@ pub(super) fn check_build(playbook: &Playbook) -> Result<(), PlaybookError> {
     }
 }
 
-/// What this build would need to read a source, and does not have.
-fn what_source_lacks(source: &EventSource) -> Option<String> {
+/// Describes the missing build feature that a source needs, if any.
+fn missing_source_feature(source: &EventSource) -> Option<String> {
     let id = &source.id;
     match (kafka::BUILT, kafka::TLS_BUILT || !source.brokers.needs_openssl()) {
         (false, _) => Some(format!("source {id} reads from Kafka; {}", kafka::LACKING)),
@@ -51,8 +53,8 @@ fn what_source_lacks(source: &EventSource) -> Option<String> {
     }
 }
 
-/// What this build would need for a Parquet feed, or to send to Kafka with TLS, and does not have.
-fn what_sending_lacks(playbook: &Playbook) -> Option<String> {
+/// Describes the missing build feature that a Parquet feed or a Kafka destination with TLS needs, if any.
+fn missing_destination_feature(playbook: &Playbook) -> Option<String> {
     if let Some(feed) = playbook.feeds.iter().find(|feed| !parquet::BUILT && feed.parquet_every_ms.is_some())
     {
         return Some(format!("feed {} writes Parquet; {}", feed.id, parquet::LACKING));
@@ -63,7 +65,7 @@ fn what_sending_lacks(playbook: &Playbook) -> Option<String> {
     Some(format!("{name} has tls or a SCRAM mechanism; {}", kafka::TLS_LACKING))
 }
 
-/// The channels whose messages go to Kafka, and billing and the feeds that go there.
+/// The channels, including billing, and the feeds that send to Kafka.
 fn kafka_channels(playbook: &Playbook) -> Vec<Name> {
     let channels = playbook.channels.keys().map(Name::clone).chain([Name::from(BILLING)]);
     let to_kafka = |adapter: &Adapter| matches!(adapter.destination, Some(Destination::Kafka { .. }));
@@ -72,19 +74,19 @@ fn kafka_channels(playbook: &Playbook) -> Vec<Name> {
     channels.chain(feeds.map(|feed| format!("feed {}", feed.id).into())).collect()
 }
 
-pub(super) fn sends(channels: &[Name]) -> String {
+pub(super) fn describe_senders(channels: &[Name]) -> String {
     match channels {
-        [one] => format!("{one} sends"),
+        [channel] => format!("{channel} sends"),
         several => format!("{} send", several.join(", ")),
     }
 }
 
-/// Runs work that would hold up the calls of this thread: a large catalogue takes a second to compile.
+/// Runs CPU-bound work on the blocking pool. A large catalogue takes a second to compile.
 pub(super) async fn run_blocking<T: Send + 'static>(
     work: impl FnOnce() -> T + Send + 'static,
 ) -> Result<T, PlaybookError> {
-    let done = tokio::task::spawn_blocking(work).await;
-    done.map_err(|error| PlaybookError::Unreadable(format!("the compiler stopped: {error}")))
+    let result = tokio::task::spawn_blocking(work).await;
+    result.map_err(|error| PlaybookError::Unreadable(format!("the compiler stopped: {error}")))
 }
 
 #[cfg(test)]
@@ -92,7 +94,7 @@ mod tests {
     use super::*;
 
     #[tokio::test]
-    async fn a_playbook_that_sends_to_kafka_is_taken_only_by_builds_that_can() {
+    async fn kafka_playbook_requires_a_build_with_kafka() {
         let text = "
 tenant: {zone: UTC, currency: EUR}
 kpi: {active: clv}
@@ -122,7 +124,7 @@ feeds: [{id: dwh, kind: kafka, brokers: \"127.0.0.1:9092\", topic: facts}, {id: 
                     "{error}"
                 );
             }
-            (built, taken) => panic!("built for Kafka: {built}, taken: {}", taken.is_ok()),
+            (built, result) => panic!("built for Kafka: {built}, taken: {}", result.is_ok()),
         }
     }
 }

@@ -1,7 +1,7 @@
 //! Confines the destinations of a playbook's feeds and channels to what the node's [`Allowlist`] allows.
 //!
-//! A place that the active playbook or the directory of `--playbook` names stays allowed, with a warning, so that an upgrade or a new
-//! option stops nothing. The node's own files are always refused.
+//! An address that the active playbook or the `--playbook` directory uses stays allowed, with a warning, so that an upgrade or a new option
+//! interrupts nothing. The node's own files are always refused.
 
 use crate::compiling::run_blocking;
 use crate::directory::read_directory;
@@ -13,7 +13,7 @@ use playbook::{Destination, Diagnostic, Dictionary, Playbook, Severity};
 use std::path::PathBuf;
 use std::sync::Arc;
 
-/// What a node's options say of destinations.
+/// The node options that restrict destinations.
 pub(crate) struct DestinationPolicy {
     allowlist: Allowlist,
     playbook_dir: Option<PathBuf>,
@@ -21,7 +21,7 @@ pub(crate) struct DestinationPolicy {
 }
 
 impl DestinationPolicy {
-    pub(crate) fn of(options: &NodeOptions) -> Self {
+    pub(crate) fn from_options(options: &NodeOptions) -> Self {
         DestinationPolicy {
             allowlist: node_web::allowlist(options),
             playbook_dir: options.playbook_dir.clone(),
@@ -29,28 +29,29 @@ impl DestinationPolicy {
         }
     }
 
-    /// Each place of a playbook that the allowlist refuses, with its user and its destination.
-    fn refused<'p>(&self, playbook: &'p Playbook) -> Vec<(String, &'p Destination, Place, Refusal)> {
-        let mut refused = Vec::new();
-        for (user, destination) in destinations(playbook) {
-            for place in self.allowlist.places(destination) {
-                let refusal = self.allowlist.check(&place).err().filter(|why| *why != Refusal::NoEndpoint);
-                refused.extend(refusal.map(|why| (user.clone(), destination, place, why)));
+    /// Each address in a playbook that the allowlist refuses, with its destination and the feed, channel or source that uses it.
+    fn violations<'p>(&self, playbook: &'p Playbook) -> Vec<(String, &'p Destination, Place, Refusal)> {
+        let mut violations = Vec::new();
+        for (owner, destination) in destinations(playbook) {
+            for target in self.allowlist.places(destination) {
+                let refusal =
+                    self.allowlist.check(&target).err().filter(|reason| *reason != Refusal::NoEndpoint);
+                violations.extend(refusal.map(|reason| (owner.clone(), destination, target, reason)));
             }
         }
-        refused
+        violations
     }
 
     fn diagnose(&self, next: &Playbook, active: Option<&Playbook>, files: &PlaybookFiles) -> Vec<Diagnostic> {
-        let places = |playbook| self.refused(playbook).into_iter().map(|(_, _, place, _)| place);
-        let (refused, mut inherited) =
-            (self.refused(next), active.into_iter().flat_map(places).collect::<Vec<_>>());
-        if refused.iter().any(|(_, _, place, _)| !inherited.contains(place)) {
-            inherited.extend(self.places_of_directory().unwrap_or_default());
+        let targets = |playbook| self.violations(playbook).into_iter().map(|(_, _, target, _)| target);
+        let (violations, mut inherited) =
+            (self.violations(next), active.into_iter().flat_map(targets).collect::<Vec<_>>());
+        if violations.iter().any(|(_, _, target, _)| !inherited.contains(target)) {
+            inherited.extend(self.refused_in_directory().unwrap_or_default());
         }
-        let diagnostic = |(user, destination, place, why): (String, &Destination, Place, Refusal)| {
-            let (what, fix) = why.explain();
-            let (severity, note) = match why != Refusal::OwnFile && inherited.contains(&place) {
+        let diagnostic = |(owner, destination, target, reason): (String, &Destination, Place, Refusal)| {
+            let (message, fix) = reason.explain();
+            let (severity, suffix) = match reason != Refusal::OwnFile && inherited.contains(&target) {
                 true => (
                     Severity::Warning,
                     ", and is accepted only because the active playbook or --playbook names it",
@@ -62,18 +63,18 @@ impl DestinationPolicy {
                 severity,
                 file,
                 line,
-                message: format!("{user}: {place} {what}{note}"),
+                message: format!("{owner}: {target} {message}{suffix}"),
                 fix: fix.to_owned(),
             }
         };
-        refused.into_iter().map(diagnostic).collect()
+        violations.into_iter().map(diagnostic).collect()
     }
 
-    /// The refused places of `--playbook`; `None` without a readable one.
-    fn places_of_directory(&self) -> Option<Vec<Place>> {
+    /// The refused addresses in the `--playbook` directory; `None` if there is no readable directory.
+    fn refused_in_directory(&self) -> Option<Vec<Place>> {
         let files = read_directory(self.playbook_dir.as_deref()?).ok()?;
         let playbook = compile_stored(&files.files, &Dictionary::default()).ok()?.playbook;
-        Some(self.refused(&playbook).into_iter().map(|(_, _, place, _)| place).collect())
+        Some(self.violations(&playbook).into_iter().map(|(_, _, target, _)| target).collect())
     }
 }
 
@@ -82,44 +83,45 @@ impl Playbooks {
     pub(crate) fn check_links(&self, next: &Playbook, files: &PlaybookFiles) -> Option<Diagnostic> {
         self.policy.as_ref().filter(|policy| next.has_unsubscribe_links && !policy.has_links_url)?;
         let (file, line) = crate::find_line(files, "unsubscribe_url");
-        let what = "messages with an unsubscribe link are not sent".to_owned();
+        let message = "messages with an unsubscribe link are not sent".to_owned();
         Some(Diagnostic {
             severity: Severity::Warning,
             file,
             line,
-            message: what,
+            message,
             fix: "set the node option links_url".to_owned(),
         })
     }
 
-    /// Checks a playbook's destinations and the mappings of its folders, and returns the warnings. `files` give the diagnostics their lines.
+    /// Checks a playbook's destinations and folder mappings, and returns the warnings. `files` is used to find line numbers for
+    /// diagnostics.
     pub(crate) async fn check_destinations(
         &self,
         next: &Arc<Playbook>,
         files: Arc<PlaybookFiles>,
     ) -> Result<Vec<Diagnostic>, PlaybookError> {
-        let mappings = node_tables::folder::check_mappings(next, &files);
-        if !mappings.is_empty() {
-            return Err(PlaybookError::Invalid(mappings));
+        let mapping_errors = node_tables::folder::check_mappings(next, &files);
+        if !mapping_errors.is_empty() {
+            return Err(PlaybookError::Invalid(mapping_errors));
         }
-        let Some(policy) = self.policy.clone().filter(|policy| !policy.refused(next).is_empty()) else {
+        let Some(policy) = self.policy.clone().filter(|policy| !policy.violations(next).is_empty()) else {
             return Ok(Vec::new());
         };
         let active = self.last_activated_playbook().await?;
         let next = Arc::clone(next);
-        let found = run_blocking(move || policy.diagnose(&next, active.as_deref(), &files)).await?;
+        let diagnostics = run_blocking(move || policy.diagnose(&next, active.as_deref(), &files)).await?;
         let (errors, warnings): (Vec<_>, _) =
-            found.into_iter().partition(|one| one.severity == Severity::Error);
+            diagnostics.into_iter().partition(|diagnostic| diagnostic.severity == Severity::Error);
         if errors.is_empty() { Ok(warnings) } else { Err(PlaybookError::Invalid(errors)) }
     }
 }
 
-/// For the audit: the feeds and channels of `next` whose destination is not that of `active`, each with its address.
+/// Describes, for the audit log, the feeds and channels of `next` whose destination differs from that in `active`.
 pub(crate) fn new_addresses(next: &Playbook, active: Option<&Playbook>) -> Option<String> {
-    let known: Vec<_> = active.into_iter().flat_map(destinations).collect();
-    let new = destinations(next).filter(|one| !known.contains(one));
-    new.map(|(user, destination)| format!("{user} to {}", address(destination)))
-        .reduce(|all, one| format!("{all}, {one}"))
+    let existing: Vec<_> = active.into_iter().flat_map(destinations).collect();
+    let new = destinations(next).filter(|destination| !existing.contains(destination));
+    new.map(|(owner, destination)| format!("{owner} to {}", address(destination)))
+        .reduce(|joined, description| format!("{joined}, {description}"))
 }
 
 pub(crate) fn destinations(playbook: &Playbook) -> impl Iterator<Item = (String, &Destination)> {

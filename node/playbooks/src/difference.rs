@@ -1,37 +1,37 @@
-//! The differences between two playbooks by part, and which of them a third would revert.
+//! Compares two playbooks section by section, and finds which of the differences a third playbook would revert.
 
 use serde_json::Value as Json;
 use std::collections::{BTreeMap, BTreeSet};
 
-/// Maximum names listed per part.
-const NAMED_MAX: usize = 5;
+/// Maximum ids listed per section.
+const IDS_PER_SECTION_MAX: usize = 5;
 
-/// Parts that differ, each with the ids of what is new, changed or gone: `offers: data-m, data-xl`.
-pub fn difference(one: &Json, other: &Json) -> Vec<String> {
-    let (Some(one), Some(other)) = (one.as_object(), other.as_object()) else { return Vec::new() };
-    let keys = one.keys().chain(other.keys().filter(|key| !one.contains_key(*key)));
-    let differing = keys.filter(|key| one.get(*key) != other.get(*key));
-    differing.map(|key| part(key, one.get(key), other.get(key))).collect()
+/// The sections that differ, each with the ids of its added, changed or removed items: `offers: data-m, data-xl`.
+pub fn difference(left: &Json, right: &Json) -> Vec<String> {
+    let (Some(left), Some(right)) = (left.as_object(), right.as_object()) else { return Vec::new() };
+    let keys = left.keys().chain(right.keys().filter(|key| !left.contains_key(*key)));
+    let differing = keys.filter(|key| left.get(*key) != right.get(*key));
+    differing.map(|key| describe_section(key, left.get(key), right.get(key))).collect()
 }
 
-fn part(key: &str, one: Option<&Json>, other: Option<&Json>) -> String {
-    name(key, &changed_items(one.unwrap_or(&Json::Null), other.unwrap_or(&Json::Null)))
+fn describe_section(key: &str, left: Option<&Json>, right: Option<&Json>) -> String {
+    format_section(key, &changed_items(left.unwrap_or(&Json::Null), right.unwrap_or(&Json::Null)))
 }
 
-/// Ids of the items of a list that are new, changed or gone.
-pub fn changed_items<'a>(one: &'a Json, other: &'a Json) -> Vec<&'a str> {
-    let (one, other) = (by_id(one), by_id(other));
-    let ids: BTreeSet<&str> = one.keys().chain(other.keys()).copied().collect();
-    ids.into_iter().filter(|id| one.get(id) != other.get(id)).collect()
+/// The ids of the list items that were added, changed or removed.
+pub fn changed_items<'a>(left: &'a Json, right: &'a Json) -> Vec<&'a str> {
+    let (left, right) = (by_id(left), by_id(right));
+    let ids: BTreeSet<&str> = left.keys().chain(right.keys()).copied().collect();
+    ids.into_iter().filter(|id| left.get(id) != right.get(id)).collect()
 }
 
-/// `offers: data-m, data-xl`
-fn name(key: &str, ids: &[&str]) -> String {
-    let named = &ids[..ids.len().min(NAMED_MAX)];
-    match (ids.is_empty(), ids.len() - named.len()) {
+/// Formats a section and its item ids, as in `offers: data-m, data-xl`.
+fn format_section(key: &str, ids: &[&str]) -> String {
+    let shown_ids = &ids[..ids.len().min(IDS_PER_SECTION_MAX)];
+    match (ids.is_empty(), ids.len() - shown_ids.len()) {
         (true, _) => key.to_owned(),
-        (false, 0) => format!("{key}: {}", named.join(", ")),
-        (false, more) => format!("{key}: {} and {more} more", named.join(", ")),
+        (false, 0) => format!("{key}: {}", shown_ids.join(", ")),
+        (false, more) => format!("{key}: {} and {more} more", shown_ids.join(", ")),
     }
 }
 
@@ -41,38 +41,38 @@ fn by_id(list: &Json) -> BTreeMap<&str, &Json> {
     items.iter().filter_map(|item| Some((item["id"].as_str()?, item))).collect()
 }
 
-/// When a playbook counts as losing a value that another one has changed.
+/// The criterion by which a playbook counts as undoing another playbook's change.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Loss {
-    /// It has the value from before the change.
+pub enum UndoCriterion {
+    /// The playbook has the value from before the change.
     Reverted,
-    /// It has any other value.
+    /// The playbook has any value other than the changed one.
     Overwritten,
 }
 
-/// Parts in which `next` loses what `newer` changed in `known`, each with its ids.
-pub fn undone(known: &Json, newer: &Json, next: &Json, loss: Loss) -> Vec<String> {
+/// The sections in which `next` undoes a change made between `base` and `newer`, each with the affected ids.
+pub fn undone_changes(base: &Json, newer: &Json, next: &Json, criterion: UndoCriterion) -> Vec<String> {
     let describe = |key: &str| {
-        let part = [known, newer, next].map(|document| &document[key]);
-        is_undone(part, loss).then(|| name(key, &items_undone(part, loss)))
+        let versions = [base, newer, next].map(|document| &document[key]);
+        is_undone(versions, criterion).then(|| format_section(key, &items_undone(versions, criterion)))
     };
-    keys([known, newer]).into_iter().filter_map(describe).collect()
+    keys([base, newer]).into_iter().filter_map(describe).collect()
 }
 
-fn is_undone([known, newer, next]: [&Json; 3], loss: Loss) -> bool {
-    if newer == known || next == newer {
+fn is_undone([base, newer, next]: [&Json; 3], criterion: UndoCriterion) -> bool {
+    if newer == base || next == newer {
         return false;
     }
-    if next == known {
+    if next == base {
         return true;
     }
-    let is_field_undone = |key: &str| is_undone([known, newer, next].map(|one| &one[key]), loss);
-    if next.is_object() && (newer.is_object() || loss == Loss::Reverted) {
-        return keys([known, newer]).into_iter().any(is_field_undone);
+    let is_field_undone = |key: &str| is_undone([base, newer, next].map(|object| &object[key]), criterion);
+    if next.is_object() && (newer.is_object() || criterion == UndoCriterion::Reverted) {
+        return keys([base, newer]).into_iter().any(is_field_undone);
     }
-    // A value without parts that have ids is replaced as a whole.
-    (loss == Loss::Overwritten && changed_items(known, newer).is_empty())
-        || !items_undone([known, newer, next], loss).is_empty()
+    // A value that is not a list of items with ids is replaced as a whole.
+    (criterion == UndoCriterion::Overwritten && changed_items(base, newer).is_empty())
+        || !items_undone([base, newer, next], criterion).is_empty()
 }
 
 fn keys<const N: usize>(objects: [&Json; N]) -> BTreeSet<&str> {
@@ -84,11 +84,13 @@ fn keys<const N: usize>(objects: [&Json; N]) -> BTreeSet<&str> {
         .collect()
 }
 
-fn items_undone<'a>([known, newer, next]: [&'a Json; 3], loss: Loss) -> Vec<&'a str> {
-    let (before, since, then) = (by_id(known), by_id(newer), by_id(next));
+fn items_undone<'a>([base, newer, next]: [&'a Json; 3], criterion: UndoCriterion) -> Vec<&'a str> {
+    let (base_items, newer_items, next_items) = (by_id(base), by_id(newer), by_id(next));
     let item = |list: &BTreeMap<&str, &'a Json>, id: &str| list.get(id).copied().unwrap_or(&Json::Null);
-    let mut ids = changed_items(known, newer);
-    ids.retain(|id| is_undone([item(&before, id), item(&since, id), item(&then, id)], loss));
+    let mut ids = changed_items(base, newer);
+    ids.retain(|id| {
+        is_undone([item(&base_items, id), item(&newer_items, id), item(&next_items, id)], criterion)
+    });
     ids
 }
 
@@ -98,24 +100,24 @@ mod tests {
     use serde_json::json;
 
     #[test]
-    fn each_part_names_what_is_new_changed_or_gone() {
-        let one =
+    fn each_section_lists_added_changed_and_removed_ids() {
+        let original =
             json!({"offers": [{"id": "a", "price": 1}, {"id": "b"}], "kpi": "clv", "caps": [{"id": "c"}]});
         let other =
             json!({"offers": [{"id": "a", "price": 2}, {"id": "d"}], "kpi": "cash", "caps": [{"id": "c"}]});
-        let mut describe = difference(&one, &other);
-        describe.sort();
-        assert_eq!(describe, ["kpi", "offers: a, b, d"]);
-        assert_eq!(difference(&one, &one), Vec::<String>::new());
+        let mut sections = difference(&original, &other);
+        sections.sort();
+        assert_eq!(sections, ["kpi", "offers: a, b, d"]);
+        assert_eq!(difference(&original, &original), Vec::<String>::new());
     }
 
     #[test]
     fn a_change_is_overwritten_by_any_other_value() {
         let offers = |a: Json, quiet: Json| json!({"offers": [a, {"id": "b"}], "quiet_hours": quiet});
-        let known = offers(json!({"id": "a", "price": 1}), json!([1]));
+        let base = offers(json!({"id": "a", "price": 1}), json!([1]));
         let newer = offers(json!({"id": "a", "price": 2}), json!([2]));
         let check = |next: Json, expected: &[&str]| {
-            assert_eq!(undone(&known, &newer, &next, Loss::Overwritten), expected, "{next}");
+            assert_eq!(undone_changes(&base, &newer, &next, UndoCriterion::Overwritten), expected, "{next}");
         };
         check(offers(json!({"id": "a", "price": 2, "title": "A"}), json!([2])), &[]);
         check(offers(json!({"id": "a", "price": 3}), json!([2])), &["offers: a"]);
@@ -123,16 +125,16 @@ mod tests {
     }
 
     #[test]
-    fn only_what_is_as_before_again_is_undone() {
-        let known =
+    fn only_restoring_the_base_value_counts_as_a_revert() {
+        let base =
             json!({"offers": [{"id": "a", "price": 1, "title": "A"}, {"id": "b", "price": 1}], "kpi": "clv"});
         let newer = json!({"offers": [{"id": "a", "price": 1, "title": "B"}, {"id": "c"}], "kpi": "cash"});
         let check = |next: Json, expected: &[&str]| {
-            assert_eq!(undone(&known, &newer, &next, Loss::Reverted), expected, "{next}");
+            assert_eq!(undone_changes(&base, &newer, &next, UndoCriterion::Reverted), expected, "{next}");
         };
-        check(known.clone(), &["kpi", "offers: a, b, c"]);
+        check(base.clone(), &["kpi", "offers: a, b, c"]);
         check(newer.clone(), &[]);
-        // The price of another hand does not excuse the title.
+        // Reverting the title counts even though the same offer also has a new price.
         check(
             json!({"offers": [{"id": "a", "price": 2, "title": "A"}, {"id": "c"}], "kpi": "cash"}),
             &["offers: a"],

@@ -1,4 +1,4 @@
-//! A playbook as a directory of YAML and JSON files. Every file in it is read or named.
+//! Reads a playbook from a directory of YAML and JSON files. Every file is either read or reported as ignored.
 
 use super::compiling::run_blocking;
 use crate::PlaybookFiles;
@@ -10,13 +10,13 @@ use std::fmt::Display;
 use std::fs;
 use std::path::Path;
 
-/// Files of a playbook at most: one for each of many teams, and no wrong directory by accident.
+/// Large enough for a file per team, and small enough to catch a wrong directory.
 const FILES_MAX: usize = 1000;
 
-/// Levels of directories at most; more are a loop of links.
+/// Deeper nesting is assumed to be a symlink loop.
 const DEPTH_MAX: usize = 16;
 
-/// What a playbook's directory holds. Names are relative to it, and sorted.
+/// The contents of a playbook directory. Paths are relative and sorted.
 #[derive(Debug, Default)]
 pub struct Directory {
     pub files: PlaybookFiles,
@@ -25,10 +25,10 @@ pub struct Directory {
 }
 
 impl Directory {
-    /// A sentence that names what is not read, if there is anything.
+    /// A message that lists the ignored files, if any.
     pub fn ignored_note(&self) -> Option<String> {
-        let why = "a playbook's files end in .yaml, .yml or .json and are not hidden";
-        (!self.ignored.is_empty()).then(|| format!("not read: {} ({why})", self.ignored.join(", ")))
+        let reason = "a playbook's files end in .yaml, .yml or .json and are not hidden";
+        (!self.ignored.is_empty()).then(|| format!("not read: {} ({reason})", self.ignored.join(", ")))
     }
 }
 
@@ -37,55 +37,56 @@ impl Directory {
 /// # Errors
 /// [`NodeError::Options`] naming the directory or file that can't be read.
 pub fn read_directory(dir: &Path) -> Result<Directory, NodeError> {
-    let found = list_directory(dir)?;
-    if found.files.is_empty() {
-        let others = found.ignored_note().map(|note| format!("; {note}")).unwrap_or_default();
-        return Err(unreadable(dir, &format!("no .yaml, .yml or .json file in it{others}")));
+    let directory = list_directory(dir)?;
+    if directory.files.is_empty() {
+        let suffix = directory.ignored_note().map(|note| format!("; {note}")).unwrap_or_default();
+        return Err(read_error(dir, &format!("no .yaml, .yml or .json file in it{suffix}")));
     }
-    Ok(found)
+    Ok(directory)
 }
 
-/// The same for a directory that may hold no playbook.
+/// Like [`read_directory`], but accepts a directory without playbook files.
 pub fn list_directory(dir: &Path) -> Result<Directory, NodeError> {
-    let mut found = Directory::default();
-    gather(dir, Path::new(""), &mut found)?;
-    found.files.sort();
-    found.ignored.sort();
-    Ok(found)
+    let mut directory = Directory::default();
+    collect_files(dir, Path::new(""), &mut directory)?;
+    directory.files.sort();
+    directory.ignored.sort();
+    Ok(directory)
 }
 
-/// Whether a path is inside a playbook's directory, and is read.
+/// Whether a relative path names a playbook file: a YAML or JSON file with no hidden path component.
 pub fn is_playbook_file(path: &str) -> bool {
-    let has_ending = [".yaml", ".yml", ".json"].iter().any(|ending| path.to_lowercase().ends_with(ending));
-    has_ending && path.split('/').all(|name| !name.is_empty() && !is_hidden(name))
+    let has_extension =
+        [".yaml", ".yml", ".json"].iter().any(|extension| path.to_lowercase().ends_with(extension));
+    has_extension && path.split('/').all(|name| !name.is_empty() && !is_hidden(name))
 }
 
 /// The id of the directory's playbook; `None` when its files can't be read as one.
-pub async fn id_of(dir: &Path) -> Result<Option<Name>, NodeError> {
+pub async fn read_playbook_id(dir: &Path) -> Result<Option<Name>, NodeError> {
     let dir = dir.to_owned();
-    let read = move || read_directory(&dir).map(|found| compile::id_of(&found.files));
+    let read = move || read_directory(&dir).map(|directory| compile::id_of(&directory.files));
     run_blocking(read).await.map_err(|error| NodeError::Unreadable(error.to_string()))?
 }
 
-fn gather(root: &Path, below: &Path, found: &mut Directory) -> Result<(), NodeError> {
-    let dir = root.join(below);
-    if below.components().count() > DEPTH_MAX {
-        return Err(unreadable(&dir, &format!("more than {DEPTH_MAX} levels of directories")));
+fn collect_files(root: &Path, subdir: &Path, directory: &mut Directory) -> Result<(), NodeError> {
+    let dir = root.join(subdir);
+    if subdir.components().count() > DEPTH_MAX {
+        return Err(read_error(&dir, &format!("more than {DEPTH_MAX} levels of directories")));
     }
-    for entry in fs::read_dir(&dir).map_err(|error| unreadable(&dir, &error))? {
-        let entry = entry.map_err(|error| unreadable(&dir, &error))?;
-        let (path, name) = (entry.path(), below.join(entry.file_name()));
+    for entry in fs::read_dir(&dir).map_err(|error| read_error(&dir, &error))? {
+        let entry = entry.map_err(|error| read_error(&dir, &error))?;
+        let (path, name) = (entry.path(), subdir.join(entry.file_name()));
         if !is_hidden(&entry.file_name().to_string_lossy()) && path.is_dir() {
-            gather(root, &name, found)?;
+            collect_files(root, &name, directory)?;
         } else if is_playbook_file(&name.to_string_lossy()) {
-            let bytes = fs::read(&path).map_err(|error| unreadable(&path, &error))?;
-            let text = decode(bytes).map_err(|what| unreadable(&path, &what))?;
-            found.files.push((name.display().to_string(), text));
+            let bytes = fs::read(&path).map_err(|error| read_error(&path, &error))?;
+            let text = decode(bytes).map_err(|error| read_error(&path, &error))?;
+            directory.files.push((name.display().to_string(), text));
         } else {
-            found.ignored.push(name.display().to_string());
+            directory.ignored.push(name.display().to_string());
         }
-        if found.files.len() > FILES_MAX {
-            return Err(unreadable(root, &format!("more than {FILES_MAX} files")));
+        if directory.files.len() > FILES_MAX {
+            return Err(read_error(root, &format!("more than {FILES_MAX} files")));
         }
     }
     Ok(())
@@ -96,8 +97,8 @@ fn is_hidden(name: &str) -> bool {
     name.starts_with('.') || name.starts_with("~$")
 }
 
-fn unreadable(path: &Path, why: &dyn Display) -> NodeError {
-    NodeError::Options(format!("{}: {why}", path.display()))
+fn read_error(path: &Path, reason: &dyn Display) -> NodeError {
+    NodeError::Options(format!("{}: {reason}", path.display()))
 }
 
 #[cfg(test)]
@@ -105,7 +106,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_directory_gives_its_files_in_one_order_whatever_the_disk_says() {
+    fn files_are_sorted_regardless_of_disk_order() {
         let dir = tempfile::tempdir().unwrap();
         fs::create_dir(dir.path().join("offers")).unwrap();
         for (name, text) in [
@@ -124,7 +125,7 @@ mod tests {
     }
 
     #[test]
-    fn a_directory_without_a_playbook_is_named() {
+    fn error_names_a_directory_without_a_playbook() {
         let dir = tempfile::tempdir().unwrap();
         for missing in [dir.path().to_path_buf(), dir.path().join("nowhere")] {
             let error = read_directory(&missing).unwrap_err().to_string();

@@ -1,13 +1,13 @@
 //! Combines the active playbook with the offers on sale in the catalogue.
 //!
-//! The combined id is `PLAYBOOK.EDITION`. Decisions record it for replay. Authoring (files, drafts, approvals, activations) uses
+//! The combined id is `PLAYBOOK.CATALOGUE_VERSION`. Decisions record it for replay. Authoring (files, drafts, approvals, activations) uses
 //! the playbook's own id, which catalogue changes do not affect.
 
 use super::compiling::run_blocking;
 use super::{AcceptedPlaybook, PlaybookError, PlaybookFiles, Playbooks, list_diagnostics};
 use crate::catalogue::Catalogue;
-use crate::catalogue::edition::Edition;
 use crate::catalogue::offer::add_offerings;
+use crate::catalogue::version::CatalogueVersion;
 use compiler::source::Source;
 use learning::active::PlaybookState;
 use node_runtime::routing::NodeState;
@@ -15,49 +15,52 @@ use playbook::{Name, Playbook};
 use std::sync::Arc;
 use tracing::warn;
 
-/// The id of the playbook as its author wrote it.
-pub fn written_id(id: &str) -> &str {
-    id.split_once('.').filter(|_| edition_in(id).is_some()).map_or(id, |(written, _)| written)
+/// The playbook id without the catalogue version suffix.
+pub fn authored_id(id: &str) -> &str {
+    id.split_once('.').filter(|_| parse_catalogue_version(id).is_some()).map_or(id, |(authored, _)| authored)
 }
 
-/// The edition of the catalogue that an id names.
-pub fn edition_in(id: &str) -> Option<u64> {
+/// The catalogue version in a combined id.
+pub fn parse_catalogue_version(id: &str) -> Option<u64> {
     id.split_once('.')?.1.parse().ok()
 }
 
 impl Playbooks {
-    /// The offers that no playbook owns.
+    /// The product catalogue, whose offers are defined outside any playbook.
     pub fn catalogue(&self) -> &Catalogue {
         &self.catalogue
     }
 
     /// Like [`Playbooks::check`], but adds the catalogue's offers, for dry runs.
-    pub async fn try_out(&self, files: PlaybookFiles) -> Result<AcceptedPlaybook, PlaybookError> {
+    pub async fn check_with_catalogue(
+        &self,
+        files: PlaybookFiles,
+    ) -> Result<AcceptedPlaybook, PlaybookError> {
         let checked = self.check(files).await?;
         Ok(AcceptedPlaybook { playbook: self.with_offerings(&checked).await?, ..checked })
     }
 
-    /// A playbook that need not be stored, with the latest edition.
+    /// Combines a playbook, which need not be stored, with the latest catalogue version.
     pub(crate) async fn with_offerings(
         &self,
         accepted: &AcceptedPlaybook,
     ) -> Result<Arc<Playbook>, PlaybookError> {
-        let edition = self.catalogue.latest().await?;
-        if edition.offerings_on_sale() == 0 {
+        let version = self.catalogue.latest().await?;
+        if version.offerings_on_sale() == 0 {
             return Ok(Arc::clone(&accepted.playbook));
         }
-        self.join(&accepted.playbook.id, Arc::clone(&accepted.canonical), edition).await
+        self.combine(&accepted.playbook.id, Arc::clone(&accepted.canonical), version).await
     }
 
-    /// Has this node decide by the latest edition.
+    /// Switches this node's decisions to the latest catalogue version.
     pub async fn apply_catalogue(&self, node: &NodeState) -> Result<(), PlaybookError> {
-        let edition = self.catalogue.latest().await?;
+        let version = self.catalogue.latest().await?;
         let is_behind =
-            |active: &PlaybookState| *active.playbook.id != *id_with(&active.playbook.id, &edition);
+            |active: &PlaybookState| *active.playbook.id != *combined_id(&active.playbook.id, &version);
         if !node.playbook().as_ref().is_some_and(is_behind) {
             return Ok(());
         }
-        let _one_at_a_time = self.changing.lock().await;
+        let _guard = self.changing.lock().await;
         if let Some(active) = node.playbook().filter(is_behind) {
             let next = self.with_catalogue(&active.playbook.id).await?;
             self.archive.record_change(Some(&active.playbook), &next).await?;
@@ -69,14 +72,14 @@ impl Playbooks {
         Ok(())
     }
 
-    /// A stored playbook with the latest edition.
+    /// Combines a stored playbook with the latest catalogue version.
     pub async fn with_catalogue(&self, id: &str) -> Result<Arc<Playbook>, PlaybookError> {
-        let edition = self.catalogue.latest().await?;
-        let id = id_with(id, &edition);
-        if edition_in(&id).is_none() || self.recently_used(&id).is_some() {
+        let version = self.catalogue.latest().await?;
+        let id = combined_id(id, &version);
+        if parse_catalogue_version(&id).is_none() || self.recently_used(&id).is_some() {
             return self.by_id(&id).await;
         }
-        let playbook = self.with_edition(&id, edition).await?;
+        let playbook = self.with_catalogue_version(&id, version).await?;
         if let Some((first, reason)) = playbook.catalogue_offers.rejected.first_key_value() {
             let count = playbook.catalogue_offers.rejected.len();
             warn!(playbook = id, count, %first, reason, "offerings of the catalogue are skipped");
@@ -84,37 +87,37 @@ impl Playbooks {
         Ok(playbook)
     }
 
-    /// A stored playbook with the edition that `id` names.
-    pub(super) async fn with_edition(
+    /// Combines a stored playbook with the catalogue version in `id`.
+    pub(super) async fn with_catalogue_version(
         &self,
         id: &str,
-        edition: Arc<Edition>,
+        version: Arc<CatalogueVersion>,
     ) -> Result<Arc<Playbook>, PlaybookError> {
-        let playbook = self.join(id, self.row(id).await?.body, edition).await?;
+        let playbook = self.combine(id, self.row(id).await?.body, version).await?;
         self.keep(Arc::clone(&playbook));
         Ok(playbook)
     }
 
-    async fn join(
+    async fn combine(
         &self,
         id: &str,
         canonical: Arc<[u8]>,
-        edition: Arc<Edition>,
+        version: Arc<CatalogueVersion>,
     ) -> Result<Arc<Playbook>, PlaybookError> {
         let (id, (_, dictionary)) = (Name::from(id), self.dictionary().await?);
-        let join = move || {
+        let compile = move || {
             let source = Source::from_canonical(&canonical).map_err(|error| error.to_string())?;
-            let joined =
-                add_offerings(source, &edition, &dictionary).map_err(|found| list_diagnostics(&found))?;
-            Ok(Box::new(Playbook { id, ..joined }))
+            let combined = add_offerings(source, &version, &dictionary)
+                .map_err(|diagnostics| list_diagnostics(&diagnostics))?;
+            Ok(Box::new(Playbook { id, ..combined }))
         };
-        Ok(self.overrides.apply(*run_blocking(join).await?.map_err(PlaybookError::Unreadable)?))
+        Ok(self.overrides.apply(*run_blocking(compile).await?.map_err(PlaybookError::Unreadable)?))
     }
 }
 
-fn id_with(playbook: &str, edition: &Edition) -> String {
-    match edition.offerings_on_sale() {
-        0 => written_id(playbook).to_owned(),
-        _ => format!("{}.{}", written_id(playbook), edition.sale_number()),
+fn combined_id(playbook: &str, version: &CatalogueVersion) -> String {
+    match version.offerings_on_sale() {
+        0 => authored_id(playbook).to_owned(),
+        _ => format!("{}.{}", authored_id(playbook), version.sale_number()),
     }
 }

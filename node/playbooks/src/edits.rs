@@ -7,7 +7,7 @@ use crate::http::playbooks::{active_id, check_base};
 use crate::merge::{Versions, is_same_item, merge};
 use crate::price_check::{find_price, is_large_change};
 use crate::yaml_edit::{YamlFile, may_have_key, new_file};
-use crate::{AcceptedPlaybook, PlaybookFiles, Playbooks, editions::written_id};
+use crate::{AcceptedPlaybook, PlaybookFiles, Playbooks, editions::authored_id};
 use node_api::limits::elide_middle;
 use node_api::playbook::MistakeAnswer;
 use node_api::playbook_edit::{EditAction, ItemChange, ItemEdit, check_edits};
@@ -55,7 +55,7 @@ pub(crate) struct EditedFiles {
 /// Compiles the active playbook with edits, and stores nothing.
 pub async fn try_edits(core: &Core, edits: &[ItemEdit]) -> Result<AcceptedPlaybook, Problem> {
     let files = edit_files(core, edits, None).await?.after;
-    match core.state::<Playbooks>().try_out(files.clone()).await {
+    match core.state::<Playbooks>().check_with_catalogue(files.clone()).await {
         Ok(accepted) => Ok(accepted),
         Err(error) => Err(locate_problem(core, error.into(), files, edits).await),
     }
@@ -71,7 +71,7 @@ pub(crate) async fn edit_files(
     core.node.require_playbook()?;
     let active = active_id(core).unwrap_or_default();
     let before = files_of(core, &active).await?;
-    let edits = match began_from.filter(|known| written_id(known) != active) {
+    let edits = match began_from.filter(|known| authored_id(known) != active) {
         Some(known) => rebase(core, edits, known, before.clone())
             .await?
             .map_err(|detail| Problem::conflict("newer_playbook", detail))?,

@@ -52,7 +52,7 @@ use cluster::state::Refusal;
 use compiler::compile::{self, from_canonical};
 use compiler::source::Source;
 use compiling::{compile_files, run_blocking};
-use editions::{edition_in, written_id};
+use editions::{authored_id, parse_catalogue_version};
 use endpoints::Overrides;
 use learning::active::PlaybookState;
 pub use lineage::draft_use;
@@ -74,7 +74,7 @@ pub const FEATURE: Feature = Feature {
         endpoints::check::validate(setup.options)?;
         let overrides =
             Overrides { endpoints: setup.options.endpoints.clone(), is_staging: setup.options.staging };
-        let policy = Some(Arc::new(DestinationPolicy::of(setup.options)));
+        let policy = Some(Arc::new(DestinationPolicy::from_options(setup.options)));
         let inputs_days = setup.options.decision_inputs_days;
         setup.states.insert(Playbooks {
             policy,
@@ -142,8 +142,8 @@ pub enum PlaybookError {
     /// The active playbook requires more approvals.
     #[error(
         "playbook {id} is stored and waits until {}: `rapport playbook approve {}`",
-        approvals::who_has_to(*.missing),
-        approvals::beginning(.id)
+        approvals::describe_missing_approvals(*.missing),
+        approvals::short_id(.id)
     )]
     NotApproved {
         /// The playbook that waits.
@@ -155,7 +155,7 @@ pub enum PlaybookError {
     #[error("{0} submitted this playbook; somebody else has to approve it")]
     OwnPlaybook(String),
     /// It sends to Kafka, and this build can't; nothing was changed.
-    #[error("{} to Kafka; {}", compiling::sends(.0), kafka::LACKING)]
+    #[error("{} to Kafka; {}", compiling::describe_senders(.0), kafka::LACKING)]
     NotBuilt(Vec<Name>),
     /// Nothing was changed.
     #[error("{0} playbooks are scheduled already; cancel one first")]
@@ -329,10 +329,10 @@ impl Playbooks {
         if let Some(kept) = self.recently_used(id) {
             return Ok(kept);
         }
-        if let Some(number) = edition_in(id) {
-            let edition = self.catalogue.selling_as(number).await?;
+        if let Some(number) = parse_catalogue_version(id) {
+            let edition = self.catalogue.at_sale_number(number).await?;
             return self
-                .with_edition(id, edition.ok_or_else(|| PlaybookError::Unknown(id.to_string()))?)
+                .with_catalogue_version(id, edition.ok_or_else(|| PlaybookError::Unknown(id.to_string()))?)
                 .await;
         }
         let row = self.row(id).await?;
@@ -381,7 +381,7 @@ impl Playbooks {
     }
 
     async fn row(&self, id: &str) -> Result<PlaybookRow, PlaybookError> {
-        match self.store.playbook(written_id(id)).await? {
+        match self.store.playbook(authored_id(id)).await? {
             Some(row) => Ok(row),
             None => Box::pin(self.chunked_row(id)).await,
         }

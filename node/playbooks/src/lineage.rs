@@ -2,7 +2,7 @@
 //!
 //! A console draft names its base. Files from a directory name none, so they may lack changes made in drafts meanwhile.
 
-use super::difference::{Loss, difference, undone};
+use super::difference::{UndoCriterion, difference, undone_changes};
 use super::edits::item_changes;
 use super::patch::patch;
 use super::{AcceptedPlaybook, PlaybookError, Playbooks, compiling::run_blocking};
@@ -63,7 +63,9 @@ impl Playbooks {
                 }
                 let (known, newer) = (self.document(&known).await?, self.document(&in_force).await?);
                 let next = self.document(next).await?;
-                match run_blocking(move || undone(&known, &newer, &next, Loss::Reverted)).await? {
+                match run_blocking(move || undone_changes(&known, &newer, &next, UndoCriterion::Reverted))
+                    .await?
+                {
                     undone if undone.is_empty() => Ok(()),
                     undone => Err(PlaybookError::Undoes { in_force, undone: undone.join("; ") }),
                 }

@@ -66,7 +66,7 @@ impl Draft {
             co_authors: self.authors.clone(),
             at: Some(self.updated_at),
             summary: Some(self.name.clone()),
-            began_from: Some(self.base.clone()),
+            base_id: Some(self.base.clone()),
             draft: Some(self.id.clone()),
             ..Submission::default()
         }

@@ -4,7 +4,7 @@
 //! after the commit.
 
 use super::compiling::run_blocking;
-use super::editions::written_id;
+use super::editions::authored_id;
 use super::{PlaybookError, Playbooks};
 use compiler::source::Source;
 use node_api::uses::{Breakage, ItemUser, NEW_PHASE};
@@ -80,7 +80,7 @@ impl Playbooks {
         let mut checkpoint = stored.unwrap_or_else(from_last);
         for Activation { playbook_id: id, at_ms } in activations.iter().skip(checkpoint.activations) {
             let at = Timestamp::from_ms(*at_ms);
-            match compiled.filter(|playbook| written_id(&playbook.id) == id) {
+            match compiled.filter(|playbook| authored_id(&playbook.id) == id) {
                 Some(playbook) => checkpoint.phases.activate(id, playbook, at),
                 None => match self.by_id_if_readable(id).await? {
                     Some(playbook) => checkpoint.phases.activate(id, &playbook, at),
@@ -130,7 +130,7 @@ impl Playbooks {
 
 /// The phases after an activation of `playbook`.
 pub(super) fn with_playbook(mut phases: Phases, playbook: &Playbook, at: Timestamp) -> Arc<Phases> {
-    phases.activate(written_id(&playbook.id), playbook, at);
+    phases.activate(authored_id(&playbook.id), playbook, at);
     Arc::new(phases)
 }
 

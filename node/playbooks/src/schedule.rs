@@ -7,8 +7,8 @@
 //! activated. Scheduling it again confirms it.
 
 use super::compiling::{check_build, run_blocking};
-use super::difference::{Loss, undone};
-use super::editions::written_id;
+use super::difference::{UndoCriterion, undone_changes};
+use super::editions::authored_id;
 use super::{PlaybookError, Playbooks};
 use node_runtime::jobs;
 use node_runtime::routing::NodeState;
@@ -60,7 +60,7 @@ impl Playbooks {
         at: Timestamp,
         node: &NodeState,
     ) -> Result<(), PlaybookError> {
-        let (id, base) = (written_id(id), self.last_committed(node.ownership()).await?);
+        let (id, base) = (authored_id(id), self.last_committed(node.ownership()).await?);
         check_build(&*self.by_id(id).await?)?;
         let change = |list: &mut Vec<ScheduledPlaybook>| {
             list.retain(|one| one.id != id);
@@ -114,7 +114,7 @@ impl Playbooks {
             None => Json::Null,
         };
         let (newer, next) = (self.document(active).await?, self.document(&scheduled.id).await?);
-        run_blocking(move || undone(&known, &newer, &next, Loss::Overwritten)).await
+        run_blocking(move || undone_changes(&known, &newer, &next, UndoCriterion::Overwritten)).await
     }
 
     /// Activates the first playbook that is due and returns its id, and compiles what soon will be. Asked every second or so; a node

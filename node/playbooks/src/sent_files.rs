@@ -3,7 +3,7 @@
 //! Nodes always run the canonical form, which has the same id. Both are stored in chunks that versions share. The version of a draft
 //! exists only in this form until it is activated.
 
-use super::editions::written_id;
+use super::editions::authored_id;
 use super::{AcceptedPlaybook, PlaybookError, PlaybookFiles, Playbooks, chunks, compiling::run_blocking};
 use bytes::Bytes;
 use node_runtime::store::kv::{Document, Format, unreadable};
@@ -74,7 +74,7 @@ impl Playbooks {
             return Err(PlaybookError::Unknown(id.to_owned()));
         };
         let body = chunks::read(&*self.store, &canonical).await?.into();
-        Ok(PlaybookRow { id: written_id(id).to_owned(), stored_at_ms, body })
+        Ok(PlaybookRow { id: authored_id(id).to_owned(), stored_at_ms, body })
     }
 
     /// Keeps the files of a playbook. The last ones with the same id count.
@@ -88,7 +88,7 @@ impl Playbooks {
         let stored = Stored::Chunked {
             files: chunks::write(&*self.store, json.into()).await?,
             canonical: chunks::write(&*self.store, Bytes::from_owner(accepted.canonical.clone())).await?,
-            began_from: began_from.map(|id| written_id(&id).to_owned()),
+            began_from: began_from.map(|id| authored_id(&id).to_owned()),
             stored_at_ms: (self.clock)().ms(),
         };
         let (_, mut revision) = self.files_document(&accepted.playbook.id).read().await?;
@@ -103,7 +103,7 @@ impl Playbooks {
 }
 
 fn key(id: &str) -> String {
-    format!("{KEY_PREFIX}{}", written_id(id))
+    format!("{KEY_PREFIX}{}", authored_id(id))
 }
 
 /// Reads and parses JSON on a blocking thread.

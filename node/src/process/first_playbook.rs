@@ -46,7 +46,7 @@ pub(super) async fn resume_playbook(
     if let Some(dir) = core.options.playbook_dir.clone() {
         // In the background, because a large catalogue takes seconds to read.
         rt::spawn(async move {
-            match directory::id_of(&dir).await {
+            match directory::read_playbook_id(&dir).await {
                 Ok(id) if id.as_deref() == Some(&*active_id) => {
                     debug!(directory = %dir.display(), "the directory of --playbook matches the active playbook");
                 }

@@ -13,7 +13,7 @@ use cluster::options::{Flaws, Timings};
 use cluster::placement::policy::Policy;
 use cluster::view::Standing;
 use cluster::{Handle, MemberOptions, NodeId, OwnershipChange, Release, ShardCount};
-use node_playbooks::editions::written_id;
+use node_playbooks::editions::authored_id;
 use node_playbooks::{PlaybookError, Playbooks};
 use node_runtime::environment::Environment;
 use node_runtime::error::NodeError;
@@ -356,7 +356,7 @@ async fn follow_playbook(core: &Core, changed: &Notify) -> JobResult {
         let state = Arc::clone(&handle.view().state);
         if let Some(agreed_id) = state.playbook.as_deref() {
             let active = core.node.playbook().map(|active| active.playbook);
-            let is_new = active.as_ref().is_none_or(|playbook| written_id(&playbook.id) != agreed_id);
+            let is_new = active.as_ref().is_none_or(|playbook| authored_id(&playbook.id) != agreed_id);
             // A node that missed both an activation and its rollback has the right playbook, but outdated phases.
             let may_lack_phases = is_view_stable
                 && followed_version != Some(state.version)
@@ -373,7 +373,7 @@ async fn follow_playbook(core: &Core, changed: &Notify) -> JobResult {
                     }
                 }
             }
-            if core.node.playbook().is_some_and(|active| written_id(&active.playbook.id) == agreed_id) {
+            if core.node.playbook().is_some_and(|active| authored_id(&active.playbook.id) == agreed_id) {
                 core.node.set_playbook_failure(None);
             }
         }

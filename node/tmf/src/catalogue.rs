@@ -10,8 +10,8 @@ use super::{answers, ids};
 use actix_web::{HttpRequest, web};
 use node_facts::hubs::CHANGES;
 use node_playbooks::Playbooks;
-use node_playbooks::catalogue::change::{CatalogueChange, ChangeRefusal, ChangeTerms, ResourceEdit};
-use node_playbooks::catalogue::resource::{ResourceKind, given_id};
+use node_playbooks::catalogue::change::{CatalogueChange, ChangeContext, ChangeRefusal, ResourceEdit};
+use node_playbooks::catalogue::resource::{ResourceKind, parse_id};
 use node_playbooks::http::playbooks;
 use node_web::admission::audit_change;
 use node_web::error::Problem;
@@ -101,7 +101,7 @@ pub async fn listen(
     body: Body<Map<String, Json>>,
 ) -> ApiResult<Json> {
     let read = |what: &'static str| {
-        Some((ResourceKind::read(name.strip_suffix("Event")?.strip_suffix(what)?)?, what))
+        Some((ResourceKind::parse(name.strip_suffix("Event")?.strip_suffix(what)?)?, what))
     };
     let Some((kind, what)) = CHANGES.into_iter().find_map(read) else {
         return Err(answers::missing("listener", &name));
@@ -121,8 +121,8 @@ pub async fn listen(
 }
 
 /// Under which the catalogue is changed now.
-pub(super) async fn terms(core: &Core) -> Result<ChangeTerms, Problem> {
-    Ok(ChangeTerms {
+pub(super) async fn terms(core: &Core) -> Result<ChangeContext, Problem> {
+    Ok(ChangeContext {
         now: (core.clock)(),
         playbook: core.node.require_playbook()?.playbook,
         needs_approval: playbooks::approvals(core).await?.needed > 0,
@@ -134,7 +134,7 @@ async fn make(request: &HttpRequest, core: &Core, change: CatalogueChange) -> Re
     let (kind, id, terms) = (change.kind, Name::clone(&change.id), terms(core).await?);
     let is_small =
         terms.playbook.offers.len() + terms.playbook.catalogue_offers.rejected.len() <= AT_ONCE_OFFERS_MAX;
-    let outcome = core.state::<Playbooks>().catalogue().change(vec![change], terms).await?.remove(0);
+    let outcome = core.state::<Playbooks>().catalogue().apply_changes(vec![change], terms).await?.remove(0);
     if is_small {
         // The change is stored. After a failure the catalogue job applies it, and the offering shows as pending.
         let _ = core.state::<Playbooks>().apply_catalogue(&core.node).await;
@@ -142,7 +142,7 @@ async fn make(request: &HttpRequest, core: &Core, change: CatalogueChange) -> Re
     let view = CatalogueView::load(request, core, kind).await?;
     let standing = view.find(&id);
     let made = outcome.map_err(|refusal| match refusal {
-        ChangeRefusal::Unknown if standing.is_some() => refuse(kind, &id, &ChangeRefusal::OfPlaybook),
+        ChangeRefusal::NotFound if standing.is_some() => refuse(kind, &id, &ChangeRefusal::OwnedByPlaybook),
         refusal => refuse(kind, &id, &refusal),
     })?;
     let [before, after] = [made.before, made.after].map(|one| one.map(|resource| view.addressed(resource)));
@@ -155,20 +155,20 @@ async fn make(request: &HttpRequest, core: &Core, change: CatalogueChange) -> Re
 fn refuse(kind: ResourceKind, id: &str, refusal: &ChangeRefusal) -> Problem {
     let detail = format!("{} {id}: {refusal}", kind.as_str());
     match refusal {
-        ChangeRefusal::Unsound(_) => Problem::bad_request("bad_request", detail),
-        ChangeRefusal::Unknown => answers::missing(kind.as_str(), id),
-        ChangeRefusal::OfPlaybook => Problem::conflict("read_only", detail),
+        ChangeRefusal::Invalid(_) => Problem::bad_request("bad_request", detail),
+        ChangeRefusal::NotFound => answers::missing(kind.as_str(), id),
+        ChangeRefusal::OwnedByPlaybook => Problem::conflict("read_only", detail),
         ChangeRefusal::NeedsApproval => Problem::conflict("not_approved", detail),
     }
 }
 
 fn kind_of(word: &str) -> Result<ResourceKind, Problem> {
-    ResourceKind::read(word).ok_or_else(|| {
+    ResourceKind::parse(word).ok_or_else(|| {
         let known = ResourceKind::ALL.map(ResourceKind::as_str).join(", ");
         Problem::not_found("not_found", format!("the catalogue has no {word}; it has {known} and importJob"))
     })
 }
 
 fn id_in(said: &Map<String, Json>) -> Result<Option<Name>, Problem> {
-    Ok(given_id(said.get("id")).map_err(|why| Problem::bad_request("bad_request", why))?.map(Name::from))
+    Ok(parse_id(said.get("id")).map_err(|why| Problem::bad_request("bad_request", why))?.map(Name::from))
 }

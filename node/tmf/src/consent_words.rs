@@ -4,7 +4,7 @@
 
 use node_api::consent::{ConsentBody, ConsentWord};
 use node_api::time::Time;
-use node_playbooks::catalogue::resource::is_among;
+use node_playbooks::catalogue::resource::matches_any;
 use node_web::Core;
 use node_web::error::Problem;
 use playbook::base::case_folding::is_same_name;
@@ -76,7 +76,7 @@ pub fn time_of(profile: &Map<String, Json>, name: &str) -> Result<Option<Time>, 
 
 /// Whether the profile's status is one that permits nothing.
 pub fn has_ended_status(profile: &Map<String, Json>) -> bool {
-    profile.get("status").is_some_and(|status| is_among(status, &ENDED))
+    profile.get("status").is_some_and(|status| matches_any(status, &ENDED))
 }
 
 /// Whether the profile permits nothing, by its status or its end date.

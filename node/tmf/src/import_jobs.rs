@@ -145,7 +145,7 @@ async fn run(core: &Core, id: &str, url: String, mut job: Json) {
         news.notify_as(core, "Batch").await;
     }
     job["result"] = json!({"changed": changed, "unchanged": unchanged, "refused": errors.count});
-    let log: Vec<String> = ended.err().iter().map(ToString::to_string).chain(errors.described).collect();
+    let log: Vec<String> = ended.err().iter().map(ToString::to_string).chain(errors.messages).collect();
     job["status"] = json!(if log.is_empty() { "Succeeded" } else { "Failed" });
     job["errorLog"] = json!(log.join("\n"));
     job["completionDate"] = json!(Time((core.clock)()));
@@ -155,14 +155,14 @@ async fn run(core: &Core, id: &str, url: String, mut job: Json) {
 async fn import(core: &Core, url: String, progress: &mut JobProgress) -> Result<(), Box<dyn Error>> {
     let authorities = node_web::authorities(&core.options)?;
     let bytes = download(&url, &authorities, core.options.playbook_bytes_max).await?;
-    let read = move || ImportFile::read(&request::strip_bom(bytes.into()));
+    let read = move || ImportFile::parse(&request::strip_bom(bytes.into()));
     // `RUNNING` bounds this. In `long_work`, requests would queue behind it.
     let mut file = web::block(read).await??;
     progress.errors = std::mem::take(&mut file.errors);
-    while let Some(part) = file.next_part() {
+    while let Some(part) = file.next_batch() {
         let named: Vec<_> = part.iter().map(|change| (change.kind.as_str(), change.id.clone())).collect();
         let outcomes =
-            core.state::<Playbooks>().catalogue().change(part, catalogue::terms(core).await?).await?;
+            core.state::<Playbooks>().catalogue().apply_changes(part, catalogue::terms(core).await?).await?;
         for ((kind, id), outcome) in named.into_iter().zip(outcomes) {
             match outcome {
                 Ok(made) if made.before == made.after => progress.unchanged += 1,

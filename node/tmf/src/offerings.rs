@@ -10,9 +10,9 @@ use node_api::time::Time;
 use node_facts::hubs::percent_encoded;
 use node_playbooks::Playbooks;
 use node_playbooks::catalogue::change::DECISIONING;
-use node_playbooks::catalogue::edition::{CatalogueEntry, Edition};
 use node_playbooks::catalogue::resource::{ResourceKind, type_name};
-use node_playbooks::editions::{edition_in, written_id};
+use node_playbooks::catalogue::version::{CatalogueEntry, CatalogueVersion};
+use node_playbooks::editions::{authored_id, parse_catalogue_version};
 use node_web::Core;
 use node_web::error::Problem;
 use playbook::offer::Offer;
@@ -27,7 +27,7 @@ pub const COLLECTION: &str = "productCatalogManagement/v4/productOffering";
 /// The resources of one kind at one moment.
 pub struct CatalogueView {
     kind: ResourceKind,
-    edition: Arc<Edition>,
+    edition: Arc<CatalogueVersion>,
     playbook: Arc<Playbook>,
     /// How the address of each begins.
     address: String,
@@ -107,8 +107,10 @@ impl CatalogueView {
 
     /// What this node's decisions make of an offering.
     fn decisioning(&self, entry: &CatalogueEntry) -> Json {
-        let (added, is_known) =
-            (&self.playbook.catalogue_offers, edition_in(&self.playbook.id) >= Some(entry.edition));
+        let (added, is_known) = (
+            &self.playbook.catalogue_offers,
+            parse_catalogue_version(&self.playbook.id) >= Some(entry.version),
+        );
         let (state, reason) = match added.rejected.get(&entry.id) {
             _ if !entry.is_on_sale && !added.accepted.contains(&entry.id) => ("notOnSale", None),
             _ if !is_known => ("pending", None),
@@ -135,7 +137,7 @@ impl CatalogueView {
         };
         resource["id"] = json!(id);
         resource["lastUpdate"] = json!(Time(self.since));
-        resource["version"] = json!(written_id(&self.playbook.id));
+        resource["version"] = json!(authored_id(&self.playbook.id));
         resource["@type"] = json!(type_name(self.kind.as_str()));
         resource
     }

@@ -67,7 +67,7 @@ pub async fn begin(
     }
     let span = DecisionSpan { from, to, decisions_max: usize::try_from(decisions_max).unwrap_or(usize::MAX) };
     let files = question.files.into_iter().map(|file| (file.name, file.text)).collect();
-    let accepted = core.state::<Playbooks>().try_out(files).await?;
+    let accepted = core.state::<Playbooks>().check_with_catalogue(files).await?;
     let mask = TagMask::from_request(&request, &core);
     mask.check_draft(&node_playbooks::draft_use(&core, &mask, &accepted).await?)?;
     let active = core.node.playbook();

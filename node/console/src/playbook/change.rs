@@ -20,7 +20,7 @@ use node_api::playbook_edit::{
     CheckQuery, EditAnswer, ItemAnswer, ItemEdit, PlaybookEdit, SUMMARY_BYTES_MAX,
 };
 use node_api::url::{encode, with_query};
-use node_playbooks::editions::written_id;
+use node_playbooks::editions::authored_id;
 use node_web::access::rights::Right;
 use node_web::access::token::new_secret;
 use node_web::error::Problem;
@@ -89,7 +89,7 @@ pub(super) fn active_id(visit: &Visit) -> String {
         .core
         .node
         .playbook()
-        .map_or_else(|| "active".to_owned(), |active| written_id(&active.playbook.id).to_owned())
+        .map_or_else(|| "active".to_owned(), |active| authored_id(&active.playbook.id).to_owned())
 }
 
 fn base(visit: &Visit, form: Option<&Form>) -> String {

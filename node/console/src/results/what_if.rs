@@ -18,7 +18,7 @@ use node_api::backtest::{BacktestReport, OfferShift, PolicyAnswer};
 use node_api::code_labels::reason;
 use node_api::url::encode;
 use node_api::what_if::{WhatIfAnswer, WhatIfSample, WhatIfState};
-use node_playbooks::editions::written_id;
+use node_playbooks::editions::authored_id;
 use node_web::access::rights::Right;
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
@@ -39,7 +39,8 @@ pub(super) async fn show(visit: Visit, id: web::Path<String>) -> Result<HttpResp
     changes.iter().for_each(|(name, _)| fields.set(name, query.text(name)));
     let is_running = answer.as_ref().is_some_and(|it| it.state == WhatIfState::Running);
     let published = visit.core.node.require_playbook().map_err(node_web::error::Problem::from)?.playbook;
-    let is_current = answer.as_ref().is_some_and(|it| written_id(&it.baseline) == written_id(&published.id));
+    let is_current =
+        answer.as_ref().is_some_and(|it| authored_id(&it.baseline) == authored_id(&published.id));
     let problem = match &answer {
         None => Some("These results are no longer available."),
         Some(_) if !is_current => Some("The playbook has changed since this what-if was run."),

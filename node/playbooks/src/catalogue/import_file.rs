@@ -1,9 +1,9 @@
-//! A file of many resources: a list of them, one a line, or lists under the names of their kinds. What names no kind is an offering.
+//! Parses a bulk import: a JSON array of resources, one resource per line, or arrays keyed by kind. The default kind is offering.
 //!
-//! Leaves out where the file comes from, and whether its resources are sound.
+//! Fetching the file and validating its resources happen elsewhere.
 
 use super::change::{CatalogueChange, ResourceEdit};
-use super::resource::{ResourceKind, check_size, given_id};
+use super::resource::{ResourceKind, check_size, parse_id};
 use playbook::Name;
 use playbook::base::customer_id::CustomerId;
 use serde::Deserializer as _;
@@ -13,21 +13,20 @@ use serde_json::{Deserializer, Map, Value as Json};
 use std::collections::BTreeMap;
 use std::fmt;
 
-/// Bytes of the resources that make one edition: it is one value of the store.
-const PART_BYTES: usize = 256 << 10;
-/// Resources of one edition, since each grows by what is filled in.
-const PART_MAX: usize = 1_000;
-/// Resources of a file.
-const ITEMS_MAX: usize = 1_000_000;
-/// Errors that are described. Further ones are only counted.
-const DESCRIBED_MAX: usize = 50;
+/// Target size of the batch that forms one catalogue version, which is stored as a unit.
+const BATCH_BYTES: usize = 256 << 10;
+/// Maximum resources per batch, since defaults enlarge each resource.
+const BATCH_RESOURCES_MAX: usize = 1_000;
+const FILE_RESOURCES_MAX: usize = 1_000_000;
+/// Maximum error messages kept. Further errors are only counted.
+const ERROR_MESSAGES_MAX: usize = 50;
 
-/// The resources of a file that are still to be taken.
+/// The resources of a file that remain to be imported.
 #[derive(Debug, Default)]
 pub struct ImportFile {
-    /// Prices come before offerings, so that none is sold without its price. Of two with one id the later counts.
+    /// Prices sort before offerings, so that no offering is sold without its price. For duplicate ids, the last one wins.
     items: BTreeMap<(ResourceKind, Name), Box<RawValue>>,
-    /// What is no resource, and why.
+    /// Errors for items that are not valid resources.
     pub errors: ImportErrors,
 }
 
@@ -35,38 +34,38 @@ pub struct ImportFile {
 #[derive(Debug, Default)]
 pub struct ImportErrors {
     pub count: usize,
-    /// The reasons of the first ones.
-    pub described: Vec<String>,
+    /// The messages of the first errors.
+    pub messages: Vec<String>,
 }
 
 impl ImportErrors {
     pub fn add(&mut self, error: fmt::Arguments<'_>) {
         self.count += 1;
-        if self.described.len() < DESCRIBED_MAX {
-            self.described.push(error.to_string());
+        if self.messages.len() < ERROR_MESSAGES_MAX {
+            self.messages.push(error.to_string());
         }
     }
 }
 
 impl ImportFile {
-    /// Reads all of it.
+    /// Parses the whole file.
     ///
     /// # Errors
-    /// It is no JSON, was cut off, or holds nothing or too much.
-    pub fn read(bytes: &[u8]) -> Result<Self, String> {
+    /// The file is not JSON, is truncated, or has no resources or too many.
+    pub fn parse(bytes: &[u8]) -> Result<Self, String> {
         // Nothing is parsed or copied before the whole file is known to be within the limit.
         let mut resources = Vec::new();
         for value in Deserializer::from_slice(bytes).into_iter::<&RawValue>() {
             let value = value.map_err(|error| format!("the file is not valid JSON: {error}"))?;
-            for (kind, list) in lists(value) {
+            for (kind, list) in lists_by_kind(value) {
                 if list.get().starts_with('[') {
                     // The JSON is valid, so this fails only where the visitor stops early.
                     drop(list.deserialize_seq(ListVisitor { kind, resources: &mut resources }));
                 } else {
                     resources.push((kind, list));
                 }
-                if resources.len() > ITEMS_MAX {
-                    return Err(format!("the file has more than {ITEMS_MAX} resources; split it"));
+                if resources.len() > FILE_RESOURCES_MAX {
+                    return Err(format!("the file has more than {FILE_RESOURCES_MAX} resources; split it"));
                 }
             }
         }
@@ -75,47 +74,49 @@ impl ImportFile {
         }
         let mut file = ImportFile::default();
         for (index, (kind, item)) in resources.into_iter().enumerate() {
-            if let Err(why) = file.add(kind, item) {
-                file.errors.add(format_args!("resource {} of the file: {why}", index + 1));
+            if let Err(error) = file.add(kind, item) {
+                file.errors.add(format_args!("resource {} of the file: {error}", index + 1));
             }
         }
         Ok(file)
     }
 
-    /// The changes for the next edition; `None` at the end.
-    pub fn next_part(&mut self) -> Option<Vec<CatalogueChange>> {
-        let (mut part, mut bytes) = (Vec::new(), 0);
-        while bytes < PART_BYTES
-            && part.len() < PART_MAX
+    /// The changes for the next catalogue version; `None` at the end.
+    pub fn next_batch(&mut self) -> Option<Vec<CatalogueChange>> {
+        let (mut batch, mut bytes) = (Vec::new(), 0);
+        while bytes < BATCH_BYTES
+            && batch.len() < BATCH_RESOURCES_MAX
             && let Some(((kind, id), item)) = self.items.pop_first()
         {
             bytes += item.get().len();
             let edit = ResourceEdit::Replace(serde_json::from_str(item.get()).unwrap_or_default());
-            part.push(CatalogueChange { kind, id, edit, event: None });
+            batch.push(CatalogueChange { kind, id, edit, event: None });
         }
-        Some(part).filter(|part| !part.is_empty())
+        Some(batch).filter(|batch| !batch.is_empty())
     }
 
-    fn add(&mut self, listed_as: ResourceKind, item: &RawValue) -> Result<(), String> {
+    fn add(&mut self, default_kind: ResourceKind, item: &RawValue) -> Result<(), String> {
         check_size(item)?;
-        let said: Map<String, Json> = serde_json::from_str(item.get()).map_err(|_| "it must be an object")?;
-        let text = |name: &str| said.get(name).and_then(Json::as_str);
-        let kind = ["@type", "@baseType"].into_iter().find_map(|name| ResourceKind::read(text(name)?));
-        let id = match (given_id(said.get("id"))?, text("name")) {
+        let fields: Map<String, Json> =
+            serde_json::from_str(item.get()).map_err(|_| "it must be an object")?;
+        let text = |name: &str| fields.get(name).and_then(Json::as_str);
+        let kind = ["@type", "@baseType"].into_iter().find_map(|name| ResourceKind::parse(text(name)?));
+        let id = match (parse_id(fields.get("id"))?, text("name")) {
             (Some(id), _) => id.into(),
-            // The same file again makes no second one.
+            // A deterministic id keeps a repeated import from creating duplicates.
             (None, Some(name)) => format!("c-{:016x}", CustomerId::hash_of(name)).into(),
             (None, None) => return Err("it has neither id nor name".to_owned()),
         };
-        self.items.insert((kind.unwrap_or(listed_as), id), item.to_owned());
+        self.items.insert((kind.unwrap_or(default_kind), id), item.to_owned());
         Ok(())
     }
 }
 
-/// The lists of a value by their kinds.
-fn lists(value: &RawValue) -> Vec<(ResourceKind, &RawValue)> {
-    let named = value.get().starts_with('{').then(|| value.deserialize_map(KindsVisitor).ok()).flatten();
-    named.filter(|lists| !lists.is_empty()).unwrap_or_else(|| vec![(ResourceKind::Offering, value)])
+/// Splits a top-level JSON value into its lists of resources.
+fn lists_by_kind(value: &RawValue) -> Vec<(ResourceKind, &RawValue)> {
+    let keyed_lists =
+        value.get().starts_with('{').then(|| value.deserialize_map(KindsVisitor).ok()).flatten();
+    keyed_lists.filter(|lists| !lists.is_empty()).unwrap_or_else(|| vec![(ResourceKind::Offering, value)])
 }
 
 /// Finds an object's fields that are named for a kind, and keeps no others.
@@ -133,7 +134,7 @@ impl<'de> Visitor<'de> for KindsVisitor {
         while let Some((name, list)) = fields.next_entry::<String, &RawValue>()? {
             // An offering has lists of categories and prices too, but also a name or an id.
             is_resource |= name == "name" || name == "id";
-            lists.extend(ResourceKind::read(&name).map(|kind| (name.to_ascii_lowercase(), (kind, list))));
+            lists.extend(ResourceKind::parse(&name).map(|kind| (name.to_ascii_lowercase(), (kind, list))));
         }
         Ok(lists.into_values().filter(|_| !is_resource).collect())
     }
@@ -153,7 +154,7 @@ impl<'de> Visitor<'de> for ListVisitor<'_, 'de> {
     }
 
     fn visit_seq<A: SeqAccess<'de>>(self, mut items: A) -> Result<(), A::Error> {
-        while self.resources.len() <= ITEMS_MAX
+        while self.resources.len() <= FILE_RESOURCES_MAX
             && let Some(item) = items.next_element()?
         {
             self.resources.push((self.kind, item));
@@ -169,12 +170,12 @@ mod tests {
     #[test]
     fn a_file_is_read_in_each_of_its_forms_and_prices_come_first() {
         let check = |text: &str, expected: &str| {
-            let told = ImportFile::read(text.as_bytes()).map(|mut file| {
-                let part = file.next_part().unwrap_or_default();
-                let taken = part.iter().map(|change| format!("{:?} {}", change.kind, change.id));
-                taken.chain(file.errors.described).collect::<Vec<_>>().join(", ")
+            let result = ImportFile::parse(text.as_bytes()).map(|mut file| {
+                let batch = file.next_batch().unwrap_or_default();
+                let imported = batch.iter().map(|change| format!("{:?} {}", change.kind, change.id));
+                imported.chain(file.errors.messages).collect::<Vec<_>>().join(", ")
             });
-            assert_eq!(told.unwrap_or_else(|why| why), expected, "{text}");
+            assert_eq!(result.unwrap_or_else(|error| error), expected, "{text}");
         };
         check(r#"[{"id": "a"}, {"id": "b", "@type": "ProductOfferingPrice"}]"#, "Price b, Offering a");
         check("{\"id\": \"a\", \"category\": [{\"id\": \"c\"}]}\n{\"id\": \"a\"}\n", "Offering a");
@@ -187,15 +188,15 @@ mod tests {
     #[test]
     fn an_oversized_import_keeps_a_bounded_number_of_items_and_errors() {
         let list = |count: usize| format!("[{}0]", "0,".repeat(count - 1));
-        let (text, mut resources) = (list(ITEMS_MAX + 10), Vec::new());
+        let (text, mut resources) = (list(FILE_RESOURCES_MAX + 10), Vec::new());
         let visitor = ListVisitor { kind: ResourceKind::Offering, resources: &mut resources };
         assert!(Deserializer::from_str(&text).deserialize_seq(visitor).is_err());
-        assert_eq!(resources.len(), ITEMS_MAX + 1);
+        assert_eq!(resources.len(), FILE_RESOURCES_MAX + 1);
         assert_eq!(
-            ImportFile::read(text.as_bytes()).expect_err("too many"),
+            ImportFile::parse(text.as_bytes()).expect_err("too many"),
             "the file has more than 1000000 resources; split it"
         );
-        let errors = ImportFile::read(list(500).as_bytes()).expect("read").errors;
-        assert_eq!((errors.count, errors.described.len()), (500, DESCRIBED_MAX));
+        let errors = ImportFile::parse(list(500).as_bytes()).expect("read").errors;
+        assert_eq!((errors.count, errors.messages.len()), (500, ERROR_MESSAGES_MAX));
     }
 }

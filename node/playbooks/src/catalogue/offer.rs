@@ -1,9 +1,9 @@
-//! An offering as an offer of a playbook. Decisions are replayed through this: what it makes of a stored offering must stay the same.
+//! Maps a catalogue offering to a playbook offer. Replays use this mapping, so its output for a stored offering must never change.
 //!
-//! Leaves out whether the offer fits the playbook, which the compiler says.
+//! The compiler checks whether the offer is valid in the playbook.
 
-use super::edition::{CatalogueEntry, Edition};
-use super::resource::{ResourceKind, is_among};
+use super::resource::{ResourceKind, matches_any};
+use super::version::{CatalogueEntry, CatalogueVersion};
 use compiler::compile::added_offers::{AddedOffer, compile_with_added, position_of};
 use compiler::source::Source;
 use compiler::text::{FilePosition, Node, NodeKind};
@@ -12,45 +12,46 @@ use playbook::base::version::ClusterVersion;
 use playbook::{Diagnostic, Dictionary, Name, Playbook};
 use serde_json::{Value as Json, json};
 
-/// Characteristics that are keys of an offer. `purpose` and `kind` are not: no catalogue frees an offer from consent or caps.
+/// Characteristics that map to offer keys. `purpose` and `kind` are excluded, so that a catalogue can't exempt an offer from consent or
+/// caps.
 const KEYS: [&str; 9] =
     ["owner", "prior", "affinity", "lever", "content", "order", "cost", "partner_pays", "use_case"];
 /// Characteristics that are rules.
 const RULES: [(&str, &str); 3] =
     [("eligibility", "eligible"), ("applicability", "applicable"), ("suitability", "suitable")];
 
-/// A playbook, without an id, with what an edition has on sale.
+/// Compiles a playbook together with the offerings on sale in `version`. The result has no id.
 pub fn add_offerings(
     source: Source,
-    edition: &Edition,
+    edition: &CatalogueVersion,
     dictionary: &Dictionary,
 ) -> Result<Playbook, Vec<Diagnostic>> {
-    let (mut offers, mut left_out) = (Vec::new(), Vec::new());
+    let (mut offers, mut skipped) = (Vec::new(), Vec::new());
     for entry in edition.entries(ResourceKind::Offering).filter(|entry| entry.is_on_sale) {
         let id = Name::clone(&entry.id);
         let version = entry.cluster_version.map_or(ClusterVersion::V1, ClusterVersion);
-        match write_offer(&entry.resource().unwrap_or_default(), edition, &source) {
+        match to_offer(&entry.resource().unwrap_or_default(), edition, &source) {
             Ok(offer) => {
-                offers.push(AddedOffer { id, node: node(offer, position_of(offers.len())), version });
+                offers.push(AddedOffer { id, node: to_node(offer, position_of(offers.len())), version });
             }
-            Err(why) => left_out.push((id, why)),
+            Err(reason) => skipped.push((id, reason)),
         }
     }
     let mut playbook = compile_with_added(source, offers, dictionary)?;
-    playbook.catalogue_offers.rejected.extend(left_out);
+    playbook.catalogue_offers.rejected.extend(skipped);
     Ok(playbook)
 }
 
-fn write_offer(offering: &Json, edition: &Edition, source: &Source) -> Result<Json, String> {
-    let price = price(offering, edition, source)?;
+fn to_offer(offering: &Json, version: &CatalogueVersion, source: &Source) -> Result<Json, String> {
+    let price = price(offering, version, source)?;
     let value = characteristic(offering, "value")?.or(characteristic(offering, "margin")?).cloned();
-    // What is worth nothing is never shown.
+    // An offer with no value would never be shown.
     let value = value.unwrap_or_else(|| json!(price.filter(|price| *price > 0.0).unwrap_or(1.0)));
     let related = |kinds: &[&str]| {
-        let all = items(&offering["productOfferingRelationship"]);
-        ids(all.filter(|one| is_among(&one["relationshipType"], kinds)))
+        let relationships = items(&offering["productOfferingRelationship"]);
+        ids(relationships.filter(|relationship| matches_any(&relationship["relationshipType"], kinds)))
     };
-    let partner = items(&offering["relatedParty"]).find(|party| is_among(&party["role"], &["partner"]));
+    let partner = items(&offering["relatedParty"]).find(|party| matches_any(&party["role"], &["partner"]));
     let (name, valid) = (&offering["name"], &offering["validFor"]);
     let mut offer = json!({
         "id": offering["id"],
@@ -78,10 +79,11 @@ fn write_offer(offering: &Json, edition: &Edition, source: &Source) -> Result<Js
     Ok(offer)
 }
 
-/// A rule that can't be found must not let everybody in.
+/// The value of a characteristic. A malformed one is an error, because ignoring a rule would make every customer eligible.
 fn characteristic<'a>(offering: &'a Json, name: &str) -> Result<Option<&'a Json>, String> {
-    let named = items(&offering["prodSpecCharValueUse"]).filter(|one| is_among(&one["name"], &[name]));
-    let values: Vec<&Json> = named.map(|one| &one["productSpecCharacteristicValue"]).collect();
+    let matching =
+        items(&offering["prodSpecCharValueUse"]).filter(|value_use| matches_any(&value_use["name"], &[name]));
+    let values: Vec<&Json> = matching.map(|value_use| &value_use["productSpecCharacteristicValue"]).collect();
     match values[..] {
         [] => Ok(None),
         [values] if !values[0]["value"].is_null() && values[1].is_null() => Ok(Some(&values[0]["value"])),
@@ -92,33 +94,40 @@ fn characteristic<'a>(offering: &'a Json, name: &str) -> Result<Option<&'a Json>
 }
 
 /// The first non-discount amount in the tenant's currency, inline or in a referenced price.
-fn price(offering: &Json, edition: &Edition, source: &Source) -> Result<Option<f64>, String> {
+fn price(offering: &Json, version: &CatalogueVersion, source: &Source) -> Result<Option<f64>, String> {
     let currency = source.tenant.as_ref().and_then(|tenant| tenant.currency.as_ref());
     let currency = currency.map_or("EUR", |currency| &currency.value);
-    let mut found = Ok(None);
-    for told in items(&offering["productOfferingPrice"]) {
-        let entry = told["id"].as_str().and_then(|id| edition.entry(ResourceKind::Price, id));
-        let referred = entry.filter(|entry| entry.is_on_sale).and_then(CatalogueEntry::resource);
-        let told = referred.as_ref().unwrap_or(told);
-        let amounts = [&told["price"], &told["price"]["taxIncludedAmount"], &told["price"]["dutyFreeAmount"]];
+    let mut result = Ok(None);
+    for offering_price in items(&offering["productOfferingPrice"]) {
+        let entry = offering_price["id"].as_str().and_then(|id| version.entry(ResourceKind::Price, id));
+        let referenced = entry.filter(|entry| entry.is_on_sale).and_then(CatalogueEntry::resource);
+        let offering_price = referenced.as_ref().unwrap_or(offering_price);
+        let amounts = [
+            &offering_price["price"],
+            &offering_price["price"]["taxIncludedAmount"],
+            &offering_price["price"]["dutyFreeAmount"],
+        ];
         let amount = amounts.into_iter().find(|amount| amount["value"].is_number());
-        let Some(amount) = amount.filter(|_| !is_among(&told["priceType"], &["discount"])) else { continue };
-        if amount["unit"].is_null() || is_among(&amount["unit"], &[currency]) {
+        let Some(amount) = amount.filter(|_| !matches_any(&offering_price["priceType"], &["discount"]))
+        else {
+            continue;
+        };
+        if amount["unit"].is_null() || matches_any(&amount["unit"], &[currency]) {
             return Ok(amount["value"].as_f64());
         }
-        found = Err(format!("its price is in {}; give one in {currency}", amount["unit"]));
+        result = Err(format!("its price is in {}; give one in {currency}", amount["unit"]));
     }
-    found
+    result
 }
 
-/// A catalogue also knows channels that are none of ours.
+/// The offering's channels that the playbook declares. The catalogue may list others too.
 fn channels<'a>(offering: &'a Json, source: &Source) -> Result<Vec<&'a str>, String> {
-    let is_ours = |word: &&str| {
-        source.channels.is_empty() || source.channels.keys().any(|ours| is_same_name(ours, word))
+    let is_declared = |name: &&str| {
+        source.channels.is_empty() || source.channels.keys().any(|declared| is_same_name(declared, name))
     };
-    let ours =
-        |channel: &'a Json| ["id", "name"].iter().filter_map(|key| channel[key].as_str()).find(is_ours);
-    let channels: Vec<&str> = items(&offering["channel"]).filter_map(ours).collect();
+    let declared_name =
+        |channel: &'a Json| ["id", "name"].iter().filter_map(|key| channel[key].as_str()).find(is_declared);
+    let channels: Vec<&str> = items(&offering["channel"]).filter_map(declared_name).collect();
     match channels.is_empty() && !offering["channel"][0].is_null() {
         true => {
             Err("the playbook has none of its channels; name one as channel.id or channel.name".to_owned())
@@ -132,23 +141,23 @@ fn items(list: &Json) -> impl Iterator<Item = &Json> {
 }
 
 fn ids<'a>(references: impl Iterator<Item = &'a Json>) -> Option<Vec<&'a Json>> {
-    Some(references.map(|one| &one["id"]).collect::<Vec<_>>()).filter(|ids| !ids.is_empty())
+    Some(references.map(|reference| &reference["id"]).collect::<Vec<_>>()).filter(|ids| !ids.is_empty())
 }
 
-/// As if it were read from a file in which keys without a value are left out.
-fn node(json: Json, at: FilePosition) -> Node {
+/// Converts JSON to a syntax node, as if parsed from a file. Keys with null values are omitted.
+fn to_node(json: Json, position: FilePosition) -> Node {
     let kind = match json {
         Json::Null => NodeKind::Null,
-        Json::Bool(truth) => NodeKind::Bool(truth),
+        Json::Bool(boolean) => NodeKind::Bool(boolean),
         Json::Number(number) => number
             .as_i64()
             .map_or_else(|| NodeKind::Number(number.as_f64().unwrap_or(f64::NAN)), NodeKind::Int),
         Json::String(text) => NodeKind::Text(text),
-        Json::Array(items) => NodeKind::List(items.into_iter().map(|item| node(item, at)).collect()),
+        Json::Array(items) => NodeKind::List(items.into_iter().map(|item| to_node(item, position)).collect()),
         Json::Object(entries) => {
-            let told = entries.into_iter().filter(|(_, value)| !value.is_null());
-            NodeKind::Map(told.map(|(key, value)| (key, node(value, at))).collect())
+            let non_null = entries.into_iter().filter(|(_, value)| !value.is_null());
+            NodeKind::Map(non_null.map(|(key, value)| (key, to_node(value, position))).collect())
         }
     };
-    Node { at, kind }
+    Node { at: position, kind }
 }

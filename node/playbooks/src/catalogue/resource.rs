@@ -1,4 +1,4 @@
-//! A resource of the catalogue: its kinds, what it has to say, and what is filled in. Attributes that nobody here knows are kept.
+//! The kinds of catalogue resources, their validation and their defaults. Unknown attributes are preserved.
 
 use playbook::Timestamp;
 use serde::{Deserialize, Serialize};
@@ -6,13 +6,12 @@ use serde_json::value::RawValue;
 use serde_json::{Value as Json, json};
 
 /// The states in which an offering is sold.
-const SOLD: [&str; 2] = ["Active", "Launched"];
-/// Bytes of a resource.
-const BYTES_MAX: usize = 64 << 10;
-/// As long as the id of an offer may be.
+const ON_SALE_STATES: [&str; 2] = ["Active", "Launched"];
+const RESOURCE_BYTES_MAX: usize = 64 << 10;
+/// Equal to the limit for offer ids.
 const ID_BYTES_MAX: usize = 128;
 
-/// Attributes, how a sound one is known, and the same in words.
+/// Attribute paths, their validator, and a description of the expected value.
 type AttributeShape = (&'static [&'static str], fn(&Json) -> bool, &'static str);
 
 const SHAPES: [AttributeShape; 6] = [
@@ -41,7 +40,7 @@ const SHAPES: [AttributeShape; 6] = [
 ];
 
 playbook::word_enum! {
-    /// What a resource is. What others refer to comes first.
+    /// The type of a resource. Referenced kinds sort before the kinds that refer to them.
     #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
     pub enum ResourceKind {
         Category = "category",
@@ -53,51 +52,51 @@ playbook::word_enum! {
 
 impl ResourceKind {
     /// The kind that a path or a `@type` names.
-    pub fn read(word: &str) -> Option<Self> {
-        Self::ALL.into_iter().find(|kind| kind.as_str().eq_ignore_ascii_case(word))
+    pub fn parse(name: &str) -> Option<Self> {
+        Self::ALL.into_iter().find(|kind| kind.as_str().eq_ignore_ascii_case(name))
     }
 
-    /// Whether decisions go by this resource.
+    /// Whether decisions use this resource.
     pub fn is_on_sale(self, resource: &Json) -> bool {
         match self {
             Self::Offering => {
-                is_among(&resource["lifecycleStatus"], &SOLD) && resource["isSellable"] != false
+                matches_any(&resource["lifecycleStatus"], &ON_SALE_STATES) && resource["isSellable"] != false
             }
-            Self::Price => !is_among(&resource["lifecycleStatus"], &["Retired", "Obsolete", "Rejected"]),
+            Self::Price => !matches_any(&resource["lifecycleStatus"], &["Retired", "Obsolete", "Rejected"]),
             Self::Category | Self::Specification => false,
         }
     }
 
-    /// Fills in what every resource of this kind has.
+    /// Validates a resource and fills in the defaults for this kind.
     ///
     /// # Errors
-    /// Which attribute is wrong, and what it has to be.
-    pub fn complete(self, resource: &mut Json) -> Result<(), String> {
+    /// Names the invalid attribute and the expected value.
+    pub fn normalize(self, resource: &mut Json) -> Result<(), String> {
         if resource["name"].as_str().is_none_or(|name| name.trim().is_empty()) {
             return Err("name is missing: a text".to_owned());
         }
-        for (paths, is_sound, words) in SHAPES {
-            let is_wrong = |path: &&&str| resource.pointer(path).is_some_and(|value| !is_sound(value));
-            if let Some(path) = paths.iter().find(is_wrong) {
-                return Err(format!("{} must be {words}", path[1..].replace('/', ".")));
+        for (paths, is_valid, expected) in SHAPES {
+            let is_invalid = |path: &&&str| resource.pointer(path).is_some_and(|value| !is_valid(value));
+            if let Some(path) = paths.iter().find(is_invalid) {
+                return Err(format!("{} must be {expected}", path[1..].replace('/', ".")));
             }
         }
-        // Nothing is offered to customers unless somebody says so.
+        // An offering goes on sale only on explicit request.
         let is_draft = self == Self::Offering && resource["isSellable"] != true;
-        fill(&mut resource["lifecycleStatus"], json!(if is_draft { "In design" } else { "Active" }));
-        fill(&mut resource["@type"], json!(type_name(self.as_str())));
+        set_default(&mut resource["lifecycleStatus"], json!(if is_draft { "In design" } else { "Active" }));
+        set_default(&mut resource["@type"], json!(type_name(self.as_str())));
         match self {
             Self::Offering if resource["isBundle"] == true => {
-                fill(&mut resource["bundledProductOffering"], json!([]));
+                set_default(&mut resource["bundledProductOffering"], json!([]));
             }
             Self::Offering => {
-                let own = resource["id"].clone();
-                fill(&mut resource["productSpecification"]["id"], own);
-                fill(&mut resource["isBundle"], json!(false));
+                let offering_id = resource["id"].clone();
+                set_default(&mut resource["productSpecification"]["id"], offering_id);
+                set_default(&mut resource["isBundle"], json!(false));
             }
             Self::Price => {
                 let recurs = resource.get("recurringChargePeriodType").is_some();
-                fill(&mut resource["priceType"], json!(if recurs { "recurring" } else { "oneTime" }));
+                set_default(&mut resource["priceType"], json!(if recurs { "recurring" } else { "oneTime" }));
             }
             Self::Category | Self::Specification => {}
         }
@@ -105,31 +104,31 @@ impl ResourceKind {
     }
 }
 
-/// The id that a client has given, if any.
-pub fn given_id(id: Option<&Json>) -> Result<Option<&str>, String> {
-    let fits = |id: &&str| (1..=ID_BYTES_MAX).contains(&id.len()) && !id.chars().any(char::is_control);
-    let wrong = || format!("id must be a text of 1 to {ID_BYTES_MAX} bytes without control characters");
-    id.filter(|id| !id.is_null()).map(|id| id.as_str().filter(fits).ok_or_else(wrong)).transpose()
+/// Validates the client-supplied id, if any.
+pub fn parse_id(id: Option<&Json>) -> Result<Option<&str>, String> {
+    let is_valid = |id: &&str| (1..=ID_BYTES_MAX).contains(&id.len()) && !id.chars().any(char::is_control);
+    let error = || format!("id must be a text of 1 to {ID_BYTES_MAX} bytes without control characters");
+    id.filter(|id| !id.is_null()).map(|id| id.as_str().filter(is_valid).ok_or_else(error)).transpose()
 }
 
 pub(super) fn check_size(resource: &RawValue) -> Result<(), String> {
-    match resource.get().len() <= BYTES_MAX {
+    match resource.get().len() <= RESOURCE_BYTES_MAX {
         true => Ok(()),
-        false => Err(format!("it has more than {BYTES_MAX} bytes; omit attachments")),
+        false => Err(format!("it has more than {RESOURCE_BYTES_MAX} bytes; omit attachments")),
     }
 }
 
 /// `ProductOffering` for `productOffering`.
-pub fn type_name(word: &str) -> String {
-    word.chars().take(1).map(|first| first.to_ascii_uppercase()).chain(word.chars().skip(1)).collect()
+pub fn type_name(name: &str) -> String {
+    name.chars().take(1).map(|first| first.to_ascii_uppercase()).chain(name.chars().skip(1)).collect()
 }
 
-/// Whether a value is one of these words, in capitals or not.
-pub fn is_among(value: &Json, words: &[&str]) -> bool {
-    value.as_str().is_some_and(|text| words.iter().any(|word| word.eq_ignore_ascii_case(text.trim())))
+/// Whether a value equals one of `names`, ignoring case.
+pub fn matches_any(value: &Json, names: &[&str]) -> bool {
+    value.as_str().is_some_and(|text| names.iter().any(|name| name.eq_ignore_ascii_case(text.trim())))
 }
 
-fn fill(attribute: &mut Json, value: Json) {
+fn set_default(attribute: &mut Json, value: Json) {
     if attribute.is_null() {
         *attribute = value;
     }

@@ -30,18 +30,18 @@ async fn rename(catalogue: &Catalogue, kind: ResourceKind, numbers: std::ops::Ra
         let resource = json!({"name": number.to_string(), "isSellable": true}).as_object().cloned().unwrap();
         let change =
             CatalogueChange { kind, id: "x".into(), edit: ResourceEdit::Replace(resource), event: None };
-        let terms = ChangeTerms {
+        let terms = ChangeContext {
             now: Timestamp::from_ms(0),
             playbook: Arc::clone(&playbook),
             needs_approval: false,
         };
-        assert!(catalogue.change(vec![change], terms).await.unwrap()[0].is_ok());
+        assert!(catalogue.apply_changes(vec![change], terms).await.unwrap()[0].is_ok());
     }
 }
 
 /// The name that the offering had in an edition.
 async fn name_in(catalogue: &Catalogue, number: u64) -> Option<u64> {
-    let edition = catalogue.selling_as(number).await.unwrap()?;
+    let edition = catalogue.at_sale_number(number).await.unwrap()?;
     edition.entry(ResourceKind::Offering, "x")?.resource()?["name"].as_str()?.parse().ok()
 }
 

@@ -2,8 +2,8 @@
 
 use super::playbooks::{active_id, after_activation, approvals, later, note_addresses, person};
 use crate::approvals::Approvals;
-use crate::breaks::{Candidate, report_breaks};
-use crate::editions::written_id;
+use crate::breaks::{Candidate, report_breakages};
+use crate::editions::authored_id;
 use crate::edits::{check_sections, files_of, locate_problem, rebase};
 use crate::named_drafts::Draft;
 use crate::sent_files::SentFiles;
@@ -46,7 +46,7 @@ pub async fn show(core: web::Data<Core>, caller: Caller, DraftPath(id): DraftPat
     let (draft, status) = (core.state::<Playbooks>().draft(&id).await?, Status::read(&core).await?);
     let conflicts = core.state::<Playbooks>().conflicts(&draft, &status.active).await?;
     let breaks = match conflicts.is_empty() && caller.has_right(Right::Report) {
-        true => report_breaks(&core, Candidate::Draft(&draft)).await,
+        true => report_breakages(&core, Candidate::Draft(&draft)).await,
         false => Vec::new(),
     };
     Ok(reply::json(&DraftAnswer { conflicts, breaks, ..status.answer(draft) }))
@@ -144,7 +144,7 @@ async fn is_own_correction(
 ) -> Result<bool, Problem> {
     let is_only_author = draft.authors.iter().all(|author| *author.name == *caller.name());
     Ok(is_only_author
-        && core.store.activations().await?.iter().any(|one| one.playbook_id == written_id(began_from)))
+        && core.store.activations().await?.iter().any(|one| one.playbook_id == authored_id(began_from)))
 }
 
 /// `DELETE /v1/drafts/{id}/items/{section}/{item}`
@@ -204,7 +204,7 @@ async fn save(core: &Core, known: Option<String>, mut draft: Draft) -> ApiResult
     let playbooks = core.state::<Playbooks>();
     draft.updated_at = (core.clock)();
     if draft.version != draft.base {
-        playbooks.note_submission(&draft.submission()).await?;
+        playbooks.record_submission(&draft.submission()).await?;
     }
     if !playbooks.swap_draft(&draft.id, known.as_deref(), Some(&draft)).await? {
         return Err(changed_meanwhile());
@@ -262,7 +262,7 @@ pub async fn publish(
     }
     let (playbook, status) = (playbooks.by_id(&draft.version).await?, Status::read(&core).await?);
     note_addresses(&request, &core, &playbook);
-    let breaks = report_breaks(&core, Candidate::Draft(&draft)).await;
+    let breaks = report_breakages(&core, Candidate::Draft(&draft)).await;
     if let Some(at) = later(&core, &playbook, query.at.as_deref())? {
         playbooks.draft_files(&draft, &status.active).await?;
         playbooks.schedule(&draft.version, Some(&draft.id), at, &core.node).await?;
@@ -317,7 +317,7 @@ impl Status {
     }
 
     fn answer(&self, draft: Draft) -> DraftAnswer {
-        let people = self.approvals.people(&draft.version);
+        let people = self.approvals.submission(&draft.version);
         let rejection = people.and_then(|people| people.rejection.clone());
         let schedule = self.scheduled.iter().find(|one| one.draft.as_ref() == Some(&draft.id));
         DraftAnswer {

@@ -39,7 +39,7 @@ pub(crate) async fn estimate(
     files: PlaybookFiles,
 ) -> Result<ImpactAnswer, Problem> {
     let in_force = core.node.require_playbook()?.playbook;
-    let changed = core.state::<Playbooks>().try_out(files).await?;
+    let changed = core.state::<Playbooks>().check_with_catalogue(files).await?;
     let mask = TagMask::from_request(request, core);
     let rounding =
         mask.rounding_for_draft(request, draft_use(core, &mask, &changed).await?, &changed.playbook)?;

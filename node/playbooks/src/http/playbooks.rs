@@ -2,9 +2,9 @@
 
 use crate::Playbooks;
 use crate::approvals::{Approval, Approvals, Person, Submission};
-use crate::breaks::{Candidate, report_breaks};
+use crate::breaks::{Candidate, report_breakages};
 use crate::destinations::new_addresses;
-use crate::editions::written_id;
+use crate::editions::authored_id;
 use crate::lineage::Changes;
 use crate::sent_files::SentFiles;
 use crate::spelling_links;
@@ -92,24 +92,24 @@ pub async fn store(
     if upload.dry_run {
         audit_dry_run(request);
         let checked = playbooks.check(upload.sent.files).await?;
-        let breaks = report_breaks(core, Candidate::Compiled(&checked)).await;
+        let breaks = report_breakages(core, Candidate::Compiled(&checked)).await;
         return Ok(PlaybookAnswer { breaks, ..playbook_answer(&checked, false, false) });
     }
-    let began_from = upload.sent.began_from.as_deref().map(|id| written_id(id).to_owned());
+    let began_from = upload.sent.began_from.as_deref().map(|id| authored_id(id).to_owned());
     let accepted = playbooks.accept(upload.sent).await?;
     let (id, mut answer) = (&accepted.playbook.id, playbook_answer(&accepted, true, false));
     info!(playbook = %id, "stored a playbook");
-    answer.breaks = report_breaks(core, Candidate::Stored(id)).await;
+    answer.breaks = report_breakages(core, Candidate::Stored(id)).await;
     let (by, at) = (caller.token().map(|token| person(token)), Some((core.clock)()));
     let submission = Submission {
         id: id.to_string(),
         by,
         at,
         summary: upload.summary,
-        began_from,
+        base_id: began_from,
         ..Submission::default()
     };
-    playbooks.note_submission(&submission).await?;
+    playbooks.record_submission(&submission).await?;
     note_addresses(request, core, &accepted.playbook);
     audit_change(request, active_id(core).filter(|_| upload.activate), Some(id.to_string()));
     let later = later(core, &accepted.playbook, upload.at.as_deref())?;
@@ -134,13 +134,13 @@ pub(super) fn note_addresses(request: &HttpRequest, core: &Core, playbook: &Play
 
 async fn note_version(request: &HttpRequest, core: &Core, id: &str) -> Result<(), PlaybookError> {
     let all = core.state::<Playbooks>().approvals(None, &[]).await?;
-    audit_summary(request, all.people(written_id(id)).and_then(|version| version.summary.as_deref()));
+    audit_summary(request, all.submission(authored_id(id)).and_then(|version| version.summary.as_deref()));
     Ok(())
 }
 
 /// Rejects a draft without a known base, since what it would revert can't be determined.
 pub(crate) async fn check_base(core: &Core, began_from: &str) -> Result<(), Problem> {
-    match core.state::<Playbooks>().by_id(written_id(began_from)).await {
+    match core.state::<Playbooks>().by_id(authored_id(began_from)).await {
         Err(PlaybookError::Unknown(_)) => {
             let detail = "began_from names no stored playbook; `rapport playbook list` shows their ids";
             Err(Problem::bad_request("bad_request", detail))
@@ -186,7 +186,7 @@ pub async fn activate(
         None => None,
         Some(at) => later(&core, &*core.state::<Playbooks>().by_id(&id).await?, Some(at))?,
     };
-    let breaks = report_breaks(&core, Candidate::Stored(&id)).await;
+    let breaks = report_breakages(&core, Candidate::Stored(&id)).await;
     let activated = match later {
         Some(at) => {
             core.state::<Playbooks>().schedule(&id, None, at, &core.node).await?;
@@ -239,7 +239,7 @@ pub(super) async fn after_activation(core: &Core, id: &str) -> Option<String> {
 async fn others_scheduled(core: &Core, id: &str) -> Vec<ScheduledEntry> {
     let entries =
         scheduled_entries(core).await.inspect_err(|error| warn!(%error, "could not read the schedule"));
-    entries.into_iter().flatten().filter(|one| one.id != written_id(id)).collect()
+    entries.into_iter().flatten().filter(|one| one.id != authored_id(id)).collect()
 }
 
 async fn scheduled_entries(core: &Core) -> Result<Vec<ScheduledEntry>, PlaybookError> {
@@ -296,7 +296,7 @@ pub async fn reject(
 ) -> ApiResult<PlaybooksAnswer> {
     let RefusalBody { reason } = body.read(&core).await?;
     check_name("reason", &reason, 256)?;
-    if active_id(&core).as_deref() == Some(written_id(&id)) {
+    if active_id(&core).as_deref() == Some(authored_id(&id)) {
         return Err(Problem::bad_request(
             "bad_request",
             "this playbook is active; activate an earlier one to undo it",
@@ -308,7 +308,7 @@ pub async fn reject(
 }
 
 pub(crate) fn active_id(core: &Core) -> Option<String> {
-    core.node.playbook().map(|active| written_id(&active.playbook.id).to_owned())
+    core.node.playbook().map(|active| authored_id(&active.playbook.id).to_owned())
 }
 
 pub(super) fn person(token: &LoadedToken) -> Person {
@@ -331,7 +331,7 @@ pub async fn list(core: web::Data<Core>) -> ApiResult<PlaybooksAnswer> {
     let active = active_id(&core);
     let approvals = core.state::<Playbooks>().approvals(active.as_deref(), &activations).await?;
     let entry = |(id, stored_at_ms): (String, i64)| {
-        let people = approvals.people(&id);
+        let people = approvals.submission(&id);
         PlaybookEntry {
             active: active.as_ref() == Some(&id),
             stored_at: Time(Timestamp::from_ms(stored_at_ms)),
@@ -341,7 +341,7 @@ pub async fn list(core: web::Data<Core>) -> ApiResult<PlaybooksAnswer> {
             approvals_missing: approvals.missing(&id),
             submitted_at: people.and_then(|people| people.at).map(Time),
             summary: people.and_then(|people| people.summary.clone()),
-            began_from: people.and_then(|people| people.began_from.clone()),
+            began_from: people.and_then(|people| people.base_id.clone()),
             rejection: people.and_then(|people| people.rejection.clone()),
             draft: people.and_then(|people| people.draft.clone()),
             id,
@@ -383,7 +383,7 @@ pub async fn active(core: web::Data<Core>) -> ApiResult<PlaybookSummary> {
     let Some(active) = core.node.playbook() else {
         return Err(Problem::not_found("no_playbook", "no playbook is active; post one to /v1/playbooks"));
     };
-    playbook_summary(&core, written_id(&active.playbook.id), Activated::default()).await
+    playbook_summary(&core, authored_id(&active.playbook.id), Activated::default()).await
 }
 
 /// `GET /v1/playbooks/schema`: JSON Schema of a playbook's files.
@@ -426,7 +426,7 @@ pub(crate) async fn sent_files(core: &Core, id: &str) -> Result<SentFiles, Probl
 
 async fn playbook_summary(core: &Core, id: &str, activated: Activated) -> ApiResult<PlaybookSummary> {
     let playbook = core.state::<Playbooks>().by_id(id).await?;
-    let in_force = active_id(core).is_some_and(|active| active == written_id(id));
+    let in_force = active_id(core).is_some_and(|active| active == authored_id(id));
     let Activated { preflight, scheduled, breaks } = activated;
     let summary = move |written| {
         serde_json::to_vec(&PlaybookSummary {

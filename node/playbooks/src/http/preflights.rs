@@ -43,7 +43,7 @@ pub async fn begin(
         decision_us_max: question.decision_us_max,
     };
     let files = question.files.into_iter().map(|file| (file.name, file.text)).collect();
-    let accepted = core.state::<Playbooks>().try_out(files).await?;
+    let accepted = core.state::<Playbooks>().check_with_catalogue(files).await?;
     let mask = TagMask::from_request(&request, &core);
     mask.rounding_for_draft(&request, draft_use(&core, &mask, &accepted).await?, &accepted.playbook)?;
     let active = as_if_active(&core, accepted.playbook);

@@ -1,7 +1,7 @@
 //! Routes that show what depends on the playbook.
 
 use crate::Playbooks;
-use crate::breaks::{Candidate, find_breaks};
+use crate::breaks::{Candidate, find_breakages};
 use crate::compiling::run_blocking;
 use crate::uses::find_uses;
 use actix_web::web;
@@ -33,5 +33,5 @@ pub async fn list(
 /// `GET /v1/playbooks/{id}/breaks`
 pub async fn breaks(core: web::Data<Core>, PlaybookPath(id): PlaybookPath) -> ApiResult<BreaksAnswer> {
     core.state::<Playbooks>().by_id(&id).await?;
-    Ok(reply::json(&BreaksAnswer { breaks: Box::pin(find_breaks(&core, Candidate::Stored(&id))).await? }))
+    Ok(reply::json(&BreaksAnswer { breaks: Box::pin(find_breakages(&core, Candidate::Stored(&id))).await? }))
 }

@@ -1,4 +1,4 @@
-//! The catalogue after so many changes. Resources are kept as text, which takes a fraction of the memory.
+//! The catalogue after a given number of changes. Resources are kept as JSON text, which takes far less memory than parsed values.
 
 use super::resource::ResourceKind;
 use playbook::{Name, Timestamp};
@@ -10,28 +10,30 @@ use std::sync::Arc;
 
 /// All resources at one time.
 #[derive(Clone, Debug, Default)]
-pub struct Edition {
+pub struct CatalogueVersion {
     number: u64,
     sale_number: u64,
     offerings_on_sale: usize,
-    /// By kind and id.
+    /// Indexed by kind, then by id.
     entries: [BTreeMap<Name, Arc<CatalogueEntry>>; ResourceKind::ALL.len()],
 }
 
-/// What was said last of a resource, as the log has it.
+/// The latest state of a resource, as stored in the log.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct CatalogueEntry {
     pub kind: ResourceKind,
     pub id: Name,
-    /// The edition that brought it.
-    pub edition: u64,
-    /// An event from before this is late.
+    /// The catalogue version that introduced this state.
+    #[serde(rename = "edition")]
+    pub version: u64,
+    /// Events before this time are ignored as late.
     pub at: Timestamp,
-    /// The ids of the last events about it.
-    pub heard: Vec<String>,
-    /// Whether decisions go by it.
+    /// The ids of the resource's most recent events, for deduplication.
+    #[serde(rename = "heard")]
+    pub seen_events: Vec<String>,
+    /// Whether decisions use the resource.
     pub is_on_sale: bool,
-    /// `None`: it was deleted.
+    /// `None` if the resource was deleted.
     pub body: Option<Box<RawValue>>,
     /// The cluster version when it was written, which limits its rules and texts. Since `ClusterVersion::V2`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -45,44 +47,47 @@ impl CatalogueEntry {
     }
 }
 
-impl Edition {
+impl CatalogueVersion {
     /// Counts from 1; 0 is the empty catalogue.
     pub fn number(&self) -> u64 {
         self.number
     }
 
-    /// The last edition up to this one that changed what is on sale.
+    /// The number of the latest version, up to this one, that changed what is on sale.
     pub fn sale_number(&self) -> u64 {
         self.sale_number
     }
 
-    /// How many offerings are on sale.
     pub fn offerings_on_sale(&self) -> usize {
         self.offerings_on_sale
     }
 
-    /// What was said last of a resource, which may be its deletion.
+    /// The latest entry of a resource, which may be a tombstone.
     pub fn entry(&self, kind: ResourceKind, id: &str) -> Option<&CatalogueEntry> {
         self.entries[kind as usize].get(id).map(|entry| &**entry)
     }
 
-    /// The same of all of a kind, in the order of their ids.
+    /// All entries of a kind, ordered by id.
     pub fn entries(&self, kind: ResourceKind) -> impl ExactSizeIterator<Item = &CatalogueEntry> {
         self.entries[kind as usize].values().map(|entry| &**entry)
     }
 
-    pub(super) fn all(&self) -> impl Iterator<Item = &Arc<CatalogueEntry>> {
+    pub(super) fn all_entries(&self) -> impl Iterator<Item = &Arc<CatalogueEntry>> {
         self.entries.iter().flat_map(BTreeMap::values)
     }
 
-    /// The edition of a snapshot.
-    pub(super) fn restore(number: u64, sale_number: u64, entries: Vec<Arc<CatalogueEntry>>) -> Edition {
-        let mut edition = Edition::default();
-        edition.advance(entries);
-        Edition { number, sale_number, ..edition }
+    /// Rebuilds a version from a snapshot.
+    pub(super) fn restore(
+        number: u64,
+        sale_number: u64,
+        entries: Vec<Arc<CatalogueEntry>>,
+    ) -> CatalogueVersion {
+        let mut version = CatalogueVersion::default();
+        version.advance(entries);
+        CatalogueVersion { number, sale_number, ..version }
     }
 
-    /// Becomes the next edition.
+    /// Applies one change, which yields the next version.
     pub(super) fn advance(&mut self, entries: Vec<Arc<CatalogueEntry>>) {
         self.number += 1;
         for entry in entries {
