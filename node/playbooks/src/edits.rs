@@ -1,7 +1,7 @@
 //! Changes of single items, applied to the files of the active playbook.
 //!
-//! An edit is applied to whatever is active, so changes of different items never conflict. Leaves out how a file is rewritten
-//! (`yaml_edit`), and storing and activating the result, which is the same as for uploaded files.
+//! An edit applies to whichever playbook is active, so changes to different items never conflict. `yaml_edit` rewrites the files. The
+//! result is stored and activated like an upload.
 
 use crate::http::playbooks::{active_id, check_base};
 use crate::merge::{Versions, is_same_item, merge};
@@ -18,28 +18,28 @@ use serde_json::{Value as Json, json};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::LazyLock;
 
-/// Changed items that are listed: more are no edit but another playbook.
-const LISTED_MAX: usize = 100;
-/// Diagnostics that are traced to their place in an item.
-const LOCATED_MAX: usize = 20;
+/// Maximum changed items reported. A larger change amounts to a different playbook.
+const ITEM_CHANGES_MAX: usize = 100;
+/// Maximum diagnostics per file that get a path within an item.
+const LOCATED_DIAGNOSTICS_MAX: usize = 20;
 
 /// Sections without ids that are edited as one item, whose id is the section's name. That item has a list under `entries`.
 const WHOLE_SECTIONS: [&str; 6] =
     ["kpi", "learning", "context_weights", "channels", "quiet_hours", "suppress"];
-/// Those whose item has the entries of all files. An edit gathers them in the first.
-const GATHERED_SECTIONS: [&str; 2] = ["quiet_hours", "suppress"];
-/// Its items have their `type` as their id.
+/// Sections whose item combines the entries of all files. An edit moves them all into the first file.
+const MULTI_FILE_SECTIONS: [&str; 2] = ["quiet_hours", "suppress"];
+/// The section whose items use `type` as their id.
 const EVENTS: &str = "events";
 
-/// The sections that can be edited: those, and the lists of items with an id, by the playbook's schema.
+/// The editable sections: the ones above, and every list of items with an id in the playbook schema.
 static SECTIONS: LazyLock<Vec<String>> = LazyLock::new(|| {
     let schema: Json = serde_json::from_str(node_api::schema::PLAYBOOK).unwrap_or_default();
     let sections = schema["properties"].as_object().into_iter().flatten();
     sections
-        .filter(|(name, it)| {
+        .filter(|(name, property)| {
             WHOLE_SECTIONS.contains(&name.as_str())
                 || *name == EVENTS
-                || it["items"]["properties"]["id"].is_object()
+                || property["items"]["properties"]["id"].is_object()
         })
         .map(|(name, _)| name.clone())
         .collect()
@@ -61,18 +61,18 @@ pub async fn try_edits(core: &Core, edits: &[ItemEdit]) -> Result<AcceptedPlaybo
     }
 }
 
-/// Applies edits to the files of the active playbook. `began_from`: the version in which their author read the items.
+/// Applies edits to the files of the active playbook. `base_id` is the version that the edits were made against.
 pub(crate) async fn edit_files(
     core: &Core,
     edits: &[ItemEdit],
-    began_from: Option<&str>,
+    base_id: Option<&str>,
 ) -> Result<EditedFiles, Problem> {
     check_sections(edits)?;
     core.node.require_playbook()?;
     let active = active_id(core).unwrap_or_default();
-    let before = files_of(core, &active).await?;
-    let edits = match began_from.filter(|known| authored_id(known) != active) {
-        Some(known) => rebase(core, edits, known, before.clone())
+    let before = load_files(core, &active).await?;
+    let edits = match base_id.filter(|base| authored_id(base) != active) {
+        Some(base) => rebase(core, edits, base, before.clone())
             .await?
             .map_err(|detail| Problem::conflict("newer_playbook", detail))?,
         None => edits.to_vec(),
@@ -81,45 +81,44 @@ pub(crate) async fn edit_files(
     core.blocking_pool.run(edit).await?
 }
 
-/// Checks the form of edits.
+/// Validates the structure and section names of edits.
 pub(crate) fn check_sections(edits: &[ItemEdit]) -> Result<(), Problem> {
     check_edits(edits)?;
-    if let Some(at) = edits.iter().position(|edit| !SECTIONS.contains(&edit.section)) {
-        let detail = format!("edits[{at}].section must be one of {}", SECTIONS.join(", "));
+    if let Some(index) = edits.iter().position(|edit| !SECTIONS.contains(&edit.section)) {
+        let detail = format!("edits[{index}].section must be one of {}", SECTIONS.join(", "));
         return Err(Problem::bad_request("bad_request", detail));
     }
     let is_misnamed = |edit: &ItemEdit| WHOLE_SECTIONS.contains(&&*edit.section) && edit.id != edit.section;
-    if let Some(at) = edits.iter().position(is_misnamed) {
+    if let Some(index) = edits.iter().position(is_misnamed) {
         return Err(Problem::bad_request(
             "bad_request",
-            format!("edits[{at}].id must be {}", edits[at].section),
+            format!("edits[{index}].id must be {}", edits[index].section),
         ));
     }
     Ok(())
 }
 
-/// Turns edits that were made in the version `known` into edits of `current`, keeping what others have changed in between. The inner
-/// error describes a conflict.
+/// Rebases edits made against version `base` onto `current`, preserving concurrent changes. The inner error describes a conflict.
 pub(crate) async fn rebase(
     core: &Core,
     edits: &[ItemEdit],
-    known: &str,
+    base: &str,
     current: PlaybookFiles,
 ) -> Result<Result<Vec<ItemEdit>, String>, Problem> {
-    check_base(core, known).await?;
-    let (known, edits) = (files_of(core, known).await?, edits.to_vec());
+    check_base(core, base).await?;
+    let (base, edits) = (load_files(core, base).await?, edits.to_vec());
     core.blocking_pool
-        .run(move || edits.into_iter().map(|edit| rebase_edit(edit, &known, &current)).collect())
+        .run(move || edits.into_iter().map(|edit| rebase_edit(edit, &base, &current)).collect())
         .await
 }
 
-/// The edits whose items were changed differently after the version `known`, as `SECTION/ID`. They are not merged, because approvals
-/// cover an item as its approvers saw it.
-pub(crate) fn conflicts(edits: &[ItemEdit], known: &PlaybookFiles, active: &PlaybookFiles) -> Vec<String> {
+/// The edits whose items were changed differently since `base`, as `SECTION/ID`. They are not merged, because approvals cover an item as
+/// its approvers saw it.
+pub(crate) fn conflicts(edits: &[ItemEdit], base: &PlaybookFiles, active: &PlaybookFiles) -> Vec<String> {
     let conflicting = edits.iter().filter(|edit| {
-        let [known, active] = [known, active].map(|files| edited_item(edit, files));
-        !is_same_item(known.as_ref(), active.as_ref())
-            && !is_same_item(wanted(edit).as_ref(), active.as_ref())
+        let [base, active] = [base, active].map(|files| find_target_item(edit, files));
+        !is_same_item(base.as_ref(), active.as_ref())
+            && !is_same_item(desired_item(edit).as_ref(), active.as_ref())
     });
     conflicting.map(|edit| format!("{}/{}", edit.section, edit.id)).collect()
 }
@@ -129,47 +128,51 @@ pub(crate) fn apply_all(mut files: PlaybookFiles, edits: &[ItemEdit]) -> Result<
     Ok(files)
 }
 
-/// The items of a section by id, from the files that contain a word.
-pub(crate) fn items_naming(files: &PlaybookFiles, section: &str, word: &str) -> BTreeMap<String, Json> {
-    let files = files.iter().filter(|(_, text)| may_have_key(text, section) && text.contains(word));
+/// The items of a section by id, from the files that contain `needle`.
+pub(crate) fn items_in_matching_files(
+    files: &PlaybookFiles,
+    section: &str,
+    needle: &str,
+) -> BTreeMap<String, Json> {
+    let files = files.iter().filter(|(_, text)| may_have_key(text, section) && text.contains(needle));
     let lists = files.filter_map(|(_, text)| Some(YamlFile::parse(text)?.to_json().get_mut(section)?.take()));
     let items = lists.flat_map(|list| if let Json::Array(items) = list { items } else { Vec::new() });
     items.map(|item| (plain_text(&item["id"]), item)).collect()
 }
 
 /// The files of a stored playbook.
-pub(crate) async fn files_of(core: &Core, id: &str) -> Result<PlaybookFiles, Problem> {
-    Ok(crate::http::playbooks::sent_files(core, id).await?.files)
+pub(crate) async fn load_files(core: &Core, id: &str) -> Result<PlaybookFiles, Problem> {
+    Ok(crate::http::playbooks::uploaded_files(core, id).await?.files)
 }
 
-/// An item, and the place of its file.
+/// Returns the index of an item's file, and the item.
 pub(crate) fn find_item(files: &PlaybookFiles, section: &str, id: &str) -> Option<(usize, Json)> {
-    let mut parts = find_parts(files, section, id);
-    let (at, mut item) = parts.next()?;
-    if GATHERED_SECTIONS.contains(&section) {
-        let others = parts.filter_map(|(_, part)| part["entries"].as_array().cloned());
+    let mut fragments = find_fragments(files, section, id);
+    let (index, mut item) = fragments.next()?;
+    if MULTI_FILE_SECTIONS.contains(&section) {
+        let others = fragments.filter_map(|(_, fragment)| fragment["entries"].as_array().cloned());
         item["entries"].as_array_mut()?.extend(others.flatten());
     }
-    Some((at, item))
+    Some((index, item))
 }
 
-/// What each file has of an item.
-fn find_parts(files: &PlaybookFiles, section: &str, id: &str) -> impl Iterator<Item = (usize, Json)> {
-    let may_have = move |text: &str| {
+/// Finds the fragment of an item in each file that has one, with the file's index.
+fn find_fragments(files: &PlaybookFiles, section: &str, id: &str) -> impl Iterator<Item = (usize, Json)> {
+    let may_contain_item = move |text: &str| {
         may_have_key(text, section) && (text.contains(id) || text.contains('\\') || id.contains('\''))
     };
-    files.iter().enumerate().filter(move |(_, (_, text))| may_have(text)).filter_map(
-        move |(at, (_, text))| {
+    files.iter().enumerate().filter(move |(_, (_, text))| may_contain_item(text)).filter_map(
+        move |(index, (_, text))| {
             let mut document = YamlFile::parse(text)?.to_json();
-            let items = items_in(section, document.get_mut(section)?.take());
-            Some((at, items.into_iter().find(|item| plain_text(&item["id"]) == id)?))
+            let items = section_to_items(section, document.get_mut(section)?.take());
+            Some((index, items.into_iter().find(|item| plain_text(&item["id"]) == id)?))
         },
     )
 }
 
-/// The items of a section as a file has it.
-fn items_in(section: &str, written: Json) -> Vec<Json> {
-    match (written, WHOLE_SECTIONS.contains(&section)) {
+/// Converts a section's value in a file to a list of items with ids.
+fn section_to_items(section: &str, content: Json) -> Vec<Json> {
+    match (content, WHOLE_SECTIONS.contains(&section)) {
         (Json::Array(mut items), false) => {
             for event in items.iter_mut().filter(|item| section == EVENTS && item.is_object()) {
                 event["id"] = event["type"].clone();
@@ -185,8 +188,8 @@ fn items_in(section: &str, written: Json) -> Vec<Json> {
     }
 }
 
-/// The reverse of [`items_in`].
-fn section_of(section: &str, mut items: Vec<Json>) -> Json {
+/// The reverse of [`section_to_items`].
+fn items_to_section(section: &str, mut items: Vec<Json>) -> Json {
     if !WHOLE_SECTIONS.contains(&section) {
         for event in items.iter_mut().filter(|_| section == EVENTS).filter_map(Json::as_object_mut) {
             event.remove("id");
@@ -198,8 +201,8 @@ fn section_of(section: &str, mut items: Vec<Json>) -> Json {
     fields.remove("entries").unwrap_or(Json::Object(fields))
 }
 
-/// The item that an edit leaves.
-fn wanted(edit: &ItemEdit) -> Option<Json> {
+/// The item after the edit; `None` for a removal.
+fn desired_item(edit: &ItemEdit) -> Option<Json> {
     let mut item = edit.item.clone()?;
     item.as_object_mut()?.entry("id").or_insert_with(|| edit.id.as_str().into());
     if edit.section == EVENTS {
@@ -208,13 +211,18 @@ fn wanted(edit: &ItemEdit) -> Option<Json> {
     Some(item)
 }
 
-/// The item that an edit is about, as these files have it.
-fn edited_item(edit: &ItemEdit, files: &PlaybookFiles) -> Option<Json> {
+/// Finds the item that an edit targets.
+fn find_target_item(edit: &ItemEdit, files: &PlaybookFiles) -> Option<Json> {
     Some(find_item(files, &edit.section, &edit.id)?.1)
 }
 
-fn rebase_edit(edit: ItemEdit, known: &PlaybookFiles, current: &PlaybookFiles) -> Result<ItemEdit, String> {
-    let (base, edited, current) = (edited_item(&edit, known), wanted(&edit), edited_item(&edit, current));
+fn rebase_edit(
+    edit: ItemEdit,
+    base_files: &PlaybookFiles,
+    current: &PlaybookFiles,
+) -> Result<ItemEdit, String> {
+    let (base, edited, current) =
+        (find_target_item(&edit, base_files), desired_item(&edit), find_target_item(&edit, current));
     if is_same_item(base.as_ref(), current.as_ref()) {
         return Ok(edit);
     }
@@ -234,39 +242,42 @@ fn rebase_edit(edit: ItemEdit, known: &PlaybookFiles, current: &PlaybookFiles) -
 
 fn apply(files: &mut PlaybookFiles, edit: &ItemEdit) -> Result<(), Problem> {
     let ItemEdit { section, id, .. } = edit;
-    let (found, wanted) = (find_item(files, section, id), wanted(edit));
-    if is_same_item(found.as_ref().map(|(_, item)| item), wanted.as_ref()) {
+    let (existing, desired) = (find_item(files, section, id), desired_item(edit));
+    if is_same_item(existing.as_ref().map(|(_, item)| item), desired.as_ref()) {
         return Ok(());
     }
-    if found.is_some() && edit.action == EditAction::Create {
+    if existing.is_some() && edit.action == EditAction::Create {
         let detail = format!("{section} already has an item with the id {id}; choose another id");
         return Err(Problem::conflict("item_exists", detail));
     }
-    let Some(at) = found.map(|(at, _)| at).or_else(|| file_for_new_item(files, section)) else {
+    let Some(index) = existing.map(|(index, _)| index).or_else(|| file_for_new_item(files, section)) else {
         files.push((
             format!("{section}.yaml"),
-            new_file(section, &section_of(section, Vec::from_iter(wanted))),
+            new_file(section, &items_to_section(section, Vec::from_iter(desired))),
         ));
         return Ok(());
     };
-    if GATHERED_SECTIONS.contains(&section.as_str()) {
-        for (other, _) in Vec::from_iter(find_parts(files, section, id).skip(1)) {
+    if MULTI_FILE_SECTIONS.contains(&section.as_str()) {
+        for (other, _) in Vec::from_iter(find_fragments(files, section, id).skip(1)) {
             write_item(&mut files[other], edit, Some(json!({"entries": []})))?;
         }
     }
-    write_item(&mut files[at], edit, wanted)
+    write_item(&mut files[index], edit, desired)
 }
 
 fn write_item(
     (name, text): &mut (String, String),
     edit: &ItemEdit,
-    wanted: Option<Json>,
+    desired: Option<Json>,
 ) -> Result<(), Problem> {
     let ItemEdit { section, id, .. } = edit;
     let rewritten = match YamlFile::parse(text) {
         // The file has comments only.
-        None => Some(format!("{text}\n{}", new_file(section, &section_of(section, Vec::from_iter(wanted))))),
-        Some(file) => with_item(file.to_json(), edit, wanted).and_then(|document| file.rewrite(&document)),
+        None => Some(format!(
+            "{text}\n{}",
+            new_file(section, &items_to_section(section, Vec::from_iter(desired)))
+        )),
+        Some(file) => with_item(file.to_json(), edit, desired).and_then(|document| file.rewrite(&document)),
     };
     *text = rewritten.ok_or_else(|| {
         Problem::bad_request(
@@ -279,24 +290,25 @@ fn write_item(
 
 /// `SECTION.yaml` if it exists, else the only file with this section. `None`: a new file.
 fn file_for_new_item(files: &PlaybookFiles, section: &str) -> Option<usize> {
-    let begins = |line: &str| {
+    let starts_section = |line: &str| {
         line.trim_start_matches(['{', '"'])
             .strip_prefix(section)
             .is_some_and(|rest| rest.starts_with([':', '"']))
     };
-    let holders = Vec::from_iter((0..files.len()).filter(|at| files[*at].1.lines().any(begins)));
-    let named = files.iter().position(|(name, _)| name.strip_suffix(".yaml") == Some(section));
-    named.or(if let [only] = holders[..] { Some(only) } else { None })
+    let candidates =
+        Vec::from_iter((0..files.len()).filter(|index| files[*index].1.lines().any(starts_section)));
+    let section_file = files.iter().position(|(name, _)| name.strip_suffix(".yaml") == Some(section));
+    section_file.or(if let [only] = candidates[..] { Some(only) } else { None })
 }
 
-fn with_item(mut document: Json, edit: &ItemEdit, wanted: Option<Json>) -> Option<Json> {
+fn with_item(mut document: Json, edit: &ItemEdit, desired: Option<Json>) -> Option<Json> {
     let list = document.as_object_mut()?.entry(edit.section.as_str()).or_insert(Json::Null);
-    let mut items = items_in(&edit.section, list.take());
+    let mut items = section_to_items(&edit.section, list.take());
     match items.iter().position(|item| plain_text(&item["id"]) == edit.id) {
-        Some(at) => drop(items.splice(at..=at, wanted)),
-        None => items.extend(wanted),
+        Some(index) => drop(items.splice(index..=index, desired)),
+        None => items.extend(desired),
     }
-    *list = section_of(&edit.section, items);
+    *list = items_to_section(&edit.section, items);
     Some(document)
 }
 
@@ -309,9 +321,9 @@ pub(crate) fn item_changes(before: &PlaybookFiles, after: &PlaybookFiles) -> Vec
                 continue;
             };
             for (section, list) in sections.into_iter().filter(|(section, _)| SECTIONS.contains(section)) {
-                let list = match GATHERED_SECTIONS.contains(&section.as_str()) {
+                let list = match MULTI_FILE_SECTIONS.contains(&section.as_str()) {
                     true => Vec::from_iter(find_item(files, &section, &section).map(|(_, item)| item)),
-                    false => items_in(&section, list),
+                    false => section_to_items(&section, list),
                 };
                 items.extend(list.into_iter().map(|item| ((section.clone(), plain_text(&item["id"])), item)));
             }
@@ -329,69 +341,78 @@ pub(crate) fn item_changes(before: &PlaybookFiles, after: &PlaybookFiles) -> Vec
             is_large_price_change: prices.is_some_and(|(old, new)| is_large_change(old, new)),
             old_price_in: prices
                 .zip(item.as_ref())
-                .map_or_else(Vec::new, |((old, _), offer)| naming(old, offer, after)),
+                .map_or_else(Vec::new, |((old, _), offer)| find_price_mentions(old, offer, after)),
             section,
             id,
             before,
             after: item,
         }
     };
-    changed.take(LISTED_MAX).map(change).collect()
+    changed.take(ITEM_CHANGES_MAX).map(change).collect()
 }
 
-/// The places of an offer, and of the shared texts that it names, that have this price in them.
-fn naming(price: f64, offer: &Json, files: &PlaybookFiles) -> Vec<String> {
-    let mut found = Vec::new();
+/// The paths in an offer, and in the shared texts that it references, that mention this price.
+fn find_price_mentions(price: f64, offer: &Json, files: &PlaybookFiles) -> Vec<String> {
+    let mut paths = Vec::new();
     for key in ["title", "content", "variants", "value"] {
-        find_price(&offer[key], price, key, &mut found);
+        find_price(&offer[key], price, key, &mut paths);
     }
     let owners = offer["variants"].as_array().into_iter().flatten().chain([offer]);
-    let contents = owners.filter_map(|owner| owner["content"].as_object()).flat_map(|it| it.values());
+    let contents =
+        owners.filter_map(|owner| owner["content"].as_object()).flat_map(|by_channel| by_channel.values());
     let names = contents.filter_map(|content| content["text"].as_str()).filter(|text| !text.contains(' '));
     for name in names.collect::<BTreeSet<_>>() {
         if let Some((_, text)) = find_item(files, "texts", name) {
-            find_price(&text, price, &format!("texts.{name}"), &mut found);
+            find_price(&text, price, &format!("texts.{name}"), &mut paths);
         }
     }
-    found
+    paths
 }
 
-/// Adds to diagnostics their places in the edited items.
-pub(crate) fn locate(mistakes: &mut [MistakeAnswer], files: &PlaybookFiles, edits: &[ItemEdit]) {
+/// Sets each diagnostic's path within the edited items.
+pub(crate) fn locate_diagnostics(
+    diagnostics: &mut [MistakeAnswer],
+    files: &PlaybookFiles,
+    edits: &[ItemEdit],
+) {
     let is_edited = |text: &str| edits.iter().any(|edit| text.contains(&edit.id));
     for (name, text) in files.iter().filter(|(_, text)| is_edited(text)) {
-        let mut own =
-            mistakes.iter_mut().filter(|mistake| mistake.file == *name).take(LOCATED_MAX).peekable();
-        let Some(file) = own.peek().and_then(|_| YamlFile::parse(text)) else { continue };
+        let mut in_file = diagnostics
+            .iter_mut()
+            .filter(|diagnostic| diagnostic.file == *name)
+            .take(LOCATED_DIAGNOSTICS_MAX)
+            .peekable();
+        let Some(file) = in_file.peek().and_then(|_| YamlFile::parse(text)) else { continue };
         let document = file.to_json();
-        for mistake in own {
-            let mut path = file.path_at(mistake.line);
-            let [section, place, ..] = &mut path[..] else { continue };
-            let item = place.parse::<usize>().ok().and_then(|place| document[&*section].get(place));
-            *place = item.map(|item| plain_text(item.get("id").unwrap_or(&item["type"]))).unwrap_or_default();
-            if edits.iter().any(|edit| edit.section == *section && edit.id == *place) {
-                mistake.path = Some(path.join("."));
+        for diagnostic in in_file {
+            let mut path = file.path_at(diagnostic.line);
+            let [section, item_key, ..] = &mut path[..] else { continue };
+            let item = item_key.parse::<usize>().ok().and_then(|index| document[&*section].get(index));
+            *item_key =
+                item.map(|item| plain_text(item.get("id").unwrap_or(&item["type"]))).unwrap_or_default();
+            if edits.iter().any(|edit| edit.section == *section && edit.id == *item_key) {
+                diagnostic.path = Some(path.join("."));
             }
         }
     }
 }
 
-/// The same for the diagnostics of a refusal.
+/// Applies [`locate_diagnostics`] to the diagnostics of an error response.
 pub(crate) async fn locate_problem(
     core: &Core,
     problem: Problem,
     files: PlaybookFiles,
     edits: &[ItemEdit],
 ) -> Problem {
-    let (mut mistakes, edits) = (problem.to_document().mistakes, edits.to_vec());
-    if mistakes.is_empty() {
+    let (mut diagnostics, edits) = (problem.to_document().mistakes, edits.to_vec());
+    if diagnostics.is_empty() {
         return problem;
     }
     let located = core.blocking_pool.run(move || {
-        locate(&mut mistakes, &files, &edits);
-        mistakes
+        locate_diagnostics(&mut diagnostics, &files, &edits);
+        diagnostics
     });
-    located.await.map_or_else(|failure| failure, |mistakes| problem.with_diagnostics(mistakes))
+    located.await.map_or_else(|failure| failure, |diagnostics| problem.with_diagnostics(diagnostics))
 }
 
 #[cfg(test)]
@@ -409,8 +430,8 @@ mod tests {
         let edits =
             [ItemEdit::replace("suppress", "suppress", item), ItemEdit::create("events", "left", json!({}))];
         let after = apply_all(before.clone(), &edits).unwrap();
-        let gathered = "suppress: [{count: 1}, {count: 3}]\nevents: [{type: paid}, {type: left}]\n";
-        assert_eq!(after, files([gathered, "suppress: []\n"]));
+        let consolidated = "suppress: [{count: 1}, {count: 3}]\nevents: [{type: paid}, {type: left}]\n";
+        assert_eq!(after, files([consolidated, "suppress: []\n"]));
         assert_eq!(apply_all(after.clone(), &edits).unwrap(), after);
         let changes = item_changes(&before, &after);
         assert_eq!((&*changes[0].id, &changes[1].after), ("left", &edits[0].item));

@@ -15,7 +15,7 @@ use std::sync::Arc;
 
 pub use check::warnings;
 
-/// The two options. The default changes nothing.
+/// The `endpoints` and `staging` options. The default changes nothing.
 #[derive(Default)]
 pub(crate) struct Overrides {
     pub endpoints: Endpoints,
@@ -26,32 +26,35 @@ impl Overrides {
     /// The playbook with this environment's addresses.
     pub(crate) fn apply(&self, mut playbook: Playbook) -> Arc<Playbook> {
         let Endpoints { channels, feeds, sources, billing, hubs: _ } = &self.endpoints;
-        let of = |to: Option<&Endpoint>| Override {
-            to: to.cloned().unwrap_or_default(),
+        let override_for = |endpoint: Option<&Endpoint>| Override {
+            endpoint: endpoint.cloned().unwrap_or_default(),
             is_staging: self.is_staging,
         };
-        let adapters = playbook.channels.iter_mut().map(|(id, one)| (channels.get(&**id), &mut one.adapter));
+        let adapters =
+            playbook.channels.iter_mut().map(|(id, channel)| (channels.get(&**id), &mut channel.adapter));
         for (endpoint, adapter) in adapters.chain([(billing.as_ref(), &mut playbook.billing)]) {
             if let Some(destination) = adapter.as_mut().and_then(|adapter| adapter.destination.as_mut()) {
-                of(endpoint).redirect(destination);
+                override_for(endpoint).redirect(destination);
             }
         }
         for feed in &mut playbook.feeds {
-            of(feeds.get(&*feed.id)).redirect(&mut feed.destination);
+            override_for(feeds.get(&*feed.id)).redirect(&mut feed.destination);
         }
         for source in &mut playbook.sources {
-            let own = of(sources.get(&*source.id));
-            own.redirect_kafka(&mut source.brokers, &mut source.topic);
-            set(&mut source.group, &own.to.group);
-            // Staging may share production's brokers.
-            source.dead_letter =
-                own.to.dead_letter.or(source.dead_letter.take().filter(|_| !self.is_staging));
+            let source_override = override_for(sources.get(&*source.id));
+            source_override.redirect_kafka(&mut source.brokers, &mut source.topic);
+            set_if_some(&mut source.group, &source_override.endpoint.group);
+            // Disable the dead-letter topic in staging, which may share production's brokers.
+            source.dead_letter = source_override
+                .endpoint
+                .dead_letter
+                .or(source.dead_letter.take().filter(|_| !self.is_staging));
         }
         for folder in &mut playbook.folders {
-            let own = of(sources.get(&*folder.id));
-            own.set_address(&mut folder.path, &own.to.path, NO_PATH);
-            own.redirect(&mut folder.destination);
-            folder.node = own.to.node.or(folder.node.take());
+            let source_override = override_for(sources.get(&*folder.id));
+            source_override.set_address(&mut folder.path, &source_override.endpoint.path, NO_PATH);
+            source_override.redirect(&mut folder.destination);
+            folder.node = source_override.endpoint.node.or(folder.node.take());
         }
         Arc::new(playbook)
     }
@@ -59,14 +62,14 @@ impl Overrides {
 
 /// The override of one channel, feed or source, which may be empty.
 struct Override {
-    to: Endpoint,
+    endpoint: Endpoint,
     is_staging: bool,
 }
 
 impl Override {
     fn redirect(&self, destination: &mut Destination) {
         match destination {
-            Destination::File { path } => self.set_address(path, &self.to.path, NO_PATH),
+            Destination::File { path } => self.set_address(path, &self.endpoint.path, NO_PATH),
             Destination::Webhook { url } => *url = self.url(url),
             Destination::Http(http) => self.redirect_http(Arc::make_mut(http)),
             Destination::Kafka { brokers, topic } => self.redirect_kafka(brokers, topic),
@@ -81,79 +84,81 @@ impl Override {
             let literal = || Template(vec![Segment::Literal(Name::clone(&url))]);
             http.url = Template::parse(&url, Syntax::Url).unwrap_or_else(literal);
             http.address = url;
-            // A shared load balancer would route by it.
+            // Drop the original `Host` header, which a shared load balancer would use for routing.
             http.headers.retain(|(name, _)| &**name != "host");
         }
         match &mut http.auth {
             Some(Auth::OAuth2 { token_url, client_id, .. }) => {
-                self.set_address(token_url, &self.to.token_url, &no_url());
-                set(client_id, &self.to.user);
+                self.set_address(token_url, &self.endpoint.token_url, &disconnected_url());
+                set_if_some(client_id, &self.endpoint.user);
             }
-            Some(Auth::Basic { user }) => set(user, &self.to.user),
+            Some(Auth::Basic { user }) => set_if_some(user, &self.endpoint.user),
             Some(Auth::Bearer) | None => {}
         }
     }
 
     fn redirect_kafka(&self, brokers: &mut BrokerAccess, topic: &mut Name) {
-        self.set_address(&mut brokers.addresses, &self.to.brokers, NO_HOST);
-        set(topic, &self.to.topic);
-        set(&mut brokers.tls, &self.to.tls);
+        self.set_address(&mut brokers.addresses, &self.endpoint.brokers, NO_HOST);
+        set_if_some(topic, &self.endpoint.topic);
+        set_if_some(&mut brokers.tls, &self.endpoint.tls);
         if let Some(user) = &mut brokers.user {
-            set(&mut user.name, &self.to.user);
+            set_if_some(&mut user.name, &self.endpoint.user);
         }
     }
 
     fn redirect_smpp(&self, account: &mut SmppAccount) {
         self.set_server(&mut account.host, &mut account.port);
-        set(&mut account.is_tls, &self.to.tls);
-        set(&mut account.system_id, &self.to.user);
+        set_if_some(&mut account.is_tls, &self.endpoint.tls);
+        set_if_some(&mut account.system_id, &self.endpoint.user);
         let (host, port) = account.failover.take().filter(|_| !self.is_staging).unzip();
-        let port = self.to.failover_port.or(port).unwrap_or(account.port);
+        let port = self.endpoint.failover_port.or(port).unwrap_or(account.port);
         account.failover =
-            self.to.failover_host.clone().or(host).map(|host| (host.to_lowercase().into(), port));
+            self.endpoint.failover_host.clone().or(host).map(|host| (host.to_lowercase().into(), port));
     }
 
     fn redirect_smtp(&self, smtp: &mut Smtp) {
         self.set_server(&mut smtp.host, &mut smtp.port);
-        set(&mut smtp.user, &self.to.user);
-        smtp.tls = match (self.to.tls, smtp.tls) {
+        set_if_some(&mut smtp.user, &self.endpoint.user);
+        smtp.tls = match (self.endpoint.tls, smtp.tls) {
             (Some(false), _) => SmtpTls::None,
             (Some(true), SmtpTls::None) => SmtpTls::StartTls,
-            (_, written) => written,
+            (_, original) => original,
         };
     }
 
-    /// An override that ends after its host and port keeps the written path and query, with their placeholders.
-    fn url(&self, written: &Name) -> Name {
-        let path_at = |url: &str| url.match_indices(['/', '?']).nth(2).map(|(at, _)| at);
-        match (&self.to.url, path_at(written)) {
-            (Some(url), Some(at)) if path_at(url).is_none() => format!("{url}{}", &written[at..]).into(),
+    /// An override with only a host and port keeps the original path and query, with their placeholders.
+    fn url(&self, original: &Name) -> Name {
+        let path_start = |url: &str| url.match_indices(['/', '?']).nth(2).map(|(offset, _)| offset);
+        match (&self.endpoint.url, path_start(original)) {
+            (Some(url), Some(offset)) if path_start(url).is_none() => {
+                format!("{url}{}", &original[offset..]).into()
+            }
             (Some(url), _) => Name::clone(url),
-            (None, _) if self.is_staging => no_url().into(),
-            (None, _) => Name::clone(written),
+            (None, _) if self.is_staging => disconnected_url().into(),
+            (None, _) => Name::clone(original),
         }
     }
 
     fn set_server(&self, host: &mut Name, port: &mut u16) {
-        self.set_address(host, &self.to.host.as_ref().map(|host| host.to_lowercase().into()), NO_HOST);
-        set(port, &self.to.port);
+        self.set_address(host, &self.endpoint.host.as_ref().map(|host| host.to_lowercase().into()), NO_HOST);
+        set_if_some(port, &self.endpoint.port);
     }
 
-    fn set_address(&self, address: &mut Name, to: &Option<Name>, disconnected: &str) {
+    fn set_address(&self, address: &mut Name, replacement: &Option<Name>, disconnected: &str) {
         if self.is_staging {
             *address = disconnected.into();
         }
-        set(address, to);
+        set_if_some(address, replacement);
     }
 }
 
-fn set<T: Clone>(field: &mut T, to: &Option<T>) {
-    if let Some(value) = to {
+fn set_if_some<T: Clone>(field: &mut T, replacement: &Option<T>) {
+    if let Some(value) = replacement {
         field.clone_from(value);
     }
 }
 
-fn no_url() -> String {
+fn disconnected_url() -> String {
     format!("http://{NO_HOST}")
 }
 

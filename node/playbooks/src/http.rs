@@ -109,7 +109,7 @@ pub(crate) const ROUTES: &[Route] = &[
     route!(Delete, "/v1/playbooks/scheduled/{id}", "unschedulePlaybook", Publish, playbooks::unschedule)
         .summary("Cancel a scheduled activation.")
         .errors(&[404, 503]),
-    route!(Post, "/v1/playbooks/preflight", "beginPreflight", Draft, preflights::begin)
+    route!(Post, "/v1/playbooks/preflight", "beginPreflight", Draft, preflights::start)
         .limits(Limits::PLAYBOOK_FILES)
         .summary(
             "Start a preflight, which tests a playbook against the stored customers before activation. \

@@ -8,17 +8,19 @@ use node_runtime::options::endpoints::{Endpoint, Endpoints};
 use playbook::{Destination, Dictionary, Playbook, Severity};
 use serde_json::{Value as Json, json};
 
-/// What staging has disconnected, and the overrides that have no effect. `playbook` has them applied.
+/// Warns of destinations that staging has disconnected, and of overrides without effect. `playbook` must have the overrides applied.
 pub fn warnings(options: &NodeOptions, playbook: &Playbook) -> Vec<String> {
-    let (allowlist, mut unused) = (node_web::allowlist(options), entries(&options.endpoints));
+    let (allowlist, mut unused) = (node_web::allowlist(options), named_endpoints(&options.endpoints));
     let topics = playbook.sources.iter().map(|source| {
         let (brokers, topic) = (source.brokers.clone(), source.topic.clone());
         (format!("source {}", source.id), Destination::Kafka { brokers, topic })
     });
     let mut warnings = Vec::new();
-    for (user, destination) in destinations(playbook).map(|(user, to)| (user, to.clone())).chain(topics) {
-        let user =
-            if user == "channel billing" && playbook.billing.is_some() { "billing" } else { user.as_str() };
+    for (owner, destination) in
+        destinations(playbook).map(|(owner, destination)| (owner, destination.clone())).chain(topics)
+    {
+        let owner =
+            if owner == "channel billing" && playbook.billing.is_some() { "billing" } else { owner.as_str() };
         let keys: &[&str] = match destination {
             Destination::File { .. } => &["path", "node"],
             Destination::Webhook { .. } => &["url"],
@@ -27,18 +29,19 @@ pub fn warnings(options: &NodeOptions, playbook: &Playbook) -> Vec<String> {
             Destination::Smpp(_) => &["host", "port", "failover_host", "failover_port", "tls", "user"],
             Destination::Smtp(_) => &["host", "port", "tls", "user"],
         };
-        unused
-            .retain(|(name, endpoint)| name != user || keys.iter().all(|key| json!(endpoint)[key].is_null()));
-        let places = match &destination {
-            // Not resolved: a mount may hang.
+        unused.retain(|(name, endpoint)| {
+            name != owner || keys.iter().all(|key| json!(endpoint)[key].is_null())
+        });
+        let targets = match &destination {
+            // The path is not resolved, because accessing a mount may hang.
             Destination::File { path } => vec![Place::File((&**path).into())],
             _ => allowlist.places(&destination),
         };
-        // The places that staging disconnects come in the order of the keys.
-        for (place, key) in places.iter().zip(keys) {
-            if [NO_HOST, NO_PATH].iter().any(|none| place.to_string().starts_with(none)) {
+        // The targets that staging disconnects are in the same order as `keys`.
+        for (target, key) in targets.iter().zip(keys) {
+            if [NO_HOST, NO_PATH].iter().any(|placeholder| target.to_string().starts_with(placeholder)) {
                 warnings.push(format!(
-                    "{user} is disconnected in staging; set its {key} in the node option endpoints"
+                    "{owner} is disconnected in staging; set its {key} in the node option endpoints"
                 ));
             }
         }
@@ -57,27 +60,27 @@ pub(crate) fn validate(options: &NodeOptions) -> Result<(), NodeError> {
     let hubs = options.endpoints.hubs.values().map(|hub| {
         ("a hub".to_owned(), Endpoint { url: Some(hub.url.as_str().into()), ..Endpoint::default() })
     });
-    for (name, to) in entries(&options.endpoints).into_iter().chain(hubs) {
-        let refuse = |why: &str| NodeError::Options(format!("endpoints: {name}: {why}"));
-        let is_partial = to.host.is_some() != to.port.is_some()
-            || to.failover_host.is_some() != to.failover_port.is_some();
+    for (name, endpoint) in named_endpoints(&options.endpoints).into_iter().chain(hubs) {
+        let invalid = |reason: &str| NodeError::Options(format!("endpoints: {name}: {reason}"));
+        let is_partial = endpoint.host.is_some() != endpoint.port.is_some()
+            || endpoint.failover_host.is_some() != endpoint.failover_port.is_some();
         if is_partial && options.allowed_hosts.contains(':') {
-            return Err(refuse("allowed_hosts names ports, so give each host together with its port"));
+            return Err(invalid("allowed_hosts names ports, so give each host together with its port"));
         }
         let smtp = |host: Json, port: Option<u16>| json!({"kind": "smtp", "to": "t.to", "from": "a@b", "host": host, "port": port.unwrap_or(1)});
         let channels = [
-            ("url", json!({"kind": "http", "to": "t.to", "url": to.url})),
-            ("token_url", json!({"kind": "http", "url": to.token_url})),
-            ("host", smtp(json!(to.host), to.port)),
-            ("failover_host", smtp(json!(to.failover_host), to.failover_port)),
+            ("url", json!({"kind": "http", "to": "t.to", "url": endpoint.url})),
+            ("token_url", json!({"kind": "http", "url": endpoint.token_url})),
+            ("host", smtp(json!(endpoint.host), endpoint.port)),
+            ("failover_host", smtp(json!(endpoint.failover_host), endpoint.failover_port)),
             (
                 "brokers",
-                json!({"kind": "kafka", "topic": to.topic.as_deref().unwrap_or("a"), "brokers": to.brokers}),
+                json!({"kind": "kafka", "topic": endpoint.topic.as_deref().unwrap_or("a"), "brokers": endpoint.brokers}),
             ),
-            ("path", json!({"kind": "file", "path": to.path})),
+            ("path", json!({"kind": "file", "path": endpoint.path})),
         ];
-        for (key, channel) in channels.iter().filter(|(key, _)| !json!(to)[key].is_null()) {
-            validate_channel(channel, &allowlist).map_err(|why| refuse(&format!("{key}: {why}")))?;
+        for (key, channel) in channels.iter().filter(|(key, _)| !json!(endpoint)[key].is_null()) {
+            validate_channel(channel, &allowlist).map_err(|reason| invalid(&format!("{key}: {reason}")))?;
         }
     }
     Ok(())
@@ -87,28 +90,30 @@ pub(crate) fn validate(options: &NodeOptions) -> Result<(), NodeError> {
 fn validate_channel(channel: &Json, allowlist: &Allowlist) -> Result<(), String> {
     let source = json!({"tags": [{"id": "to", "type": "string"}], "offers": [{"id": "a"}], "channels": {"a": channel}});
     let files = [("endpoints.json".to_owned(), source.to_string())];
-    let compiled = compiler::compile::compile(&files, &Dictionary::default()).map_err(|found| {
-        let error = found.iter().find(|one| one.severity == Severity::Error);
-        String::from_iter(
-            error.map(|one| format!("{}; {}", one.message.trim_start_matches("channel a: "), one.fix)),
-        )
+    let compiled = compiler::compile::compile(&files, &Dictionary::default()).map_err(|diagnostics| {
+        let error = diagnostics.iter().find(|diagnostic| diagnostic.severity == Severity::Error);
+        String::from_iter(error.map(|diagnostic| {
+            format!("{}; {}", diagnostic.message.trim_start_matches("channel a: "), diagnostic.fix)
+        }))
     })?;
-    for place in destinations(&compiled.playbook).flat_map(|(_, destination)| allowlist.places(destination)) {
-        if matches!(&place, Place::Host(host, _) if host.is_empty()) {
+    for target in destinations(&compiled.playbook).flat_map(|(_, destination)| allowlist.places(destination))
+    {
+        if matches!(&target, Place::Host(host, _) if host.is_empty()) {
             return Err("it needs a host and a valid port".to_owned());
         }
-        allowlist.check(&place).map_err(|refusal| format!("it {refusal}"))?;
+        allowlist.check(&target).map_err(|refusal| format!("it {refusal}"))?;
     }
     Ok(())
 }
 
 /// The overrides of the playbook, each with a name such as `channel sms`.
-fn entries(endpoints: &Endpoints) -> Vec<(String, Endpoint)> {
-    let mut entries = Vec::from_iter(endpoints.billing.clone().map(|to| ("billing".to_owned(), to)));
-    for (noun, all) in
+fn named_endpoints(endpoints: &Endpoints) -> Vec<(String, Endpoint)> {
+    let mut entries =
+        Vec::from_iter(endpoints.billing.clone().map(|endpoint| ("billing".to_owned(), endpoint)));
+    for (kind, by_id) in
         [("channel", &endpoints.channels), ("feed", &endpoints.feeds), ("source", &endpoints.sources)]
     {
-        entries.extend(all.iter().map(|(id, to)| (format!("{noun} {id}"), to.clone())));
+        entries.extend(by_id.iter().map(|(id, endpoint)| (format!("{kind} {id}"), endpoint.clone())));
     }
     entries
 }

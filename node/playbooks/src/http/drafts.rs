@@ -1,10 +1,12 @@
 //! Named drafts over HTTP.
 
-use super::playbooks::{active_id, after_activation, approvals, later, note_addresses, person};
+use super::playbooks::{
+    active_id, after_activation, approvals, audit_new_addresses, future_activation_time, person,
+};
 use crate::approvals::Approvals;
 use crate::breaks::{Candidate, report_breakages};
 use crate::editions::authored_id;
-use crate::edits::{check_sections, files_of, locate_problem, rebase};
+use crate::edits::{check_sections, load_files, locate_problem, rebase};
 use crate::named_drafts::Draft;
 use crate::sent_files::SentFiles;
 use crate::{Playbooks, ScheduledPlaybook};
@@ -25,31 +27,33 @@ path_parameter!(DraftPath, "id", "the draft's id");
 path_parameter!(SectionPath, "section", "the section");
 path_parameter!(ItemPath, "item", "the item's id");
 
-/// Drafts at once. Their list reads them all.
+/// Bounded because listing drafts reads them all.
 const DRAFTS_MAX: usize = 200;
-/// The edits of one draft, as JSON: room for a few designed e-mails with their translations.
+/// Maximum JSON size of a draft's edits, enough for a few designed e-mails with their translations.
 const EDITS_BYTES_MAX: usize = 1 << 20;
-/// How often edits are merged again because somebody else saved the draft at that moment.
-const TRIES_MAX: usize = 5;
-const CHANGED_MEANWHILE: &str = "somebody has just changed this draft; review it again";
+/// Maximum attempts to merge edits when the draft is saved concurrently.
+const ATTEMPTS_MAX: usize = 5;
+const CONCURRENT_CHANGE: &str = "somebody has just changed this draft; review it again";
 
 /// `GET /v1/drafts`
 pub async fn list(core: web::Data<Core>) -> ApiResult<DraftsAnswer> {
     let playbooks = core.state::<Playbooks>();
-    let (mut drafts, status) = (playbooks.drafts().await?, Status::read(&core).await?);
+    let (mut drafts, context) = (playbooks.drafts().await?, DraftContext::read(&core).await?);
     drafts.sort_by_key(|draft| std::cmp::Reverse(draft.updated_at));
-    Ok(reply::json(&DraftsAnswer { drafts: drafts.into_iter().map(|draft| status.answer(draft)).collect() }))
+    Ok(reply::json(&DraftsAnswer {
+        drafts: drafts.into_iter().map(|draft| context.to_response(draft)).collect(),
+    }))
 }
 
 /// `GET /v1/drafts/{id}`
 pub async fn show(core: web::Data<Core>, caller: Caller, DraftPath(id): DraftPath) -> ApiResult<DraftAnswer> {
-    let (draft, status) = (core.state::<Playbooks>().draft(&id).await?, Status::read(&core).await?);
-    let conflicts = core.state::<Playbooks>().conflicts(&draft, &status.active).await?;
+    let (draft, context) = (core.state::<Playbooks>().draft(&id).await?, DraftContext::read(&core).await?);
+    let conflicts = core.state::<Playbooks>().conflicts(&draft, &context.active).await?;
     let breaks = match conflicts.is_empty() && caller.has_right(Right::Report) {
         true => report_breakages(&core, Candidate::Draft(&draft)).await,
         false => Vec::new(),
     };
-    Ok(reply::json(&DraftAnswer { conflicts, breaks, ..status.answer(draft) }))
+    Ok(reply::json(&DraftAnswer { conflicts, breaks, ..context.to_response(draft) }))
 }
 
 /// `POST /v1/drafts/{id}/edits`
@@ -60,36 +64,36 @@ pub async fn edit(
     DraftPath(id): DraftPath,
     body: Body<DraftEdit>,
 ) -> ApiResult<DraftAnswer> {
-    let DraftEdit { name, edits, began_from } = body.read(&core).await?;
+    let DraftEdit { name, edits, began_from: base_id } = body.read(&core).await?;
     check_optional_name("name", name.as_deref(), SUMMARY_BYTES_MAX)?;
-    check_optional_name("began_from", began_from.as_deref(), SUMMARY_BYTES_MAX)?;
-    let mut tries = 1;
+    check_optional_name("began_from", base_id.as_deref(), SUMMARY_BYTES_MAX)?;
+    let mut attempts = 1;
     loop {
-        let mut draft = with_edits(&core, &caller, &id, &edits, began_from.as_deref()).await?;
+        let mut draft = with_edits(&core, &caller, &id, &edits, base_id.as_deref()).await?;
         draft.name = name.clone().unwrap_or(draft.name);
         let base = draft.base.clone();
         match Box::pin(rebuild(&request, &core, &caller, draft, base)).await {
-            Err(problem) if problem.to_document().detail == CHANGED_MEANWHILE && tries < TRIES_MAX => {
-                tries += 1
+            Err(problem) if problem.to_document().detail == CONCURRENT_CHANGE && attempts < ATTEMPTS_MAX => {
+                attempts += 1
             }
             saved => return saved,
         }
     }
 }
 
-/// A stored or new draft on the active playbook, with edits that were made in the version `began_from`. Stores nothing.
+/// Adds edits made against version `base_id` to a stored or new draft, rebased onto the active playbook. Stores nothing.
 pub(super) async fn with_edits(
     core: &Core,
     caller: &Caller,
     id: &str,
     edits: &[ItemEdit],
-    began_from: Option<&str>,
+    base_id: Option<&str>,
 ) -> Result<Draft, Problem> {
     check_sections(edits)?;
     core.node.require_playbook()?;
-    let (active, all) = (active_id(core).unwrap_or_default(), core.state::<Playbooks>().drafts().await?);
-    let is_full = all.len() >= DRAFTS_MAX;
-    let mut draft = match all.into_iter().find(|draft| draft.id == id) {
+    let (active, drafts) = (active_id(core).unwrap_or_default(), core.state::<Playbooks>().drafts().await?);
+    let is_full = drafts.len() >= DRAFTS_MAX;
+    let mut draft = match drafts.into_iter().find(|draft| draft.id == id) {
         Some(draft) => draft,
         None if is_full => {
             return Err(Problem::bad_request(
@@ -109,16 +113,17 @@ pub(super) async fn with_edits(
         },
     };
     let current = core.state::<Playbooks>().draft_files(&draft, &active).await?;
-    let is_in_draft =
-        |edit: &ItemEdit| draft.edits.iter().any(|own| own.section == edit.section && own.id == edit.id);
+    let is_in_draft = |edit: &ItemEdit| {
+        draft.edits.iter().any(|existing| existing.section == edit.section && existing.id == edit.id)
+    };
     let conflict = |detail: String| match edits.iter().any(is_in_draft) {
         true => Problem::conflict("draft_conflict", detail),
         false => Problem::conflict("newer_playbook", detail),
     };
-    let edits = match began_from {
-        Some(known) => match rebase(core, edits, known, current).await? {
-            Err(_) if is_own_correction(core, caller, &draft, known).await? => {
-                rebase(core, edits, known, files_of(core, &active).await?).await?.map_err(conflict)?
+    let edits = match base_id {
+        Some(base) => match rebase(core, edits, base, current).await? {
+            Err(_) if is_own_correction(core, caller, &draft, base).await? => {
+                rebase(core, edits, base, load_files(core, &active).await?).await?.map_err(conflict)?
             }
             merged => merged.map_err(conflict)?,
         },
@@ -140,11 +145,16 @@ async fn is_own_correction(
     core: &Core,
     caller: &Caller,
     draft: &Draft,
-    began_from: &str,
+    base_id: &str,
 ) -> Result<bool, Problem> {
     let is_only_author = draft.authors.iter().all(|author| *author.name == *caller.name());
     Ok(is_only_author
-        && core.store.activations().await?.iter().any(|one| one.playbook_id == authored_id(began_from)))
+        && core
+            .store
+            .activations()
+            .await?
+            .iter()
+            .any(|activation| activation.playbook_id == authored_id(base_id)))
 }
 
 /// `DELETE /v1/drafts/{id}/items/{section}/{item}`
@@ -165,12 +175,12 @@ pub async fn remove_item(
             "this is the draft's only change; discard the draft instead",
         ));
     }
-    // On its own base, so that conflicts can be removed one by one.
+    // Keep the draft's base, so that conflicts can be removed one at a time.
     let base = draft.base.clone();
     Box::pin(rebuild(&request, &core, &caller, draft, base)).await
 }
 
-/// Stores the version that a changed draft makes of `base`, and then the draft.
+/// Applies a changed draft to `base`, and stores the resulting version and then the draft.
 async fn rebuild(
     request: &HttpRequest,
     core: &Core,
@@ -180,36 +190,37 @@ async fn rebuild(
 ) -> ApiResult<DraftAnswer> {
     let playbooks = core.state::<Playbooks>();
     audit_summary(request, Some(&draft.name));
-    refuse_scheduled(core, &draft).await?;
+    ensure_not_scheduled(core, &draft).await?;
     let files = playbooks.draft_files(&draft, &base).await?;
     // Edits that change nothing must not store the base as a draft of itself.
-    let unchanged = playbooks.sent_files(&base).await?.filter(|sent| sent.files == files);
-    let began_from = unchanged.map_or_else(|| Some(base.clone()), |sent| sent.began_from);
-    let accepted = match playbooks.accept_draft(SentFiles { files: files.clone(), began_from }).await {
+    let unchanged = playbooks.sent_files(&base).await?.filter(|uploaded| uploaded.files == files);
+    let base_id = unchanged.map_or_else(|| Some(base.clone()), |uploaded| uploaded.began_from);
+    let accepted = match playbooks.accept_draft(SentFiles { files: files.clone(), began_from: base_id }).await
+    {
         Ok(accepted) => accepted,
         Err(error) => return Err(locate_problem(core, error.into(), files, &draft.edits).await),
     };
-    note_addresses(request, core, &accepted.playbook);
-    let known = std::mem::replace(&mut draft.version, accepted.playbook.id.to_string());
+    audit_new_addresses(request, core, &accepted.playbook);
+    let previous_version = std::mem::replace(&mut draft.version, accepted.playbook.id.to_string());
     if let Some(author) = caller.token().map(|token| person(token)) {
         draft.authors.retain(|other| other.name != author.name);
         draft.authors.push(author);
     }
-    draft.is_submitted &= known == draft.version;
+    draft.is_submitted &= previous_version == draft.version;
     draft.base = base;
-    save(core, Some(known).filter(|id| !id.is_empty()), draft).await
+    save(core, Some(previous_version).filter(|id| !id.is_empty()), draft).await
 }
 
-async fn save(core: &Core, known: Option<String>, mut draft: Draft) -> ApiResult<DraftAnswer> {
+async fn save(core: &Core, expected_version: Option<String>, mut draft: Draft) -> ApiResult<DraftAnswer> {
     let playbooks = core.state::<Playbooks>();
     draft.updated_at = (core.clock)();
     if draft.version != draft.base {
         playbooks.record_submission(&draft.submission()).await?;
     }
-    if !playbooks.swap_draft(&draft.id, known.as_deref(), Some(&draft)).await? {
-        return Err(changed_meanwhile());
+    if !playbooks.swap_draft(&draft.id, expected_version.as_deref(), Some(&draft)).await? {
+        return Err(concurrent_change_error());
     }
-    Ok(reply::json(&Status::read(core).await?.answer(draft)))
+    Ok(reply::json(&DraftContext::read(core).await?.to_response(draft)))
 }
 
 /// `POST /v1/drafts/{id}/submit`
@@ -232,14 +243,14 @@ pub async fn discard(
 ) -> ApiResult<DraftsAnswer> {
     let (draft, playbooks) = (core.state::<Playbooks>().draft(&id).await?, core.state::<Playbooks>());
     audit_summary(&request, Some(&draft.name));
-    refuse_scheduled(&core, &draft).await?;
+    ensure_not_scheduled(&core, &draft).await?;
     if !playbooks.swap_draft(&draft.id, Some(&draft.version), None).await? {
-        return Err(changed_meanwhile());
+        return Err(concurrent_change_error());
     }
-    // Its version stays stored, and must not keep approvals unless it has another use.
+    // The version stays in the store, so clear its approvals unless it is still in use.
     let is_in_use = draft.version == draft.base
         || active_id(&core).as_ref() == Some(&draft.version)
-        || playbooks.scheduled().await?.iter().any(|one| one.id == draft.version)
+        || playbooks.scheduled().await?.iter().any(|scheduled| scheduled.id == draft.version)
         || playbooks.drafts().await?.iter().any(|other| other.version == draft.version);
     if !is_in_use {
         let rejection = Rejection { who: caller.name().into(), reason: "The draft was discarded".into() };
@@ -258,17 +269,20 @@ pub async fn publish(
     let (draft, playbooks) = (core.state::<Playbooks>().draft(&id).await?, core.state::<Playbooks>());
     audit_summary(&request, Some(&draft.name));
     if query.version.as_ref().is_some_and(|version| *version != draft.version) {
-        return Err(changed_meanwhile());
+        return Err(concurrent_change_error());
     }
-    let (playbook, status) = (playbooks.by_id(&draft.version).await?, Status::read(&core).await?);
-    note_addresses(&request, &core, &playbook);
+    let (playbook, context) = (playbooks.by_id(&draft.version).await?, DraftContext::read(&core).await?);
+    audit_new_addresses(&request, &core, &playbook);
     let breaks = report_breakages(&core, Candidate::Draft(&draft)).await;
-    if let Some(at) = later(&core, &playbook, query.at.as_deref())? {
-        playbooks.draft_files(&draft, &status.active).await?;
+    if let Some(at) = future_activation_time(&core, &playbook, query.at.as_deref())? {
+        playbooks.draft_files(&draft, &context.active).await?;
         playbooks.schedule(&draft.version, Some(&draft.id), at, &core.node).await?;
-        return Ok(reply::json(&DraftAnswer { breaks, ..Status::read(&core).await?.answer(draft) }));
+        return Ok(reply::json(&DraftAnswer {
+            breaks,
+            ..DraftContext::read(&core).await?.to_response(draft)
+        }));
     }
-    // A task of its own, so that a caller who disconnects can't stop it midway.
+    // Spawn a task, so that a client disconnect cannot cancel publishing midway.
     let (core, published) = (core.clone(), draft.clone());
     let task = rt::spawn(async move {
         let version = Box::pin(core.state::<Playbooks>().publish_draft(&published, &core.node)).await?;
@@ -276,24 +290,24 @@ pub async fn publish(
         Ok::<_, Problem>(version)
     });
     let version = task.await.map_err(|error| Problem::internal("internal", error.to_string()))??;
-    audit_change(&request, Some(status.active.clone()), Some(version.clone()));
+    audit_change(&request, Some(context.active.clone()), Some(version.clone()));
     Ok(reply::json(&DraftAnswer {
         state: DraftState::Published,
         version,
         scheduled_at: None,
         breaks,
-        ..status.answer(draft)
+        ..context.to_response(draft)
     }))
 }
 
-fn changed_meanwhile() -> Problem {
-    Problem::conflict("draft_conflict", CHANGED_MEANWHILE)
+fn concurrent_change_error() -> Problem {
+    Problem::conflict("draft_conflict", CONCURRENT_CHANGE)
 }
 
-/// Otherwise an author could change what a publisher has scheduled. A schedule that has failed is removed.
-async fn refuse_scheduled(core: &Core, draft: &Draft) -> Result<(), Problem> {
+/// Keeps an author from changing a draft that a publisher has scheduled. A failed schedule entry is removed instead.
+async fn ensure_not_scheduled(core: &Core, draft: &Draft) -> Result<(), Problem> {
     let playbooks = core.state::<Playbooks>();
-    match playbooks.scheduled().await?.iter().find(|one| one.draft.as_ref() == Some(&draft.id)) {
+    match playbooks.scheduled().await?.iter().find(|scheduled| scheduled.draft.as_ref() == Some(&draft.id)) {
         Some(failed) if failed.error.is_some() => Ok(playbooks.unschedule(&failed.id).await.map(drop)?),
         Some(_) => {
             let detail = "the draft is scheduled; a publisher has to cancel that before it can be changed";
@@ -303,23 +317,23 @@ async fn refuse_scheduled(core: &Core, draft: &Draft) -> Result<(), Problem> {
     }
 }
 
-/// What is known of drafts besides their own records.
-struct Status {
+/// The state outside a draft's own record that determines its status.
+struct DraftContext {
     active: String,
     approvals: Approvals,
     scheduled: Vec<ScheduledPlaybook>,
 }
 
-impl Status {
-    async fn read(core: &Core) -> Result<Status, Problem> {
+impl DraftContext {
+    async fn read(core: &Core) -> Result<DraftContext, Problem> {
         let (approvals, scheduled) = (approvals(core).await?, core.state::<Playbooks>().scheduled().await?);
-        Ok(Status { active: active_id(core).unwrap_or_default(), approvals, scheduled })
+        Ok(DraftContext { active: active_id(core).unwrap_or_default(), approvals, scheduled })
     }
 
-    fn answer(&self, draft: Draft) -> DraftAnswer {
-        let people = self.approvals.submission(&draft.version);
-        let rejection = people.and_then(|people| people.rejection.clone());
-        let schedule = self.scheduled.iter().find(|one| one.draft.as_ref() == Some(&draft.id));
+    fn to_response(&self, draft: Draft) -> DraftAnswer {
+        let submission = self.approvals.submission(&draft.version);
+        let rejection = submission.and_then(|submission| submission.rejection.clone());
+        let schedule = self.scheduled.iter().find(|scheduled| scheduled.draft.as_ref() == Some(&draft.id));
         DraftAnswer {
             state: match () {
                 () if schedule.is_some() => DraftState::Scheduled,
@@ -329,14 +343,18 @@ impl Status {
             },
             authors: draft.authors.into_iter().map(|author| author.name).collect(),
             updated_at: Time(draft.updated_at),
-            approved_by: people.iter().flat_map(|it| &it.approvals).map(|one| one.by.name.clone()).collect(),
+            approved_by: submission
+                .iter()
+                .flat_map(|submission| &submission.approvals)
+                .map(|approval| approval.by.name.clone())
+                .collect(),
             approvals_missing: match draft.base == self.active {
                 true => self.approvals.missing(&draft.version),
                 false => self.approvals.missing_if_new(&draft.version),
             },
             rejection,
-            scheduled_at: schedule.map(|one| Time(one.at)),
-            error: schedule.and_then(|one| one.error.clone()),
+            scheduled_at: schedule.map(|scheduled| Time(scheduled.at)),
+            error: schedule.and_then(|scheduled| scheduled.error.clone()),
             conflicts: Vec::new(),
             breaks: Vec::new(),
             id: draft.id,

@@ -16,20 +16,21 @@ use playbook::Name;
 use serde_json::Value as Json;
 use std::sync::Arc;
 
-/// Changed offers that are counted, and changed steps: more are no edit but another playbook.
-const COUNTED_MAX: usize = 100;
+/// Maximum changed offers, and changed steps, to evaluate. A larger change amounts to a different playbook.
+const CHANGES_MAX: usize = 100;
 
 /// `POST /v1/playbooks/impact`
 ///
 /// # Errors
-/// 403 `forbidden` for a new rule over a private and an identifying tag, 422 `invalid_playbook` with every mistake, `not_built`, those of the request and the store.
+/// 403 `forbidden` for a new rule over a private and an identifying tag, 422 `invalid_playbook` with all diagnostics, 422 `not_built`, and
+/// request and store errors.
 pub async fn show(
     request: HttpRequest,
     core: web::Data<Core>,
     body: Body<ImpactQuestion>,
 ) -> ApiResult<ImpactAnswer> {
-    let question = body.read_with_files(&core).await?;
-    let files = question.files.into_iter().map(|file| (file.name, file.text)).collect();
+    let params = body.read_with_files(&core).await?;
+    let files = params.files.into_iter().map(|file| (file.name, file.text)).collect();
     Ok(reply::json(&estimate(&request, &core, files).await?))
 }
 
@@ -38,59 +39,60 @@ pub(crate) async fn estimate(
     core: &Core,
     files: PlaybookFiles,
 ) -> Result<ImpactAnswer, Problem> {
-    let in_force = core.node.require_playbook()?.playbook;
+    let active = core.node.require_playbook()?.playbook;
     let changed = core.state::<Playbooks>().check_with_catalogue(files).await?;
     let mask = TagMask::from_request(request, core);
     let rounding =
         mask.rounding_for_draft(request, draft_use(core, &mask, &changed).await?, &changed.playbook)?;
-    let before = core.state::<Playbooks>().document(&in_force.id).await?;
+    let before = core.state::<Playbooks>().document(&active.id).await?;
     let after = document_of(changed.canonical).await?;
     let compare = move || {
         let offers = changed_items(&before["offers"], &after["offers"]);
-        let offers: Vec<Name> = offers.into_iter().take(COUNTED_MAX).map(Name::from).collect();
+        let offers: Vec<Name> = offers.into_iter().take(CHANGES_MAX).map(Name::from).collect();
         (offers, changed_steps(&before["journeys"], &after["journeys"]))
     };
     let (offers, steps) = core.blocking_pool.run(compare).await?;
-    let impact = Impact::new([Arc::clone(&in_force), changed.playbook], offers, steps);
+    let impact = Impact::new([Arc::clone(&active), changed.playbook], offers, steps);
     let (impact, share) = match impact.offers.is_empty() && impact.steps.is_empty() {
         true => (impact, Some(0.0)),
-        false => sample::fold(core, &in_force, impact, Impact::count).await?,
+        false => sample::fold(core, &active, impact, Impact::count).await?,
     };
-    Ok(answer(impact, share, rounding))
+    Ok(to_response(impact, share, rounding))
 }
 
-/// Steps at which people may stand now, and that are no longer the same.
+/// The existing journey steps that were changed or removed. Customers may currently be at these steps.
 fn changed_steps(before: &Json, after: &Json) -> Vec<(Name, Name)> {
-    let journey = |list: &Json, id: &str| {
-        let found = list.as_array().into_iter().flatten().find(|one| one["id"] == *id);
-        found.map_or(Json::Null, |journey| journey["path"].clone())
+    let journey_path = |list: &Json, id: &str| {
+        let journey = list.as_array().into_iter().flatten().find(|journey| journey["id"] == *id);
+        journey.map_or(Json::Null, |journey| journey["path"].clone())
     };
     let mut steps = Vec::new();
     for id in changed_items(before, after) {
-        let (old, new) = (journey(before, id), journey(after, id));
-        let was_there = |step: &&str| old.as_array().into_iter().flatten().any(|one| one["id"] == **step);
+        let (old, new) = (journey_path(before, id), journey_path(after, id));
+        let existed =
+            |step: &&str| old.as_array().into_iter().flatten().any(|old_step| old_step["id"] == **step);
         let changed = changed_items(&old, &new);
-        steps.extend(changed.iter().filter(|step| was_there(step)).map(|step| (id.into(), (*step).into())));
+        steps.extend(changed.iter().filter(|step| existed(step)).map(|step| (id.into(), (*step).into())));
     }
-    steps.truncate(COUNTED_MAX);
+    steps.truncate(CHANGES_MAX);
     steps
 }
 
-fn answer(impact: Impact, share: Option<f64>, rounding: Rounding) -> ImpactAnswer {
+fn to_response(impact: Impact, share: Option<f64>, rounding: Rounding) -> ImpactAnswer {
     let offers = impact.offers.into_iter();
     let steps = impact.steps.into_iter();
     ImpactAnswer {
         walked: impact.customers,
         share,
         offers: offers
-            .map(|one| OfferImpactAnswer {
-                offer: one.offer,
-                gains: rounding.apply(one.gains),
-                loses: rounding.apply(one.losses),
+            .map(|offer| OfferImpactAnswer {
+                offer: offer.offer,
+                gains: rounding.apply(offer.gains),
+                loses: rounding.apply(offer.losses),
             })
             .collect(),
         steps: steps
-            .map(|one| StepImpactAnswer { journey: one.journey, step: one.step, people: one.customers })
+            .map(|step| StepImpactAnswer { journey: step.journey, step: step.step, people: step.customers })
             .collect(),
     }
 }

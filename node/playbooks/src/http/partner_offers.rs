@@ -1,9 +1,10 @@
-//! A partner's offers one by one: listed, proposed, withdrawn and refused. A publisher approves one by publishing its edit in a draft.
+//! Routes that list, propose, withdraw and reject a partner's individual offers. A publisher approves an offer by publishing its edit in a
+//! draft.
 
 use super::playbooks::active_id;
 use super::proposals::{PartnerPath, view};
 use crate::Playbooks;
-use crate::edits::{files_of, items_naming, try_edits};
+use crate::edits::{items_in_matching_files, load_files, try_edits};
 use crate::partner_view::PartnerView;
 use crate::proposals::{OfferProposal, PROPOSAL_BYTES_MAX};
 use actix_web::web;
@@ -23,7 +24,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 path_parameter!(OfferPath, "offer", "the offer's id");
 
-/// Open proposals of one partner.
+/// Maximum open proposals per partner.
 const PROPOSALS_MAX: usize = 50;
 
 /// `GET /v1/proposals/{partner}/offers`
@@ -35,14 +36,14 @@ pub async fn list(
     let playbook = core.node.require_playbook()?.playbook;
     let view = view(&partner_id?.0, &playbook, &caller)?;
     let proposals = core.state::<Playbooks>().offer_proposals(&view.partner.id).await?;
-    let published = published(&core, view).await?;
+    let published = published_offers(&core, view).await?;
     let ids: BTreeSet<&String> = published.keys().chain(proposals.keys()).collect();
     let offer = |id: &String| {
-        let (own, proposal) = (published.get(id), proposals.get(id));
+        let (published_item, proposal) = (published.get(id), proposals.get(id));
         let edit = proposal
             .filter(|_| caller.has_right(Right::SeePlaybooks))
-            .map(|it| edit(view, id, own, &it.item));
-        PartnerOffer { edit, ..answer(view, id, own, proposal) }
+            .map(|proposal| to_edit(view, id, published_item, &proposal.item));
+        PartnerOffer { edit, ..to_response(view, id, published_item, proposal) }
     };
     Ok(reply::json(&PartnerOffersAnswer { offers: ids.into_iter().map(offer).collect() }))
 }
@@ -70,31 +71,34 @@ pub async fn put(
             format!("item may only have the keys {}", keys.join(", ")),
         ));
     }
-    let published = published(&core, view).await?.remove(&id);
-    let diagnostics = match Box::pin(try_edits(&core, &[edit(view, &id, published.as_ref(), &item)])).await {
-        Ok(tried)
+    let published = published_offers(&core, view).await?.remove(&id);
+    let diagnostics = match Box::pin(try_edits(&core, &[to_edit(view, &id, published.as_ref(), &item)])).await
+    {
+        Ok(accepted)
             if keys.contains(&"rules")
-                && tried.playbook.offer(&id).is_some_and(|it| view.has_private_rules(it)) =>
+                && accepted.playbook.offer(&id).is_some_and(|offer| view.has_private_rules(offer)) =>
         {
-            let ((what, fix), severity) = (view.unreadable_tag(), "error".into());
-            vec![MistakeAnswer { severity, file: String::new(), line: 1, what, fix, path: None }]
+            let ((message, fix), severity) = (view.unreadable_tag(), "error".into());
+            vec![MistakeAnswer { severity, file: String::new(), line: 1, what: message, fix, path: None }]
         }
         Ok(_) => Vec::new(),
         Err(problem) if problem.code() == "invalid_playbook" => problem.to_document().mistakes,
         Err(problem) => return Err(problem),
     };
     if !diagnostics.is_empty() {
-        // The files are the operator's.
-        let errors = diagnostics.into_iter().filter(|one| &*one.severity == "error");
-        let errors = errors.map(|one| MistakeAnswer { file: "item".to_owned(), line: 1, ..one }).collect();
+        // Hide file names and lines, which belong to the operator.
+        let errors = diagnostics.into_iter().filter(|diagnostic| &*diagnostic.severity == "error");
+        let errors = errors
+            .map(|diagnostic| MistakeAnswer { file: "item".to_owned(), line: 1, ..diagnostic })
+            .collect();
         let problem = Problem::invalid("invalid_playbook", "the offer has errors");
         return Err(problem.with_diagnostics(view.redact_all(errors, &format!("{id} {item}"))));
     }
     let proposal = OfferProposal { at: (core.clock)(), item, refused: None };
-    let insert = |all: &mut BTreeMap<String, OfferProposal>| {
-        all.insert(id.clone(), proposal.clone());
-        let bytes: usize = all.values().map(|one| one.item.to_string().len()).sum();
-        if all.len() > PROPOSALS_MAX || bytes > PROPOSAL_BYTES_MAX {
+    let insert = |proposals: &mut BTreeMap<String, OfferProposal>| {
+        proposals.insert(id.clone(), proposal.clone());
+        let bytes: usize = proposals.values().map(|proposal| proposal.item.to_string().len()).sum();
+        if proposals.len() > PROPOSALS_MAX || bytes > PROPOSAL_BYTES_MAX {
             let detail =
                 format!("a partner may have {PROPOSALS_MAX} proposals of 1 MiB in all; withdraw one");
             return Err(Problem::bad_request("bad_request", detail));
@@ -102,7 +106,7 @@ pub async fn put(
         Ok(())
     };
     core.state::<Playbooks>().offer_proposals_document(&view.partner.id).try_update(insert).await?;
-    Ok(reply::json(&answer(view, &id, published.as_ref(), Some(&proposal))))
+    Ok(reply::json(&to_response(view, &id, published.as_ref(), Some(&proposal))))
 }
 
 /// `DELETE /v1/proposals/{partner}/offers/{offer}`
@@ -116,7 +120,7 @@ pub async fn withdraw(
     let (view, id) = (view(&partner_id?.0, &playbook, &caller)?, offer?.0);
     core.state::<Playbooks>()
         .offer_proposals_document(&view.partner.id)
-        .update(|all| all.remove(&id))
+        .update(|proposals| proposals.remove(&id))
         .await?;
     list(core, caller, Ok(PartnerPath(view.partner.id.to_string()))).await
 }
@@ -134,38 +138,42 @@ pub async fn refuse(
     let RefusalBody { reason } = body.read(&core).await?;
     check_name("reason", &reason, 256)?;
     let document = core.state::<Playbooks>().offer_proposals_document(&view.partner.id);
-    let refused =
-        document.update(|all| all.get_mut(&id).map(|one| one.refused = Some(reason.clone()))).await?;
+    let refused = document
+        .update(|proposals| proposals.get_mut(&id).map(|proposal| proposal.refused = Some(reason.clone())))
+        .await?;
     refused
         .ok_or_else(|| Problem::not_found("unknown_proposal", "the partner does not propose this offer"))?;
     list(core, caller, Ok(PartnerPath(view.partner.id.to_string()))).await
 }
 
-/// The partner's offers as the active playbook's files have them.
-pub(super) async fn published(core: &Core, view: PartnerView<'_>) -> Result<BTreeMap<String, Json>, Problem> {
+/// The partner's offers in the active playbook's files.
+pub(super) async fn published_offers(
+    core: &Core,
+    view: PartnerView<'_>,
+) -> Result<BTreeMap<String, Json>, Problem> {
     let (files, name) =
-        (files_of(core, &active_id(core).unwrap_or_default()).await?, view.partner.id.clone());
-    let mut offers = core.blocking_pool.run(move || items_naming(&files, "offers", &name)).await?;
+        (load_files(core, &active_id(core).unwrap_or_default()).await?, view.partner.id.clone());
+    let mut offers = core.blocking_pool.run(move || items_in_matching_files(&files, "offers", &name)).await?;
     offers.retain(|id, _| view.owns(id));
     Ok(offers)
 }
 
-fn edit(view: PartnerView<'_>, id: &str, published: Option<&Json>, proposed: &Json) -> ItemEdit {
+fn to_edit(view: PartnerView<'_>, id: &str, published: Option<&Json>, proposed: &Json) -> ItemEdit {
     let edit = if published.is_some() { ItemEdit::replace } else { ItemEdit::create };
     edit("offers", id, view.merge(id, published, proposed))
 }
 
-pub(super) fn answer(
+pub(super) fn to_response(
     view: PartnerView<'_>,
     id: &str,
     published: Option<&Json>,
     proposal: Option<&OfferProposal>,
 ) -> PartnerOffer {
-    let (keys, whole) = (view.keys(id), proposal.map(|it| &it.item).or(published));
+    let (keys, full_item) = (view.keys(id), proposal.map(|proposal| &proposal.item).or(published));
     PartnerOffer {
         partner: view.partner.id.clone(),
         id: id.to_owned(),
-        item: keys.iter().filter_map(|key| Some((*key, whole?.get(key)?.clone()))).collect(),
+        item: keys.iter().filter_map(|key| Some((*key, full_item?.get(key)?.clone()))).collect(),
         is_published: view.owns(id),
         has_locked_rules: !keys.contains(&"rules"),
         state: match proposal {
@@ -173,8 +181,8 @@ pub(super) fn answer(
             Some(_) => ProposalState::Waiting,
             None => ProposalState::InForce,
         },
-        proposed_at: proposal.map(|it| Time(it.at)),
-        reason: proposal.and_then(|it| it.refused.clone()),
+        proposed_at: proposal.map(|proposal| Time(proposal.at)),
+        reason: proposal.and_then(|proposal| proposal.refused.clone()),
         edit: None,
     }
 }

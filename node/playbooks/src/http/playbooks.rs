@@ -56,19 +56,19 @@ pub async fn post(
     if !query.dry_run && (upload.activate || upload.at.is_some()) {
         require(&caller, Right::Publish)?;
     }
-    if let Some(began_from) = &upload.began_from {
-        check_base(&core, began_from).await?;
+    if let Some(base_id) = &upload.began_from {
+        check_base(&core, base_id).await?;
     }
     let files: PlaybookFiles = upload.files.into_iter().map(|file| (file.name, file.text)).collect();
-    let sent = SentFiles { files, began_from: upload.began_from };
+    let uploaded = SentFiles { files, began_from: upload.began_from };
     let upload =
-        Upload { sent, summary: None, activate: upload.activate, at: upload.at, dry_run: query.dry_run };
+        Upload { uploaded, summary: None, activate: upload.activate, at: upload.at, dry_run: query.dry_run };
     Ok(reply::json(&store(&request, &core, &caller, upload).await?))
 }
 
-/// Files, and what to do with them. The caller's right to do so was checked.
+/// Uploaded files and the requested action. The caller has already been authorised.
 pub struct Upload {
-    pub sent: SentFiles,
+    pub uploaded: SentFiles,
     pub summary: Option<String>,
     /// Activate it now.
     pub activate: bool,
@@ -87,79 +87,76 @@ pub async fn store(
 ) -> Result<PlaybookAnswer, Problem> {
     let playbooks = core.state::<Playbooks>();
     audit_summary(request, upload.summary.as_deref());
-    // An invalid time must leave nothing stored. Whether it is valid does not depend on the zone.
-    check_time(&TimeZone::UTC, upload.at.as_deref())?;
+    // Validate the time before storing anything. Validity does not depend on the zone.
+    parse_time(&TimeZone::UTC, upload.at.as_deref())?;
     if upload.dry_run {
         audit_dry_run(request);
-        let checked = playbooks.check(upload.sent.files).await?;
+        let checked = playbooks.check(upload.uploaded.files).await?;
         let breaks = report_breakages(core, Candidate::Compiled(&checked)).await;
-        return Ok(PlaybookAnswer { breaks, ..playbook_answer(&checked, false, false) });
+        return Ok(PlaybookAnswer { breaks, ..playbook_response(&checked, false, false) });
     }
-    let began_from = upload.sent.began_from.as_deref().map(|id| authored_id(id).to_owned());
-    let accepted = playbooks.accept(upload.sent).await?;
-    let (id, mut answer) = (&accepted.playbook.id, playbook_answer(&accepted, true, false));
+    let base_id = upload.uploaded.began_from.as_deref().map(|id| authored_id(id).to_owned());
+    let accepted = playbooks.accept(upload.uploaded).await?;
+    let (id, mut response) = (&accepted.playbook.id, playbook_response(&accepted, true, false));
     info!(playbook = %id, "stored a playbook");
-    answer.breaks = report_breakages(core, Candidate::Stored(id)).await;
+    response.breaks = report_breakages(core, Candidate::Stored(id)).await;
     let (by, at) = (caller.token().map(|token| person(token)), Some((core.clock)()));
-    let submission = Submission {
-        id: id.to_string(),
-        by,
-        at,
-        summary: upload.summary,
-        base_id: began_from,
-        ..Submission::default()
-    };
+    let submission =
+        Submission { id: id.to_string(), by, at, summary: upload.summary, base_id, ..Submission::default() };
     playbooks.record_submission(&submission).await?;
-    note_addresses(request, core, &accepted.playbook);
+    audit_new_addresses(request, core, &accepted.playbook);
     audit_change(request, active_id(core).filter(|_| upload.activate), Some(id.to_string()));
-    let later = later(core, &accepted.playbook, upload.at.as_deref())?;
-    if let Some(at) = later {
+    let scheduled_at = future_activation_time(core, &accepted.playbook, upload.at.as_deref())?;
+    if let Some(at) = scheduled_at {
         playbooks.schedule(id, None, at, &core.node).await?;
-        answer.scheduled = others_scheduled(core, id).await;
+        response.scheduled = others_scheduled(core, id).await;
     } else if upload.activate {
-        let Activated { preflight, scheduled, .. } = activate_playbook(core, id).await?;
-        return Ok(PlaybookAnswer { active: true, preflight, scheduled, ..answer });
+        let ActivationReport { preflight, scheduled, .. } = activate_playbook(core, id).await?;
+        return Ok(PlaybookAnswer { active: true, preflight, scheduled, ..response });
     }
     let approvals_missing = approvals(core).await?.missing(id);
-    Ok(PlaybookAnswer { scheduled_at: later.map(Time), approvals_missing, ..answer })
+    Ok(PlaybookAnswer { scheduled_at: scheduled_at.map(Time), approvals_missing, ..response })
 }
 
-/// Has the audit record where a playbook sends data that the active one does not.
-pub(super) fn note_addresses(request: &HttpRequest, core: &Core, playbook: &Playbook) {
+/// Records in the audit log the destinations that a playbook adds to the active one's.
+pub(super) fn audit_new_addresses(request: &HttpRequest, core: &Core, playbook: &Playbook) {
     let active = core.node.playbook().map(|active| active.playbook);
     if let Some(addresses) = new_addresses(playbook, active.as_deref()) {
         audit_subject(request, addresses);
     }
 }
 
-async fn note_version(request: &HttpRequest, core: &Core, id: &str) -> Result<(), PlaybookError> {
-    let all = core.state::<Playbooks>().approvals(None, &[]).await?;
-    audit_summary(request, all.submission(authored_id(id)).and_then(|version| version.summary.as_deref()));
+async fn audit_version_summary(request: &HttpRequest, core: &Core, id: &str) -> Result<(), PlaybookError> {
+    let approvals = core.state::<Playbooks>().approvals(None, &[]).await?;
+    audit_summary(
+        request,
+        approvals.submission(authored_id(id)).and_then(|version| version.summary.as_deref()),
+    );
     Ok(())
 }
 
 /// Rejects a draft without a known base, since what it would revert can't be determined.
-pub(crate) async fn check_base(core: &Core, began_from: &str) -> Result<(), Problem> {
-    match core.state::<Playbooks>().by_id(authored_id(began_from)).await {
+pub(crate) async fn check_base(core: &Core, base_id: &str) -> Result<(), Problem> {
+    match core.state::<Playbooks>().by_id(authored_id(base_id)).await {
         Err(PlaybookError::Unknown(_)) => {
             let detail = "began_from names no stored playbook; `rapport playbook list` shows their ids";
             Err(Problem::bad_request("bad_request", detail))
         }
-        known => Ok(known.map(drop)?),
+        result => Ok(result.map(drop)?),
     }
 }
 
 /// The time at which a playbook is to be activated; `None`: now.
-pub(super) fn later(
+pub(super) fn future_activation_time(
     core: &Core,
     playbook: &Playbook,
     at: Option<&str>,
 ) -> Result<Option<Timestamp>, Problem> {
-    Ok(check_time(&playbook.tenant.zone, at)?.filter(|at| *at > (core.clock)()))
+    Ok(parse_time(&playbook.tenant.zone, at)?.filter(|at| *at > (core.clock)()))
 }
 
-fn check_time(zone: &TimeZone, at: Option<&str>) -> Result<Option<Timestamp>, Problem> {
-    let read = |text: &str| {
+fn parse_time(zone: &TimeZone, at: Option<&str>) -> Result<Option<Timestamp>, Problem> {
+    let parse = |text: &str| {
         Timestamp::parse_in(text, zone).ok_or_else(|| {
             Problem::bad_request(
                 "bad_request",
@@ -167,30 +164,30 @@ fn check_time(zone: &TimeZone, at: Option<&str>) -> Result<Option<Timestamp>, Pr
             )
         })
     };
-    at.map(read).transpose()
+    at.map(parse).transpose()
 }
 
 /// `POST /v1/playbooks/{id}/activate`
 ///
 /// # Errors
-/// 404 `unknown_playbook`, 409 `newer_playbook`, `not_approved`, 422 `stage_skipped`, those of the store and the cluster, as [`post`].
+/// 404 `unknown_playbook`, 409 `newer_playbook` or `not_approved`, 422 `stage_skipped`, and store and cluster errors as for [`post`].
 pub async fn activate(
     request: HttpRequest,
     core: web::Data<Core>,
     query: web::Query<ActivateQuery>,
     PlaybookPath(id): PlaybookPath,
 ) -> ApiResult<PlaybookSummary> {
-    note_addresses(&request, &core, &*core.state::<Playbooks>().by_id(&id).await?);
-    note_version(&request, &core, &id).await?;
-    let later = match &query.at {
+    audit_new_addresses(&request, &core, &*core.state::<Playbooks>().by_id(&id).await?);
+    audit_version_summary(&request, &core, &id).await?;
+    let scheduled_at = match &query.at {
         None => None,
-        Some(at) => later(&core, &*core.state::<Playbooks>().by_id(&id).await?, Some(at))?,
+        Some(at) => future_activation_time(&core, &*core.state::<Playbooks>().by_id(&id).await?, Some(at))?,
     };
     let breaks = report_breakages(&core, Candidate::Stored(&id)).await;
-    let activated = match later {
+    let activated = match scheduled_at {
         Some(at) => {
             core.state::<Playbooks>().schedule(&id, None, at, &core.node).await?;
-            Activated { scheduled: others_scheduled(&core, &id).await, ..Activated::default() }
+            ActivationReport { scheduled: others_scheduled(&core, &id).await, ..ActivationReport::default() }
         }
         None => {
             let before = active_id(&core);
@@ -199,13 +196,13 @@ pub async fn activate(
             activated
         }
     };
-    playbook_summary(&core, &id, Activated { breaks, ..activated }).await
+    playbook_summary(&core, &id, ActivationReport { breaks, ..activated }).await
 }
 
-/// What the caller of an activation should know.
+/// The results of an activation that are reported to the caller.
 #[derive(Default)]
-pub struct Activated {
-    /// The id of the preflight that follows it.
+pub struct ActivationReport {
+    /// The id of the preflight that the activation started.
     pub preflight: Option<String>,
     /// Other playbooks that are scheduled.
     pub scheduled: Vec<ScheduledEntry>,
@@ -214,32 +211,32 @@ pub struct Activated {
 }
 
 /// Activates a stored playbook in a separate task, so that a client disconnect can't cancel it between steps.
-pub async fn activate_playbook(core: &web::Data<Core>, id: &str) -> Result<Activated, Problem> {
+pub async fn activate_playbook(core: &web::Data<Core>, id: &str) -> Result<ActivationReport, Problem> {
     let (core, id) = (core.clone(), id.to_string());
-    let change = rt::spawn(async move {
+    let task = rt::spawn(async move {
         core.state::<Playbooks>().activate(&id, &core.node, None).await?;
         let preflight = after_activation(&core, &id).await;
-        Ok::<_, Problem>(Activated {
+        Ok::<_, Problem>(ActivationReport {
             preflight,
             scheduled: others_scheduled(&core, &id).await,
             breaks: Vec::new(),
         })
     });
-    change.await.map_err(|error| Problem::internal("internal", error.to_string()))?
+    task.await.map_err(|error| Problem::internal("internal", error.to_string()))?
 }
 
-/// Returns the id of the preflight that follows.
+/// Waits briefly for the alias scan, then requests a background preflight and returns its id.
 pub(super) async fn after_activation(core: &Core, id: &str) -> Option<String> {
     info!(playbook = id, "activated a playbook");
     spelling_links::settle(core).await;
     activation_preflight::request(core, id).await
 }
 
-/// The schedule without this playbook. The change that it is reported with is made, so a failure is only logged.
+/// The schedule without this playbook. The caller's change has already been made, so a failure is only logged.
 async fn others_scheduled(core: &Core, id: &str) -> Vec<ScheduledEntry> {
     let entries =
         scheduled_entries(core).await.inspect_err(|error| warn!(%error, "could not read the schedule"));
-    entries.into_iter().flatten().filter(|one| one.id != authored_id(id)).collect()
+    entries.into_iter().flatten().filter(|entry| entry.id != authored_id(id)).collect()
 }
 
 async fn scheduled_entries(core: &Core) -> Result<Vec<ScheduledEntry>, PlaybookError> {
@@ -249,16 +246,16 @@ async fn scheduled_entries(core: &Core) -> Result<Vec<ScheduledEntry>, PlaybookE
         return Ok(entries);
     }
     let approvals = approvals(core).await?;
-    for one in scheduled {
+    for entry in scheduled {
         let overwrites = match active_id(core) {
-            Some(active) => playbooks.overwritten_by(&one, &active).await?,
+            Some(active) => playbooks.overwritten_by(&entry, &active).await?,
             None => Vec::new(),
         };
-        let approvals_missing = approvals.missing(&one.id);
+        let approvals_missing = approvals.missing(&entry.id);
         entries.push(ScheduledEntry {
-            id: one.id,
-            at: Time(one.at),
-            error: one.error,
+            id: entry.id,
+            at: Time(entry.at),
+            error: entry.error,
             approvals_missing,
             overwrites,
         });
@@ -278,7 +275,7 @@ pub async fn approve(
             create` creates";
         return Err(Problem::conflict("needs_token", detail));
     };
-    note_version(&request, &core, &id).await?;
+    audit_version_summary(&request, &core, &id).await?;
     core.state::<Playbooks>().approve(&id, &person(token)).await?;
     list(core).await
 }
@@ -286,7 +283,7 @@ pub async fn approve(
 /// `POST /v1/playbooks/{id}/reject`
 ///
 /// # Errors
-/// 400 `bad_request` for the active playbook, 404 `unknown_playbook`, those of the request and the store.
+/// 400 `bad_request` for the active playbook, 404 `unknown_playbook`, and request and store errors.
 pub async fn reject(
     request: HttpRequest,
     core: web::Data<Core>,
@@ -302,7 +299,7 @@ pub async fn reject(
             "this playbook is active; activate an earlier one to undo it",
         ));
     }
-    note_version(&request, &core, &id).await?;
+    audit_version_summary(&request, &core, &id).await?;
     core.state::<Playbooks>().reject(&id, &Rejection { who: caller.name().into(), reason }).await?;
     list(core).await
 }
@@ -319,7 +316,7 @@ fn approval_entry(approval: &Approval) -> ApprovalEntry {
     ApprovalEntry { who: approval.by.name.clone(), at: Time(approval.at) }
 }
 
-/// What has to be approved now, and what was.
+/// The currently required and granted approvals.
 pub async fn approvals(core: &Core) -> Result<Approvals, PlaybookError> {
     let active = active_id(core);
     core.state::<Playbooks>().approvals(active.as_deref(), &core.store.activations().await?).await
@@ -331,19 +328,20 @@ pub async fn list(core: web::Data<Core>) -> ApiResult<PlaybooksAnswer> {
     let active = active_id(&core);
     let approvals = core.state::<Playbooks>().approvals(active.as_deref(), &activations).await?;
     let entry = |(id, stored_at_ms): (String, i64)| {
-        let people = approvals.submission(&id);
+        let submission = approvals.submission(&id);
         PlaybookEntry {
             active: active.as_ref() == Some(&id),
             stored_at: Time(Timestamp::from_ms(stored_at_ms)),
-            handed_in_by: people.and_then(|people| Some(people.by.as_ref()?.name.clone())),
-            approved_by: people
-                .map_or_else(Vec::new, |people| people.approvals.iter().map(approval_entry).collect()),
+            handed_in_by: submission.and_then(|submission| Some(submission.by.as_ref()?.name.clone())),
+            approved_by: submission.map_or_else(Vec::new, |submission| {
+                submission.approvals.iter().map(approval_entry).collect()
+            }),
             approvals_missing: approvals.missing(&id),
-            submitted_at: people.and_then(|people| people.at).map(Time),
-            summary: people.and_then(|people| people.summary.clone()),
-            began_from: people.and_then(|people| people.base_id.clone()),
-            rejection: people.and_then(|people| people.rejection.clone()),
-            draft: people.and_then(|people| people.draft.clone()),
+            submitted_at: submission.and_then(|submission| submission.at).map(Time),
+            summary: submission.and_then(|submission| submission.summary.clone()),
+            began_from: submission.and_then(|submission| submission.base_id.clone()),
+            rejection: submission.and_then(|submission| submission.rejection.clone()),
+            draft: submission.and_then(|submission| submission.draft.clone()),
             id,
         }
     };
@@ -383,7 +381,7 @@ pub async fn active(core: web::Data<Core>) -> ApiResult<PlaybookSummary> {
     let Some(active) = core.node.playbook() else {
         return Err(Problem::not_found("no_playbook", "no playbook is active; post one to /v1/playbooks"));
     };
-    playbook_summary(&core, authored_id(&active.playbook.id), Activated::default()).await
+    playbook_summary(&core, authored_id(&active.playbook.id), ActivationReport::default()).await
 }
 
 /// `GET /v1/playbooks/schema`: JSON Schema of a playbook's files.
@@ -393,7 +391,7 @@ pub async fn schema() -> HttpResponse {
 
 /// `GET /v1/playbooks/{id}`
 pub async fn show(core: web::Data<Core>, PlaybookPath(id): PlaybookPath) -> ApiResult<PlaybookSummary> {
-    playbook_summary(&core, &id, Activated::default()).await
+    playbook_summary(&core, &id, ActivationReport::default()).await
 }
 
 /// `GET /v1/playbooks/{id}/changes`
@@ -409,14 +407,14 @@ pub async fn changes(
 
 /// `GET /v1/playbooks/{id}/files`
 pub async fn files(core: web::Data<Core>, PlaybookPath(id): PlaybookPath) -> ApiResult<PlaybookFilesAnswer> {
-    let sent = sent_files(&core, &id).await?;
-    let files = sent.files.into_iter().map(|(name, text)| SentFileAnswer { name, text }).collect();
-    Ok(reply::json(&PlaybookFilesAnswer { id, began_from: sent.began_from, files }))
+    let uploaded = uploaded_files(&core, &id).await?;
+    let files = uploaded.files.into_iter().map(|(name, text)| SentFileAnswer { name, text }).collect();
+    Ok(reply::json(&PlaybookFilesAnswer { id, began_from: uploaded.began_from, files }))
 }
 
-pub(crate) async fn sent_files(core: &Core, id: &str) -> Result<SentFiles, Problem> {
-    if let Some(sent) = core.state::<Playbooks>().sent_files(id).await? {
-        return Ok(sent);
+pub(crate) async fn uploaded_files(core: &Core, id: &str) -> Result<SentFiles, Problem> {
+    if let Some(uploaded) = core.state::<Playbooks>().sent_files(id).await? {
+        return Ok(uploaded);
     }
     core.state::<Playbooks>().by_id(id).await?;
     let detail =
@@ -424,22 +422,22 @@ pub(crate) async fn sent_files(core: &Core, id: &str) -> Result<SentFiles, Probl
     Err(Problem::not_found("files_not_kept", detail))
 }
 
-async fn playbook_summary(core: &Core, id: &str, activated: Activated) -> ApiResult<PlaybookSummary> {
+async fn playbook_summary(core: &Core, id: &str, activated: ActivationReport) -> ApiResult<PlaybookSummary> {
     let playbook = core.state::<Playbooks>().by_id(id).await?;
-    let in_force = active_id(core).is_some_and(|active| active == authored_id(id));
-    let Activated { preflight, scheduled, breaks } = activated;
-    let summary = move |written| {
+    let is_active = active_id(core).is_some_and(|active| active == authored_id(id));
+    let ActivationReport { preflight, scheduled, breaks } = activated;
+    let summary = move |source| {
         serde_json::to_vec(&PlaybookSummary {
             preflight,
             scheduled,
             breaks,
-            ..PlaybookSummary::new(&playbook, written, in_force)
+            ..PlaybookSummary::new(&playbook, source, is_active)
         })
     };
     Ok(reply::json_bytes(core.state::<Playbooks>().with_source(id, summary).await?))
 }
 
-fn playbook_answer(accepted: &AcceptedPlaybook, stored: bool, active: bool) -> PlaybookAnswer {
+fn playbook_response(accepted: &AcceptedPlaybook, stored: bool, active: bool) -> PlaybookAnswer {
     PlaybookAnswer {
         id: accepted.playbook.id.to_string(),
         stored,
@@ -455,7 +453,7 @@ fn playbook_answer(accepted: &AcceptedPlaybook, stored: bool, active: bool) -> P
     }
 }
 
-/// An upload with its files, or a bare playbook as one JSON object; and the bytes of the playbook.
+/// Parses an upload with files, or a bare playbook as one JSON object. Also returns the playbook's size in bytes.
 fn read_upload(body: &[u8], query: UploadQuery) -> Result<(PlaybookUpload, usize), Problem> {
     // Only one key matters here. The full parse detects duplicates.
     let fields: HashMap<String, IgnoredAny> = request::parse_object(body)?;
@@ -465,8 +463,8 @@ fn read_upload(body: &[u8], query: UploadQuery) -> Result<(PlaybookUpload, usize
             return Err(Problem::bad_request("bad_request", "files is empty; a playbook has at least one"));
         }
         let mut names = HashSet::new();
-        if let Some(twice) = upload.files.iter().position(|file| !names.insert(&file.name)) {
-            let detail = format!("files[{twice}].name: another file has this name; give it its own");
+        if let Some(duplicate) = upload.files.iter().position(|file| !names.insert(&file.name)) {
+            let detail = format!("files[{duplicate}].name: another file has this name; give it its own");
             return Err(Problem::bad_request("bad_request", detail));
         }
         let bytes = upload.files.iter().map(|file| file.text.len()).sum();

@@ -9,8 +9,8 @@ impl From<PlaybookError> for Problem {
     fn from(error: PlaybookError) -> Self {
         let text = error.to_string();
         match error {
-            PlaybookError::Invalid(mistakes) => Problem::invalid("invalid_playbook", text)
-                .with_diagnostics(mistakes.iter().map(MistakeAnswer::from_diagnostic).collect()),
+            PlaybookError::Invalid(diagnostics) => Problem::invalid("invalid_playbook", text)
+                .with_diagnostics(diagnostics.iter().map(MistakeAnswer::from_diagnostic).collect()),
             PlaybookError::StageSkipped(_) => Problem::invalid("stage_skipped", text),
             PlaybookError::Newer { .. } | PlaybookError::Undoes { .. } | PlaybookError::Overwrites(_) => {
                 Problem::conflict("newer_playbook", elide_middle(text))

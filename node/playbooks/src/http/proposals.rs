@@ -1,7 +1,7 @@
 //! What partners propose, and how many customers they could reach: never who.
 
 use super::partner_offers;
-use crate::edits::items_naming;
+use crate::edits::items_in_matching_files;
 use crate::partner_view::{PartnerView, words};
 use crate::proposals::{PROPOSAL_BYTES_MAX, Proposal};
 use crate::{PlaybookFiles, Playbooks};
@@ -80,7 +80,7 @@ pub async fn withdraw(
 
 /// The edits that replace a partner's offers with those of its files.
 async fn edits(core: &Core, view: PartnerView<'_>, files: PlaybookFiles) -> Result<Vec<ItemEdit>, Problem> {
-    let proposed = core.blocking_pool.run(move || items_naming(&files, "offers", "")).await?;
+    let proposed = core.blocking_pool.run(move || items_in_matching_files(&files, "offers", "")).await?;
     let own = view.playbook.offers.iter().filter(|it| *it.owner == *view.owner() && view.owns(&it.id));
     let gone = own.filter(|offer| !proposed.contains_key(&*offer.id));
     let mut edits = Vec::from_iter(gone.map(|offer| ItemEdit::remove("offers", &offer.id)));
@@ -106,7 +106,7 @@ pub async fn list(core: web::Data<Core>, caller: Caller) -> ApiResult<ProposalsA
             proposals.push(ProposalAnswer { edits, ..answer(partner, proposal, is_published) });
         }
         let single = playbooks.offer_proposals(&partner.id).await?;
-        offers.extend(single.iter().map(|(id, one)| partner_offers::answer(view, id, None, Some(one))));
+        offers.extend(single.iter().map(|(id, one)| partner_offers::to_response(view, id, None, Some(one))));
     }
     Ok(reply::json(&ProposalsAnswer { proposals, offers }))
 }

@@ -55,7 +55,7 @@ pub async fn import(
         return Ok(reply::json(&answer));
     }
     let (sent, summary) = (SentFiles { files, began_from }, Some("Import a model".to_owned()));
-    let upload = Upload { sent, summary, activate: true, at: None, dry_run: false };
+    let upload = Upload { uploaded: sent, summary, activate: true, at: None, dry_run: false };
     let stored = store(&request, &core, &caller, upload).await?;
     (answer.playbook, answer.active, answer.scheduled) = (stored.id.into(), true, stored.scheduled);
     Ok(reply::json(&answer))
