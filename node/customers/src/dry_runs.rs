@@ -19,7 +19,7 @@ use node_api::dry_run::LookQuestion;
 use node_api::explanation::ExplanationAnswer;
 use node_playbooks::PlaybookFiles;
 use node_playbooks::Playbooks;
-use node_playbooks::draft_use;
+use node_playbooks::draft_hidden_tag_usage;
 use node_runtime::call_error::CallError;
 use node_runtime::routing::Priority;
 use node_web::Core;
@@ -129,7 +129,7 @@ async fn dry_run_with_draft(
         return Err(CallError::from(overloaded).into());
     };
     let compiled = core.state::<Playbooks>().check_with_catalogue(files).await?;
-    let (usage, draft) = (draft_use(core, &mask, &compiled).await?, compiled.playbook);
+    let (usage, draft) = (draft_hidden_tag_usage(core, &mask, &compiled).await?, compiled.playbook);
     let (origin, view) = load_view(core, requested_id).await?;
     let link = view.links.iter().find(|link| link.alias == *requested_id);
     let line = request.line.clone().or_else(|| link?.pointer.line.clone());

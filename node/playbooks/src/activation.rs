@@ -4,8 +4,8 @@
 //! members use its record only until the cluster has named its first playbook. A rejected activation is therefore recorded
 //! nowhere and can't take effect later.
 
+use super::catalogue_versions::authored_id;
 use super::compiling::check_build;
-use super::editions::authored_id;
 use super::phases::with_playbook;
 use super::{PlaybookError, Playbooks, ScheduledPlaybook};
 use cluster::command::Ask;
@@ -28,7 +28,7 @@ impl Playbooks {
     /// any.
     ///
     /// # Errors
-    /// After [`PlaybookError::Unsettled`] it may be or become active; retry to resolve. After any other error this call never
+    /// After [`PlaybookError::Unconfirmed`] it may be or become active; retry to resolve. After any other error this call never
     /// activates it.
     pub async fn activate(
         &self,
@@ -36,7 +36,7 @@ impl Playbooks {
         node: &NodeState,
         scheduled: Option<&ScheduledPlaybook>,
     ) -> Result<(), PlaybookError> {
-        let _guard = self.changing.lock().await;
+        let _guard = self.change_lock.lock().await;
         let id = authored_id(id);
         let next = self.by_id(id).await?;
         check_build(&next)?;
@@ -85,7 +85,7 @@ impl Playbooks {
     /// [`PlaybookError::Unknown`], [`PlaybookError::Store`], [`PlaybookError::Unreadable`], and cluster errors until the first
     /// playbook is recorded.
     pub async fn follow_cluster(&self, node: &NodeState) -> Result<(), PlaybookError> {
-        let _guard = self.changing.lock().await;
+        let _guard = self.change_lock.lock().await;
         self.activate_agreed(node).await
     }
 
@@ -127,7 +127,7 @@ impl Playbooks {
         node: &NodeState,
         evidence: Option<Arc<EvidenceTable>>,
     ) -> Result<Option<String>, PlaybookError> {
-        let _guard = self.changing.lock().await;
+        let _guard = self.change_lock.lock().await;
         let Some(id) = self.last_committed(node.ownership()).await? else { return Ok(None) };
         let history = self.store.activations().await?;
         let mut active = PlaybookState::new(self.with_catalogue(&id).await?, self.learning_since(&history));
@@ -224,7 +224,7 @@ impl Playbooks {
                 (Err(PlaybookError::Store(StoreError::MaybeApplied(detail))), None) => {
                     unconfirmed_write = Some(detail)
                 }
-                (Err(_), Some(detail)) => return Err(PlaybookError::Unsettled(detail)),
+                (Err(_), Some(detail)) => return Err(PlaybookError::Unconfirmed(detail)),
                 (Err(error), None) => return Err(error),
             }
         }
@@ -248,7 +248,7 @@ async fn confirmed_state(cluster: &cluster::Handle) -> Result<Arc<cluster::state
 impl From<Refusal> for PlaybookError {
     fn from(refusal: Refusal) -> Self {
         match refusal {
-            Refusal::Unconfirmed => PlaybookError::Unsettled("the cluster did not answer in time".into()),
+            Refusal::Unconfirmed => PlaybookError::Unconfirmed("the cluster did not answer in time".into()),
             refusal => PlaybookError::Refused(refusal),
         }
     }
@@ -303,7 +303,7 @@ mod tests {
                 (read, unavailable()),
             ])
             .await;
-            assert!(matches!(result, Err(PlaybookError::Unsettled(_))), "{ambiguous_fault:?}: {result:?}");
+            assert!(matches!(result, Err(PlaybookError::Unconfirmed(_))), "{ambiguous_fault:?}: {result:?}");
         }
         let (result, recorded) = set_first_with_faults(&[(write, unavailable())]).await;
         assert!(

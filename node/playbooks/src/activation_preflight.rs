@@ -4,8 +4,10 @@
 //! all nodes show. A later activation replaces it.
 
 use crate::Playbooks;
-use crate::editions::authored_id;
-use crate::preflight::{CUSTOMERS_PER_SECOND, ScanLimits, ScanPace, answer, as_if_active, scan};
+use crate::catalogue_versions::authored_id;
+use crate::preflight::{
+    CUSTOMERS_PER_SECOND, FailureThresholds, ScanBudget, as_if_active, scan, to_response,
+};
 use node_api::preflight::PreflightAnswer;
 use node_runtime::jobs::{Job, JobResult};
 use node_runtime::store::kv::Document;
@@ -20,7 +22,8 @@ const KEY: &str = "activation preflight";
 /// The polling interval, in case a notification is lost.
 const POLL_INTERVAL: Duration = Duration::from_secs(60);
 /// The same sample as in `rapport playbook apply`; it takes five seconds.
-const SAMPLE_LIMITS: ScanPace = ScanPace { per_second: CUSTOMERS_PER_SECOND, customers_max: Some(10_000) };
+const SAMPLE_LIMITS: ScanBudget =
+    ScanBudget { per_second: CUSTOMERS_PER_SECOND, customers_max: Some(10_000) };
 /// The limit on each list in the record (findings, offers, calendar conflicts), since the record is a single store value.
 const LIST_LEN_MAX: usize = 1_000;
 /// Maximum findings logged, most severe first.
@@ -68,10 +71,11 @@ pub(crate) async fn run_requested(core: &Core) -> JobResult {
     let playbook = core.state::<Playbooks>().with_catalogue(&requested.playbook).await?;
     let output = Mutex::default();
     let result =
-        scan(core, as_if_active(core, playbook), (SAMPLE_LIMITS, ScanLimits::default()), &output).await;
+        scan(core, as_if_active(core, playbook), (SAMPLE_LIMITS, FailureThresholds::default()), &output)
+            .await;
     let task =
         Task { id: requested.preflight, state: TaskState::from_result(result), output: output.into_inner() };
-    let mut completed = PreflightAnswer { playbook: requested.playbook, ..answer(&task) };
+    let mut completed = PreflightAnswer { playbook: requested.playbook, ..to_response(&task) };
     if let Some(report) = &mut completed.report {
         report.findings.truncate(LIST_LEN_MAX);
         report.offers.truncate(LIST_LEN_MAX);

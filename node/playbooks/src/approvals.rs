@@ -3,7 +3,7 @@
 //! If the active playbook requires approvals, its successor needs a review by somebody other than the author. The list is one
 //! shared document in the store.
 
-use super::editions::authored_id;
+use super::catalogue_versions::authored_id;
 use super::{PlaybookError, Playbooks};
 use node_api::playbook_edit::Rejection;
 use node_runtime::store::kv::Document;
@@ -164,7 +164,7 @@ impl Playbooks {
     /// Rejects a stored playbook, clearing its approvals and cancelling any scheduled activation.
     pub async fn reject(&self, id: &str, rejection: &Rejection) -> Result<(), PlaybookError> {
         let id = authored_id(id);
-        self.row(id).await?;
+        self.load_row(id).await?;
         self.unschedule(id).await?;
         self.update_submission(id, &|submission| {
             (submission.approvals, submission.rejection) = (Vec::new(), Some(rejection.clone()));
@@ -181,7 +181,7 @@ impl Playbooks {
         self.update_submission(id, &|submission| {
             if submission.by.iter().chain(&submission.co_authors).any(|author| author.is_same_person(person))
             {
-                return Err(PlaybookError::OwnPlaybook(person.name.to_string()));
+                return Err(PlaybookError::SelfApproval(person.name.to_string()));
             }
             let is_new = !submission.approvals.iter().any(|approval| approval.by.is_same_person(person));
             if is_new {

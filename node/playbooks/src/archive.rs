@@ -10,8 +10,8 @@ mod rows;
 pub(crate) use rows::reset_progress;
 
 use crate::PlaybookError;
+use crate::catalogue_versions::{authored_id, parse_catalogue_version};
 use crate::compiling::run_blocking;
-use crate::editions::{authored_id, parse_catalogue_version};
 use actors::serving::options::Clock;
 use backfill::Task;
 use compiler::compile::excerpt::Extractor;

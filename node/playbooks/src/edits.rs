@@ -7,7 +7,7 @@ use crate::http::playbooks::{active_id, check_base};
 use crate::merge::{Versions, is_same_item, merge};
 use crate::price_check::{find_price, is_large_change};
 use crate::yaml_edit::{YamlFile, may_have_key, new_file};
-use crate::{AcceptedPlaybook, PlaybookFiles, Playbooks, editions::authored_id};
+use crate::{AcceptedPlaybook, PlaybookFiles, Playbooks, catalogue_versions::authored_id};
 use node_api::limits::elide_middle;
 use node_api::playbook::MistakeAnswer;
 use node_api::playbook_edit::{EditAction, ItemChange, ItemEdit, check_edits};

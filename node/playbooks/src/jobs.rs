@@ -1,7 +1,7 @@
 //! The background jobs of playbooks: scheduled activations, their preflight, the catalogue, the archive, and aliases for other spellings of ids.
 
 use crate::catalogue::log::HEAD_KEY;
-use crate::{PlaybookError, Playbooks, activation_preflight, schedule, spelling_links};
+use crate::{PlaybookError, Playbooks, activation_preflight, normalized_aliases, schedule};
 use node_runtime::jobs::{Job, is_owner};
 use node_web::Core;
 use playbook::base::timestamp::DAY_MS;
@@ -12,21 +12,21 @@ use storage::StoreError;
 use tokio::time::{Instant, sleep};
 
 /// How often a node checks for a scheduled playbook that is due.
-const SCHEDULE_EVERY: Duration = Duration::from_secs(1);
+const SCHEDULE_INTERVAL: Duration = Duration::from_secs(1);
 /// How often a node checks whether it has to read the catalogue again. Changes are pushed.
-const CATALOGUE_EVERY: Duration = Duration::from_millis(500);
-/// A node pauses this many times as long as it has compiled, so that a catalogue that keeps changing leaves the CPUs to decisions.
+const CATALOGUE_INTERVAL: Duration = Duration::from_millis(500);
+/// After compiling, a node pauses for this multiple of the compile time, so that frequent catalogue changes leave CPU time for decisions.
 const PAUSE_FACTOR: u32 = 3;
-/// The longest such pause, and the pause after an edition that does not compile.
+/// The longest such pause, and the pause after a catalogue version that does not compile.
 const PAUSE_MAX: Duration = Duration::from_secs(30);
 /// How often the catalogue's log is compacted, if that is due.
-const COMPACT_EVERY: Duration = Duration::from_secs(3_600);
+const COMPACTION_INTERVAL: Duration = Duration::from_secs(3_600);
 const BACKFILL_JOB: &str = "playbook_archive";
 /// How often a node checks whether the backfill has become its job. The check reads nothing from the store.
 const BACKFILL_EVERY: Duration = Duration::from_secs(5);
 
 pub(crate) fn start(core: &Arc<Core>) {
-    let job = Job::periodic(schedule::JOB, SCHEDULE_EVERY).watching(schedule::KEY);
+    let job = Job::periodic(schedule::JOB, SCHEDULE_INTERVAL).watching(schedule::KEY);
     core.on_every_node(job, async |core, job| {
         let (playbooks, mut scheduled) = (core.state::<Playbooks>(), Vec::new());
         loop {
@@ -43,27 +43,28 @@ pub(crate) fn start(core: &Arc<Core>) {
     core.singleton(activation_preflight::job(), async |core, _| {
         activation_preflight::run_requested(core).await
     });
-    let job = Job::periodic("catalogue", CATALOGUE_EVERY).watching(HEAD_KEY).retry_after(PAUSE_MAX);
+    let job = Job::periodic("catalogue", CATALOGUE_INTERVAL).watching(HEAD_KEY).retry_after(PAUSE_MAX);
     core.on_every_node(job, async |core, job| {
         let active_id = || core.node.playbook().map(|active| active.playbook.id.clone());
-        // The active playbook at the start of the last pass that succeeded. One that was activated since may have an older edition.
+        // The active playbook at the start of the last successful pass. A playbook activated since may have an older catalogue version.
         let mut checked = None;
         loop {
-            let (began, active) = (Instant::now(), active_id());
+            let (started, active) = (Instant::now(), active_id());
             if job.record_may_have_changed() || checked.as_ref() != Some(&active) {
                 checked = match core.state::<Playbooks>().apply_catalogue(&core.node).await {
                     // An outage of the store is reported by other jobs, and needs no long pause.
                     Err(PlaybookError::Store(error)) if !matches!(error, StoreError::Corrupt(_)) => None,
                     result => result.map(|()| Some(active))?,
                 };
-                sleep((began.elapsed() * PAUSE_FACTOR).min(PAUSE_MAX).saturating_sub(CATALOGUE_EVERY)).await;
+                sleep((started.elapsed() * PAUSE_FACTOR).min(PAUSE_MAX).saturating_sub(CATALOGUE_INTERVAL))
+                    .await;
             }
             job.idle().await;
         }
     });
-    core.singleton(Job::periodic("catalogue_compaction", COMPACT_EVERY), async |core, _| {
-        let kept_ms = (i64::from(core.options.decision_rows_days) + 1) * DAY_MS;
-        Ok(core.state::<Playbooks>().catalogue().compact(kept_ms).await?)
+    core.singleton(Job::periodic("catalogue_compaction", COMPACTION_INTERVAL), async |core, _| {
+        let retention_ms = (i64::from(core.options.decision_rows_days) + 1) * DAY_MS;
+        Ok(core.state::<Playbooks>().catalogue().compact(retention_ms).await?)
     });
     core.on_every_node(Job::periodic(BACKFILL_JOB, BACKFILL_EVERY), async |core, job| {
         let mut completed_under = None;
@@ -79,5 +80,5 @@ pub(crate) fn start(core: &Arc<Core>) {
             job.idle().await;
         }
     });
-    spelling_links::start_job(core);
+    normalized_aliases::start_job(core);
 }

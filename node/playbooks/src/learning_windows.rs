@@ -7,18 +7,22 @@ use playbook::base::timestamp::DAY_MS;
 use playbook::{Diagnostic, ModelChoice, Playbook, Severity};
 
 /// How far back the central policy reads contact histories.
-const HISTORIES_MS: i64 = 180 * DAY_MS;
+const HISTORY_WINDOW_MS: i64 = 180 * DAY_MS;
 
-/// A warning about the longest window, if it does not fit into `inputs_days`.
+/// Returns a warning if the longest learning window exceeds `inputs_days`.
 pub(crate) fn check(playbook: &Playbook, inputs_days: u32, files: &PlaybookFiles) -> Option<Diagnostic> {
     playbook.learning.strength()?;
-    let written = playbook.offers.iter().filter_map(|offer| Some(&offer.extras.as_ref()?.response_windows));
-    let responses =
-        written.flat_map(|times| times.by_channel.iter().map(|(_, ms)| *ms).chain(times.default_ms));
+    let configured =
+        playbook.offers.iter().filter_map(|offer| Some(&offer.extras.as_ref()?.response_windows));
+    let response_windows_ms =
+        configured.flat_map(|times| times.by_channel.iter().map(|(_, ms)| *ms).chain(times.default_ms));
     let windows = [
-        (responses.chain([Direction::Outbound.default_response_window_ms()]).max(), "answer_within"),
+        (
+            response_windows_ms.chain([Direction::Outbound.default_response_window_ms()]).max(),
+            "answer_within",
+        ),
         (playbook.objective.window_ms().map(|ms| ms + LATE_OUTCOME_MS), "objective: incremental"),
-        ((playbook.learning.model() == ModelChoice::Central).then_some(HISTORIES_MS), "model: central"),
+        ((playbook.learning.model() == ModelChoice::Central).then_some(HISTORY_WINDOW_MS), "model: central"),
     ];
     let (window_ms, key) = windows.into_iter().max()?;
     let days = Some(window_ms? / DAY_MS + 1).filter(|days| *days > i64::from(inputs_days))?;

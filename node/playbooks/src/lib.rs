@@ -2,9 +2,9 @@
 //!
 //! Reading order: files ([`directory`]), build features (`compiling`), `activation` and its `schedule`, allowed successors
 //! (`succession`), [`approvals`], the `archive`, simulation on stored customers ([`preflight`], `activation_preflight`), id
-//! normalisation ([`spelling_links`]), original source files ([`sent_files`], `chunks`), diffs ([`difference`], [`patch`]), `lineage`,
+//! normalisation ([`normalized_aliases`]), original source files ([`uploaded_files`], `chunks`), diffs ([`difference`], [`patch`]), `lineage`,
 //! what depends on a playbook (`uses`, `breaks`),
-//! [`named_drafts`], single-item changes ([`edits`], `yaml_edit`, `merge`, [`price_check`]), and catalogue offers ([`editions`]).
+//! [`named_drafts`], single-item changes ([`edits`], `yaml_edit`, `merge`, [`price_check`]), and catalogue offers ([`catalogue_versions`]).
 //!
 //! The compiler defines what is valid. For how turns switch playbooks, see [`node_runtime::routing::node_state`].
 
@@ -23,8 +23,8 @@ mod preflight;
 mod activation_preflight;
 mod proposals;
 mod partner_view;
-mod spelling_links;
-pub mod sent_files;
+mod normalized_aliases;
+pub mod uploaded_files;
 mod chunks;
 mod difference;
 pub mod patch;
@@ -37,7 +37,7 @@ mod yaml_edit;
 mod merge;
 pub mod edits;
 pub mod price_check;
-pub mod editions;
+pub mod catalogue_versions;
 pub mod catalogue;
 pub mod http;
 mod jobs;
@@ -48,24 +48,24 @@ use crate::destinations::DestinationPolicy;
 use actors::serving::options::Clock;
 use actors::serving::shard::definitions::DefinitionSource;
 use archive::Archive;
+use catalogue_versions::{authored_id, parse_catalogue_version};
 use cluster::state::Refusal;
 use compiler::compile::{self, from_canonical};
 use compiler::source::Source;
 use compiling::{compile_files, run_blocking};
-use editions::{authored_id, parse_catalogue_version};
 use endpoints::Overrides;
 use learning::active::PlaybookState;
-pub use lineage::draft_use;
+pub use lineage::draft_hidden_tag_usage;
 use node_outbound::kafka;
 use node_web::feature::Feature;
 use parking_lot::Mutex;
 use playbook::{Diagnostic, Dictionary, Name, Playbook};
 pub use preflight::as_if_active;
 pub use schedule::ScheduledPlaybook;
-use sent_files::SentFiles;
 use std::collections::VecDeque;
 use std::sync::Arc;
 use storage::{PlaybookRow, Store, StoreError, StoredDictionary};
+use uploaded_files::UploadedFiles;
 
 /// Playbooks, the catalogue, preflights and partners' proposals.
 pub const FEATURE: Feature = Feature {
@@ -85,15 +85,15 @@ pub const FEATURE: Feature = Feature {
         Ok(())
     },
     start_jobs: jobs::start,
-    scans: &[spelling_links::SCAN],
+    scans: &[normalized_aliases::SCAN],
     reconcile: Some(|store, clock| Box::pin(reconcile::reconcile(store, clock))),
     ..Feature::NONE
 };
 
-/// Compiled playbooks kept to explain decisions with: some 20 MB each for a large catalogue.
-const KEPT_MAX: usize = 4;
-/// How often a dictionary is compiled again because another node changed it meanwhile.
-const DICTIONARY_TRIES_MAX: usize = 5;
+/// Compiled playbooks cached for explaining decisions; about 20 MB each with a large catalogue.
+const CACHE_CAPACITY: usize = 4;
+/// Maximum compile attempts when another node changes the dictionary concurrently.
+const DICTIONARY_ATTEMPTS_MAX: usize = 5;
 
 /// A playbook's files: name and text.
 pub type PlaybookFiles = Vec<(String, String)>;
@@ -104,7 +104,7 @@ pub enum PlaybookError {
     /// The playbook is invalid; nothing was changed.
     #[error("the playbook has {} errors", .0.len())]
     Invalid(Vec<Diagnostic>),
-    /// There is none with this id.
+    /// No playbook has this id.
     #[error("no playbook {0}")]
     Unknown(String),
     /// A use case would skip a stage; nothing was changed.
@@ -112,28 +112,28 @@ pub enum PlaybookError {
     StageSkipped(Vec<String>),
     /// The draft's base is outdated, so it would revert changes in the active playbook.
     #[error(
-        "playbook {in_force} was activated after this draft began from {began_from}, and would be undone: \
+        "playbook {active} was activated after this draft began from {base}, and would be undone: \
          it changed {changed}"
     )]
-    Newer {
+    OutdatedBase {
         /// The active playbook.
-        in_force: String,
-        /// The one that the author knew.
-        began_from: String,
-        /// What differs between them.
+        active: String,
+        /// The draft's base.
+        base: String,
+        /// The differences between the two.
         changed: String,
     },
-    /// Its files lack what drafts have changed since, and would undo it.
+    /// The uploaded files would revert changes made through drafts.
     #[error(
-        "these files would undo what was changed in playbook {in_force}: {undone}; `rapport playbook patch` prints the change for them"
+        "these files would undo what was changed in playbook {active}: {undone}; `rapport playbook patch` prints the change for them"
     )]
-    Undoes {
+    RevertsChanges {
         /// The active playbook.
-        in_force: String,
-        /// What would be as before.
+        active: String,
+        /// The sections that would be reverted.
         undone: String,
     },
-    /// A scheduled playbook lacks what was changed after it was scheduled.
+    /// A scheduled playbook would overwrite changes made after it was scheduled.
     #[error(
         "it would overwrite what was changed after it was scheduled ({0}); add these changes to its files and schedule those, or \
          schedule it again as it is"
@@ -146,27 +146,26 @@ pub enum PlaybookError {
         approvals::short_id(.id)
     )]
     NotApproved {
-        /// The playbook that waits.
         id: String,
-        /// How many people have to approve it.
+        /// The number of approvals still required.
         missing: usize,
     },
     /// Submitters can't approve their own playbook.
     #[error("{0} submitted this playbook; somebody else has to approve it")]
-    OwnPlaybook(String),
-    /// It sends to Kafka, and this build can't; nothing was changed.
+    SelfApproval(String),
+    /// The playbook sends to Kafka, which this build does not support; nothing was changed.
     #[error("{} to Kafka; {}", compiling::describe_senders(.0), kafka::LACKING)]
     NotBuilt(Vec<Name>),
-    /// Nothing was changed.
+    /// The schedule is full; nothing was changed.
     #[error("{0} playbooks are scheduled already; cancel one first")]
     TooManyScheduled(usize),
     /// A source, a feed or TLS to Kafka needs a feature that this build lacks; nothing was changed.
     #[error("{0}")]
     SourceNotBuilt(String),
-    /// The cluster did not agree, and never will because of this call. Do what the text says, then repeat it.
+    /// The cluster definitely rejected the activation. Follow the advice in the message, then retry.
     #[error("not activated, and the active playbook is unchanged: {0}")]
     Refused(Refusal),
-    /// This node is no member of the cluster; nothing was activated.
+    /// This node is not a cluster member; nothing was activated.
     #[error(
         "not activated, and the active playbook is unchanged: this node has not joined the cluster; \
          activate the playbook on a member"
@@ -174,23 +173,22 @@ pub enum PlaybookError {
     NotAdmitted,
     /// The outcome of the activation is unknown. Retry to resolve it.
     #[error("the playbook may or may not be activated: {0}; repeat the call to make sure")]
-    Unsettled(String),
+    Unconfirmed(String),
     /// A draft is missing or does not apply; nothing was changed.
     #[error(transparent)]
     Draft(#[from] node_web::error::Problem),
-    /// The store did not answer. Storing again changes nothing that was stored.
+    /// The store failed. Storing is idempotent, so a retry is safe.
     #[error(transparent)]
     Store(#[from] StoreError),
-    /// What is stored can't be understood; an operator has to look.
+    /// The stored data is corrupt and needs an operator's attention.
     #[error("a stored playbook can't be read: {0}")]
     Unreadable(String),
 }
 
 pub struct AcceptedPlaybook {
     pub playbook: Arc<Playbook>,
-    /// Its canonical form, as it is stored.
+    /// The canonical form, as stored.
     pub canonical: Arc<[u8]>,
-    /// What the author may not have meant.
     pub warnings: Vec<Diagnostic>,
 }
 
@@ -201,14 +199,14 @@ pub struct Playbooks {
     catalogue: Catalogue,
     /// `None`: any destination is allowed.
     policy: Option<Arc<DestinationPolicy>>,
-    /// Applied to every playbook that leaves this type.
+    /// Applied to every playbook before it is returned.
     overrides: Overrides,
     /// The option `decision_inputs_days`.
     inputs_days: u32,
-    /// One change at a time.
-    changing: tokio::sync::Mutex<()>,
-    /// The most recently used first.
-    kept: Mutex<VecDeque<Arc<Playbook>>>,
+    /// Serialises changes.
+    change_lock: tokio::sync::Mutex<()>,
+    /// An LRU cache, most recently used first.
+    cache: Mutex<VecDeque<Arc<Playbook>>>,
     archive: Arc<Archive>,
 }
 
@@ -222,20 +220,20 @@ impl Playbooks {
             inputs_days: u32::MAX,
             store,
             clock,
-            changing: tokio::sync::Mutex::default(),
-            kept: Mutex::default(),
+            change_lock: tokio::sync::Mutex::default(),
+            cache: Mutex::default(),
         }
     }
 
     /// The playbook last recorded as active; `None` before the first.
     pub async fn last_activated(&self) -> Result<Option<PlaybookState>, PlaybookError> {
-        let noted = self.store.activations().await?;
-        let Some(last) = noted.last() else { return Ok(None) };
+        let activations = self.store.activations().await?;
+        let Some(last) = activations.last() else { return Ok(None) };
         let playbook = self.with_catalogue(&last.playbook_id).await?;
-        Ok(Some(PlaybookState::new(playbook, self.learning_since(&noted))))
+        Ok(Some(PlaybookState::new(playbook, self.learning_since(&activations))))
     }
 
-    /// The same as its author wrote it.
+    /// The last activated playbook, without catalogue offers.
     async fn last_activated_playbook(&self) -> Result<Option<Arc<Playbook>>, PlaybookError> {
         let Some(last) = self.store.activations().await?.pop() else { return Ok(None) };
         self.by_id_if_readable(&last.playbook_id).await
@@ -259,7 +257,7 @@ impl Playbooks {
         self.archive.warm_up().await
     }
 
-    /// Says whether a playbook is valid; stores nothing.
+    /// Validates a playbook without storing it.
     pub async fn check(&self, files: PlaybookFiles) -> Result<AcceptedPlaybook, PlaybookError> {
         let (_, dictionary) = self.dictionary().await?;
         self.compile(Arc::new(files), dictionary).await
@@ -279,8 +277,7 @@ impl Playbooks {
         Ok(accepted)
     }
 
-    /// Compiles files. Those of a playbook that is stored already are taken although words in them name nothing, which
-    /// were not refused then.
+    /// Compiles files. An already stored playbook is accepted even with unresolved names, which were allowed when it was stored.
     async fn compile_new_or_stored(
         &self,
         files: Arc<PlaybookFiles>,
@@ -290,22 +287,22 @@ impl Playbooks {
         let compiled =
             compile_files(compile::compile, Arc::clone(&files), Arc::clone(&dictionary), &self.overrides)
                 .await;
-        let Err(PlaybookError::Invalid(mistakes)) = compiled else { return compiled };
-        let read = Arc::clone(&files);
-        let id = run_blocking(move || compile::id_of(&read)).await?;
+        let Err(PlaybookError::Invalid(diagnostics)) = compiled else { return compiled };
+        let shared_files = Arc::clone(&files);
+        let id = run_blocking(move || compile::id_of(&shared_files)).await?;
         let stored = match id {
             Some(id) => self.store.playbook(&id).await?,
             None => None,
         };
         match stored {
             Some(_) => compile_files(compile::compile_stored, files, dictionary, &self.overrides).await,
-            None => Err(PlaybookError::Invalid(mistakes)),
+            None => Err(PlaybookError::Invalid(diagnostics)),
         }
     }
 
-    /// Stores a valid playbook as it was sent, and the tags it adds to the dictionary.
-    pub async fn accept(&self, sent: SentFiles) -> Result<AcceptedPlaybook, PlaybookError> {
-        let accepted = self.accept_draft(sent).await?;
+    /// Stores a valid playbook with its uploaded files, and adds its new tags to the dictionary.
+    pub async fn accept(&self, uploaded: UploadedFiles) -> Result<AcceptedPlaybook, PlaybookError> {
+        let accepted = self.accept_draft(uploaded).await?;
         let row = PlaybookRow {
             id: accepted.playbook.id.to_string(),
             stored_at_ms: (self.clock)().ms(),
@@ -315,45 +312,45 @@ impl Playbooks {
         Ok(accepted)
     }
 
-    /// The same for a version that may never be activated: stores only the chunks that no other version has.
-    async fn accept_draft(&self, sent: SentFiles) -> Result<AcceptedPlaybook, PlaybookError> {
-        let _one_at_a_time = self.changing.lock().await;
-        let accepted = self.compile_with_tag_numbers(sent.files.clone()).await?;
-        self.keep_sent_files(&accepted, sent).await?;
-        self.keep(Arc::clone(&accepted.playbook));
+    /// Like [`Self::accept`], for a version that may never be activated. Stores only the chunks that no other version has.
+    async fn accept_draft(&self, uploaded: UploadedFiles) -> Result<AcceptedPlaybook, PlaybookError> {
+        let _guard = self.change_lock.lock().await;
+        let accepted = self.compile_with_tag_numbers(uploaded.files.clone()).await?;
+        self.store_uploaded_files(&accepted, uploaded).await?;
+        self.insert_cached(Arc::clone(&accepted.playbook));
         Ok(accepted)
     }
 
-    /// A stored playbook, compiled; with the edition of the catalogue that its id names.
+    /// Compiles a stored playbook, with the catalogue version in its id, if any.
     pub async fn by_id(&self, id: &str) -> Result<Arc<Playbook>, PlaybookError> {
-        if let Some(kept) = self.recently_used(id) {
-            return Ok(kept);
+        if let Some(cached) = self.get_cached(id) {
+            return Ok(cached);
         }
         if let Some(number) = parse_catalogue_version(id) {
-            let edition = self.catalogue.at_sale_number(number).await?;
+            let version = self.catalogue.at_sale_number(number).await?;
             return self
-                .with_catalogue_version(id, edition.ok_or_else(|| PlaybookError::Unknown(id.to_string()))?)
+                .with_catalogue_version(id, version.ok_or_else(|| PlaybookError::Unknown(id.to_string()))?)
                 .await;
         }
-        let row = self.row(id).await?;
+        let row = self.load_row(id).await?;
         let (_, dictionary) = self.dictionary().await?;
         let playbook = run_blocking(move || from_canonical(&row.body, &dictionary)).await?;
-        let playbook = playbook.map_err(|mistakes| PlaybookError::Unreadable(list_diagnostics(&mistakes)))?;
+        let playbook =
+            playbook.map_err(|diagnostics| PlaybookError::Unreadable(list_diagnostics(&diagnostics)))?;
         let playbook = self.overrides.apply(playbook);
-        self.keep(Arc::clone(&playbook));
+        self.insert_cached(Arc::clone(&playbook));
         Ok(playbook)
     }
 
-    /// Has `tell` make something of what the author of a stored playbook wrote, beside the threads that answer: with
-    /// a large catalogue that takes seconds.
+    /// Applies `transform` to the source of a stored playbook. Runs on the blocking pool, since a large catalogue takes seconds.
     pub async fn with_source<T: Send + 'static>(
         &self,
         id: &str,
-        tell: impl FnOnce(Source) -> T + Send + 'static,
+        transform: impl FnOnce(Source) -> T + Send + 'static,
     ) -> Result<T, PlaybookError> {
-        let row = self.row(id).await?;
-        let told = run_blocking(move || Source::from_canonical(&row.body).map(tell)).await?;
-        told.map_err(|error| PlaybookError::Unreadable(error.to_string()))
+        let row = self.load_row(id).await?;
+        let result = run_blocking(move || Source::from_canonical(&row.body).map(transform)).await?;
+        result.map_err(|error| PlaybookError::Unreadable(error.to_string()))
     }
 
     /// Compiles and makes sure that the store's dictionary has every tag's number before the playbook is
@@ -362,7 +359,7 @@ impl Playbooks {
         &self,
         files: PlaybookFiles,
     ) -> Result<AcceptedPlaybook, PlaybookError> {
-        let (files, mut tries) = (Arc::new(files), 1);
+        let (files, mut attempts) = (Arc::new(files), 1);
         loop {
             let (version, dictionary) = self.dictionary().await?;
             let before = dictionary.encode();
@@ -374,13 +371,13 @@ impl Playbooks {
             let next = StoredDictionary { version: version + 1, body: after.into() };
             match self.store.put_dictionary(next).await {
                 Ok(()) => return Ok(accepted),
-                Err(StoreError::Conflict { .. }) if tries < DICTIONARY_TRIES_MAX => tries += 1,
+                Err(StoreError::Conflict { .. }) if attempts < DICTIONARY_ATTEMPTS_MAX => attempts += 1,
                 Err(error) => return Err(error.into()),
             }
         }
     }
 
-    async fn row(&self, id: &str) -> Result<PlaybookRow, PlaybookError> {
+    async fn load_row(&self, id: &str) -> Result<PlaybookRow, PlaybookError> {
         match self.store.playbook(authored_id(id)).await? {
             Some(row) => Ok(row),
             None => Box::pin(self.chunked_row(id)).await,
@@ -391,33 +388,33 @@ impl Playbooks {
         read_dictionary(&*self.store).await
     }
 
-    fn recently_used(&self, id: &str) -> Option<Arc<Playbook>> {
-        let mut kept = self.kept.lock();
-        let found = kept.iter().position(|playbook| *playbook.id == *id)?;
-        let playbook = kept.remove(found)?;
-        kept.push_front(Arc::clone(&playbook));
+    fn get_cached(&self, id: &str) -> Option<Arc<Playbook>> {
+        let mut cache = self.cache.lock();
+        let index = cache.iter().position(|playbook| *playbook.id == *id)?;
+        let playbook = cache.remove(index)?;
+        cache.push_front(Arc::clone(&playbook));
         Some(playbook)
     }
 
-    fn keep(&self, playbook: Arc<Playbook>) {
-        let mut kept = self.kept.lock();
-        kept.retain(|other| other.id != playbook.id);
-        kept.push_front(playbook);
-        kept.truncate(KEPT_MAX);
+    fn insert_cached(&self, playbook: Arc<Playbook>) {
+        let mut cache = self.cache.lock();
+        cache.retain(|other| other.id != playbook.id);
+        cache.push_front(playbook);
+        cache.truncate(CACHE_CAPACITY);
     }
 }
 
-/// Mistakes for people, one a line.
-pub fn list_diagnostics(mistakes: &[Diagnostic]) -> String {
-    mistakes.iter().map(Diagnostic::to_string).collect::<Vec<_>>().join("\n")
+/// Formats diagnostics, one per line.
+pub fn list_diagnostics(diagnostics: &[Diagnostic]) -> String {
+    diagnostics.iter().map(Diagnostic::to_string).collect::<Vec<_>>().join("\n")
 }
 
 /// The first file and line that contain a text. A compiled playbook keeps no positions.
 fn find_line(files: &PlaybookFiles, text: &str) -> (String, usize) {
-    let found = files
+    let location = files
         .iter()
         .find_map(|(name, lines)| Some((name, lines.lines().position(|line| line.contains(text))?)));
-    found.map_or_else(|| ("playbook".to_owned(), 1), |(name, index)| (name.clone(), index + 1))
+    location.map_or_else(|| ("playbook".to_owned(), 1), |(name, index)| (name.clone(), index + 1))
 }
 
 /// The stored dictionary and its version.

@@ -14,31 +14,31 @@ use node_web::masks::drafts::HiddenTagUsage;
 use serde_json::Value as Json;
 use std::sync::Arc;
 
-/// Drafts that were made one of the other are followed this far back.
-const DRAFTS_MAX: usize = 1_000;
+/// How far a chain of drafts is followed back.
+const CHAIN_LENGTH_MAX: usize = 1_000;
 
-/// What one playbook changed in another.
+/// The differences between a playbook and its base.
 #[derive(Debug)]
 pub struct Changes {
-    /// The playbook that was changed.
+    /// The id of the base.
     pub from: String,
-    /// Parts that differ, each with its ids.
+    /// The sections that differ, each with its item ids.
     pub changed: Vec<String>,
-    /// The change of the files, as `git apply` takes it; `None`: only the canonical form of one of them is kept.
+    /// A patch for `git apply`; `None` if either playbook is stored only in canonical form.
     pub patch: Option<String>,
     /// The items that differ; none without a patch.
     pub items: Vec<ItemChange>,
 }
 
 impl Playbooks {
-    /// What a playbook changed in another one; `None`: in the one whose files came from elsewhere, before all drafts.
+    /// Compares a playbook with `from`, which defaults to the uploaded playbook at the start of its chain of drafts.
     pub async fn changes(&self, id: &str, from: Option<String>) -> Result<Changes, PlaybookError> {
         let from = match from {
             Some(from) => from,
-            None => self.beginning(id).await?,
+            None => self.root_ancestor(id).await?,
         };
         let changed = self.difference(id, &from).await?;
-        let (before, after) = (self.sent_files(&from).await?, self.sent_files(id).await?);
+        let (before, after) = (self.uploaded_files(&from).await?, self.uploaded_files(id).await?);
         let compare = move || {
             let files = before.zip(after).map(|(before, after)| (before.files, after.files));
             files.map(|(before, after)| (patch(&before, &after), item_changes(&before, &after))).unzip()
@@ -47,42 +47,42 @@ impl Playbooks {
         Ok(Changes { from, changed, patch, items: items.unwrap_or_default() })
     }
 
-    /// Refuses a playbook that would undo what its author has not seen.
-    pub(super) async fn check_beginning(&self, in_force: &str, next: &str) -> Result<(), PlaybookError> {
-        let in_force = in_force.to_owned();
-        match self.began_from(next).await? {
-            Some(began_from) if began_from == in_force => Ok(()),
-            Some(began_from) => {
-                let changed = self.difference(&in_force, &began_from).await?;
-                Err(PlaybookError::Newer { in_force, began_from, changed: changed.join("; ") })
+    /// Rejects a playbook that would undo changes that its author has not seen.
+    pub(super) async fn check_lineage(&self, active: &str, next: &str) -> Result<(), PlaybookError> {
+        let active = active.to_owned();
+        match self.base_id(next).await? {
+            Some(base) if base == active => Ok(()),
+            Some(base) => {
+                let changed = self.difference(&active, &base).await?;
+                Err(PlaybookError::OutdatedBase { active, base, changed: changed.join("; ") })
             }
             None => {
-                let known = self.beginning(&in_force).await?;
-                if known == in_force {
+                let root = self.root_ancestor(&active).await?;
+                if root == active {
                     return Ok(());
                 }
-                let (known, newer) = (self.document(&known).await?, self.document(&in_force).await?);
+                let (root, newer) = (self.document(&root).await?, self.document(&active).await?);
                 let next = self.document(next).await?;
-                match run_blocking(move || undone_changes(&known, &newer, &next, UndoCriterion::Reverted))
+                match run_blocking(move || undone_changes(&root, &newer, &next, UndoCriterion::Reverted))
                     .await?
                 {
                     undone if undone.is_empty() => Ok(()),
-                    undone => Err(PlaybookError::Undoes { in_force, undone: undone.join("; ") }),
+                    undone => Err(PlaybookError::RevertsChanges { active, undone: undone.join("; ") }),
                 }
             }
         }
     }
 
-    async fn difference(&self, one: &str, other: &str) -> Result<Vec<String>, PlaybookError> {
-        let (one, other) = (self.document(one).await?, self.document(other).await?);
-        run_blocking(move || difference(&one, &other)).await
+    async fn difference(&self, left: &str, right: &str) -> Result<Vec<String>, PlaybookError> {
+        let (left, right) = (self.document(left).await?, self.document(right).await?);
+        run_blocking(move || difference(&left, &right)).await
     }
 
-    /// The playbook of which the first draft was made that led to this one.
-    async fn beginning(&self, id: &str) -> Result<String, PlaybookError> {
+    /// The playbook at the start of the chain of drafts that led to `id`.
+    async fn root_ancestor(&self, id: &str) -> Result<String, PlaybookError> {
         let mut first = id.to_owned();
-        for _ in 0..DRAFTS_MAX {
-            match self.began_from(&first).await? {
+        for _ in 0..CHAIN_LENGTH_MAX {
+            match self.base_id(&first).await? {
                 Some(before) if before != id => first = before,
                 _ => break,
             }
@@ -90,22 +90,22 @@ impl Playbooks {
         Ok(first)
     }
 
-    /// What the author of a stored playbook wrote, as JSON.
+    /// The source of a stored playbook, as JSON.
     pub async fn document(&self, id: &str) -> Result<Json, PlaybookError> {
         let document = self.with_source(id, serde_json::to_value).await?;
         document.map_err(|error| PlaybookError::Unreadable(error.to_string()))
     }
 }
 
-/// The same of a playbook that is not stored.
-pub async fn document_of(canonical: Arc<[u8]>) -> Result<Json, PlaybookError> {
+/// The source of a playbook in canonical form, as JSON.
+pub async fn canonical_to_json(canonical: Arc<[u8]>) -> Result<Json, PlaybookError> {
     let read = move || serde_json::to_value(Source::from_canonical(&canonical).ok()?).ok();
     let unreadable = || PlaybookError::Unreadable("it was written by another program".to_owned());
     run_blocking(read).await?.ok_or_else(unreadable)
 }
 
 /// How a draft uses tags that a mask hides, compared with the active playbook.
-pub async fn draft_use(
+pub async fn draft_hidden_tag_usage(
     core: &Core,
     mask: &TagMask,
     draft: &AcceptedPlaybook,
@@ -114,6 +114,6 @@ pub async fn draft_use(
         return Ok(HiddenTagUsage::default());
     };
     let before = core.state::<Playbooks>().document(&active.playbook.id).await?;
-    let (after, mask) = (document_of(Arc::clone(&draft.canonical)).await?, mask.clone());
+    let (after, mask) = (canonical_to_json(Arc::clone(&draft.canonical)).await?, mask.clone());
     run_blocking(move || mask.hidden_tag_usage(&before, &after)).await
 }

@@ -5,17 +5,17 @@ use node_api::value::plain_text;
 use serde_json::{Map, Value as Json};
 use std::collections::BTreeSet;
 
-/// The keys that identify an entry of a list, such as a step or a translation. Other lists are one field.
+/// The keys that identify an entry of a list, such as a step or a translation. A list without them is merged as a single value.
 const ENTRY_KEYS: [&str; 3] = ["id", "language", "tone"];
 
 /// Three versions of a value. `None`: it does not exist there.
 #[derive(Clone, Copy)]
 pub(crate) struct Versions<'a> {
-    /// What the editor saw.
+    /// The common ancestor.
     pub(crate) base: Option<&'a Json>,
-    /// What the editor made of it.
+    /// The editor's version.
     pub(crate) edited: Option<&'a Json>,
-    /// What others have made of it since.
+    /// The version with other people's changes.
     pub(crate) current: Option<&'a Json>,
 }
 
@@ -47,8 +47,8 @@ pub(crate) fn merge(versions: Versions<'_>, path: &str) -> Result<Option<Json>, 
     Ok(Some(merged))
 }
 
-pub(crate) fn is_same_item(one: Option<&Json>, other: Option<&Json>) -> bool {
-    is_same(one.unwrap_or(&Json::Null), other.unwrap_or(&Json::Null))
+pub(crate) fn is_same_item(left: Option<&Json>, right: Option<&Json>) -> bool {
+    is_same(left.unwrap_or(&Json::Null), right.unwrap_or(&Json::Null))
 }
 
 fn merge_fields(
@@ -75,7 +75,7 @@ fn merge_entries(lists: [&[Json]; 3], path: &str) -> Result<Json, String> {
     Ok(order.iter().filter_map(|name| merged.remove(name)).collect())
 }
 
-/// `None` unless every entry has a name of its own.
+/// `None` unless every entry has a unique name.
 fn by_name(list: &[Json]) -> Option<Map<String, Json>> {
     let named: Map<String, Json> =
         list.iter().filter_map(|entry| Some((name(entry)?, entry.clone()))).collect();
@@ -87,7 +87,7 @@ fn name(entry: &Json) -> Option<String> {
         .iter()
         .filter_map(|key| entry.get(key))
         .map(plain_text)
-        .reduce(|one, other| format!("{one}/{other}"))
+        .reduce(|joined, part| format!("{joined}/{part}"))
 }
 
 #[cfg(test)]
@@ -112,8 +112,9 @@ mod tests {
             [[], [{"id": "s"}], [{"id": "t"}], "x"]
         ]);
         for case in cases.as_array().expect("a list") {
-            let [base, one, other] = [0, 1, 2].map(|at: usize| Some(&case[at]).filter(|it| !it.is_null()));
-            for (edited, current) in [(one, other), (other, one)] {
+            let [base, edited, other] =
+                [0, 1, 2].map(|index: usize| Some(&case[index]).filter(|version| !version.is_null()));
+            for (edited, current) in [(edited, other), (other, edited)] {
                 let merged = merge(Versions { base, edited, current }, "x");
                 assert_eq!(merged.map_or_else(Json::from, Json::from), case[3], "{case}");
             }

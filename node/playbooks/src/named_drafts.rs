@@ -7,7 +7,7 @@
 use crate::approvals::{Person, Submission};
 use crate::compiling::run_blocking;
 use crate::edits::{apply_all, conflicts};
-use crate::sent_files::SentFiles;
+use crate::uploaded_files::UploadedFiles;
 use crate::{PlaybookError, PlaybookFiles, Playbooks};
 use node_api::limits::elide_middle;
 use node_api::playbook_edit::{EditAction, ItemEdit};
@@ -17,10 +17,10 @@ use node_web::error::Problem;
 use playbook::Timestamp;
 use serde::{Deserialize, Serialize};
 
-/// The key of a draft, before its id.
+/// A draft's key is this prefix followed by its id.
 const KEY_PREFIX: &str = "/drafts/";
-/// How often a draft is applied again because another version was activated at that moment.
-const TRIES_MAX: usize = 3;
+/// Maximum attempts to publish a draft when another version is activated concurrently.
+const ATTEMPTS_MAX: usize = 3;
 
 /// A draft as it is stored.
 #[derive(Clone, Debug, Serialize, Deserialize)]
@@ -30,9 +30,9 @@ pub struct Draft {
     pub name: String,
     /// The playbook that the edits were applied to.
     pub base: String,
-    /// The result.
+    /// The id of the resulting playbook.
     pub version: String,
-    /// One for each item.
+    /// At most one edit per item.
     pub edits: Vec<ItemEdit>,
     pub(crate) authors: Vec<Person>,
     pub(crate) updated_at: Timestamp,
@@ -40,25 +40,27 @@ pub struct Draft {
 }
 
 impl Draft {
-    /// Adds an edit, in the place of an earlier one of the same item.
+    /// Adds an edit, replacing any earlier edit of the same item.
     pub(crate) fn add(&mut self, mut edit: ItemEdit) -> Result<(), Problem> {
-        let Some(own) = self.edits.iter_mut().find(|own| own.section == edit.section && own.id == edit.id)
+        let Some(existing) =
+            self.edits.iter_mut().find(|existing| existing.section == edit.section && existing.id == edit.id)
         else {
             self.edits.push(edit);
             return Ok(());
         };
-        if edit.action == EditAction::Create && own.item.is_some() && own.item != edit.item {
+        if edit.action == EditAction::Create && existing.item.is_some() && existing.item != edit.item {
             let detail = format!("the draft already has {} in {}; choose another id", edit.id, edit.section);
             return Err(Problem::conflict("item_exists", detail));
         }
         if edit.item.is_some() {
-            edit.action = if own.action == EditAction::Create { own.action } else { EditAction::Replace };
+            edit.action =
+                if existing.action == EditAction::Create { existing.action } else { EditAction::Replace };
         }
-        *own = edit;
+        *existing = edit;
         Ok(())
     }
 
-    /// The record of its version.
+    /// The submission record for the draft's current version.
     pub(crate) fn submission(&self) -> Submission {
         Submission {
             id: self.version.clone(),
@@ -80,20 +82,20 @@ impl Playbooks {
     }
 
     pub(crate) async fn drafts(&self) -> Result<Vec<Draft>, PlaybookError> {
-        let all = Document::scan(&*self.store, KEY_PREFIX, (self.clock)().ms()).await?;
-        Ok(all.into_iter().map(|(_, draft)| draft).collect())
+        let records = Document::scan(&*self.store, KEY_PREFIX, (self.clock)().ms()).await?;
+        Ok(records.into_iter().map(|(_, draft)| draft).collect())
     }
 
-    /// Stores or deletes a draft. Returns false if it no longer has the version `known`.
+    /// Stores or deletes a draft. Returns false if its version is no longer `expected`.
     pub(crate) async fn swap_draft(
         &self,
         id: &str,
-        known: Option<&str>,
+        expected: Option<&str>,
         next: Option<&Draft>,
     ) -> Result<bool, PlaybookError> {
         let swap = |stored: &mut Option<Draft>| {
             let version = stored.as_ref().map(|draft| draft.version.as_str());
-            let is_current = version == known || version == next.map(|draft| draft.version.as_str());
+            let is_current = version == expected || version == next.map(|draft| draft.version.as_str());
             if is_current {
                 *stored = next.cloned();
             }
@@ -107,12 +109,12 @@ impl Playbooks {
         if draft.base == active {
             return Ok(Vec::new());
         }
-        let (known, active) = (self.kept_files(&draft.base).await?, self.kept_files(active).await?);
+        let (base, active) = (self.require_files(&draft.base).await?, self.require_files(active).await?);
         let edits = draft.edits.clone();
-        run_blocking(move || conflicts(&edits, &known, &active)).await
+        run_blocking(move || conflicts(&edits, &base, &active)).await
     }
 
-    /// Refuses a draft that has such conflicts.
+    /// Fails if the draft conflicts with `base`.
     async fn check_conflicts(&self, draft: &Draft, base: &str) -> Result<(), PlaybookError> {
         let conflicts = self.conflicts(draft, base).await?;
         if !conflicts.is_empty() {
@@ -132,28 +134,28 @@ impl Playbooks {
         base: &str,
     ) -> Result<PlaybookFiles, PlaybookError> {
         self.check_conflicts(draft, base).await?;
-        let (files, edits) = (self.kept_files(base).await?, draft.edits.clone());
+        let (files, edits) = (self.require_files(base).await?, draft.edits.clone());
         Ok(run_blocking(move || apply_all(files, &edits)).await??)
     }
 
-    /// Activates the active playbook with the draft's edits, removes the draft, and returns the new version.
+    /// Applies the draft to the active playbook, activates the result, removes the draft, and returns the new version.
     pub(crate) async fn publish_draft(
         &self,
         draft: &Draft,
         node: &NodeState,
     ) -> Result<String, PlaybookError> {
-        let mut tries = 1;
+        let mut attempts = 1;
         let version = loop {
             let base = self.last_committed(node.ownership()).await?.unwrap_or_default();
-            let sent =
-                SentFiles { files: self.draft_files(draft, &base).await?, began_from: Some(base.clone()) };
-            if sent.files == self.kept_files(&base).await? {
+            let uploaded =
+                UploadedFiles { files: self.draft_files(draft, &base).await?, base_id: Some(base.clone()) };
+            if uploaded.files == self.require_files(&base).await? {
                 break base;
             }
-            let version = self.accept(sent).await?.playbook.id.to_string();
+            let version = self.accept(uploaded).await?.playbook.id.to_string();
             self.carry_over(&draft.version, &version, &base).await?;
             match self.activate(&version, node, None).await {
-                Err(PlaybookError::Newer { .. }) if tries < TRIES_MAX => tries += 1,
+                Err(PlaybookError::OutdatedBase { .. }) if attempts < ATTEMPTS_MAX => attempts += 1,
                 // Only approvals of the draft's own version count, so the error names that one.
                 Err(PlaybookError::NotApproved { missing, .. }) => {
                     return Err(PlaybookError::NotApproved { id: draft.version.clone(), missing });
@@ -162,17 +164,17 @@ impl Playbooks {
             }
         };
         self.unschedule(&draft.version).await?;
-        self.settle_proposals(&draft.edits).await?;
-        // A draft that was edited meanwhile stays, with what is still unpublished.
+        self.remove_approved_proposals(&draft.edits).await?;
+        // A draft that was edited concurrently is kept, with its unpublished edits.
         self.swap_draft(&draft.id, Some(&draft.version), None).await?;
         Ok(version)
     }
 
-    /// As [`Playbooks::sent_files`], for callers that can't do without them.
-    pub(crate) async fn kept_files(&self, id: &str) -> Result<PlaybookFiles, PlaybookError> {
+    /// Like [`Playbooks::uploaded_files`], but missing files are an error.
+    pub(crate) async fn require_files(&self, id: &str) -> Result<PlaybookFiles, PlaybookError> {
         let detail = "only the canonical form of this playbook is stored; upload its files again";
-        let sent = self.sent_files(id).await?;
-        Ok(sent.ok_or_else(|| Problem::not_found("files_not_kept", detail))?.files)
+        let uploaded = self.uploaded_files(id).await?;
+        Ok(uploaded.ok_or_else(|| Problem::not_found("files_not_kept", detail))?.files)
     }
 
     fn draft_document(&self, id: &str) -> Document<'_, Draft> {

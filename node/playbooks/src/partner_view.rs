@@ -1,4 +1,4 @@
-//! What a partner may see of the playbook: some keys of its own offers, and diagnostics that name nothing else.
+//! Restricts a partner's view of the playbook to some keys of its own offers, and redacts diagnostics accordingly.
 
 use node_api::playbook::MistakeAnswer;
 use node_api::proposal::PARTNER_KEYS;
@@ -7,7 +7,7 @@ use playbook::{Partner, Playbook, Rule, Tag};
 use serde_json::Value as Json;
 use std::collections::HashSet;
 
-/// The playbook as one partner may know it.
+/// The part of the playbook that one partner may see.
 #[derive(Clone, Copy)]
 pub(crate) struct PartnerView<'a> {
     pub(crate) playbook: &'a Playbook,
@@ -19,16 +19,18 @@ impl PartnerView<'_> {
         format!("partner:{}", self.partner.id)
     }
 
-    /// Whether the playbook's files have this offer as the partner's.
+    /// Whether the playbook's files define this offer with the partner as its owner.
     pub(crate) fn owns(self, id: &str) -> bool {
         self.playbook.declares_offer(id)
-            && self.playbook.offer(id).is_some_and(|it| *it.owner == *self.owner())
+            && self.playbook.offer(id).is_some_and(|offer| *offer.owner == *self.owner())
     }
 
     /// Whether an offer's rules read a private tag. The partner then neither sees nor changes them.
     pub(crate) fn has_private_rules(self, offer: &Offer) -> bool {
         let rules = [&offer.eligible, &offer.applicable, &offer.suitable].into_iter().flatten();
-        rules.flat_map(Rule::reads_tags).any(|tag| self.playbook.tags.get(&tag).is_some_and(|it| it.private))
+        rules
+            .flat_map(Rule::reads_tags)
+            .any(|tag| self.playbook.tags.get(&tag).is_some_and(|tag| tag.private))
     }
 
     /// The keys of an offer that the partner sees and sets.
@@ -37,7 +39,7 @@ impl PartnerView<'_> {
         PARTNER_KEYS.into_iter().filter(|key| !is_locked || *key != "rules").collect()
     }
 
-    /// The published offer, or a new one, with the partner's keys as it proposes them.
+    /// Applies the partner's proposed keys to the published offer, or to an empty one if the offer is new.
     pub(crate) fn merge(self, id: &str, published: Option<&Json>, proposed: &Json) -> Json {
         let mut item = published.and_then(Json::as_object).cloned().unwrap_or_default();
         for key in self.keys(id) {
@@ -50,7 +52,7 @@ impl PartnerView<'_> {
         item.into()
     }
 
-    /// The same for an unknown and a private tag, so that names can't be guessed.
+    /// The message and fix for an unknown or private tag. Both cases read the same, so that names can't be guessed.
     pub(crate) fn unreadable_tag(self) -> (String, String) {
         let tags = self.partner.tags.iter().filter_map(|number| self.playbook.tags.get(number));
         let ids = Vec::from_iter(tags.filter(|tag| !tag.private).map(|tag| &*tag.id));
@@ -59,15 +61,16 @@ impl PartnerView<'_> {
         (format!("partner {} may not read this tag, or it does not exist", self.partner.id), fix)
     }
 
-    /// Rewrites a diagnostic that would reveal a private tag, a tag's values, or another partner. `written` is what the partner sent.
-    pub(crate) fn redact(self, what: &mut String, fix: &mut String, written: &HashSet<&str>) {
+    /// Rewrites a diagnostic that would reveal a private tag, a tag's values, or another partner. `input_words` are the words that the
+    /// partner sent.
+    pub(crate) fn redact(self, message: &mut String, fix: &mut String, input_words: &HashSet<&str>) {
         let is_granted = |tag: &Tag| self.partner.tags.contains(&tag.number);
         let is_hint = ["did you mean", "values are", "one of"].iter().any(|start| fix.contains(start));
         let is_hidden = |tag: &Tag| match is_granted(tag) {
-            true => tag.private && !written.contains(&*tag.id),
+            true => tag.private && !input_words.contains(&*tag.id),
             false => tag.private || is_hint,
         };
-        let is_rival = |word: &str| {
+        let is_other_partner = |word: &str| {
             let owner = self.playbook.offer(word).and_then(|offer| offer.owner.strip_prefix("partner:"));
             let name = owner.unwrap_or(word);
             *name != *self.partner.id && self.playbook.partners.iter().any(|other| *other.id == *name)
@@ -76,27 +79,29 @@ impl PartnerView<'_> {
             self.playbook.audiences.contains_key(word)
                 || self.playbook.offer(word).is_some() && !self.owns(word)
         };
-        let names_hidden =
-            words(what).chain(words(fix)).filter_map(|word| self.playbook.tag(word)).any(is_hidden);
-        if names_hidden || what.contains("unknown tag") {
-            (*what, *fix) = self.unreadable_tag();
-        } else if words(what).any(|word| is_rival(word) && !written.contains(word)) {
-            *what = "this does not fit another part of the playbook".to_owned();
+        let mentions_hidden_tag =
+            words(message).chain(words(fix)).filter_map(|word| self.playbook.tag(word)).any(is_hidden);
+        if mentions_hidden_tag || message.contains("unknown tag") {
+            (*message, *fix) = self.unreadable_tag();
+        } else if words(message).any(|word| is_other_partner(word) && !input_words.contains(word)) {
+            *message = "this does not fit another part of the playbook".to_owned();
             *fix = "ask the operator".to_owned();
-        } else if is_hint && words(fix).any(|word| is_rival(word) || is_internal(word)) {
+        } else if is_hint && words(fix).any(|word| is_other_partner(word) || is_internal(word)) {
             *fix = "check its spelling".to_owned();
         }
     }
 
-    /// The same for a list.
-    pub(crate) fn redact_all(self, mut diagnostics: Vec<MistakeAnswer>, written: &str) -> Vec<MistakeAnswer> {
-        let written = words(written).collect();
-        diagnostics.iter_mut().for_each(|one| self.redact(&mut one.what, &mut one.fix, &written));
+    /// Applies [`Self::redact`] to each diagnostic.
+    pub(crate) fn redact_all(self, mut diagnostics: Vec<MistakeAnswer>, input: &str) -> Vec<MistakeAnswer> {
+        let input_words = words(input).collect();
+        diagnostics
+            .iter_mut()
+            .for_each(|diagnostic| self.redact(&mut diagnostic.what, &mut diagnostic.fix, &input_words));
         diagnostics.dedup();
         diagnostics
     }
 }
 
 pub(crate) fn words(text: &str) -> impl Iterator<Item = &str> {
-    text.split(|letter: char| !letter.is_alphanumeric() && !"_-".contains(letter))
+    text.split(|ch: char| !ch.is_alphanumeric() && !"_-".contains(ch))
 }

@@ -1,41 +1,39 @@
-//! What was changed in the files of a playbook, as `git apply` takes it.
+//! Unified diffs of a playbook's files, for `git apply`.
 
 use super::PlaybookFiles;
 use similar::TextDiff;
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-/// How long the shortest way from one text to the other is looked for. A longer one says the same.
-const LOOK_MAX: Duration = Duration::from_secs(1);
-/// No file has this name.
+/// The time limit for finding a minimal diff. After it, the diff is longer but still correct.
+const DIFF_TIMEOUT: Duration = Duration::from_secs(1);
+/// The path that stands for a missing file.
 const NO_FILE: &str = "/dev/null";
 
-/// A patch that makes `after` of `before`; empty when they are the same.
+/// A patch that turns `before` into `after`; empty if they are equal.
 pub fn patch(before: &PlaybookFiles, after: &PlaybookFiles) -> String {
     let [old, new] = [before, after]
         .map(|files| files.iter().map(|(name, text)| (&**name, &**text)).collect::<BTreeMap<_, _>>());
     let mut names: Vec<&str> = old.keys().chain(new.keys()).copied().collect();
     names.sort_unstable();
     names.dedup();
-    names
-        .into_iter()
-        .map(|name| patch_of_file(name, old.get(name).copied(), new.get(name).copied()))
-        .collect()
+    names.into_iter().map(|name| file_patch(name, old.get(name).copied(), new.get(name).copied())).collect()
 }
 
-fn patch_of_file(name: &str, before: Option<&str>, after: Option<&str>) -> String {
-    let heads = [("a", before), ("b", after)]
-        .map(|(side, text)| text.map_or_else(|| NO_FILE.to_owned(), |_| path(&format!("{side}/{name}"))));
+fn file_patch(name: &str, before: Option<&str>, after: Option<&str>) -> String {
+    let headers = [("a", before), ("b", after)].map(|(side, text)| {
+        text.map_or_else(|| NO_FILE.to_owned(), |_| quote_path(&format!("{side}/{name}")))
+    });
     let [old, new] =
         [before, after].map(|text| text.unwrap_or_default().split_inclusive('\n').collect::<Vec<&str>>());
     let mut config = TextDiff::configure();
-    let difference = config.newline_terminated(true).timeout(LOOK_MAX).diff_slices(&old, &new);
-    difference.unified_diff().header(&heads[0], &heads[1]).to_string()
+    let difference = config.newline_terminated(true).timeout(DIFF_TIMEOUT).diff_slices(&old, &new);
+    difference.unified_diff().header(&headers[0], &headers[1]).to_string()
 }
 
-/// A path as git writes it: what could end the line stands in quotes, and a name with blanks ends with a tab.
-fn path(path: &str) -> String {
-    if path.chars().any(|letter| letter.is_control() || matches!(letter, '"' | '\\')) {
+/// Formats a path as git does: quoted if it has special characters, and followed by a tab if it has spaces.
+fn quote_path(path: &str) -> String {
+    if path.chars().any(|ch| ch.is_control() || matches!(ch, '"' | '\\')) {
         let quoted = |byte: u8| match byte {
             b'"' | b'\\' => format!("\\{}", char::from(byte)),
             b' '..=b'~' => char::from(byte).to_string(),
@@ -52,12 +50,12 @@ mod tests {
     use std::fs;
     use std::process::Command;
 
-    fn files(all: &[(&str, &str)]) -> PlaybookFiles {
-        all.iter().map(|(name, text)| ((*name).to_owned(), (*text).to_owned())).collect()
+    fn files(contents: &[(&str, &str)]) -> PlaybookFiles {
+        contents.iter().map(|(name, text)| ((*name).to_owned(), (*text).to_owned())).collect()
     }
 
     #[test]
-    fn a_patch_holds_each_change_with_three_lines_around() {
+    fn patch_has_three_lines_of_context() {
         let lines = |changed: &str| format!("1\n2\n3\n4\n{changed}\n6\n7\n8\n9\n");
         let before = files(&[("a.yaml", &lines("5")), ("b.yaml", "same\n")]);
         let after = files(&[("a.yaml", &lines("five")), ("b.yaml", "same\n")]);
@@ -68,7 +66,7 @@ mod tests {
 
     #[test]
     #[ignore = "needs git"]
-    fn git_applies_a_patch_whatever_files_are_called_and_end_with() {
+    fn git_applies_patches_with_unusual_file_names_and_endings() {
         let before = files(&[
             ("offers/data m.yaml", "a: 1\r\nb: 2\r\n"),
             ("say \"hi\".yaml", "c: 3"),

@@ -3,8 +3,8 @@
 //! A checkpoint is stored before each activation, so a node reads it and applies the active playbook. No write has to succeed
 //! after the commit.
 
+use super::catalogue_versions::authored_id;
 use super::compiling::run_blocking;
-use super::editions::authored_id;
 use super::{PlaybookError, Playbooks};
 use compiler::source::Source;
 use node_api::uses::{Breakage, ItemUser, NEW_PHASE};
@@ -33,17 +33,18 @@ struct Checkpoint {
 /// The experiments whose counts would start again if `next` were activated.
 pub(crate) fn new_phases(current: &Phases, next: &Playbook, now: Timestamp) -> Vec<Breakage> {
     let phases = with_playbook(current.clone(), next, now);
-    let started = |one: &Experiment| {
-        let before = current.for_experiment(&one.id).last()?;
-        let phase = phases.for_experiment(&one.id).last().filter(|phase| phase.number > before.number)?;
+    let new_phase_warning = |experiment: &Experiment| {
+        let before = current.for_experiment(&experiment.id).last()?;
+        let phase =
+            phases.for_experiment(&experiment.id).last().filter(|phase| phase.number > before.number)?;
         let text = format!(
             "phase {} starts, because {}; it counts from zero, and earlier phases stay readable",
             phase.number,
             phase.cause.description()
         );
-        Some(ItemUser::new("experiment", &one.id, None).breakage(NEW_PHASE, text))
+        Some(ItemUser::new("experiment", &experiment.id, None).breakage(NEW_PHASE, text))
     };
-    next.experiments.iter().filter_map(started).collect()
+    next.experiments.iter().filter_map(new_phase_warning).collect()
 }
 
 impl Playbooks {
@@ -95,7 +96,7 @@ impl Playbooks {
         Ok(checkpoint)
     }
 
-    /// Earlier releases counted everything under the experiment's id. That is phase 1, also of an experiment that is gone.
+    /// Earlier releases counted everything under the experiment's id. Those counts become phase 1, even for removed experiments.
     async fn add_earlier_experiments(
         &self,
         phases: &mut Phases,
@@ -113,9 +114,9 @@ impl Playbooks {
                 .await?
             {
                 Ok(experiments) => {
-                    experiments
-                        .iter()
-                        .for_each(|one| phases.backdate(one.id.value.as_str().into(), id, period));
+                    experiments.iter().for_each(|experiment| {
+                        phases.backdate(experiment.id.value.as_str().into(), id, period)
+                    });
                 }
                 Err(error) => warn!(playbook = %id, %error, "can't read the experiments of a playbook"),
             }
@@ -147,9 +148,10 @@ mod tests {
         let store: Arc<dyn Store> = Arc::new(Memory::default());
         let playbooks = Playbooks::new(Arc::clone(&store), Arc::new(|| Timestamp::from_ms(9)));
         let mut compiled = Vec::new();
-        for (count, test) in (0..).zip(["id: gone, salt: a", "id: kept, salt: a", "id: kept, salt: b"]) {
+        for (count, experiment) in (0..).zip(["id: gone, salt: a", "id: kept, salt: a", "id: kept, salt: b"])
+        {
             let text = format!(
-                "{BASE}experiments: [{{{test}, arms: [{{id: a, share: 0.5}}, {{id: b, share: 0.5}}]}}]"
+                "{BASE}experiments: [{{{experiment}, arms: [{{id: a, share: 0.5}}, {{id: b, share: 0.5}}]}}]"
             );
             let files: PlaybookFiles = vec![("all.yaml".to_owned(), text)];
             let playbook = playbooks.accept(files.into()).await.expect("valid").playbook;

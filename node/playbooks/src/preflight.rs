@@ -29,29 +29,28 @@ use storage::StoredCustomer;
 use tokio::time::{Instant, sleep_until};
 
 pub static PREFLIGHTS: TaskKind<PreflightOutput> =
-    TaskKind::new("preflight", Concurrency::Exclusive(busy), 1);
+    TaskKind::new("preflight", Concurrency::Exclusive(already_running_error), 1);
 
 /// The maximum length of each list in a report, which keeps its record within a few megabytes.
-const LISTED_MAX: usize = 10_000;
-/// Customers read at once: some 200 KB, and a few milliseconds of a reader's time.
+const LIST_LEN_MAX: usize = 10_000;
+/// Customers per page: about 200 KB, and a few milliseconds of a reader's time.
 const PAGE_ROWS: usize = 64;
-/// Customers scanned in a second when the request does not say: a small part of one core for a catalogue of
-/// hundreds.
+/// The default scan rate. It uses a small part of one core with hundreds of offers.
 pub const CUSTOMERS_PER_SECOND: u32 = 2_000;
 
-/// How far to go and how fast.
+/// The rate limit and maximum size of a scan.
 #[derive(Clone, Copy, Debug)]
-pub struct ScanPace {
-    /// Customers in a second at most.
+pub struct ScanBudget {
+    /// Maximum customers per second.
     pub per_second: u32,
-    /// Customers at most; `None`: all.
+    /// `None` scans all customers.
     pub customers_max: Option<u64>,
 }
 
-/// What keeps a playbook from passing, beside what always does.
+/// Optional thresholds that fail a preflight, in addition to the built-in checks.
 #[derive(Clone, Copy, Debug, Default)]
-pub struct ScanLimits {
-    /// Of what is counted.
+pub struct FailureThresholds {
+    /// Thresholds on customer counts.
     pub counts: PreflightLimits,
     /// The mean time of a decision, in microseconds.
     pub decision_us_max: Option<u64>,
@@ -65,11 +64,12 @@ pub struct PreflightOutput {
     unreadable: u64,
     report: Option<PreflightReport>,
     pub tags: ReportTags,
-    /// The playbook that was active when it last made progress.
-    ran_under: Option<String>,
+    /// The playbook that was active when the preflight last made progress.
+    #[serde(rename = "ran_under")]
+    active_playbook_id: Option<String>,
 }
 
-/// What masking a report requires of its playbook, which may be a draft that is not stored.
+/// The tag metadata needed to mask a report. It is copied because the playbook may be a draft that is not stored.
 #[derive(Clone, Default, Serialize, Deserialize)]
 pub struct ReportTags {
     playbook: Name,
@@ -79,16 +79,16 @@ pub struct ReportTags {
 
 /// Customers scanned, and time spent on decisions.
 #[derive(Default)]
-struct Tally {
+struct ScanStats {
     customers: u64,
     unreadable: u64,
-    total: Duration,
+    decision_time: Duration,
     decisions: u64,
-    us_max: f64,
+    decision_us_max: f64,
 }
 
 impl ReportTags {
-    pub fn of(playbook: &Playbook) -> Self {
+    pub fn from_playbook(playbook: &Playbook) -> Self {
         ReportTags {
             playbook: Name::clone(&playbook.id),
             by_offer: playbook
@@ -116,39 +116,39 @@ impl ReportTags {
 pub async fn start(
     core: Arc<Core>,
     active: PlaybookState,
-    plan: (ScanPace, ScanLimits),
+    settings: (ScanBudget, FailureThresholds),
 ) -> Result<Task<PreflightOutput>, Problem> {
     let (playbook, ran_under) = (Name::clone(&active.playbook.id), active_id(&core));
-    let output = PreflightOutput { playbook, ran_under, ..PreflightOutput::default() };
+    let output = PreflightOutput { playbook, active_playbook_id: ran_under, ..PreflightOutput::default() };
     let work =
-        async move |core: &Core, output: &Mutex<PreflightOutput>| scan(core, active, plan, output).await;
+        async move |core: &Core, output: &Mutex<PreflightOutput>| scan(core, active, settings, output).await;
     PREFLIGHTS.start(core, output, work).await
 }
 
-fn busy() -> Problem {
+fn already_running_error() -> Problem {
     let detail = "a preflight is running; wait until it finishes, or stop it with DELETE";
     Problem::conflict("preflight_running", detail)
 }
 
-/// Whether another playbook was activated after it ended.
-pub fn is_superseded(run: &Task<PreflightOutput>, core: &Core) -> bool {
-    run.state != TaskState::Running && run.output.ran_under != active_id(core)
+/// Whether another playbook was activated after the preflight ended.
+pub fn is_superseded(task: &Task<PreflightOutput>, core: &Core) -> bool {
+    task.state != TaskState::Running && task.output.active_playbook_id != active_id(core)
 }
 
 /// The response before masking.
-pub fn answer(run: &Task<PreflightOutput>) -> PreflightAnswer {
-    let (state, detail, report) = match &run.state {
+pub fn to_response(task: &Task<PreflightOutput>) -> PreflightAnswer {
+    let (state, detail, report) = match &task.state {
         TaskState::Running => ("walking", None, None),
         TaskState::Stopped => ("stopped", None, None),
         TaskState::Failed(detail) => ("failed", Some(detail.clone()), None),
-        TaskState::Done => ("done", None, run.output.report.clone()),
+        TaskState::Done => ("done", None, task.output.report.clone()),
     };
-    let (preflight, playbook) = (run.id.clone(), Name::clone(&run.output.playbook));
-    let PreflightOutput { customers, unreadable, .. } = run.output;
+    let (preflight, playbook) = (task.id.clone(), Name::clone(&task.output.playbook));
+    let PreflightOutput { customers, unreadable, .. } = task.output;
     PreflightAnswer { preflight, playbook, state: state.into(), detail, customers, unreadable, report }
 }
 
-/// A playbook as it would decide if it were activated now, with what this node has learned.
+/// Combines a candidate playbook with this node's current outcome counts and models, as an activation would.
 pub fn as_if_active(core: &Core, playbook: Arc<Playbook>) -> PlaybookState {
     let Some(current) = core.node.playbook() else { return PlaybookState::new(playbook, (core.clock)()) };
     let active = current
@@ -162,47 +162,53 @@ pub fn as_if_active(core: &Core, playbook: Arc<Playbook>) -> PlaybookState {
 pub async fn scan(
     core: &Core,
     active: PlaybookState,
-    (pace, limits): (ScanPace, ScanLimits),
+    (budget, limits): (ScanBudget, FailureThresholds),
     output: &Mutex<PreflightOutput>,
 ) -> Result<(), Problem> {
-    let (began, playbook) = (Instant::now(), Arc::clone(&active.playbook));
-    let (mut work, mut after) =
-        (Box::new((Preflight::new(active).with_limits(limits.counts), Tally::default())), None);
-    let customers_max = pace.customers_max.unwrap_or(u64::MAX);
+    let (started, playbook) = (Instant::now(), Arc::clone(&active.playbook));
+    let (mut state, mut cursor) =
+        (Box::new((Preflight::new(active).with_limits(limits.counts), ScanStats::default())), None);
+    let customers_max = budget.customers_max.unwrap_or(u64::MAX);
     loop {
-        let rows_max = (customers_max - work.1.customers).min(PAGE_ROWS as u64) as usize;
-        let (page, now) = (ScanPage::full_range(after, rows_max), (core.clock)());
-        (work, after) =
-            fold_rows(core, page, work, move |work, id, stored| try_customer(work, id, stored, now)).await?;
-        let Tally { customers, unreadable, .. } = work.1;
+        let rows_max = (customers_max - state.1.customers).min(PAGE_ROWS as u64) as usize;
+        let (page, now) = (ScanPage::full_range(cursor, rows_max), (core.clock)());
+        (state, cursor) =
+            fold_rows(core, page, state, move |state, id, stored| evaluate_customer(state, id, stored, now))
+                .await?;
+        let ScanStats { customers, unreadable, .. } = state.1;
         let (playbook, ran_under) = (Name::clone(&playbook.id), active_id(core));
-        *output.lock() =
-            PreflightOutput { playbook, customers, unreadable, ran_under, ..PreflightOutput::default() };
-        if after.is_none() || customers >= customers_max {
+        *output.lock() = PreflightOutput {
+            playbook,
+            customers,
+            unreadable,
+            active_playbook_id: ran_under,
+            ..PreflightOutput::default()
+        };
+        if cursor.is_none() || customers >= customers_max {
             break;
         }
-        let due = Duration::from_secs_f64(customers as f64 / f64::from(pace.per_second.max(1)));
-        sleep_until(began + due).await;
+        let due = Duration::from_secs_f64(customers as f64 / f64::from(budget.per_second.max(1)));
+        sleep_until(started + due).await;
     }
-    let extent = if after.is_none() { Extent::All } else { Extent::Sample };
+    let extent = if cursor.is_none() { Extent::All } else { Extent::Sample };
     let mut output = output.lock();
-    output.report = Some(report(&work, &playbook, extent, limits));
-    output.tags = ReportTags::of(&playbook);
+    output.report = Some(report(&state, &playbook, extent, limits));
+    output.tags = ReportTags::from_playbook(&playbook);
     Ok(())
 }
 
 fn report(
-    (preflight, tally): &(Preflight, Tally),
+    (preflight, stats): &(Preflight, ScanStats),
     playbook: &Playbook,
     extent: Extent,
-    limits: ScanLimits,
+    limits: FailureThresholds,
 ) -> PreflightReport {
     let complete = matches!(extent, Extent::All);
     let mut report = preflight.report(extent);
-    let mean = tally.total.as_secs_f64() * 1e6 / tally.decisions.max(1) as f64;
-    if let Some(most) = limits.decision_us_max.filter(|most| mean > *most as f64) {
+    let mean = stats.decision_time.as_secs_f64() * 1e6 / stats.decisions.max(1) as f64;
+    if let Some(limit) = limits.decision_us_max.filter(|limit| mean > *limit as f64) {
         let text = format!(
-            "a decision takes {mean:.0} us on average, more than {most}: check rules and formulas that many \
+            "a decision takes {mean:.0} us on average, more than {limit}: check rules and formulas that many \
              offers share"
         );
         report.findings.insert(
@@ -216,29 +222,28 @@ fn report(
         decisions: report.decisions,
         empty_decisions: report.empty_decisions,
         decision_us_mean: mean,
-        decision_us_max: tally.us_max,
-        findings: report.findings.iter().take(LISTED_MAX).map(FindingAnswer::from_finding).collect(),
+        decision_us_max: stats.decision_us_max,
+        findings: report.findings.iter().take(LIST_LEN_MAX).map(FindingAnswer::from_finding).collect(),
         offers: report
             .offers
             .iter()
-            .take(LISTED_MAX)
+            .take(LIST_LEN_MAX)
             .map(|(offer, count)| OfferAnswer::new(offer, count))
             .collect(),
         calendar: report
             .calendar_overlaps
             .iter()
-            .take(LISTED_MAX)
-            .map(|one| CalendarMeetingAnswer::new(one, playbook))
+            .take(LIST_LEN_MAX)
+            .map(|overlap| CalendarMeetingAnswer::new(overlap, playbook))
             .collect(),
         underserved: UnderservedAnswer::from_report(&report.coverage),
         bias: report.coverage.tags.iter().map(TagGroupsAnswer::from_groups).collect(),
     }
 }
 
-/// Takes and counts the decisions of one customer. One that can't be read is counted as such, and the scan
-/// goes on: an operator has to look at it.
-fn try_customer(
-    (preflight, tally): &mut (Preflight, Tally),
+/// Evaluates one customer and counts the results. An unreadable customer is counted for the operator's attention, and the scan continues.
+fn evaluate_customer(
+    (preflight, stats): &mut (Preflight, ScanStats),
     id: &str,
     stored: &StoredCustomer,
     now: playbook::Timestamp,
@@ -248,23 +253,23 @@ fn try_customer(
     });
     let mut customer = match entry {
         Some(StoredEntry::Customer(customer)) => customer,
-        // Its customer has a row of its own.
+        // The aliased customer is scanned under its own id.
         Some(StoredEntry::Alias(_)) => return,
         None => {
-            tally.customers += 1;
-            tally.unreadable += 1;
+            stats.customers += 1;
+            stats.unreadable += 1;
             return;
         }
     };
-    tally.customers += 1;
+    stats.customers += 1;
     customer.refresh(preflight.playbook(), now);
     preflight.count_rules(&customer, now);
     preflight.count_reach(&customer, now);
     preflight.count_coverage(&customer, now);
-    let began = Instant::now();
+    let started = Instant::now();
     let decisions = preflight.decide(&customer, now);
-    let took = began.elapsed();
-    tally.total += took;
-    tally.decisions += decisions;
-    tally.us_max = tally.us_max.max(took.as_secs_f64() * 1e6 / decisions.max(1) as f64);
+    let elapsed = started.elapsed();
+    stats.decision_time += elapsed;
+    stats.decisions += decisions;
+    stats.decision_us_max = stats.decision_us_max.max(elapsed.as_secs_f64() * 1e6 / decisions.max(1) as f64);
 }

@@ -1,4 +1,4 @@
-//! What can go wrong when an offer's price changes: a slipped decimal point, and texts that still name the old price.
+//! Detects likely errors in a price change: a misplaced decimal point, and texts that still mention the old price.
 
 use playbook::fields::PRICE;
 use serde_json::Value as Json;
@@ -6,33 +6,33 @@ use std::ops::Range;
 
 /// A change by this share of the old price is large.
 const LARGE_SHARE: f64 = 0.25;
-/// A number before one of these is no price.
+/// A number followed by one of these units is not a price.
 const UNITS: [&str; 10] = ["gb", "mb", "tb", "g", "%", "mbit", "minutes", "hours", "days", "months"];
 
-/// Whether a price changes so much that its author should look again.
+/// Whether a price change is large enough to warn its author.
 pub(crate) fn is_large_change(before: f64, after: f64) -> bool {
     after != before && (after - before).abs() >= LARGE_SHARE * before
 }
 
-/// Collects the paths of the texts that name a price.
-pub(crate) fn find_price(value: &Json, price: f64, path: &str, found: &mut Vec<String>) {
+/// Collects the paths of the texts that mention a price.
+pub(crate) fn find_price(value: &Json, price: f64, path: &str, paths: &mut Vec<String>) {
     match value {
-        Json::String(text) if !mentions(text, price).is_empty() => found.push(path.to_owned()),
+        Json::String(text) if !mentions(text, price).is_empty() => paths.push(path.to_owned()),
         Json::Array(items) => {
-            for (at, item) in items.iter().enumerate() {
-                find_price(item, price, &format!("{path}.{at}"), found);
+            for (index, item) in items.iter().enumerate() {
+                find_price(item, price, &format!("{path}.{index}"), paths);
             }
         }
         Json::Object(fields) => {
             for (key, field) in fields {
-                find_price(field, price, &format!("{path}.{key}"), found);
+                find_price(field, price, &format!("{path}.{key}"), paths);
             }
         }
         _ => {}
     }
 }
 
-/// The text with the price placeholder wherever it names this price.
+/// Replaces each mention of this price with the price placeholder.
 pub fn with_placeholder(text: &str, price: f64) -> String {
     let mut text = text.to_owned();
     for span in mentions(&text, price).into_iter().rev() {
@@ -41,35 +41,34 @@ pub fn with_placeholder(text: &str, price: f64) -> String {
     text
 }
 
-/// Where a text has this amount, with a decimal point or comma.
+/// The byte ranges at which a text mentions this amount, with a decimal point or comma.
 fn mentions(text: &str, price: f64) -> Vec<Range<usize>> {
-    let (mut found, mut end) = (Vec::new(), 0);
-    while let Some(skipped) = text[end..].find(|letter: char| letter.is_ascii_digit()) {
+    let (mut spans, mut end) = (Vec::new(), 0);
+    while let Some(skipped) = text[end..].find(|ch: char| ch.is_ascii_digit()) {
         let (start, rest) = (end + skipped, &text[end + skipped..]);
-        let after = rest.trim_start_matches(|letter: char| letter.is_ascii_digit() || ".,".contains(letter));
+        let after = rest.trim_start_matches(|ch: char| ch.is_ascii_digit() || ".,".contains(ch));
         let number = rest[..rest.len() - after.len()].trim_end_matches(['.', ',']);
         end = start + number.len();
-        let unit =
-            text[end..].trim_start().split(|letter: char| !letter.is_alphabetic() && letter != '%').next();
+        let unit = text[end..].trim_start().split(|ch: char| !ch.is_alphabetic() && ch != '%').next();
         let is_quantity = unit.is_some_and(|unit| UNITS.contains(&unit.to_lowercase().as_str()));
         let is_name = text[..start].ends_with(['_', '/']);
-        let readings = [number.replace(',', ""), number.replace('.', "").replace(',', ".")];
-        // A separator of thousands has three digits behind it.
-        let is_grouped_by = |sign: char| {
+        let candidates = [number.replace(',', ""), number.replace('.', "").replace(',', ".")];
+        // A thousands separator is followed by three digits.
+        let is_grouped_by = |separator: char| {
             number
-                .split(sign)
+                .split(separator)
                 .skip(1)
-                .all(|part| part.split(['.', ',']).next().is_some_and(|it| it.len() == 3))
+                .all(|part| part.split(['.', ',']).next().is_some_and(|digits| digits.len() == 3))
         };
         let is_price = [',', '.']
             .into_iter()
-            .zip(readings)
-            .any(|(sign, it)| is_grouped_by(sign) && it.parse() == Ok(price));
+            .zip(candidates)
+            .any(|(separator, candidate)| is_grouped_by(separator) && candidate.parse() == Ok(price));
         if is_price && price > 0.0 && !is_quantity && !is_name {
-            found.push(start..end);
+            spans.push(start..end);
         }
     }
-    found
+    spans
 }
 
 #[cfg(test)]
@@ -77,7 +76,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_price_is_found_in_any_spelling_and_nowhere_else() {
+    fn price_is_matched_in_any_number_format_without_false_positives() {
         let check = |text: &str, price: f64, expected: &str| {
             assert_eq!(with_placeholder(text, price).replace("{{ price }}", "P"), expected);
         };

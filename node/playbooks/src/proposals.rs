@@ -17,21 +17,21 @@ use serde_json::Value as Json;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-/// The key of a proposal, before the partner's name.
+/// A proposal's key is this prefix followed by the partner's name.
 const KEY_PREFIX: &str = "proposal/";
-/// A proposal is one value of the store.
+/// A proposal must fit into one stored value.
 pub const PROPOSAL_BYTES_MAX: usize = 1 << 20;
 
-/// What a partner proposes.
+/// A partner's proposed set of offers.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct Proposal {
     pub at: Timestamp,
     pub offers: Vec<Name>,
-    /// As they were sent.
+    /// Stored verbatim.
     pub files: PlaybookFiles,
-    /// Why it is not taken.
-    #[serde(default)]
-    pub refused: Option<Name>,
+    /// The reason for rejection, if it was rejected.
+    #[serde(rename = "refused", default)]
+    pub rejection_reason: Option<Name>,
 }
 
 /// One offer that a partner proposes.
@@ -40,12 +40,13 @@ pub struct OfferProposal {
     pub at: Timestamp,
     /// The keys that the partner sets.
     pub item: Json,
-    /// Why it was refused.
-    pub refused: Option<Name>,
+    /// The reason for rejection, if it was rejected.
+    #[serde(rename = "refused")]
+    pub rejection_reason: Option<Name>,
 }
 
 impl Playbooks {
-    /// By offer.
+    /// A partner's single-offer proposals, by offer id.
     pub(crate) async fn offer_proposals(
         &self,
         partner: &str,
@@ -55,22 +56,23 @@ impl Playbooks {
     }
 
     /// Removes the proposals that these published edits have approved.
-    pub(crate) async fn settle_proposals(&self, edits: &[ItemEdit]) -> Result<(), PlaybookError> {
+    pub(crate) async fn remove_approved_proposals(&self, edits: &[ItemEdit]) -> Result<(), PlaybookError> {
         for edit in edits.iter().filter(|edit| edit.section == "offers") {
             let Some(item) = &edit.item else { continue };
-            let Some(partner) = item["owner"].as_str().and_then(|it| it.strip_prefix("partner:")) else {
+            let Some(partner) = item["owner"].as_str().and_then(|owner| owner.strip_prefix("partner:"))
+            else {
                 continue;
             };
-            // Rules that are locked stay, although the proposal has none.
+            // Locked rules stay in the offer although the proposal omits them.
             let is_approved = |proposed: &Json| {
                 PARTNER_KEYS.iter().all(|key| {
                     is_same(&proposed[key], &item[key]) || *key == "rules" && proposed[key].is_null()
                 })
             };
-            let settle = |all: &mut BTreeMap<String, OfferProposal>| {
-                all.retain(|id, one| *id != edit.id || !is_approved(&one.item));
+            let remove_approved = |proposals: &mut BTreeMap<String, OfferProposal>| {
+                proposals.retain(|id, proposal| *id != edit.id || !is_approved(&proposal.item));
             };
-            self.offer_proposals_document(partner).update(settle).await?;
+            self.offer_proposals_document(partner).update(remove_approved).await?;
         }
         Ok(())
     }
@@ -90,37 +92,39 @@ impl Playbooks {
         &self,
         partner: &str,
         files: PlaybookFiles,
-        in_force: &Playbook,
+        active: &Playbook,
     ) -> Result<(Proposal, ValidProposal), PlaybookError> {
-        let (name, sent) = (partner.to_owned(), files.clone());
-        let dictionary = Arc::clone(&in_force.dictionary);
-        let tried = self.with_source(&in_force.id, move |source| propose(&name, source, &sent, &dictionary));
-        let sound = tried.await?.map_err(PlaybookError::Invalid)?;
-        let proposal = Proposal { at: (self.clock)(), offers: sound.offers.clone(), files, refused: None };
+        let (name, uploaded) = (partner.to_owned(), files.clone());
+        let dictionary = Arc::clone(&active.dictionary);
+        let validation =
+            self.with_source(&active.id, move |source| propose(&name, source, &uploaded, &dictionary));
+        let valid = validation.await?.map_err(PlaybookError::Invalid)?;
+        let proposal =
+            Proposal { at: (self.clock)(), offers: valid.offers.clone(), files, rejection_reason: None };
         let replace =
             |stored: &mut Option<Proposal>| Ok::<_, PlaybookError>(stored.replace(proposal.clone()));
         self.proposal_document(partner).update_option(replace).await?;
-        Ok((proposal, sound))
+        Ok((proposal, valid))
     }
 
     /// A partner's proposal, and whether it is active.
     pub async fn proposal(
         &self,
         partner: &str,
-        in_force: &Playbook,
+        active: &Playbook,
     ) -> Result<Option<(Proposal, bool)>, PlaybookError> {
         let stored = partial::skip_unreadable(self.proposal_document(partner).get().await)?;
         let Some(proposal) = stored.flatten() else { return Ok(None) };
         let (name, files) = (partner.to_owned(), proposal.files.clone());
         let compare = move |source: Source| is_published(&name, &source, &files);
-        let is_published = self.with_source(&in_force.id, compare).await?;
+        let is_published = self.with_source(&active.id, compare).await?;
         Ok(Some((proposal, is_published)))
     }
 
-    /// Says why a proposal is not taken. Whether there is one.
+    /// Records the reason for rejecting a proposal. Returns false if there is no proposal.
     pub async fn refuse_proposal(&self, partner: &str, reason: &Name) -> Result<bool, PlaybookError> {
         let refuse = |stored: &mut Option<Proposal>| {
-            Ok(stored.as_mut().map(|one| one.refused = Some(reason.clone())).is_some())
+            Ok(stored.as_mut().map(|proposal| proposal.rejection_reason = Some(reason.clone())).is_some())
         };
         self.proposal_document(partner).update_option(refuse).await
     }

@@ -8,7 +8,7 @@ use playbook::Dictionary;
 use std::sync::Arc;
 use storage::{Store, StoreError, StoredDictionary};
 
-/// More playbooks than are stored during a backup. Compiling one can take seconds.
+/// Exceeds the number of playbooks that could be stored during one backup. Bounded because each can take seconds to compile.
 const NEWEST_PLAYBOOKS: usize = 16;
 
 /// Numbers the tags of playbooks that are newer than the dictionary. Nodes would otherwise use numbers that are stored nowhere.

@@ -6,9 +6,9 @@
 //! A playbook is scheduled with the active one as its base. If it lacks a later change, such as a corrected price, it is not
 //! activated. Scheduling it again confirms it.
 
+use super::catalogue_versions::authored_id;
 use super::compiling::{check_build, run_blocking};
 use super::difference::{UndoCriterion, undone_changes};
-use super::editions::authored_id;
 use super::{PlaybookError, Playbooks};
 use node_runtime::jobs;
 use node_runtime::routing::NodeState;
@@ -20,39 +20,38 @@ use serde::{Deserialize, Serialize};
 use serde_json::Value as Json;
 use tracing::{error, info, warn};
 
-/// The key of the list.
+/// The store key of the schedule.
 pub(crate) const KEY: &str = "scheduled playbooks";
 /// The name of the job that activates playbooks. Every node compiles them; the owner of this key activates them.
 pub(crate) const JOB: &str = "playbook_schedule";
-/// Playbooks in the list at most.
 const SCHEDULED_MAX: usize = 64;
-/// Compiled so long before its time: the largest take seconds.
-const PREPARED_MS: i64 = 5 * MINUTE_MS;
+/// How long before its activation a playbook is compiled. The largest take seconds.
+const PRECOMPILE_LEAD_MS: i64 = 5 * MINUTE_MS;
 
-/// A playbook and its time.
+/// An entry in the activation schedule.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ScheduledPlaybook {
     pub id: String,
-    /// When it is to be activated.
+    /// The planned activation time.
     pub at: Timestamp,
-    /// Why it could not be.
+    /// The error, if the activation failed.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub error: Option<String>,
     /// The active playbook when it was scheduled, or the one that the schedule has activated since.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub base: Option<String>,
-    /// The draft whose version it is. Its edits are applied to whatever is active at that time.
+    /// The draft that produced this version. Its edits are applied to whichever playbook is active when it is due.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub draft: Option<String>,
 }
 
 impl Playbooks {
-    /// What is to be activated, in the order of time.
+    /// The scheduled activations, earliest first.
     pub async fn scheduled(&self) -> Result<Vec<ScheduledPlaybook>, PlaybookError> {
         Ok(self.schedule_document().get_or_default().await?)
     }
 
-    /// Has a stored playbook activated at a time, instead of the time it had before.
+    /// Schedules a stored playbook's activation, replacing any earlier entry for it.
     pub async fn schedule(
         &self,
         id: &str,
@@ -63,29 +62,29 @@ impl Playbooks {
         let (id, base) = (authored_id(id), self.last_committed(node.ownership()).await?);
         check_build(&*self.by_id(id).await?)?;
         let change = |list: &mut Vec<ScheduledPlaybook>| {
-            list.retain(|one| one.id != id);
+            list.retain(|entry| entry.id != id);
             if list.len() >= SCHEDULED_MAX {
                 return Err(PlaybookError::TooManyScheduled(SCHEDULED_MAX));
             }
             let draft = draft.map(str::to_owned);
             list.push(ScheduledPlaybook { id: id.to_owned(), at, error: None, base: base.clone(), draft });
-            list.sort_by_key(|one| one.at);
+            list.sort_by_key(|entry| entry.at);
             Ok(())
         };
         self.schedule_document().try_update(change).await
     }
 
-    /// Calls a playbook off; false when it was not in the list.
+    /// Cancels a scheduled activation. Returns false if there was none.
     pub async fn unschedule(&self, id: &str) -> Result<bool, PlaybookError> {
         let change = |list: &mut Vec<ScheduledPlaybook>| {
             let count = list.len();
-            list.retain(|one| one.id != id);
+            list.retain(|entry| entry.id != id);
             list.len() < count
         };
         Ok(self.schedule_document().update(change).await?)
     }
 
-    /// What the active playbook has changed since this one was scheduled, and this one lacks.
+    /// The changes made since scheduling that the scheduled playbook would overwrite.
     pub async fn overwritten_by(
         &self,
         scheduled: &ScheduledPlaybook,
@@ -93,43 +92,46 @@ impl Playbooks {
     ) -> Result<Vec<String>, PlaybookError> {
         if let Some(draft) = &scheduled.draft {
             return match async { self.conflicts(&self.draft(draft).await?, active).await }.await {
-                // It is reported when the draft is due.
+                // This error is reported when the draft is due.
                 Err(PlaybookError::Draft(_)) => Ok(Vec::new()),
                 conflicts => conflicts,
             };
         }
         let base = match &scheduled.base {
             Some(base) => Some(base.clone()),
-            // Earlier releases did not record it.
+            // Earlier releases did not record the base.
             None => {
-                let (stored_at_ms, noted) =
-                    (self.row(&scheduled.id).await?.stored_at_ms, self.store.activations().await?);
-                noted.into_iter().rfind(|one| one.at_ms < stored_at_ms).map(|one| one.playbook_id)
+                let (stored_at_ms, activations) =
+                    (self.load_row(&scheduled.id).await?.stored_at_ms, self.store.activations().await?);
+                activations
+                    .into_iter()
+                    .rfind(|activation| activation.at_ms < stored_at_ms)
+                    .map(|activation| activation.playbook_id)
             }
         };
-        let known = match base {
+        let base_document = match base {
             _ if scheduled.id == active => return Ok(Vec::new()),
             Some(base) if base == active => return Ok(Vec::new()),
             Some(base) => self.document(&base).await?,
             None => Json::Null,
         };
         let (newer, next) = (self.document(active).await?, self.document(&scheduled.id).await?);
-        run_blocking(move || undone_changes(&known, &newer, &next, UndoCriterion::Overwritten)).await
+        run_blocking(move || undone_changes(&base_document, &newer, &next, UndoCriterion::Overwritten)).await
     }
 
-    /// Activates the first playbook that is due and returns its id, and compiles what soon will be. Asked every second or so; a node
-    /// that is not to activate only compiles.
+    /// Activates the first playbook that is due and returns its id, and precompiles those due soon. Called about once a second. Nodes that
+    /// don't own the job only compile.
     pub async fn activate_due(
         &self,
         scheduled: &[ScheduledPlaybook],
         node: &NodeState,
     ) -> Result<Option<String>, PlaybookError> {
         let now = (self.clock)();
-        let soon = now.plus_ms(PREPARED_MS);
-        for due in scheduled.iter().filter(|one| one.at <= soon && one.error.is_none()).cloned() {
+        let soon = now.plus_ms(PRECOMPILE_LEAD_MS);
+        for due in scheduled.iter().filter(|entry| entry.at <= soon && entry.error.is_none()).cloned() {
             if due.at > now {
                 // Compile errors are reported when the entry is due.
-                let _kept = self.with_catalogue(&due.id).await;
+                let _cached = self.with_catalogue(&due.id).await;
                 continue;
             }
             // The list may be a minute old.
@@ -141,13 +143,15 @@ impl Playbooks {
                     info!(playbook = id, at = %due.at, "activated a scheduled playbook");
                     return Ok(Some(id));
                 }
-                Err(why) if passes(&why) => warn!(playbook = due.id, %why, "a scheduled playbook waits"),
-                Err(why) => {
-                    error!(playbook = due.id, %why, "a scheduled playbook can't be activated");
+                Err(error) if is_transient(&error) => {
+                    warn!(playbook = due.id, why = %error, "a scheduled playbook waits")
+                }
+                Err(error) => {
+                    error!(playbook = due.id, why = %error, "a scheduled playbook can't be activated");
                     let mark_failed = |list: &mut Vec<ScheduledPlaybook>| {
                         list.iter_mut()
-                            .filter(|one| **one == due)
-                            .for_each(|one| one.error = Some(why.to_string()));
+                            .filter(|entry| **entry == due)
+                            .for_each(|entry| entry.error = Some(error.to_string()));
                     };
                     self.schedule_document().update(mark_failed).await?;
                 }
@@ -156,8 +160,8 @@ impl Playbooks {
         Ok(None)
     }
 
-    /// Playbooks that were planned to follow it may undo it, as the end of a promotion does. So it becomes their base, unless they
-    /// lack an earlier change.
+    /// Activates `due`. Later scheduled playbooks may undo it on purpose, as at the end of a promotion, so it becomes their base unless
+    /// they lack an earlier change.
     async fn activate_scheduled(
         &self,
         due: &ScheduledPlaybook,
@@ -171,19 +175,19 @@ impl Playbooks {
             }
             return Box::pin(self.publish_draft(&draft, node)).await;
         }
-        let (active, mut followers) = (self.last_committed(node.ownership()).await?, Vec::new());
+        let (active, mut to_rebase) = (self.last_committed(node.ownership()).await?, Vec::new());
         for other in self.scheduled().await? {
             match &active {
                 Some(active) if other == *due || !self.overwritten_by(&other, active).await?.is_empty() => {}
-                _ => followers.push(other),
+                _ => to_rebase.push(other),
             }
         }
         self.activate(&due.id, node, Some(due)).await?;
         let change = |list: &mut Vec<ScheduledPlaybook>| {
-            list.retain(|one| one.id != due.id);
+            list.retain(|entry| entry.id != due.id);
             list.iter_mut()
-                .filter(|one| followers.contains(one))
-                .for_each(|one| one.base = Some(due.id.clone()));
+                .filter(|entry| to_rebase.contains(entry))
+                .for_each(|entry| entry.base = Some(due.id.clone()));
         };
         self.schedule_document().update(change).await?;
         Ok(due.id.clone())
@@ -194,13 +198,12 @@ impl Playbooks {
     }
 }
 
-/// Whether the same may succeed a moment later.
-fn passes(why: &PlaybookError) -> bool {
+fn is_transient(error: &PlaybookError) -> bool {
     matches!(
-        why,
+        error,
         PlaybookError::Refused(_)
             | PlaybookError::NotAdmitted
-            | PlaybookError::Unsettled(_)
+            | PlaybookError::Unconfirmed(_)
             | PlaybookError::Store(_)
     )
 }

@@ -38,7 +38,7 @@ impl Playbooks {
         if !skipped.is_empty() {
             return Err(PlaybookError::StageSkipped(skipped));
         }
-        self.check_beginning(in_force, &next.id).await?;
+        self.check_lineage(in_force, &next.id).await?;
         match self.approvals(Some(in_force), noted).await?.missing(&next.id) {
             0 => Ok(()),
             missing => Err(PlaybookError::NotApproved { id: next.id.to_string(), missing }),

@@ -13,7 +13,7 @@ use cluster::options::{Flaws, Timings};
 use cluster::placement::policy::Policy;
 use cluster::view::Standing;
 use cluster::{Handle, MemberOptions, NodeId, OwnershipChange, Release, ShardCount};
-use node_playbooks::editions::authored_id;
+use node_playbooks::catalogue_versions::authored_id;
 use node_playbooks::{PlaybookError, Playbooks};
 use node_runtime::environment::Environment;
 use node_runtime::error::NodeError;
@@ -215,7 +215,7 @@ impl Membership {
         loop {
             match playbooks.set_first_playbook(id, &self.handle).await {
                 Ok(()) => return Ok(()),
-                Err(error @ (PlaybookError::Refused(_) | PlaybookError::Unsettled(_))) => {
+                Err(error @ (PlaybookError::Refused(_) | PlaybookError::Unconfirmed(_))) => {
                     wait.report(&format!("for the cluster to agree on its first playbook: {error}"));
                 }
                 Err(error) => return Err(playbook_error(error)),

@@ -69,7 +69,7 @@ pub async fn begin(
     let files = question.files.into_iter().map(|file| (file.name, file.text)).collect();
     let accepted = core.state::<Playbooks>().check_with_catalogue(files).await?;
     let mask = TagMask::from_request(&request, &core);
-    mask.check_draft(&node_playbooks::draft_use(&core, &mask, &accepted).await?)?;
+    mask.check_draft(&node_playbooks::draft_hidden_tag_usage(&core, &mask, &accepted).await?)?;
     let active = core.node.playbook();
     let since = active.as_ref().map_or(now, |active| active.learning_since);
     let candidate = PlaybookState::new(accepted.playbook, since);

@@ -4,7 +4,7 @@ use crate::results::what_if::{WHAT_IFS, WhatIf, answer, start};
 use actix_web::{HttpRequest, web};
 use node_api::what_if::{WhatIfAnswer, WhatIfRequest};
 use node_playbooks::edits::try_edits;
-use node_playbooks::{as_if_active, draft_use};
+use node_playbooks::{as_if_active, draft_hidden_tag_usage};
 use node_web::access::caller::Caller;
 use node_web::error::Problem;
 use node_web::masks::TagMask;
@@ -28,7 +28,7 @@ pub async fn begin(
     let WhatIfRequest { edits } = body.read(&core).await?;
     let candidate = Box::pin(try_edits(&core, &edits)).await?;
     let mask = TagMask::from_request(&request, &core);
-    mask.check_draft(&draft_use(&core, &mask, &candidate).await?)?;
+    mask.check_draft(&draft_hidden_tag_usage(&core, &mask, &candidate).await?)?;
     let both = [core.node.require_playbook()?.playbook, candidate.playbook];
     // If one offer reads a hidden tag, so does the ranking of all.
     let offers = both.iter().flat_map(|playbook| &playbook.offers);

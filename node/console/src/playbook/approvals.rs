@@ -199,8 +199,10 @@ pub(super) async fn update(
 async fn page(visit: &Visit, id: &str, form: &Form) -> Result<HttpResponse, ApiRefusal> {
     let version = find(visit, id).await?;
     let (entry, state, path) = (&version.entry, version.state, visit.request.path());
-    let active =
-        visit.formatter.playbook().map(|it| node_playbooks::editions::authored_id(&it.id).to_owned());
+    let active = visit
+        .formatter
+        .playbook()
+        .map(|it| node_playbooks::catalogue_versions::authored_id(&it.id).to_owned());
     let (from, heading) = match state {
         State::Active => (None, "Changes since the files were last uploaded"),
         State::Earlier => (active, "What rolling back to it would change"),

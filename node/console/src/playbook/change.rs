@@ -20,7 +20,7 @@ use node_api::playbook_edit::{
     CheckQuery, EditAnswer, ItemAnswer, ItemEdit, PlaybookEdit, SUMMARY_BYTES_MAX,
 };
 use node_api::url::{encode, with_query};
-use node_playbooks::editions::authored_id;
+use node_playbooks::catalogue_versions::authored_id;
 use node_web::access::rights::Right;
 use node_web::access::token::new_secret;
 use node_web::error::Problem;

@@ -20,7 +20,7 @@ use learning::active::PlaybookState;
 use node_api::journey::preview::{JourneyPreview, JourneyPreviewAnswer, PreviewedStep};
 use node_api::time::Time;
 use node_api::value::to_json;
-use node_playbooks::draft_use;
+use node_playbooks::draft_hidden_tag_usage;
 use node_playbooks::edits::try_edits;
 use node_web::Core;
 use node_web::access::caller::Caller;
@@ -69,7 +69,7 @@ pub async fn preview(
     if !asked.edits.is_empty() {
         require(&caller, Right::Draft)?;
         let draft = Box::pin(try_edits(&core, &asked.edits)).await?;
-        hidden = draft_use(&core, &TagMask::from_request(&request, &core), &draft).await?;
+        hidden = draft_hidden_tag_usage(&core, &TagMask::from_request(&request, &core), &draft).await?;
         active = PlaybookState::new(draft.playbook, active.learning_since);
     }
     active.holds = Arc::default();

@@ -25,7 +25,7 @@ use node_api::message_test::{
 };
 use node_api::playbook_edit::ItemEdit;
 use node_api::value;
-use node_playbooks::draft_use;
+use node_playbooks::draft_hidden_tag_usage;
 use node_playbooks::edits::try_edits;
 use node_runtime::call_error::CallError;
 use node_web::Core;
@@ -257,7 +257,7 @@ impl Sampler {
         let (mut active, mut hidden) = (core.node.require_playbook()?, HiddenTagUsage::default());
         if !edits.is_empty() {
             let draft = Box::pin(try_edits(core, edits)).await?;
-            hidden = draft_use(core, &TagMask::from_request(request, core), &draft).await?;
+            hidden = draft_hidden_tag_usage(core, &TagMask::from_request(request, core), &draft).await?;
             active = PlaybookState {
                 holds: Arc::clone(&active.holds),
                 ..PlaybookState::new(draft.playbook, active.learning_since)

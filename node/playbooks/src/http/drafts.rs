@@ -5,10 +5,10 @@ use super::playbooks::{
 };
 use crate::approvals::Approvals;
 use crate::breaks::{Candidate, report_breakages};
-use crate::editions::authored_id;
+use crate::catalogue_versions::authored_id;
 use crate::edits::{check_sections, load_files, locate_problem, rebase};
 use crate::named_drafts::Draft;
-use crate::sent_files::SentFiles;
+use crate::uploaded_files::UploadedFiles;
 use crate::{Playbooks, ScheduledPlaybook};
 use actix_web::{HttpRequest, rt, web};
 use node_api::draft::{DraftAnswer, DraftEdit, DraftState, DraftsAnswer, PublishQuery};
@@ -193,10 +193,9 @@ async fn rebuild(
     ensure_not_scheduled(core, &draft).await?;
     let files = playbooks.draft_files(&draft, &base).await?;
     // Edits that change nothing must not store the base as a draft of itself.
-    let unchanged = playbooks.sent_files(&base).await?.filter(|uploaded| uploaded.files == files);
-    let base_id = unchanged.map_or_else(|| Some(base.clone()), |uploaded| uploaded.began_from);
-    let accepted = match playbooks.accept_draft(SentFiles { files: files.clone(), began_from: base_id }).await
-    {
+    let unchanged = playbooks.uploaded_files(&base).await?.filter(|uploaded| uploaded.files == files);
+    let base_id = unchanged.map_or_else(|| Some(base.clone()), |uploaded| uploaded.base_id);
+    let accepted = match playbooks.accept_draft(UploadedFiles { files: files.clone(), base_id }).await {
         Ok(accepted) => accepted,
         Err(error) => return Err(locate_problem(core, error.into(), files, &draft.edits).await),
     };

@@ -5,7 +5,7 @@ use crate::edits::{
     EditedFiles, edit_files, find_item, item_changes, load_files, locate_diagnostics, locate_problem,
 };
 use crate::patch::patch;
-use crate::sent_files::SentFiles;
+use crate::uploaded_files::UploadedFiles;
 use actix_web::{HttpRequest, web};
 use node_api::limits::check_optional_name;
 use node_api::playbook_edit::{
@@ -99,7 +99,7 @@ async fn edit(
     let mut attempts = 1;
     let (EditedFiles { active, before, after }, mut playbook) = loop {
         let edited = edit_files(&core, &edits, base_id.as_deref()).await?;
-        let uploaded = SentFiles { files: edited.after.clone(), began_from: Some(edited.active.clone()) };
+        let uploaded = UploadedFiles { files: edited.after.clone(), base_id: Some(edited.active.clone()) };
         // A retry finds its change already applied, and must not store the active playbook as a draft of itself.
         let dry_run = mode == EditMode::DryRun || edited.after == edited.before;
         let upload = Upload { uploaded, summary: summary.clone(), activate, at: None, dry_run };

@@ -1,7 +1,7 @@
 //! Estimates whom a playbook change affects, from a time-limited sample.
 
 use crate::difference::changed_items;
-use crate::lineage::{document_of, draft_use};
+use crate::lineage::{canonical_to_json, draft_hidden_tag_usage};
 use crate::{PlaybookFiles, Playbooks};
 use actix_web::{HttpRequest, web};
 use engine::decision::impact::Impact;
@@ -42,10 +42,13 @@ pub(crate) async fn estimate(
     let active = core.node.require_playbook()?.playbook;
     let changed = core.state::<Playbooks>().check_with_catalogue(files).await?;
     let mask = TagMask::from_request(request, core);
-    let rounding =
-        mask.rounding_for_draft(request, draft_use(core, &mask, &changed).await?, &changed.playbook)?;
+    let rounding = mask.rounding_for_draft(
+        request,
+        draft_hidden_tag_usage(core, &mask, &changed).await?,
+        &changed.playbook,
+    )?;
     let before = core.state::<Playbooks>().document(&active.id).await?;
-    let after = document_of(changed.canonical).await?;
+    let after = canonical_to_json(changed.canonical).await?;
     let compare = move || {
         let offers = changed_items(&before["offers"], &after["offers"]);
         let offers: Vec<Name> = offers.into_iter().take(CHANGES_MAX).map(Name::from).collect();

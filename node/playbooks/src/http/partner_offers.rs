@@ -2,7 +2,7 @@
 //! draft.
 
 use super::playbooks::active_id;
-use super::proposals::{PartnerPath, view};
+use super::proposals::{PartnerPath, partner_view};
 use crate::Playbooks;
 use crate::edits::{items_in_matching_files, load_files, try_edits};
 use crate::partner_view::PartnerView;
@@ -34,7 +34,7 @@ pub async fn list(
     partner_id: Result<PartnerPath, Problem>,
 ) -> ApiResult<PartnerOffersAnswer> {
     let playbook = core.node.require_playbook()?.playbook;
-    let view = view(&partner_id?.0, &playbook, &caller)?;
+    let view = partner_view(&partner_id?.0, &playbook, &caller)?;
     let proposals = core.state::<Playbooks>().offer_proposals(&view.partner.id).await?;
     let published = published_offers(&core, view).await?;
     let ids: BTreeSet<&String> = published.keys().chain(proposals.keys()).collect();
@@ -57,7 +57,7 @@ pub async fn put(
     body: Body<OfferProposalBody>,
 ) -> ApiResult<PartnerOffer> {
     let playbook = core.node.require_playbook()?.playbook;
-    let (view, id) = (view(&partner_id?.0, &playbook, &caller)?, offer?.0);
+    let (view, id) = (partner_view(&partner_id?.0, &playbook, &caller)?, offer?.0);
     let body = body.read(&core).await?;
     let item =
         body.item.ok_or_else(|| Problem::bad_request("bad_request", "item is missing; send the offer"))?;
@@ -94,7 +94,7 @@ pub async fn put(
         let problem = Problem::invalid("invalid_playbook", "the offer has errors");
         return Err(problem.with_diagnostics(view.redact_all(errors, &format!("{id} {item}"))));
     }
-    let proposal = OfferProposal { at: (core.clock)(), item, refused: None };
+    let proposal = OfferProposal { at: (core.clock)(), item, rejection_reason: None };
     let insert = |proposals: &mut BTreeMap<String, OfferProposal>| {
         proposals.insert(id.clone(), proposal.clone());
         let bytes: usize = proposals.values().map(|proposal| proposal.item.to_string().len()).sum();
@@ -117,7 +117,7 @@ pub async fn withdraw(
     offer: Result<OfferPath, Problem>,
 ) -> ApiResult<PartnerOffersAnswer> {
     let playbook = core.node.require_playbook()?.playbook;
-    let (view, id) = (view(&partner_id?.0, &playbook, &caller)?, offer?.0);
+    let (view, id) = (partner_view(&partner_id?.0, &playbook, &caller)?, offer?.0);
     core.state::<Playbooks>()
         .offer_proposals_document(&view.partner.id)
         .update(|proposals| proposals.remove(&id))
@@ -134,12 +134,14 @@ pub async fn refuse(
     body: Body<RefusalBody>,
 ) -> ApiResult<PartnerOffersAnswer> {
     let playbook = core.node.require_playbook()?.playbook;
-    let (view, id) = (view(&partner_id?.0, &playbook, &caller)?, offer?.0);
+    let (view, id) = (partner_view(&partner_id?.0, &playbook, &caller)?, offer?.0);
     let RefusalBody { reason } = body.read(&core).await?;
     check_name("reason", &reason, 256)?;
     let document = core.state::<Playbooks>().offer_proposals_document(&view.partner.id);
     let refused = document
-        .update(|proposals| proposals.get_mut(&id).map(|proposal| proposal.refused = Some(reason.clone())))
+        .update(|proposals| {
+            proposals.get_mut(&id).map(|proposal| proposal.rejection_reason = Some(reason.clone()))
+        })
         .await?;
     refused
         .ok_or_else(|| Problem::not_found("unknown_proposal", "the partner does not propose this offer"))?;
@@ -177,12 +179,12 @@ pub(super) fn to_response(
         is_published: view.owns(id),
         has_locked_rules: !keys.contains(&"rules"),
         state: match proposal {
-            Some(OfferProposal { refused: Some(_), .. }) => ProposalState::Refused,
+            Some(OfferProposal { rejection_reason: Some(_), .. }) => ProposalState::Refused,
             Some(_) => ProposalState::Waiting,
             None => ProposalState::InForce,
         },
         proposed_at: proposal.map(|proposal| Time(proposal.at)),
-        reason: proposal.and_then(|proposal| proposal.refused.clone()),
+        reason: proposal.and_then(|proposal| proposal.rejection_reason.clone()),
         edit: None,
     }
 }

@@ -3,11 +3,11 @@
 use crate::Playbooks;
 use crate::approvals::{Approval, Approvals, Person, Submission};
 use crate::breaks::{Candidate, report_breakages};
+use crate::catalogue_versions::authored_id;
 use crate::destinations::new_addresses;
-use crate::editions::authored_id;
 use crate::lineage::Changes;
-use crate::sent_files::SentFiles;
-use crate::spelling_links;
+use crate::normalized_aliases;
+use crate::uploaded_files::UploadedFiles;
 use crate::{AcceptedPlaybook, PlaybookError, PlaybookFiles, activation_preflight};
 use actix_web::{HttpRequest, HttpResponse, rt, web};
 use bytes::Bytes;
@@ -60,7 +60,7 @@ pub async fn post(
         check_base(&core, base_id).await?;
     }
     let files: PlaybookFiles = upload.files.into_iter().map(|file| (file.name, file.text)).collect();
-    let uploaded = SentFiles { files, began_from: upload.began_from };
+    let uploaded = UploadedFiles { files, base_id: upload.began_from };
     let upload =
         Upload { uploaded, summary: None, activate: upload.activate, at: upload.at, dry_run: query.dry_run };
     Ok(reply::json(&store(&request, &core, &caller, upload).await?))
@@ -68,7 +68,7 @@ pub async fn post(
 
 /// Uploaded files and the requested action. The caller has already been authorised.
 pub struct Upload {
-    pub uploaded: SentFiles,
+    pub uploaded: UploadedFiles,
     pub summary: Option<String>,
     /// Activate it now.
     pub activate: bool,
@@ -95,7 +95,7 @@ pub async fn store(
         let breaks = report_breakages(core, Candidate::Compiled(&checked)).await;
         return Ok(PlaybookAnswer { breaks, ..playbook_response(&checked, false, false) });
     }
-    let base_id = upload.uploaded.began_from.as_deref().map(|id| authored_id(id).to_owned());
+    let base_id = upload.uploaded.base_id.as_deref().map(|id| authored_id(id).to_owned());
     let accepted = playbooks.accept(upload.uploaded).await?;
     let (id, mut response) = (&accepted.playbook.id, playbook_response(&accepted, true, false));
     info!(playbook = %id, "stored a playbook");
@@ -228,7 +228,7 @@ pub async fn activate_playbook(core: &web::Data<Core>, id: &str) -> Result<Activ
 /// Waits briefly for the alias scan, then requests a background preflight and returns its id.
 pub(super) async fn after_activation(core: &Core, id: &str) -> Option<String> {
     info!(playbook = id, "activated a playbook");
-    spelling_links::settle(core).await;
+    normalized_aliases::settle(core).await;
     activation_preflight::request(core, id).await
 }
 
@@ -409,11 +409,11 @@ pub async fn changes(
 pub async fn files(core: web::Data<Core>, PlaybookPath(id): PlaybookPath) -> ApiResult<PlaybookFilesAnswer> {
     let uploaded = uploaded_files(&core, &id).await?;
     let files = uploaded.files.into_iter().map(|(name, text)| SentFileAnswer { name, text }).collect();
-    Ok(reply::json(&PlaybookFilesAnswer { id, began_from: uploaded.began_from, files }))
+    Ok(reply::json(&PlaybookFilesAnswer { id, began_from: uploaded.base_id, files }))
 }
 
-pub(crate) async fn uploaded_files(core: &Core, id: &str) -> Result<SentFiles, Problem> {
-    if let Some(uploaded) = core.state::<Playbooks>().sent_files(id).await? {
+pub(crate) async fn uploaded_files(core: &Core, id: &str) -> Result<UploadedFiles, Problem> {
+    if let Some(uploaded) = core.state::<Playbooks>().uploaded_files(id).await? {
         return Ok(uploaded);
     }
     core.state::<Playbooks>().by_id(id).await?;

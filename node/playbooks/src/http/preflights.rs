@@ -1,8 +1,9 @@
 //! Routes that start, monitor and stop preflights.
 
-use crate::draft_use;
+use crate::draft_hidden_tag_usage;
 use crate::preflight::{
-    self, CUSTOMERS_PER_SECOND, PREFLIGHTS, PreflightOutput, ReportTags, ScanLimits, ScanPace, as_if_active,
+    self, CUSTOMERS_PER_SECOND, FailureThresholds, PREFLIGHTS, PreflightOutput, ReportTags, ScanBudget,
+    as_if_active,
 };
 use crate::{Playbooks, activation_preflight};
 use actix_web::{HttpRequest, web};
@@ -37,14 +38,18 @@ pub async fn start(
 ) -> ApiResult<PreflightAnswer> {
     let params = body.read_with_files(&core).await?;
     let budget = scan_budget(&params)?;
-    let limits = ScanLimits {
+    let limits = FailureThresholds {
         counts: PreflightLimits { reach_min: params.reach_min, starved_max: params.starved_max },
         decision_us_max: params.decision_us_max,
     };
     let files = params.files.into_iter().map(|file| (file.name, file.text)).collect();
     let accepted = core.state::<Playbooks>().check_with_catalogue(files).await?;
     let mask = TagMask::from_request(&request, &core);
-    mask.rounding_for_draft(&request, draft_use(&core, &mask, &accepted).await?, &accepted.playbook)?;
+    mask.rounding_for_draft(
+        &request,
+        draft_hidden_tag_usage(&core, &mask, &accepted).await?,
+        &accepted.playbook,
+    )?;
     let active = as_if_active(&core, accepted.playbook);
     let task = preflight::start(Arc::clone(&core), active, (budget, limits)).await?;
     Ok(reply::json(&masked_response(&request, &core, &task)))
@@ -65,7 +70,7 @@ pub async fn show(
                 let playbook = core.state::<Playbooks>().with_catalogue(&stored.playbook).await?;
                 round_counts(
                     &mut stored,
-                    &ReportTags::of(&playbook),
+                    &ReportTags::from_playbook(&playbook),
                     &TagMask::from_request(&request, &core),
                 );
                 Some(stored)
@@ -84,7 +89,7 @@ pub async fn stop(request: HttpRequest, core: web::Data<Core>) -> ApiResult<Pref
 }
 
 fn masked_response(request: &HttpRequest, core: &Core, task: &Task<PreflightOutput>) -> PreflightAnswer {
-    let mut response = preflight::answer(task);
+    let mut response = preflight::to_response(task);
     round_counts(&mut response, &task.output.tags, &TagMask::from_request(request, core));
     response
 }
@@ -148,7 +153,7 @@ fn no_preflight() -> Problem {
     Problem::not_found("no_preflight", "no preflight was started; post one to /v1/playbooks/preflight")
 }
 
-fn scan_budget(params: &PreflightQuestion) -> Result<ScanPace, FieldError> {
+fn scan_budget(params: &PreflightQuestion) -> Result<ScanBudget, FieldError> {
     let per_second = params.customers_per_second.unwrap_or(CUSTOMERS_PER_SECOND);
     if !(1..=CUSTOMERS_PER_SECOND_MAX).contains(&per_second) {
         let detail = format!("customers_per_second must be 1 to {CUSTOMERS_PER_SECOND_MAX}");
@@ -160,5 +165,5 @@ fn scan_budget(params: &PreflightQuestion) -> Result<ScanPace, FieldError> {
     }
     // Checking a minimum reach needs a full scan.
     let default_max = params.reach_min.is_none().then_some(SAMPLE_CUSTOMERS);
-    Ok(ScanPace { per_second, customers_max: params.customers_max.or(default_max) })
+    Ok(ScanBudget { per_second, customers_max: params.customers_max.or(default_max) })
 }

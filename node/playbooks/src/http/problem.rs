@@ -12,11 +12,11 @@ impl From<PlaybookError> for Problem {
             PlaybookError::Invalid(diagnostics) => Problem::invalid("invalid_playbook", text)
                 .with_diagnostics(diagnostics.iter().map(MistakeAnswer::from_diagnostic).collect()),
             PlaybookError::StageSkipped(_) => Problem::invalid("stage_skipped", text),
-            PlaybookError::Newer { .. } | PlaybookError::Undoes { .. } | PlaybookError::Overwrites(_) => {
-                Problem::conflict("newer_playbook", elide_middle(text))
-            }
+            PlaybookError::OutdatedBase { .. }
+            | PlaybookError::RevertsChanges { .. }
+            | PlaybookError::Overwrites(_) => Problem::conflict("newer_playbook", elide_middle(text)),
             PlaybookError::NotApproved { .. } => Problem::conflict("not_approved", text),
-            PlaybookError::OwnPlaybook(_) => Problem::conflict("own_playbook", elide_middle(text)),
+            PlaybookError::SelfApproval(_) => Problem::conflict("own_playbook", elide_middle(text)),
             PlaybookError::TooManyScheduled(_) => Problem::invalid("too_many_scheduled", text),
             PlaybookError::NotBuilt(_) | PlaybookError::SourceNotBuilt(_) => {
                 Problem::invalid("not_built", text)
@@ -24,7 +24,7 @@ impl From<PlaybookError> for Problem {
             PlaybookError::Unknown(_) => Problem::not_found("unknown_playbook", text),
             PlaybookError::Refused(refusal) => Problem::from(refusal).with_detail(text),
             PlaybookError::NotAdmitted => Problem::from(cluster::state::Refusal::NoLeader).with_detail(text),
-            PlaybookError::Unsettled(_) => {
+            PlaybookError::Unconfirmed(_) => {
                 Problem::from(cluster::state::Refusal::Unconfirmed).with_detail(text)
             }
             PlaybookError::Draft(problem) => problem,

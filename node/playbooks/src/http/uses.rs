@@ -22,12 +22,12 @@ pub async fn list(
     let (UsesQuery { section, id }, playbook) = (query.into_inner(), core.node.require_playbook()?.playbook);
     let dependents =
         if caller.has_right(Right::Report) { dependents::read_all(&core).await? } else { Vec::new() };
-    let answer = move || {
+    let render = move || {
         let mut uses = find_uses(section.unwrap_or(UsedSection::Offers), &playbook, &dependents);
         uses.retain(|item| id.as_deref().is_none_or(|id| *id == *item.id));
         serde_json::to_vec(&UsesAnswer { uses })
     };
-    Ok(reply::json_bytes(run_blocking(answer).await?))
+    Ok(reply::json_bytes(run_blocking(render).await?))
 }
 
 /// `GET /v1/playbooks/{id}/breaks`

@@ -5,7 +5,7 @@ use actix_web::{HttpRequest, web};
 use node_api::model::{ImportedModelAnswer, ModelUpload};
 use node_api::playbook::SentFileAnswer;
 use node_playbooks::http::playbooks::{Upload, store};
-use node_playbooks::sent_files::SentFiles;
+use node_playbooks::uploaded_files::UploadedFiles;
 use node_playbooks::{PlaybookFiles, Playbooks};
 use node_web::Core;
 use node_web::access::caller::Caller;
@@ -35,8 +35,12 @@ pub async fn import(
     }
     let (playbook, now) = (core.node.require_playbook()?.playbook, (core.clock)());
     let began_from = Some(playbook.id.to_string());
-    let mut files =
-        core.state::<Playbooks>().sent_files(&playbook.id).await?.map(|sent| sent.files).unwrap_or_default();
+    let mut files = core
+        .state::<Playbooks>()
+        .uploaded_files(&playbook.id)
+        .await?
+        .map(|sent| sent.files)
+        .unwrap_or_default();
     let write = move || write_file(upload, &playbook, &files, now).map(|answer| (answer, files));
     let mut answer;
     (answer, files) = core.blocking_pool.run(write).await??;
@@ -54,7 +58,7 @@ pub async fn import(
         core.state::<Playbooks>().check(files).await?;
         return Ok(reply::json(&answer));
     }
-    let (sent, summary) = (SentFiles { files, began_from }, Some("Import a model".to_owned()));
+    let (sent, summary) = (UploadedFiles { files, base_id: began_from }, Some("Import a model".to_owned()));
     let upload = Upload { uploaded: sent, summary, activate: true, at: None, dry_run: false };
     let stored = store(&request, &core, &caller, upload).await?;
     (answer.playbook, answer.active, answer.scheduled) = (stored.id.into(), true, stored.scheduled);

@@ -3,7 +3,7 @@
 //! Nodes always run the canonical form, which has the same id. Both are stored in chunks that versions share. The version of a draft
 //! exists only in this form until it is activated.
 
-use super::editions::authored_id;
+use super::catalogue_versions::authored_id;
 use super::{AcceptedPlaybook, PlaybookError, PlaybookFiles, Playbooks, chunks, compiling::run_blocking};
 use bytes::Bytes;
 use node_runtime::store::kv::{Document, Format, unreadable};
@@ -12,64 +12,71 @@ use serde::{Deserialize, Serialize};
 use std::io;
 use storage::PlaybookRow;
 
-/// The key of a playbook's files, before its id.
+/// The key of a playbook's files is this prefix followed by its id.
 const KEY_PREFIX: &str = "playbook-files/";
-const FORMAT: Format<Stored> = Format {
+const FORMAT: Format<StoredFiles> = Format {
     version: 2,
     decode: |version, text| match version {
-        1 => Ok(Stored::Packed(text.to_owned())),
+        1 => Ok(StoredFiles::Packed(text.to_owned())),
         _ => serde_json::from_str(text).map_err(|error| error.to_string()),
     },
     ..Format::JSON
 };
 
 #[derive(Serialize, Deserialize)]
-enum Stored {
-    /// Format 1: compressed [`SentFiles`].
+enum StoredFiles {
+    /// Format 1: compressed [`UploadedFiles`].
     Packed(String),
     /// The hashes of the chunks.
-    Chunked { files: Vec<String>, canonical: Vec<String>, began_from: Option<String>, stored_at_ms: i64 },
+    Chunked {
+        files: Vec<String>,
+        canonical: Vec<String>,
+        #[serde(rename = "began_from")]
+        base_id: Option<String>,
+        stored_at_ms: i64,
+    },
 }
 
-/// What the author of a playbook sent.
+/// A playbook's files as uploaded.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-pub struct SentFiles {
-    /// Name and text of each.
+pub struct UploadedFiles {
     pub files: PlaybookFiles,
-    /// The playbook that the author began from; `None`: the author did not say.
-    pub began_from: Option<String>,
+    /// The id of the base playbook, if the author specified one.
+    #[serde(rename = "began_from")]
+    pub base_id: Option<String>,
 }
 
-impl From<PlaybookFiles> for SentFiles {
+impl From<PlaybookFiles> for UploadedFiles {
     fn from(files: PlaybookFiles) -> Self {
-        SentFiles { files, began_from: None }
+        UploadedFiles { files, base_id: None }
     }
 }
 
 impl Playbooks {
     /// The files of a stored playbook; `None`: only its canonical form is kept.
-    pub async fn sent_files(&self, id: &str) -> Result<Option<SentFiles>, PlaybookError> {
+    pub async fn uploaded_files(&self, id: &str) -> Result<Option<UploadedFiles>, PlaybookError> {
         Ok(match self.files_document(id).get().await? {
             None => None,
-            Some(Stored::Packed(text)) => Some(decode(id, move || chunks::unpack(&text)).await?),
-            Some(Stored::Chunked { files, began_from, .. }) => {
+            Some(StoredFiles::Packed(text)) => Some(decode(id, move || chunks::unpack(&text)).await?),
+            Some(StoredFiles::Chunked { files, base_id, .. }) => {
                 let json = chunks::read(&*self.store, &files).await?;
-                Some(SentFiles { files: decode(id, move || Ok(json)).await?, began_from })
+                Some(UploadedFiles { files: decode(id, move || Ok(json)).await?, base_id })
             }
         })
     }
 
-    /// [`SentFiles::began_from`], without reading the files.
-    pub(super) async fn began_from(&self, id: &str) -> Result<Option<String>, PlaybookError> {
+    /// [`UploadedFiles::base_id`], without reading the files.
+    pub(super) async fn base_id(&self, id: &str) -> Result<Option<String>, PlaybookError> {
         match self.files_document(id).get().await? {
-            Some(Stored::Chunked { began_from, .. }) => Ok(began_from),
-            _ => Ok(self.sent_files(id).await?.and_then(|sent| sent.began_from)),
+            Some(StoredFiles::Chunked { base_id, .. }) => Ok(base_id),
+            _ => Ok(self.uploaded_files(id).await?.and_then(|uploaded| uploaded.base_id)),
         }
     }
 
     /// The row of a version, assembled from its chunks.
     pub(super) async fn chunked_row(&self, id: &str) -> Result<PlaybookRow, PlaybookError> {
-        let Some(Stored::Chunked { canonical, stored_at_ms, .. }) = self.files_document(id).get().await?
+        let Some(StoredFiles::Chunked { canonical, stored_at_ms, .. }) =
+            self.files_document(id).get().await?
         else {
             return Err(PlaybookError::Unknown(id.to_owned()));
         };
@@ -77,27 +84,27 @@ impl Playbooks {
         Ok(PlaybookRow { id: authored_id(id).to_owned(), stored_at_ms, body })
     }
 
-    /// Keeps the files of a playbook. The last ones with the same id count.
-    pub(super) async fn keep_sent_files(
+    /// Stores a playbook's files. The latest upload for an id wins.
+    pub(super) async fn store_uploaded_files(
         &self,
         accepted: &AcceptedPlaybook,
-        sent: SentFiles,
+        uploaded: UploadedFiles,
     ) -> Result<(), PlaybookError> {
-        let SentFiles { files, began_from } = sent;
+        let UploadedFiles { files, base_id } = uploaded;
         let json = run_blocking(move || serde_json::to_vec(&files).expect("texts are JSON")).await?;
-        let stored = Stored::Chunked {
+        let stored = StoredFiles::Chunked {
             files: chunks::write(&*self.store, json.into()).await?,
             canonical: chunks::write(&*self.store, Bytes::from_owner(accepted.canonical.clone())).await?,
-            began_from: began_from.map(|id| authored_id(&id).to_owned()),
+            base_id: base_id.map(|id| authored_id(&id).to_owned()),
             stored_at_ms: (self.clock)().ms(),
         };
         let (_, mut revision) = self.files_document(&accepted.playbook.id).read().await?;
-        // Somebody who replaced it at this moment has sent the same playbook.
+        // A concurrent writer has uploaded the same playbook, so losing the race is harmless.
         self.files_document(&accepted.playbook.id).replace(&mut revision, &stored).await?;
         Ok(())
     }
 
-    fn files_document(&self, id: &str) -> Document<'_, Stored> {
+    fn files_document(&self, id: &str) -> Document<'_, StoredFiles> {
         Document::with_format(&*self.store, &key(id), FORMAT)
     }
 }
@@ -127,30 +134,30 @@ mod tests {
         Playbooks::new(Arc::clone(store), Arc::new(|| Timestamp::from_ms(0)))
     }
 
-    fn sent() -> SentFiles {
+    fn sample_upload() -> UploadedFiles {
         let text = "# why\ntags: [{id: n, type: int}]\noffers: [{id: a}]\n";
-        SentFiles { files: vec![("a.yaml".to_owned(), text.to_owned())], began_from: Some("p-1".to_owned()) }
+        UploadedFiles { files: vec![("a.yaml".to_owned(), text.to_owned())], base_id: Some("p-1".to_owned()) }
     }
 
     #[actix_web::test]
     async fn another_node_reads_the_version_of_a_draft_from_its_chunks() {
         let store: Arc<dyn Store> = Arc::new(Memory::default());
-        let id = open(&store).accept_draft(sent()).await.unwrap().playbook.id.clone();
+        let id = open(&store).accept_draft(sample_upload()).await.unwrap().playbook.id.clone();
         assert!(store.playbooks().await.unwrap().is_empty());
         assert_eq!(open(&store).by_id(&id).await.unwrap().id, id);
-        assert_eq!(open(&store).sent_files(&id).await.unwrap(), Some(sent()));
+        assert_eq!(open(&store).uploaded_files(&id).await.unwrap(), Some(sample_upload()));
     }
 
     #[actix_web::test]
     async fn files_in_the_first_format_are_read() {
         let store: Arc<dyn Store> = Arc::new(Memory::default());
-        let packed = chunks::pack(&serde_json::to_vec(&sent()).unwrap());
+        let packed = chunks::pack(&serde_json::to_vec(&sample_upload()).unwrap());
         for (id, text) in [("old", packed), ("damaged", "nonsense".to_owned())] {
             let record = Document::with_format(&*store, &key(id), Format::TEXT);
             record.replace(&mut Revision::default(), &text).await.unwrap();
         }
-        assert_eq!(open(&store).sent_files("old").await.unwrap(), Some(sent()));
-        assert_eq!(open(&store).began_from("old").await.unwrap(), sent().began_from);
-        assert!(open(&store).sent_files("damaged").await.is_err());
+        assert_eq!(open(&store).uploaded_files("old").await.unwrap(), Some(sample_upload()));
+        assert_eq!(open(&store).base_id("old").await.unwrap(), sample_upload().base_id);
+        assert!(open(&store).uploaded_files("damaged").await.is_err());
     }
 }

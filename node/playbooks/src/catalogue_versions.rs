@@ -60,7 +60,7 @@ impl Playbooks {
         if !node.playbook().as_ref().is_some_and(is_behind) {
             return Ok(());
         }
-        let _guard = self.changing.lock().await;
+        let _guard = self.change_lock.lock().await;
         if let Some(active) = node.playbook().filter(is_behind) {
             let next = self.with_catalogue(&active.playbook.id).await?;
             self.archive.record_change(Some(&active.playbook), &next).await?;
@@ -76,7 +76,7 @@ impl Playbooks {
     pub async fn with_catalogue(&self, id: &str) -> Result<Arc<Playbook>, PlaybookError> {
         let version = self.catalogue.latest().await?;
         let id = combined_id(id, &version);
-        if parse_catalogue_version(&id).is_none() || self.recently_used(&id).is_some() {
+        if parse_catalogue_version(&id).is_none() || self.get_cached(&id).is_some() {
             return self.by_id(&id).await;
         }
         let playbook = self.with_catalogue_version(&id, version).await?;
@@ -93,8 +93,8 @@ impl Playbooks {
         id: &str,
         version: Arc<CatalogueVersion>,
     ) -> Result<Arc<Playbook>, PlaybookError> {
-        let playbook = self.combine(id, self.row(id).await?.body, version).await?;
-        self.keep(Arc::clone(&playbook));
+        let playbook = self.combine(id, self.load_row(id).await?.body, version).await?;
+        self.insert_cached(Arc::clone(&playbook));
         Ok(playbook)
     }
 
