@@ -1,9 +1,9 @@
 //! Counts the fact log on all nodes: reports, outcome counts and the size of the learner's sample.
 //!
-//! The node that is responsible for a log adds up its new facts to a [`Delta`](delta::Delta), and submits that as one row. One node,
-//! the [`merger`], adds the deltas of all logs to the stored totals, in numbered rounds, and publishes the table of outcome counts
-//! that all nodes decide by. A log has one delta in flight, which starts at the log's merged position. So a delta is merged once,
-//! whichever node computed it and however often it was submitted. Leaves out what is made of the counts.
+//! The node that is responsible for a log sums its new facts into a [`Delta`](delta::Delta), and submits that as one row. One node, the
+//! [`merger`], adds the deltas of all logs to the stored totals in numbered rounds, and publishes the table of outcome counts that
+//! decisions use. A log has one delta in flight, which starts at the log's merged position. A delta is therefore merged exactly once,
+//! whichever node computed it and however often it was submitted.
 
 pub mod delta;
 pub mod merger;
@@ -14,7 +14,7 @@ mod upgrade;
 use crate::learner::shared::LEARNER;
 use crate::results::watch::{DRIFT, EXPERIMENTS};
 use delta::Submission;
-use merger::{Merged, Merger};
+use merger::{MergeOutcome, Merger};
 use node_runtime::consumer::Consumer;
 use node_runtime::jobs::{Job, JobContext, JobResult, owner};
 use node_web::Core;
@@ -24,38 +24,41 @@ use std::sync::Arc;
 use std::time::Duration;
 use tokio::time::{Instant, sleep, timeout, timeout_at};
 
-/// Notifies the jobs that read the totals after a round. No record has this key.
-pub(crate) const MERGED: &str = "counts-merged";
-/// The interval of a job that is woken by changes.
-pub(crate) const UNWOKEN_EVERY: Duration = Duration::from_secs(60);
+/// The notification key that wakes the readers of the totals after a round. No record is stored under it.
+pub(crate) const MERGED_KEY: &str = "counts-merged";
+/// The fallback polling interval of a job that is normally woken by notifications.
+pub(crate) const FALLBACK_INTERVAL: Duration = Duration::from_secs(60);
 
-/// The jobs that count a log, and that merge.
-const COUNTER: &str = "results";
-const MERGER: &str = "counts";
-/// Notifies the merger. No record has this key.
-const SUBMITTED: &str = "counts-submitted";
-/// How often a job checks what it has in memory.
+/// The names of the counting job and the merging job.
+const COUNTER_JOB: &str = "results";
+const MERGER_JOB: &str = "counts";
+/// The notification key that wakes the merger. No record is stored under it.
+const SUBMITTED_KEY: &str = "counts-submitted";
+/// How often a job checks its in-memory state.
 const TICK: Duration = Duration::from_millis(250);
 /// The bounds of the time between two rounds. It grows while facts keep coming, because each round costs a lightweight transaction.
 const ROUND_PAUSE: (Duration, Duration) = (TICK, Duration::from_secs(4));
 /// The bounds of the time between two checks whether a delta is merged.
-const MERGE_CHECK: (Duration, Duration) = (Duration::from_millis(25), Duration::from_millis(500));
+const MERGE_POLL_INTERVAL: (Duration, Duration) = (Duration::from_millis(25), Duration::from_millis(500));
 /// The delay before a restart.
 const RETRY_AFTER: Duration = Duration::from_secs(2);
 
 /// Starts the jobs that count, merge and fetch tables.
 pub(crate) fn start_jobs(core: &Arc<Core>) {
-    core.per_log(Job::periodic(COUNTER, TICK).retry_after(RETRY_AFTER), count_log);
-    core.singleton(Job::periodic(MERGER, UNWOKEN_EVERY).watching(SUBMITTED).retry_after(RETRY_AFTER), merge);
+    core.per_log(Job::periodic(COUNTER_JOB, TICK).retry_after(RETRY_AFTER), count_log);
+    core.singleton(
+        Job::periodic(MERGER_JOB, FALLBACK_INTERVAL).watching(SUBMITTED_KEY).retry_after(RETRY_AFTER),
+        merge,
+    );
     outcome_table::start_job(core);
 }
 
 /// Reports that a job has caught up, and waits at most `limit`. Returns whether the job was woken.
-pub(crate) async fn is_woken_within(job: &JobContext, limit: Duration) -> bool {
+pub(crate) async fn idle_with_timeout(job: &JobContext, limit: Duration) -> bool {
     timeout(limit, job.idle()).await.is_ok()
 }
 
-/// Waits until a job is woken, and for at least `pause` unless a caller waits for it.
+/// Waits for a notification, and debounces further ones until `pause` has elapsed, unless a caller is awaiting the job.
 pub(crate) async fn wait_for_change(job: &JobContext, pause: Duration) {
     let until = Instant::now() + pause;
     job.idle().await;
@@ -74,7 +77,7 @@ async fn count_log(core: &Core, job: &JobContext, log: u32) -> JobResult {
     };
     loop {
         let mut consumer =
-            Consumer::for_log(COUNTER, log, progress.position(log)).reporting_to(job, &core.clock);
+            Consumer::for_log(COUNTER_JOB, log, progress.position(log)).reporting_to(job, &core.clock);
         let mut submission = loop {
             let (active, now) = (core.node.require_playbook()?, (core.clock)());
             match Submission::read(store, &mut consumer, log, &active.playbook, now).await? {
@@ -82,29 +85,29 @@ async fn count_log(core: &Core, job: &JobContext, log: u32) -> JobResult {
                 None => job.idle().await,
             }
         };
-        let mut delay = MERGE_CHECK.0;
+        let mut delay = MERGE_POLL_INTERVAL.0;
         progress = loop {
-            if let Some(progress) = submission.offer(store, (core.clock)()).await? {
+            if let Some(progress) = submission.submit(store, (core.clock)()).await? {
                 break progress;
             }
-            notify(core, MERGER, SUBMITTED);
+            notify(core, MERGER_JOB, SUBMITTED_KEY);
             sleep(delay).await;
-            delay = MERGE_CHECK.1.min(delay * 2);
+            delay = MERGE_POLL_INTERVAL.1.min(delay * 2);
         };
         // All logs learn of a round at about the same time, so their next deltas are in time for the next one.
         let until = Instant::now() + Duration::from_millis(progress.pause_ms / 2);
         while !submission.is_full && !job.is_awaited() && Instant::now() < until {
-            sleep(MERGE_CHECK.0).await;
+            sleep(MERGE_POLL_INTERVAL.0).await;
         }
     }
 }
 
-/// Merges deltas and publishes tables. Starts over from what is stored whenever another node has done so.
+/// Merges deltas and publishes tables. Reloads the stored state whenever another node has merged.
 async fn merge(core: &Core, job: &JobContext) -> JobResult {
     loop {
         let zone = core.node.require_playbook()?.playbook.tenant.zone.clone();
         let (store, days) = (Arc::clone(&core.store), core.options.reports_days);
-        if let Some(merger) = Merger::begin(store, days, &zone, (core.clock)()).await? {
+        if let Some(merger) = Merger::open(store, days, &zone, (core.clock)()).await? {
             merge_until_superseded(core, job, merger).await?;
         }
         sleep(TICK).await;
@@ -112,36 +115,36 @@ async fn merge(core: &Core, job: &JobContext) -> JobResult {
 }
 
 async fn merge_until_superseded(core: &Core, job: &JobContext, mut merger: Merger) -> JobResult {
-    let mut publisher = Publisher::begin(&*core.store).await?;
+    let mut publisher = Publisher::open(&*core.store).await?;
     let (mut busy_since, mut next_round) = (Instant::now(), Instant::now());
-    // `begin` may have completed a round.
+    // `Merger::open` may have completed a round.
     let (mut has_deltas, mut has_merged) = (true, true);
     loop {
-        let began = Instant::now();
-        if has_deltas && (began >= next_round || core.jobs.is_expedited()) {
+        let started = Instant::now();
+        if has_deltas && (started >= next_round || core.jobs.is_expedited()) {
             has_deltas = false;
-            if began > next_round + ROUND_PAUSE.1 {
-                busy_since = began;
+            if started > next_round + ROUND_PAUSE.1 {
+                busy_since = started;
             }
             let pause = (busy_since.elapsed() / 2).clamp(ROUND_PAUSE.0, ROUND_PAUSE.1);
             let merged = merger.merge(pause, (core.clock)()).await;
             actors::serving::metrics::record_evidence_write(merged.is_ok());
             match merged? {
-                Merged::Superseded => return Ok(()),
-                Merged::Nothing => {}
+                MergeOutcome::Superseded => return Ok(()),
+                MergeOutcome::Idle => {}
                 // Merging takes at most half of the time.
-                Merged::Round => {
-                    (has_merged, next_round) = (true, Instant::now() + pause.max(began.elapsed()));
+                MergeOutcome::Completed => {
+                    (has_merged, next_round) = (true, Instant::now() + pause.max(started.elapsed()));
                 }
             }
         }
         if std::mem::take(&mut has_merged) {
-            [LEARNER, EXPERIMENTS, DRIFT].into_iter().for_each(|job| notify(core, job, MERGED));
+            [LEARNER, EXPERIMENTS, DRIFT].into_iter().for_each(|job| notify(core, job, MERGED_KEY));
         }
         if !publisher.publish_if_due(&*core.store, &merger, (core.clock)(), job).await? {
             return Ok(());
         }
-        has_deltas |= is_woken_within(job, TICK).await;
+        has_deltas |= idle_with_timeout(job, TICK).await;
     }
 }
 

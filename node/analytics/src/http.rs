@@ -67,7 +67,7 @@ pub(crate) const ROUTES: &[Route] = &[
     route!(Get, "/v1/leads", "showLeads", Report, reports::leads)
         .summary("What partners owe for accepted offers, by day, partner and offer.")
         .errors(&[400]),
-    route!(Post, "/v1/backtests", "beginBacktest", Draft, backtest::begin)
+    route!(Post, "/v1/backtests", "beginBacktest", Draft, backtest::start)
         .limits(Limits::PLAYBOOK_FILES)
         .summary(
             "Start a backtest, which replays logged decisions under another playbook. Returns immediately.",

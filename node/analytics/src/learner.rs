@@ -16,7 +16,7 @@ pub(crate) mod shared;
 pub(crate) mod model_retention;
 pub mod model_files;
 
-use crate::counting::{MERGED, UNWOKEN_EVERY, is_woken_within};
+use crate::counting::{FALLBACK_INTERVAL, MERGED_KEY, idle_with_timeout};
 use crate::metrics;
 use accumulation::Accumulated;
 use actors::serving::options::Clock;
@@ -64,9 +64,9 @@ pub(crate) fn start_jobs(core: &Arc<Core>) {
         clock: Arc::clone(&core.clock),
     };
     let (learning, following) = (learner(core), learner(core));
-    let job = |name, key| Job::periodic(name, UNWOKEN_EVERY).watching(key).retry_after(RETRY_AFTER);
+    let job = |name, key| Job::periodic(name, FALLBACK_INTERVAL).watching(key).retry_after(RETRY_AFTER);
     core.jobs
-        .singleton(job(LEARNER, MERGED), &core.node, async move |job| Ok(learning.learn_on(job).await?));
+        .singleton(job(LEARNER, MERGED_KEY), &core.node, async move |job| Ok(learning.learn_on(job).await?));
     let (logged, tried_at) = (Cell::new(None), Cell::new(Instant::now()));
     core.jobs.on_every_node(job("models", LEARNER), async move |job| {
         let mut is_stale = true;
@@ -77,7 +77,7 @@ pub(crate) fn start_jobs(core: &Arc<Core>) {
             }
             following.check_tiers(&logged, &tried_at).await;
             followed?;
-            is_woken_within(job, TICK).await;
+            idle_with_timeout(job, TICK).await;
             is_stale |= job.record_may_have_changed();
         }
     });
@@ -168,7 +168,7 @@ impl Learner {
                     checked = Some(active.playbook);
                 }
             }
-            is_woken_within(job, TICK).await;
+            idle_with_timeout(job, TICK).await;
         }
     }
 }
@@ -268,7 +268,7 @@ impl<'a> Learning<'a> {
             if (sums_changed || self.is_due(job)) && !self.publish(&active).await? {
                 break;
             }
-            is_woken_within(job, TICK).await;
+            idle_with_timeout(job, TICK).await;
             is_stale |= job.record_may_have_changed();
         }
         Ok(())

@@ -1,6 +1,6 @@
-//! What a stretch of one fact log adds to the totals, and how it reaches the merger.
+//! The sums that a range of one fact log adds to the totals, and their submission to the merger.
 
-use super::progress::{Progress, unreadable};
+use super::progress::{Progress, corrupt_row};
 use crate::learner::sample::{self, HourCounts};
 use crate::learner::sources::candidates;
 use crate::metrics;
@@ -19,15 +19,14 @@ use std::collections::BTreeMap;
 use storage::{Row, Store, StoreError, StoredFacts};
 use tracing::warn;
 
-/// Turns read from the store at once.
-const TURNS_AT_ONCE: usize = 500;
+const TURNS_PER_READ: usize = 500;
 /// A delta ends after this many turns, rows of reports, or days. That keeps it to a few megabytes.
 const TURNS_MAX: usize = 50_000;
 const ROWS_MAX: usize = 4_000;
 const DAYS_MAX: usize = 8;
-/// The merger deletes deltas. This removes one that arrived after its round.
-const KEPT_MS: i64 = 400 * DAY_MS;
-/// A withdrawal that arrives later than this is history, as in the first import of consents, and counts as no opt-out.
+/// The merger deletes deltas. The TTL removes any that arrive after their round.
+const TTL_MS: i64 = 400 * DAY_MS;
+/// A withdrawal that arrives later than this is historical data, as in an initial consent import, and is not counted as an opt-out.
 const OPT_OUT_DELAY_MS_MAX: i64 = 7 * DAY_MS;
 
 /// Sums that are added to the totals. They may be negative.
@@ -52,10 +51,10 @@ pub struct Delta {
 
 impl Delta {
     pub(super) fn add_turn(&mut self, turn: &StoredFacts, zone: &TimeZone) {
-        let read = decode(&turn.body, &[]).and_then(|facts| Ok((facts, outcome_changes(&turn.body)?)));
-        let (facts, changes): (Vec<DecodedFact<CountedBody>>, _) = match read {
-            Ok(read) => read,
-            // One row that nobody can read must not end all reports.
+        let decoded = decode(&turn.body, &[]).and_then(|facts| Ok((facts, outcome_changes(&turn.body)?)));
+        let (facts, changes): (Vec<DecodedFact<CountedBody>>, _) = match decoded {
+            Ok(decoded) => decoded,
+            // One unreadable row must not stop all reports.
             Err(error) => return warn!(%error, "a turn's facts can't be counted"),
         };
         changes.iter().for_each(|change| self.outcomes.add(change));
@@ -105,9 +104,9 @@ impl Delta {
             .value
             .split_first_chunk()
             .and_then(|(length, rest)| rest.split_at_checked(u32::from_le_bytes(*length) as usize));
-        let (outcomes, rest) = split.ok_or_else(|| unreadable(row, &"it is too short"))?;
-        let outcomes = OutcomeCounts::decode(outcomes).map_err(|error| unreadable(row, &error))?;
-        Ok(Delta { outcomes, ..msgpack::from_slice(rest).map_err(|error| unreadable(row, &error))? })
+        let (outcomes, rest) = split.ok_or_else(|| corrupt_row(row, &"it is too short"))?;
+        let outcomes = OutcomeCounts::decode(outcomes).map_err(|error| corrupt_row(row, &error))?;
+        Ok(Delta { outcomes, ..msgpack::from_slice(rest).map_err(|error| corrupt_row(row, &error))? })
     }
 
     fn encode(&self) -> Vec<u8> {
@@ -122,19 +121,19 @@ impl Delta {
     }
 }
 
-/// The positions between which a delta has counted; 0 is before the first fact.
+/// The range of log positions that a delta covers; 0 is before the first fact.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Stretch {
+pub(super) struct LogRange {
     pub log: u32,
     pub from: i64,
     pub to: i64,
 }
 
-impl Stretch {
-    pub fn parse(key: &str) -> Option<Stretch> {
+impl LogRange {
+    pub fn parse(key: &str) -> Option<LogRange> {
         let mut parts = key.split('/');
         let log = parts.next()?.parse().ok()?;
-        Some(Stretch { log, from: parts.next()?.parse().ok()?, to: parts.next()?.parse().ok()? })
+        Some(LogRange { log, from: parts.next()?.parse().ok()?, to: parts.next()?.parse().ok()? })
     }
 
     /// Whether it starts at its log's merged position.
@@ -144,25 +143,25 @@ impl Stretch {
 }
 
 /// The partition of the deltas that are submitted for a round.
-pub(super) fn inbox(round: i64) -> String {
+pub(super) fn inbox_partition(round: i64) -> String {
     format!("counts/inbox/{round}")
 }
 
-/// A delta on its way to the merger.
+/// An encoded delta that has not been merged yet.
 pub struct Submission {
     /// Whether the log may have more facts.
     pub is_full: bool,
-    stretch: Stretch,
+    log_range: LogRange,
     value: Vec<u8>,
     /// The round that it was last submitted for.
     round: i64,
 }
 
 impl Submission {
-    /// Adds up the next facts of a log, and stores those that are sampled for the learner. `None`: there are none.
+    /// Sums the next facts of a log, and stores those that are sampled for the learner. Returns `None` if there are no new facts.
     ///
     /// # Errors
-    /// Those of the store. The consumer has moved on then: start over from the merged position.
+    /// Store errors. The consumer may have advanced, so restart from the merged position.
     pub async fn read(
         store: &dyn Store,
         consumer: &mut Consumer,
@@ -173,12 +172,12 @@ impl Submission {
         let from = consumer.position_us().unwrap_or(0);
         let (mut delta, mut sampled, mut count) = (Delta::default(), Vec::new(), 0);
         let is_full = loop {
-            let turns = consumer.poll(store, TURNS_AT_ONCE).await?;
+            let turns = consumer.poll(store, TURNS_PER_READ).await?;
             turns.iter().for_each(|turn| delta.add_turn(turn, &playbook.tenant.zone));
             sampled.extend(candidates(store, &turns, playbook).await?);
             count += turns.len();
             let is_full = count >= TURNS_MAX || delta.is_full();
-            if is_full || turns.len() < TURNS_AT_ONCE {
+            if is_full || turns.len() < TURNS_PER_READ {
                 break is_full;
             }
             // A store that answers from memory never yields.
@@ -190,24 +189,33 @@ impl Submission {
         }
         metrics::count_turns(count);
         (delta.sample, delta.has_gap) = (sample::store_rows(store, &sampled, now).await?, consumer.has_gap());
-        Ok(Some(Submission { is_full, stretch: Stretch { log, from, to }, value: delta.encode(), round: 0 }))
+        Ok(Some(Submission {
+            is_full,
+            log_range: LogRange { log, from, to },
+            value: delta.encode(),
+            round: 0,
+        }))
     }
 
     /// Submits the delta for the next round, unless that was done. Returns the progress once the log's position has moved, by this
     /// delta or by another node's.
-    pub async fn offer(&mut self, store: &dyn Store, now: Timestamp) -> Result<Option<Progress>, StoreError> {
-        let progress = Progress::of_totals(store).await?;
-        if !self.stretch.follows(&progress) {
+    pub async fn submit(
+        &mut self,
+        store: &dyn Store,
+        now: Timestamp,
+    ) -> Result<Option<Progress>, StoreError> {
+        let progress = Progress::read_for_totals(store).await?;
+        if !self.log_range.follows(&progress) {
             return Ok(Some(progress));
         }
         if self.round <= progress.round {
-            let Stretch { log, from, to } = self.stretch;
+            let LogRange { log, from, to } = self.log_range;
             let row = Row {
-                partition: inbox(progress.round + 1),
+                partition: inbox_partition(progress.round + 1),
                 key: format!("{log}/{from}/{to}"),
                 version: 1,
                 value: self.value.clone(),
-                expires_at_ms: Some(now.ms() + KEPT_MS),
+                expires_at_ms: Some(now.ms() + TTL_MS),
             };
             store.write_rows(vec![row], now.ms()).await?;
             self.round = progress.round + 1;

@@ -1,11 +1,11 @@
 //! Adds submitted deltas to the totals, exactly once.
 //!
-//! A round is fixed by one compare-and-set, of its [`Plan`]. It then rewrites the affected rows with plain writes whose version is its
-//! number, and skips rows that already have that version. A round is planned only when the one before is complete. So any node that applies
-//! a round, however often and however late, writes the same sums, and a successor completes the round that a crash interrupted.
+//! A round is committed by one compare-and-set of its [`Plan`]. It then rewrites the affected rows with plain writes, using the round
+//! number as the row version and skipping rows that already have it. A round is planned only after the previous one is complete. Applying a
+//! round is therefore idempotent on any node and at any time, and a successor can complete a round that a crash interrupted.
 
-use super::delta::{Delta, Stretch, inbox};
-use super::progress::{ANY_AGE, Progress, decode, for_each_row, unreadable};
+use super::delta::{Delta, LogRange, inbox_partition};
+use super::progress::{IGNORE_EXPIRY, Progress, corrupt_row, decode, for_each_row};
 use super::upgrade;
 use crate::learner::sample;
 use crate::results::rows::{ACTIVITY_KEY, ARRIVALS, Total, activity_partition};
@@ -25,14 +25,13 @@ use std::time::Duration;
 use storage::{Row, RowRange, Store, StoreError};
 
 /// The key of the plan's record.
-pub(super) const PLAN: &str = "counts-plan";
+pub(super) const PLAN_KEY: &str = "counts-plan";
 /// The partition of the outcome counts, with a row for each bucket.
-const OUTCOMES: &str = "outcomes/buckets";
-/// Deltas or buckets read at once; each may have megabytes.
-const LARGE_ROWS_AT_ONCE: usize = 8;
-/// Rows rewritten at once.
-const UPDATES_AT_ONCE: usize = 32;
-/// More rounds than fit into a backup: three days at the shortest pause.
+const OUTCOMES_PARTITION: &str = "outcomes/buckets";
+/// Deltas or buckets per page; each may be megabytes in size.
+const LARGE_ROWS_PER_PAGE: usize = 8;
+const UPDATE_CONCURRENCY: usize = 32;
+/// Exceeds the number of rounds that can run during a backup: three days at the shortest pause.
 const ROUNDS_SKIPPED: i64 = 1_000_000;
 
 /// The latest round.
@@ -44,18 +43,17 @@ struct Plan {
     deltas: Vec<String>,
 }
 
-/// What came of an attempt to merge.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Merged {
+pub enum MergeOutcome {
     /// No delta was waiting.
-    Nothing,
+    Idle,
     /// A round is complete.
-    Round,
+    Completed,
     /// Another merger has planned a round: start over.
     Superseded,
 }
 
-/// A merger at work. After an error, start over.
+/// The state of the merging job. It must be reopened after an error.
 pub struct Merger {
     store: Arc<dyn Store>,
     reports_days: u32,
@@ -66,19 +64,19 @@ pub struct Merger {
 }
 
 impl Merger {
-    /// Goes on from what is stored: moves the counts of an earlier release, and completes an interrupted round. `None`: another
-    /// merger came between.
-    pub async fn begin(
+    /// Resumes from the stored state: migrates the counts of an earlier release, and completes an interrupted round. Returns `None` if
+    /// another merger intervened.
+    pub async fn open(
         store: Arc<dyn Store>,
         reports_days: u32,
         zone: &TimeZone,
         now: Timestamp,
     ) -> Result<Option<Merger>, StoreError> {
-        let (plan, revision) = Document::<Plan>::new(&*store, PLAN).read().await?;
+        let (plan, revision) = Document::<Plan>::new(&*store, PLAN_KEY).read().await?;
         let mut buckets = BTreeMap::new();
-        let range = RowRange { limit: LARGE_ROWS_AT_ONCE, ..RowRange::all(OUTCOMES) };
+        let range = RowRange { limit: LARGE_ROWS_PER_PAGE, ..RowRange::all(OUTCOMES_PARTITION) };
         for_each_row(&*store, range, &mut |row| {
-            let counts = OutcomeCounts::decode(&row.value).map_err(|error| unreadable(&row, &error))?;
+            let counts = OutcomeCounts::decode(&row.value).map_err(|error| corrupt_row(&row, &error))?;
             buckets.insert(row.key, (row.version, counts));
             Ok(())
         })
@@ -88,37 +86,37 @@ impl Merger {
         let Some(plan) = plan else {
             merger.set_up(zone, now).await?;
             // Starts over, because another merger may have set up the totals.
-            return Box::pin(Merger::begin(merger.store, reports_days, zone, now)).await;
+            return Box::pin(Merger::open(merger.store, reports_days, zone, now)).await;
         };
         if merger.progress.round + 1 == plan.round {
-            let (mut delta, found) = merger.read_inbox(Some(&plan.deltas)).await?;
+            let (mut delta, found_keys) = merger.read_inbox(Some(&plan.deltas)).await?;
             if Progress::read(&*merger.store).await?.as_ref() != Some(&merger.progress) {
                 return Ok(None);
             }
-            delta.has_gap |= found.len() < plan.deltas.len();
+            delta.has_gap |= found_keys.len() < plan.deltas.len();
             merger.complete(&plan, delta, now).await?;
         }
         if merger.progress.round != plan.round {
             return Ok(None);
         }
-        upgrade::delete_released(&*merger.store).await?;
+        upgrade::delete_legacy(&*merger.store).await?;
         Ok(Some(merger))
     }
 
-    /// Runs a round with the deltas that wait. The logs learn that the next one follows after `pause`.
-    pub async fn merge(&mut self, pause: Duration, now: Timestamp) -> Result<Merged, StoreError> {
+    /// Runs a round with the pending deltas, and announces that the next round follows after `pause`.
+    pub async fn merge(&mut self, pause: Duration, now: Timestamp) -> Result<MergeOutcome, StoreError> {
         let (delta, deltas) = self.read_inbox(None).await?;
         if deltas.is_empty() {
-            let is_current = Progress::of_totals(&*self.store).await?.round == self.progress.round;
-            return Ok(if is_current { Merged::Nothing } else { Merged::Superseded });
+            let is_current = Progress::read_for_totals(&*self.store).await?.round == self.progress.round;
+            return Ok(if is_current { MergeOutcome::Idle } else { MergeOutcome::Superseded });
         }
         let plan = Plan { round: self.progress.round + 1, deltas };
-        if !Document::new(&*self.store, PLAN).replace(&mut self.revision, &plan).await? {
-            return Ok(Merged::Superseded);
+        if !Document::new(&*self.store, PLAN_KEY).replace(&mut self.revision, &plan).await? {
+            return Ok(MergeOutcome::Superseded);
         }
         self.progress.pause_ms = pause.as_millis() as u64;
         self.complete(&plan, delta, now).await?;
-        Ok(Merged::Round)
+        Ok(MergeOutcome::Completed)
     }
 
     /// The outcome counts of the cluster.
@@ -135,28 +133,30 @@ impl Merger {
     /// Writes the first totals, which are those of an earlier release if there was one, and then the first plan.
     async fn set_up(&mut self, zone: &TimeZone, now: Timestamp) -> Result<(), StoreError> {
         let expiry = self.report_expiry(now);
-        let Some((released, delta)) = upgrade::move_released(&*self.store, expiry, zone, now).await? else {
+        let Some((legacy_checkpoint, delta)) =
+            upgrade::migrate_legacy(&*self.store, expiry, zone, now).await?
+        else {
             return Ok(());
         };
-        self.progress = Progress { released, ..Progress::default() };
+        self.progress = Progress { legacy_checkpoint, ..Progress::default() };
         let plan = Plan { round: upgrade::FIRST_ROUND, deltas: Vec::new() };
         self.complete(&plan, delta, now).await?;
-        Document::new(&*self.store, PLAN).replace(&mut self.revision, &plan).await.map(drop)
+        Document::new(&*self.store, PLAN_KEY).replace(&mut self.revision, &plan).await.map(drop)
     }
 
     /// The sum and the keys of the next round's deltas: those that were `planned`, or else one for each log.
     async fn read_inbox(&self, planned: Option<&[String]>) -> Result<(Delta, Vec<String>), StoreError> {
         let (mut sum, mut keys, mut last_log) = (Delta::default(), Vec::new(), None);
-        let (partition, progress) = (inbox(self.progress.round + 1), &self.progress);
-        let range = RowRange { limit: LARGE_ROWS_AT_ONCE, ..RowRange::all(&partition) };
+        let (partition, progress) = (inbox_partition(self.progress.round + 1), &self.progress);
+        let range = RowRange { limit: LARGE_ROWS_PER_PAGE, ..RowRange::all(&partition) };
         for_each_row(&*self.store, range, &mut |row| {
-            let stretch =
-                Stretch::parse(&row.key).ok_or_else(|| unreadable(&row, &"its key is malformed"))?;
-            let is_next = stretch.follows(progress) && last_log != Some(stretch.log);
+            let log_range =
+                LogRange::parse(&row.key).ok_or_else(|| corrupt_row(&row, &"its key is malformed"))?;
+            let is_next = log_range.follows(progress) && last_log != Some(log_range.log);
             if planned.map_or(is_next, |planned| planned.contains(&row.key)) {
                 sum.merge(&Delta::decode(&row)?);
                 keys.push(row.key);
-                last_log = Some(stretch.log);
+                last_log = Some(log_range.log);
             }
             Ok(())
         })
@@ -188,12 +188,12 @@ impl Merger {
             store.write_rows(buckets, now.ms()).await?;
         }
 
-        let stretches = plan.deltas.iter().filter_map(|key| Stretch::parse(key));
-        self.progress.positions.extend(stretches.map(|stretch| (stretch.log, stretch.to)));
+        let log_ranges = plan.deltas.iter().filter_map(|key| LogRange::parse(key));
+        self.progress.positions.extend(log_ranges.map(|log_range| (log_range.log, log_range.to)));
         self.progress.has_gap |= delta.has_gap;
         (self.progress.round, self.progress.outcome_changes) = (plan.round, self.outcome_changes());
         self.progress.write(&*store).await?;
-        store.delete_partition(&inbox(plan.round), 1).await
+        store.delete_partition(&inbox_partition(plan.round), 1).await
     }
 
     /// Adds to the buckets in memory, and returns the rows of those that changed.
@@ -206,7 +206,7 @@ impl Merger {
                 *version = round;
                 actors::serving::metrics::record_evidence_dropped(bucket.merge_bounded(added));
                 bucket.settle(now);
-                let (partition, value) = (OUTCOMES.to_owned(), bucket.encode());
+                let (partition, value) = (OUTCOMES_PARTITION.to_owned(), bucket.encode());
                 rows.push(Row { partition, key, version: round, value, expires_at_ms: None });
             }
         }
@@ -220,14 +220,16 @@ impl Merger {
 
 /// After a restore: moves the plan and the progress to one round, above the version of every restored row.
 pub(crate) async fn skip_rounds(store: &dyn Store) -> Result<(), StoreError> {
-    let (Some(plan), mut revision) = Document::<Plan>::new(store, PLAN).read().await? else { return Ok(()) };
+    let (Some(plan), mut revision) = Document::<Plan>::new(store, PLAN_KEY).read().await? else {
+        return Ok(());
+    };
     let progress = Progress::read(store).await?.unwrap_or_default();
     let round = plan.round.max(progress.round) + ROUNDS_SKIPPED;
     Progress { round, ..progress }.write(store).await?;
-    Document::new(store, PLAN).replace(&mut revision, &Plan { round, deltas: Vec::new() }).await.map(drop)
+    Document::new(store, PLAN_KEY).replace(&mut revision, &Plan { round, deltas: Vec::new() }).await.map(drop)
 }
 
-/// How a round writes rows.
+/// The parameters for writing one round's rows.
 #[derive(Clone, Copy)]
 struct Round<'a> {
     store: &'a dyn Store,
@@ -243,7 +245,7 @@ impl Round<'_> {
         sums: Vec<(String, String, &T)>,
     ) -> Result<(), StoreError> {
         let updates = sums.into_iter().map(|(partition, key, sums)| async move {
-            let stored = self.store.rows(RowRange::one(&partition, &key), ANY_AGE).await?.pop();
+            let stored = self.store.rows(RowRange::one(&partition, &key), IGNORE_EXPIRY).await?.pop();
             if stored.as_ref().is_some_and(|row| row.version >= self.number) {
                 return Ok(());
             }
@@ -257,6 +259,6 @@ impl Round<'_> {
                 )
                 .await
         });
-        stream::iter(updates).buffer_unordered(UPDATES_AT_ONCE).try_collect().await
+        stream::iter(updates).buffer_unordered(UPDATE_CONCURRENCY).try_collect().await
     }
 }

@@ -1,7 +1,7 @@
-//! The table of outcome counts that decisions go by: the merger publishes it, and every node fetches it by its id when notified.
+//! Distributes the table of outcome counts that decisions use. The merger publishes it, and every node fetches it by id when notified.
 
 use super::merger::Merger;
-use super::{TICK, UNWOKEN_EVERY, is_woken_within};
+use super::{FALLBACK_INTERVAL, TICK, idle_with_timeout};
 use crate::learner::apart;
 use actors::serving::evidence::{CURRENT_TABLE, load_evidence_table, load_evidence_table_with_base};
 use actors::serving::tables::DeltaChain;
@@ -15,22 +15,23 @@ use std::sync::Arc;
 use storage::{Store, StoreError};
 use tokio::time::Instant;
 
-/// Starts the job that has this node decide by the latest table.
+/// Starts the job that loads the latest table on this node.
 pub(super) fn start_job(core: &Arc<Core>) {
-    let job =
-        Job::periodic("outcome_table", UNWOKEN_EVERY).watching(CURRENT_TABLE).retry_after(super::RETRY_AFTER);
+    let job = Job::periodic("outcome_table", FALLBACK_INTERVAL)
+        .watching(CURRENT_TABLE)
+        .retry_after(super::RETRY_AFTER);
     core.on_every_node(job, async |core, job| {
         let active = loop {
             match core.node.playbook() {
                 Some(active) => break active,
-                None => is_woken_within(job, TICK).await,
+                None => idle_with_timeout(job, TICK).await,
             };
         };
-        let known = active.evidence.as_deref();
+        let current = active.evidence.as_deref();
         let id = core.store.value(CURRENT_TABLE).await?;
-        if let Some(id) = id.filter(|id| known.is_none_or(|known| **known.id() != **id)) {
-            let table = Arc::new(load_evidence_table_with_base(&*core.store, &id, known).await?);
-            // Moving the priors of a large catalogue takes milliseconds.
+        if let Some(id) = id.filter(|id| current.is_none_or(|current| **current.id() != **id)) {
+            let table = Arc::new(load_evidence_table_with_base(&*core.store, &id, current).await?);
+            // Updating the priors of a large catalogue takes milliseconds.
             let node = Arc::clone(&core.node);
             apart(move || node.set_outcome_counts(&table)).await?;
             actors::serving::metrics::record_evidence_published();
@@ -44,29 +45,29 @@ pub(super) struct Publisher {
     revision: Revision,
     chain: DeltaChain,
     last: EvidenceTable,
-    /// When the first impression in that table stops waiting for its response.
-    next_silence: Option<Timestamp>,
+    /// When the earliest open response window in `last` closes.
+    next_window_close: Option<Timestamp>,
     published_at: Instant,
 }
 
 impl Publisher {
-    pub async fn begin(store: &dyn Store) -> Result<Publisher, StoreError> {
+    pub async fn open(store: &dyn Store) -> Result<Publisher, StoreError> {
         let (id, revision) = Document::with_format(store, CURRENT_TABLE, Format::TEXT).read().await?;
         let last = match id {
             Some(id) => load_evidence_table(store, &id).await?,
             None => EvidenceTable::freeze(learning::OutcomeCounts::default()),
         };
-        let next_silence = last.counts().next_window_end();
+        let next_window_close = last.counts().next_window_end();
         Ok(Publisher {
             revision,
             chain: DeltaChain::default(),
             last,
-            next_silence,
+            next_window_close,
             published_at: Instant::now(),
         })
     }
 
-    /// Stores a table and then names it, so that a replay finds it. Returns false if another node has published one.
+    /// Stores a table before making it current, so that a replay can always find it. Returns false if another node has published one.
     pub async fn publish_if_due(
         &mut self,
         store: &dyn Store,
@@ -75,15 +76,15 @@ impl Publisher {
         job: &JobContext,
     ) -> Result<bool, StoreError> {
         let (changes, bytes) = (merger.outcome_changes(), self.last.bytes().len() as u64);
-        let silence = u64::from(self.next_silence.is_some_and(|at| at <= now));
-        let news = changes.saturating_sub(self.last.counts().changes()) + silence;
+        let closed_windows = u64::from(self.next_window_close.is_some_and(|at| at <= now));
+        let new_changes = changes.saturating_sub(self.last.counts().changes()) + closed_windows;
         let since_ms = self.published_at.elapsed().as_millis() as u64;
-        if !(table_is_due(since_ms, news, changes, bytes) || news > 0 && job.is_awaited()) {
+        if !(table_is_due(since_ms, new_changes, changes, bytes) || new_changes > 0 && job.is_awaited()) {
             return Ok(true);
         }
         let mut counts = merger.outcome_counts();
         counts.settle(now);
-        self.next_silence = counts.next_window_end();
+        self.next_window_close = counts.next_window_end();
         self.last = apart(move || EvidenceTable::freeze(counts)).await?;
         self.chain.put(store, self.last.id(), self.last.bytes(), now).await?;
         self.published_at = Instant::now();

@@ -1,4 +1,4 @@
-//! How far the totals have come, and the encoding of all rows of counts.
+//! The merge progress of the totals, and helpers for reading rows of counts.
 
 use node_api::fact::FactPosition;
 use node_api::time::Time;
@@ -9,8 +9,8 @@ use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use storage::{FactPlace, Row, RowRange, Store, StoreError};
 
-/// The time by which totals are read: a row counts until the store has removed it.
-pub(crate) const ANY_AGE: i64 = 0;
+/// Passed as the current time to ignore expiry: a row counts until the store removes it.
+pub(crate) const IGNORE_EXPIRY: i64 = 0;
 
 const PARTITION: &str = "counts/progress";
 const KEY: &str = "progress";
@@ -21,13 +21,14 @@ const KEY: &str = "progress";
 pub struct Progress {
     /// The round's number, which is the version of every row that it wrote.
     pub round: i64,
-    /// Up to where each log is merged.
+    /// The merged position of each log.
     pub(super) positions: BTreeMap<u32, i64>,
-    /// Up to where an earlier release had counted.
-    pub(super) released: Checkpoint,
+    /// The position up to which an earlier release had counted.
+    #[serde(rename = "released")]
+    pub(super) legacy_checkpoint: Checkpoint,
     /// Whether facts were removed before they were counted.
     pub has_gap: bool,
-    /// The changes in the outcome counts.
+    /// The number of changes to the outcome counts.
     pub outcome_changes: u64,
     /// The time until the next round.
     pub(super) pause_ms: u64,
@@ -36,26 +37,26 @@ pub struct Progress {
 impl Progress {
     /// The stored state; `None` until a merger has started.
     pub async fn read(store: &dyn Store) -> Result<Option<Progress>, StoreError> {
-        store.rows(RowRange::one(PARTITION, KEY), ANY_AGE).await?.first().map(decode).transpose()
+        store.rows(RowRange::one(PARTITION, KEY), IGNORE_EXPIRY).await?.first().map(decode).transpose()
     }
 
     /// The stored state, for a reader of the totals.
     ///
     /// # Errors
-    /// Those of the store; [`StoreError::Unavailable`] while the counts of an earlier release are being moved.
-    pub async fn of_totals(store: &dyn Store) -> Result<Progress, StoreError> {
+    /// Store errors, including [`StoreError::Unavailable`] while the counts of an earlier release are being migrated.
+    pub async fn read_for_totals(store: &dyn Store) -> Result<Progress, StoreError> {
         match Progress::read(store).await? {
             Some(progress) => Ok(progress),
-            None if store.value(super::upgrade::RELEASED_STATE).await?.is_none() => Ok(Progress::default()),
+            None if store.value(super::upgrade::LEGACY_STATE).await?.is_none() => Ok(Progress::default()),
             None => Err(StoreError::Unavailable(
                 "the counts of reports are being upgraded; try again shortly".into(),
             )),
         }
     }
 
-    /// Up to where a log is merged.
+    /// The merged position of a log.
     pub fn position(&self, log: u32) -> Option<i64> {
-        self.positions.get(&log).copied().or_else(|| self.released.position_in(log))
+        self.positions.get(&log).copied().or_else(|| self.legacy_checkpoint.position_in(log))
     }
 
     /// The time up to which the facts of all logs are counted.
@@ -72,32 +73,31 @@ impl Progress {
         store
             .write_rows(
                 vec![Row { partition, key, version: self.round, value, expires_at_ms: None }],
-                ANY_AGE,
+                IGNORE_EXPIRY,
             )
             .await
     }
 }
 
-/// The value of a row.
 pub(crate) fn decode<T: DeserializeOwned>(row: &Row) -> Result<T, StoreError> {
-    msgpack::from_slice(&row.value).map_err(|error| unreadable(row, &error))
+    msgpack::from_slice(&row.value).map_err(|error| corrupt_row(row, &error))
 }
 
-pub(crate) fn unreadable(row: &Row, why: &dyn std::fmt::Display) -> StoreError {
-    StoreError::Corrupt(format!("the row {:?} of {:?} can't be read: {why}", row.key, row.partition))
+pub(crate) fn corrupt_row(row: &Row, error: &dyn std::fmt::Display) -> StoreError {
+    StoreError::Corrupt(format!("the row {:?} of {:?} can't be read: {error}", row.key, row.partition))
 }
 
-/// Calls `each` with the rows of a range in ascending order, read in pages of `range.limit`.
+/// Calls `visit` with the rows of a range in ascending order, read in pages of `range.limit`.
 pub(crate) async fn for_each_row(
     store: &dyn Store,
     range: RowRange<'_>,
-    each: &mut (dyn FnMut(Row) -> Result<(), StoreError> + Send),
+    visit: &mut (dyn FnMut(Row) -> Result<(), StoreError> + Send),
 ) -> Result<(), StoreError> {
     let mut from = range.from.to_owned();
     loop {
-        let page = store.rows(RowRange { from: &from, ..range }, ANY_AGE).await?;
+        let page = store.rows(RowRange { from: &from, ..range }, IGNORE_EXPIRY).await?;
         let next = page.last().filter(|_| page.len() >= range.limit).map(|last| format!("{}\0", last.key));
-        page.into_iter().try_for_each(&mut *each)?;
+        page.into_iter().try_for_each(&mut *visit)?;
         match next {
             Some(next) => from = next,
             None => return Ok(()),

@@ -1,7 +1,7 @@
-//! What the arms of an experiment gained in its current phase, counted over all stored customers.
+//! The lift of each experiment arm in the current phase, counted over all stored customers.
 //!
-//! Pages come from this node's store, as in every scan (`node_customers::scans`). A customer remembers in which arm it came to a decision, and
-//! what came of it; who was never asked counts nowhere. Reports from kept counts are in [`super::reports`].
+//! Pages come from this node's store, as in every scan (`node_customers::scans`). Each customer records the arm in which it was evaluated,
+//! and the outcome. Customers who were never evaluated are not counted. Reports from stored totals are in [`super::reports`].
 
 use actix_web::web;
 use engine::command::results::OFFERED;
@@ -22,7 +22,7 @@ use storage::ScanCursor;
 
 path_parameter!(ExperimentPath, "id", "the experiment's id");
 
-/// Customers in one part of the report at most: a fraction of a second.
+/// Maximum customers per page, which takes a fraction of a second.
 const PAGE_ROWS: usize = 20_000;
 
 /// `GET /v1/experiments/{id}/report`
@@ -32,11 +32,12 @@ pub async fn report(
     ExperimentPath(id): ExperimentPath,
 ) -> ApiResult<ExperimentReport> {
     let PlaybookState { playbook, phases, .. } = core.node.require_playbook()?;
-    let place = playbook.experiments.iter().position(|one| *one.id == *id).ok_or_else(|| {
-        Problem::not_found("unknown_experiment", format!("the active playbook has no experiment {id}"))
-    })?;
-    let experiment = &playbook.experiments[place];
-    let control = control(experiment, query.control.as_deref())?;
+    let index =
+        playbook.experiments.iter().position(|experiment| *experiment.id == *id).ok_or_else(|| {
+            Problem::not_found("unknown_experiment", format!("the active playbook has no experiment {id}"))
+        })?;
+    let experiment = &playbook.experiments[index];
+    let control = control_arm_index(experiment, query.control.as_deref())?;
     let progress = match &query.cursor {
         None => ReportProgress::new(experiment.arms.len()),
         Some(cursor) => ReportProgress::from_cursor(cursor, experiment.arms.len()).ok_or_else(|| {
@@ -46,48 +47,53 @@ pub async fn report(
     let (page, playbook) = (ScanPage::full_range(progress.position(), PAGE_ROWS), Arc::clone(&playbook));
     let report_id = phases.report_id(&experiment.id);
     let visit = move |progress: &mut _, customer| {
-        count(&customer, &playbook.experiments[place], &report_id, progress);
+        count(&customer, &playbook.experiments[index], &report_id, progress);
     };
     let (progress, _, next) = fold_page(&core, page, progress, visit).await?;
     Ok(reply::json(&progress.report(experiment, control, next.map(ScanCursor::from).as_ref())))
 }
 
-fn control(experiment: &Experiment, wanted: Option<&str>) -> Result<usize, Problem> {
-    let Some(wanted) = wanted else { return Ok(0) };
-    let place = experiment.arms.iter().position(|arm| *arm.id == *wanted);
-    place.ok_or_else(|| {
+fn control_arm_index(experiment: &Experiment, requested: Option<&str>) -> Result<usize, Problem> {
+    let Some(requested) = requested else { return Ok(0) };
+    let index = experiment.arms.iter().position(|arm| *arm.id == *requested);
+    index.ok_or_else(|| {
         let arms: Vec<&str> = experiment.arms.iter().map(|arm| &*arm.id).collect();
         Problem::bad_request(
             "unknown_arm",
-            format!("the experiment has no arm {wanted}; it has {}", arms.join(", ")),
+            format!("the experiment has no arm {requested}; it has {}", arms.join(", ")),
         )
     })
 }
 
-/// Counts a customer in the arm in which it came to a decision.
+/// Counts a customer in the arm in which it was evaluated.
 fn count(customer: &Customer, experiment: &Experiment, report_id: &str, progress: &mut ReportProgress) {
     progress.scanned += 1;
     for (arm, counts) in experiment.arms.iter().zip(&mut progress.arms) {
-        if let Some(reached) = reached(customer, experiment, report_id, &arm.id) {
-            counts.record(reached);
+        if let Some(stages) = funnel_stages(customer, experiment, report_id, &arm.id) {
+            counts.record(stages);
             return;
         }
     }
 }
 
-/// How far an arm reached a customer; `None`: it never came to a decision there. Customers from before results were counted have a trial
-/// alone, and without learning there is none.
-fn reached(customer: &Customer, of: &Experiment, report_id: &str, arm: &str) -> Option<FunnelProgress> {
+/// The funnel stages that a customer reached in an arm; `None` if it was never evaluated there. Customers that predate result counting have
+/// only a trial, and with learning disabled there is no trial.
+fn funnel_stages(
+    customer: &Customer,
+    experiment: &Experiment,
+    report_id: &str,
+    arm: &str,
+) -> Option<FunnelProgress> {
     let trial = customer.experiments.get(report_id, arm).map(ExperimentTally::reached);
     let results = &customer.experiments.results;
     if results.group(ReportKind::Experiment, report_id).is_none_or(|group| **group != *arm) {
-        return trial.filter(|_| !of.is_content_test());
+        return trial.filter(|_| !experiment.is_content_test());
     }
-    let has = |what: &str| results.count(ReportKind::Experiment, report_id, what) > 0;
-    let known = trial.unwrap_or_default();
+    let has = |metric: &str| results.count(ReportKind::Experiment, report_id, metric) > 0;
+    let from_trial = trial.unwrap_or_default();
     Some(FunnelProgress {
-        shown: known.shown || has(OFFERED),
-        clicked: known.clicked || has("clicked"),
-        accepted: known.accepted || has("accepted"),
+        shown: from_trial.shown || has(OFFERED),
+        clicked: from_trial.clicked || has("clicked"),
+        accepted: from_trial.accepted || has("accepted"),
     })
 }

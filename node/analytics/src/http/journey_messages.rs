@@ -25,8 +25,8 @@ pub async fn show(core: web::Data<Core>, JourneyPath(id): JourneyPath) -> ApiRes
         let messages = origin_totals::read(&*core.store, &origin.to_string()).await?;
         Ok::<_, Problem>(StepMessages { step, messages })
     };
-    let sending =
+    let sending_steps =
         journey.steps.iter().filter(|step| matches!(step.action, Action::Message(_) | Action::Offer(_)));
-    let steps = try_join_all(sending.map(|step| read(Name::clone(&step.id)))).await?;
+    let steps = try_join_all(sending_steps.map(|step| read(Name::clone(&step.id)))).await?;
     Ok(reply::json(&JourneyMessages { steps, reached: read_arrivals(&*core.store, &id).await? }))
 }

@@ -136,7 +136,7 @@ pub async fn kpis(
         Problem::bad_request("bad_by", format!("by must be one of {known}, not {by:?}"))
     })?;
     let (from, to) = days_asked(&core, query.from.as_deref(), query.to.as_deref())?;
-    let counted_until = Progress::of_totals(&*core.store).await?.counted_until(&*core.store).await?;
+    let counted_until = Progress::read_for_totals(&*core.store).await?.counted_until(&*core.store).await?;
     let days = days_of(&*core.store, from, to.since(from) + 1).await?;
     let active = core.node.playbook();
     let playbook = active.as_ref().map(|active| &*active.playbook);
@@ -186,7 +186,7 @@ pub async fn overview(core: web::Data<Core>, query: web::Query<OverviewQuery>) -
 /// `GET /v1/leads`
 pub async fn leads(core: web::Data<Core>, query: web::Query<LeadsQuery>) -> ApiResult<LeadLedgerAnswer> {
     let (from, to) = days_asked(&core, query.from.as_deref(), query.to.as_deref())?;
-    let counted_until = Progress::of_totals(&*core.store).await?.counted_until(&*core.store).await?;
+    let counted_until = Progress::read_for_totals(&*core.store).await?.counted_until(&*core.store).await?;
     let days = days_of(&*core.store, from, to.since(from) + 1).await?;
     let items = kpis::leads(&days, query.partner.as_deref());
     Ok(reply::json(&LeadLedgerAnswer {

@@ -117,7 +117,7 @@ impl Accumulated {
     ) -> Result<bool, StoreError> {
         let playbook = &*active.playbook;
         // An impression must not be added before its acceptance is in the sample.
-        let (logs, progress) = (store.fact_logs().await?, Progress::of_totals(store).await?);
+        let (logs, progress) = (store.fact_logs().await?, Progress::read_for_totals(store).await?);
         let positions = logs.iter().map(|info| (progress.position(info.log).unwrap_or(0), info.last_us));
         let counted_ms = positions
             .filter(|(at_us, last_us)| at_us < last_us)

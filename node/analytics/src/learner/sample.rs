@@ -7,7 +7,7 @@
 //! A row holds the place of a turn in the fact log and no id, so erasing the customer's facts leaves it pointing at nobody. Leaves
 //! out what is sampled ([`sources`](super::sources)).
 
-use crate::counting::progress::{decode, for_each_row, unreadable};
+use crate::counting::progress::{corrupt_row, decode, for_each_row};
 use crate::results::rows::Total;
 use learning::sampling::{HOUR_MAX, IMPRESSIONS_MAX, LEVEL_MAX, POSITIVES_MAX, impression_level, level_for};
 use playbook::Timestamp;
@@ -389,7 +389,7 @@ fn partition(hour: i64, stratum: Stratum, extra_level: Option<u32>) -> String {
 async fn read_hours(store: &dyn Store, first: i64) -> Result<BTreeMap<i64, HourCounts>, StoreError> {
     let (mut hours, from) = (BTreeMap::new(), hour_key(first.max(0)));
     for_each_row(store, RowRange { from: &from, limit: 5_000, ..RowRange::all(HOURS) }, &mut |row| {
-        hours.insert(row.key.parse().map_err(|error| unreadable(&row, &error))?, decode(&row)?);
+        hours.insert(row.key.parse().map_err(|error| corrupt_row(&row, &error))?, decode(&row)?);
         Ok(())
     })
     .await?;
@@ -408,7 +408,7 @@ async fn read_entries(
     let entry = |row: &Row| {
         let parts: Vec<i64> = row.key.split('/').filter_map(|part| part.parse().ok()).collect();
         let [rank, at_us, log, index] = parts[..] else {
-            return Err(unreadable(row, &"its key is malformed"));
+            return Err(corrupt_row(row, &"its key is malformed"));
         };
         let pointer = Pointer { place: FactPlace { at_us, log: log as u32 }, index: index as usize, stratum };
         let ripe_at: Timestamp = decode(row)?;

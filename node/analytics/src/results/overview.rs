@@ -32,7 +32,7 @@ pub async fn overview_of(
         true => before.last().min(before.first().plus(today.since(period.first()))),
         false => before.last(),
     };
-    let counted_until = Progress::of_totals(store).await?.counted_until(store).await?;
+    let counted_until = Progress::read_for_totals(store).await?.counted_until(store).await?;
 
     let mut holdouts = playbook.iter().flat_map(|playbook| &playbook.holdouts);
     let holdout = holdouts.find(|holdout| holdout.matches.is_none()).map(|holdout| &holdout.id);

@@ -37,7 +37,7 @@ pub async fn report_of(
     let is_programme = kind == ReportKind::Experiment
         && query.legacy != Some(true)
         && holdouts.any(|holdout| *holdout.id == *id && holdout.matches.is_none());
-    let progress = Progress::of_totals(store).await?;
+    let progress = Progress::read_for_totals(store).await?;
     let mut span = Span { from: from.map(|day| day.to_string()), to: to.map(|day| day.to_string()) };
     let counted_as = report_id(&id.into(), query.phase.unwrap_or(1));
     let counted = groups_of(store, kind.as_str(), &counted_as, &span).await?;

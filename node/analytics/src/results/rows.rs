@@ -2,7 +2,7 @@
 //!
 //! A row expires `reports_days` after its last change. Leaves out how rows are written ([`crate::counting`]).
 
-use crate::counting::progress::{ANY_AGE, decode, for_each_row};
+use crate::counting::progress::{IGNORE_EXPIRY, decode, for_each_row};
 use crate::results::counts::{Activity, GroupCounts, GroupsOfDay};
 use crate::results::report::Span;
 use node_api::origin::MessageTotals;
@@ -60,7 +60,7 @@ pub type Arrivals = BTreeMap<playbook::Name, u64>;
 pub(crate) const ARRIVALS: &str = "reports/steps";
 
 pub(crate) async fn read_arrivals(store: &dyn Store, journey: &str) -> Result<Arrivals, StoreError> {
-    let row = store.rows(RowRange::one(ARRIVALS, journey), ANY_AGE).await?.pop();
+    let row = store.rows(RowRange::one(ARRIVALS, journey), IGNORE_EXPIRY).await?.pop();
     Ok(row.as_ref().map(decode).transpose()?.unwrap_or_default())
 }
 
@@ -92,7 +92,7 @@ pub async fn groups_of(
 /// What happened on a day.
 pub async fn activity_of(store: &dyn Store, day: &str) -> Result<Option<Activity>, StoreError> {
     store
-        .rows(RowRange::one(&activity_partition(day), ACTIVITY_KEY), ANY_AGE)
+        .rows(RowRange::one(&activity_partition(day), ACTIVITY_KEY), IGNORE_EXPIRY)
         .await?
         .first()
         .map(decode)

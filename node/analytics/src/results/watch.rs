@@ -3,7 +3,7 @@
 //! Each runs on one node after the counts have changed. An experiment is stopped by a [hold](playbook::base::hold), as in a
 //! manual stop, and resumes when that is released.
 
-use crate::counting::{MERGED, UNWOKEN_EVERY, wait_for_change};
+use crate::counting::{FALLBACK_INTERVAL, MERGED_KEY, wait_for_change};
 use crate::metrics;
 use crate::results::counts::Activity;
 use crate::results::drift::{NEW_DAYS, OLD_DAYS, find_drifts};
@@ -39,7 +39,7 @@ const DRIFTS_EVERY: Duration = Duration::from_secs(600);
 /// Starts the jobs that stop decided experiments and report drifting rates.
 pub(crate) fn start_jobs(core: &Arc<Core>) {
     let after_counts =
-        |name| Job::periodic(name, UNWOKEN_EVERY).watching(MERGED).retry_after(EXPERIMENTS_EVERY);
+        |name| Job::periodic(name, FALLBACK_INTERVAL).watching(MERGED_KEY).retry_after(EXPERIMENTS_EVERY);
     core.singleton(after_counts(EXPERIMENTS), async |core, job| {
         while let Some(active) = core.node.playbook() {
             let holds = (&*core.node, core.state::<HoldRegistry>());

@@ -8,7 +8,7 @@ use engine::customer::fact::{Fact, FactFields, FactKind, append_outcome_changes,
 use learning::impressions::Impression;
 use learning::{OutcomeChange, OutcomeCounts, Outcomes};
 use node_analytics::counting::delta::Submission;
-use node_analytics::counting::merger::{Merged, Merger};
+use node_analytics::counting::merger::{MergeOutcome, Merger};
 use node_analytics::counting::progress::Progress;
 use node_analytics::results::report::{Filter, Span, add_up};
 use node_analytics::results::rows::{activity_of, groups_of};
@@ -92,19 +92,19 @@ fn playbook() -> Playbook {
 }
 
 async fn begin(store: &Arc<dyn Store>, now: Timestamp) -> Result<Option<Merger>, StoreError> {
-    Merger::begin(Arc::clone(store), 1_830, &TimeZone::UTC, now).await
+    Merger::open(Arc::clone(store), 1_830, &TimeZone::UTC, now).await
 }
 
 async fn read(store: &dyn Store, log: u32, playbook: &Playbook) -> Option<Submission> {
     let mut consumer =
-        Consumer::for_log("test", log, Progress::of_totals(store).await.unwrap().position(log));
+        Consumer::for_log("test", log, Progress::read_for_totals(store).await.unwrap().position(log));
     Submission::read(store, &mut consumer, log, playbook, time(0)).await.unwrap()
 }
 
 async fn submit_all(store: &dyn Store) {
     for log in 0..LOGS {
         if let Some(mut submission) = read(store, log, &playbook()).await {
-            submission.offer(store, time(0)).await.unwrap();
+            submission.submit(store, time(0)).await.unwrap();
         }
     }
 }
@@ -113,7 +113,7 @@ async fn count_all(store: &Arc<dyn Store>, now: Timestamp) -> Merger {
     let mut merger = begin(store, now).await.unwrap().unwrap();
     for _ in 0..100 {
         submit_all(&**store).await;
-        if merger.merge(Duration::ZERO, now).await.unwrap() == Merged::Nothing {
+        if merger.merge(Duration::ZERO, now).await.unwrap() == MergeOutcome::Idle {
             return merger;
         }
     }
@@ -167,7 +167,7 @@ async fn counts_equal_a_recount_with_two_counters_for_each_log_two_mergers_and_f
         submissions[counter] = match submissions[counter].take() {
             None => read(&*store, counter as u32 % LOGS, &playbook).await,
             Some(mut submission) => {
-                matches!(submission.offer(&*store, time(n)).await, Ok(None)).then_some(submission)
+                matches!(submission.submit(&*store, time(n)).await, Ok(None)).then_some(submission)
             }
         };
         if draws.below(3) == 0 {
@@ -178,8 +178,8 @@ async fn counts_equal_a_recount_with_two_counters_for_each_log_two_mergers_and_f
             };
             let merged = merger.merge(Duration::ZERO, time(n)).await;
             failures += usize::from(merged.is_err());
-            rounds += usize::from(merged == Ok(Merged::Round));
-            *slot = matches!(merged, Ok(Merged::Round | Merged::Nothing)).then_some(merger);
+            rounds += usize::from(merged == Ok(MergeOutcome::Completed));
+            *slot = matches!(merged, Ok(MergeOutcome::Completed | MergeOutcome::Idle)).then_some(merger);
         }
     }
     assert!(failures > 20 && rounds > 20, "{failures} rounds failed, {rounds} did not");
@@ -187,7 +187,7 @@ async fn counts_equal_a_recount_with_two_counters_for_each_log_two_mergers_and_f
     assert_reports(&*inner, TURNS).await;
     assert_eq!((shown(&counts), counts.changes()), ([600; 2], 1_200));
     assert!(counts.encode().len() < 600, "only the impressions of the last day are kept apart");
-    let progress = Progress::of_totals(&*inner).await.unwrap();
+    let progress = Progress::read_for_totals(&*inner).await.unwrap();
     assert!(!progress.has_gap);
     assert_eq!(progress.counted_until(&*inner).await.unwrap().map(|until| until.0), Some(time(TURNS - 1)));
 }
@@ -202,12 +202,12 @@ async fn a_round_takes_one_compare_and_set_and_the_same_writes_for_fifty_logs_as
         store.restore_facts((0..200).map(in_log).collect()).await.unwrap();
         let mut merger = begin(&store, time(0)).await.unwrap().unwrap();
         for log in 0..logs {
-            read(&*store, log, &playbook).await.unwrap().offer(&*store, time(0)).await.unwrap();
+            read(&*store, log, &playbook).await.unwrap().submit(&*store, time(0)).await.unwrap();
         }
         let calls =
             || [Operation::WriteRecord, Operation::WriteRows].map(|operation| faulty.calls(operation));
         let before = calls();
-        assert_eq!(merger.merge(Duration::ZERO, time(0)).await, Ok(Merged::Round));
+        assert_eq!(merger.merge(Duration::ZERO, time(0)).await, Ok(MergeOutcome::Completed));
         assert_reports(&*store, 200).await;
         [calls()[0] - before[0], calls()[1] - before[1]]
     };
@@ -230,8 +230,8 @@ async fn a_merger_that_was_paused_in_a_round_changes_nothing_afterwards() {
         gate.open();
     };
     let (merged, ()) = tokio::join!(paused.merge(Duration::ZERO, time(0)), successor);
-    assert_eq!(merged, Ok(Merged::Round));
-    assert_eq!(paused.merge(Duration::ZERO, time(0)).await, Ok(Merged::Superseded));
+    assert_eq!(merged, Ok(MergeOutcome::Completed));
+    assert_eq!(paused.merge(Duration::ZERO, time(0)).await, Ok(MergeOutcome::Superseded));
     assert_eq!(shown(&count_all(&inner, time(0)).await.outcome_counts()), [50; 2]);
     assert_reports(&*inner, 100).await;
 }
@@ -264,7 +264,7 @@ async fn released_counts_are_moved_once_even_if_a_row_was_ahead_and_the_move_is_
         };
         inner.write_rows(vec![row(0), row(63)], 0).await.unwrap();
         let first_table = load_initial_evidence(&*inner, time(0)).await.unwrap();
-        assert!(Progress::of_totals(&*inner).await.is_err(), "no empty report before the move");
+        assert!(Progress::read_for_totals(&*inner).await.is_err(), "no empty report before the move");
 
         let (faulty, mut writes) = (Faulty::new(Arc::clone(&inner)), 0);
         faulty.decide_by(move |call| {

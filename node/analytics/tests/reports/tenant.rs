@@ -249,14 +249,14 @@ impl Tenant {
         }
         self.store.restore_facts(std::mem::take(&mut self.uncounted)).await.expect("a store");
         let (store, now) = (&*self.store, self.now);
-        let merger = Merger::begin(Arc::clone(&self.store), 1_830, &TimeZone::UTC, now).await;
+        let merger = Merger::open(Arc::clone(&self.store), 1_830, &TimeZone::UTC, now).await;
         let mut merger = merger.expect("a store").expect("the only merger");
-        let position = Progress::of_totals(store).await.expect("a store").position(0);
+        let position = Progress::read_for_totals(store).await.expect("a store").position(0);
         let mut consumer = Consumer::for_log("test", 0, position);
         while let Some(mut delta) =
             Submission::read(store, &mut consumer, 0, &self.active.playbook, now).await.expect("facts")
         {
-            delta.offer(store, now).await.expect("a store");
+            delta.submit(store, now).await.expect("a store");
             merger.merge(Duration::ZERO, now).await.expect("a store");
         }
     }
