@@ -1,6 +1,6 @@
 //! The three-way merge of one playbook item: changes of different fields combine, and those of one field conflict.
 
-use crate::yaml_edit::is_same;
+use crate::yaml_edit::json_equals;
 use node_api::value::plain_text;
 use serde_json::{Map, Value as Json};
 use std::collections::BTreeSet;
@@ -48,7 +48,7 @@ pub(crate) fn merge(versions: Versions<'_>, path: &str) -> Result<Option<Json>, 
 }
 
 pub(crate) fn is_same_item(left: Option<&Json>, right: Option<&Json>) -> bool {
-    is_same(left.unwrap_or(&Json::Null), right.unwrap_or(&Json::Null))
+    json_equals(left.unwrap_or(&Json::Null), right.unwrap_or(&Json::Null))
 }
 
 fn merge_fields(

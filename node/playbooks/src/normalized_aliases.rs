@@ -1,9 +1,9 @@
-//! Makes the one spelling of an id an alias of a customer who is kept under another one.
+//! Adds the normalised form of an id as an alias of a customer who is stored under another spelling.
 //!
-//! Customers from before the playbook declared kinds of ids are kept as they were written then. Whoever calls by another spelling
-//! asks under the one spelling ([`node_runtime::routing::id_normalisation`]), which has to lead to them. A partitioned scan
-//! adds the aliases whenever the declared kinds change, and records its completion. Two customers who share
-//! a spelling are left alone: `rapport customer duplicates` lists them.
+//! Customers created before the playbook declared id kinds keep their original ids. Requests are routed by the normalised id
+//! ([`node_runtime::routing::id_normalisation`]), which therefore has to resolve to them. A partitioned scan adds the aliases whenever the
+//! declared kinds change, and records its completion. Two customers with the same normalised id are left alone: `rapport customer
+//! duplicates` lists them.
 
 use actors::serving::identity::add_alias;
 use engine::customer::Customer;
@@ -28,17 +28,17 @@ use tracing::{info, warn};
 
 /// Customers read at once.
 const PAGE_ROWS: usize = 512;
-/// Aliases made side by side: as many as leave the store's commits to others.
-const LINKED_IN_PARALLEL: usize = 16;
-/// How often it is looked whether other kinds are declared.
-const LOOK_EVERY: Duration = Duration::from_millis(100);
+/// Aliases added concurrently. Kept low to leave write capacity for other work.
+const LINK_CONCURRENCY: usize = 16;
+/// How often to check whether the declared id kinds have changed.
+const POLL_INTERVAL: Duration = Duration::from_millis(100);
 /// How long an activation waits for the scan: enough for about 100,000 customers.
-const SETTLED_WITHIN: Duration = Duration::from_secs(5);
+const SCAN_WAIT_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// The key of the [`LastScan`].
 const KEY: &str = "alias spellings";
-/// The sum that counts added aliases.
-const LINKED: &str = "linked";
+/// The name of the scan counter for added aliases.
+const LINKED_COUNTER: &str = "linked";
 
 pub(crate) const SCAN: ScanKind = ScanKind {
     name: "alias_spellings",
@@ -56,10 +56,10 @@ struct LastScan {
 }
 
 pub(crate) fn start_job(core: &Arc<Core>) {
-    core.singleton(Job::periodic(SCAN.name, LOOK_EVERY), async |core, job| {
+    core.singleton(Job::periodic(SCAN.name, POLL_INTERVAL), async |core, job| {
         let mut checked = None;
         loop {
-            let kinds = core.node.playbook().map(|active| kinds_of(&active.playbook));
+            let kinds = core.node.playbook().map(|active| declared_kinds(&active.playbook));
             let is_due = job.record_may_have_changed() || kinds != checked;
             if let Some(kinds) = kinds.as_ref().filter(|_| is_due) {
                 ensure_scan(core, kinds).await?;
@@ -70,22 +70,22 @@ pub(crate) fn start_job(core: &Arc<Core>) {
     });
 }
 
-/// Waits briefly until all spellings of the active playbook resolve. Large stores finish in the background.
-pub(crate) async fn settle(core: &Core) {
-    let kinds = core.node.playbook().map(|active| kinds_of(&active.playbook)).unwrap_or_default();
+/// Waits briefly for the active playbook's alias scan to complete. Large stores finish in the background.
+pub(crate) async fn wait_for_scan(core: &Core) {
+    let kinds = core.node.playbook().map(|active| declared_kinds(&active.playbook)).unwrap_or_default();
     let complete = LastScan { kinds, pending: None };
     let wait = async {
-        while record(core).peek_or_default().await.is_ok_and(|last| last != complete) {
-            sleep(LOOK_EVERY).await;
+        while last_scan_document(core).peek_or_default().await.is_ok_and(|last| last != complete) {
+            sleep(POLL_INTERVAL).await;
         }
     };
-    // Late or ended, it is no fault of the playbook.
-    let _ = timeout(SETTLED_WITHIN, wait).await;
+    // A timeout or a store error must not fail the activation.
+    let _ = timeout(SCAN_WAIT_TIMEOUT, wait).await;
 }
 
 /// Starts a scan for these kinds, unless one is running or complete. Safe to repeat.
 async fn ensure_scan(core: &Core, kinds: &[String]) -> JobResult {
-    let (last, mut revision) = record(core).read().await?;
+    let (last, mut revision) = last_scan_document(core).read().await?;
     let mut last = last.unwrap_or_default();
     if last.kinds != kinds {
         if let Some(outdated) = &last.pending {
@@ -93,7 +93,7 @@ async fn ensure_scan(core: &Core, kinds: &[String]) -> JobResult {
         }
         let id = format!("aliases-{}", new_id()?);
         last = LastScan { kinds: kinds.to_vec(), pending: (!kinds.is_empty()).then_some(id) };
-        if !record(core).replace(&mut revision, &last).await? {
+        if !last_scan_document(core).replace(&mut revision, &last).await? {
             return Err("the record of the alias scan was changed concurrently".into());
         }
     }
@@ -106,15 +106,16 @@ async fn ensure_scan(core: &Core, kinds: &[String]) -> JobResult {
 async fn link_part(core: &Core, part: &mut ScanPart) -> JobResult {
     loop {
         let playbook = core.node.require_playbook()?.playbook;
-        if json!(kinds_of(&playbook)) != part.scan().params {
+        if json!(declared_kinds(&playbook)) != part.scan().params {
             // Either this node is about to activate the playbook, or the scan is about to be cancelled.
             part.job().idle().await;
             continue;
         }
-        let missing = move |customer: Customer| Some(missing_spellings(&playbook, &customer));
+        let missing = move |customer: Customer| Some(missing_normalized_ids(&playbook, &customer));
         let Some(page) = part.read(PAGE_ROWS, missing).await? else { return Ok(()) };
-        let links = page.items.into_iter().flatten().map(|(id, spelling)| link(&core.router, id, spelling));
-        let results: Vec<_> = stream::iter(links).buffer_unordered(LINKED_IN_PARALLEL).collect().await;
+        let links =
+            page.items.into_iter().flatten().map(|(id, normalized_id)| link(&core.router, id, normalized_id));
+        let results: Vec<_> = stream::iter(links).buffer_unordered(LINK_CONCURRENCY).collect().await;
         let mut linked = 0;
         for result in results {
             match result {
@@ -123,27 +124,27 @@ async fn link_part(core: &Core, part: &mut ScanPart) -> JobResult {
                 result => linked += u64::from(result.map_err(|error| error.to_string())?),
             }
         }
-        part.commit(page.end, &ScanCounters::from([(LINKED.to_owned(), linked)])).await?;
+        part.commit(page.end, &ScanCounters::from([(LINKED_COUNTER.to_owned(), linked)])).await?;
     }
 }
 
 async fn record_completion(core: &Core, scan: &Scan) -> JobResult {
     if scan.state == ScanState::Complete {
-        record(core).update(|last| last.pending.take_if(|id| *id == scan.id)).await?;
+        last_scan_document(core).update(|last| last.pending.take_if(|id| *id == scan.id)).await?;
         info!(
-            aliases = scan.counters.get(LINKED).copied(),
+            aliases = scan.counters.get(LINKED_COUNTER).copied(),
             "customers are now indexed by their normalised ids"
         );
     }
     Ok(())
 }
 
-fn record(core: &Core) -> Document<'_, LastScan> {
+fn last_scan_document(core: &Core) -> Document<'_, LastScan> {
     Document::new(&*core.store, KEY)
 }
 
 /// The declared kinds in their stored form.
-fn kinds_of(playbook: &Playbook) -> Vec<String> {
+fn declared_kinds(playbook: &Playbook) -> Vec<String> {
     let name = |kind: &AliasKind| match kind {
         AliasKind::Email => "email".to_owned(),
         AliasKind::Phone { country } => format!("phone:{country}"),
@@ -151,22 +152,22 @@ fn kinds_of(playbook: &Playbook) -> Vec<String> {
     playbook.aliases.iter().map(name).collect()
 }
 
-/// The spellings by which a stored customer is not known yet.
-fn missing_spellings(playbook: &Playbook, customer: &Customer) -> Vec<(CustomerId, CustomerId)> {
+/// The normalised ids that are not yet aliases of this customer, each paired with the customer's id.
+fn missing_normalized_ids(playbook: &Playbook, customer: &Customer) -> Vec<(CustomerId, CustomerId)> {
     let ids: Vec<CustomerId> = customer.ids().collect();
     let mut missing: Vec<CustomerId> = ids.iter().filter_map(|id| normalised_id(playbook, id)).collect();
-    missing.retain(|spelling| !ids.contains(spelling));
+    missing.retain(|normalized_id| !ids.contains(normalized_id));
     missing.sort_unstable();
     missing.dedup();
-    missing.into_iter().map(|spelling| (customer.customer_id().clone(), spelling)).collect()
+    missing.into_iter().map(|normalized_id| (customer.customer_id().clone(), normalized_id)).collect()
 }
 
-/// Makes a spelling an alias, unless somebody is kept under it.
-async fn link(router: &Router, customer: CustomerId, spelling: CustomerId) -> Result<bool, CallError> {
+/// Adds a normalised id as an alias, unless it is already in use.
+async fn link(router: &Router, customer: CustomerId, normalized_id: CustomerId) -> Result<bool, CallError> {
     let admitted = router.admit_bulk().await?;
-    if !admitted.is_id_unused(&spelling).await? {
+    if !admitted.is_id_unused(&normalized_id).await? {
         return Ok(false);
     }
-    // A customer with as many aliases as there can be goes on without this one.
-    Ok(add_alias(&admitted, &customer, &spelling, None).await?.is_ok_and(|added| added.applied))
+    // A customer at the alias limit is skipped.
+    Ok(add_alias(&admitted, &customer, &normalized_id, None).await?.is_ok_and(|added| added.applied))
 }

@@ -4,7 +4,7 @@
 //! playbook.
 
 use super::{PlaybookError, PlaybookFiles, Playbooks};
-use crate::yaml_edit::is_same;
+use crate::yaml_edit::json_equals;
 use compiler::compile::proposal::{ValidProposal, is_published, propose};
 use compiler::source::Source;
 use node_api::playbook_edit::ItemEdit;
@@ -66,7 +66,7 @@ impl Playbooks {
             // Locked rules stay in the offer although the proposal omits them.
             let is_approved = |proposed: &Json| {
                 PARTNER_KEYS.iter().all(|key| {
-                    is_same(&proposed[key], &item[key]) || *key == "rules" && proposed[key].is_null()
+                    json_equals(&proposed[key], &item[key]) || *key == "rules" && proposed[key].is_null()
                 })
             };
             let remove_approved = |proposals: &mut BTreeMap<String, OfferProposal>| {

@@ -12,25 +12,25 @@ impl Playbooks {
     /// Rejects a playbook that may not succeed the active one.
     pub(super) async fn check_succession(
         &self,
-        in_force: Option<&str>,
+        active: Option<&str>,
         next: &Playbook,
-        noted: &[Activation],
+        activations: &[Activation],
         scheduled: Option<&ScheduledPlaybook>,
     ) -> Result<(), PlaybookError> {
-        let Some(in_force) = in_force else { return Ok(()) };
+        let Some(active) = active else { return Ok(()) };
         if let Some(scheduled) = scheduled {
-            let overwritten = self.overwritten_by(scheduled, in_force).await?;
+            let overwritten = self.overwritten_by(scheduled, active).await?;
             if !overwritten.is_empty() {
                 return Err(PlaybookError::Overwrites(overwritten.join("; ")));
             }
         }
-        if *next.id == *in_force || noted.iter().any(|one| one.playbook_id == *next.id) {
+        if *next.id == *active || activations.iter().any(|activation| activation.playbook_id == *next.id) {
             return Ok(());
         }
         // If the active playbook does not compile here, stages continue from its predecessor.
-        let mut previous = self.by_id_if_readable(in_force).await?;
+        let mut previous = self.by_id_if_readable(active).await?;
         if previous.is_none()
-            && let Some(earlier) = noted.iter().rfind(|activation| activation.playbook_id != in_force)
+            && let Some(earlier) = activations.iter().rfind(|activation| activation.playbook_id != active)
         {
             previous = self.by_id_if_readable(&earlier.playbook_id).await?;
         }
@@ -38,8 +38,8 @@ impl Playbooks {
         if !skipped.is_empty() {
             return Err(PlaybookError::StageSkipped(skipped));
         }
-        self.check_lineage(in_force, &next.id).await?;
-        match self.approvals(Some(in_force), noted).await?.missing(&next.id) {
+        self.check_lineage(active, &next.id).await?;
+        match self.approvals(Some(active), activations).await?.missing(&next.id) {
             0 => Ok(()),
             missing => Err(PlaybookError::NotApproved { id: next.id.to_string(), missing }),
         }

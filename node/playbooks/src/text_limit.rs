@@ -1,6 +1,7 @@
 //! Limits the length of texts, which decisions render on the threads that serve requests.
 //!
-//! Earlier releases had no limit. So this is no check of the compiler: stored playbooks and the active playbook's texts stay valid.
+//! Earlier releases had no limit. The check is therefore outside the compiler, so that stored playbooks and the active playbook's texts
+//! stay valid.
 
 use crate::compiling::run_blocking;
 use crate::{PlaybookError, PlaybookFiles, Playbooks};
@@ -9,7 +10,7 @@ use playbook::{Contents, Diagnostic, Name, Playbook, Severity};
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-/// One channel's content, a title or a reason.
+/// Applies to each title, reason and channel content.
 const TEXT_BYTES_MAX: usize = 256 << 10;
 
 #[derive(PartialEq, Eq, PartialOrd, Ord)]
@@ -20,7 +21,7 @@ struct LongText {
 }
 
 impl Playbooks {
-    /// Refuses a playbook with a new or changed text that is too long. `files` give the diagnostics their lines.
+    /// Rejects a playbook with a new or changed text that is too long. `files` is used to find line numbers for diagnostics.
     pub(crate) async fn check_text_lengths(
         &self,
         next: &Arc<Playbook>,
@@ -44,11 +45,12 @@ impl Playbooks {
 impl LongText {
     fn diagnostic(&self, files: &PlaybookFiles) -> Diagnostic {
         let (file, line) = crate::find_line(files, &format!("id: {}", self.id));
-        let what = format!("{} {} has a text or content of {} bytes", self.kind, self.id, self.bytes.len());
+        let message =
+            format!("{} {} has a text or content of {} bytes", self.kind, self.id, self.bytes.len());
         let fix = format!(
             "shorten it to {TEXT_BYTES_MAX} bytes, for example by linking images instead of embedding them"
         );
-        Diagnostic { severity: Severity::Error, file, line, message: what, fix }
+        Diagnostic { severity: Severity::Error, file, line, message, fix }
     }
 }
 
@@ -74,14 +76,17 @@ fn long_texts(playbook: &Playbook) -> BTreeSet<LongText> {
     for journey in playbook.journeys.iter() {
         for step in &journey.steps {
             if let Action::Message(message) = &step.action {
-                let own = Contents::new([("", &message.content)]);
-                let contents = message.variants.iter().map(|variant| &variant.content).chain([&own]);
+                let base_content = Contents::new([("", &message.content)]);
+                let contents = message.variants.iter().map(|variant| &variant.content).chain([&base_content]);
                 contents.flat_map(Contents::packed).for_each(|bytes| check("journey", &journey.id, bytes));
             }
         }
     }
     for tag in playbook.tags.values() {
-        let translated = tag.translations.values().flat_map(|words| words.text.iter().chain(&words.reason));
+        let translated = tag
+            .translations
+            .values()
+            .flat_map(|translation| translation.text.iter().chain(&translation.reason));
         translated
             .chain(&tag.reason)
             .chain([&tag.text])
@@ -112,7 +117,7 @@ mod tests {
         };
         assert!(errors[0].line == 2 && errors[0].message.starts_with("offer a has a text"), "{errors:?}");
 
-        // As an earlier release has stored it.
+        // Store the oversized playbook directly, as an earlier release could have.
         let old =
             compiler::compile::compile(&files("A", TEXT_BYTES_MAX), &Dictionary::default()).expect("valid");
         let id = old.playbook.id.to_string();

@@ -1,4 +1,4 @@
-//! "Used by": what names an offer, an audience, a journey or a channel.
+//! Finds the references to offers, audiences, journeys and channels, for the "Used by" lists.
 
 use node_api::uses::{ItemUser, ItemUses, UsedSection};
 use node_web::dependents::Dependent;
@@ -10,8 +10,8 @@ use playbook::offer::Offer;
 use playbook::{Journey, Name, Playbook, Rule};
 use std::collections::{BTreeMap, BTreeSet};
 
-/// Users that are listed for one item. A whole catalogue may use one channel.
-const LISTED_MAX: usize = 100;
+/// Maximum references listed per item. A whole catalogue may use one channel.
+const REFERENCES_MAX: usize = 100;
 
 /// The items of a section that are in use, sorted by id.
 pub(crate) fn find_uses(
@@ -24,7 +24,7 @@ pub(crate) fn find_uses(
         for id in BTreeSet::from_iter(ids) {
             let item = uses.entry(id.clone()).or_insert_with(|| ItemUses { id, ..ItemUses::default() });
             item.count += 1;
-            if item.used_by.len() < LISTED_MAX {
+            if item.used_by.len() < REFERENCES_MAX {
                 item.used_by.push(user.clone());
             }
         }
@@ -33,7 +33,7 @@ pub(crate) fn find_uses(
         add(dependent.user(), dependent.references(section, playbook));
     }
     for journey in playbook.journeys.iter() {
-        add(ItemUser::new("journey", &journey.id, None), of_journey(journey, section, playbook));
+        add(ItemUser::new("journey", &journey.id, None), journey_references(journey, section, playbook));
     }
     for experiment in &playbook.experiments {
         let ids = match section {
@@ -70,7 +70,10 @@ pub(crate) fn find_uses(
         }
     }
     for offer in &playbook.offers {
-        add(ItemUser::new("offer", &offer.id, Some(&*offer.title)), of_offer(offer, section, playbook));
+        add(
+            ItemUser::new("offer", &offer.id, Some(&*offer.title)),
+            offer_references(offer, section, playbook),
+        );
     }
     uses.into_values().collect()
 }
@@ -84,7 +87,7 @@ pub(crate) fn channel_of(action: &Action) -> Option<Name> {
     }
 }
 
-fn of_journey(journey: &Journey, section: UsedSection, playbook: &Playbook) -> Vec<Name> {
+fn journey_references(journey: &Journey, section: UsedSection, playbook: &Playbook) -> Vec<Name> {
     let actions = journey.steps.iter().map(|step| &step.action);
     let offer_of =
         |action: &Action| if let Action::Offer(step) = action { Some(step.offer.clone()) } else { None };
@@ -92,8 +95,8 @@ fn of_journey(journey: &Journey, section: UsedSection, playbook: &Playbook) -> V
         UsedSection::Offers => actions.filter_map(offer_of).collect(),
         UsedSection::Audiences => audiences_in(actions.flat_map(rules_of).chain(&journey.entry.when)),
         UsedSection::Channels => {
-            let named = Vec::from_iter(actions.filter_map(channel_of));
-            named.iter().flat_map(|channel| playbook.sending_channels(channel)).cloned().collect()
+            let channels = Vec::from_iter(actions.filter_map(channel_of));
+            channels.iter().flat_map(|channel| playbook.sending_channels(channel)).cloned().collect()
         }
         UsedSection::Journeys => Vec::new(),
     }
@@ -101,7 +104,7 @@ fn of_journey(journey: &Journey, section: UsedSection, playbook: &Playbook) -> V
 
 fn rules_of(action: &Action) -> Vec<&Rule> {
     match action {
-        Action::Branch(ways) => ways.iter().filter_map(|(rule, _)| rule.as_ref()).collect(),
+        Action::Branch(branches) => branches.iter().filter_map(|(rule, _)| rule.as_ref()).collect(),
         Action::Message(step) => step.only_while.iter().chain(step.conditions.values()).collect(),
         Action::Wait(Wait {
             condition: WaitCondition::Condition(rule) | WaitCondition::Event { when: Some(rule), .. },
@@ -111,21 +114,25 @@ fn rules_of(action: &Action) -> Vec<&Rule> {
     }
 }
 
-fn of_offer(offer: &Offer, section: UsedSection, playbook: &Playbook) -> Vec<Name> {
+fn offer_references(offer: &Offer, section: UsedSection, playbook: &Playbook) -> Vec<Name> {
     match section {
         UsedSection::Offers => {
             let relations = offer.extras.iter().map(|extras| &extras.relations);
-            let named =
-                relations.flat_map(|it| [&it.requires, &it.excludes, &it.follows, &it.components]).flatten();
-            named.filter(|id| playbook.offer(id).is_some()).cloned().collect()
+            let related = relations
+                .flat_map(|relations| {
+                    [&relations.requires, &relations.excludes, &relations.follows, &relations.components]
+                })
+                .flatten();
+            related.filter(|id| playbook.offer(id).is_some()).cloned().collect()
         }
         UsedSection::Audiences => {
             audiences_in([&offer.eligible, &offer.applicable, &offer.suitable].into_iter().flatten())
         }
         UsedSection::Channels if offer.channels.is_empty() => {
-            let has = |key: &str| offer.content.get(key).is_some();
-            let channels =
-                playbook.channels.iter().filter(|(id, it)| !it.orders_only && (has(id) || has(ANY_CHANNEL)));
+            let has_content = |key: &str| offer.content.get(key).is_some();
+            let channels = playbook.channels.iter().filter(|(id, channel)| {
+                !channel.orders_only && (has_content(id) || has_content(ANY_CHANNEL))
+            });
             channels.map(|(id, _)| id.clone()).collect()
         }
         UsedSection::Channels => offer.channels.to_vec(),

@@ -19,7 +19,7 @@ pub(crate) struct YamlFile<'a> {
 }
 
 struct Node {
-    /// Its bytes, quotes and brackets included.
+    /// The byte range, including quotes and brackets.
     span: Range<usize>,
     shape: Shape,
     is_flow: bool,
@@ -38,7 +38,7 @@ struct Child {
     value: Node,
 }
 
-/// A name and its bytes.
+/// A key's name and byte range.
 type Key = (String, Range<usize>);
 type Replacements = Vec<(Range<usize>, String)>;
 
@@ -46,32 +46,33 @@ impl<'a> YamlFile<'a> {
     /// `None` if the text is empty or not YAML.
     pub(crate) fn parse(text: &'a str) -> Option<Self> {
         let body = text.trim_start_matches(BOM);
-        // The parser counts characters.
+        // The parser reports character indices, which must be converted to byte offsets.
         let skipped = text.len() - body.len();
-        let offsets = (!body.is_ascii()).then(|| Vec::from_iter(body.char_indices().map(|(at, _)| at)));
-        let byte = |index: usize| match &offsets {
+        let offsets =
+            (!body.is_ascii()).then(|| Vec::from_iter(body.char_indices().map(|(offset, _)| offset)));
+        let byte_offset = |index: usize| match &offsets {
             Some(offsets) => skipped + offsets.get(index).copied().unwrap_or(body.len()),
             None => skipped + index.min(body.len()),
         };
-        let mut open: Vec<(Node, Option<Key>)> = Vec::new();
+        let mut stack: Vec<(Node, Option<Key>)> = Vec::new();
         for event in Parser::new_from_str(body) {
             let (event, span) = event.ok()?;
-            let (start, end) = (byte(span.start.index()), byte(span.end.index()));
-            let new = |span, shape, is_flow| Node { span, shape, is_flow, children: Vec::new() };
+            let (start, end) = (byte_offset(span.start.index()), byte_offset(span.end.index()));
+            let new_node = |span, shape, is_flow| Node { span, shape, is_flow, children: Vec::new() };
             let node = match event {
                 Event::SequenceStart(..) | Event::MappingStart(..) => {
                     let (shape, bracket) = match event {
                         Event::SequenceStart(..) => (Shape::List, '['),
                         _ => (Shape::Map, '{'),
                     };
-                    open.push((
-                        new(start..start, shape, end > start && text[start..].starts_with(bracket)),
+                    stack.push((
+                        new_node(start..start, shape, end > start && text[start..].starts_with(bracket)),
                         None,
                     ));
                     continue;
                 }
                 Event::SequenceEnd | Event::MappingEnd => {
-                    let (mut node, _) = open.pop()?;
+                    let (mut node, _) = stack.pop()?;
                     node.span = match node.is_flow {
                         true => node.span.start..start + 1,
                         false => node.children.first()?.start()..node.children.last()?.value.span.end,
@@ -79,24 +80,24 @@ impl<'a> YamlFile<'a> {
                     node
                 }
                 Event::Scalar(value, style, ..) => {
-                    let key_end = open.last().and_then(|(_, key)| Some(key.as_ref()?.1.end));
+                    let key_end = stack.last().and_then(|(_, key)| Some(key.as_ref()?.1.end));
                     let json = match style {
-                        ScalarStyle::Plain => plain(&value),
+                        ScalarStyle::Plain => parse_plain_scalar(&value),
                         _ => Json::from(&*value),
                     };
-                    let is_unwritten =
+                    let is_implicit_null =
                         json.is_null() && (value.is_empty() || !text[start..].starts_with(&*value));
-                    let span = match key_end.filter(|_| is_unwritten) {
+                    let span = match key_end.filter(|_| is_implicit_null) {
                         Some(key_end) => key_end..key_end + usize::from(text[key_end..].starts_with(':')),
                         None => start..scalar_end(text, start..end.max(start), style),
                     };
                     let is_flow =
-                        !is_unwritten && !matches!(style, ScalarStyle::Literal | ScalarStyle::Folded);
-                    new(span, Shape::Scalar(json), is_flow)
+                        !is_implicit_null && !matches!(style, ScalarStyle::Literal | ScalarStyle::Folded);
+                    new_node(span, Shape::Scalar(json), is_flow)
                 }
                 _ => continue,
             };
-            let Some((parent, key)) = open.last_mut() else { return Some(YamlFile { text, root: node }) };
+            let Some((parent, key)) = stack.last_mut() else { return Some(YamlFile { text, root: node }) };
             if matches!(parent.shape, Shape::Map) && key.is_none() {
                 *key = Some((node_api::value::plain_text(&node.to_json()), node.span));
             } else {
@@ -110,10 +111,10 @@ impl<'a> YamlFile<'a> {
         self.root.to_json()
     }
 
-    /// The text that says `wanted`; `None` if the file is written in a way that can't be edited in place.
-    pub(crate) fn rewrite(&self, wanted: &Json) -> Option<String> {
+    /// Returns the text edited to parse as `target`; `None` if the file can't be edited in place.
+    pub(crate) fn rewrite(&self, target: &Json) -> Option<String> {
         let mut replacements = Vec::new();
-        if !self.patch(&self.root, wanted, &mut replacements) {
+        if !self.patch(&self.root, target, &mut replacements) {
             return None;
         }
         replacements.sort_by_key(|(span, _)| (span.start, span.end));
@@ -125,10 +126,10 @@ impl<'a> YamlFile<'a> {
             copied = span.end;
         }
         text += self.text.get(copied..)?;
-        YamlFile::parse(&text)?.root.is(wanted).then_some(text)
+        YamlFile::parse(&text)?.root.equals(target).then_some(text)
     }
 
-    /// The keys and list positions that lead to what stands on a line, as far as they are unambiguous.
+    /// The path of keys and list indices to the value on a line, as far as it is unambiguous.
     pub(crate) fn path_at(&self, line: usize) -> Vec<String> {
         let start: usize = self.text.split_inclusive('\n').take(line.saturating_sub(1)).map(str::len).sum();
         let end = self.line_end(start);
@@ -136,61 +137,66 @@ impl<'a> YamlFile<'a> {
         loop {
             let is_on_line =
                 |(_, child): &(usize, &Child)| child.start() <= end && child.value.span.end > start;
-            let mut found = node.children.iter().enumerate().filter(is_on_line);
-            let (Some((place, child)), None) = (found.next(), found.next()) else { return path };
-            path.push(child.key.as_ref().map_or_else(|| place.to_string(), |(key, _)| key.clone()));
+            let mut on_line = node.children.iter().enumerate().filter(is_on_line);
+            let (Some((index, child)), None) = (on_line.next(), on_line.next()) else { return path };
+            path.push(child.key.as_ref().map_or_else(|| index.to_string(), |(key, _)| key.clone()));
             node = &child.value;
         }
     }
 
-    /// Edits a collection member by member. False: it has to be replaced as a whole, and nothing was added to `out`.
-    fn patch(&self, node: &Node, wanted: &Json, out: &mut Replacements) -> bool {
+    /// Edits a collection member by member. Returns false, leaving `out` unchanged, if it has to be replaced as a whole.
+    fn patch(&self, node: &Node, target: &Json, out: &mut Replacements) -> bool {
         let children = &node.children;
         // New items of a list that is matched by id, each with the number of members before it.
         let mut inserted = Vec::new();
-        let places = wanted.as_array().and_then(|items| node.places_of(items));
-        // What each member becomes, and the new members.
-        let (kept, added): (Vec<Option<&Json>>, Vec<_>) = match (&node.shape, wanted) {
+        let indices = target.as_array().and_then(|items| node.match_by_id(items));
+        // The new value of each existing member (`None` removes it), and the members to append.
+        let (new_values, added): (Vec<Option<&Json>>, Vec<_>) = match (&node.shape, target) {
             (Shape::Map, Json::Object(fields)) => {
                 let is_new = |(key, _): &(&str, &Json)| !children.iter().any(|child| child.name() == *key);
                 let added =
-                    in_order(fields).into_iter().filter(is_new).map(|(key, value)| (Some(key), value));
+                    sorted_fields(fields).into_iter().filter(is_new).map(|(key, value)| (Some(key), value));
                 (children.iter().map(|child| fields.get(child.name())).collect(), added.collect())
             }
-            (Shape::List, Json::Array(items)) if places.is_some() => {
-                let (mut kept, mut before) = (vec![None; children.len()], 0);
-                for (item, place) in items.iter().zip(places.into_iter().flatten()) {
-                    match place {
-                        Some(at) => (kept[at], before) = (Some(item), at + 1),
+            (Shape::List, Json::Array(items)) if indices.is_some() => {
+                let (mut new_values, mut before) = (vec![None; children.len()], 0);
+                for (item, matched) in items.iter().zip(indices.into_iter().flatten()) {
+                    match matched {
+                        Some(index) => (new_values[index], before) = (Some(item), index + 1),
                         None => inserted.push((before, item)),
                     }
                 }
-                (kept, Vec::new())
+                (new_values, Vec::new())
             }
             (Shape::List, Json::Array(items)) => {
-                let same =
-                    children.iter().zip(items).take_while(|(child, item)| child.value.is(item)).count();
-                let gone = std::iter::repeat_n(None, children.len().saturating_sub(items.len()));
-                let all = items[..same].iter().map(Some).chain(gone).chain(items[same..].iter().map(Some));
+                let common_prefix =
+                    children.iter().zip(items).take_while(|(child, item)| child.value.equals(item)).count();
+                let removed = std::iter::repeat_n(None, children.len().saturating_sub(items.len()));
+                let aligned = items[..common_prefix]
+                    .iter()
+                    .map(Some)
+                    .chain(removed)
+                    .chain(items[common_prefix..].iter().map(Some));
                 let added = items.iter().skip(children.len()).map(|item| (None, item));
-                (all.take(children.len()).collect(), added.collect())
+                (aligned.take(children.len()).collect(), added.collect())
             }
             _ => return false,
         };
-        let Some(last_kept) = kept.iter().rposition(Option::is_some) else { return false };
-        let (indent, first_kept) = (self.indent_of(node), kept.iter().take_while(|it| it.is_none()).count());
-        let lead = &self.text[self.line_start(node.span.start)..node.span.start];
-        let follows_dash = matches!(node.shape, Shape::Map) && lead.contains('-');
-        for (at, (child, wanted)) in children.iter().zip(kept).enumerate() {
+        let Some(last_kept) = new_values.iter().rposition(Option::is_some) else { return false };
+        let (indent, first_kept) =
+            (self.indent_of(node), new_values.iter().take_while(|value| value.is_none()).count());
+        let line_prefix = &self.text[self.line_start(node.span.start)..node.span.start];
+        let follows_dash = matches!(node.shape, Shape::Map) && line_prefix.contains('-');
+        for (index, (child, target)) in children.iter().zip(new_values).enumerate() {
             let (start, end) = (child.start(), child.value.span.end);
-            let shares_line = node.is_flow || follows_dash && at < first_kept;
-            let removed = match wanted {
-                Some(wanted) => {
-                    self.patch_child(node, child, wanted, out);
+            let shares_line = node.is_flow || follows_dash && index < first_kept;
+            let removed = match target {
+                Some(target) => {
+                    self.patch_child(node, child, target, out);
                     continue;
                 }
-                None if shares_line && at < last_kept => start..children[at + 1].start(),
-                None if node.is_flow => children[at - 1].value.span.end..end,
+                None if shares_line && index < last_kept => start..children[index + 1].start(),
+                None if node.is_flow => children[index - 1].value.span.end..end,
                 None => {
                     let before = &self.text[..self.line_start(start)];
                     let before = before.strip_suffix('\n').unwrap_or(before);
@@ -200,11 +206,11 @@ impl<'a> YamlFile<'a> {
             out.push((removed, String::new()));
         }
         for (before, item) in inserted {
-            let at = match before.checked_sub(1) {
+            let offset = match before.checked_sub(1) {
                 Some(previous) => self.line_end(children[previous].value.span.end),
                 None => self.end_of_content_before(node.span.start),
             };
-            out.push((at..at, block_member(None, item, indent)));
+            out.push((offset..offset, block_member(None, item, indent)));
         }
         let end = children[children.len() - 1].value.span.end;
         for (key, value) in added {
@@ -219,21 +225,21 @@ impl<'a> YamlFile<'a> {
         true
     }
 
-    fn patch_child(&self, parent: &Node, child: &Child, wanted: &Json, out: &mut Replacements) {
+    fn patch_child(&self, parent: &Node, child: &Child, target: &Json, out: &mut Replacements) {
         let node = &child.value;
-        if node.is(wanted) || self.patch(node, wanted, out) {
+        if node.equals(target) || self.patch(node, target, out) {
             return;
         }
         out.push(match &child.key {
-            Some((_, key)) if !parent.is_flow && (!node.is_flow || !fits_line(wanted)) => {
-                (key.end..node.span.end, format!(":{}", block_value(wanted, self.indent_of(parent))))
+            Some((_, key)) if !parent.is_flow && (!node.is_flow || !fits_line(target)) => {
+                (key.end..node.span.end, format!(":{}", block_value(target, self.indent_of(parent))))
             }
-            Some((_, key)) if !node.is_flow => (key.end..node.span.end, format!(": {}", self.flow(wanted))),
-            _ => (node.span.clone(), self.flow(wanted)),
+            Some((_, key)) if !node.is_flow => (key.end..node.span.end, format!(": {}", self.flow(target))),
+            _ => (node.span.clone(), self.flow(target)),
         });
     }
 
-    /// A file in JSON stays JSON.
+    /// Formats a value in flow style, or as JSON if the file is JSON.
     fn flow(&self, value: &Json) -> String {
         if self.root.is_flow { value.to_string() } else { flow(value) }
     }
@@ -248,9 +254,9 @@ impl<'a> YamlFile<'a> {
         self.text[self.line_start(start)..start].trim_start_matches(BOM).len()
     }
 
-    /// The end of the last line above this place that is neither blank nor a comment.
-    fn end_of_content_before(&self, at: usize) -> usize {
-        let above = &self.text[..self.line_start(at)];
+    /// The end of the last line above `offset` that is neither blank nor a comment.
+    fn end_of_content_before(&self, offset: usize) -> usize {
+        let above = &self.text[..self.line_start(offset)];
         let skipped = above
             .split_inclusive('\n')
             .rev()
@@ -258,12 +264,12 @@ impl<'a> YamlFile<'a> {
         above[..above.len() - skipped.map(str::len).sum::<usize>()].trim_end_matches(['\r', '\n']).len()
     }
 
-    fn line_start(&self, at: usize) -> usize {
-        self.text[..at].rfind('\n').map_or(0, |end| end + 1)
+    fn line_start(&self, offset: usize) -> usize {
+        self.text[..offset].rfind('\n').map_or(0, |end| end + 1)
     }
 
-    fn line_end(&self, at: usize) -> usize {
-        self.text[at..].find(['\r', '\n']).map_or(self.text.len(), |length| at + length)
+    fn line_end(&self, offset: usize) -> usize {
+        self.text[offset..].find(['\r', '\n']).map_or(self.text.len(), |length| offset + length)
     }
 }
 
@@ -272,20 +278,20 @@ pub(crate) fn new_file(key: &str, value: &Json) -> String {
     format!("{}\n", block_member(Some(key), value, 0).trim_start())
 }
 
-/// Whether two values are equal, if `1` equals `1.0`.
-pub(crate) fn is_same(one: &Json, other: &Json) -> bool {
-    match (one, other) {
-        (Json::Number(one), Json::Number(other)) if one.is_f64() || other.is_f64() => {
-            one.as_f64() == other.as_f64()
+/// Compares two values, treating `1` and `1.0` as equal.
+pub(crate) fn json_equals(left: &Json, right: &Json) -> bool {
+    match (left, right) {
+        (Json::Number(left), Json::Number(right)) if left.is_f64() || right.is_f64() => {
+            left.as_f64() == right.as_f64()
         }
-        (Json::Array(one), Json::Array(other)) => {
-            one.len() == other.len() && one.iter().zip(other).all(|(one, other)| is_same(one, other))
+        (Json::Array(left), Json::Array(right)) => {
+            left.len() == right.len() && left.iter().zip(right).all(|(left, right)| json_equals(left, right))
         }
-        (Json::Object(one), Json::Object(other)) => {
-            one.len() == other.len()
-                && one.iter().all(|(key, one)| other.get(key).is_some_and(|other| is_same(one, other)))
+        (Json::Object(left), Json::Object(right)) => {
+            left.len() == right.len()
+                && left.iter().all(|(key, left)| right.get(key).is_some_and(|right| json_equals(left, right)))
         }
-        _ => one == other,
+        _ => left == right,
     }
 }
 
@@ -301,30 +307,31 @@ impl Node {
 
     /// For each item, the member of this block list that has its id, so that comments stay with their items. `None` if items have
     /// no ids, none is kept, or their order changes.
-    fn places_of(&self, items: &[Json]) -> Option<Vec<Option<usize>>> {
-        let id = |(at, child): (usize, &Child)| {
+    fn match_by_id(&self, items: &[Json]) -> Option<Vec<Option<usize>>> {
+        let id = |(index, child): (usize, &Child)| {
             Some((
                 child.value.children.iter().find(|field| field.name() == "id")?.value.to_json().to_string(),
-                at,
+                index,
             ))
         };
-        let known: HashMap<_, _> = self.children.iter().enumerate().map(id).collect::<Option<_>>()?;
-        let places = items.iter().map(|item| Some(known.get(&item.get("id")?.to_string()).copied()));
-        let places: Vec<_> = places.collect::<Option<_>>()?;
-        let is_in_order = places.iter().flatten().is_sorted_by(|one, next| one < next);
-        (!self.is_flow && is_in_order && places.iter().any(Option::is_some)).then_some(places)
+        let index_by_id: HashMap<_, _> = self.children.iter().enumerate().map(id).collect::<Option<_>>()?;
+        let indices = items.iter().map(|item| Some(index_by_id.get(&item.get("id")?.to_string()).copied()));
+        let indices: Vec<_> = indices.collect::<Option<_>>()?;
+        let is_in_order = indices.iter().flatten().is_sorted_by(|previous, next| previous < next);
+        (!self.is_flow && is_in_order && indices.iter().any(Option::is_some)).then_some(indices)
     }
 
-    fn is(&self, wanted: &Json) -> bool {
+    fn equals(&self, target: &Json) -> bool {
         let (count, mut children) = (self.children.len(), self.children.iter());
-        match (&self.shape, wanted) {
-            (Shape::Scalar(value), _) => is_same(value, wanted),
+        match (&self.shape, target) {
+            (Shape::Scalar(value), _) => json_equals(value, target),
             (Shape::List, Json::Array(items)) => {
-                count == items.len() && children.zip(items).all(|(child, item)| child.value.is(item))
+                count == items.len() && children.zip(items).all(|(child, item)| child.value.equals(item))
             }
             (Shape::Map, Json::Object(fields)) => {
                 count == fields.len()
-                    && children.all(|child| fields.get(child.name()).is_some_and(|it| child.value.is(it)))
+                    && children
+                        .all(|child| fields.get(child.name()).is_some_and(|field| child.value.equals(field)))
             }
             _ => false,
         }
@@ -341,37 +348,37 @@ impl Child {
     }
 }
 
-/// The parser's span of a scalar may include the blanks and the comment behind it.
+/// The end of a scalar. The parser's span may include trailing whitespace and a comment.
 fn scalar_end(text: &str, span: Range<usize>, style: ScalarStyle) -> usize {
     let (quote, escape) = match style {
         ScalarStyle::DoubleQuoted => (b'"', b'\\'),
         ScalarStyle::SingleQuoted => (b'\'', b'\''),
         _ => return text[..span.end].trim_end().len().max(span.start),
     };
-    let (bytes, mut at) = (text.as_bytes(), span.start + 1);
-    while at < span.end {
-        if bytes[at] == escape && (escape != quote || bytes.get(at + 1) == Some(&quote)) {
-            at += 1;
-        } else if bytes[at] == quote {
-            return at + 1;
+    let (bytes, mut offset) = (text.as_bytes(), span.start + 1);
+    while offset < span.end {
+        if bytes[offset] == escape && (escape != quote || bytes.get(offset + 1) == Some(&quote)) {
+            offset += 1;
+        } else if bytes[offset] == quote {
+            return offset + 1;
         }
-        at += 1;
+        offset += 1;
     }
     span.end
 }
 
-fn plain(text: &str) -> Json {
+fn parse_plain_scalar(text: &str) -> Json {
     match plain_scalar(text) {
-        NodeKind::Bool(truth) => truth.into(),
-        NodeKind::Int(whole) => whole.into(),
+        NodeKind::Bool(boolean) => boolean.into(),
+        NodeKind::Int(integer) => integer.into(),
         NodeKind::Number(number) => number.into(),
         NodeKind::Text(text) => text.into(),
         _ => Json::Null,
     }
 }
 
-/// As people write them: what names the thing first, collections last.
-fn in_order(fields: &Map<String, Json>) -> Vec<(&str, &Json)> {
+/// Sorts fields in the conventional order: identifiers first, collections last.
+fn sorted_fields(fields: &Map<String, Json>) -> Vec<(&str, &Json)> {
     let mut fields: Vec<(&str, &Json)> = fields.iter().map(|(key, value)| (key.as_str(), value)).collect();
     fields.sort_by_key(|(key, value)| {
         (!matches!(*key, "id" | "language"), *key != "title", !is_scalar(value), !fits_line(value))
@@ -392,7 +399,7 @@ fn fits_line(value: &Json) -> bool {
     is_flat && flow(value).len() <= LINE_BYTES_MAX
 }
 
-/// A line break, and an entry or item that begins in this column.
+/// Formats a map entry or list item on a new line, at column `indent`.
 fn block_member(key: Option<&str>, value: &Json, indent: usize) -> String {
     match key {
         Some(key) => format!("\n{:indent$}{}:{}", "", flow(&key.into()), block_value(value, indent)),
@@ -400,14 +407,14 @@ fn block_member(key: Option<&str>, value: &Json, indent: usize) -> String {
     }
 }
 
-/// What follows the colon of a key in this column.
+/// Formats the value that follows the colon of a key at column `indent`.
 fn block_value(value: &Json, indent: usize) -> String {
     match value {
         Json::Array(items) if !fits_line(value) => {
             items.iter().map(|item| block_member(None, item, indent + 2)).collect()
         }
         Json::Object(fields) if !fits_line(value) => {
-            let entries = in_order(fields).into_iter();
+            let entries = sorted_fields(fields).into_iter();
             entries.map(|(key, value)| block_member(Some(key), value, indent + 2)).collect()
         }
         _ => format!(" {}", flow(value)),
@@ -415,19 +422,19 @@ fn block_value(value: &Json, indent: usize) -> String {
 }
 
 fn flow(value: &Json) -> String {
-    let is_word = |text: &str| {
+    let is_plain = |text: &str| {
         text.starts_with(|first: char| first.is_ascii_lowercase())
-            && text.chars().all(|letter| letter.is_ascii_alphanumeric() || "_-.".contains(letter))
-            && plain(text).is_string()
+            && text.chars().all(|ch| ch.is_ascii_alphanumeric() || "_-.".contains(ch))
+            && parse_plain_scalar(text).is_string()
     };
     match value {
-        Json::String(text) if is_word(text) => text.clone(),
+        Json::String(text) if is_plain(text) => text.clone(),
         Json::Array(items) => format!("[{}]", Vec::from_iter(items.iter().map(flow)).join(", ")),
         Json::Object(fields) => {
             let entry = |(key, value): (&str, &Json)| format!("{}: {}", flow(&key.into()), flow(value));
-            format!("{{{}}}", Vec::from_iter(in_order(fields).into_iter().map(entry)).join(", "))
+            format!("{{{}}}", Vec::from_iter(sorted_fields(fields).into_iter().map(entry)).join(", "))
         }
-        // Text in JSON's quotes is text in YAML too.
+        // A JSON string is also a valid YAML string.
         _ => value.to_string(),
     }
 }
@@ -436,7 +443,7 @@ fn flow(value: &Json) -> String {
 pub(crate) fn may_have_key(text: &str, key: &str) -> bool {
     let is_content = |line: &&str| !matches!(line.trim(), "" | "---") && !line.trim_start().starts_with('#');
     let first = text.lines().find(is_content).unwrap_or_default();
-    if first.starts_with(|letter: char| letter.is_ascii_alphabetic()) {
+    if first.starts_with(|ch: char| ch.is_ascii_alphabetic()) {
         // A block mapping without indentation.
         text.lines().any(|line| !line.starts_with([' ', '-']) && line.contains(key))
     } else {
@@ -473,19 +480,19 @@ caps: []
         {
             let text = variant(FILE);
             let file = YamlFile::parse(&text).unwrap();
-            let mut wanted = file.to_json();
-            change(&mut wanted);
-            assert_eq!(file.rewrite(&wanted), Some(variant(&FILE.replacen(from, to, 1))), "{to}");
+            let mut target = file.to_json();
+            change(&mut target);
+            assert_eq!(file.rewrite(&target), Some(variant(&FILE.replacen(from, to, 1))), "{to}");
         }
     }
 
     #[test]
     fn only_changed_values_are_rewritten() {
         let set = |pointer: &'static str, value: Json| {
-            move |all: &mut Json| *all.pointer_mut(pointer).unwrap() = value.clone()
+            move |document: &mut Json| *document.pointer_mut(pointer).unwrap() = value.clone()
         };
-        let remove = |at: usize, key: &'static str| {
-            move |all: &mut Json| drop(all["offers"][at].as_object_mut().unwrap().remove(key))
+        let remove = |index: usize, key: &'static str| {
+            move |document: &mut Json| drop(document["offers"][index].as_object_mut().unwrap().remove(key))
         };
         check(set("/offers/0/price", json!(1.0)), "", "");
         check(set("/offers/1/price", json!(21.5)), "19.9", "21.5");
@@ -496,8 +503,10 @@ caps: []
         check(set("/offers/0/channels", json!(["app"])), "[sms, app]", "[app]");
         check(set("/offers/0/channels", json!(["sms", "app", "web"])), "app]", "app, web]");
         check(set("/caps", json!([{"id": "c", "limit": 1}])), " []", "\n  - {id: c, limit: 1}");
-        let insert = |at: usize| {
-            move |all: &mut Json| all["offers"].as_array_mut().unwrap().insert(at, json!({"id": "c"}))
+        let insert = |index: usize| {
+            move |document: &mut Json| {
+                document["offers"].as_array_mut().unwrap().insert(index, json!({"id": "c"}))
+            }
         };
         check(insert(0), "offers:\n", "offers:\n  - {id: c}\n");
         check(insert(1), "# cheap\n", "# cheap\n  - {id: c}\n");
@@ -506,17 +515,19 @@ caps: []
         check(remove(1, "price"), "    price: 19.9   # since May\n", "");
         check(remove(1, "content"), "    content:\n      sms: {text: 'Say it''s yes'}\n", "");
         check(
-            |all| all["offers"][1]["content"]["app"] = json!({"body": "Hi"}),
+            |document| document["offers"][1]["content"]["app"] = json!({"body": "Hi"}),
             "yes'}",
             "yes'}\n      app: {body: \"Hi\"}",
         );
         check(
-            |all| drop(all["offers"].as_array_mut().unwrap().remove(0)),
+            |document| drop(document["offers"].as_array_mut().unwrap().remove(0)),
             "  - {id: a, price: 1, channels: [sms, app]} # cheap\n",
             "",
         );
         check(
-            |all| all["offers"].as_array_mut().unwrap().push(json!({"channels": ["sms"], "id": "c"})),
+            |document| {
+                document["offers"].as_array_mut().unwrap().push(json!({"channels": ["sms"], "id": "c"}))
+            },
             "yes'}",
             "yes'}\n  - id: c\n    channels: [sms]",
         );
@@ -530,28 +541,28 @@ caps: []
             "offers:\n- id: a\n  x:\n  - 1\n- id: b\n  y: 2",
         ] {
             let file = YamlFile::parse(text).unwrap();
-            let all = file.to_json();
-            let (section, items) = all.as_object().unwrap().iter().next().unwrap();
+            let document = file.to_json();
+            let (section, items) = document.as_object().unwrap().iter().next().unwrap();
             let items = items.as_array().unwrap();
-            for at in 0..items.len() {
-                let mut wanted = all.clone();
-                wanted[section][at] = items[(at + 1) % items.len()].clone();
-                assert!(file.rewrite(&wanted).is_some(), "replacing {section} {at}");
-                wanted[section].as_array_mut().unwrap().remove(at);
-                assert!(file.rewrite(&wanted).is_some(), "removing {section} {at}");
+            for index in 0..items.len() {
+                let mut target = document.clone();
+                target[section][index] = items[(index + 1) % items.len()].clone();
+                assert!(file.rewrite(&target).is_some(), "replacing {section} {index}");
+                target[section].as_array_mut().unwrap().remove(index);
+                assert!(file.rewrite(&target).is_some(), "removing {section} {index}");
             }
         }
     }
 
     #[test]
     fn a_file_in_json_stays_json() {
-        let wanted = json!({"offers": [{"id": "a", "title": "x"}, {"id": "b"}], "caps": []});
-        let text = YamlFile::parse(r#"{"offers": [{"id": "a"}]}"#).unwrap().rewrite(&wanted).unwrap();
-        assert_eq!(serde_json::from_str::<Json>(&text).unwrap(), wanted);
+        let target = json!({"offers": [{"id": "a", "title": "x"}, {"id": "b"}], "caps": []});
+        let text = YamlFile::parse(r#"{"offers": [{"id": "a"}]}"#).unwrap().rewrite(&target).unwrap();
+        assert_eq!(serde_json::from_str::<Json>(&text).unwrap(), target);
     }
 
     #[test]
-    fn a_line_is_found_by_its_path() {
+    fn line_number_maps_to_its_path() {
         let path = |line| YamlFile::parse(FILE).unwrap().path_at(line).join(".");
         assert_eq!([3, 7, 13].map(path), ["offers.0", "offers.1.price", "offers.1.content.sms.text"]);
     }

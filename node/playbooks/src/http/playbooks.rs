@@ -228,7 +228,7 @@ pub async fn activate_playbook(core: &web::Data<Core>, id: &str) -> Result<Activ
 /// Waits briefly for the alias scan, then requests a background preflight and returns its id.
 pub(super) async fn after_activation(core: &Core, id: &str) -> Option<String> {
     info!(playbook = id, "activated a playbook");
-    normalized_aliases::settle(core).await;
+    normalized_aliases::wait_for_scan(core).await;
     activation_preflight::request(core, id).await
 }
 
