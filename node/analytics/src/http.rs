@@ -32,7 +32,7 @@ pub(crate) const ROUTES: &[Route] = &[
     route!(Get, "/v1/learning/showings", "listShowings", Facts, learning::impressions::list)
         .summary("List impressions (top recommendations) with their features at decision time. Paginated.")
         .errors(&[400, 410, 503]),
-    route!(Post, "/v1/learning/alike", "findAlike", Count, learning::alike::find)
+    route!(Post, "/v1/learning/alike", "findAlike", Count, learning::lookalikes::find)
         .summary(
             "Find a lookalike audience for a segment or a list: a rule, its size and the overlap. Samples \
              for one second.",
@@ -76,7 +76,7 @@ pub(crate) const ROUTES: &[Route] = &[
     route!(Get, "/v1/backtests/{id}", "showBacktest", Report, backtest::show)
         .summary("Get a backtest's progress and results.")
         .errors(&[400, 404]),
-    route!(Post, "/v1/what-ifs", "beginWhatIf", Draft, what_if::begin)
+    route!(Post, "/v1/what-ifs", "beginWhatIf", Draft, what_if::create)
         .summary(
             "Compare edits with the active playbook on customers and logged decisions, in the background.",
         )

@@ -2,7 +2,7 @@
 
 use super::merger::Merger;
 use super::{FALLBACK_INTERVAL, TICK, idle_with_timeout};
-use crate::learner::apart;
+use crate::learner::run_blocking;
 use actors::serving::evidence::{CURRENT_TABLE, load_evidence_table, load_evidence_table_with_base};
 use actors::serving::tables::DeltaChain;
 use learning::EvidenceTable;
@@ -33,7 +33,7 @@ pub(super) fn start_job(core: &Arc<Core>) {
             let table = Arc::new(load_evidence_table_with_base(&*core.store, &id, current).await?);
             // Updating the priors of a large catalogue takes milliseconds.
             let node = Arc::clone(&core.node);
-            apart(move || node.set_outcome_counts(&table)).await?;
+            run_blocking(move || node.set_outcome_counts(&table)).await?;
             actors::serving::metrics::record_evidence_published();
         }
         Ok(())
@@ -85,7 +85,7 @@ impl Publisher {
         let mut counts = merger.outcome_counts();
         counts.settle(now);
         self.next_window_close = counts.next_window_end();
-        self.last = apart(move || EvidenceTable::freeze(counts)).await?;
+        self.last = run_blocking(move || EvidenceTable::freeze(counts)).await?;
         self.chain.put(store, self.last.id(), self.last.bytes(), now).await?;
         self.published_at = Instant::now();
         let id = self.last.id().to_string();

@@ -4,7 +4,7 @@ pub mod cards;
 mod effect_card;
 pub mod import;
 pub mod impressions;
-pub mod alike;
+pub mod lookalikes;
 
 use crate::counting::progress::Progress;
 use actix_web::web;
@@ -19,14 +19,14 @@ use node_web::error::Problem;
 use node_web::reply::{self, ApiResult};
 use playbook::{Learning, ModelChoice, Name, Playbook};
 
-/// Pairs shown when the query does not say.
+/// The default number of offer-channel pairs in a response.
 const PAIRS_DEFAULT: usize = 1_000;
 
 /// `GET /v1/learning`
 ///
 /// # Errors
-/// 400 `bad_limit`, 404 `no_playbook` before the first, 404 `unknown_offer` and 422 `unknown_channel` for names that nothing was learned
-/// of.
+/// 400 `bad_limit`, 404 `no_playbook` before the first activation, and 404 `unknown_offer` or 422 `unknown_channel` for an unknown name
+/// without counts.
 pub async fn show(core: web::Data<Core>, query: web::Query<LearningQuery>) -> ApiResult<LearningAnswer> {
     let query = query.into_inner();
     let limit = query.limit.unwrap_or(PAIRS_DEFAULT);
@@ -42,12 +42,13 @@ pub async fn show(core: web::Data<Core>, query: web::Query<LearningQuery>) -> Ap
     }
     let truncated = items.len() > limit;
     items.truncate(limit);
-    let in_force = active.evidence.as_ref().map_or(0, |table| table.counts().changes());
-    // The node knows its table without the store.
+    let applied = active.evidence.as_ref().map_or(0, |table| table.counts().changes());
+    // The table is in memory, so a store failure can be ignored.
     let progress = Progress::read(&*core.store).await.ok().flatten();
-    let counted = progress.map_or(0, |progress| progress.outcome_changes).max(in_force);
+    let counted = progress.map_or(0, |progress| progress.outcome_changes).max(applied);
     let strength = active.playbook.learning.strength();
-    let totals = || active.evidence.iter().flat_map(|table| table.counts().iter()).map(|(.., seen)| seen);
+    let totals =
+        || active.evidence.iter().flat_map(|table| table.counts().iter()).map(|(.., outcomes)| outcomes);
     Ok(reply::json(&LearningAnswer {
         enabled: strength.is_some(),
         strength,
@@ -56,7 +57,7 @@ pub async fn show(core: web::Data<Core>, query: web::Query<LearningQuery>) -> Ap
         impressions: totals().map(Outcomes::shown).sum(),
         accepted: totals().map(Outcomes::accepted).sum(),
         counted,
-        waiting: counted - in_force,
+        waiting: counted - applied,
         items,
         truncated,
     }))
@@ -64,20 +65,22 @@ pub async fn show(core: web::Data<Core>, query: web::Query<LearningQuery>) -> Ap
 
 fn learned_model(active: &PlaybookState) -> LearnedModelAnswer {
     let priors = &active.priors;
-    let decides = priors.model().map_or(ModelChoice::Bayes, |model| model.scorer().tier());
+    let active_tier = priors.model().map_or(ModelChoice::Bayes, |model| model.scorer().tier());
     let (fallback, choice) = (priors.fallback(), active.playbook.learning.model());
     // A table may hold the incremental model alone.
     let scoring = active.interactions.as_ref().filter(|table| table.body.training_size > 0);
-    let why = match (active.playbook.learning, fallback.map(|one| one.fault), scoring) {
+    let reason = match (active.playbook.learning, fallback.map(|fallback| fallback.fault), scoring) {
         (Learning::Frozen, ..) => "learning is disabled in the playbook",
         (_, Some(TierFault::Missing), Some(_)) => "the playbook selects it, but there is no such model yet",
         (_, Some(TierFault::Broken), _) => "the learned model can't be read",
         (_, Some(TierFault::Slow), _) => "the learned model is too slow",
         (.., None) => "no outcome has matured yet",
-        (_, Some(TierFault::Drifting), _) if fallback.is_some_and(|one| one.tier == ModelChoice::Central) => {
+        (_, Some(TierFault::Drifting), _)
+            if fallback.is_some_and(|fallback| fallback.tier == ModelChoice::Central) =>
+        {
             "the central policy has not been shown to perform better"
         }
-        (_, Some(TierFault::Drifting), _) if decides == ModelChoice::Trees => {
+        (_, Some(TierFault::Drifting), _) if active_tier == ModelChoice::Trees => {
             "it replaces `interactions`, which performed worse than priors and affinities, or than the best \
              single offer, and has not passed its check since"
         }
@@ -86,7 +89,7 @@ fn learned_model(active: &PlaybookState) -> LearnedModelAnswer {
              and has not passed its check since"
         }
         (_, None, _) if choice != ModelChoice::Auto => "the playbook selects it",
-        (.., Some(table)) => match (&*cards::tier_gate(table, decides).0.verdict, decides) {
+        (.., Some(table)) => match (&*cards::tier_comparison(table, active_tier).0.verdict, active_tier) {
             ("better", ModelChoice::Touchpoint) => "it predicts later outcomes better than `interactions`",
             ("better", _) => "it predicts later outcomes better than priors and affinities",
             ("worse", _) => {
@@ -95,30 +98,30 @@ fn learned_model(active: &PlaybookState) -> LearnedModelAnswer {
             _ => "it has not been shown to differ from the tier below",
         },
     };
-    let answer = LearnedModelAnswer {
-        decides: decides.as_str().into(),
-        why: why.into(),
+    let response = LearnedModelAnswer {
+        decides: active_tier.as_str().into(),
+        why: reason.into(),
         fallback: fallback.map(Fallback::text),
         ..LearnedModelAnswer::default()
     };
-    let Some(table) = &active.interactions else { return answer };
-    let (body, standing) = (&table.body, &table.body.check_result);
+    let Some(table) = &active.interactions else { return response };
+    let (body, evaluation) = (&table.body, &table.body.check_result);
     LearnedModelAnswer {
         table: Some(table.id().clone()),
         learned_at: Some(Time(body.learned_at)),
         outcomes: body.outcomes,
         learned_from: body.training_size,
-        reads: cards::tags_asked(&active.playbook, &body.features),
-        judged: standing.evaluated as u64,
-        gain: standing.gain,
-        reward: standing.reward,
-        best_for_all: standing.constant.as_ref().map(|(offer, _)| offer.clone()),
-        best_for_all_reward: standing.constant.as_ref().map(|(_, reward)| *reward),
-        ..answer
+        reads: cards::feature_tags(&active.playbook, &body.features),
+        judged: evaluation.evaluated as u64,
+        gain: evaluation.gain,
+        reward: evaluation.reward,
+        best_for_all: evaluation.constant.as_ref().map(|(offer, _)| offer.clone()),
+        best_for_all_reward: evaluation.constant.as_ref().map(|(_, reward)| *reward),
+        ..response
     }
 }
 
-/// Nothing learned is an answer only of what there is.
+/// Rejects unknown names, so that an empty result always refers to an existing offer and channel.
 fn check_names(playbook: &Playbook, query: &LearningQuery) -> Result<(), Problem> {
     if let Some(offer) = query.offer.as_ref().filter(|offer| playbook.offer(offer).is_none()) {
         return Err(Problem::not_found("unknown_offer", format!("the active playbook has no offer {offer}")));
@@ -129,23 +132,24 @@ fn check_names(playbook: &Playbook, query: &LearningQuery) -> Result<(), Problem
 
 fn learned_priors(active: &PlaybookState, query: &LearningQuery, limit: usize) -> Vec<LearnedPriorAnswer> {
     let Some(table) = &active.evidence else { return Vec::new() };
-    let asked =
-        |wanted: &Option<String>, name: &Name| wanted.as_ref().is_none_or(|wanted| **wanted == **name);
+    let matches_filter =
+        |filter: &Option<String>, name: &Name| filter.as_ref().is_none_or(|filter| **filter == **name);
     let pairs = table.counts().iter();
-    let pairs =
-        pairs.filter(|(offer, channel, _)| asked(&query.offer, offer) && asked(&query.channel, channel));
-    let known = pairs.filter_map(|(offer, channel, seen)| {
-        let ix = active.playbook.offer_ix(offer)?;
-        Some(learned_prior(&active.playbook, ix, channel, seen, active.priors.prior_logit(ix, channel)))
+    let pairs = pairs.filter(|(offer, channel, _)| {
+        matches_filter(&query.offer, offer) && matches_filter(&query.channel, channel)
     });
-    known.take(limit).collect()
+    let priors = pairs.filter_map(|(offer, channel, outcomes)| {
+        let ix = active.playbook.offer_ix(offer)?;
+        Some(learned_prior(&active.playbook, ix, channel, outcomes, active.priors.prior_logit(ix, channel)))
+    });
+    priors.take(limit).collect()
 }
 
 fn learned_prior(
     playbook: &Playbook,
     ix: usize,
     channel: &Name,
-    seen: Outcomes,
+    outcomes: Outcomes,
     prior_logit: f64,
 ) -> LearnedPriorAnswer {
     let offer = &playbook.offers[ix];
@@ -153,9 +157,9 @@ fn learned_prior(
         offer: offer.id.clone(),
         channel: channel.clone(),
         prior: offer.prior_in(channel),
-        shown: seen.shown(),
-        clicked: seen.clicked(),
-        accepted: seen.accepted(),
+        shown: outcomes.shown(),
+        clicked: outcomes.clicked(),
+        accepted: outcomes.accepted(),
         learned: probability(prior_logit),
     }
 }

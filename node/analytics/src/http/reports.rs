@@ -31,27 +31,29 @@ path_parameter!(KindPath, "kind", "the kind of report");
 path_parameter!(IdPath, "id", "the id");
 path_parameter!(PartnerPath, "partner", "the partner's name");
 
-/// Days of one answer at most: each is a row.
+/// Maximum days per response; each costs a row read.
 const DAYS_MAX: i32 = 400;
-/// Days when the query does not say.
-const DAYS: i32 = 30;
+const DEFAULT_DAYS: i32 = 30;
 /// A partner's lead counts are rounded to multiples of this, to hide individual acceptances.
 const LEADS_STEP: u64 = 10;
 
 /// `GET /v1/reports/{kind}/{id}`
 ///
 /// # Errors
-/// 404 `unknown_report` for what there is not and never was, 400 `bad_date`, `unknown_group`, those of the store.
+/// 404 `unknown_report` for an item that has never existed, 400 `bad_date` or `unknown_group`, and store errors.
 pub async fn report(
     request: HttpRequest,
     core: web::Data<Core>,
     query: web::Query<ResultsQuery>,
-    KindPath(word): KindPath,
+    KindPath(kind_name): KindPath,
     IdPath(id): IdPath,
 ) -> ApiResult<ResultsAnswer> {
-    let kind = ReportKind::ALL.into_iter().find(|kind| kind.as_str() == word).ok_or_else(|| {
+    let kind = ReportKind::ALL.into_iter().find(|kind| kind.as_str() == kind_name).ok_or_else(|| {
         let kinds = ReportKind::ALL.map(ReportKind::as_str).join(", ");
-        Problem::not_found("unknown_report", format!("there are no reports of a {word}, only of {kinds}"))
+        Problem::not_found(
+            "unknown_report",
+            format!("there are no reports of a {kind_name}, only of {kinds}"),
+        )
     })?;
     let active = core.node.playbook();
     let playbook = active.as_ref().map(|active| &*active.playbook);
@@ -74,13 +76,13 @@ pub async fn report(
     Ok(reply::json(&report))
 }
 
-/// A holdout is reported as an experiment too, and may have the name of a removed one.
+/// Whether `id` names an experiment with phases. Holdouts are also reported as experiments, and may reuse a removed experiment's id.
 fn has_phases(active: &PlaybookState, id: &str) -> bool {
     let is_holdout = active.playbook.holdouts.iter().any(|holdout| *holdout.id == *id);
     active.phases.for_experiment(id).last().is_some_and(|phase| phase.ended_at.is_none() || !is_holdout)
 }
 
-/// One phase of an experiment, with the arms and the success metric that it had.
+/// Reports one phase of an experiment, using the arms and success metric of that phase.
 async fn phase_report(
     core: &Core,
     active: &PlaybookState,
@@ -90,10 +92,10 @@ async fn phase_report(
     let phases = active.phases.for_experiment(id);
     let phase = phases.iter().rfind(|phase| query.phase.is_none_or(|number| number == phase.number));
     let phase = phase.ok_or_else(|| {
-        let known = Vec::from_iter(phases.iter().map(|phase| phase.number.to_string())).join(", ");
+        let available = Vec::from_iter(phases.iter().map(|phase| phase.number.to_string())).join(", ");
         Problem::not_found(
             "unknown_report",
-            format!("experiment {id} has no such phase; choose one of {known}"),
+            format!("experiment {id} has no such phase; choose one of {available}"),
         )
     })?;
     let playbook = match phase.ended_at {
@@ -131,16 +133,16 @@ pub async fn kpis(
     query: web::Query<KpisQuery>,
 ) -> ApiResult<KpisAnswer> {
     let by = query.by.as_deref().unwrap_or(KpisBy::Day.as_str());
-    let by = KpisBy::ALL.into_iter().find(|one| one.as_str() == by).ok_or_else(|| {
-        let known = KpisBy::ALL.map(KpisBy::as_str).join(", ");
-        Problem::bad_request("bad_by", format!("by must be one of {known}, not {by:?}"))
+    let by = KpisBy::ALL.into_iter().find(|dimension| dimension.as_str() == by).ok_or_else(|| {
+        let allowed = KpisBy::ALL.map(KpisBy::as_str).join(", ");
+        Problem::bad_request("bad_by", format!("by must be one of {allowed}, not {by:?}"))
     })?;
-    let (from, to) = days_asked(&core, query.from.as_deref(), query.to.as_deref())?;
+    let (from, to) = parse_day_range(&core, query.from.as_deref(), query.to.as_deref())?;
     let counted_until = Progress::read_for_totals(&*core.store).await?.counted_until(&*core.store).await?;
     let days = days_of(&*core.store, from, to.since(from) + 1).await?;
     let active = core.node.playbook();
     let playbook = active.as_ref().map(|active| &*active.playbook);
-    let ((total, mut items), all) = (figures(&days, by, playbook), kpis::total_of(&days));
+    let ((total, mut items), activity) = (figures(&days, by, playbook), kpis::total_of(&days));
     if by == KpisBy::Origin {
         items = without_rounded_runs(&core, &TagMask::from_request(&request, &core), items).await?;
     }
@@ -152,8 +154,8 @@ pub async fn kpis(
         total,
         items,
         currency: playbook.map(|playbook| playbook.tenant.currency.clone()),
-        feedback: kpis::feedback(&all),
-        withheld: all.withheld,
+        feedback: kpis::feedback(&activity),
+        withheld: activity.withheld,
         drifts: drifts_until(&*core.store, to).await?,
     }))
 }
@@ -164,16 +166,16 @@ async fn without_rounded_runs(
     mask: &TagMask,
     items: Vec<KpiAnswer>,
 ) -> Result<Vec<KpiAnswer>, Problem> {
-    let (prefix, mut shown) = (campaign_key(""), Vec::new());
+    let (prefix, mut visible) = (campaign_key(""), Vec::new());
     for item in items {
         if let Some(run) = item.id.strip_prefix(&prefix)
             && mask.rounding_for_stored_run(&*core.store, &run_key(run)).await?.is_rounded()
         {
             continue;
         }
-        shown.push(item);
+        visible.push(item);
     }
-    Ok(shown)
+    Ok(visible)
 }
 
 /// `GET /v1/overview`
@@ -185,7 +187,7 @@ pub async fn overview(core: web::Data<Core>, query: web::Query<OverviewQuery>) -
 
 /// `GET /v1/leads`
 pub async fn leads(core: web::Data<Core>, query: web::Query<LeadsQuery>) -> ApiResult<LeadLedgerAnswer> {
-    let (from, to) = days_asked(&core, query.from.as_deref(), query.to.as_deref())?;
+    let (from, to) = parse_day_range(&core, query.from.as_deref(), query.to.as_deref())?;
     let counted_until = Progress::read_for_totals(&*core.store).await?.counted_until(&*core.store).await?;
     let days = days_of(&*core.store, from, to.since(from) + 1).await?;
     let items = kpis::leads(&days, query.partner.as_deref());
@@ -203,7 +205,7 @@ pub async fn leads(core: web::Data<Core>, query: web::Query<LeadsQuery>) -> ApiR
 /// `GET /v1/proposals/{partner}/leads`
 ///
 /// # Errors
-/// 403 `forbidden` for another partner; those of the store.
+/// 403 `forbidden` for another partner, and store errors.
 pub async fn partner_leads(
     core: web::Data<Core>,
     caller: Caller,
@@ -212,7 +214,7 @@ pub async fn partner_leads(
     if !caller.may_act_for(&partner) {
         return Err(Problem::forbidden("forbidden", "a partner sees only its own leads"));
     }
-    let days = days_of(&*core.store, today(&core).plus(1 - DAYS), DAYS).await?;
+    let days = days_of(&*core.store, today(&core).plus(1 - DEFAULT_DAYS), DEFAULT_DAYS).await?;
     let mut leads = BTreeMap::<String, u64>::new();
     for day in kpis::leads(&days, Some(&partner)) {
         *leads.entry(day.offer).or_default() += day.leads;
@@ -225,9 +227,9 @@ pub async fn partner_leads(
 }
 
 /// The first and the last day of a query.
-fn days_asked(core: &Core, from: Option<&str>, to: Option<&str>) -> Result<(Day, Day), Problem> {
+fn parse_day_range(core: &Core, from: Option<&str>, to: Option<&str>) -> Result<(Day, Day), Problem> {
     let to = parse_day("to", to)?.unwrap_or_else(|| today(core));
-    let from = parse_day("from", from)?.unwrap_or_else(|| to.plus(1 - DAYS));
+    let from = parse_day("from", from)?.unwrap_or_else(|| to.plus(1 - DEFAULT_DAYS));
     let count = to.since(from) + 1;
     if (1..=DAYS_MAX).contains(&count) {
         return Ok((from, to));

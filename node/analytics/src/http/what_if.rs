@@ -1,4 +1,4 @@
-//! What-ifs over HTTP: begin one, read its results, cancel it.
+//! Routes that start, read and cancel what-ifs.
 
 use crate::results::what_if::{WHAT_IFS, WhatIf, answer, start};
 use actix_web::{HttpRequest, web};
@@ -18,8 +18,8 @@ path_parameter!(WhatIfPath, "id", "the what-if's id");
 /// `POST /v1/what-ifs`
 ///
 /// # Errors
-/// 403 `forbidden` for a new use of a private tag, those of `POST /v1/playbooks/edits`.
-pub async fn begin(
+/// 403 `forbidden` for a new use of a private tag, and the errors of `POST /v1/playbooks/edits`.
+pub async fn create(
     request: HttpRequest,
     core: web::Data<Core>,
     caller: Caller,
@@ -29,13 +29,15 @@ pub async fn begin(
     let candidate = Box::pin(try_edits(&core, &edits)).await?;
     let mask = TagMask::from_request(&request, &core);
     mask.check_draft(&draft_hidden_tag_usage(&core, &mask, &candidate).await?)?;
-    let both = [core.node.require_playbook()?.playbook, candidate.playbook];
-    // If one offer reads a hidden tag, so does the ranking of all.
-    let offers = both.iter().flat_map(|playbook| &playbook.offers);
-    let rounding =
-        offers.map(|offer| mask.rounding_for_offer(offer, &both[0].id)).find(|one| one.is_rounded());
-    let both = both.map(|playbook| as_if_active(&core, playbook));
-    let task = start(core.clone().into_inner(), caller.name(), both, rounding.unwrap_or_default()).await?;
+    let playbooks = [core.node.require_playbook()?.playbook, candidate.playbook];
+    // If any offer reads a hidden tag, the whole ranking depends on that tag.
+    let offers = playbooks.iter().flat_map(|playbook| &playbook.offers);
+    let rounding = offers
+        .map(|offer| mask.rounding_for_offer(offer, &playbooks[0].id))
+        .find(|rounding| rounding.is_rounded());
+    let playbooks = playbooks.map(|playbook| as_if_active(&core, playbook));
+    let task =
+        start(core.clone().into_inner(), caller.name(), playbooks, rounding.unwrap_or_default()).await?;
     Ok(reply::json(&answer(task)))
 }
 
@@ -60,6 +62,6 @@ pub async fn stop(
 }
 
 async fn find(core: &Core, id: &str, caller: &Caller) -> Result<Task<WhatIf>, Problem> {
-    let found = WHAT_IFS.get(core, id).await?.filter(|task| task.output.owner == caller.name());
-    found.ok_or_else(|| Problem::not_found("unknown_what_if", "you have no such what-if; run it again"))
+    let task = WHAT_IFS.get(core, id).await?.filter(|task| task.output.owner == caller.name());
+    task.ok_or_else(|| Problem::not_found("unknown_what_if", "you have no such what-if; run it again"))
 }

@@ -1,11 +1,11 @@
-//! Adds each matured example of the sample to the models' sums, once, and stores the sums for the next learner.
+//! Adds each matured example of the sample to the models' sufficient statistics exactly once, and checkpoints them.
 //!
-//! Examples are added by whole hours. The sums are stored together with the next hour to add, and take effect with one compare-and-set
-//! of the learner's record. So a successor repeats exactly the work that was not stored.
+//! Examples are added in whole hours. The statistics are stored together with the next hour to add, and committed by one compare-and-set of
+//! the learner's record. A successor therefore repeats exactly the work that was not checkpointed.
 
 use super::examples::{Examples, read_batch};
 use super::sample::{Backlog, Entry, Stratum};
-use super::{apart, trials};
+use super::{run_blocking, trials};
 use crate::counting::progress::{Progress, for_each_row};
 use engine::customer::results::LATE_OUTCOME_MS;
 use learning::active::PlaybookState;
@@ -23,37 +23,37 @@ use tracing::warn;
 const PARTITION: &str = "learner/sums";
 const ROW_BYTES: usize = 256 * 1_024;
 /// An hour is added this long after its end, when its last responses are in the log.
-const SETTLED_MS: i64 = 5 * MINUTE_MS;
-/// The sums are stored after at most this many steps of an hour or a batch, so that a backlog does not delay the next table.
+const SETTLE_DELAY_MS: i64 = 5 * MINUTE_MS;
+/// The statistics are stored after at most this many steps of an hour or a batch, so that a backlog does not delay the next table.
 const STEPS_MAX: usize = 6;
-/// The first batch chooses the bins. It is skipped if fewer of its examples can still be read.
+/// The first batch determines the feature bins, so it is skipped if fewer than this many of its examples are readable.
 const FIRST_BATCH_MIN: usize = 400;
 
-/// What has been learned so far. A model has no sums until its first batch is full.
+/// The models' sufficient statistics. Each is `None` until the model's first batch is full.
 #[derive(Clone, Default, Serialize, Deserialize)]
-pub struct Accumulated {
+pub struct ModelStats {
     pub propensity: Option<OnlineRegression>,
     pub effects: Option<OnlineUplift>,
-    /// The next hour to add: in which impressions matured, and in which trials began.
+    /// The next hour to add, for impressions (by maturity) and for trials (by start).
     next_hours: [i64; 2],
-    /// The hour before which nothing more is due.
+    /// All work that was due before this hour has been done.
     #[serde(skip)]
     checked_hour: i64,
 }
 
-/// Where the sums are stored.
+/// Identifies one stored version of the statistics.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Checkpoint {
-    /// Of their rows; higher than that of any earlier checkpoint.
+    /// The row version, which is higher than that of any earlier checkpoint.
     version: i64,
-    /// SHA-256 of their bytes.
+    /// The SHA-256 of the encoded statistics.
     id: Name,
 }
 
-impl Accumulated {
-    /// Reads the sums. Damaged ones are rebuilt from the sample.
-    pub async fn load(store: &dyn Store, checkpoint: Option<&Checkpoint>) -> Result<Accumulated, StoreError> {
-        let Some(Checkpoint { id, .. }) = checkpoint.cloned() else { return Ok(Accumulated::default()) };
+impl ModelStats {
+    /// Loads the statistics. Corrupt ones are discarded, to be rebuilt from the sample.
+    pub async fn load(store: &dyn Store, checkpoint: Option<&Checkpoint>) -> Result<ModelStats, StoreError> {
+        let Some(Checkpoint { id, .. }) = checkpoint.cloned() else { return Ok(ModelStats::default()) };
         let (mut bytes, end) = (Vec::new(), format!("{id}0"));
         let range = RowRange { from: &id, to: Some(&end), limit: 8, ..RowRange::all(PARTITION) };
         for_each_row(store, range, &mut |row| {
@@ -61,28 +61,28 @@ impl Accumulated {
             Ok(())
         })
         .await?;
-        let sums = apart(move || {
-            msgpack::from_slice::<Accumulated>(&bytes).ok().filter(|_| learning::content_id(&bytes) == id)
+        let stats = run_blocking(move || {
+            msgpack::from_slice::<ModelStats>(&bytes).ok().filter(|_| learning::content_id(&bytes) == id)
         });
-        Ok(sums.await?.unwrap_or_else(|| {
+        Ok(stats.await?.unwrap_or_else(|| {
             warn!("the learner's sums can't be read and will be rebuilt from the sample");
-            Accumulated::default()
+            ModelStats::default()
         }))
     }
 
-    /// Stores the sums beside those of the `last` checkpoint.
+    /// Writes a new checkpoint, leaving the rows of `last` in place.
     pub async fn store(
         &self,
         store: &dyn Store,
         last: Option<&Checkpoint>,
         now: Timestamp,
     ) -> Result<Checkpoint, StoreError> {
-        let sums = self.clone();
+        let stats = self.clone();
         let encode = move || {
-            let bytes = msgpack::to_vec_named(&sums);
+            let bytes = msgpack::to_vec_named(&stats);
             (learning::content_id(&bytes), bytes)
         };
-        let (id, bytes) = apart(encode).await?;
+        let (id, bytes) = run_blocking(encode).await?;
         let version = (now.ms() * 1_000).max(last.map_or(0, |last| last.version) + 1);
         for (ix, value) in bytes.chunks(ROW_BYTES).enumerate() {
             let (partition, key) = (PARTITION.to_owned(), format!("{id}/{ix:04}"));
@@ -96,11 +96,11 @@ impl Accumulated {
         Ok(Checkpoint { version, id })
     }
 
-    /// Drops the sums of tags that may no longer be learned from. Returns whether there were any.
+    /// Drops the statistics of tags that are now excluded from learning. Returns whether there were any.
     pub fn retain_learnable(&mut self, playbook: &Playbook) -> bool {
-        let is_kept = |tag| playbook.is_learnable(tag);
-        self.propensity.as_mut().is_some_and(|sums| sums.retain_tags(&is_kept))
-            | self.effects.as_mut().is_some_and(|sums| sums.retain_tags(&is_kept))
+        let is_learnable = |tag| playbook.is_learnable(tag);
+        self.propensity.as_mut().is_some_and(|stats| stats.retain_tags(&is_learnable))
+            | self.effects.as_mut().is_some_and(|stats| stats.retain_tags(&is_learnable))
     }
 
     /// Whether an hour may be waiting to be added.
@@ -108,7 +108,7 @@ impl Accumulated {
         self.checked_hour < settled_hour(now.ms())
     }
 
-    /// Adds the hours that are due, and returns whether there were any. After an error, load the sums again.
+    /// Adds the hours that are due, and returns whether there were any. After an error, the statistics must be reloaded.
     pub async fn advance(
         &mut self,
         store: &dyn Store,
@@ -125,8 +125,8 @@ impl Accumulated {
         let size = batch_size(playbook.tags.values().filter(|tag| tag.is_learnable()).count());
         let (backlog, first_hours) = (Backlog::read(store, now).await?, self.next_hours);
         for _ in 0..STEPS_MAX {
-            let [impressions, trials] = self.next_hours;
-            let hours = impressions..settled_hour(counted_ms);
+            let [impression_hour, trial_hour] = self.next_hours;
+            let hours = impression_hour..settled_hour(counted_ms);
             if let Some(hours) = backlog.next_step(Stratum::Decisions, hours, size, self.propensity.is_some())
             {
                 let entries = backlog.entries(store, Stratum::Decisions, &hours).await?;
@@ -134,7 +134,7 @@ impl Accumulated {
                 self.next_hours[0] = hours.end;
             }
             if let Some(window_ms) = playbook.objective.window_ms() {
-                let hours = trials..settled_hour(counted_ms - window_ms - LATE_OUTCOME_MS);
+                let hours = trial_hour..settled_hour(counted_ms - window_ms - LATE_OUTCOME_MS);
                 if let Some(hours) = backlog.next_step(Stratum::Treated, hours, size, self.effects.is_some())
                 {
                     let entries = backlog.entries(store, Stratum::Treated, &hours).await?;
@@ -142,7 +142,7 @@ impl Accumulated {
                     self.next_hours[1] = hours.end;
                 }
             }
-            if self.next_hours == [impressions, trials] {
+            if self.next_hours == [impression_hour, trial_hour] {
                 self.checked_hour = settled_hour(counted_ms);
                 break;
             }
@@ -160,7 +160,7 @@ impl Accumulated {
         let examples = Examples::default().read(store, entries, &active.playbook).await?;
         for batch in batches(&examples, size) {
             let batch = read_batch(store, batch, active).await?;
-            add_batch(&mut self.propensity, batch, |sums, batch| accumulate(sums, &batch)).await?;
+            add_batch(&mut self.propensity, batch, |stats, batch| accumulate(stats, &batch)).await?;
         }
         Ok(())
     }
@@ -182,34 +182,34 @@ impl Accumulated {
 }
 
 impl Checkpoint {
-    /// Deletes all earlier sums, including those that an interrupted learner left behind.
+    /// Deletes all earlier checkpoints, including any that an interrupted learner left behind.
     pub async fn delete_earlier(&self, store: &dyn Store) -> Result<(), StoreError> {
         store.delete_partition(PARTITION, self.version - 1).await
     }
 }
 
 async fn add_batch<S: Default + Send + 'static, E: Send + 'static>(
-    sums: &mut Option<S>,
+    stats: &mut Option<S>,
     batch: Vec<E>,
     add: fn(&mut S, Vec<E>),
 ) -> Result<(), StoreError> {
-    if sums.is_some() || batch.len() >= FIRST_BATCH_MIN {
-        let mut own = sums.take().unwrap_or_default();
+    if stats.is_some() || batch.len() >= FIRST_BATCH_MIN {
+        let mut updated = stats.take().unwrap_or_default();
         let work = move || {
-            add(&mut own, batch);
-            own
+            add(&mut updated, batch);
+            updated
         };
-        *sums = Some(apart(work).await?);
+        *stats = Some(run_blocking(work).await?);
     }
     Ok(())
 }
 
 /// Batches of equal size, at most `size`.
-fn batches<T>(all: &[T], size: usize) -> std::slice::Chunks<'_, T> {
-    all.chunks(all.len().div_ceil(all.len().div_ceil(size).max(1)).max(1))
+fn batches<T>(examples: &[T], size: usize) -> std::slice::Chunks<'_, T> {
+    examples.chunks(examples.len().div_ceil(examples.len().div_ceil(size).max(1)).max(1))
 }
 
 /// The first hour that may still get responses.
 fn settled_hour(now_ms: i64) -> i64 {
-    (now_ms - SETTLED_MS).div_euclid(HOUR_MS)
+    (now_ms - SETTLE_DELAY_MS).div_euclid(HOUR_MS)
 }

@@ -1,8 +1,8 @@
 //! The training examples of the sample, each with its weight.
 //!
-//! What is read about customers is cached for [`CACHED_FOR`] at most, so an erased customer leaves memory by then.
+//! Customer data is cached for at most [`CACHE_TTL`], which bounds how long an erased customer stays in memory.
 
-use super::news::{logged, turn_at};
+use super::offer_events::{logged, turn_at};
 use super::sample::{Entry, Pointer, Stratum};
 use super::sources::{LOOKUPS_AT_ONCE, Sampled, sources_of};
 use engine::decision::examples::ScoredExample;
@@ -19,26 +19,22 @@ use std::time::Duration;
 use storage::{Store, StoreError};
 use tracing::warn;
 
-/// How long the cache lives.
-pub const CACHED_FOR: Duration = Duration::from_secs(3_600);
+pub const CACHE_TTL: Duration = Duration::from_secs(3_600);
 
-/// A sampled decision, and what came of it.
+/// A sampled decision and its outcome.
 #[derive(Clone, Debug)]
 pub struct Example {
-    /// Whose.
     pub customer: Arc<str>,
     pub decision_id: String,
-    /// What reached the customer; `None`: nothing.
+    /// The offer that was presented, if any.
     pub offer: Option<Name>,
-    /// Whether the customer took it.
     pub accepted: bool,
-    /// For how many decisions it stands: one divided by the probability that it is in the sample.
+    /// The inverse of the sampling probability: how many decisions this example represents.
     pub weight: f64,
-    /// What sampling adds to its log-odds.
+    /// The bias that sampling adds to the log-odds.
     oversampling: f64,
-    /// When it matured.
-    pub ripe_at: Timestamp,
-    /// Whether it is sampled whatever came of it.
+    pub matures_at: Timestamp,
+    /// Whether the decision is sampled regardless of its outcome.
     is_unconditional: bool,
 }
 
@@ -66,15 +62,16 @@ impl Examples {
         let missing: Vec<Pointer> =
             wanted.into_iter().filter(|pointer| !self.sampled.contains_key(pointer)).collect();
         for pointers in missing.chunks(LOOKUPS_AT_ONCE) {
-            let found =
-                try_join_all(pointers.iter().map(|pointer| follow(store, *pointer, playbook))).await?;
-            self.sampled.extend(pointers.iter().copied().zip(found));
+            let decisions =
+                try_join_all(pointers.iter().map(|pointer| resolve_pointer(store, *pointer, playbook)))
+                    .await?;
+            self.sampled.extend(pointers.iter().copied().zip(decisions));
             tokio::task::yield_now().await;
         }
         let mut examples = BTreeMap::new();
         for entry in entries {
             let Some(Some((customer, sampled))) = self.sampled.get(&entry.pointer) else { continue };
-            // The high bits of the hash are the level.
+            // Order by the low bits of the hash, because the high bits determine the sampling level.
             let order = (CustomerId::hash_of(&sampled.decision_id) as u32, &sampled.decision_id);
             let example = examples.entry(order).or_insert_with(|| Example {
                 customer: Arc::clone(customer),
@@ -86,13 +83,13 @@ impl Examples {
                     entry.levels[Stratum::Decisions as usize],
                     entry.levels[Stratum::Accepted as usize],
                 ),
-                ripe_at: entry.ripe_at,
+                matures_at: entry.ripe_at,
                 is_unconditional: entry.level >= entry.levels[Stratum::Decisions as usize],
             });
             let stratum = entry.pointer.stratum;
             example.accepted |= stratum == Stratum::Accepted;
             example.weight = example.weight.min(f64::from(1_u32 << entry.levels[stratum as usize]));
-            // Where its impression would be in the sample, only that shows that the offer reached the customer.
+            // If the impression would have been sampled, only the impression proves that the offer was presented.
             if example.offer.is_none() && (stratum == Stratum::Decisions || !example.is_unconditional) {
                 example.offer.clone_from(&sampled.offer);
             }
@@ -100,36 +97,37 @@ impl Examples {
         Ok(examples.into_values().collect())
     }
 
-    /// What the examples teach, as far as their tags fit into memory. Those that are new to the active table judge it first.
+    /// Loads the examples' features, as far as they fit into memory. Examples newer than the active table are first used to evaluate it.
     pub async fn training_examples(
         &mut self,
         store: &dyn Store,
         examples: &[Example],
         (active, models): (&PlaybookState, &[Arc<OfferModel>]),
-        gates: &mut ChallengerChecks,
+        checks: &mut ChallengerChecks,
     ) -> Result<Vec<TrainingExample>, StoreError> {
         let learned_at = active.interactions.as_ref().map(|table| table.body.learned_at);
-        let shown: Vec<&Example> = examples.iter().filter(|example| example.offer.is_some()).collect();
-        let (mut cached, mut training_examples, mut judges, mut tags) =
+        let presented: Vec<&Example> = examples.iter().filter(|example| example.offer.is_some()).collect();
+        let (mut cached, mut training_examples, mut held_out, mut tag_count) =
             (std::mem::take(&mut self.training_examples), Vec::new(), Vec::new(), 0);
-        for chunk in shown.chunks(LOOKUPS_AT_ONCE) {
+        for chunk in presented.chunks(LOOKUPS_AT_ONCE) {
             let missing: Vec<&Example> =
-                chunk.iter().copied().filter(|one| !cached.contains_key(&one.decision_id)).collect();
-            let read =
-                try_join_all(missing.iter().map(|one| read_example(store, one, active, models))).await?;
-            for (example, scored) in missing.into_iter().zip(read) {
+                chunk.iter().copied().filter(|example| !cached.contains_key(&example.decision_id)).collect();
+            let loaded =
+                try_join_all(missing.iter().map(|example| read_example(store, example, active, models)))
+                    .await?;
+            for (example, scored) in missing.into_iter().zip(loaded) {
                 cached.insert(
                     example.decision_id.clone(),
                     scored.as_ref().map(|scored| scored.example.clone()),
                 );
-                // The check takes no weights, so it gets the uniform part of the sample.
-                if example.is_unconditional && learned_at.is_some_and(|at| example.ripe_at > at) {
-                    judges.extend(scored.map(|scored| (example.ripe_at, scored)));
+                // The champion/challenger check is unweighted, so it uses only the uniformly sampled examples.
+                if example.is_unconditional && learned_at.is_some_and(|at| example.matures_at > at) {
+                    held_out.extend(scored.map(|scored| (example.matures_at, scored)));
                 }
             }
             for example in chunk {
                 let row = cached.remove(&example.decision_id).flatten();
-                tags += row.as_ref().map_or(0, |row| row.tags.len());
+                tag_count += row.as_ref().map_or(0, |row| row.tags.len());
                 training_examples.extend(row.clone().map(|row| TrainingExample {
                     accepted: example.accepted,
                     weight: example.weight,
@@ -138,14 +136,14 @@ impl Examples {
                 }));
                 self.training_examples.insert(example.decision_id.clone(), row);
             }
-            if tags > TAGS_MAX {
+            if tag_count > TAGS_MAX {
                 break;
             }
             tokio::task::yield_now().await;
         }
-        judges.sort_by_key(|(ripe_at, _)| *ripe_at);
-        judges.iter().for_each(|(_, scored)| {
-            gates.record(&scored.example, scored.base_prediction, &scored.learned_predictions)
+        held_out.sort_by_key(|(matures_at, _)| *matures_at);
+        held_out.iter().for_each(|(_, scored)| {
+            checks.record(&scored.example, scored.base_prediction, &scored.learned_predictions)
         });
         let mean =
             training_examples.iter().map(|row| row.weight).sum::<f64>() / training_examples.len() as f64;
@@ -154,7 +152,7 @@ impl Examples {
     }
 }
 
-/// The training examples of a batch for the sums.
+/// Loads a batch of training examples for accumulation, without evaluating any model.
 pub async fn read_batch(
     store: &dyn Store,
     examples: &[Example],
@@ -165,7 +163,7 @@ pub async fn read_batch(
         .await
 }
 
-async fn follow(
+async fn resolve_pointer(
     store: &dyn Store,
     pointer: Pointer,
     playbook: &Playbook,
@@ -185,13 +183,13 @@ async fn read_example(
     let Some((customer, row)) = logged(store, &example.customer, &example.decision_id).await? else {
         return Ok(None);
     };
-    let told = row.example(&customer, active, models, example.accepted);
-    // One row that nobody can read must not end all learning.
-    let told = told
+    let scored = row.example(&customer, active, models, example.accepted);
+    // One unreadable row must not stop all training.
+    let scored = scored
         .inspect_err(|error| warn!(%error, "a decision can't be used as a training example"))
         .ok()
         .flatten();
-    Ok(told.filter(|told| example.offer.as_ref() == Some(&told.example.offer)))
+    Ok(scored.filter(|scored| example.offer.as_ref() == Some(&scored.example.offer)))
 }
 
 #[cfg(test)]
@@ -203,7 +201,7 @@ mod tests {
     use storage::{FactPlace, Memory};
 
     #[tokio::test]
-    async fn a_decision_is_one_example_weighted_by_its_likeliest_way_into_the_sample() {
+    async fn a_decision_is_one_example_weighted_by_its_highest_sampling_probability() {
         let text = "tags: [{id: age, type: int}]\noffers: [{id: a, value: {clv: 10}, prior: {default: 0.3}}]"
             .to_owned();
         let playbook =
@@ -219,10 +217,12 @@ mod tests {
                     examples.sampled.insert(pointer, Some(("ann".into(), sampled)));
                     entries.push(Entry { pointer, ripe_at: at, level, levels: [4, 0, 0, 0, 0, 0] });
                 }
-                let found = examples.read(&Memory::new(), &entries, &playbook).await.unwrap();
-                let found: Vec<_> =
-                    found.iter().map(|one| (one.weight, one.accepted, one.offer.is_some())).collect();
-                assert_eq!(found, [expected], "{strata:?}");
+                let actual = examples.read(&Memory::new(), &entries, &playbook).await.unwrap();
+                let actual: Vec<_> = actual
+                    .iter()
+                    .map(|example| (example.weight, example.accepted, example.offer.is_some()))
+                    .collect();
+                assert_eq!(actual, [expected], "{strata:?}");
             };
         check(&[Decisions], 4, Some("a"), (16.0, false, true)).await;
         check(&[Decisions, Accepted], 4, Some("a"), (1.0, true, true)).await;

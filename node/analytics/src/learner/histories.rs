@@ -3,8 +3,8 @@
 //! Customers are sampled by id hash, so a successor follows the same ones. Only decision ids are kept. Their rows are read at
 //! training time, and an erased customer has none.
 
-use super::apart;
-use super::news::{DecidedFact, OfferNews, logged, news_of, turn_at};
+use super::offer_events::{DecidedFact, OfferNews, logged, news_of, turn_at};
+use super::run_blocking;
 use super::sample::{Entry, Stratum};
 use super::sources::LOOKUPS_AT_ONCE;
 use futures_util::future::try_join_all;
@@ -19,67 +19,70 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
 use storage::{FactPlace, Store, StoreError};
 
-/// Steps of all customers at most, and of one.
+/// Maximum steps in total, and per customer.
 const STEPS_MAX: usize = 50_000;
-const OWN_STEPS_MAX: usize = 64;
-/// Acceptances of one step at most.
+const CUSTOMER_STEPS_MAX: usize = 64;
+/// Maximum acceptances per step.
 const ACCEPTED_MAX: usize = 8;
-/// Older steps are let go.
-const KEPT_MS: i64 = 180 * DAY_MS;
-/// Whom nobody has asked for so long has gone.
-const GONE_MS: i64 = 45 * DAY_MS;
-/// A turn that joins the sample this much behind the latest one makes the histories start over: a minute.
+/// Older steps are dropped.
+const RETENTION_MS: i64 = 180 * DAY_MS;
+/// A customer without a decision for this long counts as churned.
+const CHURNED_AFTER_MS: i64 = 45 * DAY_MS;
+/// The histories are rebuilt when a turn joins the sample more than this (a minute) behind the latest one.
 const LATE_US: i64 = 60_000_000;
 /// The policy is retrained when one in this many matured steps is new.
-const NEWS_PART: usize = 5;
+const RETRAIN_DIVISOR: usize = 5;
 
 /// Histories, by the hash of their customer's id.
 #[derive(Default)]
 pub struct Histories {
-    followed: BTreeMap<(u64, Arc<str>), VecDeque<HistoryStep>>,
+    by_customer: BTreeMap<(u64, Arc<str>), VecDeque<HistoryStep>>,
     steps: usize,
     /// The turns that the steps come from.
-    places: BTreeSet<FactPlace>,
-    /// From this hash on there was no room.
-    ceiling: Option<u64>,
+    positions: BTreeSet<FactPlace>,
+    /// Customers with this hash or a higher one are excluded to bound memory.
+    hash_cutoff: Option<u64>,
     /// Steps before this time had matured at the last training.
     learned_until: Option<Timestamp>,
 }
 
 struct HistoryStep {
-    decided: DecidedFact,
+    decision: DecidedFact,
     accepted: Vec<Name>,
-    /// By [`OfferNews::worth`], until the next step.
-    worth: f64,
+    /// The sum of [`OfferNews::worth`] until the next step.
+    reward: f64,
 }
 
 impl Histories {
-    /// Adds the turns that are new in the sample. Starts over when turns have left it, or a new one is older than those it has.
-    pub async fn follow(
+    /// Adds the turns that are new in the sample. Rebuilds if turns have left the sample, or if a new one arrives out of order.
+    pub async fn update(
         &mut self,
         store: &dyn Store,
         entries: &[Entry],
         active: &PlaybookState,
     ) -> Result<(), StoreError> {
         let pointers =
-            entries.iter().map(|entry| entry.pointer).filter(|one| one.stratum == Stratum::Histories);
-        let places: BTreeSet<FactPlace> = pointers.map(|pointer| pointer.place).collect();
+            entries.iter().map(|entry| entry.pointer).filter(|pointer| pointer.stratum == Stratum::Histories);
+        let positions: BTreeSet<FactPlace> = pointers.map(|pointer| pointer.place).collect();
         // The logs of a cluster are counted a few seconds apart, which rarely reorders the turns of one customer.
-        let late_us = self.places.last().map_or(0, |last| last.at_us - LATE_US);
-        if !self.places.is_subset(&places) || places.difference(&self.places).any(|new| new.at_us < late_us) {
+        let late_us = self.positions.last().map_or(0, |last| last.at_us - LATE_US);
+        if !self.positions.is_subset(&positions)
+            || positions.difference(&self.positions).any(|new| new.at_us < late_us)
+        {
             self.clear();
         }
-        let new: Vec<FactPlace> = places.difference(&self.places).copied().collect();
+        let new: Vec<FactPlace> = positions.difference(&self.positions).copied().collect();
         for chunk in new.chunks(LOOKUPS_AT_ONCE) {
-            for turn in try_join_all(chunk.iter().map(|place| turn_at(store, *place))).await?.iter().flatten()
+            for turn in
+                try_join_all(chunk.iter().map(|position| turn_at(store, *position))).await?.iter().flatten()
             {
                 let Some(customer) = &turn.customer else { continue };
                 news_of(turn, &active.playbook)
                     .iter()
-                    .for_each(|news| self.observe(customer, news, turn.place, &active.playbook));
+                    .for_each(|event| self.observe(customer, event, turn.place, &active.playbook));
             }
         }
-        self.places = places;
+        self.positions = positions;
         Ok(())
     }
 
@@ -88,80 +91,91 @@ impl Histories {
         *self = Histories { learned_until: self.learned_until, ..Histories::default() };
     }
 
-    fn observe(&mut self, customer: &Arc<str>, news: &OfferNews, place: FactPlace, playbook: &Playbook) {
+    fn observe(&mut self, customer: &Arc<str>, event: &OfferNews, position: FactPlace, playbook: &Playbook) {
         let key = (CustomerId::hash_of(customer), Arc::clone(customer));
-        match news {
-            _ if self.ceiling.is_some_and(|ceiling| key.0 >= ceiling) => {}
-            OfferNews::Decided(decided) if decided.direction == Direction::Outbound => {
-                let steps = self.followed.entry(key).or_default();
-                match steps.len() < OWN_STEPS_MAX {
+        match event {
+            _ if self.hash_cutoff.is_some_and(|cutoff| key.0 >= cutoff) => {}
+            OfferNews::Decided(decision) if decision.direction == Direction::Outbound => {
+                let steps = self.by_customer.entry(key).or_default();
+                match steps.len() < CUSTOMER_STEPS_MAX {
                     true => self.steps += 1,
                     false => drop(steps.pop_front()),
                 }
-                steps.push_back(HistoryStep { decided: decided.clone(), accepted: Vec::new(), worth: 0.0 });
+                steps.push_back(HistoryStep {
+                    decision: decision.clone(),
+                    accepted: Vec::new(),
+                    reward: 0.0,
+                });
                 if self.steps > STEPS_MAX
-                    && let Some(((hash, _), steps)) = self.followed.pop_last()
+                    && let Some(((hash, _), steps)) = self.by_customer.pop_last()
                 {
-                    (self.ceiling, self.steps) = (Some(hash), self.steps - steps.len());
+                    (self.hash_cutoff, self.steps) = (Some(hash), self.steps - steps.len());
                 }
             }
             OfferNews::Reached { offer, is_yes: true } => {
-                let Some(steps) = self.followed.get_mut(&key) else { return };
-                // A yes is the reward of the message that it answers; any other came about beside the latest step.
-                let is_open = |step: &HistoryStep| step.decided.ripe_at.ms() >= place.at_us / 1_000;
+                let Some(steps) = self.by_customer.get_mut(&key) else { return };
+                // Credit an acceptance to the message that it responds to, or else to the latest step.
+                let is_open = |step: &HistoryStep| step.decision.ripe_at.ms() >= position.at_us / 1_000;
                 let answered = steps
                     .iter()
-                    .rposition(|step| step.decided.offer.as_ref() == Some(offer) && is_open(step));
+                    .rposition(|step| step.decision.offer.as_ref() == Some(offer) && is_open(step));
                 let step = answered.unwrap_or(steps.len() - 1);
                 steps[step].accepted.push(Name::clone(offer));
                 steps[step].accepted.truncate(ACCEPTED_MAX);
-                steps[step].worth += news.worth(steps[step].decided.at, playbook);
+                steps[step].reward += event.worth(steps[step].decision.at, playbook);
             }
             OfferNews::Outcome(_) => {
-                let Some(step) = self.followed.get_mut(&key).and_then(VecDeque::back_mut) else { return };
-                step.worth += news.worth(step.decided.at, playbook);
+                let Some(step) = self.by_customer.get_mut(&key).and_then(VecDeque::back_mut) else { return };
+                step.reward += event.worth(step.decision.at, playbook);
             }
             _ => {}
         }
     }
 
-    /// A new policy; `None`: too little is new.
-    pub async fn learn(
+    /// Trains a new policy. Returns `None` if there is too little new data.
+    pub async fn train(
         &mut self,
         store: &dyn Store,
         active: &PlaybookState,
         now: Timestamp,
     ) -> Result<Option<CentralPolicy>, StoreError> {
-        self.forget_old(now);
-        let all = || self.followed.values().flatten().map(|step| &step.decided);
-        // Steps without a message mature immediately. Wait for the messages of the same period, or the latest steps would all be
-        // silent ones.
-        let until = all().filter(|one| one.ripe_at > now).map(|one| one.at).min().unwrap_or(now);
-        let matured = all().filter(|one| one.at < until);
-        let (count, news) =
-            (matured.clone().count(), matured.filter(|one| Some(one.at) >= self.learned_until).count());
-        if count < TRANSITIONS_MIN || news * NEWS_PART < count {
+        self.drop_expired(now);
+        let decisions = || self.by_customer.values().flatten().map(|step| &step.decision);
+        // Steps without a message mature immediately. Wait for the messages of the same period to mature, or the latest training data would
+        // contain only steps without a message.
+        let until = decisions()
+            .filter(|decision| decision.ripe_at > now)
+            .map(|decision| decision.at)
+            .min()
+            .unwrap_or(now);
+        let matured = decisions().filter(|decision| decision.at < until);
+        let (count, new_count) = (
+            matured.clone().count(),
+            matured.filter(|decision| Some(decision.at) >= self.learned_until).count(),
+        );
+        if count < TRANSITIONS_MIN || new_count * RETRAIN_DIVISOR < count {
             return Ok(None);
         }
         let histories = self.read(store, active).await?;
         self.learned_until = Some(until);
-        apart(move || {
-            let pairs = histories
-                .iter()
-                .flat_map(|own| own.iter().enumerate().map(|(at, one)| (one, own.get(at + 1))));
-            let known = pairs
-                .filter(|(one, next)| one.at < until && (next.is_some() || now.since_ms(one.at) > GONE_MS));
-            CentralPolicy::train(known.collect(), now)
+        run_blocking(move || {
+            let pairs = histories.iter().flat_map(|history| {
+                history.iter().enumerate().map(|(index, step)| (step, history.get(index + 1)))
+            });
+            let transitions = pairs.filter(|(step, next)| {
+                step.at < until && (next.is_some() || now.since_ms(step.at) > CHURNED_AFTER_MS)
+            });
+            CentralPolicy::train(transitions.collect(), now)
         })
         .await
     }
 
-    fn forget_old(&mut self, now: Timestamp) {
-        self.followed.retain(|_, steps| {
-            steps.retain(|step| now.since_ms(step.decided.at) <= KEPT_MS);
+    fn drop_expired(&mut self, now: Timestamp) {
+        self.by_customer.retain(|_, steps| {
+            steps.retain(|step| now.since_ms(step.decision.at) <= RETENTION_MS);
             !steps.is_empty()
         });
-        self.steps = self.followed.values().map(VecDeque::len).sum();
+        self.steps = self.by_customer.values().map(VecDeque::len).sum();
     }
 
     async fn read(
@@ -169,20 +183,20 @@ impl Histories {
         store: &dyn Store,
         active: &PlaybookState,
     ) -> Result<Vec<Vec<OutboundDecision>>, StoreError> {
-        let (mut histories, mut tags) = (Vec::new(), 0);
-        for ((_, customer), steps) in &self.followed {
+        let (mut histories, mut tag_count) = (Vec::new(), 0);
+        for ((_, customer), steps) in &self.by_customer {
             let (mut rows, active) = (Vec::new(), active.clone());
             for step in steps {
-                let row = logged(store, customer, &step.decided.decision_id).await?;
-                rows.extend(row.map(|row| (row, step.accepted.clone(), step.worth)));
+                let row = logged(store, customer, &step.decision.decision_id).await?;
+                rows.extend(row.map(|row| (row, step.accepted.clone(), step.reward)));
             }
-            let occasions = rows.into_iter().filter_map(move |((id, row), accepted, worth)| {
-                row.policy_example(&id, &active, &accepted, worth).ok()?
+            let examples = rows.into_iter().filter_map(move |((id, row), accepted, reward)| {
+                row.policy_example(&id, &active, &accepted, reward).ok()?
             });
-            let history: Vec<OutboundDecision> = apart(|| occasions.collect()).await?;
-            tags += history.iter().map(|one| one.inputs.len()).sum::<usize>();
+            let history: Vec<OutboundDecision> = run_blocking(|| examples.collect()).await?;
+            tag_count += history.iter().map(|step| step.inputs.len()).sum::<usize>();
             histories.push(history);
-            if tags > TAGS_MAX {
+            if tag_count > TAGS_MAX {
                 break;
             }
         }

@@ -16,15 +16,15 @@ use serde_json::Value as Json;
 use std::collections::BTreeSet;
 use trees::{Encoding, Feature, Node, Translator};
 
-/// Features of a model, and categories of a feature.
+/// Maximum features per model, and categories per feature.
 const FEATURES_MAX: usize = 100_000;
 
-/// What a model's file does not show.
+/// Training settings that a model file does not record.
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct ReadOptions {
     /// XGBoost was trained on sparse data, where a zero is a missing value.
     pub zero_is_missing: bool,
-    /// Whether XGBoost predicts with its best iteration; `None`: as the interface that saved the file does.
+    /// Whether XGBoost predicts with its best iteration. `None` follows the default of the interface that saved the file.
     pub best_iteration: Option<bool>,
 }
 
@@ -37,7 +37,7 @@ pub(crate) struct TrainedModel {
     base: f64,
     sigmoid: Option<f64>,
     trees: Vec<Vec<Node>>,
-    /// What was assumed.
+    /// Assumptions made during the import, to report to the user.
     notes: Vec<String>,
 }
 
@@ -47,15 +47,15 @@ enum Library {
     XgBoost,
 }
 
-/// What a file says about the names of categories, each list in the order of their codes.
+/// The category names in a model file. Each list is ordered by code.
 #[derive(Debug)]
 enum Categories {
-    /// Nothing, although the codes may stand for other values.
+    /// The file has no names, although the codes may stand for other values.
     Unknown,
     /// For each feature: empty if it has none, `None` if they can't be read.
     ByFeature(Vec<Option<Vec<String>>>),
-    /// A list for some features, in their order; and the places of the features that the model treats as categorical.
-    Unplaced { lists: Vec<Vec<String>>, categorical: BTreeSet<usize> },
+    /// Lists in feature order that don't name their features, and the indices of the features that the model treats as categorical.
+    Unassigned { lists: Vec<Vec<String>>, categorical: BTreeSet<usize> },
 }
 
 /// A model in terms of a playbook's tags.
@@ -66,20 +66,20 @@ pub struct TranslatedModel {
     base: f64,
     sigmoid: Option<f64>,
     bits: u8,
-    /// As a playbook writes them.
+    /// In playbook syntax.
     trees: Vec<String>,
-    /// What was assumed.
+    /// Assumptions made during the import, to report to the user.
     pub notes: Vec<String>,
 }
 
-/// Where a model goes in a playbook.
+/// The tag and offer that a model provides values for.
 #[derive(Clone, Copy, Debug)]
-pub struct ModelPlace<'a> {
-    /// The tag that has its answer.
+pub struct ModelTarget<'a> {
+    /// The tag that holds the model's output.
     pub tag: &'a str,
-    /// What that is in plain words, where the model's file has to declare it.
+    /// The tag's description, if the generated file has to declare the tag.
     pub declared_as: Option<&'a str>,
-    /// The offer whose propensity it is.
+    /// The offer whose propensity the model predicts.
     pub offer: Option<&'a str>,
 }
 
@@ -102,9 +102,13 @@ impl TrainedModel {
     /// Binds its features to the playbook's tags, and translates its trees.
     ///
     /// # Errors
-    /// Features that are no tag, given ones that are no feature, and trees that are damaged or too large.
-    pub fn translate(self, playbook: &Playbook, given: &GivenFeatures) -> Result<TranslatedModel, String> {
-        let features = features::bind(&self, playbook, given)?;
+    /// A feature matches no tag, an override matches no feature, or a tree is malformed or too large.
+    pub fn translate(
+        self,
+        playbook: &Playbook,
+        overrides: &GivenFeatures,
+    ) -> Result<TranslatedModel, String> {
+        let features = features::bind(&self, playbook, overrides)?;
         let mut translator = Translator::new(&features, self.library == Library::LightGbm);
         let trees = self.trees.iter().map(|tree| translator.tree(tree)).collect::<Result<_, _>>()?;
         let bits = if self.library == Library::LightGbm { 64 } else { 32 };
@@ -114,26 +118,26 @@ impl TrainedModel {
 }
 
 impl TranslatedModel {
-    /// What each feature reads: `TAG` or `TAG=VALUE`.
-    pub fn reads(&self) -> Vec<String> {
-        let read = |feature: &Feature| match feature.encoding {
+    /// The input of each feature: `TAG` or `TAG=VALUE`.
+    pub fn feature_inputs(&self) -> Vec<String> {
+        let input = |feature: &Feature| match feature.encoding {
             Encoding::Categories(_) | Encoding::IsMissing(_) => feature.tag.clone(),
             _ => feature.input(),
         };
-        self.features.iter().map(read).collect()
+        self.features.iter().map(input).collect()
     }
 
-    /// The file of the playbook.
-    pub fn yaml(&self, place: ModelPlace<'_>, since: Timestamp) -> String {
-        let tag = Json::from(place.tag);
+    /// Renders the model as a playbook file.
+    pub fn to_yaml(&self, target: ModelTarget<'_>, since: Timestamp) -> String {
+        let tag = Json::from(target.tag);
         let mut lines = vec!["# Written by `rapport learning import`.".to_owned()];
         lines.extend(
-            place
+            target
                 .declared_as
                 .map(|text| format!("tags: [{{id: {tag}, type: number, text: {}}}]", Json::from(text))),
         );
         lines.push(format!("models:\n  - id: {tag}\n    since: \"{since}\""));
-        lines.extend(place.offer.map(|offer| format!("    for: {}", Json::from(offer))));
+        lines.extend(target.offer.map(|offer| format!("    for: {}", Json::from(offer))));
         lines.extend(self.sigmoid.map(|slope| format!("    sigmoid: {slope}")));
         lines.push(format!("    bits: {}\n    base: {}", self.bits, self.base));
         for (key, items) in [("inputs", &self.inputs), ("trees", &self.trees)] {

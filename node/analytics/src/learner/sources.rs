@@ -1,6 +1,6 @@
 //! Which decisions a turn brings to the learner's sample. The node that counts a log and the learner find them in the same way.
 
-use super::news::{ImpressionFact, OfferNews, customer_key, logged, news_of, ripe_at};
+use super::offer_events::{ImpressionFact, OfferNews, customer_key, logged, news_of, ripe_at};
 use super::sample::{Candidate, Pointer, Stratum};
 use engine::customer::fact::{DecodedFact, decode, outcome_changes};
 use engine::decision::log::LoggedDecision;

@@ -2,8 +2,8 @@
 //!
 //! A trial is known by its customer, time and offer. What followed is read from that customer's facts, so an erased customer has no trial.
 
-use super::apart;
-use super::news::{OfferNews, customer_key, logged, news_of, turn_at};
+use super::offer_events::{OfferNews, customer_key, logged, news_of, turn_at};
+use super::run_blocking;
 use super::sample::{Entry, Pointer};
 use super::sources::{LOOKUPS_AT_ONCE, trials_of};
 use engine::customer::results::LATE_OUTCOME_MS;
@@ -54,7 +54,7 @@ impl Trials {
         let levels = self.levels(store, &entries).await?;
         let examples = self.read(store, &levels, &active.playbook, window_ms).await?;
         debug!(trials = examples.len(), "read the matured trials");
-        apart(move || Some(EffectModel::train(&examples, before.as_ref(), now))).await
+        run_blocking(move || Some(EffectModel::train(&examples, before.as_ref(), now))).await
     }
 
     /// Each trial among the entries with its sampling level, in a pseudo-random order.

@@ -10,7 +10,7 @@ use crate::cmd::flags::CallArgs;
 use crate::error::{Failure, file_failure};
 use crate::output::{format_count, print_raw, say};
 use clap::Args;
-use node_analytics::learner::news::{ImpressionFact, OfferNews};
+use node_analytics::learner::offer_events::{ImpressionFact, OfferNews};
 use node_api::fact::FactAnswer;
 use node_api::impression::{ShowingAnswer, ShowingsPage, ShowingsQuery};
 use playbook::{Name, Timestamp};

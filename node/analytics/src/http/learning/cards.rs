@@ -18,8 +18,8 @@ use std::collections::{BTreeMap, BTreeSet};
 
 path_parameter!(ModelPath, "id", "the model's id");
 
-/// Tags that are named under one reason at most.
-const NAMED_MAX: usize = 1_000;
+/// Maximum unused tags listed per reason.
+const LISTED_TAGS_MAX: usize = 1_000;
 
 /// `GET /v1/learning/models`
 pub async fn list(core: web::Data<Core>) -> ApiResult<ModelsAnswer> {
@@ -34,9 +34,9 @@ pub async fn show(core: web::Data<Core>, ModelPath(id): ModelPath) -> ApiResult<
     ))
 }
 
-/// The tags that these questions are about, as far as they are still answered.
-pub(super) fn tags_asked(playbook: &Playbook, features: &[BinaryFeature]) -> Vec<Name> {
-    let tag = |one: &BinaryFeature| match one {
+/// The tags that these features read, excluding any that may no longer be learned from.
+pub(super) fn feature_tags(playbook: &Playbook, features: &[BinaryFeature]) -> Vec<Name> {
+    let tag = |feature: &BinaryFeature| match feature {
         BinaryFeature::Tag(tag, _) if playbook.is_learnable(*tag) => Some(*tag),
         _ => None,
     };
@@ -51,39 +51,39 @@ fn tag_ids(playbook: &Playbook, tags: impl Iterator<Item = TagNumber>) -> Vec<Na
 
 fn cards(active: &PlaybookState) -> Vec<ModelCard> {
     let playbook = &active.playbook;
-    let first = ModelCard {
+    let baseline = ModelCard {
         reads: tag_ids(playbook, playbook.index.affinity.features.iter().map(|feature| feature.tag)),
         since: Some(Time(active.learning_since)),
         learned_from: active
             .evidence
             .as_ref()
-            .map(|table| table.counts().iter().map(|(.., seen)| seen.shown()).sum()),
-        ..tier(
+            .map(|table| table.counts().iter().map(|(.., outcomes)| outcomes.shown()).sum()),
+        ..tier_card(
             active,
             ModelChoice::Bayes,
             "Estimates the acceptance rate of each offer and channel, and adds the playbook's affinities.",
         )
     };
-    let learned = active.interactions.iter().flat_map(|table| learned(active, table)).flatten();
-    std::iter::once(first)
+    let learned = active.interactions.iter().flat_map(|table| learned_cards(active, table)).flatten();
+    std::iter::once(baseline)
         .chain(learned)
         .chain(super::effect_card::card(active))
-        .chain(playbook.models.iter().map(|model| imported(active, model)))
+        .chain(playbook.models.iter().map(|model| imported_card(active, model)))
         .collect()
 }
 
-fn tier(active: &PlaybookState, tier: ModelChoice, does: &str) -> ModelCard {
-    let decides = active.priors.uses_tier(tier);
-    let table = active.interactions.as_ref().filter(|_| decides && tier != ModelChoice::Central);
-    let calibrated = calibrated(table.map(|table| &table.upper.calibration));
-    ModelCard { id: tier.as_str().into(), does: does.to_owned(), decides, ..calibrated }
+fn tier_card(active: &PlaybookState, tier: ModelChoice, description: &str) -> ModelCard {
+    let is_in_use = active.priors.uses_tier(tier);
+    let table = active.interactions.as_ref().filter(|_| is_in_use && tier != ModelChoice::Central);
+    let calibrated = calibration_card(table.map(|table| &table.upper.calibration));
+    ModelCard { id: tier.as_str().into(), does: description.to_owned(), decides: is_in_use, ..calibrated }
 }
 
-/// A model's gain over another, with its interval. The verdict and the sentence follow from those figures alone.
+/// A model's gain over another, with its confidence interval. The verdict and the summary depend only on these figures.
 pub(super) fn comparison(
     against: &'static str,
     unit: &str,
-    judged: u64,
+    evaluated: u64,
     gain: f64,
     standard_error: Option<f64>,
     passed: bool,
@@ -96,39 +96,49 @@ pub(super) fn comparison(
     };
     let summary = match interval {
         Some([low, high]) => format!(
-            "{relation} {against} on {judged} later outcomes: {gain:+.4} {unit} (95 % interval {low:+.4} to {high:+.4})"
+            "{relation} {against} on {evaluated} later outcomes: {gain:+.4} {unit} (95 % interval {low:+.4} to {high:+.4})"
         ),
         None => format!("not compared with {against} yet"),
     };
     let (against, unit, verdict) = (against.into(), unit.to_owned(), verdict.into());
-    ModelGate { against, judged, gain, passed, unit, interval, verdict, summary, auc_against: None }
+    ModelGate {
+        against,
+        judged: evaluated,
+        gain,
+        passed,
+        unit,
+        interval,
+        verdict,
+        summary,
+        auc_against: None,
+    }
 }
 
-/// How a tier that predicts acceptances compares with the one below, and its AUC.
-pub(super) fn tier_gate(table: &InteractionTable, tier: ModelChoice) -> (ModelGate, Option<f64>) {
-    let (standing, upper) = (&table.body.check_result, table.upper.check_results);
+/// Compares a propensity tier with the next lower tier, and returns the comparison and the tier's AUC.
+pub(super) fn tier_comparison(table: &InteractionTable, tier: ModelChoice) -> (ModelGate, Option<f64>) {
+    let (evaluation, upper) = (&table.body.check_result, table.upper.check_results);
     let [interactions, touchpoint, trees] = table.upper.report.accuracies;
-    let (against, (judged, gain), passed, accuracy) = match tier {
+    let (against, (evaluated, gain), passed, accuracy) = match tier {
         ModelChoice::Touchpoint => ("interactions", upper.touchpoint_gain, upper.touchpoint, touchpoint),
         ModelChoice::Trees => ("bayes", upper.trees_gain, upper.trees, trees),
-        _ => ("bayes", (standing.evaluated, standing.gain), standing.passes_check, interactions),
+        _ => ("bayes", (evaluation.evaluated, evaluation.gain), evaluation.passes_check, interactions),
     };
     let unit = "nats of log-likelihood per outcome";
-    let gate = comparison(against, unit, judged as u64, gain, accuracy.gain_error, passed);
-    (ModelGate { auc_against: accuracy.auc_below, ..gate }, accuracy.auc)
+    let check = comparison(against, unit, evaluated as u64, gain, accuracy.gain_error, passed);
+    (ModelGate { auc_against: accuracy.auc_below, ..check }, accuracy.auc)
 }
 
-/// Leaves out tags that were closed to learning since.
+/// Feature importance by tag, omitting tags that have since been excluded from learning.
 pub(super) fn importance(playbook: &Playbook, shares: &[(TagNumber, f64)]) -> Vec<TagImportance> {
-    let named = |(tag, share): &(TagNumber, f64)| {
+    let to_importance = |(tag, share): &(TagNumber, f64)| {
         let tag = playbook.tags.get(tag).filter(|tag| tag.is_learnable())?;
         Some(TagImportance { tag: Name::clone(&tag.id), share: *share })
     };
-    shares.iter().filter_map(named).collect()
+    shares.iter().filter_map(to_importance).collect()
 }
 
-/// `reads` and `examined` are sorted.
-pub(super) fn left_out(playbook: &Playbook, reads: &[Name], examined: &[TagNumber]) -> Vec<LeftOutTags> {
+/// The tags that a model does not use, grouped by reason. `reads` and `examined` must be sorted.
+pub(super) fn unused_tags(playbook: &Playbook, reads: &[Name], examined: &[TagNumber]) -> Vec<LeftOutTags> {
     let mut by_reason: BTreeMap<&'static str, BTreeSet<&Name>> = BTreeMap::new();
     for tag in playbook.tags.values().filter(|tag| tag.private || reads.binary_search(&tag.id).is_err()) {
         let reasons = [
@@ -138,44 +148,49 @@ pub(super) fn left_out(playbook: &Playbook, reads: &[Name], examined: &[TagNumbe
             (tag.kind == TagKind::Time, "time"),
             (examined.binary_search(&tag.number).is_err(), "no_data"),
         ];
-        let reason = reasons.into_iter().find(|(holds, _)| *holds).map_or("not_selected", |(_, word)| word);
+        let reason =
+            reasons.into_iter().find(|(applies, _)| *applies).map_or("not_selected", |(_, reason)| reason);
         by_reason.entry(reason).or_default().insert(&tag.id);
     }
-    let listed = |(reason, ids): (&'static str, BTreeSet<&Name>)| LeftOutTags {
+    let to_group = |(reason, ids): (&'static str, BTreeSet<&Name>)| LeftOutTags {
         reason: reason.into(),
         count: ids.len() as u64,
-        tags: ids.into_iter().take(if reason == "private" { 0 } else { NAMED_MAX }).cloned().collect(),
+        tags: ids.into_iter().take(if reason == "private" { 0 } else { LISTED_TAGS_MAX }).cloned().collect(),
     };
-    by_reason.into_iter().map(listed).collect()
+    by_reason.into_iter().map(to_group).collect()
 }
 
-fn learned(active: &PlaybookState, table: &InteractionTable) -> [Option<ModelCard>; 4] {
+fn learned_cards(active: &PlaybookState, table: &InteractionTable) -> [Option<ModelCard>; 4] {
     let (playbook, body, upper) = (&*active.playbook, &table.body, &table.upper);
-    let card = |which, does: &str, features: &[BinaryFeature], learned_from| ModelCard {
-        reads: tags_asked(playbook, features),
+    let card = |choice, description: &str, features: &[BinaryFeature], learned_from| ModelCard {
+        reads: feature_tags(playbook, features),
         since: Some(Time(body.learned_at)),
         learned_from: Some(learned_from),
-        ..tier(active, which, does)
+        ..tier_card(active, choice, description)
     };
-    let tier = |which, does: &str, features: &[BinaryFeature], learned_from, shares: &[(TagNumber, f64)]| {
-        let (card, (gate, auc)) = (card(which, does, features, learned_from), tier_gate(table, which));
-        // Tables of earlier releases do not say which tags were examined.
-        let is_reported = upper.report != Report::default() || features.is_empty();
-        let left_out = is_reported.then(|| left_out(playbook, &card.reads, &upper.report.examined));
-        ModelCard {
-            gate: Some(gate),
-            auc,
-            importance: importance(playbook, shares),
-            left_out: left_out.unwrap_or_default(),
-            changed_at: upper.drift.changed_at().map(Time),
-            ..card
-        }
-    };
-    let (does, shares) = ("Predicts which customers accept which offers.", &upper.report.importance[..]);
-    let interactions = tier(ModelChoice::Interactions, does, &body.features, body.training_size, shares);
+    let evaluated_card =
+        |choice, description: &str, features: &[BinaryFeature], learned_from, shares: &[(TagNumber, f64)]| {
+            let (card, (check, auc)) =
+                (card(choice, description, features, learned_from), tier_comparison(table, choice));
+            // Tables of earlier releases do not say which tags were examined.
+            let is_reported = upper.report != Report::default() || features.is_empty();
+            let unused = is_reported.then(|| unused_tags(playbook, &card.reads, &upper.report.examined));
+            ModelCard {
+                gate: Some(check),
+                auc,
+                importance: importance(playbook, shares),
+                left_out: unused.unwrap_or_default(),
+                changed_at: upper.drift.changed_at().map(Time),
+                ..card
+            }
+        };
+    let (description, shares) =
+        ("Predicts which customers accept which offers.", &upper.report.importance[..]);
+    let interactions =
+        evaluated_card(ModelChoice::Interactions, description, &body.features, body.training_size, shares);
     let touchpoint =
-        upper.touchpoints.values().map(|one| one.outcomes).reduce(u64::saturating_add).map(|outcomes| {
-            tier(
+        upper.touchpoints.values().map(|model| model.outcomes).reduce(u64::saturating_add).map(|outcomes| {
+            evaluated_card(
                 ModelChoice::Touchpoint,
                 "Predicts who accepts what in each channel.",
                 &body.features,
@@ -184,29 +199,29 @@ fn learned(active: &PlaybookState, table: &InteractionTable) -> [Option<ModelCar
             )
         });
     let trees = upper.forest.as_ref().map(|forest| {
-        let does = "Predicts who accepts what by boosted trees, as a fallback for the other models.";
-        tier(ModelChoice::Trees, does, &forest.features, forest.training_size, &[])
+        let description = "Predicts who accepts what by boosted trees, as a fallback for the other models.";
+        evaluated_card(ModelChoice::Trees, description, &forest.features, forest.training_size, &[])
     });
     let central = upper.central.as_ref().map(|policy| {
-        let does =
+        let description =
             "Chooses what to send, or nothing, by its long-term effect. Also uses the contacts of the last \
              30 days.";
         let unit = playbook.objective.window_ms().map_or("units of the KPI", |_| &playbook.tenant.currency);
         let (unit, error) = (format!("{unit} per decision"), policy.gain_error);
-        let gate =
+        let check =
             comparison("sending the best offer", &unit, policy.evaluated, policy.gain, error, policy.passes_check);
         ModelCard {
             since: Some(Time(policy.learned_at)),
-            gate: Some(gate),
-            ..card(ModelChoice::Central, does, &policy.features, policy.training_size)
+            gate: Some(check),
+            ..card(ModelChoice::Central, description, &policy.features, policy.training_size)
         }
     });
     [Some(interactions), touchpoint, trees, central]
 }
 
-fn imported(active: &PlaybookState, model: &ImportedModel) -> ModelCard {
+fn imported_card(active: &PlaybookState, model: &ImportedModel) -> ModelCard {
     let id = Name::clone(&active.playbook.tags[&model.tag].id);
-    let gives = model
+    let output = model
         .offer
         .as_ref()
         .map_or_else(|| format!("the tag {id}"), |offer| format!("the propensity of {offer}"));
@@ -214,16 +229,16 @@ fn imported(active: &PlaybookState, model: &ImportedModel) -> ModelCard {
     ModelCard {
         id,
         imported: true,
-        does: format!("Provides {gives}, using {} externally trained trees.", model.trees.len()),
+        does: format!("Provides {output}, using {} externally trained trees.", model.trees.len()),
         decides: true,
         reads: tag_ids(&active.playbook, model.inputs.iter().map(|input| input.tag)),
         since: model.since.map(Time),
-        ..calibrated(outcomes.and_then(|(table, offer)| table.upper.calibration_by_offer.get(offer)))
+        ..calibration_card(outcomes.and_then(|(table, offer)| table.upper.calibration_by_offer.get(offer)))
     }
 }
 
 /// A card with nothing but the calibration.
-fn calibrated(calibration: Option<&Calibration>) -> ModelCard {
+fn calibration_card(calibration: Option<&Calibration>) -> ModelCard {
     let bands = calibration.into_iter().flat_map(|calibration| &calibration.0);
     let bands = bands.map(|band| CalibrationAnswer {
         outcomes: band.outcomes,
@@ -240,7 +255,7 @@ mod tests {
 
     #[test]
     fn the_verdict_follows_from_the_interval() {
-        for (gain, error, verdict, begins) in [
+        for (gain, error, verdict, expected_prefix) in [
             (
                 0.03,
                 Some(0.01),
@@ -251,8 +266,8 @@ mod tests {
             (-0.01, Some(0.01), "undecided", "not shown to differ from bayes"),
             (0.5, None, "undecided", "not compared with bayes yet"),
         ] {
-            let gate = comparison("bayes", "nats", 900, gain, error, true);
-            assert!(gate.verdict == verdict && gate.summary.starts_with(begins), "{gate:?}");
+            let check = comparison("bayes", "nats", 900, gain, error, true);
+            assert!(check.verdict == verdict && check.summary.starts_with(expected_prefix), "{check:?}");
         }
     }
 }

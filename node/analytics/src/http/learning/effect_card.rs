@@ -1,6 +1,6 @@
 //! The card of the incremental model.
 
-use super::cards::{comparison, importance, left_out};
+use super::cards::{comparison, importance, unused_tags};
 use learning::active::PlaybookState;
 use learning::tiers::TierFault;
 use learning::uplift::{EffectModel, OUTCOMES_MIN, TRIALS_MIN};
@@ -8,7 +8,7 @@ use node_api::model::{ModelCard, ModelGate};
 use node_api::time::Time;
 use playbook::Name;
 
-/// `None`: the objective is not incremental.
+/// Builds the card, or returns `None` if the objective is not incremental.
 pub(super) fn card(active: &PlaybookState) -> Option<ModelCard> {
     let playbook = &*active.playbook;
     playbook.objective.window_ms()?;
@@ -17,7 +17,7 @@ pub(super) fn card(active: &PlaybookState) -> Option<ModelCard> {
         id: "incremental".into(),
         does: format!(
             "Predicts how much a contact changes what a customer is worth. {}",
-            state(active, model)
+            describe_status(active, model)
         ),
         decides: active.priors.effects().is_some(),
         since: model.map(|model| Time(model.learned_at)),
@@ -26,11 +26,11 @@ pub(super) fn card(active: &PlaybookState) -> Option<ModelCard> {
     };
     let Some(model) = model.filter(|model| model.has_enough_trials()) else { return Some(card) };
     let importance = importance(playbook, &model.rules.importance());
-    let mut reads: Vec<Name> = importance.iter().map(|one| Name::clone(&one.tag)).collect();
+    let mut reads: Vec<Name> = importance.iter().map(|feature| Name::clone(&feature.tag)).collect();
     reads.sort_unstable();
     let (unit, trials) =
         (format!("{} per customer", playbook.tenant.currency), model.treated + model.untreated);
-    let gate = comparison(
+    let check = comparison(
         "contacting everybody",
         &unit,
         trials,
@@ -39,16 +39,19 @@ pub(super) fn card(active: &PlaybookState) -> Option<ModelCard> {
         model.passes_check,
     );
     Some(ModelCard {
-        gate: Some(ModelGate { summary: gate.summary.replace("later outcomes", "held-out trials"), ..gate }),
+        gate: Some(ModelGate {
+            summary: check.summary.replace("later outcomes", "held-out trials"),
+            ..check
+        }),
         qini: Some(model.qini.mean),
-        left_out: left_out(playbook, &reads, &model.examined),
+        left_out: unused_tags(playbook, &reads, &model.examined),
         importance,
         reads,
         ..card
     })
 }
 
-fn state(active: &PlaybookState, model: Option<&EffectModel>) -> String {
+fn describe_status(active: &PlaybookState, model: Option<&EffectModel>) -> String {
     let average = model.filter(|model| model.has_enough_trials()).map_or_else(String::new, |model| {
         let ([low, high], currency) = (model.average.interval(), &active.playbook.tenant.currency);
         format!(
@@ -56,7 +59,7 @@ fn state(active: &PlaybookState, model: Option<&EffectModel>) -> String {
             model.average.mean
         )
     });
-    let why = match (active.priors.effects_fault(), model) {
+    let reason = match (active.priors.effects_fault(), model) {
         (None, _) => return format!("Marketing is ranked by that.{average}"),
         (Some(fault @ (TierFault::Broken | TierFault::Slow)), _) => {
             format!("the table of models is {}", fault.as_str())
@@ -71,5 +74,5 @@ fn state(active: &PlaybookState, model: Option<&EffectModel>) -> String {
              {TRIALS_MIN}, {TRIALS_MIN} and {OUTCOMES_MIN}"
         ),
     };
-    format!("Acceptance decides instead: {why}.{average}")
+    format!("Acceptance decides instead: {reason}.{average}")
 }

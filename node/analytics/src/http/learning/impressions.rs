@@ -1,6 +1,6 @@
 //! First-position impressions, with the tags at decision time. Their outcomes are in the fact log.
 
-use crate::learner::news::{logged, ripe_at};
+use crate::learner::offer_events::{logged, ripe_at};
 use actix_web::web;
 use engine::decision::holdout::MarketingAction;
 use engine::decision::script::external_value;
@@ -18,24 +18,23 @@ use playbook::base::decision_request::Delivery;
 use playbook::{Objective, Playbook};
 use std::sync::Arc;
 
-/// Turns of one page.
-const TURNS: usize = 500;
+const TURNS_PER_PAGE: usize = 500;
 
 /// `GET /v1/learning/showings`
 pub async fn list(query: web::Query<ShowingsQuery>, core: web::Data<Core>) -> ApiResult<ShowingsPage> {
     let ShowingsQuery { after, with_control } = query.into_inner();
-    let asked = FactsQuery { after, types: Some("decision".to_owned()), limit: None, follow: None };
-    let mut reader = FactReader::new(Arc::clone(&core.store), asked.position()?, asked.filter()?);
-    let in_force = core.node.require_playbook()?.playbook;
-    let facts = reader.read_on(TURNS, TURNS).await;
-    let mut showings = Vec::new();
+    let facts_query = FactsQuery { after, types: Some("decision".to_owned()), limit: None, follow: None };
+    let mut reader = FactReader::new(Arc::clone(&core.store), facts_query.position()?, facts_query.filter()?);
+    let active = core.node.require_playbook()?.playbook;
+    let facts = reader.read_on(TURNS_PER_PAGE, TURNS_PER_PAGE).await;
+    let mut impressions = Vec::new();
     for fact in facts.map_err(|error| read_problem(error, core.options.facts_days))? {
-        showings.extend(impression(&core, fact, &in_force, with_control == Some(true)).await?);
+        impressions.extend(impression(&core, fact, &active, with_control == Some(true)).await?);
     }
     let outcome_windows_ms =
-        in_force.results.outcomes.iter().map(|one| (one.id.clone(), one.within_ms)).collect();
+        active.results.outcomes.iter().map(|outcome| (outcome.id.clone(), outcome.within_ms)).collect();
     let page = ShowingsPage {
-        showings,
+        showings: impressions,
         position: reader.position().map(|position| position.encode()),
         outcome_windows_ms,
     };
@@ -45,7 +44,7 @@ pub async fn list(query: web::Query<ShowingsQuery>, core: web::Data<Core>) -> Ap
 async fn impression(
     core: &Core,
     fact: FactAnswer,
-    in_force: &Playbook,
+    active: &Playbook,
     with_control: bool,
 ) -> Result<Option<ShowingAnswer>, Problem> {
     let decision_id = fact.data.get("decision_id").and_then(|id| id.as_str());
@@ -71,8 +70,8 @@ async fn impression(
         }
         Objective::Incremental { .. } => row.trial.as_ref().map(|trial| trial.probability),
     };
-    let open = row.features(&id, &playbook)?.into_iter().filter(|(tag, _)| in_force.is_learnable(*tag));
-    let features = open.map(|(tag, value)| {
+    let learnable = row.features(&id, &playbook)?.into_iter().filter(|(tag, _)| active.is_learnable(*tag));
+    let features = learnable.map(|(tag, value)| {
         (playbook.tags[&tag].id.to_string(), to_json(&external_value(&playbook, tag, &value)))
     });
     Ok(Some(ShowingAnswer {

@@ -71,7 +71,7 @@ pub fn bind(
         let codes_are_values = match &model.categories {
             Categories::Unknown => !by_category.contains(&(place as u32)),
             Categories::ByFeature(lists) => lists.get(place).is_none_or(Option::is_some),
-            Categories::Unplaced { .. } => true,
+            Categories::Unassigned { .. } => true,
         };
         let encoding =
             match (value, listed.or_else(|| categories.get(&place).map(|names| names.to_vec())), tag.kind) {
@@ -105,7 +105,7 @@ fn categories<'a>(
                 lists.iter().enumerate().filter_map(|(place, names)| Some((place, names.as_deref()?)));
             return Ok(named.filter(|(_, names)| !names.is_empty()).collect());
         }
-        Categories::Unplaced { lists, categorical } => (lists, categorical),
+        Categories::Unassigned { lists, categorical } => (lists, categorical),
     };
     // Columns of texts were categories. Columns of numbers were if the model treats them so, unless the count says that none was.
     let is_text = |place: &usize| matches!(reads[*place], (tag, None) if matches!(tag.kind, TagKind::Enum | TagKind::Text));

@@ -65,7 +65,7 @@ fn categories(head: &str, tail: &str) -> Result<Categories, String> {
         .find_map(|line| line.trim_end().strip_prefix("[categorical_feature: ")?.strip_suffix(']'));
     let by_parameter =
         listed.unwrap_or_default().split(',').take(FEATURES_MAX).filter_map(|it| it.parse::<usize>().ok());
-    Ok(Categories::Unplaced { lists, categorical: by_values.chain(by_parameter).collect() })
+    Ok(Categories::Unassigned { lists, categorical: by_values.chain(by_parameter).collect() })
 }
 
 /// Its splits, then its leaves. `room`: how many more the model may have, with its categories.

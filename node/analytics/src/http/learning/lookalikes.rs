@@ -1,0 +1,149 @@
+//! Lookalikes: compares a segment or list with a sample of all customers. For the method, see [`learning::lookalikes`].
+
+use actix_web::web;
+use engine::command::entry::StoredEntry;
+use engine::customer::Customer;
+use engine::customer::snapshot::Snapshot;
+use engine::decision::examples::training_tags;
+use engine::decision::script::external_value;
+use engine::decision::segment::is_member;
+use learning::binary_features::TagTest;
+use learning::lookalike::{LookalikeExample, LookalikeModel, SEEDS_MIN};
+use node_api::lookalike::{AlikeAnswer, AlikeQuestion};
+use node_web::access::caller::Caller;
+use node_web::error::Problem;
+use node_web::masks::TagMask;
+use node_web::reply::{self, ApiResult};
+use node_web::request::Body;
+use node_web::scan::compile_active_segment;
+use node_web::{Core, sample};
+use playbook::base::consent::ANY_CHANNEL;
+use playbook::base::customer_id::CustomerId;
+use playbook::{Playbook, Rule, TagNumber, TagValue, Timestamp};
+use std::collections::HashMap;
+use std::sync::Arc;
+use storage::CustomerKey;
+
+/// The state of a lookalike search.
+struct LookalikeSearch {
+    playbook: Arc<Playbook>,
+    segment: Option<Rule>,
+    /// Seed customers from the request's list that the sample has not reached.
+    unsampled_seeds: HashMap<String, LookalikeExample>,
+    sampled: Vec<LookalikeExample>,
+    scanned: u64,
+}
+
+/// `POST /v1/learning/alike`
+///
+/// # Errors
+/// 422 `bad_segment`, 403 `forbidden` for a rule over private tags, and request and store errors.
+pub async fn find(
+    core: web::Data<Core>,
+    caller: Caller,
+    body: Body<AlikeQuestion>,
+) -> ApiResult<AlikeAnswer> {
+    let params = body.read(&core).await?;
+    let ids = params.ids()?;
+    let (active, now) = (core.node.require_playbook()?, (core.clock)());
+    let playbook = Arc::clone(&active.playbook);
+    let segment = params.segment.map(|text| compile_active_segment(&text, &active)).transpose()?;
+    if let Some(rule) = &segment {
+        TagMask::new(caller, Some(Arc::clone(&playbook))).check_rule(rule)?;
+    }
+    let mut search = LookalikeSearch {
+        playbook,
+        segment,
+        unsampled_seeds: HashMap::new(),
+        sampled: Vec::new(),
+        scanned: 0,
+    };
+    for id in ids {
+        let Some(mut customer) = stored_customer(&core, id).await? else { continue };
+        customer.refresh(&active.playbook, now);
+        let example =
+            search.to_example(&customer, now).map(|example| LookalikeExample { is_seed: true, ..example });
+        search.unsampled_seeds.extend(example.map(|example| (customer.id().to_owned(), example)));
+    }
+    let (search, share) = sample::fold(&core, &active.playbook, search, LookalikeSearch::record).await?;
+    Ok(reply::json(&AlikeAnswer { share, ..core.blocking_pool.run(|| search.into_response()).await? }))
+}
+
+/// Reads a customer by id or alias directly from the store, without a turn.
+async fn stored_customer(core: &Core, mut id: CustomerId) -> Result<Option<Customer>, Problem> {
+    for _ in 0..2 {
+        let key = CustomerKey { hash: CustomerId::hash_of(id.as_str()), id: id.as_str().into() };
+        let Some(stored) = core.store.load_to_show(&key).await? else { break };
+        match StoredEntry::open(&id, &Snapshot::check_entry(stored.snapshot)?) {
+            StoredEntry::Alias(alias) => id = alias.customer,
+            StoredEntry::Customer(customer) => return Ok(Some(*customer)),
+        }
+    }
+    Ok(None)
+}
+
+impl LookalikeSearch {
+    fn record(&mut self, customer: &Customer, now: Timestamp) {
+        self.scanned += 1;
+        let example = self.unsampled_seeds.remove(customer.id()).or_else(|| self.to_example(customer, now));
+        self.sampled.extend(example);
+    }
+
+    fn to_example(&self, customer: &Customer, now: Timestamp) -> Option<LookalikeExample> {
+        if !customer.consents.permits_profiling(ANY_CHANNEL, &self.playbook.default_bases, now) {
+            return None;
+        }
+        let mut tags = training_tags(customer, &self.playbook, now);
+        // Exclude the segment's own tags, or the result would be the segment itself.
+        tags.retain(|(tag, _)| !self.segment.iter().flat_map(Rule::reads_tags).any(|used| used == *tag));
+        let matches_segment = |rule| is_member(rule, customer, &self.playbook, &ANY_CHANNEL.into(), now);
+        Some(LookalikeExample { tags, is_seed: self.segment.as_ref().is_some_and(matches_segment) })
+    }
+
+    fn into_response(self) -> AlikeAnswer {
+        let sampled = self.sampled.len();
+        let examples: Vec<LookalikeExample> =
+            self.sampled.into_iter().chain(self.unsampled_seeds.into_values()).collect();
+        let seed_count = examples.iter().filter(|example| example.is_seed).count();
+        let mut response =
+            AlikeAnswer { these: seed_count as u64, walked: self.scanned, ..AlikeAnswer::default() };
+        let Some(model) = (seed_count >= SEEDS_MIN).then(|| LookalikeModel::find(&examples)).flatten() else {
+            return response;
+        };
+        for (index, example) in examples.iter().enumerate().filter(|(_, example)| model.matches(example)) {
+            response.overlap += u64::from(example.is_seed);
+            response.others += u64::from(!example.is_seed);
+            response.size += u64::from(index < sampled);
+        }
+        let groups = model.groups().map(|group| {
+            group
+                .map(|condition| describe_condition(&self.playbook, condition))
+                .collect::<Vec<_>>()
+                .join("; ")
+        });
+        AlikeAnswer {
+            rule: Some(model.to_rule(&self.playbook.dictionary)),
+            groups: groups.collect(),
+            ..response
+        }
+    }
+}
+
+fn describe_condition(playbook: &Playbook, (tag, test, holds): (TagNumber, &TagTest, bool)) -> String {
+    let not = if holds { "" } else { "not " };
+    let rounded = |number: f64| (number * 1e3).round() / 1e3;
+    let description = match test {
+        TagTest::Known => format!("{not}known"),
+        TagTest::AtLeast(minimum) if holds => format!("{} or more", rounded(*minimum)),
+        TagTest::AtLeast(minimum) => format!("below {}, or not known", rounded(*minimum)),
+        TagTest::Is(TagValue::Bool(expected)) => format!(
+            "{}{}",
+            if *expected == holds { "yes" } else { "no" },
+            if holds { "" } else { ", or not known" }
+        ),
+        TagTest::Is(value) => {
+            format!("{not}{}", external_value(playbook, tag, value).as_text().unwrap_or_default())
+        }
+    };
+    format!("{}: {description}", playbook.tags[&tag].text)
+}
