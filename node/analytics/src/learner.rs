@@ -204,13 +204,13 @@ impl<'a> TrainingSession<'a> {
     async fn open(learner: &'a Learner) -> Result<Self, StoreError> {
         let (state, revision) = LearnerState::document(&*learner.store).read().await?;
         let state = state.unwrap_or_default();
-        if let Some(checkpoint) = &state.sums {
+        if let Some(checkpoint) = &state.stats {
             checkpoint.delete_earlier(&*learner.store).await?;
         }
         let table = learner.node.playbook().and_then(|active| active.interactions);
         Ok(TrainingSession {
             learner,
-            stats: ModelStats::load(&*learner.store, state.sums.as_ref()).await?,
+            stats: ModelStats::load(&*learner.store, state.stats.as_ref()).await?,
             state,
             revision,
             sample: Sample::default(),
@@ -279,8 +279,8 @@ impl<'a> TrainingSession<'a> {
     /// Checkpoints the sufficient statistics. Returns false if another node has published, in which case the session must be reopened.
     async fn store_stats(&mut self) -> Result<bool, StoreError> {
         let store = &*self.learner.store;
-        let checkpoint = self.stats.store(store, self.state.sums.as_ref(), (self.learner.clock)()).await?;
-        self.state.sums = Some(checkpoint.clone());
+        let checkpoint = self.stats.store(store, self.state.stats.as_ref(), (self.learner.clock)()).await?;
+        self.state.stats = Some(checkpoint.clone());
         let is_stored = LearnerState::document(store).replace(&mut self.revision, &self.state).await?;
         if is_stored {
             checkpoint.delete_earlier(store).await?;
@@ -309,7 +309,7 @@ impl<'a> TrainingSession<'a> {
                 );
                 Some(run_blocking(move || stats.model(before.as_ref(), now)).await?)
             }
-            None => self.trials.learn(store, &self.entries, active, self.matured_at).await?,
+            None => self.trials.train(store, &self.entries, active, self.matured_at).await?,
         };
         let table = self.train(active).await?;
         if let Some(table) = with_effects(table, active.interactions.as_deref(), effects) {

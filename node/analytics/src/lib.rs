@@ -1,4 +1,4 @@
-//! What is computed from the fact log: reports, experiments and backtests ([`results`]), and the models that decisions use ([`learner`]).
+//! Analytics over the fact log: reports, experiments and backtests ([`results`]), and the models that decisions use ([`learner`]).
 
 pub mod counting;
 pub mod results;

@@ -20,7 +20,7 @@ storage::declare_metrics! {
         "1 while the preferred tier is missing, broken, slow or drifting";
 }
 
-/// Counts turns that this node has added up.
+/// Counts the turns that this node has aggregated.
 pub(crate) fn count_turns(count: usize) {
     counter!(COUNTED_TURNS).increment(count as u64);
 }
@@ -37,9 +37,9 @@ pub fn update_model_age(core: &Core) {
     gauge!(MODEL_AGE).set(age_ms as f64 / 1_000.0);
 }
 
-/// Whether the learned model decides on this node.
-pub(crate) fn set_learned_model(decides: bool) {
-    gauge!(LEARNED_MODEL).set(f64::from(u8::from(decides)));
+/// Records whether the learned model scores offers on this node.
+pub(crate) fn set_learned_model(is_in_use: bool) {
+    gauge!(LEARNED_MODEL).set(f64::from(u8::from(is_in_use)));
 }
 
 /// Sets the gauges for this node's active model tier and for faults of higher tiers.
@@ -55,7 +55,7 @@ pub(crate) fn set_learning_tiers(priors: &PriorTable) {
     }
 }
 
-/// Rates of reports that left what they were.
+/// Records the number of report rates that deviate from their baseline.
 pub(crate) fn set_drifted_rates(count: usize) {
     gauge!(DRIFTED_RATES).set(count as f64);
 }

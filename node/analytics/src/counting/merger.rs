@@ -180,9 +180,11 @@ impl Merger {
         let arrivals =
             delta.arrivals.iter().map(|(journey, sums)| (ARRIVALS.to_owned(), journey.clone(), sums));
         round.add(arrivals.collect()).await?;
-        let hours =
-            delta.sample.iter().map(|(hour, sums)| (sample::HOURS.to_owned(), sample::hour_key(*hour), sums));
-        Round { expires_at_ms: now.ms() + sample::KEPT_MS, ..round }.add(hours.collect()).await?;
+        let hours = delta
+            .sample
+            .iter()
+            .map(|(hour, sums)| (sample::HOURS_PARTITION.to_owned(), sample::hour_key(*hour), sums));
+        Round { expires_at_ms: now.ms() + sample::TTL_MS, ..round }.add(hours.collect()).await?;
         let buckets = self.add_outcomes(plan.round, delta.outcomes, now);
         if !buckets.is_empty() {
             store.write_rows(buckets, now.ms()).await?;

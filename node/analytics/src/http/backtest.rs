@@ -1,6 +1,6 @@
 //! Routes that start a backtest and return its progress and results.
 
-use crate::results::backtest_run::{BacktestFindings, DecisionSpan, replay};
+use crate::results::backtest_run::{BacktestSummary, DecisionSpan, replay};
 use actix_web::{HttpRequest, web};
 use learning::active::PlaybookState;
 use node_api::backtest::{
@@ -110,7 +110,7 @@ fn to_response(task: Task<BacktestOutput>) -> BacktestAnswer {
     BacktestAnswer { backtest: task.id, playbook, state, detail, decisions, report }
 }
 
-pub(crate) fn report(summary: &BacktestFindings) -> BacktestReport {
+pub(crate) fn report(summary: &BacktestSummary) -> BacktestReport {
     let result = &summary.result;
     let non_empty = |offer: &Name| Some(Name::clone(offer)).filter(|offer| !offer.is_empty());
     let shift = |(offer, [before, after]): (&Name, &[u64; 2])| OfferShift {

@@ -2,9 +2,9 @@
 //!
 //! Customer data is cached for at most [`CACHE_TTL`], which bounds how long an erased customer stays in memory.
 
-use super::offer_events::{logged, turn_at};
+use super::offer_events::{load_decision, turn_at};
 use super::sample::{Entry, Pointer, Stratum};
-use super::sources::{LOOKUPS_AT_ONCE, Sampled, sources_of};
+use super::sources::{LOOKUP_CONCURRENCY, SampledDecision, sources_of};
 use engine::decision::examples::ScoredExample;
 use futures_util::future::try_join_all;
 use learning::active::PlaybookState;
@@ -41,7 +41,7 @@ pub struct Example {
 /// Finds the examples that the sample points to.
 #[derive(Default)]
 pub struct Examples {
-    sampled: HashMap<Pointer, Option<(Arc<str>, Sampled)>>,
+    sampled: HashMap<Pointer, Option<(Arc<str>, SampledDecision)>>,
     /// By decision id.
     training_examples: HashMap<String, Option<TrainingExample>>,
 }
@@ -61,7 +61,7 @@ impl Examples {
         self.sampled.retain(|pointer, _| wanted.contains(pointer));
         let missing: Vec<Pointer> =
             wanted.into_iter().filter(|pointer| !self.sampled.contains_key(pointer)).collect();
-        for pointers in missing.chunks(LOOKUPS_AT_ONCE) {
+        for pointers in missing.chunks(LOOKUP_CONCURRENCY) {
             let decisions =
                 try_join_all(pointers.iter().map(|pointer| resolve_pointer(store, *pointer, playbook)))
                     .await?;
@@ -83,7 +83,7 @@ impl Examples {
                     entry.levels[Stratum::Decisions as usize],
                     entry.levels[Stratum::Accepted as usize],
                 ),
-                matures_at: entry.ripe_at,
+                matures_at: entry.matures_at,
                 is_unconditional: entry.level >= entry.levels[Stratum::Decisions as usize],
             });
             let stratum = entry.pointer.stratum;
@@ -109,7 +109,7 @@ impl Examples {
         let presented: Vec<&Example> = examples.iter().filter(|example| example.offer.is_some()).collect();
         let (mut cached, mut training_examples, mut held_out, mut tag_count) =
             (std::mem::take(&mut self.training_examples), Vec::new(), Vec::new(), 0);
-        for chunk in presented.chunks(LOOKUPS_AT_ONCE) {
+        for chunk in presented.chunks(LOOKUP_CONCURRENCY) {
             let missing: Vec<&Example> =
                 chunk.iter().copied().filter(|example| !cached.contains_key(&example.decision_id)).collect();
             let loaded =
@@ -167,8 +167,8 @@ async fn resolve_pointer(
     store: &dyn Store,
     pointer: Pointer,
     playbook: &Playbook,
-) -> Result<Option<(Arc<str>, Sampled)>, StoreError> {
-    let Some(turn) = turn_at(store, pointer.place).await? else { return Ok(None) };
+) -> Result<Option<(Arc<str>, SampledDecision)>, StoreError> {
+    let Some(turn) = turn_at(store, pointer.position).await? else { return Ok(None) };
     let source = sources_of(&turn, playbook).into_iter().nth(pointer.index);
     let Some((customer, source)) = turn.customer.zip(source) else { return Ok(None) };
     Ok(source.decision(store, &customer, playbook).await?.map(|sampled| (customer, sampled)))
@@ -180,7 +180,7 @@ async fn read_example(
     active: &PlaybookState,
     models: &[Arc<OfferModel>],
 ) -> Result<Option<ScoredExample>, StoreError> {
-    let Some((customer, row)) = logged(store, &example.customer, &example.decision_id).await? else {
+    let Some((customer, row)) = load_decision(store, &example.customer, &example.decision_id).await? else {
         return Ok(None);
     };
     let scored = row.example(&customer, active, models, example.accepted);
@@ -211,11 +211,15 @@ mod tests {
                 let (mut examples, mut entries, at) =
                     (Examples::default(), Vec::new(), Timestamp::from_ms(0));
                 for stratum in strata {
-                    let pointer = Pointer { place: FactPlace::default(), index: 0, stratum: *stratum };
-                    let sampled =
-                        Sampled { decision_id: "d".into(), offer: offer.map(Name::from), at, ripe_at: at };
+                    let pointer = Pointer { position: FactPlace::default(), index: 0, stratum: *stratum };
+                    let sampled = SampledDecision {
+                        decision_id: "d".into(),
+                        offer: offer.map(Name::from),
+                        at,
+                        matures_at: at,
+                    };
                     examples.sampled.insert(pointer, Some(("ann".into(), sampled)));
-                    entries.push(Entry { pointer, ripe_at: at, level, levels: [4, 0, 0, 0, 0, 0] });
+                    entries.push(Entry { pointer, matures_at: at, level, levels: [4, 0, 0, 0, 0, 0] });
                 }
                 let actual = examples.read(&Memory::new(), &entries, &playbook).await.unwrap();
                 let actual: Vec<_> = actual

@@ -3,10 +3,10 @@
 //! Customers are sampled by id hash, so a successor follows the same ones. Only decision ids are kept. Their rows are read at
 //! training time, and an erased customer has none.
 
-use super::offer_events::{DecidedFact, OfferNews, logged, news_of, turn_at};
+use super::offer_events::{DecisionEvent, OfferEvent, load_decision, offer_events, turn_at};
 use super::run_blocking;
 use super::sample::{Entry, Stratum};
-use super::sources::LOOKUPS_AT_ONCE;
+use super::sources::LOOKUP_CONCURRENCY;
 use futures_util::future::try_join_all;
 use learning::active::PlaybookState;
 use learning::central::{CentralPolicy, OutboundDecision, TRANSITIONS_MIN};
@@ -47,9 +47,9 @@ pub struct Histories {
 }
 
 struct HistoryStep {
-    decision: DecidedFact,
+    decision: DecisionEvent,
     accepted: Vec<Name>,
-    /// The sum of [`OfferNews::worth`] until the next step.
+    /// The sum of [`OfferEvent::reward`] until the next step.
     reward: f64,
 }
 
@@ -63,7 +63,7 @@ impl Histories {
     ) -> Result<(), StoreError> {
         let pointers =
             entries.iter().map(|entry| entry.pointer).filter(|pointer| pointer.stratum == Stratum::Histories);
-        let positions: BTreeSet<FactPlace> = pointers.map(|pointer| pointer.place).collect();
+        let positions: BTreeSet<FactPlace> = pointers.map(|pointer| pointer.position).collect();
         // The logs of a cluster are counted a few seconds apart, which rarely reorders the turns of one customer.
         let late_us = self.positions.last().map_or(0, |last| last.at_us - LATE_US);
         if !self.positions.is_subset(&positions)
@@ -72,12 +72,12 @@ impl Histories {
             self.clear();
         }
         let new: Vec<FactPlace> = positions.difference(&self.positions).copied().collect();
-        for chunk in new.chunks(LOOKUPS_AT_ONCE) {
+        for chunk in new.chunks(LOOKUP_CONCURRENCY) {
             for turn in
                 try_join_all(chunk.iter().map(|position| turn_at(store, *position))).await?.iter().flatten()
             {
                 let Some(customer) = &turn.customer else { continue };
-                news_of(turn, &active.playbook)
+                offer_events(turn, &active.playbook)
                     .iter()
                     .for_each(|event| self.observe(customer, event, turn.place, &active.playbook));
             }
@@ -91,11 +91,11 @@ impl Histories {
         *self = Histories { learned_until: self.learned_until, ..Histories::default() };
     }
 
-    fn observe(&mut self, customer: &Arc<str>, event: &OfferNews, position: FactPlace, playbook: &Playbook) {
+    fn observe(&mut self, customer: &Arc<str>, event: &OfferEvent, position: FactPlace, playbook: &Playbook) {
         let key = (CustomerId::hash_of(customer), Arc::clone(customer));
         match event {
             _ if self.hash_cutoff.is_some_and(|cutoff| key.0 >= cutoff) => {}
-            OfferNews::Decided(decision) if decision.direction == Direction::Outbound => {
+            OfferEvent::Decided(decision) if decision.direction == Direction::Outbound => {
                 let steps = self.by_customer.entry(key).or_default();
                 match steps.len() < CUSTOMER_STEPS_MAX {
                     true => self.steps += 1,
@@ -112,21 +112,21 @@ impl Histories {
                     (self.hash_cutoff, self.steps) = (Some(hash), self.steps - steps.len());
                 }
             }
-            OfferNews::Reached { offer, is_yes: true } => {
+            OfferEvent::Presented { offer, is_accepted: true } => {
                 let Some(steps) = self.by_customer.get_mut(&key) else { return };
                 // Credit an acceptance to the message that it responds to, or else to the latest step.
-                let is_open = |step: &HistoryStep| step.decision.ripe_at.ms() >= position.at_us / 1_000;
+                let is_open = |step: &HistoryStep| step.decision.matures_at.ms() >= position.at_us / 1_000;
                 let answered = steps
                     .iter()
                     .rposition(|step| step.decision.offer.as_ref() == Some(offer) && is_open(step));
                 let step = answered.unwrap_or(steps.len() - 1);
                 steps[step].accepted.push(Name::clone(offer));
                 steps[step].accepted.truncate(ACCEPTED_MAX);
-                steps[step].reward += event.worth(steps[step].decision.at, playbook);
+                steps[step].reward += event.reward(steps[step].decision.at, playbook);
             }
-            OfferNews::Outcome(_) => {
+            OfferEvent::Outcome(_) => {
                 let Some(step) = self.by_customer.get_mut(&key).and_then(VecDeque::back_mut) else { return };
-                step.reward += event.worth(step.decision.at, playbook);
+                step.reward += event.reward(step.decision.at, playbook);
             }
             _ => {}
         }
@@ -144,7 +144,7 @@ impl Histories {
         // Steps without a message mature immediately. Wait for the messages of the same period to mature, or the latest training data would
         // contain only steps without a message.
         let until = decisions()
-            .filter(|decision| decision.ripe_at > now)
+            .filter(|decision| decision.matures_at > now)
             .map(|decision| decision.at)
             .min()
             .unwrap_or(now);
@@ -187,7 +187,7 @@ impl Histories {
         for ((_, customer), steps) in &self.by_customer {
             let (mut rows, active) = (Vec::new(), active.clone());
             for step in steps {
-                let row = logged(store, customer, &step.decision.decision_id).await?;
+                let row = load_decision(store, customer, &step.decision.decision_id).await?;
                 rows.extend(row.map(|row| (row, step.accepted.clone(), step.reward)));
             }
             let examples = rows.into_iter().filter_map(move |((id, row), accepted, reward)| {

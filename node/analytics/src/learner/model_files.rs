@@ -9,7 +9,7 @@ mod trees;
 mod check;
 
 pub use check::{CHECKED_ROWS_MAX, check};
-pub(crate) use features::GivenFeatures;
+pub(crate) use features::FeatureOverrides;
 
 use playbook::{Playbook, Timestamp};
 use serde_json::Value as Json;
@@ -106,11 +106,12 @@ impl TrainedModel {
     pub fn translate(
         self,
         playbook: &Playbook,
-        overrides: &GivenFeatures,
+        overrides: &FeatureOverrides,
     ) -> Result<TranslatedModel, String> {
         let features = features::bind(&self, playbook, overrides)?;
         let mut translator = Translator::new(&features, self.library == Library::LightGbm);
-        let trees = self.trees.iter().map(|tree| translator.tree(tree)).collect::<Result<_, _>>()?;
+        let trees =
+            self.trees.iter().map(|tree| translator.translate_tree(tree)).collect::<Result<_, _>>()?;
         let bits = if self.library == Library::LightGbm { 64 } else { 32 };
         let TrainedModel { base, sigmoid, notes, .. } = self;
         Ok(TranslatedModel { inputs: translator.inputs, features, base, sigmoid, bits, trees, notes })

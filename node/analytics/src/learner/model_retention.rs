@@ -10,13 +10,13 @@ use std::sync::Arc;
 use std::time::Duration;
 use tracing::info;
 
-/// Between two rounds: tables are named for days.
-const ROUND_PAUSE: Duration = Duration::from_secs(3600);
+/// Hourly is enough, since tables stay referenced for days.
+const PURGE_INTERVAL: Duration = Duration::from_secs(3600);
 
-/// Starts the job. Its first pass waits as well: after a long standstill a node knows only then which tables it uses.
+/// Starts the job. The first pass is skipped, because after long downtime a node does not yet know which tables it uses.
 pub(crate) fn start_job(core: &Arc<Core>) {
     let is_first = Cell::new(true);
-    core.on_every_node(Job::periodic("model_retention", ROUND_PAUSE), async move |core, _| {
+    core.on_every_node(Job::periodic("model_retention", PURGE_INTERVAL), async move |core, _| {
         if is_first.replace(false) {
             return Ok(());
         }
@@ -24,12 +24,12 @@ pub(crate) fn start_job(core: &Arc<Core>) {
         let active = core.node.playbook();
         let evidence = active.as_ref().and_then(|active| active.evidence.as_ref()).map(|table| table.id());
         let learned = active.as_ref().and_then(|active| active.interactions.as_ref()).map(|table| table.id());
-        let mut kept = Ok(());
+        let mut renewal = Ok(());
         for table in evidence.into_iter().chain(learned) {
-            kept = kept.and(tables::retain(&*store, table, clock()).await);
+            renewal = renewal.and(tables::retain(&*store, table, clock()).await);
         }
         let before = Timestamp::from_ms(cutoffs_at(&core.options, clock()).decisions_ms);
-        let tables = kept.and(tables::purge(&*store, before, clock()).await)?;
+        let tables = renewal.and(tables::purge(&*store, before, clock()).await)?;
         if tables > 0 {
             info!(tables, "deleted model tables that no decision refers to");
         }

@@ -1,4 +1,4 @@
-//! What learning reads of the log: facts about offers, and the rows of decisions.
+//! Reads the learner's inputs: offer-related facts, and decision rows.
 
 use engine::customer::fact::{DecodedFact, decode};
 use engine::decision::log::LoggedDecision;
@@ -12,16 +12,13 @@ use tracing::{debug, warn};
 
 /// A fact about an offer.
 #[derive(Debug)]
-pub enum OfferNews {
-    /// A question was answered.
-    Decided(DecidedFact),
-    /// An offer has reached its customer.
-    Reached {
+pub enum OfferEvent {
+    Decided(DecisionEvent),
+    /// An offer was presented to the customer.
+    Presented {
         offer: Name,
-        /// Whether the customer took it.
-        is_yes: bool,
+        is_accepted: bool,
     },
-    /// An outcome has happened.
     Outcome(OutcomeFact),
 }
 
@@ -33,17 +30,17 @@ pub struct OutcomeFact {
     worth: f64,
 }
 
-impl OfferNews {
-    /// What it adds to the net worth of a contact at `since`: an outcome's worth if it is in time, less what acceptances and later
-    /// messages cost. The reward of the incremental model and, under that objective, of the central policy.
-    pub fn worth(&self, since: Timestamp, playbook: &Playbook) -> f64 {
+impl OfferEvent {
+    /// This event's contribution to the net value of a contact made at `since`: positive for an outcome within its window, negative for the
+    /// cost of acceptances and later messages. It is the reward of the incremental model and, under that objective, of the central policy.
+    pub fn reward(&self, since: Timestamp, playbook: &Playbook) -> f64 {
         match self {
-            OfferNews::Decided(decided) => -decided.cost,
-            OfferNews::Reached { offer, is_yes } => {
-                let accepted = playbook.offer(offer).filter(|_| *is_yes);
+            OfferEvent::Decided(decision) => -decision.cost,
+            OfferEvent::Presented { offer, is_accepted } => {
+                let accepted = playbook.offer(offer).filter(|_| *is_accepted);
                 accepted.and_then(|offer| offer.extras.as_ref()?.cost).map_or(0.0, |cost| -cost)
             }
-            OfferNews::Outcome(OutcomeFact { id, at, worth }) => {
+            OfferEvent::Outcome(OutcomeFact { id, at, worth }) => {
                 let rule = playbook
                     .results
                     .outcome(id)
@@ -56,18 +53,17 @@ impl OfferNews {
 
 /// The fields read from a decision fact.
 #[derive(Clone, Debug)]
-pub struct DecidedFact {
+pub struct DecisionEvent {
     pub decision_id: String,
     pub at: Timestamp,
-    /// Who began.
     pub direction: Direction,
-    /// What it put first; `None`: nothing that the playbook has.
+    /// The top offer; `None` if there was none or it has left the playbook.
     pub offer: Option<Name>,
-    /// When the time to answer is over.
-    pub ripe_at: Timestamp,
-    /// What its message costs.
+    /// When the response window closes.
+    pub matures_at: Timestamp,
+    /// The cost of the message.
     pub cost: f64,
-    /// The offer of its trial, under the incremental objective.
+    /// The offer that was randomised, if the decision is a trial under the incremental objective.
     pub trial_offer: Option<Name>,
 }
 
@@ -78,7 +74,7 @@ pub struct ImpressionFact {
     pub(super) decision_id: Option<String>,
     pub(super) trial: Option<String>,
     pub(super) trial_offer: Option<Name>,
-    pub(super) trials: Vec<FollowedTrial>,
+    pub(super) trials: Vec<TrialRef>,
     outcome: Option<Name>,
     worth: Option<f64>,
     channel: Option<Name>,
@@ -96,15 +92,15 @@ struct ShownOffer {
     offer: Name,
 }
 
-/// A trial whose first outcome a fact is.
+/// A trial for which this fact is the first outcome.
 #[derive(Deserialize)]
-pub(super) struct FollowedTrial {
+pub(super) struct TrialRef {
     pub offer: Name,
     pub at: String,
 }
 
 impl ImpressionFact {
-    /// The offer that it is about, or a decision's first.
+    /// The fact's offer, or a decision's top offer.
     pub(super) fn first_offer(&self) -> Option<&Name> {
         self.offer.as_ref().or(self.offers.first().map(|shown| &shown.offer))
     }
@@ -114,39 +110,46 @@ impl ImpressionFact {
         if is_inbound { Direction::Inbound } else { Direction::Outbound }
     }
 
-    /// Of a contact or a response: that the offer has reached its customer, if it says so.
-    pub fn reached(self) -> Option<OfferNews> {
-        let is_out = matches!(self.state.as_deref(), Some("sent" | "delivered" | "seen" | "clicked"));
-        let is_yes = self.response.as_deref() == Some("accepted");
-        (is_out || self.applied == Some(true)).then_some(OfferNews::Reached { offer: self.offer?, is_yes })
+    /// Converts a contact or response fact, if it shows that the offer was presented.
+    pub fn into_presented(self) -> Option<OfferEvent> {
+        let is_sent = matches!(self.state.as_deref(), Some("sent" | "delivered" | "seen" | "clicked"));
+        let is_accepted = self.response.as_deref() == Some("accepted");
+        (is_sent || self.applied == Some(true))
+            .then_some(OfferEvent::Presented { offer: self.offer?, is_accepted })
     }
 }
 
 /// Extracts the offer-related facts of a turn.
-pub fn news_of(turn: &StoredFacts, playbook: &Playbook) -> Vec<OfferNews> {
+pub fn offer_events(turn: &StoredFacts, playbook: &Playbook) -> Vec<OfferEvent> {
     let facts = decode::<ImpressionFact>(&turn.body, &turn.personal);
     let facts =
         facts.inspect_err(|_| debug!("a turn's facts can't be used for training")).unwrap_or_default();
-    let news = |fact: DecodedFact<ImpressionFact>| match &*fact.kind {
-        "decision" => decided(fact, playbook).map(OfferNews::Decided),
-        "contact" | "response" => fact.body.reached(),
-        "outcome" => Some(OfferNews::Outcome(OutcomeFact {
+    let to_event = |fact: DecodedFact<ImpressionFact>| match &*fact.kind {
+        "decision" => to_decision_event(fact, playbook).map(OfferEvent::Decided),
+        "contact" | "response" => fact.body.into_presented(),
+        "outcome" => Some(OfferEvent::Outcome(OutcomeFact {
             id: fact.body.outcome?,
             at: fact.at,
             worth: fact.body.worth?,
         })),
         _ => None,
     };
-    facts.into_iter().filter_map(news).collect()
+    facts.into_iter().filter_map(to_event).collect()
 }
 
-/// When the time to answer an offer is over.
-pub fn ripe_at(offer: &Offer, channel: &str, direction: Direction, shown_at: Timestamp) -> Timestamp {
+/// When an offer's response window closes.
+pub fn response_window_end(
+    offer: &Offer,
+    channel: &str,
+    direction: Direction,
+    shown_at: Timestamp,
+) -> Timestamp {
     shown_at.plus_ms(offer.response_window_ms(channel).unwrap_or(direction.default_response_window_ms()))
 }
 
-/// A decision's row; `None`: it or its inputs have expired, its customer was erased, or it is unreadable, which must not end learning.
-pub async fn logged(
+/// Reads a decision's row. Returns `None` if the row or its inputs have expired, the customer was erased, or the row is unreadable, which
+/// must not stop training.
+pub async fn load_decision(
     store: &dyn Store,
     customer: &str,
     decision_id: &str,
@@ -165,22 +168,25 @@ pub(super) fn customer_key(customer: &str) -> CustomerKey {
     CustomerKey { hash: CustomerId::hash_of(customer), id: customer.into() }
 }
 
-/// The turn at a place; `None`: it has expired.
-pub(super) async fn turn_at(store: &dyn Store, place: FactPlace) -> Result<Option<StoredFacts>, StoreError> {
-    let page = store.facts_of_log(place.log, Some(place.at_us - 1), 1).await?;
-    Ok(page.turns.into_iter().find(|turn| turn.place == place))
+/// The turn at a log position; `None` if it has expired.
+pub(super) async fn turn_at(
+    store: &dyn Store,
+    position: FactPlace,
+) -> Result<Option<StoredFacts>, StoreError> {
+    let page = store.facts_of_log(position.log, Some(position.at_us - 1), 1).await?;
+    Ok(page.turns.into_iter().find(|turn| turn.place == position))
 }
 
-fn decided(fact: DecodedFact<ImpressionFact>, playbook: &Playbook) -> Option<DecidedFact> {
+fn to_decision_event(fact: DecodedFact<ImpressionFact>, playbook: &Playbook) -> Option<DecisionEvent> {
     let direction = fact.body.direction();
     let offer = fact.body.offers.first().and_then(|shown| playbook.offer(&shown.offer));
     let (at, channel) = (fact.at, fact.body.channel?);
-    Some(DecidedFact {
+    Some(DecisionEvent {
         decision_id: fact.personal?.decision_id?,
         at,
         direction,
         offer: offer.map(|offer| Name::clone(&offer.id)),
-        ripe_at: offer.map_or(at, |offer| ripe_at(offer, &channel, direction, at)),
+        matures_at: offer.map_or(at, |offer| response_window_end(offer, &channel, direction, at)),
         cost: offer.map_or(0.0, |_| playbook.results.contact_cost(&channel, direction)),
         trial_offer: fact.body.trial_offer,
     })

@@ -1,11 +1,12 @@
 //! The learner's sample of decisions, stratified by hour.
 //!
-//! Each node stores a row for the decisions of its log whose level ([`learning::sampling`]) is high enough for the hour's count so far.
-//! Counts only grow, so the rows always include the sample that the final count calls for. The learner raises the levels further,
-//! until its window fits into memory. The sums take more of a busy hour: those *extra* rows have a partition for each level.
+//! Each node stores a row for every decision of its log whose sampling level ([`learning::sampling`]) meets the threshold for the hour's
+//! count so far. Counts only grow, so the stored rows are a superset of the sample for the final count. The learner raises the thresholds
+//! further until its window fits into memory. The sufficient statistics use a larger sample of busy hours: those *extra* rows are stored in
+//! one partition per level.
 //!
-//! A row holds the place of a turn in the fact log and no id, so erasing the customer's facts leaves it pointing at nobody. Leaves
-//! out what is sampled ([`sources`](super::sources)).
+//! A row holds a turn's position in the fact log but no id, so it identifies nobody once the customer's facts are erased. For the choice of
+//! candidates, see [`sources`](super::sources).
 
 use crate::counting::progress::{corrupt_row, decode, for_each_row};
 use crate::results::rows::Total;
@@ -19,21 +20,21 @@ use std::ops::Range;
 use storage::{FactPlace, Row, RowRange, Store, StoreError};
 
 /// The partition with the counts of each hour.
-pub const HOURS: &str = "sample/hours";
+pub const HOURS_PARTITION: &str = "sample/hours";
 /// How long rows are kept: a little longer than contact histories reach back.
-pub const KEPT_MS: i64 = 190 * DAY_MS;
+pub const TTL_MS: i64 = 190 * DAY_MS;
 
 /// How long the extra rows of impressions and acceptances are kept after they mature.
-const EXTRA_KEPT_MS: i64 = 7 * DAY_MS;
-/// After their first batch, the sums take this many examples, or fewer that have waited so many hours.
+const EXTRA_TTL_MS: i64 = 7 * DAY_MS;
+/// The minimum number of examples in a step after the first batch, and the hours after which a smaller step is taken anyway.
 const STEP_MIN: (usize, i64) = (2_000, 24);
 /// The learner's window has at most about this many entries, by stratum.
 const WINDOW_MAX: [u64; STRATA.len()] = [30_000, 15_000, 15_000, 50_000, 15_000, 15_000];
 /// The window covers at least this many matured hours. It grows by whole days while it has room.
 const WINDOW_HOURS_MIN: i64 = 7 * 24;
-const ROWS_AT_ONCE: usize = 500;
+const ROWS_PER_WRITE: usize = 500;
 
-/// A part of the sample with a probability of its own.
+/// A part of the sample with its own sampling probability.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Stratum {
     /// Impressions.
@@ -60,8 +61,8 @@ const STRATA: [Stratum; 6] = [
 ];
 
 impl Stratum {
-    /// Whether its entries mature with the outcome window, not with the time to answer.
-    pub fn is_of_trials(self) -> bool {
+    /// Whether its entries mature with the outcome window instead of the response window.
+    pub fn is_trial(self) -> bool {
         matches!(self, Stratum::Outcomes | Stratum::Treated | Stratum::Untreated)
     }
 }
@@ -69,40 +70,36 @@ impl Stratum {
 /// The lowest level that is sampled, by stratum.
 pub type Levels = [u32; STRATA.len()];
 
-/// Where the fact log has an entry of the sample.
+/// The location of a sample entry in the fact log.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Pointer {
-    /// The turn.
-    pub place: FactPlace,
-    /// Which of the turn's sources.
+    /// The position of the turn.
+    pub position: FactPlace,
+    /// The index among the turn's sources.
     pub index: usize,
-    /// Why it is sampled.
     pub stratum: Stratum,
 }
 
-/// Something that may be sampled.
+/// A decision, acceptance or trial that may be sampled.
 #[derive(Clone, Copy, Debug)]
 pub struct Candidate {
-    /// Where it is.
     pub pointer: Pointer,
-    /// By [`learning::sampling::level_of`].
+    /// See [`learning::sampling::level_of`].
     pub level: u32,
     /// When the decision was taken.
     pub at: Timestamp,
-    /// When its time to answer is over; of a trial, `at`.
-    pub ripe_at: Timestamp,
+    /// When the response window closes. For a trial, equal to `at`.
+    pub matures_at: Timestamp,
 }
 
 /// A matured member of the sample.
 #[derive(Clone, Copy, Debug)]
 pub struct Entry {
-    /// Where it is.
     pub pointer: Pointer,
-    /// When it matured.
-    pub ripe_at: Timestamp,
-    /// Its own level.
+    pub matures_at: Timestamp,
+    /// The entry's sampling level.
     pub level: u32,
-    /// The levels of its hour.
+    /// The lowest sampled levels in its hour.
     pub levels: Levels,
 }
 
@@ -111,8 +108,9 @@ pub struct Entry {
 pub struct HourCounts {
     /// By stratum.
     counts: [u64; STRATA.len()],
-    /// When the first and the last of them mature, trials aside.
-    ripe: Option<(Timestamp, Timestamp)>,
+    /// When the first and the last candidate mature, excluding trials.
+    #[serde(rename = "ripe")]
+    maturity_range: Option<(Timestamp, Timestamp)>,
     /// The impressions by the hour in which they mature. Earlier releases stored neither this nor extra rows.
     #[serde(default)]
     maturing: BTreeMap<i64, u64>,
@@ -122,16 +120,16 @@ impl Total for HourCounts {
     fn add_all(&mut self, other: &Self) {
         self.counts.iter_mut().zip(other.counts).for_each(|(count, more)| *count += more);
         self.maturing.add_all(&other.maturing);
-        self.ripe = self
-            .ripe
+        self.maturity_range = self
+            .maturity_range
             .into_iter()
-            .chain(other.ripe)
-            .reduce(|one, other| (one.0.min(other.0), one.1.max(other.1)));
+            .chain(other.maturity_range)
+            .reduce(|left, right| (left.0.min(right.0), left.1.max(right.1)));
     }
 }
 
 impl HourCounts {
-    /// Whatever is sampled has its acceptance in the sample.
+    /// The sampling levels of this hour. A sampled impression always has its acceptance in the sample too.
     fn levels(&self, floor: Levels) -> Levels {
         let mut levels: Levels =
             std::array::from_fn(|index| level_for(self.counts[index], HOUR_MAX).max(floor[index]));
@@ -140,21 +138,21 @@ impl HourCounts {
         levels
     }
 
-    /// The levels with extra rows, given that of the impressions.
+    /// The sampling levels including extra rows, given the level of impressions.
     fn extra_levels(&self, impressions: u32) -> Levels {
-        let (mut levels, of_positives) = (self.levels(Levels::default()), |stratum: Stratum| {
+        let (mut levels, positives_level) = (self.levels(Levels::default()), |stratum: Stratum| {
             level_for(self.counts[stratum as usize], POSITIVES_MAX)
         });
         levels[Stratum::Decisions as usize] = impressions;
-        levels[Stratum::Accepted as usize] = of_positives(Stratum::Accepted).min(impressions);
-        levels[Stratum::Outcomes as usize] = of_positives(Stratum::Outcomes);
+        levels[Stratum::Accepted as usize] = positives_level(Stratum::Accepted).min(impressions);
+        levels[Stratum::Outcomes as usize] = positives_level(Stratum::Outcomes);
         levels
     }
 
-    /// The impressions by the hour in which they mature, or the trials by this `hour`.
+    /// Impression counts by the hour in which they mature, or the trial count under `hour`.
     fn due(&self, hour: i64, kind: Stratum) -> Vec<(i64, u64)> {
         let [impressions, .., treated, untreated] = self.counts;
-        let mut due: Vec<(i64, u64)> = match kind.is_of_trials() {
+        let mut due: Vec<(i64, u64)> = match kind.is_trial() {
             true => vec![(hour, treated + untreated)],
             false if self.maturing.values().sum::<u64>() < impressions => Vec::new(),
             false => self.maturing.clone().into_iter().collect(),
@@ -169,7 +167,7 @@ pub fn hour_key(hour: i64) -> String {
     format!("{hour:08}")
 }
 
-/// Stores the rows of the candidates that are sampled, and returns what all of them add to the counts. Safe to repeat.
+/// Stores a row for each sampled candidate, and returns the hourly counts of all candidates. Idempotent.
 pub async fn store_rows(
     store: &dyn Store,
     candidates: &[Candidate],
@@ -178,53 +176,57 @@ pub async fn store_rows(
     let hour_of = |candidate: &Candidate| candidate.at.ms().div_euclid(HOUR_MS);
     let mut added: BTreeMap<i64, HourCounts> = BTreeMap::new();
     for candidate in candidates {
-        let ripe =
-            (!candidate.pointer.stratum.is_of_trials()).then_some((candidate.ripe_at, candidate.ripe_at));
-        let mut one = HourCounts { ripe, ..HourCounts::default() };
-        one.counts[candidate.pointer.stratum as usize] = 1;
+        let maturity_range =
+            (!candidate.pointer.stratum.is_trial()).then_some((candidate.matures_at, candidate.matures_at));
+        let mut increment = HourCounts { maturity_range, ..HourCounts::default() };
+        increment.counts[candidate.pointer.stratum as usize] = 1;
         if candidate.pointer.stratum == Stratum::Decisions {
-            one.maturing.insert(candidate.ripe_at.ms().div_euclid(HOUR_MS), 1);
+            increment.maturing.insert(candidate.matures_at.ms().div_euclid(HOUR_MS), 1);
         }
-        added.entry(hour_of(candidate)).or_default().add_all(&one);
+        added.entry(hour_of(candidate)).or_default().add_all(&increment);
     }
     let Some(first) = added.keys().next() else { return Ok(added) };
     let mut counts = read_hours(store, *first).await?;
     counts.add_all(&added);
-    let both = |counts: &HourCounts| {
+    let base_and_extra_levels = |counts: &HourCounts| {
         let impressions = level_for(counts.counts[Stratum::Decisions as usize], IMPRESSIONS_MAX);
         (counts.levels(Levels::default()), counts.extra_levels(impressions))
     };
-    let levels: BTreeMap<i64, _> = counts.iter().map(|(hour, counts)| (*hour, both(counts))).collect();
-    let is_sampled = |one: &&Candidate| one.level >= levels[&hour_of(one)].1[one.pointer.stratum as usize];
+    let levels: BTreeMap<i64, _> =
+        counts.iter().map(|(hour, counts)| (*hour, base_and_extra_levels(counts))).collect();
+    let is_sampled = |candidate: &&Candidate| {
+        candidate.level >= levels[&hour_of(candidate)].1[candidate.pointer.stratum as usize]
+    };
     let mut sampled: Vec<&Candidate> = candidates.iter().filter(is_sampled).collect();
     // A learner that reads in between must not find a decision without its acceptance.
-    sampled.sort_by_key(|one| one.pointer.stratum == Stratum::Decisions);
-    let row = |one: &&Candidate| {
-        let Pointer { place, index, stratum } = one.pointer;
-        let extra = (one.level < levels[&hour_of(one)].0[stratum as usize]).then_some(one.level);
-        let is_brief = extra.is_some() && !stratum.is_of_trials();
+    sampled.sort_by_key(|candidate| candidate.pointer.stratum == Stratum::Decisions);
+    let row = |candidate: &&Candidate| {
+        let Pointer { position, index, stratum } = candidate.pointer;
+        let extra =
+            (candidate.level < levels[&hour_of(candidate)].0[stratum as usize]).then_some(candidate.level);
+        let is_short_lived = extra.is_some() && !stratum.is_trial();
         Row {
-            partition: partition(hour_of(one), stratum, extra),
-            key: format!("{:02}/{}/{}/{index}", LEVEL_MAX - one.level, place.at_us, place.log),
+            partition: partition(hour_of(candidate), stratum, extra),
+            key: format!("{:02}/{}/{}/{index}", LEVEL_MAX - candidate.level, position.at_us, position.log),
             version: 1,
-            value: msgpack::to_vec(&one.ripe_at),
-            expires_at_ms: Some(if is_brief {
-                one.ripe_at.max(now).ms() + EXTRA_KEPT_MS
+            value: msgpack::to_vec(&candidate.matures_at),
+            expires_at_ms: Some(if is_short_lived {
+                candidate.matures_at.max(now).ms() + EXTRA_TTL_MS
             } else {
-                now.ms() + KEPT_MS
+                now.ms() + TTL_MS
             }),
         }
     };
-    for chunk in sampled.chunks(ROWS_AT_ONCE) {
+    for chunk in sampled.chunks(ROWS_PER_WRITE) {
         store.write_rows(chunk.iter().map(row).collect(), now.ms()).await?;
     }
     Ok(added)
 }
 
-/// The entries of an hour and stratum, with the counts and levels that they were read by.
+/// The cached entries of an hour and stratum, with the counts and levels for which they are valid.
 type HourEntries = ((HourCounts, Levels), Vec<Entry>);
 
-/// Reads the sample, and keeps the rows of the hours that have not changed.
+/// Reads the sample, caching the rows of unchanged hours.
 #[derive(Default)]
 pub struct Sample {
     hours: BTreeMap<(i64, Stratum), HourEntries>,
@@ -241,31 +243,31 @@ impl Sample {
         now: Timestamp,
         trials_ms: Option<i64>,
     ) -> Result<Vec<Entry>, StoreError> {
-        let mut hours = read_hours(store, (now.ms() - KEPT_MS).div_euclid(HOUR_MS)).await?;
+        let mut hours = read_hours(store, (now.ms() - TTL_MS).div_euclid(HOUR_MS)).await?;
         for (hour, counts) in &mut hours {
-            for stratum in STRATA.into_iter().filter(|one| one.is_of_trials() != trials_ms.is_some()) {
+            for stratum in STRATA.into_iter().filter(|stratum| stratum.is_trial() != trials_ms.is_some()) {
                 counts.counts[stratum as usize] = 0;
             }
             if let Some(window_ms) = trials_ms {
                 let first = Timestamp::from_ms(hour * HOUR_MS + window_ms);
-                counts.ripe =
+                counts.maturity_range =
                     counts.counts.iter().any(|count| *count > 0).then(|| (first, first.plus_ms(HOUR_MS - 1)));
             }
         }
         let (first_hour, floor) = window(&hours, now);
-        let mut before = std::mem::take(&mut self.hours);
-        let mut waiting = Vec::new();
+        let mut previous = std::mem::take(&mut self.hours);
+        let mut maturity_times = Vec::new();
         for (hour, counts) in hours {
             let state = (counts.clone(), counts.levels(floor));
-            let first_ripe = counts.ripe.map_or(now, |ripe| ripe.0);
-            waiting.push(first_ripe);
+            let first_maturity = counts.maturity_range.map_or(now, |range| range.0);
+            maturity_times.push(first_maturity);
             let is_read = |stratum: &Stratum| {
                 counts.counts[*stratum as usize] > 0
-                    && (*stratum == Stratum::Histories || hour >= first_hour && first_ripe <= now)
+                    && (*stratum == Stratum::Histories || hour >= first_hour && first_maturity <= now)
             };
             for stratum in STRATA.into_iter().filter(is_read) {
-                let entries = match before.remove(&(hour, stratum)) {
-                    Some((known, entries)) if known == state => entries,
+                let entries = match previous.remove(&(hour, stratum)) {
+                    Some((cached_state, entries)) if cached_state == state => entries,
                     _ => {
                         read_entries(
                             store,
@@ -282,15 +284,15 @@ impl Sample {
         }
         let entries = self.hours.values().flat_map(|(_, entries)| entries);
         self.next_matures_at =
-            entries.clone().map(|entry| entry.ripe_at).chain(waiting).filter(|at| *at > now).min();
+            entries.clone().map(|entry| entry.matures_at).chain(maturity_times).filter(|at| *at > now).min();
         Ok(entries
-            .filter(|entry| entry.ripe_at <= now || entry.pointer.stratum == Stratum::Histories)
+            .filter(|entry| entry.matures_at <= now || entry.pointer.stratum == Stratum::Histories)
             .copied()
             .collect())
     }
 }
 
-/// The sample as the sums take it, hour by hour. A `kind` is any stratum of the impressions, or of the trials.
+/// Feeds the sample to the sufficient statistics, hour by hour. The `kind` parameters only distinguish impression strata from trial strata.
 pub struct Backlog {
     hours: BTreeMap<i64, HourCounts>,
     now: Timestamp,
@@ -298,19 +300,19 @@ pub struct Backlog {
 
 impl Backlog {
     pub async fn read(store: &dyn Store, now: Timestamp) -> Result<Backlog, StoreError> {
-        Ok(Backlog { hours: read_hours(store, (now.ms() - KEPT_MS).div_euclid(HOUR_MS) + 1).await?, now })
+        Ok(Backlog { hours: read_hours(store, (now.ms() - TTL_MS).div_euclid(HOUR_MS) + 1).await?, now })
     }
 
-    /// The first of these hours that fill a batch. Sums that exist already also take less.
+    /// The earliest range of `hours` that fills a batch. With `has_stats`, a smaller batch may be returned.
     pub fn next_step(
         &self,
         kind: Stratum,
         hours: Range<i64>,
         batch: usize,
-        has_sums: bool,
+        has_stats: bool,
     ) -> Option<Range<i64>> {
-        let all = self.hours.iter().flat_map(|(hour, counts)| counts.due(*hour, kind));
-        let mut due: Vec<(i64, u64)> = all.filter(|(hour, _)| hours.contains(hour)).collect();
+        let all_due = self.hours.iter().flat_map(|(hour, counts)| counts.due(*hour, kind));
+        let mut due: Vec<(i64, u64)> = all_due.filter(|(hour, _)| hours.contains(hour)).collect();
         due.sort_unstable();
         let (first, mut total) = (due.first()?.0, 0);
         for (hour, count) in due {
@@ -319,7 +321,7 @@ impl Backlog {
                 return Some(first..hour + 1);
             }
         }
-        (has_sums && (total >= STEP_MIN.0 || hours.end - first > STEP_MIN.1)).then_some(first..hours.end)
+        (has_stats && (total >= STEP_MIN.0 || hours.end - first > STEP_MIN.1)).then_some(first..hours.end)
     }
 
     /// The entries of a step.
@@ -329,23 +331,30 @@ impl Backlog {
         kind: Stratum,
         step: &Range<i64>,
     ) -> Result<Vec<Entry>, StoreError> {
-        let has_extras = kind.is_of_trials() || self.now.ms() - step.start * HOUR_MS < EXTRA_KEPT_MS - DAY_MS;
+        let has_extras = kind.is_trial() || self.now.ms() - step.start * HOUR_MS < EXTRA_TTL_MS - DAY_MS;
         let is_of_kind =
-            |one: &Stratum| *one != Stratum::Histories && one.is_of_trials() == kind.is_of_trials();
+            |stratum: &Stratum| *stratum != Stratum::Histories && stratum.is_trial() == kind.is_trial();
         let mut entries = Vec::new();
         for (hour, counts) in &self.hours {
             if !counts.due(*hour, kind).iter().any(|(due, _)| step.contains(due)) {
                 continue;
             }
-            let (plain, [impressions, accepted, ..]) = (counts.levels(Levels::default()), counts.counts);
-            let levels =
-                if has_extras { counts.extra_levels(impression_level(impressions, accepted)) } else { plain };
+            let (base_levels, [impressions, accepted, ..]) =
+                (counts.levels(Levels::default()), counts.counts);
+            let levels = if has_extras {
+                counts.extra_levels(impression_level(impressions, accepted))
+            } else {
+                base_levels
+            };
             for stratum in STRATA.into_iter().filter(is_of_kind) {
-                for extra in (levels[stratum as usize]..plain[stratum as usize]).map(Some).chain([None]) {
-                    let found =
+                for extra in (levels[stratum as usize]..base_levels[stratum as usize]).map(Some).chain([None])
+                {
+                    let loaded =
                         read_entries(store, &partition(*hour, stratum, extra), stratum, levels, 0).await?;
                     entries.extend(
-                        found.into_iter().filter(|one| step.contains(&one.ripe_at.ms().div_euclid(HOUR_MS))),
+                        loaded
+                            .into_iter()
+                            .filter(|entry| step.contains(&entry.matures_at.ms().div_euclid(HOUR_MS))),
                     );
                 }
             }
@@ -354,12 +363,12 @@ impl Backlog {
     }
 }
 
-/// The first hour of the learner's window, and the levels at which the window fits.
+/// Returns the first hour of the learner's window, and the lowest sampling levels that keep it within its size limits.
 fn window(hours: &BTreeMap<i64, HourCounts>, now: Timestamp) -> (i64, Levels) {
     let (mut total, mut first_hour, mut last_matured) = (HourCounts::default(), i64::MAX, None);
     for (hour, counts) in hours.iter().rev() {
-        let Some((_, last_ripe)) = counts.ripe.filter(|ripe| ripe.0 <= now) else { continue };
-        if last_ripe <= now {
+        let Some((_, last_maturity)) = counts.maturity_range.filter(|range| range.0 <= now) else { continue };
+        if last_maturity <= now {
             let last = *last_matured.get_or_insert(*hour);
             let begins_day = (last - hour) / 24 > last.saturating_sub(first_hour) / 24;
             let is_filled =
@@ -388,10 +397,14 @@ fn partition(hour: i64, stratum: Stratum, extra_level: Option<u32>) -> String {
 
 async fn read_hours(store: &dyn Store, first: i64) -> Result<BTreeMap<i64, HourCounts>, StoreError> {
     let (mut hours, from) = (BTreeMap::new(), hour_key(first.max(0)));
-    for_each_row(store, RowRange { from: &from, limit: 5_000, ..RowRange::all(HOURS) }, &mut |row| {
-        hours.insert(row.key.parse().map_err(|error| corrupt_row(&row, &error))?, decode(&row)?);
-        Ok(())
-    })
+    for_each_row(
+        store,
+        RowRange { from: &from, limit: 5_000, ..RowRange::all(HOURS_PARTITION) },
+        &mut |row| {
+            hours.insert(row.key.parse().map_err(|error| corrupt_row(&row, &error))?, decode(&row)?);
+            Ok(())
+        },
+    )
     .await?;
     Ok(hours)
 }
@@ -410,11 +423,12 @@ async fn read_entries(
         let [rank, at_us, log, index] = parts[..] else {
             return Err(corrupt_row(row, &"its key is malformed"));
         };
-        let pointer = Pointer { place: FactPlace { at_us, log: log as u32 }, index: index as usize, stratum };
-        let ripe_at: Timestamp = decode(row)?;
+        let pointer =
+            Pointer { position: FactPlace { at_us, log: log as u32 }, index: index as usize, stratum };
+        let matures_at: Timestamp = decode(row)?;
         Ok(Entry {
             pointer,
-            ripe_at: ripe_at.plus_ms(matures_in_ms),
+            matures_at: matures_at.plus_ms(matures_in_ms),
             level: LEVEL_MAX.saturating_sub(rank as u32),
             levels,
         })
@@ -439,20 +453,25 @@ mod tests {
                 let (at_us, level) = (number * 1_000_000 / per_second, level_of(&number.to_string()));
                 let at = Timestamp::from_ms(at_us / 1_000);
                 let pointer =
-                    Pointer { place: FactPlace { at_us, log: 0 }, index: 0, stratum: Stratum::Decisions };
-                let shown = Candidate { pointer, level, at, ripe_at: at.plus_ms(DAY_MS) };
-                candidates.push(shown);
+                    Pointer { position: FactPlace { at_us, log: 0 }, index: 0, stratum: Stratum::Decisions };
+                let impression = Candidate { pointer, level, at, matures_at: at.plus_ms(DAY_MS) };
+                candidates.push(impression);
                 if number % 50 == 0 {
                     candidates.push(Candidate {
                         pointer: Pointer { stratum: Stratum::Accepted, ..pointer },
-                        ..shown
+                        ..impression
                     });
                 }
             }
             counts.add_all(&store_rows(&store, &candidates, now).await.unwrap());
             let (key, value) = (hour_key(minute / 60), msgpack::to_vec_named(&counts[&(minute / 60)]));
-            let row =
-                Row { partition: HOURS.to_owned(), key, version: minute + 1, value, expires_at_ms: None };
+            let row = Row {
+                partition: HOURS_PARTITION.to_owned(),
+                key,
+                version: minute + 1,
+                value,
+                expires_at_ms: None,
+            };
             store.write_rows(vec![row], 0).await.unwrap();
         }
         store
@@ -463,45 +482,52 @@ mod tests {
         let entries = Sample::default().read(&store, Timestamp::from_ms(2 * DAY_MS), None).await.unwrap();
         assert!((20_000..50_000).contains(&entries.len()), "{} entries", entries.len());
         for hour in 0..24 {
-            let of_hour = entries.iter().filter(|entry| entry.pointer.place.at_us / 1_000 / HOUR_MS == hour);
-            let share = of_hour.count() as f64 / entries.len() as f64;
+            let hour_entries =
+                entries.iter().filter(|entry| entry.pointer.position.at_us / 1_000 / HOUR_MS == hour);
+            let share = hour_entries.count() as f64 / entries.len() as f64;
             assert!((0.03..=0.06).contains(&share), "hour {hour} supplies {share}");
         }
-        for (stratum, all) in
+        for (stratum, expected) in
             [(Stratum::Decisions, 86_400 * per_second), (Stratum::Accepted, 86_400 * per_second / 50)]
         {
-            let own = entries.iter().filter(|entry| entry.pointer.stratum == stratum);
-            let estimate: i64 = own.map(|entry| 1 << entry.levels[stratum as usize]).sum();
+            let stratum_entries = entries.iter().filter(|entry| entry.pointer.stratum == stratum);
+            let estimate: i64 = stratum_entries.map(|entry| 1 << entry.levels[stratum as usize]).sum();
             assert!(
-                (estimate - all).abs() < all / 25,
-                "the weights of {stratum:?} add up to {estimate} of {all}"
+                (estimate - expected).abs() < expected / 25,
+                "the weights of {stratum:?} add up to {estimate} of {expected}"
             );
         }
     }
 
     #[tokio::test]
-    async fn the_sums_get_every_acceptance_of_a_busy_hour_once() {
+    async fn backlog_yields_every_acceptance_of_a_busy_hour_once() {
         let (store, now) = (Memory::new(), Timestamp::from_ms(0));
         let (mut total, numbers) = (HourCounts::default(), Vec::from_iter(0..54_000));
-        for (part, version) in numbers.chunks(9_000).zip(1..) {
+        for (chunk, version) in numbers.chunks(9_000).zip(1..) {
             // A fifth are acceptances, and half of all mature five hours later.
             let candidate = |number: &i64| {
                 let stratum = if number % 5 == 0 { Stratum::Accepted } else { Stratum::Decisions };
-                let pointer = Pointer { place: FactPlace { at_us: *number, log: 0 }, index: 0, stratum };
+                let pointer = Pointer { position: FactPlace { at_us: *number, log: 0 }, index: 0, stratum };
                 Candidate {
                     pointer,
                     level: level_of(&number.to_string()),
                     at: now,
-                    ripe_at: now.plus_ms(number % 2 * 5 * HOUR_MS),
+                    matures_at: now.plus_ms(number % 2 * 5 * HOUR_MS),
                 }
             };
             total.add_all(
-                &store_rows(&store, &part.iter().map(candidate).collect::<Vec<_>>(), now).await.unwrap()[&0],
+                &store_rows(&store, &chunk.iter().map(candidate).collect::<Vec<_>>(), now).await.unwrap()[&0],
             );
             let (key, value) = (hour_key(0), msgpack::to_vec_named(&total));
             store
                 .write_rows(
-                    vec![Row { partition: HOURS.to_owned(), key, version, value, expires_at_ms: None }],
+                    vec![Row {
+                        partition: HOURS_PARTITION.to_owned(),
+                        key,
+                        version,
+                        value,
+                        expires_at_ms: None,
+                    }],
                     0,
                 )
                 .await
@@ -513,18 +539,23 @@ mod tests {
             [Some(0..1), None, Some(5..6), None]
         );
         assert_eq!(
-            [false, true].map(|has_sums| backlog.next_step(kind, 0..24, 50_000, has_sums)),
+            [false, true].map(|has_stats| backlog.next_step(kind, 0..24, 50_000, has_stats)),
             [None, Some(0..24)]
         );
-        let mut found = Vec::new();
+        let mut positions = Vec::new();
         for step in [0..1, 5..6] {
-            found.extend(
-                backlog.entries(&store, kind, &step).await.unwrap().iter().map(|one| one.pointer.place.at_us),
+            positions.extend(
+                backlog
+                    .entries(&store, kind, &step)
+                    .await
+                    .unwrap()
+                    .iter()
+                    .map(|entry| entry.pointer.position.at_us),
             );
         }
-        found.sort_unstable();
-        assert!(found == numbers, "{} entries", found.len());
-        let late = Backlog::read(&store, now.plus_ms(EXTRA_KEPT_MS)).await.unwrap();
+        positions.sort_unstable();
+        assert!(positions == numbers, "{} entries", positions.len());
+        let late = Backlog::read(&store, now.plus_ms(EXTRA_TTL_MS)).await.unwrap();
         assert_eq!(
             late.entries(&store, kind, &(0..1)).await.unwrap()[0].levels[..2],
             [3, 1],
@@ -548,18 +579,18 @@ mod tests {
         let (store, at) = (Memory::new(), Timestamp::from_ms(HOUR_MS / 2));
         let trial = |number: i64| {
             let stratum = if number % 100 == 0 { Stratum::Untreated } else { Stratum::Treated };
-            let pointer = Pointer { place: FactPlace { at_us: number, log: 0 }, index: 0, stratum };
-            Candidate { pointer, level: level_of(&number.to_string()), at, ripe_at: at }
+            let pointer = Pointer { position: FactPlace { at_us: number, log: 0 }, index: 0, stratum };
+            Candidate { pointer, level: level_of(&number.to_string()), at, matures_at: at }
         };
         let counts = store_rows(&store, &(0..40_000).map(trial).collect::<Vec<_>>(), at).await.unwrap();
         let (key, value) = (hour_key(0), msgpack::to_vec_named(&counts[&0]));
-        let row = Row { partition: HOURS.to_owned(), key, version: 1, value, expires_at_ms: None };
+        let row = Row { partition: HOURS_PARTITION.to_owned(), key, version: 1, value, expires_at_ms: None };
         store.write_rows(vec![row], 0).await.unwrap();
-        let (mut sample, ripe_at) = (Sample::default(), at.plus_ms(DAY_MS));
-        assert!(Sample::default().read(&store, ripe_at, None).await.unwrap().is_empty());
-        assert!(sample.read(&store, ripe_at.plus_ms(-1), Some(DAY_MS)).await.unwrap().is_empty());
-        assert_eq!(sample.next_matures_at, Some(ripe_at));
-        let entries = sample.read(&store, ripe_at, Some(DAY_MS)).await.unwrap();
+        let (mut sample, matures_at) = (Sample::default(), at.plus_ms(DAY_MS));
+        assert!(Sample::default().read(&store, matures_at, None).await.unwrap().is_empty());
+        assert!(sample.read(&store, matures_at.plus_ms(-1), Some(DAY_MS)).await.unwrap().is_empty());
+        assert_eq!(sample.next_matures_at, Some(matures_at));
+        let entries = sample.read(&store, matures_at, Some(DAY_MS)).await.unwrap();
         let count = |stratum| entries.iter().filter(|entry| entry.pointer.stratum == stratum).count();
         assert_eq!(count(Stratum::Untreated), 400);
         assert!((9_500..10_300).contains(&count(Stratum::Treated)), "one in four is kept");
@@ -569,12 +600,12 @@ mod tests {
     fn the_window_is_a_week_of_matured_hours_or_more_whole_days() {
         let check = |per_hour: u64, expected_hours: i64| {
             let counts = |hour: i64| {
-                let ripe = [24, 25].map(|after| Timestamp::from_ms((hour + after) * HOUR_MS - 1));
+                let maturity_bounds = [24, 25].map(|after| Timestamp::from_ms((hour + after) * HOUR_MS - 1));
                 (
                     hour,
                     HourCounts {
                         counts: [per_hour, 0, 0, 0, 0, 0],
-                        ripe: Some((ripe[0].plus_ms(2), ripe[1])),
+                        maturity_range: Some((maturity_bounds[0].plus_ms(2), maturity_bounds[1])),
                         ..HourCounts::default()
                     },
                 )

@@ -1,4 +1,4 @@
-//! What learners and nodes share: the document that names the active table, and the tables themselves.
+//! State shared between the learner and all nodes: the tables, and the document that points to the active one.
 
 use super::accumulation::Checkpoint;
 use actors::serving::tables::DeltaChain;
@@ -16,18 +16,18 @@ pub const LEARNER: &str = "learner";
 pub struct LearnerState {
     /// The active table.
     pub table: Option<Name>,
-    /// The accumulated sums.
-    pub sums: Option<Checkpoint>,
+    /// The checkpoint of the models' sufficient statistics.
+    #[serde(rename = "sums")]
+    pub stats: Option<Checkpoint>,
 }
 
 impl LearnerState {
-    /// Where it is stored.
     pub fn document(store: &dyn Store) -> Document<'_, LearnerState> {
         Document::new(store, LEARNER)
     }
 }
 
-/// Stores a table before anybody decides by it: a replay has to find it.
+/// Stores a table. This must precede its first use, so that a replay can find it.
 pub async fn store_table(
     store: &dyn Store,
     table: &InteractionTable,

@@ -1,6 +1,9 @@
-//! Which decisions a turn brings to the learner's sample. The node that counts a log and the learner find them in the same way.
+//! Extracts the candidates for the learner's sample from a turn. The node that counts a log and the learner share this code, so their
+//! indices agree.
 
-use super::offer_events::{ImpressionFact, OfferNews, customer_key, logged, news_of, ripe_at};
+use super::offer_events::{
+    ImpressionFact, OfferEvent, customer_key, load_decision, offer_events, response_window_end,
+};
 use super::sample::{Candidate, Pointer, Stratum};
 use engine::customer::fact::{DecodedFact, decode, outcome_changes};
 use engine::decision::log::LoggedDecision;
@@ -11,27 +14,26 @@ use playbook::base::decision_request::Direction;
 use playbook::{ModelChoice, Name, Playbook, Timestamp};
 use storage::{Page, Store, StoreError, StoredFacts};
 
-/// Turns whose decisions are looked up at once.
-pub const LOOKUPS_AT_ONCE: usize = 16;
-/// The decisions of a customer that one lookup reads.
+/// Turns whose decisions are looked up concurrently.
+pub const LOOKUP_CONCURRENCY: usize = 16;
+/// Maximum decisions read per lookup.
 const DECISIONS_MAX: usize = 4;
 
 /// A decision in the sample.
 #[derive(Clone, Debug)]
-pub struct Sampled {
+pub struct SampledDecision {
     pub decision_id: String,
-    /// What it presented first.
+    /// The top offer.
     pub offer: Option<Name>,
-    /// When it was taken.
     pub at: Timestamp,
-    /// When its time to answer is over.
-    pub ripe_at: Timestamp,
+    /// When the response window closes.
+    pub matures_at: Timestamp,
 }
 
-/// What a turn says of a decision.
-pub enum Source {
+/// An impression or acceptance in a turn, which refers to a decision that may be sampled.
+pub enum SampleSource {
     /// An impression.
-    Decision(Sampled),
+    Decision(SampledDecision),
     /// An acceptance, with the decision that its response names.
     Accepted(OutcomeChange, Option<String>),
 }
@@ -46,7 +48,7 @@ pub async fn candidates(
         return Ok(Vec::new());
     }
     let lookups: Vec<_> = turns.iter().map(|turn| candidates_of(store, turn, playbook)).collect();
-    stream::iter(lookups).buffered(LOOKUPS_AT_ONCE).try_concat().await
+    stream::iter(lookups).buffered(LOOKUP_CONCURRENCY).try_concat().await
 }
 
 async fn candidates_of(
@@ -55,42 +57,47 @@ async fn candidates_of(
     playbook: &Playbook,
 ) -> Result<Vec<Candidate>, StoreError> {
     let Some(customer) = &turn.customer else { return Ok(Vec::new()) };
-    let mut found = Vec::new();
+    let mut candidates = Vec::new();
     for (index, source) in sources_of(turn, playbook).into_iter().enumerate() {
-        let pointer = Pointer { place: turn.place, index, stratum: source.stratum() };
-        if let Some(Sampled { decision_id, at, ripe_at, .. }) =
+        let pointer = Pointer { position: turn.place, index, stratum: source.stratum() };
+        if let Some(SampledDecision { decision_id, at, matures_at, .. }) =
             source.decision(store, customer, playbook).await?
         {
-            found.push(Candidate { pointer, level: level_of(&decision_id), at, ripe_at });
+            candidates.push(Candidate { pointer, level: level_of(&decision_id), at, matures_at });
         }
     }
     let is_incremental = playbook.objective.window_ms().is_some();
     let trials = if is_incremental { trials_of(turn) } else { Vec::new() };
     for (index, (stratum, at, offer)) in trials.into_iter().enumerate() {
         let level = level_of(&format!("trial/{customer}/{offer}/{}", at.ms()));
-        found.push(Candidate {
-            pointer: Pointer { place: turn.place, index, stratum },
+        candidates.push(Candidate {
+            pointer: Pointer { position: turn.place, index, stratum },
             level,
             at,
-            ripe_at: at,
+            matures_at: at,
         });
     }
-    let is_step = |news: &OfferNews| match news {
-        OfferNews::Decided(decided) => decided.direction == Direction::Outbound,
-        OfferNews::Reached { is_yes, .. } => *is_yes,
-        OfferNews::Outcome(_) => is_incremental,
+    let is_step = |event: &OfferEvent| match event {
+        OfferEvent::Decided(decision) => decision.direction == Direction::Outbound,
+        OfferEvent::Presented { is_accepted, .. } => *is_accepted,
+        OfferEvent::Outcome(_) => is_incremental,
     };
-    if playbook.learning.model() == ModelChoice::Central && news_of(turn, playbook).iter().any(is_step) {
-        let pointer = Pointer { place: turn.place, index: 0, stratum: Stratum::Histories };
+    if playbook.learning.model() == ModelChoice::Central && offer_events(turn, playbook).iter().any(is_step) {
+        let pointer = Pointer { position: turn.place, index: 0, stratum: Stratum::Histories };
         let at = Timestamp::from_ms(turn.place.at_us / 1_000);
-        // Salted: the hash of the id alone picks the shard.
-        found.push(Candidate { pointer, level: level_of(&format!("history/{customer}")), at, ripe_at: at });
+        // The hash is salted, because the unsalted hash of the id determines the shard.
+        candidates.push(Candidate {
+            pointer,
+            level: level_of(&format!("history/{customer}")),
+            at,
+            matures_at: at,
+        });
     }
-    Ok(found)
+    Ok(candidates)
 }
 
 /// The sources of a turn. Their order does not depend on the playbook.
-pub fn sources_of(turn: &StoredFacts, playbook: &Playbook) -> Vec<Source> {
+pub fn sources_of(turn: &StoredFacts, playbook: &Playbook) -> Vec<SampleSource> {
     let changes = outcome_changes(&turn.body).unwrap_or_default();
     if changes.is_empty() {
         return Vec::new();
@@ -104,23 +111,23 @@ pub fn sources_of(turn: &StoredFacts, playbook: &Playbook) -> Vec<Source> {
         if let Some((decision_id, at)) = id.clone().zip(change.impression.decided_at).filter(|_| shown > 0) {
             let direction =
                 if change.impression.is_outbound { Direction::Outbound } else { Direction::Inbound };
-            let ripe_at = matured(playbook, &change.offer, &change.channel, direction, at);
-            sources.push(Source::Decision(Sampled {
+            let matures_at = maturity_time(playbook, &change.offer, &change.channel, direction, at);
+            sources.push(SampleSource::Decision(SampledDecision {
                 decision_id,
                 offer: Some(change.offer.clone()),
                 at,
-                ripe_at,
+                matures_at,
             }));
         }
         if accepted > 0 {
-            sources.push(Source::Accepted(change, id));
+            sources.push(SampleSource::Accepted(change, id));
         }
     }
     sources
 }
 
-/// The trials that a turn begins, and those whose first outcome it has, with the time and offer of each trial. Trials of
-/// earlier releases name no offer, and are left out: they compared all marketing with none.
+/// The trials that a turn starts, and those whose first outcome it contains, with each trial's time and offer. Trials of earlier releases
+/// have no offer and are skipped, because they compared all marketing with none.
 pub fn trials_of(turn: &StoredFacts) -> Vec<(Stratum, Timestamp, Name)> {
     let facts: Vec<DecodedFact<ImpressionFact>> = decode(&turn.body, &turn.personal).unwrap_or_default();
     let mut trials = Vec::new();
@@ -135,32 +142,33 @@ pub fn trials_of(turn: &StoredFacts) -> Vec<(Stratum, Timestamp, Name)> {
     trials
 }
 
-impl Source {
+impl SampleSource {
     fn stratum(&self) -> Stratum {
         match self {
-            Source::Decision(_) => Stratum::Decisions,
-            Source::Accepted(..) => Stratum::Accepted,
+            SampleSource::Decision(_) => Stratum::Decisions,
+            SampleSource::Accepted(..) => Stratum::Accepted,
         }
     }
 
-    /// The decision that it is about. That is the first of several that presented the same offer.
+    /// Resolves the decision. If several presented the same offer, returns the first.
     pub async fn decision(
         self,
         store: &dyn Store,
         customer: &str,
         playbook: &Playbook,
-    ) -> Result<Option<Sampled>, StoreError> {
-        let by_id =
-            async |id: &str| Ok::<_, StoreError>(logged(store, customer, id).await?.map(|(_, row)| row));
+    ) -> Result<Option<SampledDecision>, StoreError> {
+        let by_id = async |id: &str| {
+            Ok::<_, StoreError>(load_decision(store, customer, id).await?.map(|(_, row)| row))
+        };
         let first_offer = |row: &LoggedDecision| row.decision.items.first().map(|item| item.offer.clone());
         let row = match self {
-            Source::Decision(sampled) => return Ok(Some(sampled)),
-            Source::Accepted(change, id) => {
+            SampleSource::Decision(sampled) => return Ok(Some(sampled)),
+            SampleSource::Accepted(change, id) => {
                 let (Some(id), Some(at)) = (id, change.impression.decided_at) else { return Ok(None) };
                 let mut row = by_id(&id).await?;
                 if !change.impression.is_outbound && row.as_ref().is_none_or(|row| row.decision.at != at) {
-                    let mut then = taken_at(store, customer, at).await?.into_iter();
-                    row = then.find(|row| {
+                    let mut same_time = decisions_at(store, customer, at).await?.into_iter();
+                    row = same_time.find(|row| {
                         row.decision.channel == change.channel
                             && first_offer(row).as_ref() == Some(&change.offer)
                     });
@@ -178,25 +186,30 @@ impl Source {
         };
         Ok(row.and_then(|row| {
             let (decision, offer) = (&row.decision, first_offer(&row));
-            let ripe_at =
-                matured(playbook, offer.as_ref()?, &decision.channel, decision.direction, decision.at);
-            Some(Sampled { decision_id: decision.decision_id.clone(), offer, at: decision.at, ripe_at })
+            let matures_at =
+                maturity_time(playbook, offer.as_ref()?, &decision.channel, decision.direction, decision.at);
+            Some(SampledDecision {
+                decision_id: decision.decision_id.clone(),
+                offer,
+                at: decision.at,
+                matures_at,
+            })
         }))
     }
 }
 
-fn matured(
+fn maturity_time(
     playbook: &Playbook,
     offer: &str,
     channel: &str,
     direction: Direction,
     at: Timestamp,
 ) -> Timestamp {
-    playbook.offer(offer).map_or(at, |offer| ripe_at(offer, channel, direction, at))
+    playbook.offer(offer).map_or(at, |offer| response_window_end(offer, channel, direction, at))
 }
 
 /// The customer's decisions at one moment, newest first.
-async fn taken_at(
+async fn decisions_at(
     store: &dyn Store,
     customer: &str,
     at: Timestamp,

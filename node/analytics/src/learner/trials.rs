@@ -1,11 +1,12 @@
-//! The matured trials of the sample, each with the net worth of what followed: what the incremental model is learned from.
+//! Training data for the incremental model: the matured trials of the sample, each with the net value that followed.
 //!
-//! A trial is known by its customer, time and offer. What followed is read from that customer's facts, so an erased customer has no trial.
+//! A trial is identified by its customer, time and offer. Its outcomes are read from that customer's facts, so an erased customer has no
+//! trials.
 
-use super::offer_events::{OfferNews, customer_key, logged, news_of, turn_at};
+use super::offer_events::{OfferEvent, customer_key, load_decision, offer_events, turn_at};
 use super::run_blocking;
 use super::sample::{Entry, Pointer};
-use super::sources::{LOOKUPS_AT_ONCE, trials_of};
+use super::sources::{LOOKUP_CONCURRENCY, trials_of};
 use engine::customer::results::LATE_OUTCOME_MS;
 use futures_util::future::try_join_all;
 use learning::active::PlaybookState;
@@ -18,14 +19,14 @@ use std::sync::Arc;
 use storage::{FactPlace, Store, StoreError};
 use tracing::{debug, warn};
 
-/// A customer's turns are read in pages. One with more of them in a window is left out.
-const TURNS_AT_ONCE: usize = 128;
+/// A customer with more than `PAGES_MAX` pages of turns in a window is skipped.
+const TURNS_PER_PAGE: usize = 128;
 const PAGES_MAX: usize = 32;
 
 /// A hash that gives a pseudo-random order, the customer, the time and the offer.
 pub type TrialKey = (u32, Arc<str>, Timestamp, Name);
 
-/// What was read for the last model.
+/// A cache of the trials that were read for the last model.
 #[derive(Default)]
 pub struct Trials {
     keys: HashMap<Pointer, Option<TrialKey>>,
@@ -33,8 +34,8 @@ pub struct Trials {
 }
 
 impl Trials {
-    /// The model of these entries; `None`: the objective is not incremental, or no trial has matured.
-    pub async fn learn(
+    /// Trains a model on these entries. Returns `None` if the objective is not incremental or no trial has matured.
+    pub async fn train(
         &mut self,
         store: &dyn Store,
         entries: &[Entry],
@@ -42,7 +43,7 @@ impl Trials {
         now: Timestamp,
     ) -> Result<Option<EffectModel>, StoreError> {
         let entries: Vec<Entry> =
-            entries.iter().filter(|entry| entry.pointer.stratum.is_of_trials()).copied().collect();
+            entries.iter().filter(|entry| entry.pointer.stratum.is_trial()).copied().collect();
         let Some(window_ms) = active.playbook.objective.window_ms().filter(|_| !entries.is_empty()) else {
             *self = Trials::default();
             return Ok(None);
@@ -68,8 +69,8 @@ impl Trials {
         let missing: Vec<Pointer> =
             wanted.into_iter().filter(|pointer| !self.keys.contains_key(pointer)).collect();
         let mut keys = Vec::new();
-        for pointers in missing.chunks(LOOKUPS_AT_ONCE) {
-            keys.extend(try_join_all(pointers.iter().map(|pointer| follow(store, *pointer))).await?);
+        for pointers in missing.chunks(LOOKUP_CONCURRENCY) {
+            keys.extend(try_join_all(pointers.iter().map(|pointer| resolve_pointer(store, *pointer))).await?);
             tokio::task::yield_now().await;
         }
         // A new entry may be a late outcome.
@@ -85,7 +86,7 @@ impl Trials {
         Ok(Vec::from_iter(levels))
     }
 
-    /// As many as fit into memory.
+    /// Loads as many trial examples as fit into memory.
     pub async fn read(
         &mut self,
         store: &dyn Store,
@@ -93,22 +94,24 @@ impl Trials {
         playbook: &Playbook,
         window_ms: i64,
     ) -> Result<Vec<TrialExample>, StoreError> {
-        let (mut cached, mut examples, mut tags) = (std::mem::take(&mut self.examples), Vec::new(), 0);
-        for chunk in levels.chunks(LOOKUPS_AT_ONCE) {
+        let (mut cached, mut examples, mut tag_count) = (std::mem::take(&mut self.examples), Vec::new(), 0);
+        for chunk in levels.chunks(LOOKUP_CONCURRENCY) {
             let missing: Vec<&TrialKey> =
                 chunk.iter().map(|(key, _)| key).filter(|key| !cached.contains_key(key)).collect();
-            let read =
+            let loaded =
                 try_join_all(missing.iter().map(|key| read_trial(store, key, playbook, window_ms))).await?;
-            cached.extend(missing.into_iter().cloned().zip(read));
+            cached.extend(missing.into_iter().cloned().zip(loaded));
             for (key, level) in chunk {
                 let example = cached.remove(key).flatten();
-                tags += example.as_ref().map_or(0, |one| one.tags.len());
+                tag_count += example.as_ref().map_or(0, |example| example.tags.len());
                 examples.extend(
-                    example.clone().map(|one| TrialExample { weight: f64::from(1_u32 << level), ..one }),
+                    example
+                        .clone()
+                        .map(|example| TrialExample { weight: f64::from(1_u32 << level), ..example }),
                 );
                 self.examples.insert(key.clone(), example);
             }
-            if tags > TAGS_MAX {
+            if tag_count > TAGS_MAX {
                 break;
             }
             tokio::task::yield_now().await;
@@ -117,8 +120,8 @@ impl Trials {
     }
 }
 
-async fn follow(store: &dyn Store, pointer: Pointer) -> Result<Option<TrialKey>, StoreError> {
-    let Some(turn) = turn_at(store, pointer.place).await? else { return Ok(None) };
+async fn resolve_pointer(store: &dyn Store, pointer: Pointer) -> Result<Option<TrialKey>, StoreError> {
+    let Some(turn) = turn_at(store, pointer.position).await? else { return Ok(None) };
     let trial = trials_of(&turn).into_iter().nth(pointer.index);
     Ok(turn
         .customer
@@ -137,30 +140,31 @@ async fn read_trial(
     let mut before = FactPlace { at_us: (ends_ms + LATE_OUTCOME_MS) * 1_000, log: 0 };
     let (mut worth, mut has_outcome) = (0.0, false);
     for _ in 0..PAGES_MAX {
-        let turns = store.facts_of(&key, Some(before), TURNS_AT_ONCE).await?;
+        let turns = store.facts_of(&key, Some(before), TURNS_PER_PAGE).await?;
         for turn in &turns {
-            for news in news_of(turn, playbook).iter().rev() {
-                match news {
-                    OfferNews::Decided(decided)
-                        if decided.trial_offer.as_ref() == Some(offer) && decided.at == *at =>
+            for event in offer_events(turn, playbook).iter().rev() {
+                match event {
+                    OfferEvent::Decided(decision)
+                        if decision.trial_offer.as_ref() == Some(offer) && decision.at == *at =>
                     {
-                        let Some((id, row)) = logged(store, customer, &decided.decision_id).await? else {
+                        let Some((id, row)) = load_decision(store, customer, &decision.decision_id).await?
+                        else {
                             return Ok(None);
                         };
                         let example = row.trial_example(&id, playbook);
                         let example =
                             example.inspect_err(|error| warn!(%error, "a trial can't be used for training"));
-                        return Ok(example.ok().flatten().map(|one| TrialExample {
+                        return Ok(example.ok().flatten().map(|example| TrialExample {
                             worth,
                             has_outcome,
-                            ..one
+                            ..example
                         }));
                     }
-                    OfferNews::Outcome(_) => {
-                        let gained = news.worth(*at, playbook);
+                    OfferEvent::Outcome(_) => {
+                        let gained = event.reward(*at, playbook);
                         (worth, has_outcome) = (worth + gained, has_outcome || gained != 0.0);
                     }
-                    _ if turn.place.at_us / 1_000 < ends_ms => worth += news.worth(*at, playbook),
+                    _ if turn.place.at_us / 1_000 < ends_ms => worth += event.reward(*at, playbook),
                     _ => {}
                 }
             }

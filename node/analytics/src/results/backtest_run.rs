@@ -20,51 +20,49 @@ use std::collections::{BTreeMap, HashSet};
 use std::sync::Arc;
 use storage::{CustomerKey, FactPlace, Store, StoreError};
 
-/// Turns read from the log at once.
-const TURNS_AT_ONCE: usize = 1_000;
-/// Decisions read and taken again at once: some milliseconds of one processor.
-const DECISIONS_AT_ONCE: usize = 32;
+const TURNS_PER_READ: usize = 1_000;
+/// A batch takes a few milliseconds of one core.
+const DECISIONS_PER_BATCH: usize = 32;
 
-/// How often a backtest moves on to a newer model at most: each is read from the store and laid out for both playbooks.
+/// Maximum model switches per backtest. Each model is read from the store and laid out for both playbooks.
 const MODELS_MAX: usize = 100;
 
-/// Which decisions to take again.
+/// Selects the decisions to replay.
 #[derive(Clone, Copy, Debug)]
 pub struct DecisionSpan {
-    /// From then on.
+    /// Inclusive.
     pub from: Timestamp,
-    /// Before then.
+    /// Exclusive.
     pub to: Timestamp,
-    /// So many at most.
     pub decisions_max: usize,
 }
 
-/// What a backtest found, and of how much.
+/// The result of a backtest, and its coverage.
 #[derive(Debug, Default)]
-pub struct BacktestFindings {
-    /// Decisions in that time.
+pub struct BacktestSummary {
+    /// All decisions logged in the period.
     pub logged: u64,
-    /// Those that were drawn and could not be read.
+    /// Sampled decisions that could not be read.
     pub unreadable: u64,
-    /// The KPI of the playbook that is tried.
+    /// The KPI of the candidate playbook.
     pub kpi: Name,
     pub result: BacktestResult,
 }
 
-/// When a decision was taken, for whom, and its id.
-type Taken = (Timestamp, Arc<str>, String);
+/// A decision's time, customer and id.
+type DecisionRef = (Timestamp, Arc<str>, String);
 
-/// What the log of facts says of decisions.
+/// The decisions and acceptances found in the fact log.
 #[derive(Default)]
 struct LoggedSpan {
     count: u64,
-    /// Some of them, by a hash of their ids: the smallest are kept, so that all are as likely.
-    drawn: BTreeMap<u64, Taken>,
-    /// Decisions and the offers of theirs that were accepted.
+    /// A uniform sample: the decisions with the smallest id hashes.
+    sampled: BTreeMap<u64, DecisionRef>,
+    /// Pairs of a decision id and an accepted offer.
     accepted: HashSet<(String, Name)>,
 }
 
-/// What a fact says of a decision. Names and ids stand in one map each.
+/// The fields read from decision and response facts. The id is in the fact's personal part, and the rest in its body.
 #[derive(Default, Deserialize)]
 #[serde(default)]
 struct DecisionFact {
@@ -80,60 +78,60 @@ pub(crate) async fn replay(
     span: DecisionSpan,
     store: &dyn Store,
     on_batch: impl Fn(u64),
-) -> Result<BacktestFindings, StoreError> {
-    let LoggedSpan { count, drawn, accepted } = read_facts(store, span).await?;
+) -> Result<BacktestSummary, StoreError> {
+    let LoggedSpan { count, sampled, accepted } = read_facts(store, span).await?;
     let accepted = Arc::new(accepted);
     let kpi = Name::clone(&candidate.playbook.kpi);
-    let mut findings = BacktestFindings { logged: count, kpi, ..BacktestFindings::default() };
+    let mut summary = BacktestSummary { logged: count, kpi, ..BacktestSummary::default() };
     let mut backtest = Backtest::new(baseline, candidate);
-    let mut drawn: Vec<Taken> = drawn.into_values().collect();
-    drawn.sort_unstable();
-    let batches_per_model = drawn.len().div_ceil(DECISIONS_AT_ONCE * MODELS_MAX);
-    for (batch, some) in drawn.chunks(DECISIONS_AT_ONCE).enumerate() {
-        let mut rows = Vec::with_capacity(some.len());
-        for (_, customer, decision_id) in some {
+    let mut sampled: Vec<DecisionRef> = sampled.into_values().collect();
+    sampled.sort_unstable();
+    let batches_per_model = sampled.len().div_ceil(DECISIONS_PER_BATCH * MODELS_MAX);
+    for (batch_index, chunk) in sampled.chunks(DECISIONS_PER_BATCH).enumerate() {
+        let mut rows = Vec::with_capacity(chunk.len());
+        for (_, customer, decision_id) in chunk {
             let key = CustomerKey { hash: CustomerId::hash_of(customer), id: Arc::clone(customer) };
             match store.decision(&key, decision_id).await? {
                 Some(row) => rows.push((Arc::clone(customer), row)),
-                None => findings.unreadable += 1,
+                None => summary.unreadable += 1,
             }
         }
-        let oldest = rows.first().filter(|_| batch % batches_per_model == 0);
+        let oldest = rows.first().filter(|_| batch_index % batches_per_model == 0);
         let model = match oldest.and_then(|(_, row)| LoggedDecision::decode(&row.body).ok()) {
-            Some(logged) => Some(model_of(store, &logged).await?),
+            Some(logged) => Some(load_model(store, &logged).await?),
             None => None,
         };
         let accepted = Arc::clone(&accepted);
-        // Not on a thread that serves customers: decisions over a large catalogue take milliseconds each.
-        let taken = tokio::task::spawn_blocking(move || {
+        // Use the blocking pool, since decisions over a large catalogue take milliseconds each.
+        let task = tokio::task::spawn_blocking(move || {
             if let Some((evidence, interactions)) = &model {
                 backtest.use_model(evidence.as_ref(), interactions.as_ref());
             }
             let mut unreadable = 0;
             for (customer, row) in rows {
-                let taken = take(&mut backtest, &customer, &row.body, &accepted);
-                unreadable += u64::from(taken.is_none());
+                let replayed = replay_decision(&mut backtest, &customer, &row.body, &accepted);
+                unreadable += u64::from(replayed.is_none());
             }
             (backtest, unreadable)
         });
         let unreadable;
         (backtest, unreadable) =
-            taken.await.map_err(|error| StoreError::Unavailable(format!("deciding failed: {error}")))?;
-        findings.unreadable += unreadable;
-        on_batch(some.len() as u64);
+            task.await.map_err(|error| StoreError::Unavailable(format!("deciding failed: {error}")))?;
+        summary.unreadable += unreadable;
+        on_batch(chunk.len() as u64);
     }
-    Ok(BacktestFindings { result: backtest.result(), ..findings })
+    Ok(BacktestSummary { result: backtest.result(), ..summary })
 }
 
-/// What had been learned when a decision was taken, as far as it is still stored.
-async fn model_of(
+/// Loads the tables that a decision used, if they are still stored.
+async fn load_model(
     store: &dyn Store,
     logged: &LoggedDecision,
 ) -> Result<(Option<Arc<EvidenceTable>>, Option<Arc<InteractionTable>>), StoreError> {
-    fn if_stored<T>(read: Result<T, StoreError>) -> Result<Option<Arc<T>>, StoreError> {
-        match read {
+    fn if_stored<T>(result: Result<T, StoreError>) -> Result<Option<Arc<T>>, StoreError> {
+        match result {
             Err(StoreError::Corrupt(_)) => Ok(None),
-            read => read.map(|table| Some(Arc::new(table))),
+            result => result.map(|table| Some(Arc::new(table))),
         }
     }
     let evidence = match logged.evidence.as_deref() {
@@ -147,7 +145,7 @@ async fn model_of(
     Ok((evidence, interactions))
 }
 
-fn take(
+fn replay_decision(
     backtest: &mut Backtest,
     customer: &str,
     row: &[u8],
@@ -161,36 +159,38 @@ fn take(
 }
 
 async fn read_facts(store: &dyn Store, span: DecisionSpan) -> Result<LoggedSpan, StoreError> {
-    let mut found = LoggedSpan::default();
-    // A turn's place is never before its time.
+    let mut logged = LoggedSpan::default();
+    // A turn's log position is never earlier than its timestamp.
     let from = FactPlace { at_us: span.from.ms().saturating_mul(1_000), log: 0 };
     let mut consumer = Consumer::new("backtest", Checkpoint::at(Some(from)));
     loop {
-        let turns = consumer.poll(store, TURNS_AT_ONCE).await?;
+        let turns = consumer.poll(store, TURNS_PER_READ).await?;
         for turn in &turns {
             let Ok(facts) = decode::<DecisionFact>(&turn.body, &turn.personal) else { continue };
             for fact in facts {
                 let Some(id) = fact.personal.and_then(|personal| personal.decision_id) else { continue };
                 match (fact.kind.as_str(), &turn.customer) {
                     ("decision", Some(customer)) if span.from <= fact.at && fact.at < span.to => {
-                        found.count += 1;
-                        found.drawn.insert(CustomerId::hash_of(&id), (fact.at, Arc::clone(customer), id));
-                        if found.drawn.len() > span.decisions_max {
-                            found.drawn.pop_last();
+                        logged.count += 1;
+                        logged.sampled.insert(CustomerId::hash_of(&id), (fact.at, Arc::clone(customer), id));
+                        if logged.sampled.len() > span.decisions_max {
+                            logged.sampled.pop_last();
                         }
                     }
                     ("response", _) if fact.body.applied != Some(false) => {
-                        let is_yes = fact.body.response.as_deref() == Some("accepted");
-                        found.accepted.extend(fact.body.offer.filter(|_| is_yes).map(|offer| (id, offer)));
+                        let is_accepted = fact.body.response.as_deref() == Some("accepted");
+                        logged
+                            .accepted
+                            .extend(fact.body.offer.filter(|_| is_accepted).map(|offer| (id, offer)));
                     }
                     _ => {}
                 }
             }
         }
         if turns.is_empty() {
-            return Ok(found);
+            return Ok(logged);
         }
-        // A store that answers at once would otherwise keep a time limit from taking effect.
+        // Without this, a store that never yields would keep a timeout from firing.
         tokio::task::yield_now().await;
     }
 }

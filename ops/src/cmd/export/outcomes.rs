@@ -10,7 +10,7 @@ use crate::cmd::flags::CallArgs;
 use crate::error::{Failure, file_failure};
 use crate::output::{format_count, print_raw, say};
 use clap::Args;
-use node_analytics::learner::offer_events::{ImpressionFact, OfferNews};
+use node_analytics::learner::offer_events::{ImpressionFact, OfferEvent};
 use node_api::fact::FactAnswer;
 use node_api::impression::{ShowingAnswer, ShowingsPage, ShowingsQuery};
 use playbook::{Name, Timestamp};
@@ -114,12 +114,12 @@ impl Reactions {
             *count += 1;
             *amount += data["amount"].as_f64().unwrap_or(0.0);
             *worth += data["worth"].as_f64().unwrap_or(0.0);
-        } else if let Some(OfferNews::Reached { offer, is_yes }) =
-            ImpressionFact::deserialize(&data).ok().and_then(ImpressionFact::reached)
+        } else if let Some(OfferEvent::Presented { offer, is_accepted }) =
+            ImpressionFact::deserialize(&data).ok().and_then(ImpressionFact::into_presented)
         {
             // Use the time of receipt: a channel's clock may date an acceptance before its decision.
             let heard_at = time_of_position(&fact.position);
-            self.offers.extend(heard_at.map(|at| (key(customer, &offer), at, is_yes)));
+            self.offers.extend(heard_at.map(|at| (key(customer, &offer), at, is_accepted)));
         }
     }
 

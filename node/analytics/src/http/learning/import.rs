@@ -1,6 +1,6 @@
 //! Adds an externally trained model to the active playbook as a file, as a console draft would.
 
-use crate::learner::model_files::{GivenFeatures, ModelTarget, ReadOptions, TrainedModel, check};
+use crate::learner::model_files::{FeatureOverrides, ModelTarget, ReadOptions, TrainedModel, check};
 use actix_web::{HttpRequest, web};
 use node_api::model::{ImportedModelAnswer, ModelUpload};
 use node_api::playbook::SentFileAnswer;
@@ -78,7 +78,7 @@ fn generate_file(
         zero_is_missing: upload.zero_is_missing == Some(true),
         best_iteration: upload.best_iteration,
     };
-    let overrides = GivenFeatures {
+    let overrides = FeatureOverrides {
         map: upload.map.unwrap_or_default(),
         categories: upload.categories.unwrap_or_default(),
     };

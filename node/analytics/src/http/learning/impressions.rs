@@ -1,6 +1,6 @@
 //! First-position impressions, with the tags at decision time. Their outcomes are in the fact log.
 
-use crate::learner::offer_events::{logged, ripe_at};
+use crate::learner::offer_events::{load_decision, response_window_end};
 use actix_web::web;
 use engine::decision::holdout::MarketingAction;
 use engine::decision::script::external_value;
@@ -49,7 +49,7 @@ async fn impression(
 ) -> Result<Option<ShowingAnswer>, Problem> {
     let decision_id = fact.data.get("decision_id").and_then(|id| id.as_str());
     let Some((customer, decision_id)) = fact.subject.zip(decision_id) else { return Ok(None) };
-    let Some((id, row)) = logged(&*core.store, &customer, decision_id).await? else { return Ok(None) };
+    let Some((id, row)) = load_decision(&*core.store, &customer, decision_id).await? else { return Ok(None) };
     let (decision, playbook) =
         (&row.decision, core.state::<Playbooks>().by_id(&row.decision.playbook).await?);
     let withheld = match &row.trial {
@@ -78,7 +78,7 @@ async fn impression(
         customer,
         decision_id: decision_id.to_owned(),
         at: Time(decision.at),
-        ripe_at: Time(ripe_at(offer, &decision.channel, decision.direction, decision.at)),
+        ripe_at: Time(response_window_end(offer, &decision.channel, decision.direction, decision.at)),
         channel: decision.channel.clone(),
         direction: decision.direction.as_str().into(),
         offer: offer.id.clone(),

@@ -1,4 +1,4 @@
-//! Whether a translated model reproduces the scores that its library gave for some rows.
+//! Checks that a translated model reproduces its library's scores on sample rows.
 
 use super::TranslatedModel;
 use super::trees::{Encoding, Feature};
@@ -12,30 +12,34 @@ use playbook::{Playbook, Tag, TagKind, TagNumber, TagValue};
 use std::collections::{BTreeMap, HashMap};
 use std::io::Cursor;
 
-/// Rows that are checked; later ones are not read.
+/// Rows beyond this limit are ignored.
 pub const CHECKED_ROWS_MAX: usize = 10_000;
-/// Of a probability; for larger numbers, relative to them.
+/// Absolute for probabilities, and relative for scores above 1.
 const TOLERANCE: f64 = 1e-6;
-/// What the column of scores may be called.
-const SCORE: [&str; 4] = ["score", "expected", "expectedscore", "prediction"];
+/// Accepted names of the score column.
+const SCORE_COLUMNS: [&str; 4] = ["score", "expected", "expectedscore", "prediction"];
 
 /// Checks the rows of a table that has the score, and a column for each feature or its tag. Returns how many were checked.
 ///
 /// # Errors
-/// Why the table can't be read, or its worst row.
+/// The table is unreadable, or a score differs. The message then names the worst row.
 pub fn check(model: &TranslatedModel, playbook: &Playbook, table: &str) -> Result<usize, String> {
-    let evaluated = evaluable(model, playbook)?;
+    let runtime_model = to_runtime_model(model, playbook)?;
     let lines = || TextForm::plain().lines(Box::new(Cursor::new(table.to_owned())));
-    let is_score = |name: &str| SCORE.contains(&&*name_key(name));
-    let form = TableForm::find(lines(), None, &is_score).map_err(|error| format!("check: {error}"))?;
-    let places: HashMap<String, usize> = form.columns.iter().map(|name| name_key(name)).zip(0..).collect();
-    let is_input = |name: &str| model.features.iter().any(|it| it.name == name || it.tag == name);
-    let score = SCORE.iter().filter(|name| !is_input(name)).find_map(|name| places.get(*name));
+    let is_score = |name: &str| SCORE_COLUMNS.contains(&&*name_key(name));
+    let format = TableForm::find(lines(), None, &is_score).map_err(|error| format!("check: {error}"))?;
+    let column_indices: HashMap<String, usize> =
+        format.columns.iter().map(|name| name_key(name)).zip(0..).collect();
+    let is_input =
+        |name: &str| model.features.iter().any(|feature| feature.name == name || feature.tag == name);
+    let score =
+        SCORE_COLUMNS.iter().filter(|name| !is_input(name)).find_map(|name| column_indices.get(*name));
     let score = *score.ok_or("check: no column is called score; add one with the library's predictions")?;
-    let columns = model.features.iter().map(|feature| Column::of(feature, &places, playbook));
+    let columns =
+        model.features.iter().map(|feature| Column::for_feature(feature, &column_indices, playbook));
     let columns: Vec<Column<'_>> = columns.collect::<Result<_, _>>()?;
-    let (mut records, mut checked, mut wrong, mut worst) =
-        (form.records(lines()), 0, 0, (0.0, String::new()));
+    let (mut records, mut checked, mut mismatches, mut worst) =
+        (format.records(lines()), 0, 0, (0.0, String::new()));
     for _ in 0..CHECKED_ROWS_MAX {
         let (line, cells) = match records.next_record().map_err(|error| error.to_string())? {
             None => break,
@@ -44,11 +48,11 @@ pub fn check(model: &TranslatedModel, playbook: &Playbook, table: &str) -> Resul
                 return Err(format!("check: line {}: {}", row.line, row.detail));
             }
         };
-        let unreadable = |place: usize| {
+        let unreadable = |index: usize| {
             format!(
                 "check: line {line}: `{}` is not a value of {}",
-                shown(cells.get(place)),
-                form.columns[place]
+                shown(cells.get(index)),
+                format.columns[index]
             )
         };
         let mut tags: BTreeMap<TagNumber, TagValue> = BTreeMap::new();
@@ -56,33 +60,33 @@ pub fn check(model: &TranslatedModel, playbook: &Playbook, table: &str) -> Resul
             tags.extend(
                 column
                     .value(&cells, playbook)
-                    .ok_or_else(|| unreadable(column.place))?
-                    .map(|it| (column.tag.number, it)),
+                    .ok_or_else(|| unreadable(column.index))?
+                    .map(|value| (column.tag.number, value)),
             );
         }
-        let expected = number(cells.get(score)).ok_or_else(|| unreadable(score))?;
-        // A customer of whom no input is known gets no score.
-        let Some(answer) = evaluated.predict(|tag| tags.get(&tag)) else { continue };
-        let error = (answer - expected).abs() / expected.abs().max(1.0);
+        let expected = parse_number(cells.get(score)).ok_or_else(|| unreadable(score))?;
+        // A customer without any input gets no score.
+        let Some(predicted) = runtime_model.predict(|tag| tags.get(&tag)) else { continue };
+        let error = (predicted - expected).abs() / expected.abs().max(1.0);
         checked += 1;
-        wrong += usize::from(error > TOLERANCE);
+        mismatches += usize::from(error > TOLERANCE);
         if error > worst.0 {
-            worst = (error, format!("line {line} gets {answer} instead of {expected}"));
+            worst = (error, format!("line {line} gets {predicted} instead of {expected}"));
         }
     }
-    match (checked, wrong) {
+    match (checked, mismatches) {
         (0, _) => Err("check: no row has a value for any feature".to_owned()),
         (_, 0) => Ok(checked),
         _ => Err(format!(
-            "it does not reproduce {wrong} of {checked} scores to {TOLERANCE:e}: {}. Check --map, and that the scores have all their \
+            "it does not reproduce {mismatches} of {checked} scores to {TOLERANCE:e}: {}. Check --map, and that the scores have all their \
              digits; for XGBoost also --zero-is-missing (sparse training data) and --best-iteration",
             worst.1
         )),
     }
 }
 
-/// The model as a turn evaluates it.
-fn evaluable(model: &TranslatedModel, playbook: &Playbook) -> Result<ImportedModel, String> {
+/// Converts the model to the form that decisions evaluate.
+fn to_runtime_model(model: &TranslatedModel, playbook: &Playbook) -> Result<ImportedModel, String> {
     let input = |text: &String| {
         let (id, value) = text.split_once('=').map_or((&**text, None), |(id, value)| (id, Some(value)));
         let input = playbook.tag(id).and_then(|tag| ModelInput::new(tag, value, &playbook.dictionary));
@@ -107,34 +111,35 @@ fn evaluable(model: &TranslatedModel, playbook: &Playbook) -> Result<ImportedMod
     })
 }
 
-/// Where a feature's tag is read from.
+/// The table column that supplies a feature's tag.
 struct Column<'a> {
-    place: usize,
+    index: usize,
     tag: &'a Tag,
     /// For the feature's own column, how it encodes the tag; `None` for a column with the tag's values.
     encoding: Option<&'a Encoding>,
 }
 
 impl<'a> Column<'a> {
-    fn of(
+    fn for_feature(
         feature: &'a Feature,
-        places: &HashMap<String, usize>,
+        column_indices: &HashMap<String, usize>,
         playbook: &'a Playbook,
     ) -> Result<Self, String> {
-        let of_tag = places.get(&name_key(&feature.tag)).map(|place| (*place, None));
-        let own = places.get(&name_key(&feature.name)).map(|place| (*place, Some(&feature.encoding)));
-        let found = if feature.name == feature.tag { own } else { of_tag.or(own) };
-        let ((place, encoding), tag) = found
+        let tag_column = column_indices.get(&name_key(&feature.tag)).map(|index| (*index, None));
+        let feature_column =
+            column_indices.get(&name_key(&feature.name)).map(|index| (*index, Some(&feature.encoding)));
+        let column = if feature.name == feature.tag { feature_column } else { tag_column.or(feature_column) };
+        let ((index, encoding), tag) = column
             .zip(playbook.tag(&feature.tag))
             .ok_or_else(|| format!("check: no column is called {}", feature.name))?;
-        Ok(Column { place, tag, encoding })
+        Ok(Column { index, tag, encoding })
     }
 
-    /// The tag's value, if the row says one; `None` if the cell can't be read.
+    /// The tag's value, if the row has one. The outer `None` means that the cell can't be parsed.
     fn value(&self, cells: &Cells, playbook: &Playbook) -> Option<Option<TagValue>> {
-        let cell = unwrapped(cells.get(self.place));
+        let cell = unwrapped(cells.get(self.index));
         let parse = |text: &str| ModelInput::new(self.tag, Some(text), &playbook.dictionary)?.equals;
-        let truth = || TruthWords::default().read(cell);
+        let parse_bool = || TruthWords::default().read(cell);
         let value = match (self.encoding, self.tag.kind) {
             (Some(Encoding::IsMissing(_)), _) => None,
             (_, TagKind::Enum)
@@ -144,21 +149,21 @@ impl<'a> Column<'a> {
             }
             _ if is_no_value(cell) => None,
             (Some(Encoding::OneHot(value)), _) => {
-                if truth()? {
+                if parse_bool()? {
                     parse(value)
                 } else {
                     None
                 }
             }
-            (_, TagKind::Bool) => Some(TagValue::Bool(truth()?)),
-            (_, TagKind::Int | TagKind::Number) => Some(parse(&number(cell)?.to_string())?),
+            (_, TagKind::Bool) => Some(TagValue::Bool(parse_bool()?)),
+            (_, TagKind::Int | TagKind::Number) => Some(parse(&parse_number(cell)?.to_string())?),
             _ => Some(parse(cell)?),
         };
         Some(value)
     }
 }
 
-/// A number that a program wrote: without groups of thousands, and perhaps with a decimal comma.
-fn number(cell: &str) -> Option<f64> {
+/// Parses a machine-written number: no thousands separators, but possibly a decimal comma.
+fn parse_number(cell: &str) -> Option<f64> {
     unwrapped(cell).replace(',', ".").parse().ok().filter(|number: &f64| number.is_finite())
 }

@@ -1,14 +1,14 @@
 //! Trees as the libraries describe them, and their translation into the playbook's.
 //!
-//! A library splits on the number in a column. What that number is for a customer depends on how the column was made from a tag
-//! ([`Encoding`]), so each split is translated by asking where the library would send each value.
+//! A library splits on the number in a column. That number depends on how the tag was encoded ([`Encoding`]), so each split is translated
+//! by determining where the library would send each tag value.
 
 use playbook::models::{LEVELS_MAX, ModelTreeNode};
 use std::collections::HashMap;
 
-/// Splits, leaves and listed categories of all trees: with more the model's file exceeds what a playbook may hold.
-pub const POINTS_MAX: usize = 1_000_000;
-/// Categories that are looked at while splits are translated.
+/// Maximum splits, leaves and listed categories across all trees. More would exceed the playbook size limit.
+pub const NODES_MAX: usize = 1_000_000;
+/// Maximum categories examined while translating splits.
 const STEPS_MAX: usize = 100_000_000;
 
 pub const DAMAGED: &str = "one of its trees is damaged; save the model again";
@@ -17,7 +17,7 @@ pub const DAMAGED: &str = "one of its trees is damaged; save the model again";
 #[derive(Debug)]
 pub enum Node {
     Leaf(f64),
-    /// With the places of its left and right child.
+    /// A split, with the indices of its left and right child.
     Split(Split, [u32; 2]),
 }
 
@@ -29,20 +29,20 @@ pub struct Split {
     pub zero_missing: bool,
 }
 
-/// Which numbers lead left.
+/// The condition for taking the left branch.
 #[derive(Debug)]
 pub enum Test {
     AtMost(f64),
-    /// Codes of categories, sorted.
-    Among(Box<[u32]>),
+    /// Sorted category codes.
+    InSet(Box<[u32]>),
 }
 
 impl Split {
-    fn leads_left(&self, code: u32) -> bool {
+    fn goes_left(&self, code: u32) -> bool {
         match &self.test {
             _ if code == 0 && self.zero_missing => self.missing_left,
-            Test::AtMost(most) => f64::from(code) <= *most,
-            Test::Among(codes) => codes.binary_search(&code).is_ok(),
+            Test::AtMost(threshold) => f64::from(code) <= *threshold,
+            Test::InSet(codes) => codes.binary_search(&code).is_ok(),
         }
     }
 }
@@ -50,19 +50,19 @@ impl Split {
 /// How a column of the training data was made from a tag.
 #[derive(Clone, Debug, PartialEq)]
 pub enum Encoding {
-    /// The tag's number.
+    /// The tag's numeric value.
     Number,
     /// 1 where the tag has this value, else 0; also where it is missing, as pandas and scikit-learn encode it.
     OneHot(String),
     /// 1 for true and 0 for false.
-    Truth,
-    /// 1 where the tag is missing, else 0. With any value that the tag can have.
+    Boolean,
+    /// 1 where the tag is missing, else 0. Holds an arbitrary valid value, which is used to test for the tag's presence.
     IsMissing(String),
-    /// The place of the tag's value among these. Another value counts as missing.
+    /// The index of the tag's value in this list. Any other value counts as missing.
     Categories(Vec<String>),
 }
 
-/// What a feature reads.
+/// A model feature bound to a tag.
 #[derive(Clone, Debug)]
 pub struct Feature {
     pub name: String,
@@ -71,10 +71,10 @@ pub struct Feature {
 }
 
 impl Feature {
-    /// The playbook's input for it: `TAG` or `TAG=VALUE`.
+    /// The feature's input in playbook syntax: `TAG` or `TAG=VALUE`.
     pub fn input(&self) -> String {
         match &self.encoding {
-            Encoding::Number | Encoding::Truth => self.tag.clone(),
+            Encoding::Number | Encoding::Boolean => self.tag.clone(),
             Encoding::OneHot(value) | Encoding::IsMissing(value) => format!("{}={value}", self.tag),
             Encoding::Categories(values) => {
                 format!("{}={}", self.tag, values.first().map_or("", String::as_str))
@@ -86,88 +86,97 @@ impl Feature {
 /// Translates the trees of one model.
 pub struct Translator<'a> {
     features: &'a [Feature],
-    /// Whether the file's direction for a missing one-hot column was learned from data. XGBoost makes one up.
-    knows_missing: bool,
+    /// Whether the default direction for a missing one-hot column was learned from data. In XGBoost it is arbitrary.
+    has_learned_missing: bool,
     /// The input of each feature, then those of categories.
     pub inputs: Vec<String>,
-    /// The places of the latter, by feature and code.
-    places: HashMap<(u32, u32), u32>,
-    points: usize,
-    levels: usize,
+    /// The index in `inputs` of each category, by feature and code.
+    category_inputs: HashMap<(u32, u32), u32>,
+    node_count: usize,
+    total_depth: usize,
     steps: usize,
 }
 
 impl<'a> Translator<'a> {
-    pub fn new(features: &'a [Feature], knows_missing: bool) -> Self {
+    pub fn new(features: &'a [Feature], has_learned_missing: bool) -> Self {
         let inputs = features.iter().map(Feature::input).collect();
-        Translator { features, knows_missing, inputs, places: HashMap::new(), points: 0, levels: 0, steps: 0 }
+        Translator {
+            features,
+            has_learned_missing,
+            inputs,
+            category_inputs: HashMap::new(),
+            node_count: 0,
+            total_depth: 0,
+            steps: 0,
+        }
     }
 
-    /// A tree as a playbook writes it.
-    pub fn tree(&mut self, nodes: &[Node]) -> Result<String, String> {
-        let (mut text, mut next, mut visited, mut deepest) = (String::new(), vec![(0, 1)], 0, 0);
-        while let Some((at, depth)) = next.pop() {
+    /// Translates a tree into playbook syntax.
+    pub fn translate_tree(&mut self, nodes: &[Node]) -> Result<String, String> {
+        let (mut text, mut stack, mut visited, mut max_depth) = (String::new(), vec![(0, 1)], 0, 0);
+        while let Some((index, depth)) = stack.pop() {
             visited += 1;
-            let point = match nodes.get(at as usize).filter(|_| visited <= nodes.len()).ok_or(DAMAGED)? {
+            let node = match nodes.get(index as usize).filter(|_| visited <= nodes.len()).ok_or(DAMAGED)? {
                 Node::Leaf(value) if value.is_finite() => ModelTreeNode::Leaf(*value),
                 Node::Leaf(_) => return Err(DAMAGED.to_owned()),
                 Node::Split(split, [left, right]) => {
-                    let (point, is_swapped) = self.split(split)?;
-                    next.extend(
-                        if is_swapped { [left, right] } else { [right, left] }.map(|at| (*at, depth + 1)),
+                    let (node, is_swapped) = self.translate_split(split)?;
+                    stack.extend(
+                        if is_swapped { [left, right] } else { [right, left] }
+                            .map(|index| (*index, depth + 1)),
                     );
-                    point
+                    node
                 }
             };
-            deepest = deepest.max(depth);
-            self.points += if let ModelTreeNode::AnyOf { inputs, .. } = &point { inputs.len() } else { 1 };
-            if self.points > POINTS_MAX || self.steps > STEPS_MAX {
+            max_depth = max_depth.max(depth);
+            self.node_count += if let ModelTreeNode::AnyOf { inputs, .. } = &node { inputs.len() } else { 1 };
+            if self.node_count > NODES_MAX || self.steps > STEPS_MAX {
                 return Err(too_large());
             }
-            if self.levels + deepest > LEVELS_MAX {
+            if self.total_depth + max_depth > LEVELS_MAX {
                 return Err(too_deep());
             }
             text += if text.is_empty() { "" } else { " " };
-            text += &point.to_string();
+            text += &node.to_string();
         }
-        self.levels += deepest;
+        self.total_depth += max_depth;
         Ok(text)
     }
 
-    /// The point, and whether its left side is the split's right one.
-    fn split(&mut self, split: &Split) -> Result<(ModelTreeNode, bool), String> {
+    /// Returns the translated node, and whether its children are swapped.
+    fn translate_split(&mut self, split: &Split) -> Result<(ModelTreeNode, bool), String> {
         let &Split { feature, missing_left, zero_missing, .. } = split;
         let (input, features) = (feature as usize, self.features);
         let binary = |zero_left: bool, one_left: bool, missing_left: bool| {
-            let most = if zero_left == one_left { f64::INFINITY } else { 0.5 };
+            let threshold = if zero_left == one_left { f64::INFINITY } else { 0.5 };
             let missing_left = missing_left == zero_left;
-            (ModelTreeNode::Split { input, threshold: most, missing_left, zero_missing: false }, !zero_left)
+            (ModelTreeNode::Split { input, threshold, missing_left, zero_missing: false }, !zero_left)
         };
-        let (zero_left, one_left) = (split.leads_left(0), split.leads_left(1));
+        let (zero_left, one_left) = (split.goes_left(0), split.goes_left(1));
         // The codes that lead to one side; all other values lead to the other.
         let (codes, are_left): (Vec<u32>, bool) =
             match (&features.get(input).ok_or(DAMAGED)?.encoding, &split.test) {
-                (Encoding::Number, &Test::AtMost(most)) => {
+                (Encoding::Number, &Test::AtMost(threshold)) => {
                     return Ok((
-                        ModelTreeNode::Split { input, threshold: most, missing_left, zero_missing },
+                        ModelTreeNode::Split { input, threshold, missing_left, zero_missing },
                         false,
                     ));
                 }
-                (Encoding::OneHot(_), _) if !self.knows_missing => {
+                (Encoding::OneHot(_), _) if !self.has_learned_missing => {
                     return Ok(binary(zero_left, one_left, zero_left));
                 }
-                (Encoding::OneHot(_) | Encoding::Truth, _) => {
+                (Encoding::OneHot(_) | Encoding::Boolean, _) => {
                     return Ok(binary(zero_left, one_left, missing_left));
                 }
                 (Encoding::IsMissing(_), _) => return Ok(binary(zero_left, zero_left, one_left)),
-                (Encoding::Number, Test::Among(codes)) => {
+                (Encoding::Number, Test::InSet(codes)) => {
                     let zero = Some(0).filter(|_| zero_left);
                     (zero.into_iter().chain(codes.iter().copied().filter(|code| *code > 0)).collect(), true)
                 }
                 (Encoding::Categories(values), _) => {
                     self.steps += values.len();
                     let codes =
-                        (0..values.len() as u32).filter(|code| split.leads_left(*code) != missing_left);
+                        (0..values.len() as u32).filter(|code| split.goes_left(*code) != missing_left);
                     (codes.collect(), !missing_left)
                 }
             };
@@ -185,7 +194,7 @@ impl<'a> Translator<'a> {
             Encoding::Categories(values) => &values[code as usize],
             _ => &code.to_string(),
         };
-        *self.places.entry((feature, code)).or_insert_with(|| {
+        *self.category_inputs.entry((feature, code)).or_insert_with(|| {
             self.inputs.push(format!("{tag}={value}"));
             self.inputs.len() as u32 - 1
         })
@@ -194,7 +203,7 @@ impl<'a> Translator<'a> {
 
 pub fn too_large() -> String {
     format!(
-        "its trees have more than {POINTS_MAX} splits, leaves and categories; train fewer or smaller trees"
+        "its trees have more than {NODES_MAX} splits, leaves and categories; train fewer or smaller trees"
     )
 }
 

@@ -1,6 +1,6 @@
-//! The JSON that XGBoost's `save_model` writes. Its numbers have 32 bits.
+//! Parses the JSON format of XGBoost's `save_model`. Its floats are 32 bits wide.
 
-use super::trees::{DAMAGED, Node, POINTS_MAX, Split, Test, too_large};
+use super::trees::{DAMAGED, NODES_MAX, Node, Split, Test, too_large};
 use super::{Categories, FEATURES_MAX, Library, ReadOptions, TrainedModel, too_many_features};
 use playbook::models::LEVELS_MAX;
 use serde::Deserialize;
@@ -8,10 +8,10 @@ use serde::de::{Deserializer, Error, IgnoredAny, SeqAccess, Visitor};
 use serde_json::value::RawValue;
 use std::fmt;
 
-/// Bytes of the names of one feature's categories.
+/// Maximum total size of one feature's category names.
 const NAMES_BYTES_MAX: usize = 2 << 20;
 
-type PerNode<T> = Bounded<T, POINTS_MAX>;
+type PerNode<T> = Bounded<T, NODES_MAX>;
 
 #[derive(Deserialize)]
 struct SavedModel {
@@ -77,7 +77,7 @@ struct SavedCategories {
     enc: Bounded<CategoryNames, FEATURES_MAX>,
 }
 
-/// Numbers, or with `offsets` the bytes of texts.
+/// `values` holds numbers, or the bytes of strings if `offsets` is present.
 #[derive(Deserialize)]
 struct CategoryNames {
     offsets: Option<Bounded<usize, FEATURES_MAX>>,
@@ -89,7 +89,7 @@ struct SavedTree {
     left_children: PerNode<i32>,
     right_children: PerNode<i32>,
     split_indices: PerNode<u32>,
-    /// Of a leaf: its value.
+    /// The threshold of a split, or the value of a leaf.
     split_conditions: PerNode<Number>,
     default_left: PerNode<Flag>,
     /// The nodes that split by categories, and the part of `categories` that leads right in each.
@@ -144,14 +144,14 @@ pub fn read(text: &str, options: ReadOptions) -> Result<TrainedModel, String> {
     let count =
         num_feature.parse().ok().filter(|count| *count <= FEATURES_MAX).ok_or_else(too_many_features)?;
     let features = match learner.feature_names.0 {
-        names if names.is_empty() => (0..count).map(|place: usize| format!("f{place}")).collect(),
+        names if names.is_empty() => (0..count).map(|index: usize| format!("f{index}")).collect(),
         names => names,
     };
     let Booster { model, gbtree, weight_drop } = learner.gradient_booster;
     let no_trees = "it has no trees; train it with the booster gbtree or dart";
     let forest = model.or_else(|| gbtree?.model).ok_or(no_trees)?;
     let saved = &forest.trees.as_ref().ok_or(no_trees)?.0;
-    let weights = weight_drop.as_ref().or(forest.weight_drop.as_ref()).map_or(&[][..], |it| &it.0);
+    let weights = weight_drop.as_ref().or(forest.weight_drop.as_ref()).map_or(&[][..], |weights| &weights.0);
     if !weights.is_empty() && weights.len() != saved.len() {
         return Err(DAMAGED.to_owned());
     }
@@ -159,11 +159,12 @@ pub fn read(text: &str, options: ReadOptions) -> Result<TrainedModel, String> {
     let size = |tree: &SavedTree| {
         tree.left_children.0.len() + tree.categories_sizes.0.iter().map(|size| *size as usize).sum::<usize>()
     };
-    if saved[..used].iter().map(size).sum::<usize>() > POINTS_MAX {
+    if saved[..used].iter().map(size).sum::<usize>() > NODES_MAX {
         return Err(too_large());
     }
-    let trees = saved[..used].iter().enumerate().map(|(place, saved)| {
-        tree(saved, weights.get(place).copied().unwrap_or(1.0), options.zero_is_missing).ok_or(DAMAGED)
+    let trees = saved[..used].iter().enumerate().map(|(index, saved)| {
+        convert_tree(saved, weights.get(index).copied().unwrap_or(1.0), options.zero_is_missing)
+            .ok_or(DAMAGED)
     });
     Ok(TrainedModel {
         library: Library::XgBoost,
@@ -176,32 +177,34 @@ pub fn read(text: &str, options: ReadOptions) -> Result<TrainedModel, String> {
     })
 }
 
-/// How many trees predict. After early stopping the scikit-learn interface predicts with the best iteration, and `Booster` with all.
+/// The number of trees used for prediction. After early stopping, the scikit-learn interface stops at the best iteration, while `Booster`
+/// uses all trees.
 fn trees_used(
     forest: &Forest,
-    all: usize,
+    total: usize,
     attributes: &Attributes,
     use_best: Option<bool>,
 ) -> (usize, Option<String>) {
     let Some(best) = attributes.best_iteration.as_ref().and_then(|best| best.parse::<u32>().ok()) else {
-        return (all, None);
+        return (total, None);
     };
     let rounds = best as usize + 1;
     let parallel =
-        forest.gbtree_model_param.as_ref().and_then(|it| it.num_parallel_tree.as_ref()?.parse().ok());
-    let listed = forest.iteration_indptr.as_ref().and_then(|firsts| firsts.0.get(rounds));
-    let until_best = listed.map_or(rounds.saturating_mul(parallel.unwrap_or(1)), |first| *first as usize);
-    if until_best >= all {
-        return (all, None);
+        forest.gbtree_model_param.as_ref().and_then(|params| params.num_parallel_tree.as_ref()?.parse().ok());
+    let recorded_offset = forest.iteration_indptr.as_ref().and_then(|starts| starts.0.get(rounds));
+    let until_best =
+        recorded_offset.map_or(rounds.saturating_mul(parallel.unwrap_or(1)), |first| *first as usize);
+    if until_best >= total {
+        return (total, None);
     }
-    let (used, other) = match use_best.unwrap_or(attributes.scikit_learn.is_some()) {
+    let (used, hint) = match use_best.unwrap_or(attributes.scikit_learn.is_some()) {
         true => (until_best, "--best-iteration=false uses all, as Booster.predict does".to_owned()),
-        false => (all, format!("--best-iteration uses {until_best}, as the scikit-learn interface does")),
+        false => (total, format!("--best-iteration uses {until_best}, as the scikit-learn interface does")),
     };
-    (used, Some(format!("it stopped early, and {used} of its {all} trees are used; {other}")))
+    (used, Some(format!("it stopped early, and {used} of its {total} trees are used; {hint}")))
 }
 
-/// Versions before 3.1 don't store categories. Those before 3.4 may cut texts that are not ASCII at the wrong places.
+/// Versions before 3.1 don't store categories. Those before 3.4 may store wrong offsets for non-ASCII names.
 fn categories(saved: Option<&SavedCategories>, version: [u32; 3]) -> Categories {
     let names = |saved: &CategoryNames| {
         let Some(offsets) = &saved.offsets else {
@@ -214,25 +217,26 @@ fn categories(saved: Option<&SavedCategories>, version: [u32; 3]) -> Categories 
     saved.map_or(Categories::Unknown, |saved| Categories::ByFeature(saved.enc.0.iter().map(names).collect()))
 }
 
-fn tree(saved: &SavedTree, weight: f32, zero_missing: bool) -> Option<Vec<Node>> {
-    let node = |at: usize| {
-        let (left, right) = (saved.left_children.0[at], *saved.right_children.0.get(at)?);
-        let number = saved.split_conditions.0.get(at)?.0;
+fn convert_tree(saved: &SavedTree, weight: f32, zero_missing: bool) -> Option<Vec<Node>> {
+    let node = |node_index: usize| {
+        let (left, right) = (saved.left_children.0[node_index], *saved.right_children.0.get(node_index)?);
+        let number = saved.split_conditions.0.get(node_index)?.0;
         if left == -1 {
             return Some(Node::Leaf(f64::from(number * weight)));
         }
-        let (feature, children) = (*saved.split_indices.0.get(at)?, [left as u32, right as u32]);
-        let missing_left = saved.default_left.0.get(at)?.0;
-        let Ok(place) = saved.categories_nodes.0.binary_search(&(at as u32)) else {
-            // It goes left below the number, not up to it.
-            let test = Test::AtMost(f64::from(Some(number).filter(|it| !it.is_nan())?.next_down()));
+        let (feature, children) = (*saved.split_indices.0.get(node_index)?, [left as u32, right as u32]);
+        let missing_left = saved.default_left.0.get(node_index)?.0;
+        let Ok(index) = saved.categories_nodes.0.binary_search(&(node_index as u32)) else {
+            // XGBoost tests `<`, not `<=`.
+            let test =
+                Test::AtMost(f64::from(Some(number).filter(|threshold| !threshold.is_nan())?.next_down()));
             return Some(Node::Split(Split { feature, test, missing_left, zero_missing }, children));
         };
-        let (from, count) = (*saved.categories_segments.0.get(place)?, *saved.categories_sizes.0.get(place)?);
+        let (from, count) = (*saved.categories_segments.0.get(index)?, *saved.categories_sizes.0.get(index)?);
         let mut codes = saved.categories.0.get(from as usize..)?.get(..count as usize)?.to_vec();
         codes.sort_unstable();
         let split =
-            Split { feature, test: Test::Among(codes.into()), missing_left: !missing_left, zero_missing };
+            Split { feature, test: Test::InSet(codes.into()), missing_left: !missing_left, zero_missing };
         Some(Node::Split(split, [children[1], children[0]]))
     };
     (0..saved.left_children.0.len()).map(node).collect()
