@@ -12,7 +12,7 @@ mod outcome_table;
 mod upgrade;
 
 use crate::learner::shared::LEARNER;
-use crate::results::watch::{DRIFT, EXPERIMENTS};
+use crate::results::watch::{DRIFT_JOB, EXPERIMENTS_JOB};
 use delta::Submission;
 use merger::{MergeOutcome, Merger};
 use node_runtime::consumer::Consumer;
@@ -139,7 +139,7 @@ async fn merge_until_superseded(core: &Core, job: &JobContext, mut merger: Merge
             }
         }
         if std::mem::take(&mut has_merged) {
-            [LEARNER, EXPERIMENTS, DRIFT].into_iter().for_each(|job| notify(core, job, MERGED_KEY));
+            [LEARNER, EXPERIMENTS_JOB, DRIFT_JOB].into_iter().for_each(|job| notify(core, job, MERGED_KEY));
         }
         if !publisher.publish_if_due(&*core.store, &merger, (core.clock)(), job).await? {
             return Ok(());

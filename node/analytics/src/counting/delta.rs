@@ -5,7 +5,7 @@ use crate::learner::sample::{self, HourCounts};
 use crate::learner::sources::candidates;
 use crate::metrics;
 use crate::results::counts::{Activity, CountedBody};
-use crate::results::rows::{Arrivals, GroupsByDay, Total, groups_partition};
+use crate::results::rows::{Additive, Arrivals, GroupsByDay, groups_partition};
 use engine::customer::fact::{DecodedFact, decode, outcome_changes};
 use learning::OutcomeCounts;
 use node_api::origin::MessageTotals;

@@ -8,7 +8,7 @@ use super::delta::{Delta, LogRange, inbox_partition};
 use super::progress::{IGNORE_EXPIRY, Progress, corrupt_row, decode, for_each_row};
 use super::upgrade;
 use crate::learner::sample;
-use crate::results::rows::{ACTIVITY_KEY, ARRIVALS, Total, activity_partition};
+use crate::results::rows::{ACTIVITY_KEY, ARRIVALS_PARTITION, Additive, activity_partition};
 use futures_util::{StreamExt, TryStreamExt, stream};
 use learning::OutcomeCounts;
 use node_runtime::store::kv::{Document, Revision};
@@ -177,8 +177,10 @@ impl Merger {
         let origins =
             delta.origins.iter().map(|(key, sums)| (origin_totals::PARTITION.to_owned(), key.clone(), sums));
         round.add(origins.collect()).await?;
-        let arrivals =
-            delta.arrivals.iter().map(|(journey, sums)| (ARRIVALS.to_owned(), journey.clone(), sums));
+        let arrivals = delta
+            .arrivals
+            .iter()
+            .map(|(journey, sums)| (ARRIVALS_PARTITION.to_owned(), journey.clone(), sums));
         round.add(arrivals.collect()).await?;
         let hours = delta
             .sample
@@ -242,7 +244,7 @@ struct Round<'a> {
 
 impl Round<'_> {
     /// Adds sums to rows, by partition and key.
-    async fn add<T: Total + Serialize + DeserializeOwned>(
+    async fn add<T: Additive + Serialize + DeserializeOwned>(
         self,
         sums: Vec<(String, String, &T)>,
     ) -> Result<(), StoreError> {

@@ -1,10 +1,10 @@
 //! Routes for reports and KPI time series.
 
 use crate::counting::progress::Progress;
-use crate::results::kpis::{self, KpisBy, figures};
-use crate::results::overview::overview_of;
-use crate::results::query::report_of;
-use crate::results::watch::{days_of, drifts_until};
+use crate::results::kpis::{self, KpisBy, compute_kpis};
+use crate::results::overview::build_overview;
+use crate::results::query::build_report;
+use crate::results::watch::{drifts_until, read_days};
 use actix_web::{HttpRequest, web};
 use engine::customer::results::ReportKind;
 use learning::active::PlaybookState;
@@ -71,7 +71,7 @@ pub async fn report(
             None if query.phase.is_some() => {
                 return Err(Problem::not_found("unknown_report", format!("{id} has no phases; omit phase")));
             }
-            None => report_of(&*core.store, (kind, &id), &query, playbook, today(&core), rounding).await?,
+            None => build_report(&*core.store, (kind, &id), &query, playbook, today(&core), rounding).await?,
         };
     Ok(reply::json(&report))
 }
@@ -103,7 +103,7 @@ async fn phase_report(
         None => Arc::clone(&active.playbook),
     };
     let query = ResultsQuery { phase: Some(phase.number), ..query.clone() };
-    let mut report = report_of(
+    let mut report = build_report(
         &*core.store,
         (ReportKind::Experiment, id),
         &query,
@@ -139,10 +139,10 @@ pub async fn kpis(
     })?;
     let (from, to) = parse_day_range(&core, query.from.as_deref(), query.to.as_deref())?;
     let counted_until = Progress::read_for_totals(&*core.store).await?.counted_until(&*core.store).await?;
-    let days = days_of(&*core.store, from, to.since(from) + 1).await?;
+    let days = read_days(&*core.store, from, to.since(from) + 1).await?;
     let active = core.node.playbook();
     let playbook = active.as_ref().map(|active| &*active.playbook);
-    let ((total, mut items), activity) = (figures(&days, by, playbook), kpis::total_of(&days));
+    let ((total, mut items), activity) = (compute_kpis(&days, by, playbook), kpis::total_of(&days));
     if by == KpisBy::Origin {
         items = without_rounded_runs(&core, &TagMask::from_request(&request, &core), items).await?;
     }
@@ -182,14 +182,14 @@ async fn without_rounded_runs(
 pub async fn overview(core: web::Data<Core>, query: web::Query<OverviewQuery>) -> ApiResult<OverviewAnswer> {
     let active = core.node.playbook();
     let playbook = active.as_ref().map(|active| &*active.playbook);
-    Ok(reply::json(&overview_of(&*core.store, query.period.as_deref(), playbook, today(&core)).await?))
+    Ok(reply::json(&build_overview(&*core.store, query.period.as_deref(), playbook, today(&core)).await?))
 }
 
 /// `GET /v1/leads`
 pub async fn leads(core: web::Data<Core>, query: web::Query<LeadsQuery>) -> ApiResult<LeadLedgerAnswer> {
     let (from, to) = parse_day_range(&core, query.from.as_deref(), query.to.as_deref())?;
     let counted_until = Progress::read_for_totals(&*core.store).await?.counted_until(&*core.store).await?;
-    let days = days_of(&*core.store, from, to.since(from) + 1).await?;
+    let days = read_days(&*core.store, from, to.since(from) + 1).await?;
     let items = kpis::leads(&days, query.partner.as_deref());
     Ok(reply::json(&LeadLedgerAnswer {
         from: from.to_string(),
@@ -214,7 +214,7 @@ pub async fn partner_leads(
     if !caller.may_act_for(&partner) {
         return Err(Problem::forbidden("forbidden", "a partner sees only its own leads"));
     }
-    let days = days_of(&*core.store, today(&core).plus(1 - DEFAULT_DAYS), DEFAULT_DAYS).await?;
+    let days = read_days(&*core.store, today(&core).plus(1 - DEFAULT_DAYS), DEFAULT_DAYS).await?;
     let mut leads = BTreeMap::<String, u64>::new();
     for day in kpis::leads(&days, Some(&partner)) {
         *leads.entry(day.offer).or_default() += day.leads;

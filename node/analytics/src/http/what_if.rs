@@ -1,6 +1,6 @@
 //! Routes that start, read and cancel what-ifs.
 
-use crate::results::what_if::{WHAT_IFS, WhatIf, answer, start};
+use crate::results::what_if::{WHAT_IFS, WhatIf, start, to_response};
 use actix_web::{HttpRequest, web};
 use node_api::what_if::{WhatIfAnswer, WhatIfRequest};
 use node_playbooks::edits::try_edits;
@@ -38,7 +38,7 @@ pub async fn create(
     let playbooks = playbooks.map(|playbook| as_if_active(&core, playbook));
     let task =
         start(core.clone().into_inner(), caller.name(), playbooks, rounding.unwrap_or_default()).await?;
-    Ok(reply::json(&answer(task)))
+    Ok(reply::json(&to_response(task)))
 }
 
 /// `GET /v1/what-ifs/{id}`
@@ -47,7 +47,7 @@ pub async fn show(
     core: web::Data<Core>,
     caller: Caller,
 ) -> ApiResult<WhatIfAnswer> {
-    Ok(reply::json(&answer(find(&core, &id, &caller).await?)))
+    Ok(reply::json(&to_response(find(&core, &id, &caller).await?)))
 }
 
 /// `DELETE /v1/what-ifs/{id}`
@@ -58,7 +58,7 @@ pub async fn stop(
 ) -> ApiResult<WhatIfAnswer> {
     let mut task = find(&core, &id, &caller).await?;
     WHAT_IFS.stop(&core, &mut task).await?;
-    Ok(reply::json(&answer(task)))
+    Ok(reply::json(&to_response(task)))
 }
 
 async fn find(core: &Core, id: &str, caller: &Caller) -> Result<Task<WhatIf>, Problem> {

@@ -9,7 +9,7 @@
 //! candidates, see [`sources`](super::sources).
 
 use crate::counting::progress::{corrupt_row, decode, for_each_row};
-use crate::results::rows::Total;
+use crate::results::rows::Additive;
 use learning::sampling::{HOUR_MAX, IMPRESSIONS_MAX, LEVEL_MAX, POSITIVES_MAX, impression_level, level_for};
 use playbook::Timestamp;
 use playbook::base::msgpack;
@@ -116,7 +116,7 @@ pub struct HourCounts {
     maturing: BTreeMap<i64, u64>,
 }
 
-impl Total for HourCounts {
+impl Additive for HourCounts {
     fn add_all(&mut self, other: &Self) {
         self.counts.iter_mut().zip(other.counts).for_each(|(count, more)| *count += more);
         self.maturing.add_all(&other.maturing);

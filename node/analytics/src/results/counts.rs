@@ -1,7 +1,7 @@
 //! Counters recorded by turns, summed by day and group, and by day alone.
 //!
-//! Facts of different logs are added in any order, so a retraction may precede what it retracts. Group counts therefore wrap
-//! below zero until a reader [settles](GroupCounts::settle) them.
+//! Facts of different logs are added in any order, so a retraction may precede the fact that it retracts. Group counts therefore wrap below
+//! zero until a reader [normalises](GroupCounts::normalize) them.
 
 use node_api::origin::MessageTotals;
 use playbook::Name;
@@ -10,15 +10,15 @@ use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
 /// Maximum distinct offers, channels, segments and arms per day. Further offers are reported in the row `none`.
-const PARTS_PER_DAY_MAX: usize = 5_000;
+const BREAKDOWN_KEYS_MAX: usize = 5_000;
 /// Maximum distinct agent reasons per offer and day. Further ones count as `other`.
 const REASONS_MAX: usize = 32;
 
-/// What a fact says that reports are made of.
+/// The fields of a fact that reports use.
 #[derive(Clone, Debug, Default, Deserialize)]
 #[serde(default)]
 pub struct CountedBody {
-    /// What it adds for the customer.
+    /// The counter increments for the customer.
     pub counts: Vec<CountEntry>,
     channel: Option<Name>,
     offers: Vec<OfferShown>,
@@ -45,7 +45,7 @@ pub struct CountedBody {
     retracted: bool,
     partner: Option<Name>,
     partner_pays: Option<f64>,
-    /// The stages of a message that the fact is the first to prove; `None`: its state alone says how far it came.
+    /// The delivery stages that this fact is the first to prove. If `None`, only `state` gives the stage.
     reached: Option<Vec<Name>>,
     by: Option<Name>,
     reason_code: Option<Name>,
@@ -61,21 +61,22 @@ impl CountedBody {
         kind == "consent" && self.state.as_deref() == Some("withdrawn")
     }
 
-    /// The journey and the step that a fact of this kind records an arrival at.
+    /// The journey and step, if the fact records a customer's arrival at a step.
     pub fn arrival(&self, kind: &str) -> Option<(&Name, &Name)> {
         let is_arrival =
             kind == "journey" && matches!(self.event.as_deref(), Some("entered" | "step")) && !self.migrated;
         self.journey.as_ref().zip(self.step.as_ref()).filter(|_| is_arrival)
     }
 
-    /// The keys of the lifetime totals that it adds to: its origin's, and that of the run that entered its journey.
+    /// The keys of the lifetime totals that the fact adds to: its origin, and the campaign run that started its journey.
     pub fn origin_keys(&self) -> impl Iterator<Item = String> {
-        let own = self.origin.as_deref().map(str::to_owned);
-        let of_run = self.campaign.as_deref().map(campaign_key).filter(|key| Some(key) != own.as_ref());
-        own.into_iter().chain(of_run)
+        let origin_key = self.origin.as_deref().map(str::to_owned);
+        let run_key =
+            self.campaign.as_deref().map(campaign_key).filter(|key| Some(key) != origin_key.as_ref());
+        origin_key.into_iter().chain(run_key)
     }
 
-    /// What a fact of this kind adds to those totals.
+    /// The fact's contribution to the lifetime totals.
     pub fn totals(&self, kind: &str) -> MessageTotals {
         let ActivityCounts {
             offered,
@@ -114,38 +115,43 @@ impl CountedBody {
     }
 
     fn activity(&self, kind: &str) -> ActivityCounts {
-        let mut one = ActivityCounts::default();
+        let mut counts = ActivityCounts::default();
         match kind {
-            // The decision that it replaces has counted the offer.
-            "decision" if self.state.as_deref() == Some("repeated") => one.decisions = 1,
-            "decision" => (one.decisions, one.offered) = (1, u64::from(!self.offers.is_empty())),
+            // The original decision has already counted the offer.
+            "decision" if self.state.as_deref() == Some("repeated") => counts.decisions = 1,
+            "decision" => (counts.decisions, counts.offered) = (1, u64::from(!self.offers.is_empty())),
             "response" | "contact" => {
-                let said = self.response.as_deref().or(self.state.as_deref());
-                let is = |word: &str| u64::from(said == Some(word) && self.applied != Some(false));
-                let reached =
-                    |stage: &str| Some(u64::from(self.reached.as_ref()?.iter().any(|one| **one == *stage)));
-                one.sent = reached("sent").unwrap_or_else(|| is("sent"));
-                one.sent_with_origin = if self.origin.is_some() { one.sent } else { 0 };
-                (one.delivered, one.opened) =
+                let status = self.response.as_deref().or(self.state.as_deref());
+                let count_if =
+                    |expected: &str| u64::from(status == Some(expected) && self.applied != Some(false));
+                let reached = |stage: &str| {
+                    Some(u64::from(
+                        self.reached.as_ref()?.iter().any(|reached_stage| **reached_stage == *stage),
+                    ))
+                };
+                counts.sent = reached("sent").unwrap_or_else(|| count_if("sent"));
+                counts.sent_with_origin = if self.origin.is_some() { counts.sent } else { 0 };
+                (counts.delivered, counts.opened) =
                     (reached("delivered").unwrap_or(0), reached("opened").unwrap_or(0));
-                (one.clicked, one.accepted, one.rejected) = (is("clicked"), is("accepted"), is("rejected"));
-                (one.parts, one.message_cost) = (self.parts as u64, self.message_cost);
-                one.cost = self.cost.unwrap_or(0.0);
+                (counts.clicked, counts.accepted, counts.rejected) =
+                    (count_if("clicked"), count_if("accepted"), count_if("rejected"));
+                (counts.parts, counts.message_cost) = (self.parts as u64, self.message_cost);
+                counts.cost = self.cost.unwrap_or(0.0);
             }
             _ => {}
         }
-        one
+        counts
     }
 
-    /// What the fact is counted for beside everything: `offer:data-xl`, `segment:young`.
-    fn parts(&self, offer: Option<&Name>) -> Vec<String> {
-        let named = |by: &str, id: &Name| format!("{by}:{id}");
+    /// The breakdown keys that the fact counts under besides the total, such as `offer:data-xl` and `segment:young`.
+    fn breakdown_keys(&self, offer: Option<&Name>) -> Vec<String> {
+        let key_for = |dimension: &str, id: &Name| format!("{dimension}:{id}");
         let arm = self.experiment.as_ref().zip(self.experiment_arm.as_ref());
         let arm = arm.map(|(experiment, arm)| format!("arm:{experiment}/{arm}"));
-        let offer = offer.map(|id| named("offer", id));
-        let channel = self.channel.as_ref().map(|id| named("channel", id));
-        let segments = self.segments.iter().map(|id| named("segment", id));
-        let origin = self.origin.as_ref().map(|key| named("origin", key));
+        let offer = offer.map(|id| key_for("offer", id));
+        let channel = self.channel.as_ref().map(|id| key_for("channel", id));
+        let segments = self.segments.iter().map(|id| key_for("segment", id));
+        let origin = self.origin.as_ref().map(|key| key_for("origin", key));
         offer.into_iter().chain(channel).chain(origin).chain(arm).chain(segments).collect()
     }
 }
@@ -156,11 +162,11 @@ struct OfferShown {
     offer: Name,
 }
 
-/// What a customer adds to one group.
+/// One customer's increment to a group's counts.
 #[derive(Clone, Debug, Default, PartialEq, Deserialize)]
 #[serde(default)]
 pub struct CountEntry {
-    /// What it is about: `offer`, `use_case` ..
+    /// The report kind, such as `offer` or `use_case`.
     pub kind: String,
     pub id: String,
     /// The customer's group.
@@ -169,146 +175,147 @@ pub struct CountEntry {
     pub channel: String,
     /// The day of the first decision.
     pub day: String,
-    /// `customers`, `accepted`, `outcome:purchase` ..
-    pub what: String,
-    /// Whether it is the customer's first of this.
+    /// The counter's name, such as `customers`, `accepted` or `outcome:purchase`.
+    #[serde(rename = "what")]
+    pub metric: String,
+    /// Whether this is the customer's first event for the metric.
     pub first: bool,
-    /// What it is worth.
+    /// The amount of this event.
     pub amount: Option<f64>,
-    /// What all of the customer's are worth by now.
+    /// The customer's cumulative amount, including this event.
     pub total: Option<f64>,
-    /// The chance to be dealt to this group.
-    pub chance: Option<f64>,
-    /// For how many events it stands; one when left out.
+    /// The probability of being assigned to this group.
+    #[serde(rename = "chance")]
+    pub probability: Option<f64>,
+    /// The number of events; defaults to one.
     pub events: Option<f64>,
-    /// What it gains, in the tenant's currency.
+    /// The gain in the tenant's currency.
     pub worth: f64,
-    /// The customer's gains less losses and costs by now.
+    /// The customer's cumulative gains minus losses and costs.
     pub net: f64,
-    /// In how many earlier rounds of the run the customer counted.
+    /// The number of earlier rounds of the run in which the customer was counted.
     pub repeats: f64,
-    /// The version of the exposure rule; `None`: the earlier one.
+    /// The version of the exposure rule; `None` for the legacy rule.
     pub rule: Option<f64>,
     /// The customer's segments at its exposure.
     pub segments: Vec<String>,
-    /// Whether it is taken out of the counts instead.
+    /// Whether the entry is subtracted instead of added.
     pub retracted: bool,
 }
 
-/// Customers who came to something on one day, by group and by the channel of their first decision.
+/// The customers exposed on one day, by group and by the channel of their first decision.
 pub type GroupsOfDay = BTreeMap<String, BTreeMap<String, GroupCounts>>;
 
-/// Customers of one group, and what came of them.
+/// The size and results of one group.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub struct GroupCounts {
-    /// Each once.
+    /// Distinct customers.
     #[serde(rename = "n")]
     pub customers: u64,
-    /// For each of them one divided by the chance to be dealt to the group.
-    #[serde(rename = "c", default, skip_serializing_if = "is_nothing")]
-    pub inverse_chances: f64,
-    /// Retracted customers whose chance is not known, and so is still in that sum.
-    #[serde(rename = "u", default, skip_serializing_if = "is_nothing")]
-    pub unknown_chances: f64,
-    /// What came of them, by its name.
+    /// The sum of the customers' inverse assignment probabilities.
+    #[serde(rename = "c", default, skip_serializing_if = "is_zero")]
+    pub inverse_probabilities: f64,
+    /// The number of retracted customers whose probability is unknown, and so is still in that sum.
+    #[serde(rename = "u", default, skip_serializing_if = "is_zero")]
+    pub unknown_probabilities: f64,
+    /// The results, by metric name.
     #[serde(rename = "t", default, skip_serializing_if = "BTreeMap::is_empty")]
     pub tallies: BTreeMap<String, ResultCount>,
-    /// Of the customers, those counted under today's exposure rule.
+    /// Customers counted under the current exposure rule.
     #[serde(rename = "v", default)]
     pub current: u64,
-    /// For each of them the earlier rounds in which it counted, added up.
-    #[serde(rename = "r", default, skip_serializing_if = "is_nothing")]
+    /// The sum over customers of the earlier rounds in which they were counted.
+    #[serde(rename = "r", default, skip_serializing_if = "is_zero")]
     pub repeats: f64,
-    /// The squares of each customer's gains less losses and costs, added up.
-    #[serde(rename = "q", default, skip_serializing_if = "is_nothing")]
+    /// The sum of squares of the customers' net values.
+    #[serde(rename = "q", default, skip_serializing_if = "is_zero")]
     pub net_squares: f64,
     /// The same counts for each segment.
     #[serde(rename = "s", default, skip_serializing_if = "BTreeMap::is_empty")]
     pub segments: BTreeMap<String, GroupCounts>,
-    /// Whether its messages, if it has any, include some without an origin. That holds for rows that lack the field.
-    #[serde(rename = "l", default = "always")]
+    /// Whether some of the group's messages have no origin. Defaults to true for rows written before this field existed.
+    #[serde(rename = "l", default = "default_true")]
     pub lacks_origins: bool,
 }
 
-/// What came of customers, of one kind.
+/// A group's totals for one metric.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub struct ResultCount {
-    /// Customers with at least one.
+    /// Customers with at least one event.
     #[serde(rename = "n")]
     pub customers: u64,
-    /// How often.
     #[serde(rename = "e")]
     pub events: u64,
-    /// What all are worth.
-    #[serde(rename = "s", default, skip_serializing_if = "is_nothing")]
+    /// The sum of the amounts.
+    #[serde(rename = "s", default, skip_serializing_if = "is_zero")]
     pub sum: f64,
-    /// The squares of what each customer's are worth, added up.
-    #[serde(rename = "q", default, skip_serializing_if = "is_nothing")]
+    /// The sum of squares of the per-customer amounts.
+    #[serde(rename = "q", default, skip_serializing_if = "is_zero")]
     pub squares: f64,
-    /// What all gain in the tenant's currency; costs are negative.
-    #[serde(rename = "w", default, skip_serializing_if = "is_nothing")]
+    /// The total gain in the tenant's currency; costs are negative.
+    #[serde(rename = "w", default, skip_serializing_if = "is_zero")]
     pub worth: f64,
 }
 
-fn always() -> bool {
+fn default_true() -> bool {
     true
 }
 
-fn is_nothing(sum: &f64) -> bool {
+fn is_zero(sum: &f64) -> bool {
     *sum == 0.0
 }
 
 impl GroupCounts {
-    /// Adds what a fact says, or takes it out.
+    /// Adds an entry, or subtracts a retracted one.
     pub fn add(&mut self, entry: &CountEntry) {
-        let mut one = GroupCounts::default();
-        // By how much the square of a customer's total grows.
+        let mut increment = GroupCounts::default();
+        // The increase in the square of a customer's total.
         let growth = |total: f64, added: f64| total * total - (total - added) * (total - added);
-        if entry.what == "customers" {
-            one.customers = 1;
-            one.current = u64::from(entry.rule.is_some());
-            one.repeats = entry.repeats;
-            // A customer of the earlier rule does not remember its chance.
-            let inverse = entry.chance.filter(|chance| *chance > 0.0).map(f64::recip);
-            one.inverse_chances = inverse.unwrap_or(0.0);
-            one.unknown_chances = -f64::from(entry.retracted && inverse.is_none());
+        if entry.metric == "customers" {
+            increment.customers = 1;
+            increment.current = u64::from(entry.rule.is_some());
+            increment.repeats = entry.repeats;
+            // Customers counted under the legacy rule have no recorded probability.
+            let inverse = entry.probability.filter(|probability| *probability > 0.0).map(f64::recip);
+            increment.inverse_probabilities = inverse.unwrap_or(0.0);
+            increment.unknown_probabilities = -f64::from(entry.retracted && inverse.is_none());
         } else {
             let (sum, total) = entry.amount.zip(entry.total).unwrap_or_default();
             let (customers, events) =
                 (u64::from(entry.first), entry.events.map_or(1, |events| events as u64));
             let count =
                 ResultCount { customers, events, sum, squares: growth(total, sum), worth: entry.worth };
-            one.tallies.insert(entry.what.clone(), count);
-            one.net_squares = growth(entry.net, entry.worth);
+            increment.tallies.insert(entry.metric.clone(), count);
+            increment.net_squares = growth(entry.net, entry.worth);
         }
         let sign = if entry.retracted { -1 } else { 1 };
-        self.add_signed(&one, sign);
+        self.add_signed(&increment, sign);
         for segment in &entry.segments {
-            self.segments.entry(segment.clone()).or_default().add_signed(&one, sign);
+            self.segments.entry(segment.clone()).or_default().add_signed(&increment, sign);
         }
     }
 
-    /// Adds other customers.
-    pub fn absorb(&mut self, other: &GroupCounts) {
+    pub fn merge(&mut self, other: &GroupCounts) {
         self.add_signed(other, 1);
         for (segment, counts) in &other.segments {
             self.segments.entry(segment.clone()).or_default().add_signed(counts, 1);
         }
     }
 
-    /// Makes stored counts fit to be read: nothing is negative, and a retracted customer of unknown chance had the mean one.
-    pub fn settle(&mut self) {
+    /// Prepares stored counts for reading: clamps negative counts, and assumes the mean probability for retracted customers without one.
+    pub fn normalize(&mut self) {
         let clamp = |count: &mut u64| *count = (*count as i64).max(0) as u64;
         [&mut self.customers, &mut self.current].into_iter().for_each(clamp);
-        if self.unknown_chances > 0.0 {
+        if self.unknown_probabilities > 0.0 {
             let customers = self.customers as f64;
-            self.inverse_chances *= customers / (customers + std::mem::take(&mut self.unknown_chances));
+            self.inverse_probabilities *=
+                customers / (customers + std::mem::take(&mut self.unknown_probabilities));
         }
         self.tallies.retain(|_, tally| {
             [&mut tally.customers, &mut tally.events].into_iter().for_each(clamp);
             tally.events > 0
         });
-        self.segments.values_mut().for_each(GroupCounts::settle);
+        self.segments.values_mut().for_each(GroupCounts::normalize);
     }
 
     /// Whether it has customers of the earlier exposure rule.
@@ -316,14 +323,14 @@ impl GroupCounts {
         self.current < self.customers
     }
 
-    /// Whether it has messages that were credited by offer and charged as one part.
+    /// Whether the group has legacy messages, which were credited by offer and charged as a single SMS part.
     pub fn has_legacy_messages(&self) -> bool {
         self.lacks_origins && self.tallies.contains_key("sent")
     }
 
-    /// What has happened of one kind.
-    pub fn tally(&self, what: &str) -> ResultCount {
-        self.tallies.get(what).copied().unwrap_or_default()
+    /// The totals for one metric.
+    pub fn tally(&self, metric: &str) -> ResultCount {
+        self.tallies.get(metric).copied().unwrap_or_default()
     }
 
     fn add_signed(&mut self, other: &GroupCounts, sign: i8) {
@@ -334,12 +341,12 @@ impl GroupCounts {
         self.lacks_origins = self.has_legacy_messages() || other.has_legacy_messages();
         self.customers = plus(self.customers, other.customers);
         self.current = plus(self.current, other.current);
-        self.inverse_chances += sign * other.inverse_chances;
-        self.unknown_chances += sign * other.unknown_chances;
+        self.inverse_probabilities += sign * other.inverse_probabilities;
+        self.unknown_probabilities += sign * other.unknown_probabilities;
         self.repeats += sign * other.repeats;
         self.net_squares += sign * other.net_squares;
-        for (what, count) in &other.tallies {
-            let tally = self.tallies.entry(what.clone()).or_default();
+        for (metric, count) in &other.tallies {
+            let tally = self.tallies.entry(metric.clone()).or_default();
             tally.customers = plus(tally.customers, count.customers);
             tally.events = plus(tally.events, count.events);
             tally.sum += sign * count.sum;
@@ -352,61 +359,58 @@ impl GroupCounts {
 /// One day's activity across all customers.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub struct Activity {
-    /// Of everything.
+    /// The overall totals.
     #[serde(default)]
     pub all: ActivityCounts,
-    /// Of single offers, channels, arms and segments: `offer:data-xl`, `arm:push-growth/more`.
-    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
-    pub parts: BTreeMap<String, ActivityCounts>,
-    /// How many decisions each reason kept offers away from.
+    /// The breakdown by offer, channel, arm and segment: `offer:data-xl`, `arm:push-growth/more`.
+    #[serde(rename = "parts", default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub breakdown: BTreeMap<String, ActivityCounts>,
+    /// For each reason, the number of decisions in which it withheld offers.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub withheld: BTreeMap<String, u64>,
-    /// Events that count.
+    /// Totals by outcome id.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub outcomes: BTreeMap<String, ResultCount>,
-    /// The same of single arms and segments.
-    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
-    pub outcomes_of: BTreeMap<String, Outcomes>,
-    /// What partners owe for their offers, by partner and offer.
+    /// Outcome totals by arm and segment.
+    #[serde(rename = "outcomes_of", default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub outcome_breakdown: BTreeMap<String, Outcomes>,
+    /// Billable leads, by partner and offer.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub leads: BTreeMap<String, BTreeMap<String, LeadCount>>,
-    /// What agents did with recommendations, by offer.
+    /// Agent feedback on recommendations, by offer.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub feedback: BTreeMap<String, FeedbackCount>,
 }
 
-/// What agents did with the recommendations of one offer.
+/// Agent feedback on the recommendations of one offer.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub struct FeedbackCount {
-    /// How many they followed.
     #[serde(rename = "f")]
     pub followed: u64,
-    /// How many they dismissed, by reason.
+    /// Dismissals by reason.
     #[serde(rename = "d")]
     pub dismissed: BTreeMap<String, u64>,
 }
 
-/// Events that count, by what they count as.
+/// Totals by outcome id.
 pub type Outcomes = BTreeMap<String, ResultCount>;
 
 /// Acceptances that a partner pays for.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub struct LeadCount {
-    /// How many.
     #[serde(rename = "n")]
     pub leads: u64,
-    /// What it owes for all of them.
+    /// The total that the partner owes.
     #[serde(rename = "s")]
     pub amount: f64,
 }
 
-/// How often.
+/// Counts of decisions, messages and responses, with their costs.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub struct ActivityCounts {
-    /// Questions answered.
     #[serde(rename = "d", default)]
     pub decisions: u64,
-    /// Of those, with an offer; it is the first one that counts.
+    /// Decisions that returned an offer. Only the top offer is credited.
     #[serde(rename = "o", default)]
     pub offered: u64,
     /// Messages sent.
@@ -418,35 +422,34 @@ pub struct ActivityCounts {
     /// Messages opened.
     #[serde(rename = "s", default)]
     pub opened: u64,
-    /// Offers followed.
+    /// Offers clicked.
     #[serde(rename = "f", default)]
     pub clicked: u64,
     /// Offers accepted.
     #[serde(rename = "a", default)]
     pub accepted: u64,
-    /// Offers refused.
+    /// Offers rejected.
     #[serde(rename = "r", default)]
     pub rejected: u64,
     /// Turns in which a customer withdrew consents.
     #[serde(rename = "x", default)]
     pub opt_outs: u64,
-    /// What the messages and the accepted offers cost.
-    #[serde(rename = "c", default, skip_serializing_if = "is_nothing")]
+    /// The cost of the messages and the accepted offers.
+    #[serde(rename = "c", default, skip_serializing_if = "is_zero")]
     pub cost: f64,
-    /// What the messages alone cost.
-    #[serde(rename = "k", default, skip_serializing_if = "is_nothing")]
+    /// The cost of the messages alone.
+    #[serde(rename = "k", default, skip_serializing_if = "is_zero")]
     pub message_cost: f64,
-    /// The parts of the sent messages.
+    /// Billed message parts, such as SMS segments.
     #[serde(rename = "p", default)]
     pub parts: u64,
-    /// Less than `sent` if some were counted before origins and parts were.
+    /// Less than `sent` if some messages predate the recording of origins and parts.
     #[serde(rename = "g", default)]
     pub sent_with_origin: u64,
 }
 
 impl ActivityCounts {
-    /// Adds others.
-    pub fn absorb(&mut self, other: &ActivityCounts) {
+    pub fn merge(&mut self, other: &ActivityCounts) {
         self.decisions += other.decisions;
         self.offered += other.offered;
         self.sent += other.sent;
@@ -462,10 +465,12 @@ impl ActivityCounts {
         self.sent_with_origin += other.sent_with_origin;
     }
 
-    /// What is left without a part of it.
+    /// The remainder after subtracting `part`.
     pub fn without(&self, part: &ActivityCounts) -> ActivityCounts {
-        // What rounding leaves is no cost.
-        let rest = |all: f64, part: f64| Some(all - part).filter(|left| *left > all * 1e-9).unwrap_or(0.0);
+        // Ignore floating-point residue.
+        let rest = |total: f64, part: f64| {
+            Some(total - part).filter(|remainder| *remainder > total * 1e-9).unwrap_or(0.0)
+        };
         ActivityCounts {
             decisions: self.decisions.saturating_sub(part.decisions),
             offered: self.offered.saturating_sub(part.offered),
@@ -484,23 +489,23 @@ impl ActivityCounts {
     }
 }
 
-fn absorb_outcomes(all: &mut Outcomes, other: &Outcomes) {
+fn merge_outcomes(totals: &mut Outcomes, other: &Outcomes) {
     for (id, count) in other {
-        let known = all.entry(id.clone()).or_default();
-        known.events += count.events;
-        known.sum += count.sum;
-        known.squares += count.squares;
-        known.worth += count.worth;
+        let existing = totals.entry(id.clone()).or_default();
+        existing.events += count.events;
+        existing.sum += count.sum;
+        existing.squares += count.squares;
+        existing.worth += count.worth;
     }
 }
 
 impl Activity {
-    /// Adds a fact of this kind. Whether it said anything.
+    /// Adds a fact of this kind. Returns whether it affected any count.
     pub fn add(&mut self, kind: &str, body: &CountedBody) -> bool {
-        let one = body.activity(kind);
+        let counts = body.activity(kind);
         let offer = match kind {
             "decision" => {
-                // Silence outranks the lesser offers of most lists; it keeps a decision away only when it outranks all.
+                // The option to stay silent outranks some offer in most decisions, so count it only when it outranks all of them.
                 for reason in
                     body.withheld.iter().filter(|reason| body.offers.is_empty() || ***reason != *"silence")
                 {
@@ -512,10 +517,10 @@ impl Activity {
                 let Some(id) = &body.outcome else { return false };
                 let (sum, worth) = (body.amount.unwrap_or(0.0), body.worth.unwrap_or(0.0));
                 let count = ResultCount { customers: 0, events: 1, sum, squares: sum.powi(2), worth };
-                let one = Outcomes::from([(id.to_string(), count)]);
-                absorb_outcomes(&mut self.outcomes, &one);
-                for part in body.parts(None).into_iter().filter(|part| !part.starts_with("channel:")) {
-                    absorb_outcomes(self.outcomes_of.entry(part).or_default(), &one);
+                let increment = Outcomes::from([(id.to_string(), count)]);
+                merge_outcomes(&mut self.outcomes, &increment);
+                for key in body.breakdown_keys(None).into_iter().filter(|key| !key.starts_with("channel:")) {
+                    merge_outcomes(self.outcome_breakdown.entry(key).or_default(), &increment);
                 }
                 return true;
             }
@@ -524,7 +529,7 @@ impl Activity {
                 if is_applied {
                     self.add_feedback(body);
                 }
-                if one == ActivityCounts::default() {
+                if counts == ActivityCounts::default() {
                     return is_applied && body.by.as_deref() == Some("agent");
                 }
                 body.offer.as_ref()
@@ -536,13 +541,13 @@ impl Activity {
             let lead = offers.entry(offer.to_string()).or_default();
             (lead.leads, lead.amount) = (lead.leads + 1, lead.amount + pays);
         }
-        self.all.absorb(&one);
-        for part in body.parts(offer) {
-            if self.parts.len() < PARTS_PER_DAY_MAX
-                || !part.starts_with("offer:")
-                || self.parts.contains_key(&part)
+        self.all.merge(&counts);
+        for key in body.breakdown_keys(offer) {
+            if self.breakdown.len() < BREAKDOWN_KEYS_MAX
+                || !key.starts_with("offer:")
+                || self.breakdown.contains_key(&key)
             {
-                self.parts.entry(part).or_default().absorb(&one);
+                self.breakdown.entry(key).or_default().merge(&counts);
             }
         }
         true
@@ -557,7 +562,7 @@ impl Activity {
             _ => return,
         };
         let Some(offer) = body.offer.as_deref() else { return };
-        if self.feedback.len() >= PARTS_PER_DAY_MAX && !self.feedback.contains_key(offer) {
+        if self.feedback.len() >= BREAKDOWN_KEYS_MAX && !self.feedback.contains_key(offer) {
             return;
         }
         let count = self.feedback.entry(offer.to_owned()).or_default();
@@ -570,57 +575,63 @@ impl Activity {
         *count.dismissed.entry(if has_room { reason } else { "other" }.to_owned()).or_default() += 1;
     }
 
-    /// Drops the parts that a stored day has no room for, before they are added to it.
+    /// Drops the breakdown keys that would exceed a stored day's limits, before merging into it.
     pub fn trim_to_fit(&mut self, day: &Activity) {
-        fn trim<T>(added: &mut BTreeMap<String, T>, known: &BTreeMap<String, T>, prefix: &str, max: usize) {
-            let mut room = max.saturating_sub(known.len());
+        fn trim<T>(
+            added: &mut BTreeMap<String, T>,
+            existing: &BTreeMap<String, T>,
+            prefix: &str,
+            max: usize,
+        ) {
+            let mut capacity = max.saturating_sub(existing.len());
             added.retain(|name, _| {
-                let is_new = name.starts_with(prefix) && !known.contains_key(name);
-                let has_room = !is_new || room > 0;
-                room = room.saturating_sub(usize::from(is_new));
+                let is_new = name.starts_with(prefix) && !existing.contains_key(name);
+                let has_room = !is_new || capacity > 0;
+                capacity = capacity.saturating_sub(usize::from(is_new));
                 has_room
             });
         }
-        trim(&mut self.parts, &day.parts, "offer:", PARTS_PER_DAY_MAX);
-        // Callers can name runs in request ids. Offers leave room for them.
-        trim(&mut self.parts, &day.parts, "origin:campaign:", 2 * PARTS_PER_DAY_MAX);
-        trim(&mut self.feedback, &day.feedback, "", PARTS_PER_DAY_MAX);
+        trim(&mut self.breakdown, &day.breakdown, "offer:", BREAKDOWN_KEYS_MAX);
+        // Callers can create run names through request ids, so cap these too. The higher limit keeps offers from crowding them out.
+        trim(&mut self.breakdown, &day.breakdown, "origin:campaign:", 2 * BREAKDOWN_KEYS_MAX);
+        trim(&mut self.feedback, &day.feedback, "", BREAKDOWN_KEYS_MAX);
         for (offer, count) in &mut self.feedback {
-            let Some(known) = day.feedback.get(offer) else { continue };
-            let all: u64 = count.dismissed.values().sum();
-            trim(&mut count.dismissed, &known.dismissed, "", REASONS_MAX);
-            let others = all - count.dismissed.values().sum::<u64>();
+            let Some(existing) = day.feedback.get(offer) else { continue };
+            let total: u64 = count.dismissed.values().sum();
+            trim(&mut count.dismissed, &existing.dismissed, "", REASONS_MAX);
+            let others = total - count.dismissed.values().sum::<u64>();
             if others > 0 {
                 *count.dismissed.entry("other".to_owned()).or_default() += others;
             }
         }
     }
 
-    /// Adds what happened at another time.
-    pub fn absorb(&mut self, other: &Activity) {
-        self.all.absorb(&other.all);
+    pub fn merge(&mut self, other: &Activity) {
+        self.all.merge(&other.all);
         for (partner, offers) in &other.leads {
             for (offer, count) in offers {
-                let known = self.leads.entry(partner.clone()).or_default().entry(offer.clone()).or_default();
-                (known.leads, known.amount) = (known.leads + count.leads, known.amount + count.amount);
+                let existing =
+                    self.leads.entry(partner.clone()).or_default().entry(offer.clone()).or_default();
+                (existing.leads, existing.amount) =
+                    (existing.leads + count.leads, existing.amount + count.amount);
             }
         }
-        for (part, counts) in &other.parts {
-            self.parts.entry(part.clone()).or_default().absorb(counts);
+        for (key, counts) in &other.breakdown {
+            self.breakdown.entry(key.clone()).or_default().merge(counts);
         }
         for (reason, count) in &other.withheld {
             *self.withheld.entry(reason.clone()).or_default() += count;
         }
         for (offer, count) in &other.feedback {
-            let known = self.feedback.entry(offer.clone()).or_default();
-            known.followed += count.followed;
+            let existing = self.feedback.entry(offer.clone()).or_default();
+            existing.followed += count.followed;
             for (reason, count) in &count.dismissed {
-                *known.dismissed.entry(reason.clone()).or_default() += count;
+                *existing.dismissed.entry(reason.clone()).or_default() += count;
             }
         }
-        absorb_outcomes(&mut self.outcomes, &other.outcomes);
-        for (part, outcomes) in &other.outcomes_of {
-            absorb_outcomes(self.outcomes_of.entry(part.clone()).or_default(), outcomes);
+        merge_outcomes(&mut self.outcomes, &other.outcomes);
+        for (key, outcomes) in &other.outcome_breakdown {
+            merge_outcomes(self.outcome_breakdown.entry(key.clone()).or_default(), outcomes);
         }
     }
 }
@@ -629,8 +640,15 @@ impl Activity {
 mod tests {
     use super::*;
 
-    fn entry(what: &str, first: bool, amount: Option<f64>, total: Option<f64>) -> CountEntry {
-        CountEntry { what: what.into(), first, amount, total, chance: Some(0.5), ..CountEntry::default() }
+    fn entry(metric: &str, first: bool, amount: Option<f64>, total: Option<f64>) -> CountEntry {
+        CountEntry {
+            metric: metric.into(),
+            first,
+            amount,
+            total,
+            probability: Some(0.5),
+            ..CountEntry::default()
+        }
     }
 
     #[test]
@@ -642,13 +660,13 @@ mod tests {
             [(r#"{"n": 1}"#, false), (r#"{"n": 1, "t": {"sent": {"n": 1, "e": 1}}}"#, true)]
         {
             let mut counts: GroupCounts = serde_json::from_str(stored).unwrap();
-            counts.absorb(&new);
+            counts.merge(&new);
             assert_eq!(counts.has_legacy_messages(), is_legacy, "{stored}");
         }
     }
 
     #[test]
-    fn squares_are_those_of_customers_and_not_of_events() {
+    fn sum_of_squares_is_per_customer_not_per_event() {
         let mut counts = GroupCounts::default();
         counts.add(&entry("customers", true, None, None));
         counts.add(&entry("customers", true, None, None));
@@ -656,12 +674,12 @@ mod tests {
         counts.add(&entry("outcome:purchase", false, Some(20.0), Some(30.0)));
         counts.add(&entry("outcome:purchase", true, Some(5.0), Some(5.0)));
         let purchases = counts.tallies["outcome:purchase"];
-        assert_eq!((counts.customers, counts.inverse_chances), (2, 4.0));
+        assert_eq!((counts.customers, counts.inverse_probabilities), (2, 4.0));
         assert_eq!((purchases.customers, purchases.events), (2, 3));
         assert_eq!((purchases.sum, purchases.squares), (35.0, 30.0 * 30.0 + 5.0 * 5.0));
-        let mut both = counts.clone();
-        both.absorb(&counts);
-        assert_eq!((both.customers, both.tallies["outcome:purchase"].events), (4, 6));
+        let mut merged = counts.clone();
+        merged.merge(&counts);
+        assert_eq!((merged.customers, merged.tallies["outcome:purchase"].events), (4, 6));
     }
 
     #[test]
@@ -675,45 +693,45 @@ mod tests {
             ..CountedBody::default()
         };
         assert!(day.add("decision", &decision));
-        let answer = CountedBody {
+        let response = CountedBody {
             response: Some("accepted".into()),
             offer: Some("xl".into()),
             applied: Some(true),
             ..CountedBody::default()
         };
-        assert!(day.add("response", &answer));
-        assert!(!day.add("response", &CountedBody { applied: Some(false), ..answer }));
+        assert!(day.add("response", &response));
+        assert!(!day.add("response", &CountedBody { applied: Some(false), ..response }));
         assert_eq!((day.all.decisions, day.all.offered, day.all.accepted), (1, 1, 1));
-        assert_eq!((day.parts["offer:xl"].accepted, day.parts["channel:app"].offered), (1, 1));
-        assert!(!day.parts.contains_key("offer:s"), "the first one counts");
+        assert_eq!((day.breakdown["offer:xl"].accepted, day.breakdown["channel:app"].offered), (1, 1));
+        assert!(!day.breakdown.contains_key("offer:s"), "the first one counts");
         assert_eq!(day.withheld["cap"], 1);
     }
 
     #[test]
     fn daily_activity_has_segments_arms_and_payments() {
         let mut day = Activity::default();
-        let marked = CountedBody {
+        let base = CountedBody {
             segments: vec!["young".into(), "city".into()],
             experiment: Some("push".into()),
             experiment_arm: Some("more".into()),
             ..CountedBody::default()
         };
-        let answer = CountedBody {
+        let response = CountedBody {
             response: Some("accepted".into()),
             offer: Some("coffee".into()),
             cost: Some(0.5),
             partner: Some("beans".into()),
             partner_pays: Some(2.0),
-            ..marked.clone()
+            ..base.clone()
         };
-        assert!(day.add("response", &answer) && day.add("response", &answer));
-        let bought = CountedBody { outcome: Some("purchase".into()), amount: Some(9.0), ..marked };
-        assert!(day.add("outcome", &bought));
-        assert_eq!((day.parts["segment:city"].accepted, day.parts["arm:push/more"].cost), (2, 1.0));
+        assert!(day.add("response", &response) && day.add("response", &response));
+        let purchase = CountedBody { outcome: Some("purchase".into()), amount: Some(9.0), ..base };
+        assert!(day.add("outcome", &purchase));
+        assert_eq!((day.breakdown["segment:city"].accepted, day.breakdown["arm:push/more"].cost), (2, 1.0));
         assert_eq!(day.leads["beans"]["coffee"], LeadCount { leads: 2, amount: 4.0 });
-        assert_eq!(day.outcomes_of["segment:young"]["purchase"].sum, 9.0);
-        let mut both = day.clone();
-        both.absorb(&day);
-        assert_eq!(both.outcomes_of["arm:push/more"]["purchase"].events, 2);
+        assert_eq!(day.outcome_breakdown["segment:young"]["purchase"].sum, 9.0);
+        let mut merged = day.clone();
+        merged.merge(&day);
+        assert_eq!(merged.outcome_breakdown["arm:push/more"]["purchase"].events, 2);
     }
 }

@@ -7,7 +7,7 @@ use playbook::Playbook;
 use playbook::statistics::shares::Share;
 use std::collections::{BTreeMap, BTreeSet};
 
-/// The row of what has no offer, channel or arm.
+/// The row for activity without an offer, channel or arm.
 const NONE: &str = "none";
 
 playbook::word_enum! {
@@ -26,68 +26,73 @@ playbook::word_enum! {
     }
 }
 
-/// All days together.
+/// Sums the activity of all days.
 pub fn total_of(days: &[(String, Activity)]) -> Activity {
     let mut total = Activity::default();
-    days.iter().for_each(|(_, activity)| total.absorb(activity));
+    days.iter().for_each(|(_, activity)| total.merge(activity));
     total
 }
 
-/// All days together, and each day, offer, channel, segment or arm. The playbook knows the units.
-pub fn figures(
+/// The KPIs in total, and for each day, offer, channel, segment or arm. The playbook supplies the units.
+pub fn compute_kpis(
     days: &[(String, Activity)],
     by: KpisBy,
     playbook: Option<&Playbook>,
 ) -> (KpiAnswer, Vec<KpiAnswer>) {
     let total = total_of(days);
-    let whole = |id: &str, activity: &Activity| figure(id, &activity.all, &activity.outcomes, playbook);
+    let overall_row =
+        |id: &str, activity: &Activity| kpi_row(id, &activity.all, &activity.outcomes, playbook);
     if by == KpisBy::Day {
-        return (whole("total", &total), days.iter().map(|(day, activity)| whole(day, activity)).collect());
+        return (
+            overall_row("total", &total),
+            days.iter().map(|(day, activity)| overall_row(day, activity)).collect(),
+        );
     }
     let (mut items, mut rest_outcomes) = (Vec::new(), total.outcomes.clone());
-    let mut parts = ActivityCounts::default();
-    for name in BTreeSet::from_iter(total.parts.keys().chain(total.outcomes_of.keys())) {
+    let mut attributed = ActivityCounts::default();
+    for name in BTreeSet::from_iter(total.breakdown.keys().chain(total.outcome_breakdown.keys())) {
         let Some(id) = name.strip_prefix(by.as_str()).and_then(|name| name.strip_prefix(':')) else {
             continue;
         };
-        let counts = total.parts.get(name).copied().unwrap_or_default();
-        let outcomes = total.outcomes_of.get(name).cloned().unwrap_or_default();
-        items.push(figure(id, &counts, &outcomes, playbook));
-        parts.absorb(&counts);
+        let counts = total.breakdown.get(name).copied().unwrap_or_default();
+        let outcomes = total.outcome_breakdown.get(name).cloned().unwrap_or_default();
+        items.push(kpi_row(id, &counts, &outcomes, playbook));
+        attributed.merge(&counts);
         for (id, count) in &outcomes {
-            let left = rest_outcomes.entry(id.clone()).or_default();
-            (left.events, left.sum) = (left.events.saturating_sub(count.events), left.sum - count.sum);
-            left.worth -= count.worth;
+            let remainder = rest_outcomes.entry(id.clone()).or_default();
+            (remainder.events, remainder.sum) =
+                (remainder.events.saturating_sub(count.events), remainder.sum - count.sum);
+            remainder.worth -= count.worth;
         }
     }
-    let rest = total.all.without(&parts);
-    rest_outcomes.retain(|_, left| left.events > 0);
+    let rest = total.all.without(&attributed);
+    rest_outcomes.retain(|_, remainder| remainder.events > 0);
     // Segments overlap, so they have no remainder.
     if by != KpisBy::Segment && (rest != ActivityCounts::default() || !rest_outcomes.is_empty()) {
         let id = if items.iter().any(|item| item.id == NONE) { "(none)" } else { NONE };
-        items.push(figure(id, &rest, &rest_outcomes, playbook));
+        items.push(kpi_row(id, &rest, &rest_outcomes, playbook));
     }
-    (whole("total", &total), items)
+    (overall_row("total", &total), items)
 }
 
-/// What agents did with recommendations, by offer.
+/// Agent feedback on recommendations, by offer.
 pub fn feedback(total: &Activity) -> BTreeMap<String, FeedbackAnswer> {
-    let answer = |count: &FeedbackCount| {
+    let to_response = |count: &FeedbackCount| {
         let (followed, dismissed) = (count.followed, count.dismissed.values().sum::<u64>());
         let follow_rate = Share { count: followed, total: followed + dismissed }.into();
         FeedbackAnswer { followed, dismissed, follow_rate, reasons: count.dismissed.clone() }
     };
-    total.feedback.iter().map(|(offer, count)| (offer.clone(), answer(count))).collect()
+    total.feedback.iter().map(|(offer, count)| (offer.clone(), to_response(count))).collect()
 }
 
-/// What partners owe, by day, partner and offer.
+/// Billable leads, by day, partner and offer.
 pub fn leads(days: &[(String, Activity)], partner: Option<&str>) -> Vec<LeadsAnswer> {
-    let mut told = Vec::new();
+    let mut rows = Vec::new();
     for (day, activity) in days {
-        let meant =
+        let selected =
             activity.leads.iter().filter(|(name, _)| partner.is_none_or(|partner| **name == *partner));
-        for (partner, offers) in meant {
-            told.extend(offers.iter().map(|(offer, count)| LeadsAnswer {
+        for (partner, offers) in selected {
+            rows.extend(offers.iter().map(|(offer, count)| LeadsAnswer {
                 day: day.clone(),
                 partner: partner.clone(),
                 offer: offer.clone(),
@@ -96,14 +101,14 @@ pub fn leads(days: &[(String, Activity)], partner: Option<&str>) -> Vec<LeadsAns
             }));
         }
     }
-    told
+    rows
 }
 
-fn figure(id: &str, counts: &ActivityCounts, outcomes: &Outcomes, playbook: Option<&Playbook>) -> KpiAnswer {
+fn kpi_row(id: &str, counts: &ActivityCounts, outcomes: &Outcomes, playbook: Option<&Playbook>) -> KpiAnswer {
     let ActivityCounts { decisions, offered, sent, delivered, opened, clicked, accepted, rejected, .. } =
         *counts;
     let cost = Some(counts.cost).filter(|cost| *cost > 0.0);
-    // What was shown on the day before can be answered today.
+    // Responses can exceed impressions, because yesterday's offer may get its response today.
     let rate = |count: u64| Share { count, total: offered.max(count) }.into();
     let outcome = |id: &str, count: &ResultCount| KpiOutcomeAnswer {
         unit: playbook.and_then(|playbook| unit_of(playbook.results.outcome(id)?)),
@@ -142,7 +147,7 @@ mod tests {
     use crate::results::counts::LeadCount;
 
     #[test]
-    fn figures_add_up_and_cost_what_facts_said() {
+    fn kpi_rows_add_up_and_use_the_recorded_costs() {
         let counts = |offered, sent, accepted, cost| ActivityCounts {
             decisions: offered,
             offered,
@@ -151,21 +156,21 @@ mod tests {
             cost,
             ..ActivityCounts::default()
         };
-        let parts = [("channel:sms", counts(10, 8, 2, 4.0)), ("offer:xl", counts(6, 5, 0, 0.0))];
-        let parts = parts.map(|(name, counts)| (name.to_owned(), counts)).into();
+        let breakdown = [("channel:sms", counts(10, 8, 2, 4.0)), ("offer:xl", counts(6, 5, 0, 0.0))];
+        let breakdown = breakdown.map(|(name, counts)| (name.to_owned(), counts)).into();
         let lead = LeadCount { leads: 2, amount: 3.0 };
         let leads = [("beans".to_owned(), [("coffee".to_owned(), lead)].into())].into();
-        let day = Activity { all: counts(10, 8, 2, 4.0), parts, leads, ..Activity::default() };
+        let day = Activity { all: counts(10, 8, 2, 4.0), breakdown, leads, ..Activity::default() };
         let days = [("2026-01-01".to_owned(), day.clone()), ("2026-01-02".to_owned(), day)];
-        let (total, items) = figures(&days, KpisBy::Day, None);
+        let (total, items) = compute_kpis(&days, KpisBy::Day, None);
         assert_eq!((total.offered, total.accepted, items.len()), (20, 4, 2));
         assert_eq!((total.cost, total.cost_per_acceptance, items[0].cost), (Some(8.0), Some(2.0), Some(4.0)));
         assert!((total.acceptance_rate.rate - 0.2).abs() < 1e-12);
-        let (_, offers) = figures(&days, KpisBy::Offer, None);
+        let (_, offers) = compute_kpis(&days, KpisBy::Offer, None);
         assert_eq!((offers[0].id.as_str(), offers[0].offered, offers[0].cost), ("xl", 12, None));
         assert_eq!((offers[1].id.as_str(), offers[1].offered, offers[1].cost), ("none", 8, Some(8.0)));
-        let owed = super::leads(&days, Some("beans"));
-        assert_eq!((owed.len(), owed[1].day.as_str(), owed[1].leads), (2, "2026-01-02", 2));
+        let lead_rows = super::leads(&days, Some("beans"));
+        assert_eq!((lead_rows.len(), lead_rows[1].day.as_str(), lead_rows[1].leads), (2, "2026-01-02", 2));
         assert!(super::leads(&days, Some("others")).is_empty());
     }
 }

@@ -1,11 +1,12 @@
-//! The whole programme in one calendar period and the one before: its effect against the universal holdout, and its activity.
+//! Summarises the whole marketing programme in one calendar period and the previous one: its effect against the universal holdout, and its
+//! activity.
 
 use crate::counting::progress::Progress;
-use crate::results::kpis::{KpisBy, figures};
-use crate::results::query::programme;
-use crate::results::report::{Filter, Groups, Reported, Span, add_up};
-use crate::results::rows::groups_of;
-use crate::results::watch::days_of;
+use crate::results::kpis::{KpisBy, compute_kpis};
+use crate::results::query::programme_groups;
+use crate::results::report::{Filter, Groups, ReportSubject, Span, sum_groups};
+use crate::results::rows::read_groups;
+use crate::results::watch::read_days;
 use engine::customer::results::{OPTIMISED, ReportKind};
 use node_api::report::{EstimateAnswer, OverviewAnswer, PeriodAnswer, ProgrammeAnswer};
 use node_web::error::Problem;
@@ -16,16 +17,16 @@ use playbook::{Name, Playbook};
 use storage::{Store, StoreError};
 
 /// The length of the trend.
-const MONTHS: usize = 12;
+const TREND_MONTHS: usize = 12;
 
 /// The overview of a period such as `2026-03`, or of this month.
-pub async fn overview_of(
+pub async fn build_overview(
     store: &dyn Store,
     period: Option<&str>,
     playbook: Option<&Playbook>,
     today: Day,
 ) -> Result<OverviewAnswer, Problem> {
-    let period = period.map_or(Ok(Period::containing(today)[0]), |text| read_period(text, today))?;
+    let period = period.map_or(Ok(Period::containing(today)[0]), |text| parse_period(text, today))?;
     let (before, is_running) = (period_before(period), today <= period.last());
     let last = today.min(period.last());
     let last_before = match is_running {
@@ -37,26 +38,26 @@ pub async fn overview_of(
     let mut holdouts = playbook.iter().flat_map(|playbook| &playbook.holdouts);
     let holdout = holdouts.find(|holdout| holdout.matches.is_none()).map(|holdout| &holdout.id);
     let (kind, id) = (ReportKind::Experiment, holdout.map_or("", |id| &**id));
-    let assigned = groups_of(store, kind.as_str(), id, &Span::default()).await?;
-    let all_time = add_up(&assigned, &Span::default(), Filter::default());
+    let assigned = read_groups(store, kind.as_str(), id, &Span::default()).await?;
+    let all_time = sum_groups(&assigned, &Span::default(), Filter::default());
     let churn = playbook.and_then(|playbook| churn_outcome(playbook, &all_time));
-    let reported = Reported { kind, id, playbook, days: None };
+    let subject = ReportSubject { kind, id, playbook, days: None };
     let effect_in = async |period: Period| {
-        let groups = programme(store, id, &assigned, Some(period)).await?;
-        Ok::<_, StoreError>(effect(&reported, &groups, period, churn.as_deref()))
+        let groups = programme_groups(store, id, &assigned, Some(period)).await?;
+        Ok::<_, StoreError>(effect(&subject, &groups, period, churn.as_deref()))
     };
     let (mut months, mut month) = (Vec::new(), Period::containing(last)[0]);
-    for _ in 0..MONTHS {
+    for _ in 0..TREND_MONTHS {
         months.extend(effect_in(month).await?);
         month = period_before(month);
     }
     months.reverse();
 
-    let days = days_of(store, period.first(), last.since(period.first()) + 1).await?;
-    let days_before = days_of(store, before.first(), last_before.since(before.first()) + 1).await?;
-    let (activity, by_day) = figures(&days, KpisBy::Day, playbook);
-    let (activity_before, _) = figures(&days_before, KpisBy::Day, playbook);
-    let answer = |period: Period, to: Day, activity, programme| PeriodAnswer {
+    let days = read_days(store, period.first(), last.since(period.first()) + 1).await?;
+    let days_before = read_days(store, before.first(), last_before.since(before.first()) + 1).await?;
+    let (activity, by_day) = compute_kpis(&days, KpisBy::Day, playbook);
+    let (activity_before, _) = compute_kpis(&days_before, KpisBy::Day, playbook);
+    let period_response = |period: Period, to: Day, activity, programme| PeriodAnswer {
         period: period.to_string(),
         from: period.first().to_string(),
         to: to.to_string(),
@@ -64,8 +65,8 @@ pub async fn overview_of(
         programme,
     };
     Ok(OverviewAnswer {
-        current: answer(period, last, activity, effect_in(period).await?),
-        previous: answer(before, last_before, activity_before, effect_in(before).await?),
+        current: period_response(period, last, activity, effect_in(period).await?),
+        previous: period_response(before, last_before, activity_before, effect_in(before).await?),
         is_running,
         holdout: holdout.cloned(),
         churn_outcome: churn.clone(),
@@ -73,14 +74,14 @@ pub async fn overview_of(
         counted_until,
         months,
         days: by_day,
-        offers: figures(&days, KpisBy::Offer, playbook).1,
+        offers: compute_kpis(&days, KpisBy::Offer, playbook).1,
     })
 }
 
-fn read_period(text: &str, today: Day) -> Result<Period, Problem> {
+fn parse_period(text: &str, today: Day) -> Result<Period, Problem> {
     let year = text.get(..4).unwrap_or_default();
-    let firsts = (1..=12).filter_map(|month| Day::parse(&format!("{year}-{month:02}-01")));
-    let detail = match firsts.flat_map(Period::containing).find(|period| period.to_string() == text) {
+    let month_starts = (1..=12).filter_map(|month| Day::parse(&format!("{year}-{month:02}-01")));
+    let detail = match month_starts.flat_map(Period::containing).find(|period| period.to_string() == text) {
         Some(period) if period.first() <= today => return Ok(period),
         Some(_) => format!("period {text} has not begun; today is {today}"),
         None => format!("period must be a month, quarter or year (2026-03, 2026-Q1, 2026), not {text:?}"),
@@ -88,17 +89,20 @@ fn read_period(text: &str, today: Day) -> Result<Period, Problem> {
     Err(Problem::bad_request("bad_date", detail))
 }
 
-/// The month before a month, the quarter before a quarter, the year before a year.
+/// The previous period of the same granularity: month, quarter or year.
 fn period_before(period: Period) -> Period {
-    let length = Period::containing(period.first()).iter().position(|one| *one == period).unwrap_or(0);
-    Period::containing(period.first().plus(-1))[length]
+    let granularity =
+        Period::containing(period.first()).iter().position(|candidate| *candidate == period).unwrap_or(0);
+    Period::containing(period.first().plus(-1))[granularity]
 }
 
-/// Of the outcomes of which less is better, the one that has lost most per event. Until one has, a `worth` and the longest window decide.
+/// Picks the churn outcome: among those where less is better, the one with the highest loss per event. Ties go to an outcome with a
+/// `worth`, then to the longest window.
 fn churn_outcome(playbook: &Playbook, groups: &Groups) -> Option<Name> {
     let rank = |rule: &OutcomeDefinition| {
         let tallies = groups.values().map(|group| group.tally(&format!("outcome:{}", rule.id)));
-        let (loss, events) = tallies.fold((0.0, 0), |all, one| (all.0 - one.worth, all.1 + one.events));
+        let (loss, events) =
+            tallies.fold((0.0, 0), |total, tally| (total.0 - tally.worth, total.1 + tally.events));
         ((loss / events.max(1) as f64).ceil() as i64, rule.worth.is_some(), rule.within_ms)
     };
     let unwanted =
@@ -107,13 +111,13 @@ fn churn_outcome(playbook: &Playbook, groups: &Groups) -> Option<Name> {
 }
 
 fn effect(
-    reported: &Reported<'_>,
+    subject: &ReportSubject<'_>,
     groups: &Groups,
     period: Period,
     churn: Option<&str>,
 ) -> Option<ProgrammeAnswer> {
-    let control_customers = groups.get(reported.id).map(|group| group.customers).filter(|size| *size > 0)?;
-    let compared = reported.compare(groups, Some(reported.id));
+    let control_customers = groups.get(subject.id).map(|group| group.customers).filter(|size| *size > 0)?;
+    let compared = subject.compare(groups, Some(subject.id));
     let treated = compared.into_iter().find(|group| group.id == OPTIMISED && group.customers > 0)?;
     let churned = churn.and_then(|id| treated.outcomes.get(id)?.incremental);
     Some(ProgrammeAnswer {
@@ -122,11 +126,11 @@ fn effect(
         control_customers,
         fair: treated.fair,
         net_value: treated.net_value,
-        churn_avoided: churned.map(|more| EstimateAnswer {
-            total: 0.0 - more.total,
-            low: 0.0 - more.high,
-            high: 0.0 - more.low,
-            verdict: more.verdict,
+        churn_avoided: churned.map(|increase| EstimateAnswer {
+            total: 0.0 - increase.total,
+            low: 0.0 - increase.high,
+            high: 0.0 - increase.low,
+            verdict: increase.verdict,
         }),
     })
 }

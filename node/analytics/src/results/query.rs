@@ -1,11 +1,11 @@
-//! Answers a request for a report: reads its rows, compares its groups, and adds what the reader must know.
+//! Builds a report: reads its rows, compares its groups, and adds caveats.
 
 use crate::counting::progress::Progress;
 use crate::results::counts::GroupCounts;
-use crate::results::report::{Filter, Groups, Reported, Span, add_up};
+use crate::results::report::{Filter, Groups, ReportSubject, Span, sum_groups};
 use crate::results::rounding::round_groups;
-use crate::results::rows::{GroupsByDay, groups_of};
-use crate::results::summary::sentences;
+use crate::results::rows::{GroupsByDay, read_groups};
+use crate::results::summary::summarize;
 use engine::customer::results::{FOLLOW_UP, ReportKind, period_id};
 use node_api::campaign::ROUNDING_NOTICE;
 use node_api::report::{ResultsAnswer, ResultsQuery, parse_day};
@@ -20,11 +20,11 @@ use playbook::base::day::{Day, Period};
 use playbook::phases::report_id;
 use storage::{Store, StoreError};
 
-/// The report of something, by its kind and id. For an experiment, `playbook` must be that of `query.phase`.
+/// Builds the report with this kind and id. For an experiment, `playbook` must be that of `query.phase`.
 ///
 /// # Errors
-/// 404 `unknown_report` for what there is not and never was, 400 `bad_date`, `unknown_group`, those of the store.
-pub async fn report_of(
+/// 404 `unknown_report` for an item that has never existed, 400 `bad_date` or `unknown_group`, and store errors.
+pub async fn build_report(
     store: &dyn Store,
     (kind, id): (ReportKind, &str),
     query: &ResultsQuery,
@@ -39,18 +39,21 @@ pub async fn report_of(
         && holdouts.any(|holdout| *holdout.id == *id && holdout.matches.is_none());
     let progress = Progress::read_for_totals(store).await?;
     let mut span = Span { from: from.map(|day| day.to_string()), to: to.map(|day| day.to_string()) };
-    let counted_as = report_id(&id.into(), query.phase.unwrap_or(1));
-    let counted = groups_of(store, kind.as_str(), &counted_as, &span).await?;
+    let counts_id = report_id(&id.into(), query.phase.unwrap_or(1));
+    let daily_groups = read_groups(store, kind.as_str(), &counts_id, &span).await?;
     // A 404 would reveal that a rounded run has selected nobody.
-    if counted.is_empty()
+    if daily_groups.is_empty()
         && !rounding.is_rounded()
-        && !playbook.is_some_and(|playbook| has(playbook, kind, id))
+        && !playbook.is_some_and(|playbook| is_declared(playbook, kind, id))
     {
-        return Err(Problem::not_found("unknown_report", why_missing(store, kind, id, playbook).await?));
+        return Err(Problem::not_found(
+            "unknown_report",
+            explain_missing_report(store, kind, id, playbook).await?,
+        ));
     }
     let mut groups =
-        add_up(&counted, &span, Filter { channel: query.channel.as_deref(), legacy: query.legacy });
-    let first_day = counted.keys().next().and_then(|day| Day::parse(day));
+        sum_groups(&daily_groups, &span, Filter { channel: query.channel.as_deref(), legacy: query.legacy });
+    let first_day = daily_groups.keys().next().and_then(|day| Day::parse(day));
     let is_open = !is_programme && to.is_none_or(|to| to >= today);
     let days = first_day.filter(|_| is_open).map(|first| f64::from(today.since(first).max(0) + 1));
     let mut notes = Vec::new();
@@ -62,9 +65,9 @@ pub async fn report_of(
         // The shortest calendar period that contains both days.
         let mut periods = from.or(to).into_iter().flat_map(Period::containing);
         let period = periods.find(|period| to.unwrap_or(today) <= period.last());
-        let rows = groups_of(store, kind.as_str(), id, &Span::default()).await?;
-        let assigned = programme(store, id, &rows, period).await?;
-        // A store of an earlier release shows its counts until customers are assigned.
+        let rows = read_groups(store, kind.as_str(), id, &Span::default()).await?;
+        let assigned = programme_groups(store, id, &rows, period).await?;
+        // After an upgrade, keep showing the legacy counts until customers have been assigned.
         if !assigned.is_empty() {
             if groups.values().any(GroupCounts::is_legacy) {
                 notes.push(
@@ -81,14 +84,14 @@ pub async fn report_of(
             ));
         }
     }
-    let reported = Reported { kind, id, playbook, days };
-    let order = reported.order(&groups);
+    let subject = ReportSubject { kind, id, playbook, days };
+    let order = subject.order(&groups);
     if let Some(unknown) = query.against.as_ref().filter(|against| !order.contains(against)) {
         let detail = format!("there is no group {unknown} here; there are {}", order.join(", "));
         return Err(Problem::bad_request("unknown_group", detail));
     }
-    let against = query.against.clone().or_else(|| reported.control(&groups));
-    let answers = reported.compare(&groups, against.as_deref());
+    let against = query.against.clone().or_else(|| subject.control(&groups));
+    let compared = subject.compare(&groups, against.as_deref());
     let legacy = groups.values().any(GroupCounts::is_legacy);
     let mut summary = Vec::from_iter(legacy.then(|| LEGACY.to_owned()));
     let has_legacy_messages = groups.values().any(GroupCounts::has_legacy_messages);
@@ -103,7 +106,11 @@ pub async fn report_of(
         kind.as_str().replace('_', " ")
     ));
     }
-    summary.extend(sentences(&answers, against.as_deref(), playbook.map(|it| &*it.tenant.currency)));
+    summary.extend(summarize(
+        &compared,
+        against.as_deref(),
+        playbook.map(|playbook| &*playbook.tenant.currency),
+    ));
     summary.extend(notes);
     if groups.contains_key(FOLLOW_UP) && against.is_none() {
         summary.push(NEEDS_OWN_HOLDOUT.to_owned());
@@ -116,19 +123,19 @@ pub async fn report_of(
     if progress.has_gap {
         summary.push("Some facts were removed before they were counted.".to_owned());
     }
-    let experiment = reported.experiment();
+    let experiment = subject.experiment();
     Ok(ResultsAnswer {
         kind: kind.as_str().into(),
         id: id.to_owned(),
         from: span.from,
         to: span.to,
         counted_until: progress.counted_until(store).await?,
-        hypothesis: experiment.and_then(|one| one.hypothesis.clone()),
-        decided_by: experiment.and_then(|one| one.kpi.clone()),
-        measure: experiment.map(|one| one.measure.as_str().to_owned()),
-        margin: experiment.and_then(|one| one.margin),
-        guardrails: experiment.map_or_else(Vec::new, |one| one.guardrails.clone()),
-        until: experiment.and_then(|one| one.until).map(Time),
+        hypothesis: experiment.and_then(|experiment| experiment.hypothesis.clone()),
+        decided_by: experiment.and_then(|experiment| experiment.kpi.clone()),
+        measure: experiment.map(|experiment| experiment.measure.as_str().to_owned()),
+        margin: experiment.and_then(|experiment| experiment.margin),
+        guardrails: experiment.map_or_else(Vec::new, |experiment| experiment.guardrails.clone()),
+        until: experiment.and_then(|experiment| experiment.until).map(Time),
         stopped: None,
         phase: query.phase,
         phases: Vec::new(),
@@ -137,14 +144,14 @@ pub async fn report_of(
         currency: playbook.map(|playbook| playbook.tenant.currency.clone()),
         legacy: legacy || has_legacy_messages,
         covers_all_marketing,
-        segments: reported.compare_segments(&groups, against.as_deref()),
+        segments: subject.compare_segments(&groups, against.as_deref()),
         against,
-        groups: answers,
+        groups: compared,
         told: summary,
     })
 }
 
-async fn why_missing(
+async fn explain_missing_report(
     store: &dyn Store,
     kind: ReportKind,
     id: &str,
@@ -176,22 +183,23 @@ const LEGACY_MESSAGES: &str = "Some messages were counted before origins were re
 const NEEDS_OWN_HOLDOUT: &str =
     "It leads after earlier marketing, which the universal holdout never gets: give it a holdout of its own.";
 
-/// Both sides of a universal holdout in a calendar period, or else since the assignment. `assigned` are the holdout's own rows.
-pub(super) async fn programme(
+/// The counts of a universal holdout and of all other customers, in a calendar period or else since their assignment. `assigned` holds the
+/// holdout's own report rows.
+pub(super) async fn programme_groups(
     store: &dyn Store,
     holdout: &str,
     assigned: &GroupsByDay,
     period: Option<Period>,
 ) -> Result<Groups, StoreError> {
-    let until_its_end = Span { from: None, to: period.map(|period| period.last().to_string()) };
+    let span = Span { from: None, to: period.map(|period| period.last().to_string()) };
     let filter = Filter { legacy: Some(false), channel: None };
-    let mut groups = add_up(assigned, &until_its_end, filter);
+    let mut groups = sum_groups(assigned, &span, filter);
     if let Some(period) = period.filter(|_| !groups.is_empty()) {
         let (kind, id) = (ReportKind::Experiment.as_str(), period_id(holdout, period));
-        let results = add_up(&groups_of(store, kind, &id, &until_its_end).await?, &until_its_end, filter);
+        let results = sum_groups(&read_groups(store, kind, &id, &span).await?, &span, filter);
         for (id, counts) in &mut groups {
             keep_customers_only(counts);
-            results.get(id).into_iter().for_each(|results| counts.absorb(results));
+            results.get(id).into_iter().for_each(|results| counts.merge(results));
         }
     }
     Ok(groups)
@@ -203,15 +211,15 @@ fn keep_customers_only(counts: &mut GroupCounts) {
     counts.segments.values_mut().for_each(keep_customers_only);
 }
 
-fn has(playbook: &Playbook, kind: ReportKind, id: &str) -> bool {
+fn is_declared(playbook: &Playbook, kind: ReportKind, id: &str) -> bool {
     match kind {
-        ReportKind::UseCase => playbook.use_cases.iter().any(|one| *one.id == *id),
+        ReportKind::UseCase => playbook.use_cases.iter().any(|use_case| *use_case.id == *id),
         ReportKind::Offer => playbook.offer(id).is_some(),
-        ReportKind::Campaign => playbook.calendar.iter().any(|one| *one.id == *id),
+        ReportKind::Campaign => playbook.calendar.iter().any(|entry| *entry.id == *id),
         ReportKind::Journey => playbook.journeys.get(id).is_some(),
         ReportKind::Experiment => {
-            playbook.experiments.iter().any(|one| *one.id == *id)
-                || playbook.holdouts.iter().any(|one| *one.id == *id)
+            playbook.experiments.iter().any(|experiment| *experiment.id == *id)
+                || playbook.holdouts.iter().any(|holdout| *holdout.id == *id)
         }
     }
 }

@@ -4,7 +4,7 @@ use crate::results::counts::{GroupCounts, ResultCount};
 use crate::results::report::Groups;
 use node_web::masks::counts::Rounding;
 
-/// Leaves out the groups, segments and outcomes that are rounded to nobody.
+/// Omits the groups, segments and outcomes that round to zero customers.
 pub(super) fn round_groups(groups: &Groups, rounding: Rounding) -> Groups {
     let rounded = groups.iter().map(|(id, counts)| (id.clone(), round_group(counts, rounding)));
     rounded.filter(|(_, counts)| counts.customers > 0).collect()
@@ -12,12 +12,12 @@ pub(super) fn round_groups(groups: &Groups, rounding: Rounding) -> Groups {
 
 fn round_group(counts: &GroupCounts, rounding: Rounding) -> GroupCounts {
     let scale = |sum: f64| rounding.scale(sum, counts.customers);
-    let tallies = counts.tallies.iter().map(|(what, tally)| (what.clone(), round_tally(tally, rounding)));
+    let tallies = counts.tallies.iter().map(|(metric, tally)| (metric.clone(), round_tally(tally, rounding)));
     GroupCounts {
         customers: rounding.apply(counts.customers),
         current: rounding.apply(counts.current),
-        inverse_chances: scale(counts.inverse_chances),
-        unknown_chances: scale(counts.unknown_chances),
+        inverse_probabilities: scale(counts.inverse_probabilities),
+        unknown_probabilities: scale(counts.unknown_probabilities),
         repeats: scale(counts.repeats),
         net_squares: scale(counts.net_squares),
         tallies: tallies.filter(|(_, tally)| tally.customers > 0).collect(),

@@ -1,6 +1,6 @@
-//! The totals of reports in the store: a row for each day of each thing that is reported, and one for each day's activity.
+//! The stored totals of reports: a row per report and day, and a row for each day's activity.
 //!
-//! A row expires `reports_days` after its last change. Leaves out how rows are written ([`crate::counting`]).
+//! A row expires `reports_days` after its last change. [`crate::counting`] writes the rows.
 
 use crate::counting::progress::{IGNORE_EXPIRY, decode, for_each_row};
 use crate::results::counts::{Activity, GroupCounts, GroupsOfDay};
@@ -11,44 +11,44 @@ use storage::{RowRange, Store, StoreError};
 
 /// The key of the one row in a day's partition.
 pub(crate) const ACTIVITY_KEY: &str = "activity";
-/// Days of a report read at once, of some kilobytes each.
-const DAYS_AT_ONCE: usize = 200;
+/// Each day's row is a few kilobytes.
+const DAYS_PER_PAGE: usize = 200;
 
-/// The counts of something that is reported, by day.
+/// One report's counts, by day.
 pub type GroupsByDay = BTreeMap<String, GroupsOfDay>;
 
 /// Counts that add up in any order.
-pub(crate) trait Total: Default {
+pub(crate) trait Additive: Default {
     fn add_all(&mut self, other: &Self);
 }
 
-impl Total for u64 {
+impl Additive for u64 {
     fn add_all(&mut self, other: &Self) {
         *self += other;
     }
 }
 
-impl Total for GroupCounts {
-    fn add_all(&mut self, other: &Self) {
-        self.absorb(other);
-    }
-}
-
-impl Total for MessageTotals {
+impl Additive for GroupCounts {
     fn add_all(&mut self, other: &Self) {
         self.merge(other);
     }
 }
 
-impl Total for Activity {
+impl Additive for MessageTotals {
     fn add_all(&mut self, other: &Self) {
-        let mut added = other.clone();
-        added.trim_to_fit(self);
-        self.absorb(&added);
+        self.merge(other);
     }
 }
 
-impl<K: Ord + Clone, T: Total> Total for BTreeMap<K, T> {
+impl Additive for Activity {
+    fn add_all(&mut self, other: &Self) {
+        let mut added = other.clone();
+        added.trim_to_fit(self);
+        self.merge(&added);
+    }
+}
+
+impl<K: Ord + Clone, T: Additive> Additive for BTreeMap<K, T> {
     fn add_all(&mut self, other: &Self) {
         other.iter().for_each(|(key, sums)| self.entry(key.clone()).or_default().add_all(sums));
     }
@@ -56,19 +56,16 @@ impl<K: Ord + Clone, T: Total> Total for BTreeMap<K, T> {
 
 /// How often customers have reached each step of a journey.
 pub type Arrivals = BTreeMap<playbook::Name, u64>;
-/// The partition with one row of them for each journey.
-pub(crate) const ARRIVALS: &str = "reports/steps";
+/// The partition with one row of arrivals per journey.
+pub(crate) const ARRIVALS_PARTITION: &str = "reports/steps";
 
 pub(crate) async fn read_arrivals(store: &dyn Store, journey: &str) -> Result<Arrivals, StoreError> {
-    let row = store.rows(RowRange::one(ARRIVALS, journey), IGNORE_EXPIRY).await?.pop();
+    let row = store.rows(RowRange::one(ARRIVALS_PARTITION, journey), IGNORE_EXPIRY).await?.pop();
     Ok(row.as_ref().map(decode).transpose()?.unwrap_or_default())
 }
 
-/// What was counted of something in a span of days.
-///
-/// # Errors
-/// Those of the store; [`StoreError::Corrupt`] for a row that can't be read.
-pub async fn groups_of(
+/// Reads a report's daily counts within a span. An unreadable row is a [`StoreError::Corrupt`].
+pub async fn read_groups(
     store: &dyn Store,
     kind: &str,
     id: &str,
@@ -77,11 +74,11 @@ pub async fn groups_of(
     let (partition, end) = (groups_partition(kind, id), span.to.as_ref().map(|to| format!("{to}~")));
     let from = span.from.as_deref().unwrap_or_default();
     let range =
-        RowRange { partition: &partition, from, to: end.as_deref(), descending: false, limit: DAYS_AT_ONCE };
+        RowRange { partition: &partition, from, to: end.as_deref(), descending: false, limit: DAYS_PER_PAGE };
     let mut days = GroupsByDay::new();
     for_each_row(store, range, &mut |row| {
         let mut groups: GroupsOfDay = decode(&row)?;
-        groups.values_mut().flat_map(BTreeMap::values_mut).for_each(GroupCounts::settle);
+        groups.values_mut().flat_map(BTreeMap::values_mut).for_each(GroupCounts::normalize);
         days.insert(row.key, groups);
         Ok(())
     })
@@ -89,8 +86,7 @@ pub async fn groups_of(
     Ok(days)
 }
 
-/// What happened on a day.
-pub async fn activity_of(store: &dyn Store, day: &str) -> Result<Option<Activity>, StoreError> {
+pub async fn read_activity(store: &dyn Store, day: &str) -> Result<Option<Activity>, StoreError> {
     store
         .rows(RowRange::one(&activity_partition(day), ACTIVITY_KEY), IGNORE_EXPIRY)
         .await?

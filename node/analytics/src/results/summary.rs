@@ -4,15 +4,15 @@ use crate::results::report::DAYS_NEEDED_MAX;
 use node_api::report::{GroupAnswer, MoneyAnswer, OutcomeAnswer, ResultWord, unit_label};
 
 /// The summary of a report.
-pub fn sentences(groups: &[GroupAnswer], against: Option<&str>, currency: Option<&str>) -> Vec<String> {
+pub fn summarize(groups: &[GroupAnswer], against: Option<&str>, currency: Option<&str>) -> Vec<String> {
     let Some(against) = against else {
-        let what = "There is no control group, so the incremental effect can't be measured: declare one \
+        let message = "There is no control group, so the incremental effect can't be measured: declare one \
             under holdouts.";
-        return vec![what.to_owned()];
+        return vec![message.to_owned()];
     };
-    let mut told = Vec::new();
+    let mut sentences = Vec::new();
     for group in groups.iter().filter(|group| group.fair == Some(false)) {
-        told.push(format!(
+        sentences.push(format!(
             "Sample ratio mismatch: {} has {} customers compared with {against} and should have about \
              {:.0}. Find the cause before you trust any difference.",
             group.id,
@@ -21,14 +21,16 @@ pub fn sentences(groups: &[GroupAnswer], against: Option<&str>, currency: Option
         ));
     }
     for group in groups {
-        let worse = Vec::from_iter(figures(group).filter_map(|(what, outcome)| worse_figure(what, outcome)));
+        let worse = Vec::from_iter(
+            all_metrics(group).filter_map(|(metric, outcome)| worsened_metric(metric, outcome)),
+        );
         if !worse.is_empty() {
-            told.push(format!("Worse in {} than in {against}: {}.", group.id, worse.join(", ")));
+            sentences.push(format!("Worse in {} than in {against}: {}.", group.id, worse.join(", ")));
         }
     }
     for group in groups {
         if let Some(net) = &group.net_value {
-            told.push(format!(
+            sentences.push(format!(
                 "The net incremental value of {} against {against} is {:+.2} {} ({:+.2} to {:+.2}; gains {:.2}, losses {:.2}, costs {:.2}): {}.",
                 group.id,
                 net.total,
@@ -38,42 +40,44 @@ pub fn sentences(groups: &[GroupAnswer], against: Option<&str>, currency: Option
                 net.gains,
                 net.losses,
                 net.costs,
-                verdict_words(net.per_customer.verdict, net.per_customer.days_needed),
+                describe_verdict(net.per_customer.verdict, net.per_customer.days_needed),
             ));
         }
-        for (what, outcome) in figures(group) {
-            let rate = rate_words(group, outcome, against);
-            let amount = outcome.money.as_ref().and_then(|money| amount_words(money, against, currency));
-            told.extend(
-                rate.into_iter().chain(amount).map(|words| format!("{}, {what}: {words}.", group.id)),
+        for (metric, outcome) in all_metrics(group) {
+            let rate = describe_rate(group, outcome, against);
+            let amount = outcome.money.as_ref().and_then(|money| describe_amount(money, against, currency));
+            sentences.extend(
+                rate.into_iter()
+                    .chain(amount)
+                    .map(|description| format!("{}, {metric}: {description}.", group.id)),
             );
         }
     }
-    told
+    sentences
 }
 
-/// Names the figure of an outcome that got worse, if one did.
-pub fn worse_figure(what: &str, outcome: &OutcomeAnswer) -> Option<String> {
+/// Names an outcome's rate or amount if it got worse.
+pub fn worsened_metric(metric: &str, outcome: &OutcomeAnswer) -> Option<String> {
     let is_worse = |verdict| verdict == Some(ResultWord::Worse);
     match (is_worse(outcome.verdict), outcome.money.as_ref().is_some_and(|money| is_worse(money.verdict))) {
-        (true, _) => Some(what.to_owned()),
-        (false, true) => Some(format!("{what} (amount)")),
+        (true, _) => Some(metric.to_owned()),
+        (false, true) => Some(format!("{metric} (amount)")),
         (false, false) => None,
     }
 }
 
-fn figures(group: &GroupAnswer) -> impl Iterator<Item = (&String, &OutcomeAnswer)> {
+fn all_metrics(group: &GroupAnswer) -> impl Iterator<Item = (&String, &OutcomeAnswer)> {
     group.responses.iter().chain(&group.outcomes).chain(&group.goals)
 }
 
-fn rate_words(group: &GroupAnswer, outcome: &OutcomeAnswer, against: &str) -> Option<String> {
-    let [lift, low, high, visible] =
-        [outcome.lift?, outcome.low?, outcome.high?, outcome.visible?].map(|it| it * 100.0);
-    let verdict = verdict_words(outcome.verdict, outcome.days_needed);
+fn describe_rate(group: &GroupAnswer, outcome: &OutcomeAnswer, against: &str) -> Option<String> {
+    let [lift, low, high, detectable] =
+        [outcome.lift?, outcome.low?, outcome.high?, outcome.visible?].map(|share| share * 100.0);
+    let verdict = describe_verdict(outcome.verdict, outcome.days_needed);
     let verdict = match outcome.verdict? {
         ResultWord::TooEarly if outcome.count == 0 && lift == 0.0 => "nothing has happened yet".to_owned(),
-        ResultWord::TooEarly if visible <= 100.0 => {
-            format!("{verdict}; the minimum detectable effect is now {visible:.2} points")
+        ResultWord::TooEarly if detectable <= 100.0 => {
+            format!("{verdict}; the minimum detectable effect is now {detectable:.2} points")
         }
         _ => verdict,
     };
@@ -83,16 +87,16 @@ fn rate_words(group: &GroupAnswer, outcome: &OutcomeAnswer, against: &str) -> Op
     ))
 }
 
-fn amount_words(money: &MoneyAnswer, against: &str, currency: Option<&str>) -> Option<String> {
+fn describe_amount(money: &MoneyAnswer, against: &str, currency: Option<&str>) -> Option<String> {
     let (mean, lift, low, high) = (money.mean, money.lift?, money.low?, money.high?);
     let unit = money.unit.as_deref().map_or("amount", |unit| unit_label(unit, currency));
-    let verdict = verdict_words(money.verdict, money.days_needed);
+    let verdict = describe_verdict(money.verdict, money.days_needed);
     Some(format!(
         "a mean of {mean:.2} ({unit}), {lift:+.2} against {against} ({low:+.2} to {high:+.2}): {verdict}"
     ))
 }
 
-fn verdict_words(verdict: Option<ResultWord>, days_needed: Option<u32>) -> String {
+fn describe_verdict(verdict: Option<ResultWord>, days_needed: Option<u32>) -> String {
     match (verdict, days_needed) {
         (Some(ResultWord::Better), _) => "better".to_owned(),
         (Some(ResultWord::Worse), _) => "worse".to_owned(),

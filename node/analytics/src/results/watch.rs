@@ -6,10 +6,10 @@
 use crate::counting::{FALLBACK_INTERVAL, MERGED_KEY, wait_for_change};
 use crate::metrics;
 use crate::results::counts::Activity;
-use crate::results::drift::{NEW_DAYS, OLD_DAYS, find_drifts};
-use crate::results::report::{Filter, Reported, Span, add_up};
-use crate::results::rows::{activity_of, groups_of};
-use crate::results::summary::worse_figure;
+use crate::results::drift::{BASELINE_DAYS, RECENT_DAYS, find_drifts};
+use crate::results::report::{Filter, ReportSubject, Span, sum_groups};
+use crate::results::rows::{read_activity, read_groups};
+use crate::results::summary::worsened_metric;
 use engine::customer::results::ReportKind;
 use learning::active::PlaybookState;
 use node_api::report::{DriftAnswer, GroupAnswer, ResultWord};
@@ -28,33 +28,34 @@ use storage::{Store, StoreError};
 use tracing::{info, warn};
 
 /// The names of the jobs.
-pub(crate) const EXPERIMENTS: &str = "experiments";
-pub(crate) const DRIFT: &str = "drift";
+pub(crate) const EXPERIMENTS_JOB: &str = "experiments";
+pub(crate) const DRIFT_JOB: &str = "drift";
 
-/// How often experiments that stop by themselves are checked, at most.
-const EXPERIMENTS_EVERY: Duration = Duration::from_secs(5);
-/// How often rates are checked for drift, at most. They are rates of weeks.
-const DRIFTS_EVERY: Duration = Duration::from_secs(600);
+/// The minimum interval between checks of experiments' stop rules.
+const EXPERIMENT_CHECK_INTERVAL: Duration = Duration::from_secs(5);
+/// The minimum interval between drift checks. The rates cover weeks, so they change slowly.
+const DRIFT_CHECK_INTERVAL: Duration = Duration::from_secs(600);
 
 /// Starts the jobs that stop decided experiments and report drifting rates.
 pub(crate) fn start_jobs(core: &Arc<Core>) {
-    let after_counts =
-        |name| Job::periodic(name, FALLBACK_INTERVAL).watching(MERGED_KEY).retry_after(EXPERIMENTS_EVERY);
-    core.singleton(after_counts(EXPERIMENTS), async |core, job| {
+    let after_counts = |name| {
+        Job::periodic(name, FALLBACK_INTERVAL).watching(MERGED_KEY).retry_after(EXPERIMENT_CHECK_INTERVAL)
+    };
+    core.singleton(after_counts(EXPERIMENTS_JOB), async |core, job| {
         while let Some(active) = core.node.playbook() {
             let holds = (&*core.node, core.state::<HoldRegistry>());
-            stop_decided(&*core.store, holds, &active, (core.clock)()).await?;
-            wait_for_change(job, EXPERIMENTS_EVERY).await;
+            apply_stop_rules(&*core.store, holds, &active, (core.clock)()).await?;
+            wait_for_change(job, EXPERIMENT_CHECK_INTERVAL).await;
         }
         Ok(())
     });
-    core.singleton(after_counts(DRIFT), async |core, job| {
+    core.singleton(after_counts(DRIFT_JOB), async |core, job| {
         let mut drifts = DriftWatch::default();
         while let Some(active) = core.node.playbook() {
             drifts
-                .look(&*core.store, Day::from_timestamp((core.clock)(), &active.playbook.tenant.zone))
+                .check(&*core.store, Day::from_timestamp((core.clock)(), &active.playbook.tenant.zone))
                 .await?;
-            wait_for_change(job, DRIFTS_EVERY).await;
+            wait_for_change(job, DRIFT_CHECK_INTERVAL).await;
         }
         Ok(())
     });
@@ -66,7 +67,7 @@ pub struct DriftWatch(BTreeSet<[String; 3]>);
 
 impl DriftWatch {
     /// Reports rates that have drifted or recovered.
-    pub async fn look(&mut self, store: &dyn Store, today: Day) -> Result<(), StoreError> {
+    pub async fn check(&mut self, store: &dyn Store, today: Day) -> Result<(), StoreError> {
         let drifts = drifts_until(store, today).await?;
         metrics::set_drifted_rates(drifts.len());
         let name = |drift: &DriftAnswer| [drift.by.clone(), drift.id.clone(), drift.rate.clone()];
@@ -84,35 +85,35 @@ impl DriftWatch {
     }
 }
 
-/// Another node checks now.
+/// Resets the gauge when the job moves to another node.
 impl Drop for DriftWatch {
     fn drop(&mut self) {
         metrics::set_drifted_rates(0);
     }
 }
 
-/// Rates that left what they were in the week up to this day.
+/// The rates that deviate from their baseline in the week ending on `today`.
 pub async fn drifts_until(store: &dyn Store, today: Day) -> Result<Vec<DriftAnswer>, StoreError> {
-    let count = (NEW_DAYS + OLD_DAYS) as i32;
-    let days = days_of(store, today.plus(1 - count), count).await?;
-    Ok(find_drifts(&days, today.plus(1 - NEW_DAYS as i32)))
+    let count = (RECENT_DAYS + BASELINE_DAYS) as i32;
+    let days = read_days(store, today.plus(1 - count), count).await?;
+    Ok(find_drifts(&days, today.plus(1 - RECENT_DAYS as i32)))
 }
 
-/// What happened on so many days, as far as anything did.
-pub async fn days_of(
+/// Reads the activity of `count` days, skipping days without any.
+pub async fn read_days(
     store: &dyn Store,
     from: Day,
     count: i32,
 ) -> Result<Vec<(String, Activity)>, StoreError> {
     let mut days = Vec::new();
-    for day in (0..count).map(|after| from.plus(after).to_string()) {
-        days.extend(activity_of(store, &day).await?.map(|activity| (day, activity)));
+    for day in (0..count).map(|offset| from.plus(offset).to_string()) {
+        days.extend(read_activity(store, &day).await?.map(|activity| (day, activity)));
     }
     Ok(days)
 }
 
-/// Stops the experiments of the playbook that are decided, or do harm, where their rule asks for it.
-pub async fn stop_decided(
+/// Stops conclusive or harmful experiments, according to their stop rules.
+pub async fn apply_stop_rules(
     store: &dyn Store,
     (node, holds): (&NodeState, &HoldRegistry),
     active: &PlaybookState,
@@ -124,14 +125,17 @@ pub async fn stop_decided(
             Err(error) => return Err(error),
         }
     }
-    let is_running = |one: &&Experiment| {
-        let is_stopped = active.experiment_stop(&one.id).is_some();
-        one.stop != StopRule::Never && one.enabled && one.until.is_none_or(|until| now < until) && !is_stopped
+    let is_running = |experiment: &&Experiment| {
+        let is_stopped = active.experiment_stop(&experiment.id).is_some();
+        experiment.stop != StopRule::Never
+            && experiment.enabled
+            && experiment.until.is_none_or(|until| now < until)
+            && !is_stopped
     };
     for experiment in active.playbook.experiments.iter().filter(is_running) {
         let Some(reason) = reason_to_stop(store, experiment, active).await? else { continue };
         let stop = Hold {
-            // For nodes of older versions, see the field `of_experiment`.
+            // The scope is set for compatibility with older nodes; see `Hold::stops_experiment`.
             scope: HoldScope::Journey,
             subject: experiment.id.clone(),
             reason: reason.into(),
@@ -146,7 +150,7 @@ pub async fn stop_decided(
     Ok(())
 }
 
-/// Why an experiment is to stop by now; `None`: it is not.
+/// The reason to stop an experiment now, if any.
 pub async fn reason_to_stop(
     store: &dyn Store,
     experiment: &Experiment,
@@ -154,36 +158,40 @@ pub async fn reason_to_stop(
 ) -> Result<Option<String>, StoreError> {
     let (kind, id) = (ReportKind::Experiment, &*experiment.id);
     let days =
-        groups_of(store, kind.as_str(), &active.phases.report_id(&experiment.id), &Span::default()).await?;
-    // Counts of the earlier exposure rule may be biased, and stop nothing.
-    let groups = add_up(&days, &Span::default(), Filter { legacy: Some(false), ..Filter::default() });
-    let reported = Reported { kind, id, playbook: Some(&*active.playbook), days: None };
-    Ok(why_stop(experiment, &reported.compare(&groups, reported.control(&groups).as_deref())))
+        read_groups(store, kind.as_str(), &active.phases.report_id(&experiment.id), &Span::default()).await?;
+    // Counts under the legacy exposure rule may be biased, so they must not stop an experiment.
+    let groups = sum_groups(&days, &Span::default(), Filter { legacy: Some(false), ..Filter::default() });
+    let subject = ReportSubject { kind, id, playbook: Some(&*active.playbook), days: None };
+    Ok(evaluate_stop_rule(experiment, &subject.compare(&groups, subject.control(&groups).as_deref())))
 }
 
 /// Applies an experiment's stop rule to its compared arms, of which the first is the control.
-pub fn why_stop(experiment: &Experiment, arms: &[GroupAnswer]) -> Option<String> {
+pub fn evaluate_stop_rule(experiment: &Experiment, arms: &[GroupAnswer]) -> Option<String> {
     let (control, arms) = arms.split_first().filter(|_| experiment.stop != StopRule::Never)?;
     let control = &control.id;
-    let figures = |arm: &GroupAnswer, what: &str| arm.outcomes.get(what).or(arm.responses.get(what)).cloned();
+    let outcome_of =
+        |arm: &GroupAnswer, metric: &str| arm.outcomes.get(metric).or(arm.responses.get(metric)).cloned();
     for (arm, guardrail) in
-        arms.iter().flat_map(|arm| experiment.guardrails.iter().map(move |one| (arm, one)))
+        arms.iter().flat_map(|arm| experiment.guardrails.iter().map(move |guardrail| (arm, guardrail)))
     {
-        if let Some(worse) = figures(arm, guardrail).and_then(|outcome| worse_figure(guardrail, &outcome)) {
+        if let Some(worse) =
+            outcome_of(arm, guardrail).and_then(|outcome| worsened_metric(guardrail, &outcome))
+        {
             return Some(format!("the guardrail {worse} is worse in {} than in {control}", arm.id));
         }
     }
     let kpi = experiment.kpi.as_deref()?;
     let verdict = |arm: &GroupAnswer| match experiment.measure {
-        Measure::Rate => figures(arm, kpi)?.verdict,
-        Measure::Amount => figures(arm, kpi)?.money?.verdict,
+        Measure::Rate => outcome_of(arm, kpi)?.verdict,
+        Measure::Amount => outcome_of(arm, kpi)?.money?.verdict,
     };
     let kpi = match experiment.measure {
         Measure::Rate => kpi.to_owned(),
         Measure::Amount => format!("the amount of {kpi}"),
     };
-    let arm_that_is = |word| arms.iter().find(|arm| verdict(arm) == Some(word)).map(|arm| &arm.id);
-    if let Some(arm) = arm_that_is(ResultWord::Worse) {
+    let arm_with_verdict =
+        |expected| arms.iter().find(|arm| verdict(arm) == Some(expected)).map(|arm| &arm.id);
+    if let Some(arm) = arm_with_verdict(ResultWord::Worse) {
         return Some(format!("{kpi} is worse in {arm} than in {control}"));
     }
     let is_decided = |arm: &GroupAnswer| match verdict(arm) {
@@ -194,7 +202,7 @@ pub fn why_stop(experiment: &Experiment, arms: &[GroupAnswer]) -> Option<String>
     if experiment.stop != StopRule::Decided || arms.is_empty() || !arms.iter().all(is_decided) {
         return None;
     }
-    Some(match arm_that_is(ResultWord::Better) {
+    Some(match arm_with_verdict(ResultWord::Better) {
         Some(arm) => format!("{kpi} is better in {arm} than in {control}"),
         None => {
             format!("{kpi} is the same in all arms, within the margin of {:.1} %", experiment.margin? * 100.0)
@@ -208,20 +216,20 @@ mod tests {
     use node_api::report::OutcomeAnswer;
 
     #[test]
-    fn a_rule_stops_what_is_harmful_and_what_is_decided() {
+    fn stop_rules_stop_harmful_and_conclusive_experiments() {
         let check = |verdicts: &[ResultWord], margin, harmful: Option<&str>, decided: Option<&str>| {
             let group = |(number, verdict): (usize, Option<ResultWord>)| {
                 let outcome = OutcomeAnswer { verdict, ..OutcomeAnswer::default() };
                 let outcomes = [("purchase".to_owned(), outcome)].into();
                 GroupAnswer { id: format!("arm-{number}"), outcomes, ..GroupAnswer::default() }
             };
-            let all = std::iter::once(None).chain(verdicts.iter().copied().map(Some));
-            let groups: Vec<GroupAnswer> = all.enumerate().map(group).collect();
+            let arm_verdicts = std::iter::once(None).chain(verdicts.iter().copied().map(Some));
+            let groups: Vec<GroupAnswer> = arm_verdicts.enumerate().map(group).collect();
             let experiment =
                 |stop| Experiment { stop, margin, kpi: Some("purchase".into()), ..Experiment::default() };
-            let why = |stop| why_stop(&experiment(stop), &groups);
-            assert_eq!(why(StopRule::Harmful).as_deref(), harmful, "{verdicts:?}");
-            assert_eq!(why(StopRule::Decided).as_deref(), decided, "{verdicts:?}");
+            let reason = |stop| evaluate_stop_rule(&experiment(stop), &groups);
+            assert_eq!(reason(StopRule::Harmful).as_deref(), harmful, "{verdicts:?}");
+            assert_eq!(reason(StopRule::Decided).as_deref(), decided, "{verdicts:?}");
         };
         let (better, worse) =
             ("purchase is better in arm-1 than in arm-0", "purchase is worse in arm-2 than in arm-0");

@@ -23,21 +23,22 @@ use std::sync::Arc;
 use std::time::Duration;
 use tokio::time::{Instant, timeout};
 
-/// What-ifs that run at once. A further one stops the oldest.
+/// Maximum concurrent what-ifs. Starting another one stops the oldest.
 const RUNNING_MAX: usize = 2;
 /// What-ifs whose results are kept.
-const KEPT_MAX: usize = 32;
-/// The sample grows from the minimum to the maximum while the time lasts.
+const RETAINED_RUNS_MAX: usize = 32;
+/// The sample always reaches the minimum, and grows towards the maximum until `SAMPLE_TIME` is over.
 const CUSTOMERS_MIN: u64 = 200;
 const CUSTOMERS_MAX: u64 = 10_000;
 const SAMPLE_TIME: Duration = Duration::from_secs(5);
-/// Customers between two checks for the end. With a large catalogue, one takes many milliseconds.
+/// Customers between two checks of the time limit. With a large catalogue, each takes many milliseconds.
 const PAGE_ROWS: usize = 32;
-/// The hours and the decisions of a backtest. Each is tried for [`BACKTEST_TIME`] until one ends.
+/// Backtest sizes, as hours and decisions. Each is tried in turn for [`BACKTEST_TIME`] until one completes.
 const BACKTESTS: [(u32, usize); 3] = [(720, 10_000), (24, 3_000), (1, 1_000)];
 const BACKTEST_TIME: Duration = Duration::from_secs(20);
 
-pub static WHAT_IFS: TaskKind<WhatIf> = TaskKind::new("what_if", Concurrency::Newest(RUNNING_MAX), KEPT_MAX);
+pub static WHAT_IFS: TaskKind<WhatIf> =
+    TaskKind::new("what_if", Concurrency::Newest(RUNNING_MAX), RETAINED_RUNS_MAX);
 
 #[derive(Clone, Serialize, Deserialize)]
 pub struct WhatIf {
@@ -51,16 +52,18 @@ pub struct WhatIf {
 pub async fn start(
     core: Arc<Core>,
     owner: &str,
-    both: [PlaybookState; 2],
+    playbooks: [PlaybookState; 2],
     rounding: Rounding,
 ) -> Result<Task<WhatIf>, Problem> {
-    let results = WhatIfAnswer { baseline: Name::clone(&both[0].playbook.id), ..WhatIfAnswer::default() };
-    let work =
-        async move |core: &Core, output: &Mutex<WhatIf>| Box::pin(run(core, output, both, rounding)).await;
+    let results =
+        WhatIfAnswer { baseline: Name::clone(&playbooks[0].playbook.id), ..WhatIfAnswer::default() };
+    let work = async move |core: &Core, output: &Mutex<WhatIf>| {
+        Box::pin(run(core, output, playbooks, rounding)).await
+    };
     Box::pin(WHAT_IFS.start(core, WhatIf { owner: owner.to_owned(), results }, work)).await
 }
 
-pub fn answer(task: Task<WhatIf>) -> WhatIfAnswer {
+pub fn to_response(task: Task<WhatIf>) -> WhatIfAnswer {
     let (state, detail) = match task.state {
         TaskState::Running => (WhatIfState::Running, None),
         TaskState::Done => (WhatIfState::Done, None),
@@ -73,22 +76,22 @@ pub fn answer(task: Task<WhatIf>) -> WhatIfAnswer {
 async fn run(
     core: &Core,
     output: &Mutex<WhatIf>,
-    both: [PlaybookState; 2],
+    playbooks: [PlaybookState; 2],
     rounding: Rounding,
 ) -> Result<(), Problem> {
-    let (now, began) = ((core.clock)(), Instant::now());
-    let (mut comparison, mut after) = (PlaybookComparison::new(both.clone()), None);
+    let (now, started) = ((core.clock)(), Instant::now());
+    let (mut comparison, mut cursor) = (PlaybookComparison::new(playbooks.clone()), None);
     loop {
         let count = move |comparison: &mut PlaybookComparison, customer| comparison.count(customer, now);
         let (counted, _, next) =
-            fold_page(core, ScanPage::full_range(after, PAGE_ROWS), comparison, count).await?;
-        (comparison, after) = (counted, next.map(Into::into));
-        let wanted = if began.elapsed() < SAMPLE_TIME { CUSTOMERS_MAX } else { CUSTOMERS_MIN };
-        if after.is_none() || comparison.customers >= wanted {
+            fold_page(core, ScanPage::full_range(cursor, PAGE_ROWS), comparison, count).await?;
+        (comparison, cursor) = (counted, next.map(Into::into));
+        let target = if started.elapsed() < SAMPLE_TIME { CUSTOMERS_MAX } else { CUSTOMERS_MIN };
+        if cursor.is_none() || comparison.customers >= target {
             break;
         }
     }
-    let complete = after.is_none();
+    let complete = cursor.is_none();
     let sample = core.blocking_pool.run(move || summarise(&comparison, complete, rounding)).await?;
     output.lock().results.sample = Some(sample);
     for (hours, decisions_max) in BACKTESTS {
@@ -97,52 +100,54 @@ async fn run(
             to: now.plus_ms(1),
             decisions_max,
         };
-        if let Ok(findings) = timeout(BACKTEST_TIME, replay(both.clone(), span, &*core.store, |_| {})).await {
+        if let Ok(summary) =
+            timeout(BACKTEST_TIME, replay(playbooks.clone(), span, &*core.store, |_| {})).await
+        {
             let results = &mut output.lock().results;
-            (results.backtest, results.backtest_hours) = (Some(report(&findings?)), Some(hours));
+            (results.backtest, results.backtest_hours) = (Some(report(&summary?)), Some(hours));
             break;
         }
     }
     Ok(())
 }
 
-fn summarise(found: &PlaybookComparison, complete: bool, rounding: Rounding) -> WhatIfSample {
+fn summarise(comparison: &PlaybookComparison, complete: bool, rounding: Rounding) -> WhatIfSample {
     let mean = |sum: &dyn Fn(&TopOfferSums) -> f64| {
         let [before, after] = [0, 1].map(|side| {
             // Scaled to the rounded counts, so that the values of a few customers vanish with their count.
             let scaled = |sums: &TopOfferSums| {
                 sum(sums) * rounding.apply(sums.decisions) as f64 / sums.decisions.max(1) as f64
             };
-            let mean = found.offers.values().fold(0.0, |all, both| all + scaled(&both[side]))
-                / found.decisions.max(1) as f64;
+            let mean = comparison.offers.values().fold(0.0, |total, sides| total + scaled(&sides[side]))
+                / comparison.decisions.max(1) as f64;
             if rounding.is_rounded() { format!("{mean:.2e}").parse().unwrap_or_default() } else { mean }
         });
         BeforeAndAfter { before, after }
     };
-    let mut offers = Vec::from_iter(found.offers.iter().map(|(offer, both)| {
-        let [before, after] = both.map(|sums| rounding.apply(sums.decisions));
+    let mut offers = Vec::from_iter(comparison.offers.iter().map(|(offer, sides)| {
+        let [before, after] = sides.map(|sums| rounding.apply(sums.decisions));
         OfferShift { offer: offer.clone(), before, after }
     }));
-    offers.retain(|one| one.before + one.after > 0);
-    offers.sort_by_key(|one| Reverse((one.before.abs_diff(one.after), one.after)));
+    offers.retain(|shift| shift.before + shift.after > 0);
+    offers.sort_by_key(|shift| Reverse((shift.before.abs_diff(shift.after), shift.after)));
     let mut values = Vec::from_iter([1, 0].map(|side| {
         let BeforeAndAfter { before, after } = mean(&|sums| sums.values[side]);
-        KpiShift { kpi: Name::clone(&found.playbooks[side].kpi), before, after }
+        KpiShift { kpi: Name::clone(&comparison.playbooks[side].kpi), before, after }
     }));
-    values.dedup_by(|one, other| one.kpi == other.kpi);
+    values.dedup_by(|shift, other| shift.kpi == other.kpi);
     let mut reasons = BTreeMap::<String, [u64; 2]>::new();
-    for (side, coverage) in found.coverage.iter().enumerate() {
+    for (side, coverage) in comparison.coverage.iter().enumerate() {
         for (code, customers) in coverage.report().reasons {
             reasons.entry(code).or_default()[side] = rounding.apply(customers);
         }
     }
-    let reasons = reasons.into_iter().filter(|(_, both)| *both != [0, 0]);
+    let reasons = reasons.into_iter().filter(|(_, sides)| *sides != [0, 0]);
     WhatIfSample {
-        customers: found.customers,
+        customers: comparison.customers,
         complete,
         rounded: rounding.is_rounded(),
-        decisions: found.decisions,
-        changed: rounding.apply(found.changed),
+        decisions: comparison.decisions,
+        changed: rounding.apply(comparison.changed),
         offers,
         acceptance: mean(&|sums| sums.acceptances),
         values,

@@ -10,8 +10,8 @@ use learning::{OutcomeChange, OutcomeCounts, Outcomes};
 use node_analytics::counting::delta::Submission;
 use node_analytics::counting::merger::{MergeOutcome, Merger};
 use node_analytics::counting::progress::Progress;
-use node_analytics::results::report::{Filter, Span, add_up};
-use node_analytics::results::rows::{activity_of, groups_of};
+use node_analytics::results::report::{Filter, Span, sum_groups};
+use node_analytics::results::rows::{read_activity, read_groups};
 use node_runtime::consumer::{Checkpoint, Consumer};
 use playbook::base::day::{Day, TimeZone};
 use playbook::base::timestamp::DAY_MS;
@@ -123,8 +123,8 @@ async fn count_all(store: &Arc<dyn Store>, now: Timestamp) -> Merger {
 /// Compares the reports with what the first `turns` turns add up to.
 async fn assert_reports(store: &dyn Store, turns: i64) {
     for (offer, expected) in OFFERS.into_iter().zip([turns / 2, turns / 2 - turns / 5]) {
-        let days = groups_of(store, "offer", offer, &Span::default()).await.unwrap();
-        let group = &add_up(&days, &Span::default(), Filter::default())["optimised"];
+        let days = read_groups(store, "offer", offer, &Span::default()).await.unwrap();
+        let group = &sum_groups(&days, &Span::default(), Filter::default())["optimised"];
         let purchases = group.tally("outcome:purchase");
         assert_eq!(
             (group.customers, purchases.events, purchases.sum),
@@ -132,7 +132,7 @@ async fn assert_reports(store: &dyn Store, turns: i64) {
         );
     }
     for first in (0..turns).step_by(TURNS_A_DAY as usize) {
-        let decisions = activity_of(store, &day(first)).await.unwrap().unwrap().all.decisions;
+        let decisions = read_activity(store, &day(first)).await.unwrap().unwrap().all.decisions;
         assert_eq!(decisions as i64, TURNS_A_DAY.min(turns - first), "on {}", day(first));
     }
 }

@@ -6,7 +6,7 @@
 use crate::tenant::{Person, Random, Tenant, active, day, group, long_runs};
 use engine::customer::results::ReportKind;
 use learning::active::PlaybookState;
-use node_analytics::results::kpis::{KpisBy, figures};
+use node_analytics::results::kpis::{KpisBy, compute_kpis};
 use node_api::report::{KpiAnswer, ResultWord, ResultsQuery};
 use playbook::Value;
 use playbook::arms::find_global_holdout;
@@ -295,7 +295,7 @@ async fn breakdowns_add_up_and_equal_a_recount() {
         let mut world = World::of(seed, 5 + 5 * seed as u32, [0.5; 4]);
         let days = world.tenant.days().await;
         for by in KpisBy::ALL {
-            let (total, items) = figures(&days, by, None);
+            let (total, items) = compute_kpis(&days, by, None);
             for (ix, expected) in figures_of(&total).into_iter().enumerate().filter(|_| by != KpisBy::Segment)
             {
                 let sum: f64 = items.iter().map(|item| figures_of(item)[ix]).sum();
@@ -315,6 +315,9 @@ async fn breakdowns_add_up_and_equal_a_recount() {
         let customers: u64 = programme.groups.iter().map(|group| group.customers).sum();
         assert_eq!(customers, 5 + 5 * seed, "seed {seed}: merged customers count once");
         let cost: f64 = programme.groups.iter().map(|group| group.cost).sum();
-        assert!((cost - figures(&days, KpisBy::Day, None).0.cost.unwrap_or(0.0)).abs() < 1e-9, "seed {seed}");
+        assert!(
+            (cost - compute_kpis(&days, KpisBy::Day, None).0.cost.unwrap_or(0.0)).abs() < 1e-9,
+            "seed {seed}"
+        );
     }
 }

@@ -4,8 +4,8 @@ use crate::known_answers::PLAYBOOK;
 use crate::tenant::{Random, Tenant, active, group, long_runs};
 use engine::customer::results::ReportKind;
 use node_analytics::results::counts::{GroupCounts, ResultCount};
-use node_analytics::results::report::{Groups, Reported};
-use node_analytics::results::watch::why_stop;
+use node_analytics::results::report::{Groups, ReportSubject};
+use node_analytics::results::watch::evaluate_stop_rule;
 
 fn playbook(keys: &str) -> String {
     format!(
@@ -69,7 +69,7 @@ fn equal_rates_end_as_the_same_and_different_ones_do_not() {
     let mut ended_the_same = |keys: &str, rate: f64, runs: u32| {
         let playbook = active(&playbook(keys)).playbook;
         let reported =
-            Reported { kind: ReportKind::Experiment, id: "e", playbook: Some(&playbook), days: None };
+            ReportSubject { kind: ReportKind::Experiment, id: "e", playbook: Some(&playbook), days: None };
         let mut run = || {
             let mut groups = Groups::new();
             (0..100).find_map(|_| {
@@ -78,9 +78,9 @@ fn equal_rates_end_as_the_same_and_different_ones_do_not() {
                     let count = ResultCount { customers: bought, events: bought, ..ResultCount::default() };
                     let tallies = [("outcome:purchase".to_owned(), count)].into();
                     let more = GroupCounts { customers: 1_000, tallies, ..GroupCounts::default() };
-                    groups.entry(arm.to_owned()).or_default().absorb(&more);
+                    groups.entry(arm.to_owned()).or_default().merge(&more);
                 }
-                why_stop(&playbook.experiments[0], &reported.compare(&groups, Some("a")))
+                evaluate_stop_rule(&playbook.experiments[0], &reported.compare(&groups, Some("a")))
             })
         };
         (0..runs).filter(|_| run().is_some_and(|reason| reason.contains("the same"))).count() as u32
@@ -116,7 +116,7 @@ fn the_days_needed_are_those_after_which_the_difference_is_visible() {
             let tallies = [("outcome:purchase".to_owned(), count)].into();
             GroupCounts { customers: 100 * days, tallies, ..GroupCounts::default() }
         };
-        let reported = Reported {
+        let reported = ReportSubject {
             kind: ReportKind::Experiment,
             id: "e",
             playbook: Some(&playbook),
@@ -126,7 +126,7 @@ fn the_days_needed_are_those_after_which_the_difference_is_visible() {
     };
     let early = compared(10);
     let needed = early.outcomes["purchase"].days_needed.expect("too early");
-    let summary = node_analytics::results::summary::sentences(&[early], Some("a"), None).join("\n");
+    let summary = node_analytics::results::summary::summarize(&[early], Some("a"), None).join("\n");
     assert!(summary.contains(&format!("about {needed} days are still needed")), "{summary}");
     let visible = |days| compared(10 + u64::from(days)).outcomes["purchase"].visible.expect("compared");
     assert!(visible(needed) <= 0.02 && visible(needed - 2) > 0.02, "{needed}");

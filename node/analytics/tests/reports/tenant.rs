@@ -14,9 +14,9 @@ use engine::customer::results::ReportKind;
 use engine::decision::log::LoggedDecision;
 use learning::active::PlaybookState;
 use node_analytics::counting::{delta::Submission, merger::Merger, progress::Progress};
-use node_analytics::results::kpis::{KpisBy, figures};
-use node_analytics::results::overview::overview_of;
-use node_analytics::results::query::report_of;
+use node_analytics::results::kpis::{KpisBy, compute_kpis};
+use node_analytics::results::overview::build_overview;
+use node_analytics::results::query::build_report;
 use node_analytics::results::{counts::Activity, watch};
 use node_api::report::{GroupAnswer, KpiAnswer, OverviewAnswer, ResultsAnswer, ResultsQuery};
 use node_runtime::consumer::Consumer;
@@ -268,7 +268,7 @@ impl Tenant {
     pub async fn report_for(&mut self, kind: ReportKind, id: &str, query: &ResultsQuery) -> ResultsAnswer {
         self.count().await;
         let today = Day::from_timestamp(self.now, &TimeZone::UTC);
-        let report = report_of(
+        let report = build_report(
             &*self.store,
             (kind, id),
             query,
@@ -283,19 +283,19 @@ impl Tenant {
     pub async fn overview(&mut self, period: &str) -> Result<OverviewAnswer, String> {
         self.count().await;
         let today = Day::from_timestamp(self.now, &TimeZone::UTC);
-        let overview = overview_of(&*self.store, Some(period), Some(&self.active.playbook), today).await;
+        let overview = build_overview(&*self.store, Some(period), Some(&self.active.playbook), today).await;
         overview.map_err(|problem| problem.to_string())
     }
 
     pub async fn days(&mut self) -> Vec<(String, Activity)> {
         self.count().await;
-        watch::days_of(&*self.store, Day::from_timestamp(day(0.0), &TimeZone::UTC), 100)
+        watch::read_days(&*self.store, Day::from_timestamp(day(0.0), &TimeZone::UTC), 100)
             .await
             .expect("a store")
     }
 
     pub async fn kpis(&mut self, by: KpisBy) -> (KpiAnswer, Vec<KpiAnswer>) {
-        figures(&self.days().await, by, Some(&self.active.playbook))
+        compute_kpis(&self.days().await, by, Some(&self.active.playbook))
     }
 
     pub async fn reason_to_stop(&mut self) -> Option<String> {
