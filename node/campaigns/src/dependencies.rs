@@ -1,6 +1,6 @@
-//! What a run needs from the playbook, and what a version of the playbook would do to the run's remaining rounds.
+//! A run's dependencies on the playbook, and the problems that a playbook version would cause for its remaining rounds.
 
-use crate::audience::{check_question, offers_of};
+use crate::audience::{offers_of, validate_spec};
 use crate::rounds::registry;
 use crate::run::{CampaignRun, RunState};
 use actix_web::web;
@@ -21,15 +21,15 @@ use playbook::offer::Offer;
 use playbook::{Name, Playbook, Timestamp};
 use std::sync::Arc;
 
-/// Rounds that are checked ahead: more than a quarter of daily ones.
+/// Rounds checked ahead, enough for more than three months of daily rounds.
 const ROUNDS_MAX: usize = 100;
-/// Offers that are matched against a cap. A run may choose from a whole catalogue.
+/// Maximum offers checked against a cap, since a run may choose from a whole catalogue.
 const OFFERS_MAX: usize = 100;
 
 /// The runs that are not over.
 pub(crate) async fn open_runs(core: &Core) -> Result<Dependents, Problem> {
     let registry = registry(core);
-    let names = registry.open().await?;
+    let names = registry.open_run_names().await?;
     let runs = partial::collect(join_all(names.iter().map(|name| registry.get(name))).await)?;
     Ok(runs.into_iter().map(|run| Box::new(run) as Box<dyn Dependent>).collect())
 }
@@ -55,18 +55,18 @@ impl Dependent for CampaignRun {
     }
 
     fn references(&self, section: UsedSection, playbook: &Playbook) -> Vec<Name> {
-        let question = &self.question;
+        let spec = &self.question;
         match section {
-            UsedSection::Offers if question.about.is_some() => {
-                offers_of(question, playbook).map(|offer| offer.id.clone()).collect()
+            UsedSection::Offers if spec.about.is_some() => {
+                offers_of(spec, playbook).map(|offer| offer.id.clone()).collect()
             }
-            UsedSection::Channels if question.journey.is_none() => {
-                playbook.sending_channels(&question.channel).cloned().collect()
+            UsedSection::Channels if spec.journey.is_none() => {
+                playbook.sending_channels(&spec.channel).cloned().collect()
             }
             UsedSection::Offers | UsedSection::Channels => Vec::new(),
-            UsedSection::Journeys => Vec::from_iter(question.journey.clone()),
+            UsedSection::Journeys => Vec::from_iter(spec.journey.clone()),
             UsedSection::Audiences => {
-                let rule = audience_rule(question.audience.as_deref(), question.segment.as_deref());
+                let rule = audience_rule(spec.audience.as_deref(), spec.segment.as_deref());
                 Vec::from_iter(referenced_audiences(&rule.unwrap_or_default()))
             }
         }
@@ -79,7 +79,7 @@ impl Dependent for CampaignRun {
         };
         let offers = match sendable_offers(self, playbook, first) {
             Ok(offers) => offers,
-            Err(why) => return vec![self.user().breakage("cannot_send", why)],
+            Err(reason) => return vec![self.user().breakage("cannot_send", reason)],
         };
         let mut problems = Vec::new();
         let price = part_cost(playbook, &self.question.channel);
@@ -92,13 +92,13 @@ impl Dependent for CampaignRun {
         }
         for id in named_offers(self) {
             let unavailable = rounds.iter().find_map(|at| {
-                let why = offer_use(self, *at).check_id(id, playbook).err()?;
+                let reason = offer_use(self, *at).check_id(id, playbook).err()?;
                 let day = at.to_jiff().to_zoned(playbook.tenant.zone.clone()).date();
-                Some(format!("round of {day}: offer {id} {why}"))
+                Some(format!("round of {day}: offer {id} {reason}"))
             });
             problems.extend(unavailable.map(|text| self.user().breakage("offer_unavailable", text)));
         }
-        // What is left of a late or running round says nothing about the interval.
+        // The remainder of a late or running round does not reflect the interval.
         let planned = &rounds[usize::from(self.round_at < now && rounds.len() > 2)..];
         for cap in playbook.caps.iter().filter(|cap| !offers.is_empty() && exceeds(planned, cap, playbook)) {
             let is_capped = |offer: &&Offer| {
@@ -119,22 +119,22 @@ impl Dependent for CampaignRun {
     }
 }
 
-/// The first offers that a round at this time can send; none for a run into a journey.
+/// Up to [`OFFERS_MAX`] offers that a round at this time can send. Empty for a run that targets a journey.
 ///
 /// # Errors
-/// Why that round reaches nobody.
+/// The reason why the round would reach nobody.
 fn sendable_offers<'a>(
     run: &'a CampaignRun,
     playbook: &'a Playbook,
     at: Timestamp,
 ) -> Result<Vec<&'a Offer>, String> {
-    let wanted = offer_use(run, at);
-    let available = offers_of(&run.question, playbook).filter(|offer| wanted.check(offer, playbook).is_ok());
+    let usage = offer_use(run, at);
+    let available = offers_of(&run.question, playbook).filter(|offer| usage.check(offer, playbook).is_ok());
     let offers = Vec::from_iter(available.take(OFFERS_MAX));
     if let Some(id) = named_offers(run).first().filter(|_| offers.is_empty()) {
-        wanted.check_id(id, playbook).map_err(|why| format!("offer {id} {why}"))?;
+        usage.check_id(id, playbook).map_err(|reason| format!("offer {id} {reason}"))?;
     }
-    check_question(&run.question, playbook)?;
+    validate_spec(&run.question, playbook)?;
     match run.question.journey.as_ref().and_then(|id| playbook.journeys.get(id)) {
         Some(journey) if journey.is_archived => {
             Err(format!("journey {} is archived; restore it", journey.id))
@@ -162,7 +162,7 @@ fn offer_use(run: &CampaignRun, at: Timestamp) -> OfferUse<'_> {
 fn exceeds(rounds: &[Timestamp], cap: &Cap, playbook: &Playbook) -> bool {
     let limit = cap.limit as usize;
     let share_window = |rounds: &[Timestamp]| match cap.window {
-        // A message leaves after its round has started, so it still counts exactly one window later.
+        // A message is sent after its round starts, so it is still in the window exactly one window length later.
         CapWindow::Rolling { length_ms } => rounds[limit].since_ms(rounds[0]) <= length_ms,
         CapWindow::Calendar(unit) => {
             rounds[limit] < calendar_window(unit, rounds[0], &playbook.tenant.zone).1

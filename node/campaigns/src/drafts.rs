@@ -1,6 +1,6 @@
 //! Campaign drafts, a document each. They send nothing, and are checked against the playbook only when they are launched.
 
-use crate::http::{cursor, pace};
+use crate::http::{parse_cursor, parse_settings};
 use actix_web::{HttpRequest, web};
 use node_api::campaign::CampaignBody;
 use node_api::campaign_draft::{CampaignDraft, CampaignDrafts};
@@ -20,7 +20,7 @@ use storage::key_value::all_keys;
 path_parameter!(DraftPath, "id", "id");
 
 const PREFIX: &str = "/campaign-drafts/";
-/// Lists read them all.
+/// Bounded because listing drafts reads them all.
 const DRAFTS_MAX: usize = 200;
 const DRAFT_BYTES_MAX: usize = 64 << 10;
 const REASON_BYTES_MAX: usize = 256;
@@ -44,8 +44,8 @@ pub async fn save(
     let campaign = body.read(&core).await?;
     campaign.targeting()?;
     audit_summary(&request, campaign.title.as_deref());
-    pace(&campaign, &core.node.require_playbook()?.playbook)?;
-    cursor(&campaign)?;
+    parse_settings(&campaign, &core.node.require_playbook()?.playbook)?;
+    parse_cursor(&campaign)?;
     if serde_json::json!(campaign).to_string().len() > DRAFT_BYTES_MAX {
         return Err(Problem::bad_request(
             "bad_campaign",
@@ -54,7 +54,7 @@ pub async fn save(
     }
     let is_full = all_keys(&*core.store, PREFIX).await?.len() >= DRAFTS_MAX;
     let (author, updated_at) = (caller.name().to_owned(), Time((core.clock)()));
-    let wanted = CampaignDraft { id, campaign, author, updated_at, submitted: false, rejection: None };
+    let draft = CampaignDraft { id, campaign, author, updated_at, submitted: false, rejection: None };
     let save = |stored: &mut Option<CampaignDraft>| {
         let saved = match stored.take() {
             None if is_full => {
@@ -63,12 +63,14 @@ pub async fn save(
                     format!("there are {DRAFTS_MAX} campaign drafts; discard one first"),
                 ));
             }
-            Some(known) if known.campaign == wanted.campaign => known,
-            known => CampaignDraft { rejection: known.and_then(|known| known.rejection), ..wanted.clone() },
+            Some(existing) if existing.campaign == draft.campaign => existing,
+            existing => {
+                CampaignDraft { rejection: existing.and_then(|existing| existing.rejection), ..draft.clone() }
+            }
         };
         Ok(stored.insert(saved).clone())
     };
-    Ok(reply::json(&document(&core, &wanted.id).update_option(save).await?))
+    Ok(reply::json(&document(&core, &draft.id).update_option(save).await?))
 }
 
 /// `POST /v1/campaign-drafts/{id}/submit`

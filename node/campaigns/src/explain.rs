@@ -1,9 +1,10 @@
-//! Explains on request what a run did with one customer, so that a run stores nothing for those whom it leaves out.
+//! Explains a run's result for one customer. This is computed on demand, so a run stores nothing for the customers that it skips.
 //!
-//! The decision log answers for customers whom the run evaluated. For the others, the reason is derived from their current data.
+//! For customers whom the run evaluated, the explanation comes from the decision log. For the others, it is derived from their current
+//! data.
 
-use crate::asking::AskOutcome;
 use crate::audience::{BELOW_CUTOFF, Member};
+use crate::evaluation::EvaluationOutcome;
 use crate::http::RunPath;
 use crate::rounding::rounding_of;
 use crate::rounds::registry;
@@ -60,16 +61,19 @@ pub async fn explain(
     let since_start = run.entry().map(|entry| RunEntry { since: run.created_at, ..entry });
     let journey = run.question.journey.as_ref().and_then(|id| active.playbook.journeys.get(id));
     let mut rules = rule.iter().chain(journey.and_then(|journey| journey.entry.when.as_ref()));
-    let answer = if since_start.is_some_and(|entry| customer.has_entered_since(&entry)) {
+    let explanation = if since_start.is_some_and(|entry| customer.has_entered_since(&entry)) {
         without_decision("entered", None)
     } else if served_by.revision() == 0 {
         without_decision("no_decision", Some("unknown_customer".to_owned()))
     } else if rules.any(|rule| mask.check_rule(rule).is_err()) {
         without_decision("no_decision", None)
     } else {
-        without_decision("no_decision", Some(reason_now(customer, &run, rule.as_ref(), &active, now)))
+        without_decision(
+            "no_decision",
+            Some(current_exclusion_reason(customer, &run, rule.as_ref(), &active, now)),
+        )
     };
-    Ok(reply::customer_json(served_by, &answer))
+    Ok(reply::customer_json(served_by, &explanation))
 }
 
 /// Explains the run's latest decision; `None` if the log certainly has none.
@@ -80,23 +84,23 @@ async fn search_log(
 ) -> Result<Option<RunExplanation>, Problem> {
     let mut page = Page { from_ms: run.created_at.ms(), ..first_page() };
     for _ in 0..PAGES_MAX {
-        let found = rows.decisions(&*core.store, &page).await?;
-        for row in &found.rows {
+        let decisions = rows.decisions(&*core.store, &page).await?;
+        for row in &decisions.rows {
             let logged = LoggedDecision::decode(&row.body)?;
-            if logged.request.run.as_ref().is_some_and(|terms| *terms.run == *run.run) {
-                return Ok(Some(of_decision(&logged)));
+            if logged.request.run.as_ref().is_some_and(|params| *params.run == *run.run) {
+                return Ok(Some(from_decision(&logged)));
             }
         }
-        let Some(next) = found.next else { return Ok(None) };
+        let Some(next) = decisions.next else { return Ok(None) };
         page.after = Some(next);
     }
     Ok(Some(without_decision("no_decision", Some("too_many_decisions".to_owned()))))
 }
 
-fn of_decision(logged: &LoggedDecision) -> RunExplanation {
-    let (result, reason) = match AskOutcome::of_logged(logged) {
-        AskOutcome::Deferred(code, _) => ("deferred", Some(code)),
-        AskOutcome::Nothing(code) => ("withheld", Some(code)),
+fn from_decision(logged: &LoggedDecision) -> RunExplanation {
+    let (result, reason) = match EvaluationOutcome::from_logged(logged) {
+        EvaluationOutcome::Deferred(code, _) => ("deferred", Some(code)),
+        EvaluationOutcome::Withheld(code) => ("withheld", Some(code)),
         _ => ("queued", None),
     };
     RunExplanation {
@@ -104,7 +108,7 @@ fn of_decision(logged: &LoggedDecision) -> RunExplanation {
         reason,
         decision_id: Some(logged.decision.decision_id.clone()),
         at: Some(Time(logged.decision.at)),
-        round: logged.request.origin().run().map(|of| of.round).filter(|round| *round > 0),
+        round: logged.request.origin().run().map(|run_round| run_round.round).filter(|round| *round > 0),
     }
 }
 
@@ -112,8 +116,8 @@ fn without_decision(result: &'static str, reason: Option<String>) -> RunExplanat
     RunExplanation { result: result.into(), reason, decision_id: None, at: None, round: None }
 }
 
-/// The first obstacle that the run would meet now. The customer is a copy, and is not saved.
-fn reason_now(
+/// The first reason for which the run would exclude the customer now. The customer is a copy, and is not saved.
+fn current_exclusion_reason(
     mut customer: Customer,
     run: &CampaignRun,
     rule: Option<&Rule>,
@@ -126,15 +130,15 @@ fn reason_now(
         let lacks_consent = lacks_profiling_consent(rule, &customer, playbook, channel, now);
         return if lacks_consent { PROFILING } else { "not_in_audience" }.to_owned();
     }
-    let obstacle = match run.entry() {
+    let exclusion_reason = match run.entry() {
         None => customer.forecast(&run.request(&Member::default()), active, now).priority.err(),
         Some(entry) => customer.entry_refusal_code(&entry, active, now).map(str::to_owned),
     };
-    let otherwise = match run.ended_by {
+    let fallback = match run.ended_by {
         Some(RunEnd::Budget | RunEnd::Done) if run.pace.best_first == Some(true) => BELOW_CUTOFF,
         Some(RunEnd::Budget) => OVER_BUDGET,
         Some(RunEnd::Done) | None => "not_reached",
         Some(_) => RUN_ENDED,
     };
-    obstacle.unwrap_or_else(|| otherwise.to_owned())
+    exclusion_reason.unwrap_or_else(|| fallback.to_owned())
 }

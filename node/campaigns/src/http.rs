@@ -47,7 +47,7 @@ use storage::ScanCursor;
 path_parameter!(RunPath, "run", "run");
 path_parameter!(VerbPath, "verb");
 
-/// More than any node decides.
+/// Customers per second; more than any node can evaluate.
 const RATE_MAX: u32 = 100_000;
 
 /// `POST /v1/campaigns`: starts a run, or resumes the one with the same name.
@@ -57,7 +57,7 @@ const RATE_MAX: u32 = 100_000;
 /// `unknown_channel`, `unknown_purpose`, `no_adapter`, `unknown_offer`, `unknown_use_case`, `unknown_audience`, `unknown_journey`
 /// for what the active playbook lacks; 409 `run_taken`, `too_many_runs`, and `run_over` or `run_under_way` for an edit that could
 /// not take effect.
-pub async fn begin(
+pub async fn start(
     request: HttpRequest,
     core: web::Data<Core>,
     query: web::Query<CampaignQuery>,
@@ -70,60 +70,62 @@ pub async fn begin(
     audit_summary(&request, Some(body.title.as_ref().unwrap_or(&body.run)));
     let active = core.node.require_playbook()?;
     let now = (core.clock)();
-    let ask = check_ask(body.targeting()?, &active)?;
-    let segment = ask.segment.as_deref().map(|text| compile_active_segment(text, &active)).transpose()?;
+    let definition = validate_definition(body.targeting()?, &active)?;
+    let segment =
+        definition.segment.as_deref().map(|text| compile_active_segment(text, &active)).transpose()?;
     let mask = TagMask::from_request(&request, &core);
     mask.rounding_for_rule(&request, segment.as_ref(), None)?;
-    let mut pace = pace(&body, &active.playbook)?;
-    pace.money = body
+    let mut settings = parse_settings(&body, &active.playbook)?;
+    settings.money = body
         .budget_amount
-        .map(|amount| money_budget(amount, &ask.request.channel, &active.playbook))
+        .map(|amount| money_budget(amount, &definition.request.channel, &active.playbook))
         .transpose()?;
-    pace.budget = pace.budget.or(pace.money.map(MoneyBudget::parts));
+    settings.budget = settings.budget.or(settings.money.map(MoneyBudget::to_message_parts));
     let journey = body.journey.as_ref().and_then(|id| active.playbook.journeys.get(id));
-    let purpose = journey.map(|journey| &journey.purpose).or(ask.request.purpose.as_ref());
-    if let Some(purpose) = purpose.filter(|purpose| is_service(purpose) && pace.control_buckets > Some(0)) {
+    let purpose = journey.map(|journey| &journey.purpose).or(definition.request.purpose.as_ref());
+    if let Some(purpose) = purpose.filter(|purpose| is_service(purpose) && settings.control_buckets > Some(0))
+    {
         let detail = format!("control_share: {purpose} messages reach every customer; omit it");
         return Err(Problem::bad_request("bad_campaign", detail));
     }
-    let has_control_group = has_control_group(&ask.request, &active.playbook, now);
-    let question = RunQuestion {
+    let has_control_group = has_control_group(&definition.request, &active.playbook, now);
+    let spec = RunQuestion {
         segment: body.segment.clone(),
-        audience: ask.audience,
+        audience: definition.audience,
         journey: body.journey.clone(),
-        channel: ask.request.channel,
-        purpose: ask.request.purpose.unwrap_or_default(),
-        about: ask.request.offer_filter,
+        channel: definition.request.channel,
+        purpose: definition.request.purpose.unwrap_or_default(),
+        about: definition.request.offer_filter,
     };
-    let cursor = cursor(&body)?;
-    let mut run = CampaignRun::new(body.run, question, pace.clone(), now);
+    let cursor = parse_cursor(&body)?;
+    let mut run = CampaignRun::new(body.run, spec, settings.clone(), now);
     run.title = body.title;
     run.private_tags = Some(private_tags(segment.as_ref(), &active.playbook));
     run.cursor = cursor;
-    let begun = if query.dry_run {
+    let started = if query.dry_run {
         run.pace.check().map(|()| run)?
     } else if query.replace && !query.create_only {
-        rounds::change(&core, &run.run, &|known: &mut CampaignRun| known.replace(&run)).await?
+        rounds::change(&core, &run.run, &|existing: &mut CampaignRun| existing.replace(&run)).await?
     } else {
-        let spent = if pace.budget.is_some() { spent(&core, &run.run).await? } else { 0 };
-        let edit = |known: &mut CampaignRun| {
-            if query.create_only && (known.pace != run.pace || known.title != run.title) {
+        let spent = if settings.budget.is_some() { spent_parts(&core, &run.run).await? } else { 0 };
+        let edit = |existing: &mut CampaignRun| {
+            if query.create_only && (existing.pace != run.pace || existing.title != run.title) {
                 return Err(RunError::Exists(run.run.clone()));
             }
-            known.title = run.title.clone().or(known.title.take());
-            if run.cursor.is_some() && known.round == 1 && known.cursor != run.cursor {
+            existing.title = run.title.clone().or(existing.title.take());
+            if run.cursor.is_some() && existing.round == 1 && existing.cursor != run.cursor {
                 return Err(RunError::Invalid("after applies only to a new run; omit it"));
             }
-            known.edit(&pace, spent, now, &active.playbook.tenant.zone)
+            existing.edit(&settings, spent, now, &active.playbook.tenant.zone)
         };
-        let begun = registry(&core).begin(run.clone(), &edit).await?;
-        rounds::announce(&core, &begun).await?;
-        begun
+        let started = registry(&core).create_or_edit(run.clone(), &edit).await?;
+        rounds::announce(&core, &started).await?;
+        started
     };
-    let warnings = warnings(&begun, has_control_group, &active.playbook);
-    let mut answer = answer(&core, &active, &mask, begun).await?;
-    answer.warnings.splice(..0, warnings);
-    Ok(reply::json(&answer))
+    let warnings = warnings(&started, has_control_group, &active.playbook);
+    let mut response = to_response(&core, &active, &mask, started).await?;
+    response.warnings.splice(..0, warnings);
+    Ok(reply::json(&response))
 }
 
 /// `GET /v1/campaigns`
@@ -131,8 +133,9 @@ pub async fn list(request: HttpRequest, core: web::Data<Core>) -> ApiResult<Camp
     let active = core.node.require_playbook()?;
     let mask = TagMask::from_request(&request, &core);
     let runs = registry(&core).all().await?;
-    let campaigns =
-        partial::collect(join_all(runs.into_iter().map(|run| answer(&core, &active, &mask, run))).await)?;
+    let campaigns = partial::collect(
+        join_all(runs.into_iter().map(|run| to_response(&core, &active, &mask, run))).await,
+    )?;
     Ok(reply::json(&CampaignsAnswer { campaigns }))
 }
 
@@ -145,7 +148,7 @@ pub async fn show(
     let active = core.node.require_playbook()?;
     let mask = TagMask::from_request(&request, &core);
     let run = registry(&core).get(&run?.0).await?;
-    Ok(reply::json(&answer(&core, &active, &mask, run).await?))
+    Ok(reply::json(&to_response(&core, &active, &mask, run).await?))
 }
 
 /// `GET /v1/campaigns/{run}/rejects`: customers for whom nothing was decided, and why.
@@ -186,7 +189,7 @@ pub async fn change(
                 return Err(RunError::Invalid("only a run that has ended can be archived; end it first"));
             }
             "archive" | "unarchive" => run.is_archived = verb == "archive",
-            _ if run.state == RunState::Ended => return Err(RunError::Over(run.run.clone())),
+            _ if run.state == RunState::Ended => return Err(RunError::Ended(run.run.clone())),
             "pause" => run.state = RunState::Paused,
             _ => run.state = RunState::Running,
         }
@@ -194,14 +197,14 @@ pub async fn change(
     };
     let mask = TagMask::from_request(&request, &core);
     let changed = rounds::change(&core, &name, &edit).await?;
-    Ok(reply::json(&answer(&core, &active, &mask, changed).await?))
+    Ok(reply::json(&to_response(&core, &active, &mask, changed).await?))
 }
 
-/// The parts that a run has spent, or that nodes have leased for it; 0 if there is no such run.
-async fn spent(core: &Core, name: &str) -> Result<u64, RunError> {
+/// The message parts that a run has spent, or that nodes have leased for it; 0 if there is no such run.
+async fn spent_parts(core: &Core, name: &str) -> Result<u64, RunError> {
     let mut run = match registry(core).peek(name).await {
         Err(RunError::Unknown(_)) => return Ok(0),
-        known => known?,
+        result => result?,
     };
     let total = Unit { cap: run.budget_total(), from: None, to: None }.name();
     let leased = run.uncharged_parts.unwrap_or(0) + core.store.granted_total(&total).await?;
@@ -209,91 +212,93 @@ async fn spent(core: &Core, name: &str) -> Result<u64, RunError> {
     Ok(run.counts.parts.max(leased))
 }
 
-/// Adds to a run's counts those of its scan under way, and returns that.
+/// Adds the running scan's counts to the run's, and returns the scan.
 async fn count_pass(core: &Core, run: &mut CampaignRun) -> Result<Option<Scan>, RunError> {
     let Some(id) = run.scan_id() else { return Ok(None) };
     Ok(scan::get(core, &id).await?.inspect(|scan| run.count(scan)))
 }
 
-/// The question in the playbook's words. What the playbook does not have is refused: nobody would get anything, and nobody would notice.
-pub(crate) fn check_ask(
-    ask: CampaignTargeting,
+/// Normalises a campaign to the playbook's vocabulary. Unknown names are rejected, because the run would silently send nothing.
+pub(crate) fn validate_definition(
+    definition: CampaignTargeting,
     active: &PlaybookState,
 ) -> Result<CampaignTargeting, Problem> {
     let playbook = &active.playbook;
-    let question = playbook.vocabulary.normalize_request(&ask.request)?.into_owned();
-    if *question.channel != *PREFERRED && playbook.adapter(&question.channel).is_none() {
+    let request = playbook.vocabulary.normalize_request(&definition.request)?.into_owned();
+    if *request.channel != *PREFERRED && playbook.adapter(&request.channel).is_none() {
         let senders: Vec<&str> = playbook.adapters().map(|(name, _)| name).collect();
-        let detail = format!("channel {} can't send; these can: {}", question.channel, senders.join(", "));
+        let detail = format!("channel {} can't send; these can: {}", request.channel, senders.join(", "));
         return Err(Problem::invalid("no_adapter", detail));
     }
-    let (offers, use_case) = match &question.offer_filter {
+    let (offers, use_case) = match &request.offer_filter {
         None => (&[][..], None),
         Some(OfferFilter::Offers(ids)) => (&ids[..], None),
         Some(OfferFilter::UseCase(id)) => (&[][..], Some(id)),
     };
     if let Some(id) = offers.iter().find(|id| playbook.offer(id).is_none()) {
-        let meant = suggestion_suffix(id, playbook.offers.iter().map(|offer| &*offer.id));
-        let detail = format!("offers: the playbook has no offer {id}{meant}");
+        let suggestion = suggestion_suffix(id, playbook.offers.iter().map(|offer| &*offer.id));
+        let detail = format!("offers: the playbook has no offer {id}{suggestion}");
         return Err(Problem::invalid("unknown_offer", detail));
     }
-    if let Some(id) = use_case.filter(|id| !playbook.use_cases.iter().any(|one| one.id == **id)) {
-        let meant = suggestion_suffix(id, playbook.use_cases.iter().map(|one| &*one.id));
-        let detail = format!("the playbook has no use_case {id}{meant}");
+    if let Some(id) = use_case.filter(|id| !playbook.use_cases.iter().any(|use_case| use_case.id == **id)) {
+        let suggestion = suggestion_suffix(id, playbook.use_cases.iter().map(|use_case| &*use_case.id));
+        let detail = format!("the playbook has no use_case {id}{suggestion}");
         return Err(Problem::invalid("unknown_use_case", detail));
     }
     let journeys = &playbook.journeys;
-    if let Some(id) = ask.journey.as_ref().filter(|id| journeys.get(id).is_none()) {
+    if let Some(id) = definition.journey.as_ref().filter(|id| journeys.get(id).is_none()) {
         let detail = format!(
             "the playbook has no journey {id}{}",
-            suggestion_suffix(id, journeys.iter().map(|one| &*one.id))
+            suggestion_suffix(id, journeys.iter().map(|journey| &*journey.id))
         );
         return Err(Problem::invalid("unknown_journey", detail));
     }
-    let can_leave = |offer: &Offer| {
-        let goes_by = *question.channel == *PREFERRED || offer.channels.is_empty();
-        let is_asked_for = offers.contains(&offer.id) && question.purpose.as_ref() == Some(&offer.purpose);
-        is_asked_for && (goes_by || offer.channels.contains(&question.channel))
+    let is_sendable = |offer: &Offer| {
+        let allows_any_channel = *request.channel == *PREFERRED || offer.channels.is_empty();
+        let is_requested = offers.contains(&offer.id) && request.purpose.as_ref() == Some(&offer.purpose);
+        is_requested && (allows_any_channel || offer.channels.contains(&request.channel))
     };
-    if !offers.is_empty() && !playbook.offers.iter().any(can_leave) {
-        let (purpose, channel) = (question.purpose.as_deref().unwrap_or_default(), &question.channel);
+    if !offers.is_empty() && !playbook.offers.iter().any(is_sendable) {
+        let (purpose, channel) = (request.purpose.as_deref().unwrap_or_default(), &request.channel);
         let detail = format!("offers: none of {} is for {purpose} by {channel}", offers.join(", "));
         return Err(Problem::bad_request("bad_campaign", detail));
     }
-    if let Some((id, rule)) = ask.audience.as_ref().zip(audience_rule(ask.audience.as_deref(), None)) {
-        let unknown = |why| Problem::invalid("unknown_audience", format!("audience {id}: {why}"));
+    if let Some((id, rule)) =
+        definition.audience.as_ref().zip(audience_rule(definition.audience.as_deref(), None))
+    {
+        let unknown = |reason| Problem::invalid("unknown_audience", format!("audience {id}: {reason}"));
         compile_segment(&rule, playbook).map_err(unknown)?;
     }
-    if let Some(segment) = &ask.segment {
+    if let Some(segment) = &definition.segment {
         read_stored_segment(segment, active)?;
     }
-    Ok(CampaignTargeting { request: question, ..ask })
+    Ok(CampaignTargeting { request, ..definition })
 }
 
-pub(crate) fn cursor(body: &CampaignBody) -> Result<Option<String>, FieldError> {
+pub(crate) fn parse_cursor(body: &CampaignBody) -> Result<Option<String>, FieldError> {
     let Some(after) = &body.after else { return Ok(None) };
-    let place = parse_store_cursor(after)
+    let position = parse_store_cursor(after)
         .map_err(|error| FieldError::new("bad_cursor", format!("after: {}", error.detail)))?;
-    Ok(Some(place.as_str().to_owned()))
+    Ok(Some(position.as_str().to_owned()))
 }
 
 fn money_budget(amount: f64, channel: &str, playbook: &Playbook) -> Result<MoneyBudget, FieldError> {
-    let why = match part_cost(playbook, channel).map(|part_cost| MoneyBudget { amount, part_cost }) {
-        Some(money) if (1..=u64::from(u32::MAX)).contains(&money.parts()) => return Ok(money),
+    let reason = match part_cost(playbook, channel).map(|part_cost| MoneyBudget { amount, part_cost }) {
+        Some(money) if (1..=u64::from(u32::MAX)).contains(&money.to_message_parts()) => return Ok(money),
         Some(money) => format!("it must pay for 1 to {} message parts at {} each", u32::MAX, money.part_cost),
         None => format!("channel {channel} has no cost; give it one, or set budget in parts"),
     };
-    Err(FieldError::new("bad_campaign", format!("budget_amount: {why}")))
+    Err(FieldError::new("bad_campaign", format!("budget_amount: {reason}")))
 }
 
-pub(crate) fn pace(body: &CampaignBody, playbook: &Playbook) -> Result<RunPace, FieldError> {
-    let wrong = |detail: String| FieldError::new("bad_campaign", detail);
+pub(crate) fn parse_settings(body: &CampaignBody, playbook: &Playbook) -> Result<RunPace, FieldError> {
+    let invalid = |detail: String| FieldError::new("bad_campaign", detail);
     let time = |field: &str, text: &Option<String>| {
-        let read = |text: &String| {
+        let parse = |text: &String| {
             let fix = "write a time such as 2027-01-01T09:00 or 2027-01-01T09:00:00Z";
-            Timestamp::parse_in(text, &playbook.tenant.zone).ok_or_else(|| wrong(format!("{field}: {fix}")))
+            Timestamp::parse_in(text, &playbook.tenant.zone).ok_or_else(|| invalid(format!("{field}: {fix}")))
         };
-        text.as_ref().map(read).transpose()
+        text.as_ref().map(parse).transpose()
     };
     let (starts_at, mut ends_at) = (time("start", &body.start)?, time("end", &body.end)?);
     let local = |text: &String| {
@@ -304,15 +309,15 @@ pub(crate) fn pace(body: &CampaignBody, playbook: &Playbook) -> Result<RunPace, 
         ends_at = Some(day.plus_ms(DAY_MS).same_clock_time_in(&playbook.tenant.zone));
     }
     if body.rate.is_some_and(|rate| !(1..=RATE_MAX).contains(&rate)) {
-        return Err(wrong(format!("rate must be 1 to {RATE_MAX}")));
+        return Err(invalid(format!("rate must be 1 to {RATE_MAX}")));
     }
     if body.budget == Some(0) {
-        return Err(wrong("budget must be 1 or more; omit it for none".to_owned()));
+        return Err(invalid("budget must be 1 or more; omit it for none".to_owned()));
     }
     let every = |text: &String| {
         let fix =
             "every: write day, week, month, 3 months, or a number and s, m (minutes), h, d or w, such as 7d";
-        Interval::parse(text).ok_or_else(|| wrong(fix.to_owned()))
+        Interval::parse(text).ok_or_else(|| invalid(fix.to_owned()))
     };
     let (every_ms, every_months) = match body.every.as_ref().map(every).transpose()? {
         Some(Interval::Fixed(ms)) => (Some(ms), None),
@@ -320,15 +325,15 @@ pub(crate) fn pace(body: &CampaignBody, playbook: &Playbook) -> Result<RunPace, 
         None => (None, None),
     };
     let hours = |text: &String| {
-        span_minutes(text).ok_or_else(|| wrong("hours: write times of day such as 09:00-18:00".to_owned()))
+        span_minutes(text).ok_or_else(|| invalid("hours: write times of day such as 09:00-18:00".to_owned()))
     };
     let day = |text: &String| {
         let day = DAYS.iter().find(|(name, _)| name == text).map(|(_, day)| *day);
-        day.ok_or_else(|| wrong("days: write mon, tue, wed, thu, fri, sat or sun".to_owned()))
+        day.ok_or_else(|| invalid("days: write mon, tue, wed, thu, fri, sat or sun".to_owned()))
     };
     for (field, list) in [("hours", &body.hours), ("days", &body.days)] {
         if list.as_ref().is_some_and(Vec::is_empty) {
-            return Err(wrong(format!("{field} is empty; omit it for any")));
+            return Err(invalid(format!("{field} is empty; omit it for any")));
         }
     }
     Ok(RunPace {
@@ -361,7 +366,7 @@ fn warnings(run: &CampaignRun, has_control_group: bool, playbook: &Playbook) -> 
     warnings
 }
 
-async fn answer(
+async fn to_response(
     core: &Core,
     active: &PlaybookState,
     mask: &TagMask,
@@ -371,14 +376,14 @@ async fn answer(
     let (now, scan) = ((core.clock)(), count_pass(core, &mut run).await?);
     let warnings = crate::dependencies::warnings(&run, &active.playbook, now).await;
     let state = match (run.state, rounds::step(core, &run)) {
-        // Its counts are complete when its scan has ended, a moment later.
+        // Report an ended run as running until its scan finishes, because only then are its counts final.
         (RunState::Ended, _) if run.pass.is_some() && run.stopped_at.is_none() => "running",
         (RunState::Ended, _) => "ended",
         (RunState::Paused, _) => "paused",
         (RunState::Running, RunStep::Wait(_)) => "waiting",
         (RunState::Running, _) => "running",
     };
-    let (share, walked) = match (&scan, &run.cursor) {
+    let (share, scanned) = match (&scan, &run.cursor) {
         (Some(scan), _) => (Some(scan.progress.max(run.progress)), run.round_walked + scan.scanned),
         _ if run.ended_by == Some(RunEnd::Done) => {
             (Some(1.0), if run.round == 1 { run.counts.walked } else { 0 })
@@ -388,15 +393,16 @@ async fn answer(
         }
         (None, _) => (Some(run.progress), 0),
     };
-    let customers_total =
-        share.filter(|share| *share > 0.0 && walked > 0).map(|share| (walked as f64 / share).round() as u64);
+    let customers_total = share
+        .filter(|share| *share > 0.0 && scanned > 0)
+        .map(|share| (scanned as f64 / share).round() as u64);
     let held_by =
         run.hold(&core.node.holds(), &active.playbook).filter(|_| run.state != RunState::Ended).map(Hold::id);
     let (next_start, job) = (run.next_start(now, &active.playbook.tenant.zone), run.scan_id());
     let messages = origin_totals::read(&*core.store, &campaign_key(&run.run)).await?;
-    let resumable = run.continues_with(Some(u64::MAX)) && run.pace.ends_at.is_none_or(|end| now < end);
+    let resumable = run.would_resume_with(Some(u64::MAX)) && run.pace.ends_at.is_none_or(|end| now < end);
     let legacy = !run.has_origins && run.has_evaluated();
-    let clock = |minutes: u16| format!("{:02}:{:02}", minutes / 60, minutes % 60);
+    let format_time = |minutes: u16| format!("{:02}:{:02}", minutes / 60, minutes % 60);
     let day = |number: &u8| DAYS.iter().find(|(_, day)| day == number).map(|(name, _)| (*name).to_owned());
     let waiting = core.state::<Gateway>().health.statuses(&active.playbook, now);
     let waiting = waiting.get(&run.question.channel).map_or(0, |gateway| gateway.waiting);
@@ -415,7 +421,7 @@ async fn answer(
         node,
         state: state.into(),
         ended_by: run.ended_by.filter(|_| state == "ended").map(RunEnd::as_str).map(Into::into),
-        trouble: run.trouble.map(|one| CampaignTrouble { why: one.why, since: Time(one.since) }),
+        trouble: run.trouble.map(|failure| CampaignTrouble { why: failure.why, since: Time(failure.since) }),
         segment: run.question.segment,
         audience: run.question.audience,
         journey: run.question.journey,
@@ -429,7 +435,12 @@ async fn answer(
         every: run.pace.interval().map(|every| every.to_string()),
         start: run.planned_at.or(run.pace.starts_at).map(Time),
         next_start: next_start.map(Time),
-        hours: run.pace.hours.iter().map(|(from, to)| format!("{}-{}", clock(*from), clock(*to))).collect(),
+        hours: run
+            .pace
+            .hours
+            .iter()
+            .map(|(from, to)| format!("{}-{}", format_time(*from), format_time(*to)))
+            .collect(),
         days: run.pace.days.iter().filter_map(day).collect(),
         best_first: run.pace.best_first.is_some(),
         ranking: run.pass.is_some_and(|pass| pass.is_ranking),
@@ -472,9 +483,11 @@ impl From<RunError> for Problem {
         let text = error.to_string();
         match error {
             RunError::Unknown(_) => Problem::not_found("unknown_run", text),
-            RunError::Taken(_) | RunError::Exists(_) => Problem::conflict("run_taken", text),
-            RunError::Over(_) => Problem::conflict("run_over", text),
-            RunError::UnderWay { .. } | RunError::Started(_) => Problem::conflict("run_under_way", text),
+            RunError::NameTaken(_) | RunError::Exists(_) => Problem::conflict("run_taken", text),
+            RunError::Ended(_) => Problem::conflict("run_over", text),
+            RunError::RoundInProgress { .. } | RunError::Started(_) => {
+                Problem::conflict("run_under_way", text)
+            }
             RunError::Invalid(_) => Problem::bad_request("bad_campaign", text),
             RunError::TooMany => Problem::conflict("too_many_runs", text),
             RunError::Store(error) => error.into(),

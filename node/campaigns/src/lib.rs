@@ -1,16 +1,16 @@
 //! Campaign runs: who is evaluated, how fast and when.
 //!
 //! A run is a record in the shared store ([`run`], [`registry`]). One node starts its rounds on time ([`schedule`], [`rounds`]). A round is
-//! a partitioned scan on all nodes ([`pass`]), or two if the customers are ranked first ([`ranking`]). A page that was interrupted is
-//! evaluated again under the same request ids ([`asking`]), so each customer is decided for once and counted once.
+//! a partitioned scan on all nodes ([`pass`]), or two if the customers are ranked first ([`ranking`]). An interrupted page is evaluated
+//! again under the same request ids ([`evaluation`]), so each customer gets one decision and is counted once.
 //!
-//! Leaves out what a customer gets and what it costs (`engine::command::campaign`), and how messages leave (`node_delivery`).
+//! Offer selection and costs are in `engine::command::campaign`, and sending is in `node_delivery`.
 
 mod run;
 mod budget;
 mod registry;
 mod rejects;
-mod asking;
+mod evaluation;
 mod audience;
 mod dependencies;
 mod schedule;

@@ -12,17 +12,17 @@ storage::declare_metrics! {
     gauge FAILING = "node_campaign_failing", "1 while a run retries after an error";
 }
 
-/// How often the checkpoints of a working run are read: up to 1,024 rows.
-const READ_EVERY_MS: i64 = 30_000;
+/// How often the scan checkpoints of an active run are read. Each read covers up to 1,024 rows.
+const READ_INTERVAL_MS: i64 = 30_000;
 
 /// Keeps the gauges of one run. They return to 0 when it is dropped, because the run has ended or moved to another node.
 pub(crate) struct RunMonitor {
     run: String,
     read_at: Timestamp,
     progress: f64,
-    walked: u64,
+    scanned: u64,
     /// When the run last made progress, or had a reason to wait.
-    moved_at: Timestamp,
+    progressed_at: Timestamp,
     is_failing: bool,
 }
 
@@ -32,28 +32,28 @@ impl RunMonitor {
             run: run.to_owned(),
             read_at: now,
             progress: 0.0,
-            walked: 0,
-            moved_at: now,
+            scanned: 0,
+            progressed_at: now,
             is_failing: false,
         }
     }
 
-    /// Progress that can't be read counts as none.
+    /// Updates the gauges. A failed read counts as no progress.
     pub async fn update(&mut self, core: &Core, run: &CampaignRun) {
         let now = (core.clock)();
         match run.scan_id() {
-            None => (self.moved_at, self.is_failing, self.progress, self.walked) = (now, false, 0.0, 0),
+            None => (self.progressed_at, self.is_failing, self.progress, self.scanned) = (now, false, 0.0, 0),
             Some(_) if matches!(step(core, run), RunStep::Wait(_)) => {
-                (self.moved_at, self.is_failing) = (now, false);
+                (self.progressed_at, self.is_failing) = (now, false);
             }
-            Some(id) if now.since_ms(self.read_at).abs() >= READ_EVERY_MS => {
+            Some(id) if now.since_ms(self.read_at).abs() >= READ_INTERVAL_MS => {
                 self.read_at = now;
                 if let Ok(Some(scan)) = scan::get(core, &id).await
-                    && scan.scanned != self.walked
+                    && scan.scanned != self.scanned
                 {
-                    (self.moved_at, self.progress, self.walked) = (now, scan.progress, scan.scanned);
+                    (self.progressed_at, self.progress, self.scanned) = (now, scan.progress, scan.scanned);
                 }
-                // Parts record their failures without a notification.
+                // Scan workers record failures without sending a notification, so reload the run.
                 if let Ok(stored) = registry(core).peek(&self.run).await {
                     self.is_failing = stored.trouble.is_some();
                 }
@@ -65,7 +65,8 @@ impl RunMonitor {
 
     fn set_gauges(&self, now: Timestamp) {
         gauge!(PROGRESS, "run" => self.run.clone()).set(self.progress);
-        gauge!(STALLED, "run" => self.run.clone()).set(now.since_ms(self.moved_at).max(0) as f64 / 1_000.0);
+        gauge!(STALLED, "run" => self.run.clone())
+            .set(now.since_ms(self.progressed_at).max(0) as f64 / 1_000.0);
         gauge!(FAILING, "run" => self.run.clone()).set(f64::from(u8::from(self.is_failing)));
     }
 }
@@ -73,6 +74,6 @@ impl RunMonitor {
 impl Drop for RunMonitor {
     fn drop(&mut self) {
         (self.progress, self.is_failing) = (0.0, false);
-        self.set_gauges(self.moved_at);
+        self.set_gauges(self.progressed_at);
     }
 }

@@ -1,19 +1,19 @@
-//! Best first: a histogram of what the messages would cost by their priority, and the priority at which the budget runs out.
+//! Best-first ranking: a histogram of message costs by priority, and the priority at which the budget runs out.
 
 use node_web::scan::ScanCounters;
 use serde::{Deserialize, Serialize};
 
 /// Bits of a priority's mantissa that choose its bucket. Priorities in one bucket differ by less than 0.8 %.
 const MANTISSA_BITS: u32 = 7;
-/// Of a bucket's name among a scan's sums.
+/// The name prefix of the scan counters that hold the histogram's buckets.
 const PREFIX: &str = "b/";
 
 /// Customers in higher buckets get their message, and those in lower ones get none.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Cutoff {
-    /// The bucket that the budget pays only a part of.
+    /// The bucket that the budget covers only partly.
     pub bucket: u32,
-    /// The parts that are left for it.
+    /// The remaining budget for that bucket, in message parts.
     pub parts: u64,
 }
 
@@ -29,13 +29,13 @@ pub fn record(histogram: &mut ScanCounters, priority: f64, parts: u32) {
     }
 }
 
-/// Where a budget runs out; `None` if it pays for everybody.
+/// Finds the bucket in which the budget runs out. Returns `None` if the budget covers all customers.
 pub fn cutoff(histogram: &ScanCounters, mut budget: u64) -> Option<Cutoff> {
-    let read = |(name, parts): (&String, &u64)| Some((name.strip_prefix(PREFIX)?.parse().ok()?, *parts));
-    let buckets: std::collections::BTreeMap<u32, u64> = histogram.iter().filter_map(read).collect();
+    let parse = |(name, parts): (&String, &u64)| Some((name.strip_prefix(PREFIX)?.parse().ok()?, *parts));
+    let buckets: std::collections::BTreeMap<u32, u64> = histogram.iter().filter_map(parse).collect();
     for (bucket, parts) in buckets.into_iter().rev() {
         match budget.checked_sub(parts) {
-            Some(left) => budget = left,
+            Some(remaining) => budget = remaining,
             None => return Some(Cutoff { bucket, parts: budget }),
         }
     }

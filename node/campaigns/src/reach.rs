@@ -1,6 +1,6 @@
 //! A campaign's dry run: whom it would reach and why the others are excluded, for one page of customers or as a partitioned scan.
 
-use crate::http::check_ask;
+use crate::http::validate_definition;
 use actix_web::{HttpRequest, web};
 use engine::command::journey::entry::{ENTRY_CONDITION, RunEntry};
 use engine::customer::Customer;
@@ -44,22 +44,22 @@ pub const KIND: ScanKind = ScanKind {
 
 /// Customers of a segment that are shown as examples.
 const EXAMPLES_MAX: usize = 10;
-/// Customers in a page of the scan: some tens of milliseconds of a processor.
+/// Customers per scan page. A page takes tens of milliseconds of CPU time.
 const PAGE_ROWS: usize = 200;
-/// The prefix of a reason among the sums.
-const OUT: &str = "out/";
+/// The name prefix of the scan counters for exclusion reasons.
+const REASON_PREFIX: &str = "out/";
 
 #[derive(Serialize, Deserialize)]
 struct ScanParams {
     body: ReachBody,
-    /// Those that its rule read at the start. The audience may be redefined before the counts are read.
+    /// The private tags that the rule read at the start. The audience may be redefined before the counts are read.
     private_tags: Vec<TagAccess>,
 }
 
-/// A checked request, with what it is evaluated by.
+/// A validated request and its evaluation context.
 struct DryRun {
     segment: Option<Rule>,
-    question: DecisionRequest,
+    request: DecisionRequest,
     entry: Option<RunEntry>,
     active: PlaybookState,
     links: Arc<MessageLinks>,
@@ -79,27 +79,27 @@ pub async fn page(
     core: web::Data<Core>,
     body: Body<ReachBody>,
 ) -> ApiResult<ReachPage> {
-    let (ask, page) = body.read(&core).await?.validate()?;
-    let dry_run = DryRun::from_request(&core, ask)?;
+    let (definition, page) = body.read(&core).await?.validate()?;
+    let dry_run = DryRun::from_request(&core, definition)?;
     let mask = TagMask::from_request(&request, &core);
     let roundings = dry_run.roundings(&request, &mask, page.after.as_ref().map(ScanCursor::as_str))?;
     // A pseudonym, or the number of examples, would undo the rounding.
     let examples_max = if roundings.segment.is_rounded() { 0 } else { EXAMPLES_MAX };
-    let visit = move |(found, examples): &mut (Vec<Reach>, Vec<SegmentExample>), mut customer: Customer| {
+    let visit = move |(reaches, examples): &mut (Vec<Reach>, Vec<SegmentExample>), mut customer: Customer| {
         let Some(reach) = dry_run.evaluate(&mut customer) else { return };
         if reach.customers > 0 && examples.len() < examples_max {
             let DryRun { segment, active, now, .. } = &dry_run;
             examples.push(show_example(&customer, segment.as_ref(), &active.playbook, &mask, *now));
         }
-        found.push(reach);
+        reaches.push(reach);
     };
-    let ((found, examples), walked, next_cursor) =
+    let ((reaches, examples), scanned, next_cursor) =
         fold_page(&core, roundings.offers.page(page), (Vec::new(), Vec::new()), visit).await?;
-    Ok(reply::json(&ReachPage { examples, next_cursor, ..roundings.report(&sums_of(&found), walked) }))
+    Ok(reply::json(&ReachPage { examples, next_cursor, ..roundings.report(&to_counters(&reaches), scanned) }))
 }
 
 /// `POST /v1/reach/counts`
-pub async fn begin(
+pub async fn start(
     request: HttpRequest,
     core: web::Data<Core>,
     body: Body<ReachBody>,
@@ -115,7 +115,7 @@ pub async fn begin(
     dry_run.roundings(&request, &TagMask::from_request(&request, &core), None)?;
     let private_tags = private_tags(dry_run.segment.as_ref(), &dry_run.active.playbook);
     let scan = scan::start_count(&core, KIND.name, json!(ScanParams { body, private_tags })).await?;
-    answer(&request, &core, &scan)
+    to_response(&request, &core, &scan)
 }
 
 /// `GET /v1/reach/counts/{id}`
@@ -125,23 +125,22 @@ pub async fn show(
     CountPath(id): CountPath,
 ) -> ApiResult<ReachCountAnswer> {
     let scan = scan::get(&core, &id).await?.filter(|scan| scan.kind == KIND.name);
-    answer(&request, &core, &scan.ok_or_else(|| scan::not_found(&id))?)
+    to_response(&request, &core, &scan.ok_or_else(|| scan::not_found(&id))?)
 }
 
-/// Masked for this caller, who need not be the one who started it.
-fn answer(request: &HttpRequest, core: &Core, scan: &Scan) -> ApiResult<ReachCountAnswer> {
+/// Masks the counts for this caller, who may not be the one who started the scan.
+fn to_response(request: &HttpRequest, core: &Core, scan: &Scan) -> ApiResult<ReachCountAnswer> {
     let ScanParams { body, private_tags } = ScanParams::deserialize(&scan.params)
         .map_err(|error| Problem::internal("internal", error.to_string()))?;
     let mask = TagMask::from_request(request, core);
-    let question = RunRule { segment: body.segment.clone(), audience: body.audience.clone() };
-    let at_start =
-        mask.rounding_for_run(&RunSelection { rule: question, round: 1, private_tags: Some(private_tags) });
+    let rule = RunRule { segment: body.segment.clone(), audience: body.audience.clone() };
+    let at_start = mask.rounding_for_run(&RunSelection { rule, round: 1, private_tags: Some(private_tags) });
     let dry_run = DryRun::new(core, body.validate()?.0, core.node.require_playbook()?)?;
     let mut roundings = dry_run.roundings(request, &mask, None)?;
     if at_start.is_rounded() && !roundings.segment.is_rounded() {
         roundings = Roundings { segment: at_start, offers: at_start };
     }
-    // The steps of a growing count would undo its rounding.
+    // Watching a count grow would defeat its rounding.
     let is_shown = !roundings.offers.is_rounded() || scan.state == ScanState::Complete;
     let reach = is_shown.then(|| roundings.report(&scan.counters, scan.scanned as usize));
     Ok(reply::json(&ReachCountAnswer { job: scan.to_response(), reach }))
@@ -150,7 +149,9 @@ fn answer(request: &HttpRequest, core: &Core, scan: &Scan) -> ApiResult<ReachCou
 async fn count_part(core: &Core, part: &mut ScanPart) -> JobResult {
     let ScanParams { body, .. } = ScanParams::deserialize(&part.scan().params)?;
     let active = core.node.require_playbook()?;
-    let Some(dry_run) = body.validate().ok().and_then(|(ask, _)| DryRun::new(core, ask, active).ok()) else {
+    let Some(dry_run) =
+        body.validate().ok().and_then(|(definition, _)| DryRun::new(core, definition, active).ok())
+    else {
         // A later playbook lacks something that the request names.
         scan::cancel(core, &part.scan().id).await?;
         return Ok(());
@@ -160,7 +161,7 @@ async fn count_part(core: &Core, part: &mut ScanPart) -> JobResult {
         let dry_run = Arc::clone(&dry_run);
         let page = part.read(PAGE_ROWS, move |mut customer| dry_run.evaluate(&mut customer)).await?;
         let Some(page) = page else { return Ok(()) };
-        part.commit(page.end, &sums_of(&page.items)).await?;
+        part.commit(page.end, &to_counters(&page.items)).await?;
     }
 }
 
@@ -174,21 +175,21 @@ impl DryRun {
         DryRun::new(core, ask, active)
     }
 
-    fn new(core: &Core, ask: CampaignTargeting, active: PlaybookState) -> Result<DryRun, Problem> {
-        let CampaignTargeting { segment, request, journey, .. } = check_ask(ask, &active)?;
+    fn new(core: &Core, definition: CampaignTargeting, active: PlaybookState) -> Result<DryRun, Problem> {
+        let CampaignTargeting { segment, request, journey, .. } = validate_definition(definition, &active)?;
         let segment = segment.map(|text| read_stored_segment(&text, &active)).transpose()?;
         let links = Arc::clone(&core.state::<Gateway>().links);
         let now = (core.clock)();
-        let entry = journey.zip(request.run.as_ref()).map(|(journey, terms)| {
-            let run = Some(RunRound { run: terms.run.clone(), round: 1 });
-            RunEntry { journey, since: now, run, control_buckets: terms.control_buckets }
+        let entry = journey.zip(request.run.as_ref()).map(|(journey, params)| {
+            let run = Some(RunRound { run: params.run.clone(), round: 1 });
+            RunEntry { journey, since: now, run, control_buckets: params.control_buckets }
         });
-        Ok(DryRun { segment, question: request, entry, active, links, now })
+        Ok(DryRun { segment, request, entry, active, links, now })
     }
 
-    /// `None` outside the segment. A reach without customers: the segment may not read this one's tags.
+    /// Returns `None` outside the segment, and an empty reach if the segment may not read this customer's tags.
     fn evaluate(&self, customer: &mut Customer) -> Option<Reach> {
-        let (channel, playbook, now) = (&self.question.channel, &self.active.playbook, self.now);
+        let (channel, playbook, now) = (&self.request.channel, &self.active.playbook, self.now);
         customer.refresh(playbook, now);
         let mut reach = Reach::default();
         if let Some(rule) =
@@ -197,22 +198,22 @@ impl DryRun {
             return lacks_profiling_consent(rule, customer, playbook, channel, now).then_some(reach);
         }
         if let Some(entry) = &self.entry {
-            let obstacle = customer.entry_refusal_code(entry, &self.active, now);
+            let exclusion_reason = customer.entry_refusal_code(entry, &self.active, now);
             let (could_get, enters) =
-                (u64::from(obstacle != Some(ENTRY_CONDITION)), u64::from(obstacle.is_none()));
-            reach.excluded.extend(obstacle.map(|code| (code.to_owned(), 1)));
+                (u64::from(exclusion_reason != Some(ENTRY_CONDITION)), u64::from(exclusion_reason.is_none()));
+            reach.excluded.extend(exclusion_reason.map(|code| (code.to_owned(), 1)));
             return Some(Reach { customers: 1, could_get, would_get: enters, gets_now: enters, ..reach });
         }
-        let mut question = self.question.clone();
-        question.run.get_or_insert_default().link_chars = self.links.link_chars(customer.customer_id());
-        reach.count(customer, &question, &self.active, now);
+        let mut request = self.request.clone();
+        request.run.get_or_insert_default().link_chars = self.links.link_chars(customer.customer_id());
+        reach.count(customer, &request, &self.active, now);
         Some(reach)
     }
 
     /// The tags that decide which members of the segment are reached.
     fn tags_read(&self) -> Vec<TagNumber> {
         if let Some(journey) =
-            self.entry.as_ref().and_then(|it| self.active.playbook.journeys.get(&it.journey))
+            self.entry.as_ref().and_then(|entry| self.active.playbook.journeys.get(&entry.journey))
         {
             let mut tags = Vec::from_iter(journey.entry.when.iter().flat_map(Rule::reads_tags));
             if let Reentry::PerKey(key) = &journey.entry.reentry {
@@ -222,7 +223,7 @@ impl DryRun {
         }
         let offers = self.active.playbook.offers.iter().filter(|offer| {
             let use_case = offer.use_case().map(|use_case| &use_case.id);
-            self.question.offer_filter.as_ref().is_none_or(|about| about.includes(&offer.id, use_case))
+            self.request.offer_filter.as_ref().is_none_or(|filter| filter.includes(&offer.id, use_case))
         });
         offers.flat_map(reads_tags).collect()
     }
@@ -234,8 +235,8 @@ impl DryRun {
         cursor: Option<&str>,
     ) -> Result<Roundings, Problem> {
         let segment = mask.rounding_for_rule(request, self.segment.as_ref(), cursor)?;
-        let terms = self.question.run.as_ref().filter(|terms| terms.control_buckets > 0);
-        let control_group = terms.map(|terms| (&*terms.run, terms.control_buckets));
+        let params = self.request.run.as_ref().filter(|params| params.control_buckets > 0);
+        let control_group = params.map(|params| (&*params.run, params.control_buckets));
         let offers =
             mask.rounding_for_offers(request, self.segment.as_ref(), self.tags_read(), control_group, cursor);
         Ok(Roundings { segment, offers: if offers.is_rounded() { offers } else { segment } })
@@ -243,41 +244,44 @@ impl DryRun {
 }
 
 impl Roundings {
-    fn report(self, sums: &ScanCounters, walked: usize) -> ReachPage {
-        let sum = |name: &str| sums.get(name).copied().unwrap_or(0);
-        let rounded = |name: &str| self.offers.apply(sum(name));
-        let out = sums.keys().filter_map(|name| Some((name.strip_prefix(OUT)?.to_owned(), rounded(name))));
+    fn report(self, counters: &ScanCounters, scanned: usize) -> ReachPage {
+        let counter = |name: &str| counters.get(name).copied().unwrap_or(0);
+        let rounded = |name: &str| self.offers.apply(counter(name));
+        let exclusions = counters
+            .keys()
+            .filter_map(|name| Some((name.strip_prefix(REASON_PREFIX)?.to_owned(), rounded(name))));
         ReachPage {
-            walked,
-            not_looked_at: sum("hidden"),
-            customers: self.segment.apply(sum("customers")),
+            walked: scanned,
+            not_looked_at: counter("hidden"),
+            customers: self.segment.apply(counter("customers")),
             could_get: rounded("could_get"),
             would_get: rounded("would_get"),
             gets_now: rounded("gets_now"),
             parts: rounded("parts"),
-            out: out.filter(|(_, count)| *count > 0).collect(),
+            out: exclusions.filter(|(_, count)| *count > 0).collect(),
             rounded: self.offers.is_rounded(),
             ..ReachPage::default()
         }
     }
 }
 
-fn sums_of(found: &[Reach]) -> ScanCounters {
-    let mut all = Reach::default();
-    found.iter().for_each(|reach| all.add(reach));
+fn to_counters(reaches: &[Reach]) -> ScanCounters {
+    let mut total = Reach::default();
+    reaches.iter().for_each(|reach| total.add(reach));
     let counts = [
-        ("hidden", found.len() as u64 - all.customers),
-        ("customers", all.customers),
-        ("could_get", all.could_get),
-        ("would_get", all.would_get),
-        ("gets_now", all.gets_now),
-        ("parts", all.parts),
+        ("hidden", reaches.len() as u64 - total.customers),
+        ("customers", total.customers),
+        ("could_get", total.could_get),
+        ("would_get", total.would_get),
+        ("gets_now", total.gets_now),
+        ("parts", total.parts),
     ];
-    let out = all.excluded.into_iter().map(|(code, count)| (format!("{OUT}{code}"), count));
-    out.chain(counts.map(|(name, count)| (name.to_owned(), count))).collect()
+    let exclusions =
+        total.excluded.into_iter().map(|(code, count)| (format!("{REASON_PREFIX}{code}"), count));
+    exclusions.chain(counts.map(|(name, count)| (name.to_owned(), count))).collect()
 }
 
-/// What the rule reads of a customer of whom nobody is to know who it is.
+/// A pseudonymised example with the tag values that the rule reads.
 fn show_example(
     customer: &Customer,
     segment: Option<&Rule>,
@@ -285,11 +289,12 @@ fn show_example(
     mask: &TagMask,
     now: Timestamp,
 ) -> SegmentExample {
-    let read = segment.into_iter().flat_map(Rule::reads_tags).filter_map(|number| playbook.tags.get(&number));
-    let told = read.filter(|tag| mask.shows_in_example(tag)).filter_map(|tag| {
+    let rule_tags =
+        segment.into_iter().flat_map(Rule::reads_tags).filter_map(|number| playbook.tags.get(&number));
+    let values = rule_tags.filter(|tag| mask.shows_in_example(tag)).filter_map(|tag| {
         let value = customer.fresh_tag(tag.number, playbook, now)?;
         Some((tag.id.clone(), to_json(&external_value(playbook, tag.number, value))))
     });
     let pseudonym = CustomerId::new(customer.id()).map_or_else(String::new, |id| id.pseudonym());
-    SegmentExample { pseudonym, tags: told.collect() }
+    SegmentExample { pseudonym, tags: values.collect() }
 }

@@ -8,41 +8,37 @@ use serde::{Deserialize, Serialize};
 use std::sync::Arc;
 use storage::{Store, StoreError};
 
-/// The key of the list with the names of all runs.
-pub(crate) const LIST: &str = "campaigns";
-/// Runs that are not over, at most: each is looked after by some node all the time.
+/// The store key of the index of all runs.
+pub(crate) const INDEX_KEY: &str = "campaigns";
+/// Bounded because each open run has a job that runs continuously.
 pub const OPEN_MAX: usize = 64;
-/// Runs in the list at most; beyond that the oldest that are over are forgotten.
-const LISTED_MAX: usize = 200;
+/// Beyond this, the oldest finished runs are dropped from the index.
+const INDEX_LEN_MAX: usize = 200;
 
-/// Why a run was not read or changed.
 #[derive(Debug, thiserror::Error)]
 pub enum RunError {
-    /// There is none of this name.
     #[error("there is no campaign run {0}; `rapport campaign list` lists them")]
     Unknown(String),
-    /// The name stands for another question.
+    /// The name belongs to a run with a different definition.
     #[error("run {0} already exists with another audience, channel, offers or journey; choose another name")]
-    Taken(String),
-    /// The caller wanted a new run.
+    NameTaken(String),
+    /// The run exists, but the caller allowed only creation.
     #[error("run {0} already exists with other settings; choose another name")]
     Exists(String),
-    /// It has ended.
     #[error("run {0} has ended; start one with another name")]
-    Over(String),
+    Ended(String),
     /// An edit can't take effect in the middle of a round.
-    #[error("run {run} is in the middle of a round, so it is too late to change {what}")]
-    UnderWay { run: String, what: String },
-    /// Its settings can no longer be replaced as a whole.
+    #[error("run {run} is in the middle of a round, so it is too late to change {setting}")]
+    RoundInProgress { run: String, setting: String },
+    /// The settings can no longer be replaced as a whole.
     #[error("run {0} has started; only its budget, end, speed and sending times can still change")]
     Started(String),
-    /// Its settings contradict each other.
+    /// The settings contradict each other.
     #[error("{0}")]
     Invalid(&'static str),
-    /// There are as many as there can be.
     #[error("{OPEN_MAX} runs are still open; end one first")]
     TooMany,
-    /// The store did not answer. The same again does no harm.
+    /// The store failed. A retry is safe.
     #[error(transparent)]
     Store(#[from] StoreError),
 }
@@ -54,9 +50,9 @@ impl partial::ReadError for RunError {
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-struct ListedRun {
+struct IndexEntry {
     run: String,
-    /// It has ended: nobody has to look after it.
+    /// The run has ended and needs no job.
     #[serde(default)]
     is_over: bool,
 }
@@ -70,104 +66,110 @@ impl RunRegistry {
     }
 
     pub async fn get(&self, run: &str) -> Result<CampaignRun, RunError> {
-        self.run(run).get().await?.ok_or_else(|| RunError::Unknown(run.to_owned()))
+        self.run_document(run).get().await?.ok_or_else(|| RunError::Unknown(run.to_owned()))
     }
 
-    /// The same without consensus, for the nodes that work on it.
+    /// Like [`Self::get`], but without consensus. Used by the nodes that execute the run.
     pub async fn peek(&self, run: &str) -> Result<CampaignRun, RunError> {
-        self.run(run).peek().await?.ok_or_else(|| RunError::Unknown(run.to_owned()))
+        self.run_document(run).peek().await?.ok_or_else(|| RunError::Unknown(run.to_owned()))
     }
 
     /// All runs, the newest first.
     pub async fn all(&self) -> Result<Vec<CampaignRun>, RunError> {
         let mut runs = Vec::new();
-        for listed in self.list().await?.iter().rev() {
-            runs.extend(partial::skip_unreadable(self.run(&listed.run).get().await)?.flatten());
+        for entry in self.read_index().await?.iter().rev() {
+            runs.extend(partial::skip_unreadable(self.run_document(&entry.run).get().await)?.flatten());
         }
         Ok(runs)
     }
 
-    /// Names of the runs that somebody has to look after.
-    pub async fn open(&self) -> Result<Vec<String>, RunError> {
-        Ok(self.list().await?.into_iter().filter(|one| !one.is_over).map(|one| one.run).collect())
+    /// The names of the runs that are not over.
+    pub async fn open_run_names(&self) -> Result<Vec<String>, RunError> {
+        Ok(self
+            .read_index()
+            .await?
+            .into_iter()
+            .filter(|entry| !entry.is_over)
+            .map(|entry| entry.run)
+            .collect())
     }
 
-    /// Stores a new run, or applies `edit` to the one of the same name and question.
-    pub async fn begin(
+    /// Stores a new run, or applies `edit` to an existing run with the same name and spec.
+    pub async fn create_or_edit(
         &self,
-        wanted: CampaignRun,
+        requested: CampaignRun,
         edit: &(dyn Fn(&mut CampaignRun) -> Result<(), RunError> + Sync),
     ) -> Result<CampaignRun, RunError> {
-        let name = wanted.run.clone();
-        let is_full = self.open().await?.len() >= OPEN_MAX;
-        let begin = |stored: &mut Option<CampaignRun>| {
-            let needs_place = stored.as_ref().is_none_or(is_over);
-            let begun = match stored.take() {
-                None => wanted.pace.check().map(|()| wanted.clone())?,
-                Some(known) if known.question != wanted.question => {
-                    return Err(RunError::Taken(name.clone()));
+        let name = requested.run.clone();
+        let is_full = self.open_run_names().await?.len() >= OPEN_MAX;
+        let upsert = |stored: &mut Option<CampaignRun>| {
+            let needs_slot = stored.as_ref().is_none_or(is_over);
+            let saved = match stored.take() {
+                None => requested.pace.check().map(|()| requested.clone())?,
+                Some(existing) if existing.question != requested.question => {
+                    return Err(RunError::NameTaken(name.clone()));
                 }
-                Some(mut known) => edit(&mut known).map(|()| known)?,
+                Some(mut existing) => edit(&mut existing).map(|()| existing)?,
             };
-            if is_full && needs_place && !is_over(&begun) {
+            if is_full && needs_slot && !is_over(&saved) {
                 return Err(RunError::TooMany);
             }
-            Ok(stored.insert(begun).clone())
+            Ok(stored.insert(saved).clone())
         };
-        let begun = self.run(&name).update_option(begin).await?;
+        let saved = self.run_document(&name).update_option(upsert).await?;
         // Also repairs the list when a run is started again after a crash between the two writes.
-        self.set_listed(&name, is_over(&begun)).await?;
-        Ok(begun)
+        self.update_index(&name, is_over(&saved)).await?;
+        Ok(saved)
     }
 
-    /// Changes a run; `edit` may be asked several times.
-    pub async fn change(
+    /// Updates a run; `edit` may be called several times.
+    pub async fn update(
         &self,
         run: &str,
         edit: impl Fn(&mut CampaignRun) -> Result<(), RunError> + Sync,
     ) -> Result<CampaignRun, RunError> {
         let change = |stored: &mut Option<CampaignRun>| {
-            let known = stored.as_mut().ok_or_else(|| RunError::Unknown(run.to_owned()))?;
-            edit(known).map(|()| known.clone())
+            let existing = stored.as_mut().ok_or_else(|| RunError::Unknown(run.to_owned()))?;
+            edit(existing).map(|()| existing.clone())
         };
-        let changed = self.run(run).update_option(change).await?;
+        let changed = self.run_document(run).update_option(change).await?;
         if is_over(&changed) {
-            self.set_listed(run, true).await?;
+            self.update_index(run, true).await?;
         }
         Ok(changed)
     }
 
-    async fn list(&self) -> Result<Vec<ListedRun>, RunError> {
-        Ok(Document::new(&*self.0, LIST).get_or_default().await?)
+    async fn read_index(&self) -> Result<Vec<IndexEntry>, RunError> {
+        Ok(Document::new(&*self.0, INDEX_KEY).get_or_default().await?)
     }
 
-    async fn set_listed(&self, run: &str, was_over: bool) -> Result<(), RunError> {
-        self.write_listed(run, was_over).await?;
+    async fn update_index(&self, run: &str, was_over: bool) -> Result<(), RunError> {
+        self.write_index_entry(run, was_over).await?;
         // A higher budget may have reopened it since the caller read it.
         if was_over && !is_over(&self.get(run).await?) {
-            self.write_listed(run, false).await?;
+            self.write_index_entry(run, false).await?;
         }
         Ok(())
     }
 
-    async fn write_listed(&self, run: &str, is_over: bool) -> Result<(), RunError> {
-        let listed = ListedRun { run: run.to_owned(), is_over };
-        let edit = |known: &mut Vec<ListedRun>| {
-            match known.iter_mut().find(|one| one.run == run) {
-                Some(known) => known.is_over = is_over,
-                None => known.push(listed.clone()),
+    async fn write_index_entry(&self, run: &str, is_over: bool) -> Result<(), RunError> {
+        let new_entry = IndexEntry { run: run.to_owned(), is_over };
+        let edit = |entries: &mut Vec<IndexEntry>| {
+            match entries.iter_mut().find(|entry| entry.run == run) {
+                Some(existing) => existing.is_over = is_over,
+                None => entries.push(new_entry.clone()),
             }
-            let mut spare = known.len().saturating_sub(LISTED_MAX);
-            known.retain(|one| {
-                let is_forgotten = spare > 0 && one.is_over;
-                spare -= usize::from(is_forgotten);
-                !is_forgotten
+            let mut excess = entries.len().saturating_sub(INDEX_LEN_MAX);
+            entries.retain(|entry| {
+                let is_evicted = excess > 0 && entry.is_over;
+                excess -= usize::from(is_evicted);
+                !is_evicted
             });
         };
-        Ok(Document::new(&*self.0, LIST).update(edit).await?)
+        Ok(Document::new(&*self.0, INDEX_KEY).update(edit).await?)
     }
 
-    fn run(&self, run: &str) -> Document<'_, CampaignRun> {
+    fn run_document(&self, run: &str) -> Document<'_, CampaignRun> {
         Document::new(&*self.0, &run_key(run))
     }
 }
@@ -184,66 +186,73 @@ mod tests {
     use playbook::Timestamp;
     use storage::Memory;
 
-    async fn begin(book: &RunRegistry, run: CampaignRun) -> Result<CampaignRun, RunError> {
-        let pace = run.pace.clone();
-        book.begin(run, &|known| known.edit(&pace, 0, Timestamp::from_ms(0), &jiff::tz::TimeZone::UTC)).await
+    async fn create(registry: &RunRegistry, run: CampaignRun) -> Result<CampaignRun, RunError> {
+        let settings = run.pace.clone();
+        registry
+            .create_or_edit(run, &|existing| {
+                existing.edit(&settings, 0, Timestamp::from_ms(0), &jiff::tz::TimeZone::UTC)
+            })
+            .await
     }
 
     fn run(name: &str, segment: Option<&str>, per_second: u32) -> CampaignRun {
         let segment = segment.map(str::to_owned);
-        let question = RunQuestion {
+        let spec = RunQuestion {
             segment,
             channel: "sms".into(),
             purpose: "marketing".into(),
             ..RunQuestion::default()
         };
-        let pace = RunPace { per_second, ..RunPace::default() };
-        CampaignRun::new(name.to_owned(), question, pace, Timestamp::from_ms(0))
+        let settings = RunPace { per_second, ..RunPace::default() };
+        CampaignRun::new(name.to_owned(), spec, settings, Timestamp::from_ms(0))
     }
 
     #[tokio::test]
-    async fn a_run_begun_again_goes_on_and_another_question_needs_another_name() {
-        let book = RunRegistry::new(Arc::new(Memory::default()));
-        begin(&book, run("spring", None, 10)).await.expect("begun");
-        let move_on = |run: &mut CampaignRun| {
+    async fn restarting_a_run_resumes_it_and_another_spec_needs_another_name() {
+        let registry = RunRegistry::new(Arc::new(Memory::default()));
+        create(&registry, run("spring", None, 10)).await.expect("created");
+        let add_progress = |run: &mut CampaignRun| {
             run.counts.asked = 7;
             Ok(())
         };
-        book.change("spring", move_on).await.expect("changed");
-        let again = begin(&book, run("spring", None, 20)).await.expect("goes on");
-        assert_eq!((again.counts.asked, again.pace.per_second), (7, 20));
-        let other = begin(&book, run("spring", Some("t.age < 30"), 20)).await;
-        assert!(matches!(other, Err(RunError::Taken(_))), "{other:?}");
-        assert_eq!(book.open().await.expect("a list"), ["spring"]);
+        registry.update("spring", add_progress).await.expect("changed");
+        let resumed = create(&registry, run("spring", None, 20)).await.expect("goes on");
+        assert_eq!((resumed.counts.asked, resumed.pace.per_second), (7, 20));
+        let other = create(&registry, run("spring", Some("t.age < 30"), 20)).await;
+        assert!(matches!(other, Err(RunError::NameTaken(_))), "{other:?}");
+        assert_eq!(registry.open_run_names().await.expect("a list"), ["spring"]);
         let end = |run: &mut CampaignRun| {
             run.end(RunEnd::Stopped);
             Ok(())
         };
-        book.change("spring", end).await.expect("ended");
-        assert_eq!(begin(&book, run("spring", None, 30)).await.expect("told").state, RunState::Ended);
-        assert!(book.open().await.expect("a list").is_empty());
-        assert_eq!(book.all().await.expect("runs").len(), 1);
-        assert!(matches!(book.get("autumn").await, Err(RunError::Unknown(_))));
+        registry.update("spring", end).await.expect("ended");
+        assert_eq!(
+            create(&registry, run("spring", None, 30)).await.expect("an ended run is returned").state,
+            RunState::Ended
+        );
+        assert!(registry.open_run_names().await.expect("a list").is_empty());
+        assert_eq!(registry.all().await.expect("runs").len(), 1);
+        assert!(matches!(registry.get("autumn").await, Err(RunError::Unknown(_))));
     }
 
     #[tokio::test]
-    async fn runs_are_bounded_and_the_oldest_that_are_over_are_forgotten() {
-        let book = RunRegistry::new(Arc::new(Memory::default()));
-        for number in 0..LISTED_MAX + 5 {
+    async fn runs_are_bounded_and_the_oldest_finished_ones_are_evicted() {
+        let registry = RunRegistry::new(Arc::new(Memory::default()));
+        for number in 0..INDEX_LEN_MAX + 5 {
             let name = format!("r{number}");
-            begin(&book, run(&name, None, 1)).await.expect("begun");
+            create(&registry, run(&name, None, 1)).await.expect("created");
             let end = |run: &mut CampaignRun| {
                 run.end(RunEnd::Done);
                 Ok(())
             };
-            book.change(&name, end).await.expect("ended");
+            registry.update(&name, end).await.expect("ended");
         }
-        let listed = book.list().await.expect("a list");
-        assert_eq!((listed.len(), listed[0].run.as_str()), (LISTED_MAX, "r5"));
+        let index = registry.read_index().await.expect("a list");
+        assert_eq!((index.len(), index[0].run.as_str()), (INDEX_LEN_MAX, "r5"));
         for number in 0..OPEN_MAX {
-            begin(&book, run(&format!("open{number}"), None, 1)).await.expect("begun");
+            create(&registry, run(&format!("open{number}"), None, 1)).await.expect("created");
         }
-        assert!(matches!(begin(&book, run("more", None, 1)).await, Err(RunError::TooMany)));
-        begin(&book, run("open3", None, 2)).await.expect("it is one of them");
+        assert!(matches!(create(&registry, run("more", None, 1)).await, Err(RunError::TooMany)));
+        create(&registry, run("open3", None, 2)).await.expect("it is one of them");
     }
 }

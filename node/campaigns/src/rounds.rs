@@ -2,7 +2,7 @@
 
 use super::metrics::RunMonitor;
 use super::pass::KIND;
-use super::registry::{LIST, RunError, RunRegistry, is_over};
+use super::registry::{INDEX_KEY, RunError, RunRegistry, is_over};
 use super::rejects;
 use super::run::{CampaignRun, RunStep};
 use node_api::job::ScanState;
@@ -26,10 +26,12 @@ pub(crate) fn start_job(core: &Arc<Core>) {
     });
     core.per_key(
         Job::periodic("campaigns", CHECK_EVERY)
-            .watching(LIST)
+            .watching(INDEX_KEY)
             .retry_after(CHECK_EVERY * 4)
             .stops(StopPhase::BeforeHandover),
-        async |core| Ok(registry(core).open().await?.into_iter().map(|run| (run_key(&run), run)).collect()),
+        async |core| {
+            Ok(registry(core).open_run_names().await?.into_iter().map(|run| (run_key(&run), run)).collect())
+        },
         async |core, job, run: &String| start_rounds(core, job, run).await,
     );
 }
@@ -54,14 +56,14 @@ pub async fn change(
     run: &str,
     edit: &(dyn Fn(&mut CampaignRun) -> Result<(), RunError> + Sync),
 ) -> Result<CampaignRun, RunError> {
-    let changed = registry(core).change(run, edit).await?;
+    let changed = registry(core).update(run, edit).await?;
     announce(core, &changed).await?;
     Ok(changed)
 }
 
 /// Has all nodes act on a run as it is stored.
 pub async fn announce(core: &Core, run: &CampaignRun) -> Result<(), RunError> {
-    core.announce_change(LIST);
+    core.announce_change(INDEX_KEY);
     scan::notify_parts(core);
     publish_deadline(core, run).await
 }
@@ -102,7 +104,7 @@ async fn start_rounds(core: &Core, job: &JobContext, name: &str) -> JobResult {
         // This repeats what a failed request may have left undone.
         publish_deadline(core, &run).await?;
         if is_over(&run) {
-            registry(core).change(name, |_| Ok(())).await?;
+            registry(core).update(name, |_| Ok(())).await?;
             info!(run = name, "a campaign run has ended");
             return Ok(());
         }
@@ -140,7 +142,7 @@ async fn begin_round(core: &Core, name: &str) -> JobResult {
         }
         Ok(())
     };
-    registry(core).change(name, begin).await?;
+    registry(core).update(name, begin).await?;
     Ok(())
 }
 

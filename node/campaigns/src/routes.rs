@@ -5,7 +5,7 @@ use node_web::route;
 use node_web::routes::Route;
 
 pub(crate) const ROUTES: &[Route] = &[
-    route!(Post, "/v1/campaigns", "beginCampaign", Publish, http::begin)
+    route!(Post, "/v1/campaigns", "beginCampaign", Publish, http::start)
         .summary("Start a campaign run in the background. Sending the same name again edits the run.")
         .errors(&[400, 409, 413, 422, 503]),
     route!(Get, "/v1/campaigns", "listCampaigns", Report, http::list)
@@ -51,7 +51,7 @@ pub(crate) const ROUTES: &[Route] = &[
              excluded. Paginated.",
         )
         .errors(&[400, 413, 422, 503]),
-    route!(Post, "/v1/reach/counts", "beginReachCount", Count, reach::begin)
+    route!(Post, "/v1/reach/counts", "beginReachCount", Count, reach::start)
         .summary(
             "Start counting a campaign's reach, as a job on all nodes. Joins an identical running count.",
         )

@@ -3,7 +3,7 @@
 //! Plain data and plain functions: time comes in as an argument. Its JSON is stored, so fields are added and never change their meaning.
 
 use super::audience::Member;
-use super::budget::{MoneyBudget, unread_ranges};
+use super::budget::{MoneyBudget, decode_unread_ranges};
 use super::ranking::{self, Cutoff};
 use super::registry::RunError;
 use super::schedule::{Anchor, Interval};
@@ -357,7 +357,7 @@ impl CampaignRun {
             return Ok(());
         }
         if self.state == RunState::Ended {
-            return Err(RunError::Over(self.run.clone()));
+            return Err(RunError::Ended(self.run.clone()));
         }
         if self.has_evaluated() || self.round > 1 {
             return Err(RunError::Started(self.run.clone()));
@@ -378,15 +378,15 @@ impl CampaignRun {
     ) -> Result<(), RunError> {
         let (mut pace, before) = (wanted.clone().or(&self.pace), self.pace.clone());
         if self.has_evaluated() {
-            pace.keep_parts_bought(&before);
+            pace.apply_budget_change(&before);
         }
         if (RunPace { per_second: before.per_second, ..pace.clone() }) == before {
             self.pace = pace;
             return Ok(());
         }
-        let continues = self.continues_with(pace.budget) && pace.ends_at.is_none_or(|end| now < end);
+        let continues = self.would_resume_with(pace.budget) && pace.ends_at.is_none_or(|end| now < end);
         if self.state == RunState::Ended && !continues {
-            return Err(RunError::Over(self.run.clone()));
+            return Err(RunError::Ended(self.run.clone()));
         }
         pace.check()?;
         if pace.control_buckets != before.control_buckets && self.has_evaluated() {
@@ -403,7 +403,7 @@ impl CampaignRun {
             (has_new_budget && pace.budget < Some(spent), "its budget to below what it has spent".to_owned()),
         ];
         if let Some((_, what)) = fixed.into_iter().find(|(is_changed, _)| *is_changed && self.has_begun()) {
-            return Err(RunError::UnderWay { run: self.run.clone(), what });
+            return Err(RunError::RoundInProgress { run: self.run.clone(), setting: what });
         }
         if before.budget.is_none() && has_new_budget {
             self.uncharged_parts = Some(spent);
@@ -544,7 +544,7 @@ impl CampaignRun {
         if self.state == RunState::Ended {
             self.progress = if pass.is_ranking { 0.0 } else { scan.progress.max(self.progress) };
             if self.spent_budget.is_some() {
-                self.unread = Some(unread_ranges(&scan.counters));
+                self.unread = Some(decode_unread_ranges(&scan.counters));
                 self.round_walked += scan.scanned;
             }
             return self.reopen_if_raised();
