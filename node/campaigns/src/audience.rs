@@ -3,7 +3,7 @@
 //! Only reads snapshots. The decision itself is in [`super::evaluation`].
 
 use super::ranking::bucket;
-use super::run::{CampaignRun, RunQuestion};
+use super::run::{CampaignRun, RunSpec};
 use engine::command::campaign::Forecast;
 use engine::customer::Customer;
 use engine::customer::dedupe::IdHash;
@@ -64,13 +64,13 @@ impl Selector {
         let was_evaluated_as = |id: &CustomerId| {
             customer.recent.decision_for(IdHash::request(&run.request_id(id.as_str()))).is_some()
         };
-        let was_evaluated =
-            was_evaluated_as(&ids[0]) || run.entry().is_some_and(|entry| customer.has_entered_since(&entry));
+        let was_evaluated = was_evaluated_as(&ids[0])
+            || run.journey_entry().is_some_and(|entry| customer.has_entered_since(&entry));
         // The evaluation may have changed what the rule reads.
         if let Some(rule) = self.rule.as_ref().filter(|_| !was_evaluated)
-            && !is_member(rule, &customer, playbook, &run.question.channel, now)
+            && !is_member(rule, &customer, playbook, &run.spec.channel, now)
         {
-            return lacks_profiling_consent(rule, &customer, playbook, &run.question.channel, now)
+            return lacks_profiling_consent(rule, &customer, playbook, &run.spec.channel, now)
                 .then_some(Selection::NoConsent);
         }
         if ids[1..].iter().any(was_evaluated_as) {
@@ -96,7 +96,7 @@ impl Selector {
 ///
 /// # Errors
 /// The playbook lacks something that the run needs, so every evaluation would fail.
-pub fn validate_spec(spec: &RunQuestion, playbook: &Playbook) -> Result<Option<Arc<Rule>>, String> {
+pub fn validate_spec(spec: &RunSpec, playbook: &Playbook) -> Result<Option<Arc<Rule>>, String> {
     let rule = audience_rule(spec.audience.as_deref(), spec.segment.as_deref());
     let rule = rule.map(|text| compile_segment(&text, playbook).map(Arc::new)).transpose()?;
     if let Some(id) = &spec.journey {
@@ -116,9 +116,9 @@ pub fn validate_spec(spec: &RunQuestion, playbook: &Playbook) -> Result<Option<A
 }
 
 /// The offers that a run chooses from.
-pub fn offers_of<'a>(spec: &'a RunQuestion, playbook: &'a Playbook) -> impl Iterator<Item = &'a Offer> {
+pub fn offers_of<'a>(spec: &'a RunSpec, playbook: &'a Playbook) -> impl Iterator<Item = &'a Offer> {
     playbook.offers.iter().filter(|offer| {
-        spec.about
+        spec.offer_filter
             .as_ref()
             .is_none_or(|filter| filter.includes(&offer.id, offer.use_case().map(|use_case| &use_case.id)))
     })

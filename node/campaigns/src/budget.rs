@@ -3,7 +3,7 @@
 //! When the budget runs out, the pass records the token ranges that it has not scanned. The next pass of the same round scans only those,
 //! so no customer is contacted or counted twice, however much later it starts.
 
-use crate::run::{CampaignRun, RunPace, RunState};
+use crate::run::{CampaignRun, RunSettings, RunState};
 use node_web::scan::ScanCounters;
 use serde::{Deserialize, Serialize};
 use storage::TokenRange;
@@ -26,10 +26,10 @@ impl MoneyBudget {
     }
 }
 
-impl RunPace {
+impl RunSettings {
     /// Recomputes `budget` after the amount has changed. Only the difference is converted at the current price, because the previous amount
     /// may have been spent at a different one.
-    pub fn apply_budget_change(&mut self, before: &RunPace) {
+    pub fn apply_budget_change(&mut self, before: &RunSettings) {
         if let (Some(money), Some(former), Some(former_budget)) = (self.money, before.money, before.budget) {
             let former_parts = MoneyBudget { amount: former.amount, ..money }.to_message_parts();
             self.budget =
@@ -47,7 +47,7 @@ impl CampaignRun {
 
     /// Resumes the run if its exhausted budget was raised. The last pass has to finish first, because it reports the unread ranges.
     pub fn reopen_if_raised(&mut self) {
-        if self.pass.is_none() && self.would_resume_with(self.pace.budget) {
+        if self.pass.is_none() && self.would_resume_with(self.settings.budget) {
             (self.state, self.ended_by, self.spent_budget) = (RunState::Running, None, None);
             self.is_archived = false;
             self.reopened_count += 1;
@@ -86,7 +86,11 @@ mod tests {
     fn budget_change_is_converted_at_the_current_price() {
         let settings = |amount, part_cost| {
             let money = MoneyBudget { amount, part_cost };
-            RunPace { money: Some(money), budget: Some(money.to_message_parts()), ..RunPace::default() }
+            RunSettings {
+                money: Some(money),
+                budget: Some(money.to_message_parts()),
+                ..RunSettings::default()
+            }
         };
         for (amount, part_cost, parts) in
             [(0.15, 0.01, 3), (0.19, 0.05, 3), (0.35, 0.05, 7), (0.25, 0.01, 13)]

@@ -55,9 +55,9 @@ impl Dependent for CampaignRun {
     }
 
     fn references(&self, section: UsedSection, playbook: &Playbook) -> Vec<Name> {
-        let spec = &self.question;
+        let spec = &self.spec;
         match section {
-            UsedSection::Offers if spec.about.is_some() => {
+            UsedSection::Offers if spec.offer_filter.is_some() => {
                 offers_of(spec, playbook).map(|offer| offer.id.clone()).collect()
             }
             UsedSection::Channels if spec.journey.is_none() => {
@@ -82,8 +82,8 @@ impl Dependent for CampaignRun {
             Err(reason) => return vec![self.user().breakage("cannot_send", reason)],
         };
         let mut problems = Vec::new();
-        let price = part_cost(playbook, &self.question.channel);
-        if let Some(money) = self.pace.money.filter(|money| price > Some(money.part_cost)) {
+        let price = part_cost(playbook, &self.spec.channel);
+        if let Some(money) = self.settings.money.filter(|money| price > Some(money.part_cost)) {
             let text = format!(
                 "its budget was converted at {} a part, so it may cost more at the new price; lower the budget",
                 money.part_cost
@@ -103,7 +103,7 @@ impl Dependent for CampaignRun {
         for cap in playbook.caps.iter().filter(|cap| !offers.is_empty() && exceeds(planned, cap, playbook)) {
             let is_capped = |offer: &&Offer| {
                 playbook
-                    .sending_channels(&self.question.channel)
+                    .sending_channels(&self.spec.channel)
                     .all(|channel| may_be_capped(cap, offer, channel, playbook, first))
             };
             if offers.iter().all(is_capped) {
@@ -129,13 +129,13 @@ fn sendable_offers<'a>(
     at: Timestamp,
 ) -> Result<Vec<&'a Offer>, String> {
     let usage = offer_use(run, at);
-    let available = offers_of(&run.question, playbook).filter(|offer| usage.check(offer, playbook).is_ok());
+    let available = offers_of(&run.spec, playbook).filter(|offer| usage.check(offer, playbook).is_ok());
     let offers = Vec::from_iter(available.take(OFFERS_MAX));
     if let Some(id) = named_offers(run).first().filter(|_| offers.is_empty()) {
         usage.check_id(id, playbook).map_err(|reason| format!("offer {id} {reason}"))?;
     }
-    validate_spec(&run.question, playbook)?;
-    match run.question.journey.as_ref().and_then(|id| playbook.journeys.get(id)) {
+    validate_spec(&run.spec, playbook)?;
+    match run.spec.journey.as_ref().and_then(|id| playbook.journeys.get(id)) {
         Some(journey) if journey.is_archived => {
             Err(format!("journey {} is archived; restore it", journey.id))
         }
@@ -148,14 +148,14 @@ fn sendable_offers<'a>(
 }
 
 fn named_offers(run: &CampaignRun) -> &[Name] {
-    match &run.question.about {
+    match &run.spec.offer_filter {
         Some(OfferFilter::Offers(ids)) => ids,
         Some(OfferFilter::UseCase(_)) | None => &[],
     }
 }
 
 fn offer_use(run: &CampaignRun, at: Timestamp) -> OfferUse<'_> {
-    OfferUse { channel: Some(&run.question.channel), purpose: Some(&run.question.purpose), at }
+    OfferUse { channel: Some(&run.spec.channel), purpose: Some(&run.spec.purpose), at }
 }
 
 /// Whether one message to a customer in each round is more than a cap allows.

@@ -79,7 +79,7 @@ impl Evaluator {
             ..run.request(member)
         };
         if dedup == Deduplication::Expired
-            && run.question.journey.is_none()
+            && run.spec.journey.is_none()
             && let Some(logged) = self
                 .find_logged_decision(member, &request, run.round_at)
                 .await
@@ -92,7 +92,7 @@ impl Evaluator {
             code: code.to_owned(),
             detail,
         };
-        let command = match run.entry() {
+        let command = match run.journey_entry() {
             Some(entry) => Command::EnterJourney(Box::new(entry)),
             None => Command::Decide(Box::new(request)),
         };
@@ -186,7 +186,7 @@ impl EvaluationOutcome {
     }
 
     pub fn add_to(&self, counts: &mut RunCounts) {
-        counts.asked += 1;
+        counts.evaluated += 1;
         let (count, reason) = match self {
             EvaluationOutcome::Queued(parts) => {
                 counts.parts += parts;
@@ -197,7 +197,7 @@ impl EvaluationOutcome {
                 counts.parts += parts;
                 (&mut counts.deferred, Some(code))
             }
-            EvaluationOutcome::Withheld(code) => (&mut counts.nothing, Some(code)),
+            EvaluationOutcome::Withheld(code) => (&mut counts.withheld, Some(code)),
             EvaluationOutcome::Refused(rejected) => (&mut counts.refused, Some(&rejected.code)),
             EvaluationOutcome::Failed(rejected) => (&mut counts.failed, Some(&rejected.code)),
         };
@@ -223,7 +223,7 @@ fn to_call_error(error: &StoreError) -> CallError {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::run::{RunPace, RunQuestion};
+    use crate::run::{RunSettings, RunSpec};
     use actors::serving::options::Clock;
     use node_runtime::routing::test_node;
     use playbook::base::consent::{ConsentRecord, ConsentState};
@@ -263,9 +263,8 @@ channels: {sms: {kind: webhook, url: \"http://127.0.0.1:9/sms\"}}
             .call(&ann, Command::PutConsents(vec![granted]), Priority::Event)
             .await
             .expect("consent recorded");
-        let spec =
-            RunQuestion { channel: "sms".into(), purpose: "marketing".into(), ..RunQuestion::default() };
-        let run = CampaignRun::new("spring".into(), spec, RunPace::default(), clock());
+        let spec = RunSpec { channel: "sms".into(), purpose: "marketing".into(), ..RunSpec::default() };
+        let run = CampaignRun::new("spring".into(), spec, RunSettings::default(), clock());
         let member = Member { ids: vec![ann.clone()], ..Member::default() };
         let evaluator = Evaluator { router, store: Arc::clone(&store), key: [1].into() };
         let first = evaluator.evaluate(&run, &member, Deduplication::Reliable).await.expect("an outcome");

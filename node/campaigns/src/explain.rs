@@ -49,17 +49,17 @@ pub async fn explain(
         return Err(Problem::forbidden("forbidden", detail));
     }
     let (served_by, view) = load_view(&core, &customer).await?;
-    if run.question.journey.is_none()
+    if run.spec.journey.is_none()
         && let Some(logged) = search_log(&core, &CustomerRows::from_view(&view), &run).await?
     {
         return Ok(reply::customer_json(served_by, &logged));
     }
     let (active, now) = (core.node.require_playbook()?, (core.clock)());
     let customer = load_customer(&core, &view.customer).await?;
-    let rule = audience_rule(run.question.audience.as_deref(), run.question.segment.as_deref());
+    let rule = audience_rule(run.spec.audience.as_deref(), run.spec.segment.as_deref());
     let rule = rule.map(|text| read_stored_segment(&text, &active)).transpose()?;
-    let since_start = run.entry().map(|entry| RunEntry { since: run.created_at, ..entry });
-    let journey = run.question.journey.as_ref().and_then(|id| active.playbook.journeys.get(id));
+    let since_start = run.journey_entry().map(|entry| RunEntry { since: run.created_at, ..entry });
+    let journey = run.spec.journey.as_ref().and_then(|id| active.playbook.journeys.get(id));
     let mut rules = rule.iter().chain(journey.and_then(|journey| journey.entry.when.as_ref()));
     let explanation = if since_start.is_some_and(|entry| customer.has_entered_since(&entry)) {
         without_decision("entered", None)
@@ -124,18 +124,18 @@ fn current_exclusion_reason(
     active: &PlaybookState,
     now: Timestamp,
 ) -> String {
-    let (playbook, channel) = (&active.playbook, &run.question.channel);
+    let (playbook, channel) = (&active.playbook, &run.spec.channel);
     customer.refresh(playbook, now);
     if let Some(rule) = rule.filter(|rule| !is_member(rule, &customer, playbook, channel, now)) {
         let lacks_consent = lacks_profiling_consent(rule, &customer, playbook, channel, now);
         return if lacks_consent { PROFILING } else { "not_in_audience" }.to_owned();
     }
-    let exclusion_reason = match run.entry() {
+    let exclusion_reason = match run.journey_entry() {
         None => customer.forecast(&run.request(&Member::default()), active, now).priority.err(),
         Some(entry) => customer.entry_refusal_code(&entry, active, now).map(str::to_owned),
     };
     let fallback = match run.ended_by {
-        Some(RunEnd::Budget | RunEnd::Done) if run.pace.best_first == Some(true) => BELOW_CUTOFF,
+        Some(RunEnd::Budget | RunEnd::Done) if run.settings.best_first == Some(true) => BELOW_CUTOFF,
         Some(RunEnd::Budget) => OVER_BUDGET,
         Some(RunEnd::Done) | None => "not_reached",
         Some(_) => RUN_ENDED,

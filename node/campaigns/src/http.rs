@@ -2,9 +2,9 @@
 
 use crate::budget::MoneyBudget;
 use crate::registry::RunError;
-use crate::rounding::{round_answer, rounding_of};
+use crate::rounding::{round_response, rounding_of};
 use crate::rounds::{self, registry};
-use crate::run::{CampaignRun, RunEnd, RunPace, RunQuestion, RunState, RunStep};
+use crate::run::{CampaignRun, RunEnd, RunSettings, RunSpec, RunState, RunStep};
 use crate::schedule::Interval;
 use actix_web::{HttpRequest, web};
 use compiler::compile::{DAYS, span_minutes};
@@ -89,13 +89,13 @@ pub async fn start(
         return Err(Problem::bad_request("bad_campaign", detail));
     }
     let has_control_group = has_control_group(&definition.request, &active.playbook, now);
-    let spec = RunQuestion {
+    let spec = RunSpec {
         segment: body.segment.clone(),
         audience: definition.audience,
         journey: body.journey.clone(),
         channel: definition.request.channel,
         purpose: definition.request.purpose.unwrap_or_default(),
-        about: definition.request.offer_filter,
+        offer_filter: definition.request.offer_filter,
     };
     let cursor = parse_cursor(&body)?;
     let mut run = CampaignRun::new(body.run, spec, settings.clone(), now);
@@ -103,13 +103,13 @@ pub async fn start(
     run.private_tags = Some(private_tags(segment.as_ref(), &active.playbook));
     run.cursor = cursor;
     let started = if query.dry_run {
-        run.pace.check().map(|()| run)?
+        run.settings.check().map(|()| run)?
     } else if query.replace && !query.create_only {
-        rounds::change(&core, &run.run, &|existing: &mut CampaignRun| existing.replace(&run)).await?
+        rounds::update_run(&core, &run.run, &|existing: &mut CampaignRun| existing.replace(&run)).await?
     } else {
         let spent = if settings.budget.is_some() { spent_parts(&core, &run.run).await? } else { 0 };
         let edit = |existing: &mut CampaignRun| {
-            if query.create_only && (existing.pace != run.pace || existing.title != run.title) {
+            if query.create_only && (existing.settings != run.settings || existing.title != run.title) {
                 return Err(RunError::Exists(run.run.clone()));
             }
             existing.title = run.title.clone().or(existing.title.take());
@@ -164,7 +164,7 @@ pub async fn rejects(
         );
         return Err(Problem::forbidden("forbidden", detail));
     }
-    let rejects = crate::rejects::of_run(&core, &name).await?;
+    let rejects = crate::rejects::list(&core, &name).await?;
     Ok(reply::json(&CampaignRejects { rejects }))
 }
 
@@ -196,7 +196,7 @@ pub async fn change(
         Ok(())
     };
     let mask = TagMask::from_request(&request, &core);
-    let changed = rounds::change(&core, &name, &edit).await?;
+    let changed = rounds::update_run(&core, &name, &edit).await?;
     Ok(reply::json(&to_response(&core, &active, &mask, changed).await?))
 }
 
@@ -206,7 +206,7 @@ async fn spent_parts(core: &Core, name: &str) -> Result<u64, RunError> {
         Err(RunError::Unknown(_)) => return Ok(0),
         result => result?,
     };
-    let total = Unit { cap: run.budget_total(), from: None, to: None }.name();
+    let total = Unit { cap: run.budget_counter_name(), from: None, to: None }.name();
     let leased = run.uncharged_parts.unwrap_or(0) + core.store.granted_total(&total).await?;
     count_pass(core, &mut run).await?;
     Ok(run.counts.parts.max(leased))
@@ -215,7 +215,7 @@ async fn spent_parts(core: &Core, name: &str) -> Result<u64, RunError> {
 /// Adds the running scan's counts to the run's, and returns the scan.
 async fn count_pass(core: &Core, run: &mut CampaignRun) -> Result<Option<Scan>, RunError> {
     let Some(id) = run.scan_id() else { return Ok(None) };
-    Ok(scan::get(core, &id).await?.inspect(|scan| run.count(scan)))
+    Ok(scan::get(core, &id).await?.inspect(|scan| run.add_scan_counts(scan)))
 }
 
 /// Normalises a campaign to the playbook's vocabulary. Unknown names are rejected, because the run would silently send nothing.
@@ -291,7 +291,7 @@ fn money_budget(amount: f64, channel: &str, playbook: &Playbook) -> Result<Money
     Err(FieldError::new("bad_campaign", format!("budget_amount: {reason}")))
 }
 
-pub(crate) fn parse_settings(body: &CampaignBody, playbook: &Playbook) -> Result<RunPace, FieldError> {
+pub(crate) fn parse_settings(body: &CampaignBody, playbook: &Playbook) -> Result<RunSettings, FieldError> {
     let invalid = |detail: String| FieldError::new("bad_campaign", detail);
     let time = |field: &str, text: &Option<String>| {
         let parse = |text: &String| {
@@ -336,7 +336,7 @@ pub(crate) fn parse_settings(body: &CampaignBody, playbook: &Playbook) -> Result
             return Err(invalid(format!("{field} is empty; omit it for any")));
         }
     }
-    Ok(RunPace {
+    Ok(RunSettings {
         per_second: body.rate.unwrap_or_default(),
         starts_at,
         ends_at,
@@ -354,12 +354,12 @@ pub(crate) fn parse_settings(body: &CampaignBody, playbook: &Playbook) -> Result
 
 fn warnings(run: &CampaignRun, has_control_group: bool, playbook: &Playbook) -> Vec<CampaignWarning> {
     let mut warnings = Vec::new();
-    if !has_control_group && run.pace.control_buckets.is_none() {
+    if !has_control_group && run.settings.control_buckets.is_none() {
         let text = "it has no control group, so its effect can't be measured; set control_share (--control)";
         warnings.push(CampaignWarning { code: "no_control_group".into(), text: text.to_owned() });
     }
-    let gateway = playbook.adapter(&run.question.channel).and_then(|adapter| adapter.rate);
-    if let Some(rate) = gateway.filter(|rate| *rate < run.pace.per_second) {
+    let gateway = playbook.adapter(&run.spec.channel).and_then(|adapter| adapter.rate);
+    if let Some(rate) = gateway.filter(|rate| *rate < run.settings.per_second) {
         let text = format!("the gateway accepts {rate} messages per second, which limits the run's rate");
         warnings.push(CampaignWarning { code: "faster_than_gateway".into(), text });
     }
@@ -384,29 +384,31 @@ async fn to_response(
         (RunState::Running, _) => "running",
     };
     let (share, scanned) = match (&scan, &run.cursor) {
-        (Some(scan), _) => (Some(scan.progress.max(run.progress)), run.round_walked + scan.scanned),
+        (Some(scan), _) => (Some(scan.progress.max(run.progress)), run.round_scanned + scan.scanned),
         _ if run.ended_by == Some(RunEnd::Done) => {
-            (Some(1.0), if run.round == 1 { run.counts.walked } else { 0 })
+            (Some(1.0), if run.round == 1 { run.counts.scanned } else { 0 })
         }
         (None, Some(cursor)) if run.progress == 0.0 => {
-            (ScanCursor::from(cursor.clone()).share(), run.round_walked)
+            (ScanCursor::from(cursor.clone()).share(), run.round_scanned)
         }
         (None, _) => (Some(run.progress), 0),
     };
     let customers_total = share
         .filter(|share| *share > 0.0 && scanned > 0)
         .map(|share| (scanned as f64 / share).round() as u64);
-    let held_by =
-        run.hold(&core.node.holds(), &active.playbook).filter(|_| run.state != RunState::Ended).map(Hold::id);
+    let held_by = run
+        .blocking_hold(&core.node.holds(), &active.playbook)
+        .filter(|_| run.state != RunState::Ended)
+        .map(Hold::id);
     let (next_start, job) = (run.next_start(now, &active.playbook.tenant.zone), run.scan_id());
     let messages = origin_totals::read(&*core.store, &campaign_key(&run.run)).await?;
-    let resumable = run.would_resume_with(Some(u64::MAX)) && run.pace.ends_at.is_none_or(|end| now < end);
+    let resumable = run.would_resume_with(Some(u64::MAX)) && run.settings.ends_at.is_none_or(|end| now < end);
     let legacy = !run.has_origins && run.has_evaluated();
     let format_time = |minutes: u16| format!("{:02}:{:02}", minutes / 60, minutes % 60);
     let day = |number: &u8| DAYS.iter().find(|(_, day)| day == number).map(|(name, _)| (*name).to_owned());
     let waiting = core.state::<Gateway>().health.statuses(&active.playbook, now);
-    let waiting = waiting.get(&run.question.channel).map_or(0, |gateway| gateway.waiting);
-    let (offers, use_case) = match run.question.about {
+    let waiting = waiting.get(&run.spec.channel).map_or(0, |gateway| gateway.waiting);
+    let (offers, use_case) = match run.spec.offer_filter {
         None => (None, None),
         Some(OfferFilter::Offers(ids)) => (Some(ids), None),
         Some(OfferFilter::UseCase(id)) => (None, Some(id)),
@@ -421,49 +423,51 @@ async fn to_response(
         node,
         state: state.into(),
         ended_by: run.ended_by.filter(|_| state == "ended").map(RunEnd::as_str).map(Into::into),
-        trouble: run.trouble.map(|failure| CampaignTrouble { why: failure.why, since: Time(failure.since) }),
-        segment: run.question.segment,
-        audience: run.question.audience,
-        journey: run.question.journey,
-        channel: run.question.channel,
-        purpose: run.question.purpose,
+        trouble: run
+            .failure
+            .map(|failure| CampaignTrouble { why: failure.message, since: Time(failure.since) }),
+        segment: run.spec.segment,
+        audience: run.spec.audience,
+        journey: run.spec.journey,
+        channel: run.spec.channel,
+        purpose: run.spec.purpose,
         offers,
         use_case,
-        rate: run.pace.per_second,
-        end: run.pace.ends_at.map(Time),
-        every_s: run.pace.every_ms.map(|ms| ms / 1_000),
-        every: run.pace.interval().map(|every| every.to_string()),
-        start: run.planned_at.or(run.pace.starts_at).map(Time),
+        rate: run.settings.per_second,
+        end: run.settings.ends_at.map(Time),
+        every_s: run.settings.every_ms.map(|ms| ms / 1_000),
+        every: run.settings.interval().map(|every| every.to_string()),
+        start: run.planned_at.or(run.settings.starts_at).map(Time),
         next_start: next_start.map(Time),
         hours: run
-            .pace
+            .settings
             .hours
             .iter()
             .map(|(from, to)| format!("{}-{}", format_time(*from), format_time(*to)))
             .collect(),
-        days: run.pace.days.iter().filter_map(day).collect(),
-        best_first: run.pace.best_first.is_some(),
+        days: run.settings.days.iter().filter_map(day).collect(),
+        best_first: run.settings.best_first.is_some(),
         ranking: run.pass.is_some_and(|pass| pass.is_ranking),
         cancelled: run.is_cancelled,
         held_by,
         job,
-        budget: run.pace.budget,
-        budget_amount: run.pace.money.map(|money| money.amount),
+        budget: run.settings.budget,
+        budget_amount: run.settings.money.map(|money| money.amount),
         resumable,
         created_at: Time(run.created_at),
         round: run.round,
         round_at: Time(run.round_at),
         progress: share,
         customers_total,
-        asked_per_minute: run.asked_per_minute,
+        asked_per_minute: run.evaluated_per_minute,
         counts: CampaignCounts {
-            walked: counts.walked,
-            not_looked_at: counts.not_looked_at,
-            asked: counts.asked,
+            walked: counts.scanned,
+            not_looked_at: counts.without_consent,
+            asked: counts.evaluated,
             delivered: counts.delivered,
             entered: counts.entered,
             deferred: counts.deferred,
-            nothing: counts.nothing,
+            nothing: counts.withheld,
             refused: counts.refused,
             failed: counts.failed,
             parts: counts.parts,
@@ -471,11 +475,11 @@ async fn to_response(
         },
         messages,
         legacy,
-        control_share: f64::from(run.pace.control_buckets.unwrap_or(0)) / BUCKETS as f64,
+        control_share: f64::from(run.settings.control_buckets.unwrap_or(0)) / BUCKETS as f64,
         waiting,
         warnings,
     };
-    Ok(round_answer(exact, rounding))
+    Ok(round_response(exact, rounding))
 }
 
 impl From<RunError> for Problem {

@@ -55,7 +55,7 @@ impl RunMonitor {
                 }
                 // Scan workers record failures without sending a notification, so reload the run.
                 if let Ok(stored) = registry(core).peek(&self.run).await {
-                    self.is_failing = stored.trouble.is_some();
+                    self.is_failing = stored.failure.is_some();
                 }
             }
             Some(_) => return,

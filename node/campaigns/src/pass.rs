@@ -81,8 +81,8 @@ async fn run_part(core: &Core, part: &mut ScanPart) -> JobResult {
     if let Err(error) = &outcome {
         let (message, now) = (error.to_string(), (core.clock)());
         let record = |run: &mut CampaignRun| {
-            let since = run.trouble.as_ref().map_or(now, |failure| failure.since);
-            run.trouble = Some(RunFailure { why: message.clone(), since });
+            let since = run.failure.as_ref().map_or(now, |failure| failure.since);
+            run.failure = Some(RunFailure { message: message.clone(), since });
             Ok(())
         };
         // The part is resumed, whether or not this was recorded.
@@ -127,7 +127,7 @@ impl<'a> Worker<'a> {
                     drop(self.run.replace(Arc::new(rounds::end_if_due(self.core, &run.run).await?)));
                 }
                 RunStep::Wait(_) => self.job.idle().await,
-                RunStep::Ask => {
+                RunStep::Evaluate => {
                     let (share, page_started) = (part.node_share(), Instant::now());
                     let target_members =
                         (self.rate(share) * PAGE_SECONDS).clamp(PAGE_MEMBERS.0, PAGE_MEMBERS.1);
@@ -153,7 +153,7 @@ impl<'a> Worker<'a> {
     async fn count_interrupted_page(&self, part: &mut ScanPart) -> JobResult {
         let (run, active) = (self.run(), self.core.node.require_playbook()?);
         // The run must end even if its rule no longer compiles.
-        let rule = validate_spec(&run.question, &active.playbook).unwrap_or_default();
+        let rule = validate_spec(&run.spec, &active.playbook).unwrap_or_default();
         let examine = || {
             let selector = self.selector(active.clone(), rule.clone());
             move |customer| Some(selector.examine(customer))
@@ -175,8 +175,8 @@ impl<'a> Worker<'a> {
                 .map(|member| self.evaluator.evaluate(&run, member, Deduplication::Reliable));
             let outcomes: Vec<EvaluationOutcome> = evaluations.buffered(IN_FLIGHT_MAX).try_collect().await?;
             let mut counts = RunCounts {
-                walked: (page.scanned - missed.len()) as u64,
-                not_looked_at: page
+                scanned: (page.scanned - missed.len()) as u64,
+                without_consent: page
                     .items
                     .iter()
                     .filter(|selection| matches!(selection, Some(Selection::NoConsent)))
@@ -185,7 +185,7 @@ impl<'a> Worker<'a> {
             };
             outcomes.iter().for_each(|outcome| outcome.add_to(&mut counts));
             part.add_counters(&encode_unread_ranges(page.tokens.filter(|_| !missed.is_empty())));
-            part.commit(page.end, &counts.into_sums()).await?;
+            part.commit(page.end, &counts.into_counters()).await?;
         }
         part.add_counters(&encode_unread_ranges(part.unread()));
         Ok(())
@@ -193,7 +193,7 @@ impl<'a> Worker<'a> {
 
     async fn read(&self, part: &ScanPart, rows: usize) -> JobResult<Option<PartPage<Selection>>> {
         let active = self.core.node.require_playbook()?;
-        let rule = validate_spec(&self.run().question, &active.playbook)?;
+        let rule = validate_spec(&self.run().spec, &active.playbook)?;
         self.record_private_tags(private_tags(rule.as_deref(), &active.playbook)).await?;
         let selector = self.selector(active, rule);
         part.read(rows, move |customer| selector.examine(customer)).await
@@ -229,7 +229,8 @@ impl<'a> Worker<'a> {
     fn deduplication(&self, part: &ScanPart) -> (Deduplication, ScanCounters) {
         let counter = |name: &str| part.counters().get(name).copied().unwrap_or(0);
         let (scanned, recheck_until) = (counter("walked"), counter(RECHECK_UNTIL));
-        let progressed_at_ms = if scanned == 0 { self.run().moved_at.ms() } else { part.committed_at_ms() };
+        let progressed_at_ms =
+            if scanned == 0 { self.run().progressed_at.ms() } else { part.committed_at_ms() };
         if (self.core.clock)().ms() - progressed_at_ms >= DEDUP_WINDOW_MS {
             let more = (scanned + RECHECK_ROWS).saturating_sub(recheck_until);
             return (Deduplication::Expired, [(RECHECK_UNTIL.to_owned(), more)].into());
@@ -262,7 +263,7 @@ impl<'a> Worker<'a> {
     /// by discarding a turn. The local backlog is a close approximation, and is free to check.
     async fn wait_for_capacity(&self, delay: &dyn Fn() -> Duration) -> JobResult<bool> {
         let backlog = &self.core.state::<Gateway>().sink.backlog;
-        while !backlog.busy_for(&self.run().question.channel).is_zero() {
+        while !backlog.busy_for(&self.run().spec.channel).is_zero() {
             if !self.pause(BUSY_CHECK_INTERVAL).await? {
                 return Ok(false);
             }
@@ -306,7 +307,7 @@ impl<'a> Worker<'a> {
 
     fn lease_return_delay(&self, run: &CampaignRun) -> Duration {
         let is_single_node = self.core.node.ownership().decides_alone();
-        match run.pace.budget {
+        match run.settings.budget {
             // The node briefly caches that the previous budget was exhausted.
             _ if is_single_node && run.reopened_count > 0 => LEASE_RETURN_DELAY.0,
             _ if is_single_node => Duration::ZERO,
@@ -319,12 +320,12 @@ impl<'a> Worker<'a> {
     async fn end_by_budget(&self, observed: &CampaignRun) -> JobResult {
         if self.run().state != RunState::Ended {
             let end = |run: &mut CampaignRun| {
-                if run.pace.budget == observed.pace.budget {
+                if run.settings.budget == observed.settings.budget {
                     run.end(RunEnd::Budget);
                 }
                 Ok(())
             };
-            self.run.replace(Arc::new(rounds::change(self.core, &observed.run, &end).await?));
+            self.run.replace(Arc::new(rounds::update_run(self.core, &observed.run, &end).await?));
         }
         Ok(())
     }
@@ -348,11 +349,11 @@ impl<'a> Worker<'a> {
         let rejected: Vec<CampaignReject> =
             outcomes.iter().filter_map(EvaluationOutcome::rejected).cloned().collect();
         rejects::add(self.core, &run.run, &rejected).await?;
-        let mut counts = RunCounts { walked: page.scanned as u64, ..RunCounts::default() };
+        let mut counts = RunCounts { scanned: page.scanned as u64, ..RunCounts::default() };
         outcomes.iter().for_each(|outcome| outcome.add_to(&mut counts));
         for selection in page.items {
             match selection {
-                Selection::NoConsent => counts.not_looked_at += 1,
+                Selection::NoConsent => counts.without_consent += 1,
                 Selection::Skipped(code) => EvaluationOutcome::Withheld(code).add_to(&mut counts),
                 Selection::Ranked(forecast) => {
                     ranking::record(&mut counters, forecast.priority.unwrap_or(0.0), forecast.parts);
@@ -361,14 +362,14 @@ impl<'a> Worker<'a> {
             }
         }
         if run.pass.is_some_and(|pass| !pass.is_ranking) {
-            counters.extend(counts.into_sums());
+            counters.extend(counts.into_counters());
         } else {
             counters.retain(|name, _| ![BUSY_MS, RECHECK_UNTIL].contains(&name.as_str()));
         }
         part.commit(page.end, &counters).await?;
-        if run.trouble.is_some() {
+        if run.failure.is_some() {
             let clear = |run: &mut CampaignRun| {
-                run.trouble = None;
+                run.failure = None;
                 Ok(())
             };
             self.run.replace(Arc::new(registry(self.core).update(&run.run, clear).await?));
@@ -379,7 +380,7 @@ impl<'a> Worker<'a> {
     /// Sleeps, but returns false as soon as the run may not go on.
     async fn pause(&self, delay: Duration) -> JobResult<bool> {
         let until = Instant::now() + delay;
-        while self.step().await? == RunStep::Ask {
+        while self.step().await? == RunStep::Evaluate {
             let remaining = until.saturating_duration_since(Instant::now());
             if remaining.is_zero() {
                 return Ok(true);
@@ -406,9 +407,10 @@ impl<'a> Worker<'a> {
     fn rate(&self, node_share: f64) -> f64 {
         let run = self.run();
         let gateway_rate =
-            self.core.node.playbook().and_then(|active| active.playbook.adapter(&run.question.channel)?.rate);
-        f64::from(gateway_rate.map_or(run.pace.per_second, |rate| rate.min(run.pace.per_second)).max(1))
-            * node_share
+            self.core.node.playbook().and_then(|active| active.playbook.adapter(&run.spec.channel)?.rate);
+        f64::from(
+            gateway_rate.map_or(run.settings.per_second, |rate| rate.min(run.settings.per_second)).max(1),
+        ) * node_share
     }
 }
 

@@ -105,8 +105,8 @@ impl RunRegistry {
         let upsert = |stored: &mut Option<CampaignRun>| {
             let needs_slot = stored.as_ref().is_none_or(is_over);
             let saved = match stored.take() {
-                None => requested.pace.check().map(|()| requested.clone())?,
-                Some(existing) if existing.question != requested.question => {
+                None => requested.settings.check().map(|()| requested.clone())?,
+                Some(existing) if existing.spec != requested.spec => {
                     return Err(RunError::NameTaken(name.clone()));
                 }
                 Some(mut existing) => edit(&mut existing).map(|()| existing)?,
@@ -182,12 +182,12 @@ pub fn is_over(run: &CampaignRun) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::run::{RunEnd, RunPace, RunQuestion};
+    use crate::run::{RunEnd, RunSettings, RunSpec};
     use playbook::Timestamp;
     use storage::Memory;
 
     async fn create(registry: &RunRegistry, run: CampaignRun) -> Result<CampaignRun, RunError> {
-        let settings = run.pace.clone();
+        let settings = run.settings.clone();
         registry
             .create_or_edit(run, &|existing| {
                 existing.edit(&settings, 0, Timestamp::from_ms(0), &jiff::tz::TimeZone::UTC)
@@ -197,13 +197,9 @@ mod tests {
 
     fn run(name: &str, segment: Option<&str>, per_second: u32) -> CampaignRun {
         let segment = segment.map(str::to_owned);
-        let spec = RunQuestion {
-            segment,
-            channel: "sms".into(),
-            purpose: "marketing".into(),
-            ..RunQuestion::default()
-        };
-        let settings = RunPace { per_second, ..RunPace::default() };
+        let spec =
+            RunSpec { segment, channel: "sms".into(), purpose: "marketing".into(), ..RunSpec::default() };
+        let settings = RunSettings { per_second, ..RunSettings::default() };
         CampaignRun::new(name.to_owned(), spec, settings, Timestamp::from_ms(0))
     }
 
@@ -212,12 +208,12 @@ mod tests {
         let registry = RunRegistry::new(Arc::new(Memory::default()));
         create(&registry, run("spring", None, 10)).await.expect("created");
         let add_progress = |run: &mut CampaignRun| {
-            run.counts.asked = 7;
+            run.counts.evaluated = 7;
             Ok(())
         };
         registry.update("spring", add_progress).await.expect("changed");
         let resumed = create(&registry, run("spring", None, 20)).await.expect("goes on");
-        assert_eq!((resumed.counts.asked, resumed.pace.per_second), (7, 20));
+        assert_eq!((resumed.counts.evaluated, resumed.settings.per_second), (7, 20));
         let other = create(&registry, run("spring", Some("t.age < 30"), 20)).await;
         assert!(matches!(other, Err(RunError::NameTaken(_))), "{other:?}");
         assert_eq!(registry.open_run_names().await.expect("a list"), ["spring"]);

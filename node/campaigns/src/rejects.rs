@@ -1,4 +1,4 @@
-//! The customers for whom a run decided nothing: one partition for each run, whose rows are erased with their customers.
+//! The customers whom a run could not evaluate. Each run has a partition, whose rows are erased with their customers.
 
 use node_api::campaign::CampaignReject;
 use node_runtime::store::kv::Document;
@@ -10,35 +10,35 @@ use playbook::base::customer_id::CustomerId;
 use serde_json::{Value as Json, json};
 use storage::StoreError;
 
-/// Customers named for one run.
+/// Maximum rejects stored per run.
 const REJECTS_MAX: usize = 1_000;
-/// A run's partition is this and its name.
+/// A run's partition is this prefix followed by its name.
 const PREFIX: &str = "campaigns/rejects/";
-/// The same for the document in which earlier releases kept them.
+/// The key prefix of the documents in which earlier releases stored rejects.
 const OLD_PREFIX: &str = "campaign rejects:";
 
-/// The feature's state.
+/// Tracks the migration of rejects from earlier releases.
 pub struct RejectsUpgrade(pub RowMigration);
 
-/// Those of a run, batch by batch.
-pub async fn of_run(core: &Core, run: &str) -> Result<Vec<CampaignReject>, Problem> {
+/// A run's rejects, oldest batch first.
+pub async fn list(core: &Core, run: &str) -> Result<Vec<CampaignReject>, Problem> {
     ensure_upgraded(core).await?;
     let mut rows = read_prefix(core, &format!("{PREFIX}{run}"), "", REJECTS_MAX).await?;
     rows.sort_by_key(|row| row.version);
     Ok(partial::collect(rows.iter().map(decode))?)
 }
 
-/// Adds to them. The same customer and reason are listed once.
-pub async fn add(core: &Core, run: &str, more: &[CampaignReject]) -> Result<(), StoreError> {
-    if more.is_empty() {
+/// Records rejects. Each combination of customer and reason is stored once.
+pub async fn add(core: &Core, run: &str, rejects: &[CampaignReject]) -> Result<(), StoreError> {
+    if rejects.is_empty() {
         return Ok(());
     }
     let partition = format!("{PREFIX}{run}");
-    let known = read_prefix(core, &partition, "", REJECTS_MAX).await?;
+    let existing = read_prefix(core, &partition, "", REJECTS_MAX).await?;
     let mut writes = RowWrites::new(core, 0);
-    for one in more.iter().take(REJECTS_MAX - known.len()) {
-        let key = digest(&format!("{}\n{}\n{}", one.customer, one.code, one.detail));
-        writes.put_shared(CustomerId::new(&one.customer).as_slice(), &partition, &key, encode(one));
+    for reject in rejects.iter().take(REJECTS_MAX - existing.len()) {
+        let key = digest(&format!("{}\n{}\n{}", reject.customer, reject.code, reject.detail));
+        writes.put_shared(CustomerId::new(&reject.customer).as_slice(), &partition, &key, encode(reject));
     }
     writes.commit().await
 }

@@ -10,29 +10,29 @@ use std::collections::BTreeMap;
 
 pub(crate) fn rounding_of(run: &CampaignRun, mask: &TagMask) -> Rounding {
     mask.rounding_for_run(&RunSelection {
-        rule: RunRule { segment: run.question.segment.clone(), audience: run.question.audience.clone() },
+        rule: RunRule { segment: run.spec.segment.clone(), audience: run.spec.audience.clone() },
         round: run.round,
         private_tags: run.private_tags.clone(),
     })
 }
 
-pub(crate) fn round_answer(answer: CampaignAnswer, rounding: Rounding) -> CampaignAnswer {
+pub(crate) fn round_response(response: CampaignAnswer, rounding: Rounding) -> CampaignAnswer {
     if !rounding.is_rounded() {
-        return answer;
+        return response;
     }
-    let counts = round_counts(&answer.counts, rounding);
+    let counts = round_counts(&response.counts, rounding);
     CampaignAnswer {
         // One customer can get many messages from a journey.
         messages: if counts.asked == 0 {
             MessageTotals::default()
         } else {
-            round_messages(&answer.messages, rounding)
+            round_messages(&response.messages, rounding)
         },
-        asked_per_minute: rounding.scale(answer.asked_per_minute as f64, answer.counts.asked) as u64,
-        waiting: rounding.apply(answer.waiting as u64) as usize,
+        asked_per_minute: rounding.scale(response.asked_per_minute as f64, response.counts.asked) as u64,
+        waiting: rounding.apply(response.waiting as u64) as usize,
         rounded: true,
         counts,
-        ..answer
+        ..response
     }
 }
 
@@ -72,7 +72,7 @@ fn round_messages(totals: &MessageTotals, rounding: Rounding) -> MessageTotals {
     }
 }
 
-/// A reason that is listed would reveal that somebody has it, so those rounded to 0 are left out.
+/// Omits reasons that round to 0, because their presence would reveal a non-zero count.
 fn round_each(counts: &BTreeMap<String, u64>, rounding: Rounding) -> BTreeMap<String, u64> {
     let rounded = counts.iter().map(|(reason, count)| (reason.clone(), rounding.apply(*count)));
     rounded.filter(|(_, count)| *count > 0).collect()

@@ -1,4 +1,4 @@
-//! Starts each run's rounds on time, and takes the results of their scans. One node does that for a run, and waits in between.
+//! Starts each run's rounds on time, and collects the results of their scans. One node does this for each run.
 
 use super::metrics::RunMonitor;
 use super::pass::KIND;
@@ -17,7 +17,7 @@ use storage::ScanCursor;
 use tracing::info;
 
 /// How often a waiting run is compared with the clock and the holds. This reads only memory.
-const CHECK_EVERY: Duration = Duration::from_millis(500);
+const CHECK_INTERVAL: Duration = Duration::from_millis(500);
 
 /// Starts the job that has one instance for each open run.
 pub(crate) fn start_job(core: &Arc<Core>) {
@@ -25,9 +25,9 @@ pub(crate) fn start_job(core: &Arc<Core>) {
         Ok(rejects::ensure_upgraded(core).await?)
     });
     core.per_key(
-        Job::periodic("campaigns", CHECK_EVERY)
+        Job::periodic("campaigns", CHECK_INTERVAL)
             .watching(INDEX_KEY)
-            .retry_after(CHECK_EVERY * 4)
+            .retry_after(CHECK_INTERVAL * 4)
             .stops(StopPhase::BeforeHandover),
         async |core| {
             Ok(registry(core).open_run_names().await?.into_iter().map(|run| (run_key(&run), run)).collect())
@@ -40,18 +40,18 @@ pub fn registry(core: &Core) -> RunRegistry {
     RunRegistry::new(Arc::clone(&core.store))
 }
 
-/// What a run does now on this node: it also waits for a hold, and for a playbook.
+/// A run's next step on this node. Also waits while a hold applies or no playbook is active.
 pub fn step(core: &Core, run: &CampaignRun) -> RunStep {
     let (now, holds) = ((core.clock)(), core.node.holds());
     let Some(active) = core.node.playbook() else { return RunStep::Wait(now) };
     match run.next_step(now, &active.playbook) {
-        RunStep::Ask if run.hold(&holds, &active.playbook).is_some() => RunStep::Wait(now),
+        RunStep::Evaluate if run.blocking_hold(&holds, &active.playbook).is_some() => RunStep::Wait(now),
         step => step,
     }
 }
 
-/// Changes a run, and has all nodes act on that.
-pub async fn change(
+/// Updates a run, and notifies all nodes.
+pub async fn update_run(
     core: &Core,
     run: &str,
     edit: &(dyn Fn(&mut CampaignRun) -> Result<(), RunError> + Sync),
@@ -61,33 +61,33 @@ pub async fn change(
     Ok(changed)
 }
 
-/// Has all nodes act on a run as it is stored.
+/// Notifies all nodes that a run has changed.
 pub async fn announce(core: &Core, run: &CampaignRun) -> Result<(), RunError> {
     core.announce_change(INDEX_KEY);
     scan::notify_parts(core);
     publish_deadline(core, run).await
 }
 
-/// Ends a run if its end has come by its stored settings, which may be newer than the caller's.
+/// Ends a run if it is due to end according to its stored settings, which may be newer than the caller's.
 pub async fn end_if_due(core: &Core, run: &str) -> JobResult<CampaignRun> {
     let (active, now) = (core.node.require_playbook()?, (core.clock)());
     let end = |run: &mut CampaignRun| {
-        if let RunStep::End(why) = run.next_step(now, &active.playbook) {
-            run.end(why);
+        if let RunStep::End(reason) = run.next_step(now, &active.playbook) {
+            run.end(reason);
         }
         Ok(())
     };
-    Ok(change(core, run, &end).await?)
+    Ok(update_run(core, run, &end).await?)
 }
 
-/// Takes the result of a scan that has ended.
+/// Applies the result of a finished scan to its run.
 pub async fn finish_pass(core: &Core, scan: &Scan) -> JobResult {
     let (active, now) = (core.node.require_playbook()?, (core.clock)());
     let finish = |run: &mut CampaignRun| {
         run.finish_pass(scan, now, &active.playbook.tenant.zone);
         Ok(())
     };
-    change(core, run_of(scan), &finish).await?;
+    update_run(core, run_of(scan), &finish).await?;
     Ok(())
 }
 
@@ -99,9 +99,9 @@ pub fn run_of(scan: &Scan) -> &str {
 async fn start_rounds(core: &Core, job: &JobContext, name: &str) -> JobResult {
     let mut monitor = RunMonitor::new(name, (core.clock)());
     loop {
-        let _read_below = job.record_may_have_changed();
+        let _consumed_notification = job.record_may_have_changed();
         let run = registry(core).get(name).await?;
-        // This repeats what a failed request may have left undone.
+        // Publish again, in case a request failed after updating the run.
         publish_deadline(core, &run).await?;
         if is_over(&run) {
             registry(core).update(name, |_| Ok(())).await?;
@@ -127,17 +127,17 @@ async fn start_rounds(core: &Core, job: &JobContext, name: &str) -> JobResult {
     }
 }
 
-/// Whether a round is to begin, or the run to end. During a pass its parts end it.
+/// Whether a round should start or the run should end. During a pass, the scan's parts end the run.
 fn run_is_due(core: &Core, run: &CampaignRun) -> bool {
-    run.pass.is_none() && matches!(step(core, run), RunStep::Ask | RunStep::End(_))
+    run.pass.is_none() && matches!(step(core, run), RunStep::Evaluate | RunStep::End(_))
 }
 
 async fn begin_round(core: &Core, name: &str) -> JobResult {
     let (active, now) = (core.node.require_playbook()?, (core.clock)());
     let begin = |run: &mut CampaignRun| {
         match run.next_step(now, &active.playbook) {
-            RunStep::Ask if run.pass.is_none() => run.begin_round(),
-            RunStep::End(why) => run.end(why),
+            RunStep::Evaluate if run.pass.is_none() => run.begin_round(),
+            RunStep::End(reason) => run.end(reason),
             _ => {}
         }
         Ok(())

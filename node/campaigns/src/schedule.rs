@@ -1,5 +1,5 @@
-//! When the rounds of a repeating run begin. Each is computed from the first, so a late round, a short month or a clock change moves
-//! no other.
+//! The start times of a repeating run's rounds. Each is computed from the first, so a late round, a short month or a clock change does not
+//! shift later ones.
 
 use compiler::compile::duration_ms;
 use jiff::Span;
@@ -17,18 +17,17 @@ const MONTHS_MAX: u32 = 120;
 /// The time between two rounds.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Interval {
-    /// Milliseconds. Whole days are days of the calendar.
+    /// Milliseconds. Whole days are calendar days.
     Fixed(i64),
-    /// Months of the calendar. A day that a month lacks becomes its last.
+    /// Calendar months. The day is clamped to the length of the month.
     Months(u32),
 }
 
 /// The planned start of a run's first round.
 #[derive(Clone, Copy, Debug)]
 pub struct Anchor {
-    /// The moment.
     pub at: Timestamp,
-    /// The local time as it was written, read as UTC. It differs from the moment's own if clocks skipped it.
+    /// The local time as entered, interpreted as UTC. It differs from the local time of `at` if a clock change skipped it.
     pub local: Option<Timestamp>,
 }
 
@@ -39,7 +38,7 @@ impl Interval {
         if let Some(ms) = duration_ms(text) {
             return Some(Interval::Fixed(ms));
         }
-        let (count, unit) = text.split_at(text.find(|letter: char| !letter.is_ascii_digit())?);
+        let (count, unit) = text.split_at(text.find(|ch: char| !ch.is_ascii_digit())?);
         let count: u32 = if count.is_empty() { 1 } else { count.parse().ok()? };
         let months = |count: u32| (1..=MONTHS_MAX).contains(&count).then_some(Interval::Months(count));
         let unit = unit.trim_start();
@@ -70,13 +69,16 @@ impl Interval {
             Interval::Fixed(ms) => ms.max(1),
             Interval::Months(months) => i64::from(months) * 31 * DAY_MS,
         };
-        let passed = (after.since_ms(anchor.at) / longest_ms - 1).max(0);
-        // Ten years of rounds are more than the estimate can be short of.
-        (passed..passed + 3_650).map_while(start).find(|start| *start > after).unwrap_or(Timestamp::MAX)
+        let elapsed_rounds = (after.since_ms(anchor.at) / longest_ms - 1).max(0);
+        // `elapsed_rounds` underestimates by far fewer than 3,650 rounds, which bounds the search.
+        (elapsed_rounds..elapsed_rounds + 3_650)
+            .map_while(start)
+            .find(|start| *start > after)
+            .unwrap_or(Timestamp::MAX)
     }
 }
 
-/// What follows "every": `minute`, `7 days`, `month`.
+/// Formats the interval to follow "every": `minute`, `7 days`, `month`.
 impl fmt::Display for Interval {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let (unit, count) = match *self {
@@ -96,7 +98,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn an_interval_is_read_and_put_into_words() {
+    fn intervals_are_parsed_and_formatted() {
         for (text, expected) in [
             ("1m", Some("minute")),
             ("90m", Some("90 minutes")),
