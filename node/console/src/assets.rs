@@ -36,39 +36,41 @@ const FILES: &[(&str, &str)] = files![
 /// The images in the messages of `rapport demo`, which must work offline.
 const DEMO_IMAGES: &[(&str, &str)] = files!["demo-logo.svg", "demo-tv.svg", "demo-travel.svg",];
 
-/// Part of each address, so that browsers can keep a file for good.
+/// A content hash in each URL, so that browsers can cache the files indefinitely.
 static VERSION: LazyLock<String> = LazyLock::new(|| {
     let mut hash = Context::new(&SHA256);
     FILES.iter().for_each(|(_, text)| hash.update(text.as_bytes()));
     hex::encode(&hash.finish().as_ref()[..6])
 });
 
-pub fn address(name: &str) -> String {
+pub fn url(name: &str) -> String {
     format!("{CONSOLE_PREFIX}/assets/{name}?v={}", *VERSION)
 }
 
-/// What the head of a page needs to load them.
+/// The tags that load all assets, for a page's `<head>`.
 pub fn links() -> Markup {
     html! {
         @for (name, _) in FILES {
-            @if name.ends_with(".js") { script type="module" src=(address(name)) {} }
-            @else { link rel=(if name.ends_with(".css") { "stylesheet" } else { "icon" }) href=(address(name)); }
+            @if name.ends_with(".js") { script type="module" src=(url(name)) {} }
+            @else { link rel=(if name.ends_with(".css") { "stylesheet" } else { "icon" }) href=(url(name)); }
         }
     }
 }
 
 /// `GET /console/assets/{name}`
 pub async fn show(name: web::Path<String>) -> HttpResponse {
-    let Some((name, text)) = FILES.iter().chain(DEMO_IMAGES).find(|(own, _)| *own == name.as_str()) else {
+    let Some((name, text)) =
+        FILES.iter().chain(DEMO_IMAGES).find(|(file_name, _)| *file_name == name.as_str())
+    else {
         return HttpResponse::NotFound().finish();
     };
-    let kind = match name.rsplit('.').next() {
+    let content_type = match name.rsplit('.').next() {
         Some("css") => "text/css; charset=utf-8",
         Some("js") => "text/javascript; charset=utf-8",
         _ => "image/svg+xml",
     };
     let mut response = HttpResponse::Ok();
-    response.insert_header((CONTENT_TYPE, kind));
+    response.insert_header((CONTENT_TYPE, content_type));
     #[cfg(debug_assertions)]
     if let Ok(text) = std::fs::read_to_string(format!("{}/src/assets/{name}", env!("CARGO_MANIFEST_DIR"))) {
         return response.body(text);

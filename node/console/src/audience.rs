@@ -1,11 +1,11 @@
-//! Named audiences: their list, and the page of one with its size and where it is used.
+//! The list of named audiences, and an audience's page with its size and uses.
 
 pub mod reach;
 mod editor;
 mod upload;
 mod members;
 mod exact;
-mod alike;
+mod lookalikes;
 
 use crate::form::Form;
 use crate::layout::Place;
@@ -33,32 +33,32 @@ pub fn configure(pages: &mut web::ServiceConfig) {
         .route("/audiences/new", web::get().to(editor::open))
         .route("/audiences/new", web::post().to(editor::save))
         .route("/audiences/count", web::get().to(exact::show))
-        .route("/audiences/lookalikes", web::get().to(alike::show))
+        .route("/audiences/lookalikes", web::get().to(lookalikes::show))
         .route("/audiences/id/{id}", web::get().to(show))
-        .route("/audiences/id/{id}/{part:size|reach}", web::get().to(part))
+        .route("/audiences/id/{id}/{part:size|reach}", web::get().to(fragment))
         .route("/audiences/id/{id}/edit", web::get().to(editor::open))
         .route("/audiences/id/{id}/edit", web::post().to(editor::save))
         .route("/audiences/id/{id}/members", web::get().to(members::show))
         .route("/audiences/id/{id}/members.csv", web::get().to(members::download))
         .route("/audiences/id/{id}/upload", web::post().to(upload::submit))
-        .route("/audiences/id/{id}/{verb:archive|restore|track}", web::post().to(editor::act));
+        .route("/audiences/id/{id}/{verb:archive|restore|track}", web::post().to(editor::apply_action));
 }
 
 /// The ids and titles of the audiences that are not archived, by title.
-pub fn choices(visit: &Visit) -> Vec<(String, String)> {
-    let labels = visit.formatter.playbook().into_iter().flat_map(|playbook| &playbook.audience_labels);
+pub fn choices(context: &Visit) -> Vec<(String, String)> {
+    let labels = context.formatter.playbook().into_iter().flat_map(|playbook| &playbook.audience_labels);
     let active = labels.filter(|(_, label)| !label.archived);
-    let mut choices: Vec<_> = active.map(|(id, _)| (id.to_string(), title(visit, id))).collect();
+    let mut choices: Vec<_> = active.map(|(id, _)| (id.to_string(), title(context, id))).collect();
     choices.sort_by_cached_key(|(_, title)| title.to_lowercase());
     choices
 }
 
 /// An audience's title, or else its id.
-pub fn title(visit: &Visit, id: &str) -> String {
-    visit.formatter.playbook().map_or_else(|| id.to_owned(), |playbook| title_in(playbook, id))
+pub fn title(context: &Visit, id: &str) -> String {
+    context.formatter.playbook().map_or_else(|| id.to_owned(), |playbook| title_in(playbook, id))
 }
 
-/// The same in a given playbook.
+/// An audience's title in the given playbook, or else its id.
 pub fn title_in(playbook: &Playbook, id: &str) -> String {
     playbook.audience_labels.get(id).and_then(|label| label.title.as_deref()).unwrap_or(id).to_owned()
 }
@@ -68,68 +68,73 @@ pub fn path(id: &str) -> String {
     format!("{CONSOLE_PREFIX}/audiences/id/{}", encode(id))
 }
 
-fn membership(id: &str) -> String {
+fn membership_rule(id: &str) -> String {
     format!("in_audience('{id}')")
 }
 
 /// Reports count an audience through a segment of the same id.
-fn is_tracked(visit: &Visit, id: &str) -> bool {
-    let mut segments = visit.formatter.playbook().into_iter().flat_map(|playbook| &playbook.results.segments);
-    segments.any(|segment| *segment.id == *id && segment.matches.text() == membership(id))
+fn is_tracked(context: &Visit, id: &str) -> bool {
+    let mut segments =
+        context.formatter.playbook().into_iter().flat_map(|playbook| &playbook.results.segments);
+    segments.any(|segment| *segment.id == *id && segment.matches.text() == membership_rule(id))
 }
 
-async fn all(visit: &Visit) -> Result<Vec<AudienceAnswer>, ApiRefusal> {
-    visit.require(Right::Count)?;
-    if visit.formatter.playbook().is_none() {
+async fn load_all(context: &Visit) -> Result<Vec<AudienceAnswer>, ApiRefusal> {
+    context.require(Right::Count)?;
+    if context.formatter.playbook().is_none() {
         return Ok(Vec::new());
     }
-    Ok(visit.api.get::<AudiencesAnswer>("/v1/audiences").await?.audiences)
+    Ok(context.api.get::<AudiencesAnswer>("/v1/audiences").await?.audiences)
 }
 
-async fn find(visit: &Visit, id: &str) -> Result<AudienceAnswer, ApiRefusal> {
-    let found = all(visit).await?.into_iter().find(|audience| *audience.id == *id);
+async fn find(context: &Visit, id: &str) -> Result<AudienceAnswer, ApiRefusal> {
+    let audience = load_all(context).await?.into_iter().find(|audience| *audience.id == *id);
     let detail = format!("there is no audience {id}; choose one from the list of audiences");
-    found.ok_or_else(|| Problem::not_found("unknown_audience", detail).into())
+    audience.ok_or_else(|| Problem::not_found("unknown_audience", detail).into())
 }
 
-async fn list(visit: Visit) -> Result<HttpResponse, ApiRefusal> {
-    let mut audiences = all(&visit).await?;
-    audiences.sort_by_cached_key(|audience| title(&visit, &audience.id).to_lowercase());
-    let figures = recent::figures(&visit, Listed::Audiences, &[]).await;
-    let uses = used_by::load(&visit, UsedSection::Audiences, None).await?;
-    let use_count = |one: &AudienceAnswer| uses.get(&one.id).map_or(0, |uses| uses.count);
+async fn list(context: Visit) -> Result<HttpResponse, ApiRefusal> {
+    let mut audiences = load_all(&context).await?;
+    audiences.sort_by_cached_key(|audience| title(&context, &audience.id).to_lowercase());
+    let figures = recent::figures(&context, Listed::Audiences, &[]).await;
+    let uses = used_by::load(&context, UsedSection::Audiences, None).await?;
+    let use_count = |audience: &AudienceAnswer| uses.get(&audience.id).map_or(0, |uses| uses.count);
     let new = html! {
-        @if visit.may(Right::Draft) { (ui::link_button(&format!("{CONSOLE_PREFIX}/audiences/new"), "New audience", "primary")) }
+        @if context.may(Right::Draft) { (ui::link_button(&format!("{CONSOLE_PREFIX}/audiences/new"), "New audience", "primary")) }
     };
     let mut table = Table::new("audiences", &audiences)
-        .column("Audience", |one| {
-            let note =
-                one.rule.as_ref().map_or("Uploaded list".to_owned(), |rule| rules::sentence(&visit, rule));
-            Cell::link(title(&visit, &one.id), path(&one.id)).note(note)
+        .column("Audience", |audience| {
+            let note = audience
+                .rule
+                .as_ref()
+                .map_or("Uploaded list".to_owned(), |rule| rules::sentence(&context, rule));
+            Cell::link(title(&context, &audience.id), path(&audience.id)).note(note)
         })
-        .status("Status", |one| status(one, use_count(one) > 0));
-    // Sizes are sampled after the page has loaded, so a file can't hold them.
-    if !visit.query().has("csv") {
-        table = table.column("Size", |one| {
-            Cell::markup("", html! { span.number data-load={ (path(&one.id)) "/size" } { "–" } })
+        .status("Status", |audience| status(audience, use_count(audience) > 0));
+    // Sizes are sampled after the page has loaded, so the CSV export omits them.
+    if !context.query().has("csv") {
+        table = table.column("Size", |audience| {
+            Cell::markup("", html! { span.number data-load={ (path(&audience.id)) "/size" } { "–" } })
         });
     }
     let table = table
-        .column("Uses", |one| Cell::count(use_count(one)))
-        .column("Impressions, 30 days", |one| {
-            figures.get(&*one.id).map_or_else(Cell::none, |it| Cell::count(it.reached))
+        .column("Uses", |audience| Cell::count(use_count(audience)))
+        .column("Impressions, 30 days", |audience| {
+            figures.get(&*audience.id).map_or_else(Cell::none, |stats| Cell::count(stats.reached))
         })
-        .column("Acceptance rate", |one| Cell::percent(figures.get(&*one.id).and_then(|it| it.rate)))
-        .actions(|one| actions(&visit, one))
+        .column("Acceptance rate", |audience| {
+            Cell::percent(figures.get(&*audience.id).and_then(|stats| stats.rate))
+        })
+        .actions(|audience| actions(&context, audience))
         .search("Search audiences")
         .empty(ui::empty(
             "No audiences yet",
             "Define a group of customers once, by conditions or from a file.",
             "",
         ));
-    let about = "Named groups of customers, for offers, campaigns and reports.";
-    let body = html! { (Header::new("Audiences").about(about).actions(new)) (table.show(&visit)) };
-    Ok(visit.page("Audiences", Place::Audiences, &body))
+    let description = "Named groups of customers, for offers, campaigns and reports.";
+    let body = html! { (Header::new("Audiences").about(description).actions(new)) (table.show(&context)) };
+    Ok(context.page("Audiences", Place::Audiences, &body))
 }
 
 fn status(audience: &AudienceAnswer, is_used: bool) -> (&'static str, Tone) {
@@ -140,45 +145,45 @@ fn status(audience: &AudienceAnswer, is_used: bool) -> (&'static str, Tone) {
     }
 }
 
-fn actions(visit: &Visit, audience: &AudienceAnswer) -> Markup {
+fn actions(context: &Visit, audience: &AudienceAnswer) -> Markup {
     let (id, path) = (&audience.id, path(&audience.id));
     let (verb, label) = if audience.archived { ("restore", "Restore") } else { ("archive", "Archive") };
     let rule = audience
         .rule
         .as_deref()
         .filter(|rule| rules::is_rule(rule))
-        .map_or_else(|| membership(id), str::to_owned);
+        .map_or_else(|| membership_rule(id), str::to_owned);
     html! {
-        a href=(alike::path(&rule)) { "Find lookalikes" }
-        @if visit.may(Right::Draft) {
+        a href=(lookalikes::path(&rule)) { "Find lookalikes" }
+        @if context.may(Right::Draft) {
             a href={ (path) "/edit" } { "Edit" }
             a href={ (CONSOLE_PREFIX) "/audiences/new?from=" (encode(id)) } { "Duplicate" }
-            (visit.button(&format!("{path}/{verb}"), label, "quiet", &[]))
+            (context.button(&format!("{path}/{verb}"), label, "quiet", &[]))
         }
     }
 }
 
-async fn show(visit: Visit, id: web::Path<String>) -> Result<HttpResponse, ApiRefusal> {
-    page(&visit, &id, &Form::default(), &html! {}).await
+async fn show(context: Visit, id: web::Path<String>) -> Result<HttpResponse, ApiRefusal> {
+    page(&context, &id, &Form::default(), &html! {}).await
 }
 
-/// The page of an audience. `form` is that of an upload, and `outcome` what came of it.
-async fn page(visit: &Visit, id: &str, form: &Form, outcome: &Markup) -> Result<HttpResponse, ApiRefusal> {
-    let audience = find(visit, id).await?;
-    let (title, path) = (title(visit, id), path(id));
-    let uses = used_by::load(visit, UsedSection::Audiences, Some(id)).await?;
+/// Renders an audience's page. `form` and `outcome` are the upload form and its result.
+async fn page(context: &Visit, id: &str, form: &Form, outcome: &Markup) -> Result<HttpResponse, ApiRefusal> {
+    let audience = find(context, id).await?;
+    let (title, path) = (title(context, id), path(id));
+    let uses = used_by::load(context, UsedSection::Audiences, Some(id)).await?;
     let (status, tone) = status(&audience, uses.get(id).is_some());
     let with_audience = |page: &str| format!("{CONSOLE_PREFIX}/{page}/new?audience={}", encode(id));
     let buttons = html! {
-        (ui::menu("More", actions(visit, &audience)))
-        @if audience.list && visit.may(Right::List) { (ui::link_button(&format!("{path}/members"), "View members", "")) }
+        (ui::menu("More", actions(context, &audience)))
+        @if audience.list && context.may(Right::List) { (ui::link_button(&format!("{path}/members"), "View members", "")) }
         @if !audience.archived {
-            @if visit.may(Right::Draft) { (ui::link_button(&with_audience("offers"), "Create offer", "")) }
-            @if visit.may(Right::Draft) { (ui::link_button(&with_audience("campaigns"), "Create campaign", "primary")) }
+            @if context.may(Right::Draft) { (ui::link_button(&with_audience("offers"), "Create offer", "")) }
+            @if context.may(Right::Draft) { (ui::link_button(&with_audience("campaigns"), "Create campaign", "primary")) }
         }
     };
     let size = html! {
-        @if visit.query().has("reach") { (reach_of(visit, id).await) } @else {
+        @if context.query().has("reach") { (reach_section(context, id).await) } @else {
             div data-load={ (path) "/reach" } aria-live="polite" {
                 p.quiet.js-only { "Counting…" }
                 a.no-js href={ (path) "?reach=yes" } { "Show size and reach" }
@@ -187,12 +192,12 @@ async fn page(visit: &Visit, id: &str, form: &Form, outcome: &Markup) -> Result<
     };
     let used = used_by::list(uses.get(id));
     let report = html! {
-        @if is_tracked(visit, id) {
+        @if is_tracked(context, id) {
             p.quiet { "Reports break their figures down by this audience." }
             div.actions { (ui::link_button(&format!("{CONSOLE_PREFIX}/reports?segment={}", encode(id)), "View report", "")) }
-        } @else if editor::can_track(visit, id) {
+        } @else if editor::can_track(context, id) {
             p.quiet { "Reports count an audience from the moment that it is tracked." }
-            @if visit.may(Right::Draft) { div.actions { (visit.button(&format!("{path}/track"), "Track in reports", "", &[])) } }
+            @if context.may(Right::Draft) { div.actions { (context.button(&format!("{path}/track"), "Track in reports", "", &[])) } }
         } @else {
             p.quiet { "Not tracked: reports already have as many segments as they can count, or one with this id." }
         }
@@ -204,31 +209,31 @@ async fn page(visit: &Visit, id: &str, form: &Form, outcome: &Markup) -> Result<
         (outcome)
         div.columns {
             div {
-                @if let Some(rule) = &audience.rule { (ui::card("Definition", rules::describe(visit, rule))) }
+                @if let Some(rule) = &audience.rule { (ui::card("Definition", rules::describe(context, rule))) }
                 (ui::card("Size and reach", size))
-                @if audience.list { (upload::card(visit, id, form)) }
+                @if audience.list { (upload::card(context, id, form)) }
             }
             div { (ui::card("Used by", used)) (ui::card("Report", report)) }
         }
     };
-    Ok(visit.form_page(&title, Place::Audiences, &body, form))
+    Ok(context.form_page(&title, Place::Audiences, &body, form))
 }
 
-async fn reach_of(visit: &Visit, id: &str) -> Markup {
-    reach::section(visit, &ReachBody { audience: Some(id.into()), ..reach::question(visit) }).await
+async fn reach_section(context: &Visit, id: &str) -> Markup {
+    reach::section(context, &ReachBody { audience: Some(id.into()), ..reach::default_request(context) }).await
 }
 
 #[derive(serde::Deserialize)]
-pub(super) struct PartPath {
+pub(super) struct FragmentPath {
     id: String,
     part: String,
 }
 
-async fn part(visit: Visit, path: web::Path<PartPath>) -> Result<HttpResponse, ApiRefusal> {
-    let PartPath { id, part } = path.into_inner();
+async fn fragment(context: Visit, path: web::Path<FragmentPath>) -> Result<HttpResponse, ApiRefusal> {
+    let FragmentPath { id, part } = path.into_inner();
     let markup = match part.as_str() {
-        "size" => html! { (reach::size(&visit, &id).await?) },
-        _ => reach_of(&visit, &id).await,
+        "size" => html! { (reach::size(&context, &id).await?) },
+        _ => reach_section(&context, &id).await,
     };
-    Ok(visit.answer(&markup))
+    Ok(context.answer(&markup))
 }

@@ -47,64 +47,66 @@ pub fn path(run: &str) -> String {
     format!("{LIST}/id/{}", encode(run))
 }
 
-/// What people call a run.
+/// A run's title, or else its name.
 pub fn title(run: &CampaignAnswer) -> String {
     run.title.clone().unwrap_or_else(|| run.run.clone())
 }
 
-async fn list(visit: Visit) -> Result<HttpResponse, ApiRefusal> {
-    let runs = all_runs(&visit).await?;
-    let figures = recent::of_runs(&visit, &runs).await;
+async fn list(context: Visit) -> Result<HttpResponse, ApiRefusal> {
+    let runs = all_runs(&context).await?;
+    let figures = recent::of_runs(&context, &runs).await;
     let recent = |run: &CampaignAnswer, cell: &dyn Fn(&Figures) -> Cell| {
         figures.get(&run.run).map_or_else(Cell::none, cell)
     };
     let name = |run: &CampaignAnswer| {
-        let content = plan::content(&visit, &plan::body_of(run));
-        let by = run.journey.is_none().then(|| format!(" · {}", sentence(&channel(&run.channel))));
-        Cell::link(title(run), path(&run.run))
-            .note(content + &by.unwrap_or_default() + if run.legacy { " · Legacy counts" } else { "" })
+        let content = plan::content(&context, &plan::body_of(run));
+        let channel_suffix =
+            run.journey.is_none().then(|| format!(" · {}", sentence(&channel(&run.channel))));
+        Cell::link(title(run), path(&run.run)).note(
+            content + &channel_suffix.unwrap_or_default() + if run.legacy { " · Legacy counts" } else { "" },
+        )
     };
     let empty =
         ui::empty("No campaigns yet", "A campaign sends an offer to an audience, once or on a schedule.", "");
     let table = Table::new("campaigns", &runs)
         .column("Campaign", name)
         .status("Status", status)
-        .column("Start", |run| Cell::time(&visit.formatter, run.next_start.unwrap_or(run.round_at)))
+        .column("Start", |run| Cell::time(&context.formatter, run.next_start.unwrap_or(run.round_at)))
         .column("Evaluated", |run| recent(run, &|_| Cell::count(run.counts.asked)))
-        .column("Sent", |run| recent(run, &|found| Cell::count(found.sent)))
-        .column("Accepted", |run| recent(run, &|found| Cell::count(found.accepted)))
-        .column("Acceptance", |run| recent(run, &|found| Cell::percent(found.rate)))
-        .column("Cost", |run| recent(run, &|found| Cell::money(&visit.formatter, found.cost)))
-        .actions(|run| html! { a href=(path(&run.run)) { "Open" } (run::list_actions(&visit, run)) })
+        .column("Sent", |run| recent(run, &|stats| Cell::count(stats.sent)))
+        .column("Accepted", |run| recent(run, &|stats| Cell::count(stats.accepted)))
+        .column("Acceptance", |run| recent(run, &|stats| Cell::percent(stats.rate)))
+        .column("Cost", |run| recent(run, &|stats| Cell::money(&context.formatter, stats.cost)))
+        .actions(|run| html! { a href=(path(&run.run)) { "Open" } (run::list_actions(&context, run)) })
         .search("Search campaigns")
         .empty(empty)
-        .show(&visit);
-    let unlaunched = drafts::load(&visit).await?;
+        .show(&context);
+    let unlaunched = drafts::load(&context).await?;
     let body = html! {
-        (header(&visit, "List", "Figures are since each campaign's start."))
-        @if !unlaunched.is_empty() { (drafts::table(&visit, &unlaunched)) }
+        (header(&context, "List", "Figures are since each campaign's start."))
+        @if !unlaunched.is_empty() { (drafts::table(&context, &unlaunched)) }
         (table)
     };
-    Ok(visit.page("Campaigns", Place::Campaigns, &body))
+    Ok(context.page("Campaigns", Place::Campaigns, &body))
 }
 
-async fn load(visit: &Visit, run: &str) -> Result<CampaignAnswer, ApiRefusal> {
-    visit.api.get(&format!("/v1/campaigns/{}", encode(run))).await
+async fn load(context: &Visit, run: &str) -> Result<CampaignAnswer, ApiRefusal> {
+    context.api.get(&format!("/v1/campaigns/{}", encode(run))).await
 }
 
 /// The newest first. A node without a playbook has none.
-pub async fn all_runs(visit: &Visit) -> Result<Vec<CampaignAnswer>, ApiRefusal> {
-    visit.require(Right::Report)?;
-    if visit.formatter.playbook().is_none() {
+pub async fn all_runs(context: &Visit) -> Result<Vec<CampaignAnswer>, ApiRefusal> {
+    context.require(Right::Report)?;
+    if context.formatter.playbook().is_none() {
         return Ok(Vec::new());
     }
-    Ok(visit.api.get::<CampaignsAnswer>("/v1/campaigns").await?.campaigns)
+    Ok(context.api.get::<CampaignsAnswer>("/v1/campaigns").await?.campaigns)
 }
 
-fn header(visit: &Visit, tab: &str, about: &str) -> Markup {
-    let new = html! { @if visit.may(Right::Draft) { (ui::link_button(NEW, "New campaign", "primary")) } };
+fn header(context: &Visit, tab: &str, description: &str) -> Markup {
+    let new = html! { @if context.may(Right::Draft) { (ui::link_button(NEW, "New campaign", "primary")) } };
     html! {
-        (Header::new("Campaigns").about(about).actions(new))
+        (Header::new("Campaigns").about(description).actions(new))
         (ui::tabs(&[("List", LIST), ("Calendar", CALENDAR), ("Compare", COMPARE)], tab))
     }
 }

@@ -112,7 +112,7 @@ pub fn page(visit: &Visit, title: &str, place: Place, body: &Markup) -> Markup {
 
 /// The product's name with its mark.
 pub fn brand() -> Markup {
-    html! { a.brand href=(CONSOLE_PREFIX) { img src=(assets::address("icon.svg")) alt="" width="26" height="26"; "Rapport" } }
+    html! { a.brand href=(CONSOLE_PREFIX) { img src=(assets::url("icon.svg")) alt="" width="26" height="26"; "Rapport" } }
 }
 
 fn document(title: &str, has_menu: bool, frame: &Markup, body: &Markup) -> Markup {

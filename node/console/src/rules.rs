@@ -76,7 +76,7 @@ impl RuleField {
             rule: Ok(String::new()),
             row_errors: RowErrors::new(),
             action: String::new(),
-            question: reach::question(visit),
+            question: reach::default_request(visit),
         };
         field.check(visit);
         field

@@ -1,6 +1,6 @@
 //! Creating, editing, archiving and tracking an audience. Each is a change of the playbook.
 
-use super::{alike, is_tracked, membership, path, title};
+use super::{is_tracked, lookalikes, membership_rule, path, title};
 use crate::campaigns::plan;
 use crate::form::{self, Form};
 use crate::formatting::{channel, plain, sentence};
@@ -20,59 +20,59 @@ use playbook::outcomes::SEGMENTS_MAX;
 use serde_json::{Value as Json, json};
 
 const SECTION: &str = "audiences";
-/// Offers that reach can be estimated for; with more, a use case stands for some.
+/// Maximum offers in the reach estimate's selector. Further ones can be covered by choosing a use case.
 const OFFERS_MAX: usize = 500;
 
 /// `GET /console/audiences/new[?from=ID|?rule=RULE|?kind=list]`, `GET /console/audiences/id/{id}/edit`
-pub(super) async fn open(visit: Visit) -> Result<HttpResponse, ApiRefusal> {
-    visit.require(Right::Count)?;
-    let (id, mut form) = (visit.request.match_info().get("id"), visit.query());
+pub(super) async fn open(context: Visit) -> Result<HttpResponse, ApiRefusal> {
+    context.require(Right::Count)?;
+    let (id, mut form) = (context.request.match_info().get("id"), context.query());
     if let Some(source) = id.or(Some(form.text("from")).filter(|from| !from.is_empty())).map(str::to_owned) {
-        let item = change::item(&visit, None, SECTION, &source).await?;
+        let item = change::item(&context, None, SECTION, &source).await?;
         // The members of a list are not copied: its duplicate is a rule that names it.
         let rule =
             item.get("match").map(|rule| rule.as_str().map_or_else(|| rule.to_string(), str::to_owned));
         form.set("kind", if id.is_some() && rule.is_none() { "list" } else { "" });
-        form.set("rule", rule.unwrap_or_else(|| membership(&source)));
-        form.set("title", title(&visit, &source) + if id.is_some() { "" } else { " (copy)" });
+        form.set("rule", rule.unwrap_or_else(|| membership_rule(&source)));
+        form.set("title", title(&context, &source) + if id.is_some() { "" } else { " (copy)" });
     }
     form.set("track", "yes");
-    let rule = RuleField::read(&visit, "rule", &form);
-    Ok(page(&visit, id, &form, &rule, change::base_field(&visit, None)).await)
+    let rule = RuleField::read(&context, "rule", &form);
+    Ok(page(&context, id, &form, &rule, change::base_field(&context, None)).await)
 }
 
-/// `POST` to the same addresses.
-pub(super) async fn save(visit: Visit, payload: web::Payload) -> Result<HttpResponse, ApiRefusal> {
-    visit.require(Right::Count)?;
-    let (id, form) = (visit.request.match_info().get("id"), visit.read_form(payload).await?);
-    let rule = RuleField::read(&visit, "rule", &form);
+/// `POST /console/audiences/new`, `POST /console/audiences/id/{id}/edit`
+pub(super) async fn save(context: Visit, payload: web::Payload) -> Result<HttpResponse, ApiRefusal> {
+    context.require(Right::Count)?;
+    let (id, form) = (context.request.match_info().get("id"), context.read_form(payload).await?);
+    let rule = RuleField::read(&context, "rule", &form);
     if let ("lookalikes", Ok(Some(rule))) = (form.text("do"), rule.rule()) {
-        return Ok(lead_to(&alike::path(&rule)));
+        return Ok(lead_to(&lookalikes::path(&rule)));
     }
     if change::is_submitted(&form)
         && !rule.is_editing()
-        && let Some(response) = Box::pin(submit(&visit, id, &form, &rule)).await?
+        && let Some(response) = Box::pin(submit(&context, id, &form, &rule)).await?
     {
         return Ok(response);
     }
-    Ok(page(&visit, id, &form, &rule, change::base_field(&visit, Some(&form))).await)
+    Ok(page(&context, id, &form, &rule, change::base_field(&context, Some(&form))).await)
 }
 
 /// `None` if the form has errors.
 async fn submit(
-    visit: &Visit,
+    context: &Visit,
     edited: Option<&str>,
     form: &Form,
     rule: &RuleField,
 ) -> Result<Option<HttpResponse>, ApiRefusal> {
     let (name, is_list) = (form.required("title"), form.text("kind") == "list");
-    let is_other =
+    let is_duplicate =
         |(id, title): &(String, String)| Some(id.as_str()) != edited && title.eq_ignore_ascii_case(name);
-    if super::choices(visit).iter().any(is_other) {
+    if super::choices(context).iter().any(is_duplicate) {
         form.fail("title", "Another audience has this name. Choose a different one.");
     }
     let mut item = match edited {
-        Some(id) => change::item(visit, Some(form), SECTION, id).await?,
+        Some(id) => change::item(context, Some(form), SECTION, id).await?,
         None => json!({}),
     };
     item["title"] = name.into();
@@ -86,19 +86,22 @@ async fn submit(
         return Ok(None);
     }
     let is_taken = |id: &str| {
-        let has = |playbook: &Playbook| {
-            playbook.audiences.contains_key(id) || playbook.results.segments.iter().any(|one| *one.id == *id)
+        let has_id = |playbook: &Playbook| {
+            playbook.audiences.contains_key(id)
+                || playbook.results.segments.iter().any(|segment| *segment.id == *id)
         };
-        visit.formatter.playbook().is_some_and(has)
+        context.formatter.playbook().is_some_and(has_id)
     };
     let id = edited.map_or_else(|| form::id_from(name, is_taken), str::to_owned);
     let (verb, mut edits) = match edited {
         Some(_) => ("Change", vec![ItemEdit::replace(SECTION, &id, item)]),
         None => ("Create", vec![ItemEdit::create(SECTION, &id, item)]),
     };
-    edits.extend((edited.is_none() && form.has("track") && can_track(visit, &id)).then(|| tracking(&id)));
+    edits.extend(
+        (edited.is_none() && form.has("track") && can_track(context, &id)).then(|| tracking_edit(&id)),
+    );
     let change = Change { summary: format!("{verb} audience {name}"), edits, done: path(&id) };
-    match change::submit(visit, form, change).await? {
+    match change::submit(context, form, change).await? {
         Ok(response) => Ok(Some(response)),
         Err(rejected) => {
             match rejected.at(&format!("{SECTION}.{id}.match")) {
@@ -117,43 +120,49 @@ pub(super) struct ActionPath {
 }
 
 /// `POST /console/audiences/id/{id}/{archive|restore|track}`
-pub(super) async fn act(
-    visit: Visit,
+pub(super) async fn apply_action(
+    context: Visit,
     route: web::Path<ActionPath>,
     payload: web::Payload,
 ) -> Result<HttpResponse, ApiRefusal> {
-    let (ActionPath { id, verb }, form) = (route.into_inner(), visit.read_form(payload).await?);
-    let mut item = change::item(&visit, Some(&form), SECTION, &id).await?;
+    let (ActionPath { id, verb }, form) = (route.into_inner(), context.read_form(payload).await?);
+    let mut item = change::item(&context, Some(&form), SECTION, &id).await?;
     let mut edits = Vec::new();
     match (verb.as_str(), item.as_object_mut()) {
         ("archive", Some(fields)) => {
             fields.insert("archived".to_owned(), Json::Bool(true));
-            edits.extend(is_tracked(&visit, &id).then(|| ItemEdit::remove("segments", &id)));
+            edits.extend(is_tracked(&context, &id).then(|| ItemEdit::remove("segments", &id)));
         }
         ("restore", Some(fields)) => drop(fields.remove("archived")),
-        _ => edits.push(tracking(&id)),
+        _ => edits.push(tracking_edit(&id)),
     }
     edits.extend((verb != "track").then(|| ItemEdit::replace(SECTION, &id, item)));
-    let summary = format!("{} audience {}", sentence(&verb), title(&visit, &id));
-    change::submit_or_fail(&visit, &form, Change { summary, edits, done: path(&id) }).await
+    let summary = format!("{} audience {}", sentence(&verb), title(&context, &id));
+    change::submit_or_fail(&context, &form, Change { summary, edits, done: path(&id) }).await
 }
 
 /// Whether reports have room for a segment with this id.
-pub(super) fn can_track(visit: &Visit, id: &str) -> bool {
-    let segments = visit.formatter.playbook().map_or(&[][..], |playbook| &playbook.results.segments);
+pub(super) fn can_track(context: &Visit, id: &str) -> bool {
+    let segments = context.formatter.playbook().map_or(&[][..], |playbook| &playbook.results.segments);
     segments.len() < SEGMENTS_MAX && segments.iter().all(|segment| *segment.id != *id)
 }
 
-fn tracking(id: &str) -> ItemEdit {
-    ItemEdit::create("segments", id, json!({"match": membership(id)}))
+fn tracking_edit(id: &str) -> ItemEdit {
+    ItemEdit::create("segments", id, json!({"match": membership_rule(id)}))
 }
 
-async fn page(visit: &Visit, id: Option<&str>, form: &Form, rule: &RuleField, base: Markup) -> HttpResponse {
+async fn page(
+    context: &Visit,
+    id: Option<&str>,
+    form: &Form,
+    rule: &RuleField,
+    base: Markup,
+) -> HttpResponse {
     let (list, new) = (format!("{CONSOLE_PREFIX}/audiences"), format!("{CONSOLE_PREFIX}/audiences/new"));
-    let (is_list, may_save) = (form.text("kind") == "list", visit.may(Right::Draft));
-    let heading = id.map_or("New audience".to_owned(), |id| format!("Edit {}", title(visit, id)));
+    let (is_list, may_save) = (form.text("kind") == "list", context.may(Right::Draft));
+    let heading = id.map_or("New audience".to_owned(), |id| format!("Edit {}", title(context, id)));
     let header = match id {
-        Some(id) => Header::new(&heading).back(&title(visit, id), &path(id)),
+        Some(id) => Header::new(&heading).back(&title(context, id), &path(id)),
         None => Header::new(&heading).back("Audiences", &list),
     };
     let tabs = [("By conditions", &*new), ("From a file", &*format!("{new}?kind=list"))];
@@ -163,12 +172,12 @@ async fn page(visit: &Visit, id: Option<&str>, form: &Form, rule: &RuleField, ba
             Tone::Info,
             "This creates an empty list. Once it is published, upload the file on its page.",
         ),
-        false => rule.show_with_reach(visit, "Conditions").await,
+        false => rule.show_with_reach(context, "Conditions").await,
     };
     let basics = html! {
         div {
             (form.field("title", "Name").required().placeholder("Young prepaid customers").text())
-            @if id.is_none() && can_track(visit, "") {
+            @if id.is_none() && can_track(context, "") {
                 (form.field("track", "Track in reports").hint("Break report figures down by this audience.").check())
             }
         }
@@ -176,8 +185,8 @@ async fn page(visit: &Visit, id: Option<&str>, form: &Form, rule: &RuleField, ba
     let body = html! {
         (header)
         @if id.is_none() && may_save { (tabs) }
-        form method="post" action=(visit.request.path()) {
-            (visit.form_fields()) (base) (form.errors())
+        form method="post" action=(context.request.path()) {
+            (context.form_fields()) (base) (form.errors())
             input type="hidden" name="kind" value=(form.text("kind"));
             div.columns {
                 div {
@@ -188,22 +197,22 @@ async fn page(visit: &Visit, id: Option<&str>, form: &Form, rule: &RuleField, ba
                         @if !is_list { button name="do" value="lookalikes" formnovalidate { "Find lookalikes" } }
                     }
                 }
-                @if let Some(playbook) = visit.formatter.playbook().filter(|_| !is_list) {
+                @if let Some(playbook) = context.formatter.playbook().filter(|_| !is_list) {
                     div { (ui::card("Estimate reach for", reach_fields(playbook, form))) }
                 }
             }
         }
     };
-    visit.form_page(&heading, Place::Audiences, &body, form)
+    context.form_page(&heading, Place::Audiences, &body, form)
 }
 
-/// What the builder's live reach assumes. None of it is saved.
+/// The fields that parameterise the live reach estimate. They are not saved.
 fn reach_fields(playbook: &Playbook, form: &Form) -> Markup {
     let channels = plan::channels(playbook).into_iter().rev().map(|name| (name, sentence(&channel(name))));
     let offers = playbook.offers.iter().filter(|offer| *offer.purpose == *"marketing").take(OFFERS_MAX);
     let mut offers: Vec<(&str, &str)> = offers.map(|offer| (&*offer.id, &*offer.title)).collect();
     offers.sort_by_key(|(_, title)| *title);
-    let use_cases = playbook.use_cases.iter().map(|one| (&*one.id, sentence(&plain(&one.id))));
+    let use_cases = playbook.use_cases.iter().map(|use_case| (&*use_case.id, sentence(&plain(&use_case.id))));
     html! {
         div {
             (form.field("channel", "Channel").select(channels))

@@ -1,4 +1,4 @@
-//! An exact count: starts the job, and follows it a second or so at a time. Each response names the next.
+//! An exact count: starts the job, and polls it for about a second per request. Each response links to the next poll.
 
 use crate::formatting::{grouped, many, percent};
 use crate::own_api::ApiRefusal;
@@ -13,10 +13,10 @@ use serde::Deserialize;
 use std::time::Duration;
 use tokio::time::sleep;
 
-/// The pauses before a running count is read again, in one response. A small store is counted within the first.
+/// The polling intervals within one request. A small store is counted within the first.
 const PAUSES_MS: [u64; 4] = [50, 150, 400, 900];
 
-/// The rule, and its count once that is started.
+/// The rule, and the id of its count once that has started.
 #[derive(Debug, Deserialize)]
 pub(super) struct ExactQuery {
     rule: String,
@@ -24,21 +24,21 @@ pub(super) struct ExactQuery {
 }
 
 /// `GET /console/audiences/count`
-pub(super) async fn show(visit: Visit, query: web::Query<ExactQuery>) -> Result<HttpResponse, ApiRefusal> {
+pub(super) async fn show(context: Visit, query: web::Query<ExactQuery>) -> Result<HttpResponse, ApiRefusal> {
     let ExactQuery { rule, count } = query.into_inner();
     let path = |id: &str| format!("/v1/counts/{}", encode(id));
     let body = CountBody { segment: Some(rule.clone()), channel: None };
-    let mut answer: CountAnswer = match count {
-        Some(id) => visit.api.get(&path(&id)).await?,
-        None => visit.api.post("/v1/counts", &body).await?,
+    let mut response: CountAnswer = match count {
+        Some(id) => context.api.get(&path(&id)).await?,
+        None => context.api.post("/v1/counts", &body).await?,
     };
     for pause_ms in PAUSES_MS {
-        if answer.job.state == ScanState::Running {
+        if response.job.state == ScanState::Running {
             sleep(Duration::from_millis(pause_ms)).await;
-            answer = visit.api.get(&path(&answer.job.id)).await?;
+            response = context.api.get(&path(&response.job.id)).await?;
         }
     }
-    let CountAnswer { job, count, rounded, .. } = answer;
+    let CountAnswer { job, count, rounded, .. } = response;
     let next = format!("{CONSOLE_PREFIX}/audiences/count?rule={}&count={}", encode(&rule), encode(&job.id));
     let text = html! {
         p data-next=[(job.state == ScanState::Running).then_some(&next)] role="status" {
@@ -56,5 +56,5 @@ pub(super) async fn show(visit: Visit, query: web::Query<ExactQuery>) -> Result<
             }
         }
     };
-    Ok(visit.answer(&text))
+    Ok(context.answer(&text))
 }

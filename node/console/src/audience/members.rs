@@ -20,15 +20,15 @@ use serde_json::json;
 use std::time::Duration;
 use tokio::time::Instant;
 
-/// A page stops scanning once it has so many members, or after this time.
+/// A page stops scanning once it has this many members, or after this time.
 const ENOUGH_MEMBERS: usize = 100;
 const SCAN_MAX: Duration = Duration::from_secs(2);
 
 /// `GET /console/audiences/id/{id}/members[?cursor=CURSOR]`
-pub(super) async fn show(visit: Visit, id: web::Path<String>) -> Result<HttpResponse, ApiRefusal> {
-    let (started, mut cursor, mut members) = (Instant::now(), visit.query().written("cursor"), Vec::new());
+pub(super) async fn show(context: Visit, id: web::Path<String>) -> Result<HttpResponse, ApiRefusal> {
+    let (started, mut cursor, mut members) = (Instant::now(), context.query().written("cursor"), Vec::new());
     loop {
-        let page = read(&visit, &id, cursor).await?;
+        let page = read(&context, &id, cursor).await?;
         members.extend(page.customers);
         cursor = page.next_cursor;
         if cursor.is_none() || members.len() >= ENOUGH_MEMBERS || started.elapsed() > SCAN_MAX {
@@ -39,27 +39,27 @@ pub(super) async fn show(visit: Visit, id: web::Path<String>) -> Result<HttpResp
     let list = html! {
         @if members.is_empty() { p.quiet { "None of the customers read for this page is a member." } }
         ul.chips { @for member in &members { li.chip {
-            @if visit.may(Right::SeeCustomer) { a href={ (CONSOLE_PREFIX) "/customers/" (encode(member)) } { bdi { (member) } } }
+            @if context.may(Right::SeeCustomer) { a href={ (CONSOLE_PREFIX) "/customers/" (encode(member)) } { bdi { (member) } } }
             @else { bdi { (member) } }
         } } }
         @if let Some(cursor) = &cursor { div.actions { (ui::link_button(&format!("?cursor={}", encode(cursor)), "Next", "")) } }
     };
     let download = html! { a.button download href={ (path(&id)) "/members.csv" } { "Download all as CSV" } };
-    let header = Header::new("Members").back(&title(&visit, &id), &path(&id)).actions(download);
-    Ok(visit.page("Members", Place::Audiences, &html! { (header) (ui::card("", list)) }))
+    let header = Header::new("Members").back(&title(&context, &id), &path(&id)).actions(download);
+    Ok(context.page("Members", Place::Audiences, &html! { (header) (ui::card("", list)) }))
 }
 
 /// `GET /console/audiences/id/{id}/members.csv`. A page that fails aborts the download, so a saved file is complete.
-pub(super) async fn download(visit: Visit, id: web::Path<String>) -> Result<HttpResponse, ApiRefusal> {
-    let first = read(&visit, &id, None).await?;
+pub(super) async fn download(context: Visit, id: web::Path<String>) -> Result<HttpResponse, ApiRefusal> {
+    let first = read(&context, &id, None).await?;
     let disposition = format!("attachment; filename=\"{}.csv\"", encode(&id));
     let start = Bytes::from("customer\r\n".to_owned() + &lines(&first));
-    let rest = stream::try_unfold((visit, id, first.next_cursor), |(visit, id, cursor)| async move {
+    let rest = stream::try_unfold((context, id, first.next_cursor), |(context, id, cursor)| async move {
         if cursor.is_none() {
             return Ok::<_, String>(None);
         }
-        let page = read(&visit, &id, cursor).await.map_err(|why| why.to_string())?;
-        Ok(Some((Bytes::from(lines(&page)), (visit, id, page.next_cursor))))
+        let page = read(&context, &id, cursor).await.map_err(|error| error.to_string())?;
+        Ok(Some((Bytes::from(lines(&page)), (context, id, page.next_cursor))))
     });
     Ok(HttpResponse::Ok()
         .content_type("text/csv; charset=utf-8")
@@ -67,9 +67,9 @@ pub(super) async fn download(visit: Visit, id: web::Path<String>) -> Result<Http
         .streaming(stream::iter([Ok(start)]).chain(rest)))
 }
 
-async fn read(visit: &Visit, id: &str, cursor: Option<String>) -> Result<AudienceMembersPage, ApiRefusal> {
+async fn read(context: &Visit, id: &str, cursor: Option<String>) -> Result<AudienceMembersPage, ApiRefusal> {
     let query = EngagedQuery { limit: Some(1_000), cursor };
-    visit.api.query(&format!("/v1/audiences/{}/members", encode(id)), &query).await
+    context.api.query(&format!("/v1/audiences/{}/members", encode(id)), &query).await
 }
 
 fn lines(page: &AudienceMembersPage) -> String {

@@ -21,24 +21,24 @@ use node_tables::row::Row;
 use node_web::access::rights::Right;
 use serde_json::json;
 
-/// Rows of one upload: the browser waits while each takes a turn of its customer.
+/// Bounded because the browser waits while each row takes a customer turn.
 const ROWS_MAX: usize = 200_000;
 /// Ids in one request, well below the limit of a body.
 const REQUEST_IDS_MAX: usize = 1_000;
-/// Rows without a match that the result lists.
-const LISTED_MAX: usize = 1_000;
+/// Maximum unmatched rows shown in the result.
+const UNMATCHED_ROWS_MAX: usize = 1_000;
 
 /// The rows of an upload, each with its line.
 struct IdFile {
     name: String,
     column: String,
     ids: Vec<(u64, String)>,
-    /// With the reason.
+    /// Line numbers with error messages.
     unreadable: Vec<(u64, String)>,
 }
 
-pub(super) fn card(visit: &Visit, id: &str, form: &Form) -> Markup {
-    if !visit.may(Right::LoadAudiences) {
+pub(super) fn card(context: &Visit, id: &str, form: &Form) -> Markup {
+    if !context.may(Right::LoadAudiences) {
         return ui::card(
             "Members",
             html! { p.quiet { "This is an uploaded list. A publisher can change its members." } },
@@ -49,7 +49,7 @@ pub(super) fn card(visit: &Visit, id: &str, form: &Form) -> Markup {
         format!("Customer ids, phone numbers or e-mail addresses, one per row. Up to {rows} rows and 8 MB.");
     let content = html! {
         form method="post" action={ (path(id)) "/upload" } enctype="multipart/form-data" {
-            (visit.form_fields()) (form.errors())
+            (context.form_fields()) (form.errors())
             (form.field("file", "CSV file").required().hint(&hint).input("file"))
             div.actions { button { "Upload" } }
         }
@@ -59,14 +59,14 @@ pub(super) fn card(visit: &Visit, id: &str, form: &Form) -> Markup {
 
 /// `POST /console/audiences/id/{id}/upload`
 pub(super) async fn submit(
-    visit: Visit,
+    context: Visit,
     id: web::Path<String>,
     payload: web::Payload,
 ) -> Result<HttpResponse, ApiRefusal> {
-    visit.require(Right::LoadAudiences)?;
-    let (mut form, subject) = (visit.read_form(payload).await?, TableSubject::plain(RowKind::Customers));
+    context.require(Right::LoadAudiences)?;
+    let (mut form, subject) = (context.read_form(payload).await?, TableSubject::plain(RowKind::Customers));
     let Some(upload) = Upload::read(&form, subject.clone()).await else {
-        return page(&visit, &id, &form, &html! {}).await;
+        return page(&context, &id, &form, &html! {}).await;
     };
     let (file, column) = (upload.clone(), form.text("column").to_owned());
     if form.file("file").is_some() {
@@ -74,20 +74,20 @@ pub(super) async fn submit(
             form.set("column", table.id_column());
         }
     } else if let Some(file) = off_thread(&form, "column", move || parse(&file, &column)).await {
-        return load(&visit, &id, &form, &file).await;
+        return load(&context, &id, &form, &file).await;
     }
-    Ok(preview(&visit, &id, &form, &upload))
+    Ok(preview(&context, &id, &form, &upload))
 }
 
-fn preview(visit: &Visit, id: &str, form: &Form, upload: &Upload) -> HttpResponse {
+fn preview(context: &Visit, id: &str, form: &Form, upload: &Upload) -> HttpResponse {
     let modes =
         [("add", "Add them to the members"), ("replace", "Replace the members"), ("remove", "Remove them")];
     let names = upload.columns().iter().take(COLUMNS_MAX).filter(|name| !name.is_empty());
     let columns = [("", "Choose…")].into_iter().chain(names.map(|name| (name.as_str(), name.as_str())));
     let body = html! {
-        (Header::new("Change the members").back(&title(visit, id), &path(id)))
+        (Header::new("Change the members").back(&title(context, id), &path(id)))
         form method="post" action={ (path(id)) "/upload" } {
-            (visit.form_fields()) (form.errors()) (upload.preview())
+            (context.form_fields()) (form.errors()) (upload.preview())
             div.card.fields {
                 (form.field("column", "Column with the ids").hint("The other columns are skipped.").required().select(columns))
                 (form.field("mode", "What to do with these customers").select(modes))
@@ -95,7 +95,7 @@ fn preview(visit: &Visit, id: &str, form: &Form, upload: &Upload) -> HttpRespons
             div.actions { button.primary { "Import" } }
         }
     };
-    visit.form_page("Change the members", Place::Audiences, &body, form)
+    context.form_page("Change the members", Place::Audiences, &body, form)
 }
 
 fn parse(upload: &Upload, column: &str) -> Result<IdFile, TableError> {
@@ -115,25 +115,27 @@ fn parse(upload: &Upload, column: &str) -> Result<IdFile, TableError> {
     }
     match (file.ids.is_empty(), file.unreadable.first()) {
         (false, _) => Ok(file),
-        (_, Some((line, why))) => Err(TableError::Unclear(format!("no row can be read. Line {line}: {why}"))),
+        (_, Some((line, reason))) => {
+            Err(TableError::Unclear(format!("no row can be read. Line {line}: {reason}")))
+        }
         _ => Err(TableError::Unclear("the file has no rows".to_owned())),
     }
 }
 
 /// Applies a file as the form's `mode` says, and shows the audience's page with the result.
-async fn load(visit: &Visit, id: &str, form: &Form, file: &IdFile) -> Result<HttpResponse, ApiRefusal> {
-    let outcome = Box::pin(apply(visit, id, form.text("mode"), file)).await.unwrap_or_else(|refusal| {
+async fn load(context: &Visit, id: &str, form: &Form, file: &IdFile) -> Result<HttpResponse, ApiRefusal> {
+    let outcome = Box::pin(apply(context, id, form.text("mode"), file)).await.unwrap_or_else(|error| {
         let fix = "Some rows may have been applied. Upload the file again: repeating it is safe.";
-        ui::notice(Tone::Bad, format!("The upload stopped: {}. {fix}", refusal.detail()))
+        ui::notice(Tone::Bad, format!("The upload stopped: {}. {fix}", error.detail()))
     });
-    Box::pin(page(visit, id, form, &outcome)).await
+    Box::pin(page(context, id, form, &outcome)).await
 }
 
-async fn apply(visit: &Visit, id: &str, mode: &str, file: &IdFile) -> Result<Markup, ApiRefusal> {
+async fn apply(context: &Visit, id: &str, mode: &str, file: &IdFile) -> Result<Markup, ApiRefusal> {
     let route = format!("/v1/audiences/{}", encode(id));
     let load = match mode {
         "replace" => {
-            Some(visit.api.post::<AudienceLoadAnswer>(&format!("{route}/loads"), &json!({})).await?.load)
+            Some(context.api.post::<AudienceLoadAnswer>(&format!("{route}/loads"), &json!({})).await?.load)
         }
         _ => None,
     };
@@ -141,25 +143,25 @@ async fn apply(visit: &Visit, id: &str, mode: &str, file: &IdFile) -> Result<Mar
     for rows in file.ids.chunks(REQUEST_IDS_MAX) {
         let ids = rows.iter().map(|(_, id)| id.clone()).collect();
         let (add, remove) = if mode == "remove" { (Vec::new(), ids) } else { (ids, Vec::new()) };
-        let answer: AudienceChangeAnswer =
-            visit.api.post(&route, &AudienceChange { add, remove, load, staged: load.is_some() }).await?;
-        (matched, changed) = (matched + answer.matched, changed + answer.changed);
-        unknown.extend(answer.unknown_indexes.iter().filter_map(|index| rows.get(*index)));
+        let response: AudienceChangeAnswer =
+            context.api.post(&route, &AudienceChange { add, remove, load, staged: load.is_some() }).await?;
+        (matched, changed) = (matched + response.matched, changed + response.changed);
+        unknown.extend(response.unknown_indexes.iter().filter_map(|index| rows.get(*index)));
     }
     let counts = ListCounts {
         accepted: matched,
         unknown: unknown.len() as u64,
         rejected: file.unreadable.len() as u64,
     };
-    let refusal = load.and_then(|_| counts.check_replacement(RowKind::Customers, None).err());
-    if let Some(load) = load.filter(|_| refusal.is_none()) {
-        visit.api.post::<AudienceLoadAnswer>(&format!("{route}/loads/{load}/commit"), &json!({})).await?;
+    let replacement_error = load.and_then(|_| counts.check_replacement(RowKind::Customers, None).err());
+    if let Some(load) = load.filter(|_| replacement_error.is_none()) {
+        context.api.post::<AudienceLoadAnswer>(&format!("{route}/loads/{load}/commit"), &json!({})).await?;
     }
     let rows = counts.rows();
-    let mut missed: Vec<_> = file.unreadable.iter().chain(unknown.iter().copied()).collect();
-    missed.sort_unstable();
-    missed.truncate(LISTED_MAX);
-    let moved = match mode {
+    let mut unmatched: Vec<_> = file.unreadable.iter().chain(unknown.iter().copied()).collect();
+    unmatched.sort_unstable();
+    unmatched.truncate(UNMATCHED_ROWS_MAX);
+    let change_summary = match mode {
         "replace" => String::new(),
         "remove" => format!(" · {} removed", many(changed, "customer")),
         _ => format!(" · {} added", many(changed, "customer")),
@@ -168,21 +170,21 @@ async fn apply(visit: &Visit, id: &str, mode: &str, file: &IdFile) -> Result<Mar
         div.reach {
             p.quiet { bdi { (file.name) } ": " (many(rows, "row")) ", column “" bdi { (file.column) } "”." }
             div.figures {
-                (ui::figure("Matched", grouped(matched), format!("{} of rows{moved}", percent(matched as f64 / rows as f64))))
+                (ui::figure("Matched", grouped(matched), format!("{} of rows{change_summary}", percent(matched as f64 / rows as f64))))
                 (ui::figure("Unknown", grouped(unknown.len() as u64), "No customer has these ids"))
                 (ui::figure("Unreadable", grouped(file.unreadable.len() as u64), "Rows without a usable id"))
             }
             @if matched == 0 {
                 (ui::notice(Tone::Warn, "No row names a customer, so the members are unchanged. Check the file and its column."))
-            } @else if let Some(why) = &refusal {
-                (ui::notice(Tone::Warn, format!("{why}, so the members are unchanged. Correct or delete these rows, and upload the file again.")))
+            } @else if let Some(reason) = &replacement_error {
+                (ui::notice(Tone::Warn, format!("{reason}, so the members are unchanged. Correct or delete these rows, and upload the file again.")))
             } @else if load.is_some() {
                 p { "The members are being replaced in the background." }
             }
-            @if !missed.is_empty() {
+            @if !unmatched.is_empty() {
                 details {
-                    summary { "Show the " @if rows - matched > LISTED_MAX as u64 { "first " (grouped(LISTED_MAX as u64)) " " } "rows without a match" }
-                    pre.scroll tabindex="0" { @for (line, text) in missed { "Line " (line) ": " (text) "\n" } }
+                    summary { "Show the " @if rows - matched > UNMATCHED_ROWS_MAX as u64 { "first " (grouped(UNMATCHED_ROWS_MAX as u64)) " " } "rows without a match" }
+                    pre.scroll tabindex="0" { @for (line, text) in unmatched { "Line " (line) ": " (text) "\n" } }
                 }
             }
         }
@@ -195,7 +197,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_column_of_ids_is_found_or_asked_for() {
+    fn the_id_column_is_detected_or_must_be_chosen() {
         let read = |text: &'static str, column: &str| {
             let upload = Upload::of(text, &TableSubject::plain(RowKind::Customers));
             let file = upload.and_then(|upload| parse(&upload, column)).map_err(|error| error.to_string())?;

@@ -192,11 +192,11 @@ fn forecast(
     sample: &Sample,
     texts: &[MessagePreviewAnswer],
 ) -> Markup {
-    let (found, body) = (&sample.found, &plan.body);
-    let size = sample.audience();
+    let (found, body) = (&sample.totals, &plan.body);
+    let size = sample.format_audience_size();
     let (size, interval) = size.split_at(size.find(" (").unwrap_or(size.len()));
     let audience = ui::figure("Audience", size, format!("customers{interval}"));
-    if !sample.is_scalable() {
+    if !sample.can_extrapolate() {
         return html! { div.figures { (audience) } };
     }
     // Quiet hours only defer a message. The sample does not count its parts, so the longest text stands in.
@@ -210,7 +210,7 @@ fn forecast(
     let (wanted, budget) = (treated(parts), body.budget.map_or(bought, |parts| parts as f64));
     let paid = wanted.min(budget);
     let messages = treated(found.gets_now + deferred) * paid / wanted.max(1.0);
-    let about = if sample.is_all() && body.control_share.is_none() { "" } else { "about " };
+    let about = if sample.is_complete() && body.control_share.is_none() { "" } else { "about " };
     let count = |count: f64| format!("{about}{}", grouped(count.round() as u64));
     if body.journey.is_some() {
         return html! { div.figures { (audience) (ui::figure("Entering the journey", count(messages), "as of now")) } };

@@ -129,8 +129,11 @@ async fn respond(visit: &Visit, target: &Target, mut form: Form) -> Result<HttpR
     let items = checked.as_ref().map_or(&[][..], |answer| &answer.items);
     let audience = match single.and_then(|edit| edit.item.as_ref()) {
         Some(item) => Some(
-            reach::section(visit, &ReachBody { segment: partner::rule_of(item), ..reach::question(visit) })
-                .await,
+            reach::section(
+                visit,
+                &ReachBody { segment: partner::rule_of(item), ..reach::default_request(visit) },
+            )
+            .await,
         ),
         None => None,
     };

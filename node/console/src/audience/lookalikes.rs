@@ -1,0 +1,55 @@
+//! Lookalikes of an audience: what its customers have in common, and how many others share that.
+
+use crate::formatting::{many, percent, sentence};
+use crate::layout::Place;
+use crate::own_api::ApiRefusal;
+use crate::rules;
+use crate::sample::Looked;
+use crate::ui::{self, Header};
+use crate::visit::Visit;
+use actix_web::HttpResponse;
+use learning::lookalike::SEEDS_MIN;
+use maud::html;
+use node_api::lookalike::{AlikeAnswer, AlikeQuestion};
+use node_api::url::encode;
+use node_web::page_session::CONSOLE_PREFIX;
+
+pub(super) fn path(rule: &str) -> String {
+    format!("{CONSOLE_PREFIX}/audiences/lookalikes?rule={}", encode(rule))
+}
+
+/// `GET /console/audiences/lookalikes?rule=RULE`
+pub(super) async fn show(context: Visit) -> Result<HttpResponse, ApiRefusal> {
+    let rule = context.query().text("rule").to_owned();
+    let request = AlikeQuestion { segment: Some(rule.clone()), customers: None };
+    let result: AlikeAnswer = context.api.post("/v1/learning/alike", &request).await?;
+    let (coverage, seed_count) = (Looked { walked: result.walked, share: result.share }, result.these);
+    let builder = |rule: &str| format!("{CONSOLE_PREFIX}/audiences/new?rule={}", encode(rule));
+    let description = html! { "Customers who resemble these: " bdi { (rules::sentence(&context, &rule)) } };
+    let body = html! {
+        (Header::new("Lookalikes").back("Change the conditions", &builder(&rule)).about(description))
+        @if let Some(lookalike_rule) = result.rule.as_deref() {
+            div.figures {
+                (ui::figure("Lookalikes", coverage.people(result.size), ""))
+                (ui::figure("New", coverage.people(result.others), "Not in your audience"))
+                (ui::figure("Overlap", percent(result.overlap as f64 / seed_count as f64), "Of your audience are lookalikes"))
+            }
+            (ui::card("What they have in common", html! {
+                ul { @for (index, group) in result.groups.iter().enumerate() {
+                    li { @if index > 0 { "Or " bdi { (group) } } @else { bdi { (sentence(group)) } } }
+                } }
+                (ui::link_button(&builder(lookalike_rule), "Use as a new audience", "primary"))
+            }))
+        } @else if seed_count < SEEDS_MIN as u64 {
+            @let text = format!("The sample has {} of this audience, and it takes {SEEDS_MIN}. Widen the conditions.", many(seed_count, "customer"));
+            (ui::card("", ui::empty("Too few customers to compare", &text, "")))
+        } @else {
+            (ui::card("", ui::empty("Nothing sets them apart", "In all other attributes they are like everybody else.", "")))
+        }
+        p.quiet.small {
+            "From " (many(coverage.walked, "customer")) ". Private attributes, those of your own conditions, and customers "
+            "without consent to profiling are not compared."
+        }
+    };
+    Ok(context.page("Lookalikes", Place::Audiences, &body))
+}
