@@ -59,7 +59,7 @@ async fn list(context: Visit) -> Result<HttpResponse, ApiRefusal> {
         figures.get(&run.run).map_or_else(Cell::none, cell)
     };
     let name = |run: &CampaignAnswer| {
-        let content = plan::content(&context, &plan::body_of(run));
+        let content = plan::describe_content(&context, &plan::to_body(run));
         let channel_suffix =
             run.journey.is_none().then(|| format!(" · {}", sentence(&channel(&run.channel))));
         Cell::link(title(run), path(&run.run)).note(

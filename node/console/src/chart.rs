@@ -4,7 +4,7 @@ use crate::formatting::{grouped, percent};
 use crate::ui;
 use maud::{Markup, html};
 
-/// Labels on the horizontal axis, at most: what fits on a phone.
+/// Maximum labels on the horizontal axis, so that they fit on a phone.
 const LABELS_MAX: usize = 5;
 
 /// One column of a trend.
@@ -15,12 +15,12 @@ pub struct Point {
     pub interval: Option<[f64; 2]>,
 }
 
-/// A column for each point. Put the same figures in a table, for those who can't see it.
+/// A column chart. Callers should also show the values in a table, for screen readers.
 pub fn columns(title: &str, points: &[Point], format: &dyn Fn(f64) -> String) -> Markup {
     let values = points.iter().flat_map(|point| point.interval.into_iter().flatten().chain([point.value]));
     let ticks = ticks(values.fold([0.0, 0.0], |[low, high], value| [value.min(low), value.max(high)]));
     let (bottom, top) = (ticks[0], ticks[ticks.len() - 1]);
-    let y = |value: f64| at((top - value) / (top - bottom));
+    let y = |value: f64| to_percentage((top - value) / (top - bottom));
     let slot = 1.0 / points.len().max(1) as f64;
     let width = (slot * 0.7).min(0.12);
     html! {
@@ -28,17 +28,17 @@ pub fn columns(title: &str, points: &[Point], format: &dyn Fn(f64) -> String) ->
             svg.axis { @for tick in &ticks { text x="100%" y=(y(*tick)) dy="4" { (format(*tick)) } } }
             svg.plot {
                 @for tick in &ticks { line.zero[*tick == 0.0] x1="0" x2="100%" y1=(y(*tick)) y2=(y(*tick)) {} }
-                @for (place, point) in points.iter().enumerate() {
-                    @let middle = (place as f64 + 0.5) * slot;
-                    @let height = at(point.value.abs() / (top - bottom));
-                    rect x=(at(middle - width / 2.0)) y=(y(point.value.max(0.0))) width=(at(width)) height=(height) {
+                @for (index, point) in points.iter().enumerate() {
+                    @let middle = (index as f64 + 0.5) * slot;
+                    @let height = to_percentage(point.value.abs() / (top - bottom));
+                    rect x=(to_percentage(middle - width / 2.0)) y=(y(point.value.max(0.0))) width=(to_percentage(width)) height=(height) {
                         title { (point.label) ": " (format(point.value)) }
                     }
                     @if let Some([low, high]) = point.interval {
-                        line.whisker x1=(at(middle)) x2=(at(middle)) y1=(y(low)) y2=(y(high)) {}
+                        line.whisker x1=(to_percentage(middle)) x2=(to_percentage(middle)) y1=(y(low)) y2=(y(high)) {}
                     }
-                    @if place.is_multiple_of(points.len().div_ceil(LABELS_MAX)) {
-                        text x=(at(middle)) y="100%" dy="18" { (point.label) }
+                    @if index.is_multiple_of(points.len().div_ceil(LABELS_MAX)) {
+                        text x=(to_percentage(middle)) y="100%" dy="18" { (point.label) }
                     }
                 }
             }
@@ -46,16 +46,16 @@ pub fn columns(title: &str, points: &[Point], format: &dyn Fn(f64) -> String) ->
     }
 }
 
-/// Labelled pairs of percentages, horizontal first, around the diagonal on which both are equal.
-pub fn agreement([across, up]: [&str; 2], dots: &[(String, [f64; 2])]) -> Markup {
+/// A scatter plot of labelled `[x, y]` percentages, with the diagonal on which both are equal.
+pub fn scatter([x_label, y_label]: [&str; 2], dots: &[(String, [f64; 2])]) -> Markup {
     let ticks = ticks([0.0, dots.iter().flat_map(|dot| dot.1).fold(0.0, f64::max)]);
     let top = ticks[ticks.len() - 1];
-    let (x, y) = (|value: f64| at(value / top), |value: f64| at(1.0 - value / top));
+    let (x, y) = (|value: f64| to_percentage(value / top), |value: f64| to_percentage(1.0 - value / top));
     let labels = Vec::from_iter(dots.iter().map(|dot| &*dot.0)).join("; ");
     html! {
         figure.chart.agreement role="img" aria-label=(labels) {
             svg.axis {
-                text x="100%" y="0" dy="-16" { (up) }
+                text x="100%" y="0" dy="-16" { (y_label) }
                 @for tick in &ticks { text x="100%" y=(y(*tick)) dy="4" { (tick) "\u{a0}%" } }
             }
             svg.plot {
@@ -63,9 +63,9 @@ pub fn agreement([across, up]: [&str; 2], dots: &[(String, [f64; 2])]) -> Markup
                     line.zero[*tick == 0.0] x1="0" x2="100%" y1=(y(*tick)) y2=(y(*tick)) {}
                     text x=(x(*tick)) y="100%" dy="18" { (tick) "\u{a0}%" }
                 }
-                text x="50%" y="100%" dy="36" { (across) }
+                text x="50%" y="100%" dy="36" { (x_label) }
                 line.diagonal x1="0" y1="100%" x2="100%" y2="0" {}
-                @for (label, [one, other]) in dots { circle cx=(x(*one)) cy=(y(*other)) r="5" { title { (label) } } }
+                @for (label, [x_value, y_value]) in dots { circle cx=(x(*x_value)) cy=(y(*y_value)) r="5" { title { (label) } } }
             }
         }
     }
@@ -73,8 +73,8 @@ pub fn agreement([across, up]: [&str; 2], dots: &[(String, [f64; 2])]) -> Markup
 
 /// A confidence interval around a line at zero, with a dot at the estimate. `class` colours it.
 pub fn interval(value: f64, [low, high]: [f64; 2], class: &str) -> Markup {
-    let reach = low.abs().max(high.abs()).max(f64::MIN_POSITIVE);
-    let x = |value: f64| at(0.5 + 0.46 * value / reach);
+    let extent = low.abs().max(high.abs()).max(f64::MIN_POSITIVE);
+    let x = |value: f64| to_percentage(0.5 + 0.46 * value / extent);
     html! {
         svg class={ "interval " (class) } aria-hidden="true" {
             line.zero x1="50%" x2="50%" y1="0" y2="100%" {}
@@ -86,22 +86,24 @@ pub fn interval(value: f64, [low, high]: [f64; 2], class: &str) -> Markup {
 
 /// A bar for each step, with its share of the step before.
 pub fn funnel(steps: &[(&str, u64)]) -> Markup {
-    let row = |(place, (label, count)): (usize, &(&str, u64))| {
-        let before =
-            place.checked_sub(1).map(|before| steps[before]).filter(|(_, all)| all >= count && *all > 0);
-        let share = before.map(|(name, all)| {
-            format!(" ({} of {})", percent(*count as f64 / all as f64), name.to_lowercase())
+    let row = |(index, (label, count)): (usize, &(&str, u64))| {
+        let before = index
+            .checked_sub(1)
+            .map(|before| steps[before])
+            .filter(|(_, total)| total >= count && *total > 0);
+        let share = before.map(|(name, total)| {
+            format!(" ({} of {})", percent(*count as f64 / total as f64), name.to_lowercase())
         });
         ((*label).to_owned(), *count as f64, grouped(*count) + &share.unwrap_or_default())
     };
     ui::bars(&Vec::from_iter(steps.iter().enumerate().map(row)))
 }
 
-fn at(share: f64) -> String {
+fn to_percentage(share: f64) -> String {
     format!("{:.2}%", share * 100.0)
 }
 
-/// Whole, round numbers that span a range which includes zero; at least two.
+/// At least two round integer ticks that span a range which includes zero.
 fn ticks([low, high]: [f64; 2]) -> Vec<f64> {
     let rough = ((high - low) / 4.0).max(1.0);
     let unit = 10_f64.powf(rough.log10().floor());
@@ -122,19 +124,16 @@ mod tests {
     }
 
     #[test]
-    fn a_dot_above_the_diagonal_has_more_of_the_second_figure() {
-        let drawn =
-            agreement(["Predicted", "Accepted"], &[("A band".to_owned(), [10.0, 40.0])]).into_string();
-        assert!(drawn.contains(r#"cx="25.00%" cy="0.00%""#), "{drawn}");
+    fn a_point_with_y_above_x_is_above_the_diagonal() {
+        let svg = scatter(["Predicted", "Accepted"], &[("A band".to_owned(), [10.0, 40.0])]).into_string();
+        assert!(svg.contains(r#"cx="25.00%" cy="0.00%""#), "{svg}");
     }
 
     #[test]
-    fn a_label_stays_text_and_a_loss_hangs_below_zero() {
+    fn labels_are_escaped_and_negative_values_extend_below_zero() {
         let point = Point { label: "<b>May".to_owned(), value: -1.0, interval: Some([-2.0, 2.0]) };
-        let drawn = columns("Value", &[point], &|value| value.to_string()).into_string();
-        assert!(
-            drawn.contains("&lt;b&gt;May") && drawn.contains(r#"y="50.00%" width="12.00%" height="25.00%""#)
-        );
+        let svg = columns("Value", &[point], &|value| value.to_string()).into_string();
+        assert!(svg.contains("&lt;b&gt;May") && svg.contains(r#"y="50.00%" width="12.00%" height="25.00%""#));
         assert!(!columns("Value", &[], &|value| value.to_string()).into_string().contains("<rect"));
     }
 }

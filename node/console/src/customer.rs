@@ -1,15 +1,15 @@
-//! The agent's pages: find a caller, and see what to offer, what was said before and what comes next.
+//! The agent's pages: customer search, best offers, contact history and upcoming contacts.
 //!
-//! Opening a page is a dry run: nothing counts as presented until the agent records a response (`answering`).
+//! Opening a page is a dry run: nothing counts as presented until the agent records a response (`actions`).
 
 mod search;
 mod offers;
 mod why_not;
-mod past;
-mod standing;
-mod known;
+mod history;
+mod status;
+mod profile;
 mod privacy;
-mod answering;
+mod actions;
 
 use crate::formatting::{plain, sentence};
 use crate::layout::{Place, refusal};
@@ -28,7 +28,7 @@ use node_api::url::customer_path;
 use node_web::page_session::CONSOLE_PREFIX;
 use playbook::Name;
 
-/// The channel through which an agent speaks.
+/// The channel of agent conversations.
 const DESK: &str = "desk";
 
 pub fn configure(pages: &mut web::ServiceConfig) {
@@ -36,116 +36,117 @@ pub fn configure(pages: &mut web::ServiceConfig) {
         .route("/customers", web::get().to(search::page))
         .route("/customers/{id:[^/]*}/data", web::get().to(privacy::download));
     for path in ["/customers/{id:[^/]*}", "/frame/{id:[^/]*}"] {
-        pages.route(path, web::get().to(show)).route(path, web::post().to(answer));
+        pages.route(path, web::get().to(show)).route(path, web::post().to(response_label));
     }
 }
 
-async fn show(visit: Visit) -> Result<HttpResponse, ApiRefusal> {
-    let response = match search::resolve(&visit).await? {
-        Ok(customer) => render(&visit, &customer, None).await?,
-        Err(elsewhere) => elsewhere,
+async fn show(context: Visit) -> Result<HttpResponse, ApiRefusal> {
+    let response = match search::resolve(&context).await? {
+        Ok(customer) => render(&context, &customer, None).await?,
+        Err(other_page) => other_page,
     };
-    Ok(framed(&visit, response))
+    Ok(allow_framing(&context, response))
 }
 
-async fn answer(visit: Visit, payload: web::Payload) -> Result<HttpResponse, ApiRefusal> {
-    let form = visit.read_form(payload).await?;
-    let response = match search::resolve(&visit).await? {
-        Err(elsewhere) => elsewhere,
-        Ok(customer) => match answering::act(&visit, &form, &customer).await {
+async fn response_label(context: Visit, payload: web::Payload) -> Result<HttpResponse, ApiRefusal> {
+    let form = context.read_form(payload).await?;
+    let response = match search::resolve(&context).await? {
+        Err(other_page) => other_page,
+        Ok(customer) => match actions::perform(&context, &form, &customer).await {
             Ok(response) => response,
-            Err(why) => render(&visit, &customer, Some(&why)).await?,
+            Err(error) => render(&context, &customer, Some(&error)).await?,
         },
     };
-    Ok(framed(&visit, response))
+    Ok(allow_framing(&context, response))
 }
 
-/// The customer's path in the API, by the id in the page's address: an alias also names the line that the call is about.
-fn api_path(visit: &Visit, rest: &str) -> Result<String, ApiRefusal> {
-    Ok(customer_path(visit.customer_id()?.as_str(), rest))
+/// The customer's API path. It uses the id in the page's URL, because an alias also identifies the line that the call is about.
+fn api_path(context: &Visit, rest: &str) -> Result<String, ApiRefusal> {
+    Ok(customer_path(context.customer_id()?.as_str(), rest))
 }
 
 async fn render(
-    visit: &Visit,
+    context: &Visit,
     customer: &CustomerAnswer,
     failure: Option<&ApiRefusal>,
 ) -> Result<HttpResponse, ApiRefusal> {
-    let (looks, decisions) = (api_path(visit, "/looks")?, api_path(visit, "/decisions")?);
+    let (dry_run_path, decisions_path) = (api_path(context, "/looks")?, api_path(context, "/decisions")?);
     // Unless one offer is named, the API explains all of them.
     let offer =
-        visit.formatter.playbook().and_then(|playbook| Some(Name::clone(&playbook.offers.first()?.id)));
-    let question = LookQuestion { channel: DESK.into(), offer, ..LookQuestion::default() };
+        context.formatter.playbook().and_then(|playbook| Some(Name::clone(&playbook.offers.first()?.id)));
+    let request = LookQuestion { channel: DESK.into(), offer, ..LookQuestion::default() };
     let newest = PageQuery { limit: Some(20), ..PageQuery::default() };
-    let (look, decided, consents, data) = join4(
-        visit.api.post::<ExplanationAnswer>(&looks, &question),
-        visit.api.query::<DecisionsPage>(&decisions, &newest),
-        privacy::consents(visit, customer),
-        privacy::data(visit, customer),
+    let (preview, decisions, consents, data) = join4(
+        context.api.post::<ExplanationAnswer>(&dry_run_path, &request),
+        context.api.query::<DecisionsPage>(&decisions_path, &newest),
+        privacy::consents(context, customer),
+        privacy::data(context, customer),
     )
     .await;
-    let (decided, title) = (decided.map(|page| page.decisions).unwrap_or_default(), name(customer));
-    let history = Box::pin(past::section(visit, customer, &decided)).await;
-    let why_not = Box::pin(why_not::section(visit, &looks)).await;
+    let (decisions, title) =
+        (decisions.map(|page| page.decisions).unwrap_or_default(), display_name(customer));
+    let history = Box::pin(history::section(context, customer, &decisions)).await;
+    let why_not = Box::pin(why_not::section(context, &dry_run_path)).await;
     let body = html! {
-        (header(visit, customer, &title))
-        @if let Some(why) = failure {
-            (ui::notice(Tone::Bad, html! { strong { "This was not done. " } (sentence(why.detail())) }))
+        (header(context, customer, &title))
+        @if let Some(error) = failure {
+            (ui::notice(Tone::Bad, html! { strong { "This was not done. " } (sentence(error.detail())) }))
         }
-        (known::summary(visit, customer))
+        (profile::summary(context, customer))
         div.columns {
             div {
-                @match &look {
-                    Ok(look) => (offers::now(visit, look, customer)),
-                    Err(why) => (ui::card("Best offer", refusal("The best offer", why))),
+                @match &preview {
+                    Ok(preview) => (offers::section(context, preview, customer)),
+                    Err(error) => (ui::card("Best offer", refusal("The best offer", error))),
                 }
                 (why_not)
                 (history)
-                div.halves { (standing::next(visit, customer, look.as_ref().ok())) (known::owned(visit, customer)) }
+                div.halves { (status::next(context, customer, preview.as_ref().ok())) (profile::products_and_orders(context, customer)) }
             }
-            div { (consents) (standing::overrides(visit, customer)) (standing::caps(&visit.formatter, customer)) (data) }
+            div { (consents) (status::overrides(context, customer)) (status::caps(&context.formatter, customer)) (data) }
         }
-        (known::tags(visit, customer))
+        (profile::tags(context, customer))
     };
-    let mut response = visit.page(&title, Place::Customers, &body);
-    if let Some(why) = failure {
-        *response.status_mut() = why.status;
+    let mut response = context.page(&title, Place::Customers, &body);
+    if let Some(error) = failure {
+        *response.status_mut() = error.status;
     }
     Ok(response)
 }
 
-fn is_framed(visit: &Visit) -> bool {
-    visit.request.path().starts_with(&format!("{CONSOLE_PREFIX}/frame/"))
+fn is_framed(context: &Visit) -> bool {
+    context.request.path().starts_with(&format!("{CONSOLE_PREFIX}/frame/"))
 }
 
-/// Lets the desk's own tool show a page in a frame, if its site is one of `web_origins`.
-fn framed(visit: &Visit, mut response: HttpResponse) -> HttpResponse {
-    let sites = visit.core.options.web_origins.replace(',', " ");
+/// Allows the sites in `web_origins` to embed the page in a frame.
+fn allow_framing(context: &Visit, mut response: HttpResponse) -> HttpResponse {
+    let sites = context.core.options.web_origins.replace(',', " ");
     let policy = super::POLICY.replace("frame-ancestors 'none'", &format!("frame-ancestors 'self' {sites}"));
-    if let Some(policy) = HeaderValue::from_str(policy.trim()).ok().filter(|_| is_framed(visit)) {
+    if let Some(policy) = HeaderValue::from_str(policy.trim()).ok().filter(|_| is_framed(context)) {
         response.headers_mut().insert(CONTENT_SECURITY_POLICY, policy);
     }
     response
 }
 
 /// The name in the tags, or else the id.
-fn name(customer: &CustomerAnswer) -> String {
+fn display_name(customer: &CustomerAnswer) -> String {
     let parts = ["first_name", "last_name", "name"].iter();
     let parts = parts.filter_map(|tag| customer.tags.get(*tag)?.value.as_str());
     let name = parts.collect::<Vec<_>>().join(" ");
     if name.trim().is_empty() { customer.customer.clone() } else { name }
 }
 
-fn header(visit: &Visit, customer: &CustomerAnswer, title: &str) -> Header {
+fn header(context: &Visit, customer: &CustomerAnswer, title: &str) -> Header {
     let stage = customer.tags.get("life_stage").and_then(|tag| tag.value.as_str());
     let badge = |stage: &str| {
         let is_at_risk = ["at_risk", "leaving", "left"].contains(&stage);
         ui::badge(&sentence(&plain(stage)), if is_at_risk { Tone::Warn } else { Tone::Neutral })
     };
     let ids: Markup = html! {
-        "ID " bdi { (customer.customer) } @for other in &customer.aliases { " · " bdi { (other) } }
+        "ID " bdi { (customer.customer) } @for alias in &customer.aliases { " · " bdi { (alias) } }
     };
     let header = Header::new(title).badge(stage.map(badge).unwrap_or_default()).about(ids);
-    if is_framed(visit) {
+    if is_framed(context) {
         header
     } else {
         header.back("Find another customer", &format!("{CONSOLE_PREFIX}/customers"))

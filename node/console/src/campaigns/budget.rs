@@ -14,7 +14,8 @@ use node_api::campaign::{CampaignAnswer, CampaignBody, part_cost};
 use node_web::access::rights::Right;
 use playbook::Playbook;
 
-/// In money if the channel has a price, and otherwise in parts. A budget that was set in the other unit stays visible.
+/// The budget fields: in money if the channel has a price, otherwise in message parts. A budget that was set in the other unit stays
+/// visible.
 pub(super) fn fields(form: &Form, playbook: &Playbook, body: &CampaignBody) -> Markup {
     let (price, currency) = (price(playbook, body), &playbook.tenant.currency);
     let hint = format!(
@@ -52,21 +53,21 @@ pub(super) fn price(playbook: &Playbook, body: &CampaignBody) -> Option<f64> {
 }
 
 /// `GET /console/campaigns/id/{run}/budget`
-pub(super) async fn show(visit: Visit, id: web::Path<String>) -> Result<HttpResponse, ApiRefusal> {
-    visit.require(Right::Publish)?;
-    let run = load(&visit, &id).await?;
-    page(&visit, &run, &plan::form_of(&plan::body_of(&run), active(&visit)?))
+pub(super) async fn show(context: Visit, id: web::Path<String>) -> Result<HttpResponse, ApiRefusal> {
+    context.require(Right::Publish)?;
+    let run = load(&context, &id).await?;
+    page(&context, &run, &plan::to_form(&plan::to_body(&run), active(&context)?))
 }
 
-/// `POST` to the same address.
+/// `POST /console/campaigns/id/{run}/budget`
 pub(super) async fn change(
-    visit: Visit,
+    context: Visit,
     id: web::Path<String>,
     payload: web::Payload,
 ) -> Result<HttpResponse, ApiRefusal> {
-    let (form, run) = (visit.read_form(payload).await?, load(&visit, &id).await?);
+    let (form, run) = (context.read_form(payload).await?, load(&context, &id).await?);
     // These identify the run. The API keeps every setting that is left out.
-    let CampaignBody { segment, audience, channel, purpose, offers, use_case, .. } = plan::body_of(&run);
+    let CampaignBody { segment, audience, channel, purpose, offers, use_case, .. } = plan::to_body(&run);
     let mut body = CampaignBody {
         run: id.to_string(),
         segment,
@@ -77,28 +78,28 @@ pub(super) async fn change(
         use_case,
         ..CampaignBody::default()
     };
-    read(&form, active(&visit)?, &mut body);
+    read(&form, active(&context)?, &mut body);
     if !form.has("budget") && !form.has("amount") {
         form.fail("", "Enter a budget.");
     }
     if form.is_valid() {
-        match visit.api.post::<CampaignAnswer>("/v1/campaigns", &body).await {
-            Ok(_) => return Ok(visit.done(&path(&id), "The budget is saved.")),
-            Err(why) if run.resumable && why.answer.code == "run_over" => {
+        match context.api.post::<CampaignAnswer>("/v1/campaigns", &body).await {
+            Ok(_) => return Ok(context.done(&path(&id), "The budget is saved.")),
+            Err(error) if run.resumable && error.answer.code == "run_over" => {
                 form.fail("", "Enter more than the budget that is spent.");
             }
-            Err(why) => form.refuse(&why, &[]),
+            Err(error) => form.refuse(&error, &[]),
         }
     }
-    page(&visit, &run, &form)
+    page(&context, &run, &form)
 }
 
-fn page(visit: &Visit, run: &CampaignAnswer, form: &Form) -> Result<HttpResponse, ApiRefusal> {
-    let (fields, back) = (fields(form, active(visit)?, &plan::body_of(run)), path(&run.run));
+fn page(context: &Visit, run: &CampaignAnswer, form: &Form) -> Result<HttpResponse, ApiRefusal> {
+    let (fields, back) = (fields(form, active(context)?, &plan::to_body(run)), path(&run.run));
     let body = html! {
         (Header::new("Change budget").back(&title(run), &back))
-        form.card.narrow method="post" action=(visit.request.path()) {
-            (visit.form_fields()) (form.errors())
+        form.card.narrow method="post" action=(context.request.path()) {
+            (context.form_fields()) (form.errors())
             p {
                 "Enter the new total, including the " (many(run.counts.parts, "message part")) " used so far."
                 @if run.resumable { " The campaign then continues with the customers that it has not reached." }
@@ -107,5 +108,5 @@ fn page(visit: &Visit, run: &CampaignAnswer, form: &Form) -> Result<HttpResponse
             div.actions { button.primary { "Save budget" } (ui::link_button(&back, "Cancel", "")) }
         }
     };
-    Ok(visit.form_page("Change budget", Place::Campaigns, &body, form))
+    Ok(context.form_page("Change budget", Place::Campaigns, &body, form))
 }

@@ -18,29 +18,29 @@ use node_api::campaign::CampaignAnswer;
 use playbook::Timestamp;
 use playbook::contact_rules::CalendarEntry;
 
-/// Rounds of a run that are followed: ten years of daily ones.
+/// Maximum rounds enumerated per run: ten years of daily rounds.
 const ROUNDS_MAX: usize = 3_660;
 
 /// `GET /console/campaigns/calendar?month=2027-01`
-pub(super) async fn show(visit: Visit) -> Result<HttpResponse, ApiRefusal> {
-    let (today, zone) = (visit.formatter.now().date(), visit.formatter.now().time_zone());
-    let asked = format!("{}-01", visit.query().text("month")).parse::<Date>();
-    let first = asked.unwrap_or_else(|_| today.first_of_month());
+pub(super) async fn show(context: Visit) -> Result<HttpResponse, ApiRefusal> {
+    let (today, zone) = (context.formatter.now().date(), context.formatter.now().time_zone());
+    let requested = format!("{}-01", context.query().text("month")).parse::<Date>();
+    let first = requested.unwrap_or_else(|_| today.first_of_month());
     let monday = first.saturating_sub(first.weekday().to_monday_zero_offset().days());
     let last = first.last_of_month();
     let sunday = last.saturating_add((6 - last.weekday().to_monday_zero_offset()).days());
-    let mut runs = all_runs(&visit).await?;
+    let mut runs = all_runs(&context).await?;
     runs.retain(|run| !run.archived && (!run.cancelled || run.counts.asked > 0));
-    let rounds: Vec<_> = runs.iter().map(|run| (run, days_of(run, zone, monday, sunday))).collect();
-    let periods = visit.formatter.playbook().map_or(&[][..], |playbook| &playbook.calendar);
-    let day = |day: Date| {
+    let rounds: Vec<_> = runs.iter().map(|run| (run, round_days(run, zone, monday, sunday))).collect();
+    let periods = context.formatter.playbook().map_or(&[][..], |playbook| &playbook.calendar);
+    let day_cell = |day: Date| {
         let runs: Vec<_> =
             rounds.iter().filter(|(_, days)| days.contains(&day)).map(|(run, _)| *run).collect();
-        let periods: Vec<_> = periods.iter().filter(|one| days_in(one, zone).contains(&day)).collect();
+        let periods: Vec<_> = periods.iter().filter(|period| days_in(period, zone).contains(&day)).collect();
         html! {
             li.today[day == today].outside[day.month() != first.month()].free[runs.is_empty() && periods.is_empty()] {
                 time datetime=(day.to_string()) { span { (day.strftime("%a ").to_string()) } (day.day()) }
-                @for one in periods { span.entry.period { bdi { (sentence(&plain(&one.id))) } } }
+                @for period in periods { span.entry.period { bdi { (sentence(&plain(&period.id))) } } }
                 @for run in runs {
                     @let is_past = day < today && run.every.is_some();
                     @let (state, tone) = if is_past { ("Past round", Tone::Neutral) } else { status(run) };
@@ -52,23 +52,23 @@ pub(super) async fn show(visit: Visit) -> Result<HttpResponse, ApiRefusal> {
     };
     let month =
         |months: i32| format!("{CALENDAR}?month={}", first.saturating_add(months.months()).strftime("%Y-%m"));
-    let steps = html! {
+    let navigation = html! {
         (ui::link_button(&month(-1), "Previous", "small"))
         (ui::link_button(CALENDAR, "Today", "small"))
         (ui::link_button(&month(1), "Next", "small"))
     };
     let grid = html! {
-        div.weekdays aria-hidden="true" { @for one in monday.series(1.day()).take(7) { span { (one.strftime("%a").to_string()) } } }
-        ol.month { @for one in monday.series(1.day()).take_while(|one| *one <= sunday) { (day(one)) } }
+        div.weekdays aria-hidden="true" { @for calendar_day in monday.series(1.day()).take(7) { span { (calendar_day.strftime("%a").to_string()) } } }
+        ol.month { @for calendar_day in monday.series(1.day()).take_while(|calendar_day| *calendar_day <= sunday) { (day_cell(calendar_day)) } }
     };
     let count = rounds.iter().filter(|(_, days)| days.iter().any(|day| day.month() == first.month())).count();
-    let about = format!("{} in {}.", many(count as u64, "campaign"), first.strftime("%B"));
+    let description = format!("{} in {}.", many(count as u64, "campaign"), first.strftime("%B"));
     let body = html! {
-        (header(&visit, "Calendar", &about))
-        (ui::card_with(&first.strftime("%B %Y").to_string(), steps, grid))
-        @if !periods.is_empty() { (table(&visit, periods)) }
+        (header(&context, "Calendar", &description))
+        (ui::card_with(&first.strftime("%B %Y").to_string(), navigation, grid))
+        @if !periods.is_empty() { (table(&context, periods)) }
     };
-    Ok(visit.page("Campaign calendar", Place::Campaigns, &body))
+    Ok(context.page("Campaign calendar", Place::Campaigns, &body))
 }
 
 fn date(at: Timestamp, zone: &TimeZone) -> Date {
@@ -80,7 +80,7 @@ fn days_in(period: &CalendarEntry, zone: &TimeZone) -> std::ops::RangeInclusive<
 }
 
 /// The days from `first` to `last` on which a round of the run starts by its schedule.
-fn days_of(run: &CampaignAnswer, zone: &TimeZone, first: Date, last: Date) -> Vec<Date> {
+fn round_days(run: &CampaignAnswer, zone: &TimeZone, first: Date, last: Date) -> Vec<Date> {
     let round = date(run.round_at.0, zone);
     let months =
         |every: &String| every.split(' ').next().and_then(|count| count.parse().ok()).unwrap_or(1_i64);
@@ -101,27 +101,30 @@ fn days_of(run: &CampaignAnswer, zone: &TimeZone, first: Date, last: Date) -> Ve
     starts.map(|at| at.date()).filter(|day| *day >= first.max(date(run.created_at.0, zone))).collect()
 }
 
-fn table(visit: &Visit, periods: &[CalendarEntry]) -> Markup {
-    let zone = visit.formatter.now().time_zone();
+fn table(context: &Visit, periods: &[CalendarEntry]) -> Markup {
+    let zone = context.formatter.now().time_zone();
     let day = |day: &Date| Cell::markup(day, html! { (day.strftime("%-d %b %Y").to_string()) });
-    let overlaps = |one: &CalendarEntry| {
-        let others =
-            periods.iter().filter(|other| other.id != one.id && one.from < other.to && other.from < one.to);
+    let overlaps = |period: &CalendarEntry| {
+        let others = periods
+            .iter()
+            .filter(|other| other.id != period.id && period.from < other.to && other.from < period.to);
         let names: Vec<String> = others.map(|other| sentence(&plain(&other.id))).collect();
         if names.is_empty() { Cell::none() } else { Cell::text(names.join(", ")) }
     };
-    let audience = |one: &CalendarEntry| {
-        let who =
-            Cell::text(rules::sentence(visit, one.segment.as_ref().map_or("", |rule| rule.public_text())));
-        if one.exclusive { who.note("Exclusive: other marketing waits") } else { who }
+    let audience = |period: &CalendarEntry| {
+        let cell = Cell::text(rules::sentence(
+            context,
+            period.segment.as_ref().map_or("", |rule| rule.public_text()),
+        ));
+        if period.exclusive { cell.note("Exclusive: other marketing waits") } else { cell }
     };
     Table::new("periods", periods)
         .title("Campaign periods")
-        .column("Period", |one| Cell::text(sentence(&plain(&one.id))))
-        .column("From", |one| day(days_in(one, zone).start()))
-        .column("To", |one| day(days_in(one, zone).end()))
+        .column("Period", |period| Cell::text(sentence(&plain(&period.id))))
+        .column("From", |period| day(days_in(period, zone).start()))
+        .column("To", |period| day(days_in(period, zone).end()))
         .column("Audience", audience)
         .column("Overlaps with", overlaps)
-        .actions(|one| edit::link(visit, "calendar", &one.id))
-        .show(visit)
+        .actions(|period| edit::link(context, "calendar", &period.id))
+        .show(context)
 }

@@ -13,12 +13,12 @@ use maud::{Markup, html};
 use node_api::campaign::CampaignAnswer;
 
 /// `GET /console/campaigns/compare?first=RUN&second=RUN`
-pub(super) async fn show(visit: Visit) -> Result<HttpResponse, ApiRefusal> {
-    let (runs, query) = (all_runs(&visit).await?, visit.query());
+pub(super) async fn show(context: Visit) -> Result<HttpResponse, ApiRefusal> {
+    let (runs, query) = (all_runs(&context).await?, context.query());
     let comparison = match ["first", "second"].map(|name| runs.iter().find(|run| run.run == query.text(name)))
     {
         [Some(first), Some(second)] => {
-            let columns = [Box::pin(column(&visit, first)).await, Box::pin(column(&visit, second)).await];
+            let columns = [Box::pin(column(&context, first)).await, Box::pin(column(&context, second)).await];
             ui::card("", table([first, second], &columns))
         }
         _ => ui::card(
@@ -28,7 +28,7 @@ pub(super) async fn show(visit: Visit) -> Result<HttpResponse, ApiRefusal> {
     };
     let choices = || options("Choose a campaign", "", runs.iter().map(|run| (run.run.clone(), title(run))));
     let body = html! {
-        (header(&visit, "Compare", "Figures are since each campaign's start."))
+        (header(&context, "Compare", "Figures are since each campaign's start."))
         form.with-button.narrow {
             (query.field("first", "First campaign").select(choices()))
             (query.field("second", "Second campaign").select(choices()))
@@ -36,31 +36,31 @@ pub(super) async fn show(visit: Visit) -> Result<HttpResponse, ApiRefusal> {
         }
         (comparison)
     };
-    Ok(visit.page("Compare campaigns", Place::Campaigns, &body))
+    Ok(context.page("Compare campaigns", Place::Campaigns, &body))
 }
 
 type Column = Vec<(&'static str, Markup)>;
 
-async fn column(visit: &Visit, run: &CampaignAnswer) -> Column {
+async fn column(context: &Visit, run: &CampaignAnswer) -> Column {
     let figures =
-        recent::of_runs(visit, std::slice::from_ref(run)).await.remove(&run.run).unwrap_or_default();
+        recent::of_runs(context, std::slice::from_ref(run)).await.remove(&run.run).unwrap_or_default();
     let text = |text: Option<String>| html! { (text.as_deref().unwrap_or("–")) };
-    let each = (figures.accepted > 0).then(|| figures.cost / figures.accepted as f64);
+    let cost_per_acceptance = (figures.accepted > 0).then(|| figures.cost / figures.accepted as f64);
     let (state, tone) = status(run);
     let mut rows = vec![
         (
             "Status",
             html! { (ui::badge(state, tone)) @if run.rounded { " Rounded figures" } @if run.legacy { " Legacy counts" } },
         ),
-        ("Net incremental value", results::net_value(visit, &run.run).await),
+        ("Net incremental value", results::net_value(context, &run.run).await),
         ("Evaluated", html! { (grouped(run.counts.asked)) }),
         ("Sent", html! { (grouped(figures.sent)) }),
         ("Accepted", html! { (grouped(figures.accepted)) }),
         ("Acceptance rate", text(figures.rate.map(percent))),
-        ("Cost", html! { (visit.formatter.money(figures.cost)) }),
-        ("Cost per acceptance", text(each.map(|cost| visit.formatter.money(cost)))),
+        ("Cost", html! { (context.formatter.money(figures.cost)) }),
+        ("Cost per acceptance", text(cost_per_acceptance.map(|cost| context.formatter.money(cost)))),
     ];
-    rows.extend(plan::settings(visit, &plan::body_of(run)));
+    rows.extend(plan::settings(context, &plan::to_body(run)));
     rows
 }
 

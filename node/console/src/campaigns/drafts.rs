@@ -1,4 +1,4 @@
-//! Campaign drafts in lists, and their addresses.
+//! The list of campaign drafts, and their URLs.
 
 use super::wizard::REVIEW;
 use super::{LIST, NEW, plan};
@@ -14,15 +14,15 @@ use node_api::campaign_draft::{CampaignDraft, CampaignDrafts};
 use node_api::url::encode;
 use node_web::access::rights::Right;
 
-/// None for a role that may not see them.
-pub async fn load(visit: &Visit) -> Result<Vec<CampaignDraft>, ApiRefusal> {
-    if !visit.may(Right::Draft) {
+/// Loads all drafts; empty for a role that may not see them.
+pub async fn load(context: &Visit) -> Result<Vec<CampaignDraft>, ApiRefusal> {
+    if !context.may(Right::Draft) {
         return Ok(Vec::new());
     }
-    Ok(visit.api.get::<CampaignDrafts>("/v1/campaign-drafts").await?.drafts)
+    Ok(context.api.get::<CampaignDrafts>("/v1/campaign-drafts").await?.drafts)
 }
 
-/// Where a draft opens: at its review once it has been submitted.
+/// The URL that opens a draft: its review step once it is submitted, otherwise its first step.
 pub fn path(draft: &CampaignDraft) -> String {
     step_path(&draft.id, if draft.submitted { REVIEW } else { 0 })
 }
@@ -47,26 +47,28 @@ pub(super) fn api_path(id: &str) -> String {
     format!("/v1/campaign-drafts/{}", encode(id))
 }
 
-pub(super) fn table(visit: &Visit, drafts: &[CampaignDraft]) -> Markup {
+pub(super) fn table(context: &Visit, drafts: &[CampaignDraft]) -> Markup {
     Table::new("drafts", drafts)
         .title("Drafts")
-        .column("Draft", |one| Cell::link(title(one), path(one)).note(plan::content(visit, &one.campaign)))
+        .column("Draft", |draft| {
+            Cell::link(title(draft), path(draft)).note(plan::describe_content(context, &draft.campaign))
+        })
         .status("Status", status)
-        .column("By", |one| Cell::text(&one.author))
-        .column("Saved", |one| Cell::time(&visit.formatter, one.updated_at))
-        .actions(|one| visit.button(LIST, "Discard", "", &[("draft", one.id.as_str())]))
-        .show(visit)
+        .column("By", |draft| Cell::text(&draft.author))
+        .column("Saved", |draft| Cell::time(&context.formatter, draft.updated_at))
+        .actions(|draft| context.button(LIST, "Discard", "", &[("draft", draft.id.as_str())]))
+        .show(context)
 }
 
 /// `POST /console/campaigns`
-pub(super) async fn discard(visit: Visit, payload: web::Payload) -> Result<HttpResponse, ApiRefusal> {
-    let form = visit.read_form(payload).await?;
+pub(super) async fn discard(context: Visit, payload: web::Payload) -> Result<HttpResponse, ApiRefusal> {
+    let form = context.read_form(payload).await?;
     if !form.is_confirmed() {
         let body =
             html! { p { "Its settings are lost. A campaign that is already scheduled stays as it is." } };
         let step = Confirm::danger("Discard this draft?", body, "Discard draft", LIST);
-        return Ok(visit.confirm(&form, Place::Campaigns, &step));
+        return Ok(context.confirm(&form, Place::Campaigns, &step));
     }
-    visit.api.send(Method::DELETE, &api_path(form.text("draft")), &()).await?;
-    Ok(visit.done(LIST, "The draft is discarded."))
+    context.api.send(Method::DELETE, &api_path(form.text("draft")), &()).await?;
+    Ok(context.done(LIST, "The draft is discarded."))
 }

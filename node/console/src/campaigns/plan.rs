@@ -1,4 +1,4 @@
-//! A campaign's settings: read from the wizard's form, written back into one, and put into words.
+//! Converts a campaign's settings to and from the wizard's form, and describes them for display.
 
 use super::budget;
 use crate::audience;
@@ -22,7 +22,7 @@ use playbook::{Name, Playbook, Timestamp};
 /// The API's limit for a run's rate.
 const RATE_MAX: u64 = 100_000;
 
-/// What a launch does.
+/// The request that launching the campaign sends.
 pub struct Plan {
     pub body: CampaignBody,
     /// Whether it changes the existing run `body.run`.
@@ -30,7 +30,7 @@ pub struct Plan {
 }
 
 impl Plan {
-    /// The wizard's first step. `runs` are those whose names are taken.
+    /// Reads the wizard's first step. `runs` are the existing runs, whose names are taken.
     pub fn read_audience(&mut self, form: &Form, playbook: &Playbook, runs: &[CampaignAnswer]) {
         let name = form.required("name");
         if name.len() > NAME_BYTES_MAX || name.contains(char::is_control) {
@@ -40,15 +40,16 @@ impl Plan {
         if others.any(|run| super::title(run).to_lowercase() == name.to_lowercase()) {
             form.fail("name", "A campaign with this name exists already. Choose another name.");
         }
-        // Runs and calendar periods share the names of their reports.
+        // Runs and calendar periods share one namespace of report ids.
         let is_taken = |id: &str| {
-            runs.iter().any(|run| run.run == id) || playbook.calendar.iter().any(|one| *one.id == *id)
+            runs.iter().any(|run| run.run == id) || playbook.calendar.iter().any(|period| *period.id == *id)
         };
         if !self.is_change {
             self.body.run = id_from(name, is_taken);
         }
         self.body.title = Some(name.to_owned());
-        (self.body.audience, self.body.segment) = (given(form, "audience"), given(form, "rule"));
+        (self.body.audience, self.body.segment) =
+            (optional_field(form, "audience"), optional_field(form, "rule"));
         if self.body.audience.as_ref().is_some_and(|id| !playbook.audiences.contains_key(id)) {
             form.fail("audience", "This audience no longer exists. Choose another.");
         }
@@ -57,22 +58,23 @@ impl Plan {
     pub fn read_content(&mut self, form: &Form, playbook: &Playbook) {
         let body = &mut self.body;
         // The form has no field for the purpose. It follows the offers, or stays as the API has set it.
-        let own_purpose = body.purpose.take().filter(|_| body.offers.is_none() && body.use_case.is_none());
-        let find = |typed: &str| {
-            let found =
-                playbook.offer(typed).or_else(|| playbook.offers.iter().find(|one| *one.title == *typed));
-            if found.is_none() {
-                form.fail("offer", format!("No offer is called “{typed}”."));
+        let explicit_purpose =
+            body.purpose.take().filter(|_| body.offers.is_none() && body.use_case.is_none());
+        let find = |input: &str| {
+            let matched =
+                playbook.offer(input).or_else(|| playbook.offers.iter().find(|offer| *offer.title == *input));
+            if matched.is_none() {
+                form.fail("offer", format!("No offer is called “{input}”."));
             }
-            found.map(|offer| offer.id.clone())
+            matched.map(|offer| offer.id.clone())
         };
         let ids: Vec<Name> =
             form.all("offer").into_iter().filter(|id| !id.is_empty()).filter_map(find).collect();
         body.offers = Some(ids).filter(|ids| !ids.is_empty());
-        (body.use_case, body.journey) = (given(form, "use_case"), given(form, "journey"));
+        (body.use_case, body.journey) = (optional_field(form, "use_case"), optional_field(form, "journey"));
         if [body.offers.is_some(), body.use_case.is_some(), body.journey.is_some()]
             .iter()
-            .filter(|is| **is)
+            .filter(|is_set| **is_set)
             .count()
             > 1
         {
@@ -85,18 +87,20 @@ impl Plan {
             (body.channel, body.budget, body.budget_amount, body.best_first) = (None, None, None, None);
             return;
         }
-        let by = form.text("channel");
-        body.channel = Some(by.into());
+        let channel_id = form.text("channel");
+        body.channel = Some(channel_id.into());
         let purpose = named_offers(body, playbook).next().map(|offer| offer.purpose.clone());
-        body.purpose = purpose.or(own_purpose);
-        let takes =
-            |offer: &Offer| offer.channels.is_empty() || offer.channels.iter().any(|one| **one == *by);
-        if !channels(playbook).contains(&by) {
+        body.purpose = purpose.or(explicit_purpose);
+        let supports_channel = |offer: &Offer| {
+            offer.channels.is_empty() || offer.channels.iter().any(|allowed| **allowed == *channel_id)
+        };
+        if !channels(playbook).contains(&channel_id) {
             form.fail("channel", "Choose a channel.");
-        } else if form.is_valid() && by != PREFERRED && !offers(body, playbook).any(takes) {
+        } else if form.is_valid() && channel_id != PREFERRED && !offers(body, playbook).any(supports_channel)
+        {
             form.fail(
                 "channel",
-                format!("This offer is not made for {}. Choose another channel.", channel(by)),
+                format!("This offer is not made for {}. Choose another channel.", channel(channel_id)),
             );
         }
     }
@@ -116,7 +120,8 @@ impl Plan {
         if start.zip(end).is_some_and(|(start, end)| end <= start) {
             form.fail("end", "The end must be after the start.");
         }
-        (body.start, body.end, body.every) = (given(form, "start"), given(form, "end"), given(form, "every"));
+        (body.start, body.end, body.every) =
+            (optional_field(form, "start"), optional_field(form, "end"), optional_field(form, "every"));
         let hours = form.text("hours").split(',').map(|span| span.replace(' ', "").replace('–', "-"));
         let hours: Vec<String> = hours.filter(|span| !span.is_empty()).collect();
         if hours.iter().any(|span| span_minutes(span).is_none()) {
@@ -155,34 +160,37 @@ impl Plan {
 /// The control groups that get nothing from a campaign.
 pub fn holdouts<'a>(body: &CampaignBody, playbook: &'a Playbook, now: Timestamp) -> Vec<&'a Holdout> {
     let covers = |holdout: &Holdout| match body.journey.as_ref().and_then(|id| playbook.journeys.get(id)) {
-        Some(one) => MarketingAction::from_step(&one.id, &one.purpose, playbook, now).is_covered_by(holdout),
+        Some(journey) => {
+            MarketingAction::from_step(&journey.id, &journey.purpose, playbook, now).is_covered_by(holdout)
+        }
         None => offers(body, playbook)
-            .all(|one| MarketingAction::from_offer(one, playbook, now).is_covered_by(holdout)),
+            .all(|offer| MarketingAction::from_offer(offer, playbook, now).is_covered_by(holdout)),
     };
-    playbook.holdouts.iter().filter(|one| one.buckets > 0 && covers(one)).collect()
+    playbook.holdouts.iter().filter(|holdout| holdout.buckets > 0 && covers(holdout)).collect()
 }
 
-pub fn describe_holdouts(holdouts: &[&Holdout], own_share: Option<f64>) -> Markup {
+pub fn describe_holdouts(holdouts: &[&Holdout], campaign_share: Option<f64>) -> Markup {
     html! {
-        @for one in holdouts {
+        @for holdout in holdouts {
             div {
-                (percent(f64::from(one.buckets) / BUCKETS as f64))
-                @if one.matches.is_none() { " get no marketing at all" } @else { " do not get this offer" }
-                span.quiet { " (" bdi { (plain(&one.id)) } ")" }
+                (percent(f64::from(holdout.buckets) / BUCKETS as f64))
+                @if holdout.matches.is_none() { " get no marketing at all" } @else { " do not get this offer" }
+                span.quiet { " (" bdi { (plain(&holdout.id)) } ")" }
             }
         }
-        @if let Some(share) = own_share { div { (percent(share)) " do not get this campaign" } }
+        @if let Some(share) = campaign_share { div { (percent(share)) " do not get this campaign" } }
         @else if holdouts.is_empty() { "None" }
     }
 }
 
-fn given<T: for<'a> From<&'a str>>(form: &Form, name: &str) -> Option<T> {
+fn optional_field<T: for<'a> From<&'a str>>(form: &Form, name: &str) -> Option<T> {
     form.has(name).then(|| form.text(name).into())
 }
 
 /// The channels that a campaign can send by.
 pub fn channels(playbook: &Playbook) -> Vec<&str> {
-    let sending = playbook.channels.iter().filter(|(_, one)| one.adapter.is_some() && !one.orders_only);
+    let sending =
+        playbook.channels.iter().filter(|(_, config)| config.adapter.is_some() && !config.orders_only);
     let preferred = (!playbook.preferred_channel.order.is_empty()).then_some(PREFERRED);
     sending.map(|(id, _)| &**id).chain(preferred).collect()
 }
@@ -190,20 +198,22 @@ pub fn channels(playbook: &Playbook) -> Vec<&str> {
 fn named_offers<'a>(body: &'a CampaignBody, playbook: &'a Playbook) -> impl Iterator<Item = &'a Offer> {
     let is_named = |offer: &&Offer| {
         body.offers.as_ref().is_some_and(|ids| ids.contains(&offer.id))
-            || offer.use_case().is_some_and(|own| Some(&own.id) == body.use_case.as_ref())
+            || offer.use_case().is_some_and(|use_case| Some(&use_case.id) == body.use_case.as_ref())
     };
     playbook.offers.iter().filter(is_named)
 }
 
 /// The offers that a campaign may send.
 fn offers<'a>(body: &'a CampaignBody, playbook: &'a Playbook) -> impl Iterator<Item = &'a Offer> {
-    let (is_open, purpose) = (body.offers.is_none() && body.use_case.is_none(), body.purpose.as_deref());
-    let all = playbook.offers.iter().take_while(move |_| is_open).chain(named_offers(body, playbook));
-    all.filter(move |offer| *offer.purpose == *purpose.unwrap_or("marketing"))
+    let (is_unrestricted, purpose) =
+        (body.offers.is_none() && body.use_case.is_none(), body.purpose.as_deref());
+    let candidates =
+        playbook.offers.iter().take_while(move |_| is_unrestricted).chain(named_offers(body, playbook));
+    candidates.filter(move |offer| *offer.purpose == *purpose.unwrap_or("marketing"))
 }
 
 /// The request that would create this run.
-pub fn body_of(run: &CampaignAnswer) -> CampaignBody {
+pub fn to_body(run: &CampaignAnswer) -> CampaignBody {
     let list = |list: &[String]| (!list.is_empty()).then(|| list.to_vec());
     let text = |at: Option<Time>| at.map(|at| at.0.to_string());
     CampaignBody {
@@ -231,7 +241,7 @@ pub fn body_of(run: &CampaignAnswer) -> CampaignBody {
 }
 
 /// The wizard's form with these settings.
-pub fn form_of(body: &CampaignBody, playbook: &Playbook) -> Form {
+pub fn to_form(body: &CampaignBody, playbook: &Playbook) -> Form {
     let local = |text: &String| match Timestamp::parse(text) {
         Some(at) => playbook.tenant.zone.to_datetime(at.to_jiff()).strftime("%Y-%m-%dT%H:%M").to_string(),
         None => text.clone(),
@@ -258,19 +268,19 @@ pub fn form_of(body: &CampaignBody, playbook: &Playbook) -> Form {
     form
 }
 
-/// What a campaign sends.
-pub fn content(visit: &Visit, body: &CampaignBody) -> String {
+/// Describes the offers or journey that a campaign sends.
+pub fn describe_content(context: &Visit, body: &CampaignBody) -> String {
     match (&body.offers, &body.use_case, &body.journey) {
-        (Some(ids), ..) => ids.iter().map(|id| visit.formatter.offer(id)).collect::<Vec<_>>().join(", "),
+        (Some(ids), ..) => ids.iter().map(|id| context.formatter.offer(id)).collect::<Vec<_>>().join(", "),
         (_, Some(id), _) => format!("Best offer of the use case “{}”", plain(id)),
         (_, _, Some(id)) => format!("Starts the journey “{}”", plain(id)),
         _ => "Best offer for each customer".to_owned(),
     }
 }
 
-/// A request in words. The review shows the very request that it then sends.
-pub fn settings(visit: &Visit, body: &CampaignBody) -> Vec<(&'static str, Markup)> {
-    let zone = visit.formatter.now().time_zone();
+/// Describes a request as labelled rows. The review shows exactly the request that it then sends.
+pub fn settings(context: &Visit, body: &CampaignBody) -> Vec<(&'static str, Markup)> {
+    let zone = context.formatter.now().time_zone();
     let time = |text: &String| {
         let at = Timestamp::parse_in(text, zone)?.to_jiff().to_zoned(zone.clone());
         Some(at.strftime("%A, %-d %B %Y, %H:%M %Z").to_string())
@@ -278,22 +288,29 @@ pub fn settings(visit: &Visit, body: &CampaignBody) -> Vec<(&'static str, Markup
     let days = body.days.iter().flatten().map(|day| sentence(day));
     let window = days.chain(body.hours.iter().flatten().cloned()).collect::<Vec<_>>().join(", ");
     let order = if body.best_first == Some(true) { ", most valuable customers first" } else { "" };
-    let amount = body.budget_amount.map(|amount| visit.formatter.money(amount) + order);
+    let amount = body.budget_amount.map(|amount| context.formatter.money(amount) + order);
     let budget = |parts: u64| {
         let cost =
-            visit.formatter.playbook().and_then(|playbook| part_cost(playbook, body.channel.as_deref()?));
-        let money =
-            cost.map(|cost| format!(" ({})", visit.formatter.money(cost * parts as f64))).unwrap_or_default();
+            context.formatter.playbook().and_then(|playbook| part_cost(playbook, body.channel.as_deref()?));
+        let money = cost
+            .map(|cost| format!(" ({})", context.formatter.money(cost * parts as f64)))
+            .unwrap_or_default();
         format!("{}{money}{order}", many(parts, "message part"))
     };
-    let everybody = body.segment.is_none().then(|| "All customers".to_owned());
+    let all_customers = body.segment.is_none().then(|| "All customers".to_owned());
     let no_limit = body.journey.is_none().then(|| "No limit".to_owned());
     let rows = [
-        ("Audience", body.audience.as_ref().map(|id| audience::title(visit, id)).or(everybody)),
-        ("Conditions", body.segment.as_ref().map(|rule| rules::sentence(visit, rule))),
-        ("Sends", Some(content(visit, body))),
-        ("Channel", body.channel.as_ref().map(|by| sentence(&channel(by)))),
-        ("Purpose", body.purpose.as_deref().filter(|it| *it != "marketing").map(|it| sentence(&plain(it)))),
+        ("Audience", body.audience.as_ref().map(|id| audience::title(context, id)).or(all_customers)),
+        ("Conditions", body.segment.as_ref().map(|rule| rules::sentence(context, rule))),
+        ("Sends", Some(describe_content(context, body))),
+        ("Channel", body.channel.as_ref().map(|channel_id| sentence(&channel(channel_id)))),
+        (
+            "Purpose",
+            body.purpose
+                .as_deref()
+                .filter(|purpose| *purpose != "marketing")
+                .map(|purpose| sentence(&plain(purpose))),
+        ),
         ("Start", Some(body.start.as_ref().and_then(time).unwrap_or_else(|| "At launch".to_owned()))),
         ("End", body.end.as_ref().and_then(time)),
         ("Repeats", body.every.as_ref().map(|every| format!("Every {every}"))),
@@ -301,10 +318,10 @@ pub fn settings(visit: &Visit, body: &CampaignBody) -> Vec<(&'static str, Markup
         ("Budget", body.budget.map(budget).or(amount).or(no_limit)),
         ("Speed", body.rate.map(|rate| format!("Up to {} customers a second", grouped(rate.into())))),
     ];
-    let control = visit.formatter.playbook().map(|playbook| {
+    let control = context.formatter.playbook().map(|playbook| {
         (
             "Control group",
-            describe_holdouts(&holdouts(body, playbook, (visit.core.clock)()), body.control_share),
+            describe_holdouts(&holdouts(body, playbook, (context.core.clock)()), body.control_share),
         )
     });
     rows.into_iter()

@@ -29,26 +29,26 @@ use playbook::channels::PREFERRED;
 use serde_json::json;
 
 pub(super) async fn respond(wizard: &Wizard<'_>, form: &Form) -> Result<HttpResponse, ApiRefusal> {
-    let (visit, playbook, plan) = (wizard.visit, wizard.playbook, &wizard.plan);
+    let (context, playbook, plan) = (wizard.context, wizard.playbook, &wizard.plan);
     let body = &plan.body;
-    let summary = ui::facts(&plan::settings(visit, body));
-    let channel = body.channel.clone().filter(|by| **by != *PREFERRED);
+    let summary = ui::facts(&plan::settings(context, body));
+    let channel = body.channel.clone().filter(|channel_id| **channel_id != *PREFERRED);
     let preview = |offer| MessagePreview { offer, channel: channel.clone(), ..MessagePreview::default() };
     let mut texts: Vec<MessagePreviewAnswer> = Vec::new();
     for offer in body.offers.iter().flatten() {
-        texts.push(visit.api.post("/v1/message-previews", &preview(offer.clone())).await?);
+        texts.push(context.api.post("/v1/message-previews", &preview(offer.clone())).await?);
     }
     let audience = match body.audience.as_ref().and_then(|id| playbook.audiences.get(id)) {
         Some(Audience::Rule { public_text, .. }) => &**public_text,
         _ => "",
     };
-    let shown = digest(&json!([body, summary.0, texts, audience]).to_string());
-    match Box::pin(act(wizard, form, &shown)).await {
-        Ok(Some(done)) => return Ok(done),
+    let review_digest = digest(&json!([body, summary.0, texts, audience]).to_string());
+    match Box::pin(handle_action(wizard, form, &review_digest)).await {
+        Ok(Some(response)) => return Ok(response),
         Ok(None) => {}
-        Err(why) => form.refuse(&why, &[("reason", "reason")]),
+        Err(error) => form.refuse(&error, &[("reason", "reason")]),
     }
-    let question = ReachBody {
+    let reach_request = ReachBody {
         segment: body.segment.clone(),
         audience: body.audience.clone(),
         channel: body.channel.clone().unwrap_or_else(|| PREFERRED.into()),
@@ -58,40 +58,40 @@ pub(super) async fn respond(wizard: &Wizard<'_>, form: &Form) -> Result<HttpResp
         journey: body.journey.clone(),
         ..ReachBody::default()
     };
-    let sample = reach::estimate(visit, &question).await;
+    let sample = reach::estimate(context, &reach_request).await;
     let messages = match body.offers.as_ref().and_then(|ids| ids.first()) {
-        Some(offer) => message::panel(visit, Some(form), preview(offer.clone())).await,
+        Some(offer) => message::panel(context, Some(form), preview(offer.clone())).await,
         None => {
             html! { p.quiet { "The text differs by customer. Preview and test it on the page of each offer." } }
         }
     };
-    let warnings = warnings(visit, plan).await;
+    let warnings = warnings(context, plan).await;
     let action = drafts::step_path(&wizard.id, REVIEW);
     let current = wizard.runs.iter().find(|run| plan.is_change && run.run == body.run);
     let page = html! {
         (warnings)
         @match &sample {
-            Ok(sample) => (forecast(visit, playbook, plan, sample, &texts)),
-            Err(why) => (refusal("The reach", why)),
+            Ok(sample) => (forecast(context, playbook, plan, sample, &texts)),
+            Err(error) => (refusal("The reach", error)),
         }
         div.halves.review {
             div {
                 (ui::card("Summary", &summary))
-                @if let Some(run) = current { (ui::card("Settings until now", ui::facts(&plan::settings(visit, &plan::body_of(run))))) }
-                @if let (Ok(sample), None) = (&sample, &body.journey) { (ui::card("Reach", reach::panel(visit, sample))) }
+                @if let Some(run) = current { (ui::card("Settings until now", ui::facts(&plan::settings(context, &plan::to_body(run))))) }
+                @if let (Ok(sample), None) = (&sample, &body.journey) { (ui::card("Reach", reach::panel(context, sample))) }
             }
             form method="post" action=(action) {
-                (visit.form_fields())
-                (ui::card("Message", html! { (messages) @for other in texts.iter().skip(1) { (message::bubbles(visit, other)) } }))
+                (context.form_fields())
+                (ui::card("Message", html! { (messages) @for other in texts.iter().skip(1) { (message::bubbles(context, other)) } }))
             }
         }
-        (buttons(wizard, form, &shown))
+        (buttons(wizard, form, &review_digest))
     };
     Ok(wizard.page(form, &page))
 }
 
-fn buttons(wizard: &Wizard<'_>, form: &Form, shown: &str) -> Markup {
-    let (visit, action) = (wizard.visit, drafts::step_path(&wizard.id, REVIEW));
+fn buttons(wizard: &Wizard<'_>, form: &Form, review_digest: &str) -> Markup {
+    let (context, action) = (wizard.context, drafts::step_path(&wizard.id, REVIEW));
     let is_submitted = wizard.draft.as_ref().is_some_and(|draft| draft.submitted);
     let launch = match (is_submitted, wizard.plan.body.start.is_some()) {
         (true, true) => "Approve and schedule",
@@ -99,18 +99,18 @@ fn buttons(wizard: &Wizard<'_>, form: &Form, shown: &str) -> Markup {
         (false, true) => "Schedule campaign",
         (false, false) => "Launch now",
     };
-    let may_launch = visit.may(Right::Publish);
+    let may_launch = context.may(Right::Publish);
     html! {
         div.actions {
             (ui::link_button(&drafts::step_path(&wizard.id, REVIEW - 1), "Back", ""))
-            @if may_launch { (visit.button(&action, launch, "primary", &[("do", "launch"), ("reviewed", shown)])) }
+            @if may_launch { (context.button(&action, launch, "primary", &[("do", "launch"), ("reviewed", review_digest)])) }
             @if !is_submitted {
-                (visit.button(&action, "Submit for approval", if may_launch { "" } else { "primary" }, &[("do", "submit")]))
+                (context.button(&action, "Submit for approval", if may_launch { "" } else { "primary" }, &[("do", "submit")]))
             }
         }
         @if is_submitted && may_launch {
             form.with-button.narrow method="post" action=(action) {
-                (visit.form_fields())
+                (context.form_fields())
                 (form.field("reason", "Reason for rejecting").required().text())
                 button.danger name="do" value="reject" { "Reject" }
             }
@@ -118,11 +118,15 @@ fn buttons(wizard: &Wizard<'_>, form: &Form, shown: &str) -> Markup {
     }
 }
 
-/// Carries out the button that was pressed. `None`: the review is shown.
-async fn act(wizard: &Wizard<'_>, form: &Form, shown: &str) -> Result<Option<HttpResponse>, ApiRefusal> {
-    let (visit, plan, draft) = (wizard.visit, &wizard.plan, drafts::api_path(&wizard.id));
+/// Performs the action of the pressed button. Returns `None` if the review should be shown.
+async fn handle_action(
+    wizard: &Wizard<'_>,
+    form: &Form,
+    review_digest: &str,
+) -> Result<Option<HttpResponse>, ApiRefusal> {
+    let (context, plan, draft) = (wizard.context, &wizard.plan, drafts::api_path(&wizard.id));
     Ok(match form.text("do") {
-        "launch" if form.text("reviewed") != shown => {
+        "launch" if form.text("reviewed") != review_digest => {
             form.fail(
                 "",
                 "Nothing was launched: the campaign has changed since you reviewed it. Review it again.",
@@ -130,53 +134,62 @@ async fn act(wizard: &Wizard<'_>, form: &Form, shown: &str) -> Result<Option<Htt
             None
         }
         "launch" => {
-            begin(
-                visit,
+            post_campaign(
+                context,
                 plan,
                 CampaignQuery { dry_run: false, create_only: !plan.is_change, replace: plan.is_change },
             )
             .await?;
-            let message = match visit.api.send(Method::DELETE, &draft, &()).await {
+            let message = match context.api.send(Method::DELETE, &draft, &()).await {
                 Err(_) => {
                     "The campaign is launched, but its draft could not be removed. Discard it in the list."
                 }
                 Ok(()) if plan.body.start.is_some() => "The campaign is scheduled.",
                 Ok(()) => "The campaign is launched.",
             };
-            Some(visit.done(&path(&plan.body.run), message))
+            Some(context.done(&path(&plan.body.run), message))
         }
         "submit" => {
             wizard.save().await?;
-            visit.api.send(Method::POST, &format!("{draft}/submit"), &()).await?;
-            Some(visit.done(LIST, "The campaign is submitted. A publisher finds it under Approvals."))
+            context.api.send(Method::POST, &format!("{draft}/submit"), &()).await?;
+            Some(context.done(LIST, "The campaign is submitted. A publisher finds it under Approvals."))
         }
         "reject" => {
             let body = RefusalBody { reason: form.text("reason").into() };
-            visit.api.send(Method::POST, &format!("{draft}/reject"), &body).await?;
-            Some(visit.done(LIST, "The campaign is sent back to its author."))
+            context.api.send(Method::POST, &format!("{draft}/reject"), &body).await?;
+            Some(context.done(LIST, "The campaign is sent back to its author."))
         }
         _ => None,
     })
 }
 
-async fn begin(visit: &Visit, plan: &Plan, query: CampaignQuery) -> Result<CampaignAnswer, ApiRefusal> {
-    visit.api.post(&with_query("/v1/campaigns", &query), &plan.body).await
+async fn post_campaign(
+    context: &Visit,
+    plan: &Plan,
+    query: CampaignQuery,
+) -> Result<CampaignAnswer, ApiRefusal> {
+    context.api.post(&with_query("/v1/campaigns", &query), &plan.body).await
 }
 
-async fn warnings(visit: &Visit, plan: &Plan) -> Markup {
-    if !visit.may(Right::Publish) {
+async fn warnings(context: &Visit, plan: &Plan) -> Markup {
+    if !context.may(Right::Publish) {
         return html! {};
     }
-    let warnings =
-        match begin(visit, plan, CampaignQuery { dry_run: true, create_only: true, replace: false }).await {
-            Ok(checked) => checked.warnings,
-            Err(why) => {
-                return ui::notice(Tone::Bad, format!("It can't be launched like this: {}.", why.detail()));
-            }
-        };
+    let warnings = match post_campaign(
+        context,
+        plan,
+        CampaignQuery { dry_run: true, create_only: true, replace: false },
+    )
+    .await
+    {
+        Ok(checked) => checked.warnings,
+        Err(error) => {
+            return ui::notice(Tone::Bad, format!("It can't be launched like this: {}.", error.detail()));
+        }
+    };
     html! {
-        @for one in warnings {
-            @if one.code != "no_control_group" { (ui::notice(Tone::Warn, sentence(&one.text) + ".")) }
+        @for warning in warnings {
+            @if warning.code != "no_control_group" { (ui::notice(Tone::Warn, sentence(&warning.text) + ".")) }
             @else {
                 (ui::notice(Tone::Warn, "Without a control group, the campaign's effect can't be measured."))
             }
@@ -186,45 +199,50 @@ async fn warnings(visit: &Visit, plan: &Plan) -> Markup {
 
 /// Messages, parts and cost of one round, if it ran now.
 fn forecast(
-    visit: &Visit,
+    context: &Visit,
     playbook: &Playbook,
     plan: &Plan,
     sample: &Sample,
     texts: &[MessagePreviewAnswer],
 ) -> Markup {
-    let (found, body) = (&sample.totals, &plan.body);
+    let (totals, body) = (&sample.totals, &plan.body);
     let size = sample.format_audience_size();
     let (size, interval) = size.split_at(size.find(" (").unwrap_or(size.len()));
     let audience = ui::figure("Audience", size, format!("customers{interval}"));
     if !sample.can_extrapolate() {
         return html! { div.figures { (audience) } };
     }
-    // Quiet hours only defer a message. The sample does not count its parts, so the longest text stands in.
-    let deferred = found.out.get("quiet_hours").copied().unwrap_or(0);
-    let longest =
-        texts.iter().flat_map(|text| &text.messages).filter(|one| one.is_sent).map(|one| one.parts).max();
-    let parts = found.parts.max(found.gets_now) + deferred * u64::from(longest.unwrap_or(1));
-    let treated = |seen: u64| sample.scaled(seen) as f64 * (1.0 - body.control_share.unwrap_or(0.0));
+    // Quiet hours only defer a message. The sample does not count the message parts of deferred messages, so assume the longest text.
+    let deferred = totals.out.get("quiet_hours").copied().unwrap_or(0);
+    let longest = texts
+        .iter()
+        .flat_map(|text| &text.messages)
+        .filter(|message| message.is_sent)
+        .map(|message| message.parts)
+        .max();
+    let parts = totals.parts.max(totals.gets_now) + deferred * u64::from(longest.unwrap_or(1));
+    let treated = |observed: u64| sample.scaled(observed) as f64 * (1.0 - body.control_share.unwrap_or(0.0));
     let price = budget::price(playbook, body);
-    let bought = body.budget_amount.zip(price).map_or(f64::INFINITY, |(amount, price)| amount / price);
-    let (wanted, budget) = (treated(parts), body.budget.map_or(bought, |parts| parts as f64));
-    let paid = wanted.min(budget);
-    let messages = treated(found.gets_now + deferred) * paid / wanted.max(1.0);
-    let about = if sample.is_complete() && body.control_share.is_none() { "" } else { "about " };
-    let count = |count: f64| format!("{about}{}", grouped(count.round() as u64));
+    let affordable_parts =
+        body.budget_amount.zip(price).map_or(f64::INFINITY, |(amount, price)| amount / price);
+    let (needed, budget) = (treated(parts), body.budget.map_or(affordable_parts, |parts| parts as f64));
+    let billed_parts = needed.min(budget);
+    let messages = treated(totals.gets_now + deferred) * billed_parts / needed.max(1.0);
+    let prefix = if sample.is_complete() && body.control_share.is_none() { "" } else { "about " };
+    let count = |count: f64| format!("{prefix}{}", grouped(count.round() as u64));
     if body.journey.is_some() {
         return html! { div.figures { (audience) (ui::figure("Entering the journey", count(messages), "as of now")) } };
     }
-    let cost = price.map(|cost| format!("{about}{}", visit.formatter.money(cost * paid)));
+    let cost = price.map(|cost| format!("{prefix}{}", context.formatter.money(cost * billed_parts)));
     let period = if body.every.is_some() { "for each round, as of now" } else { "as of now" };
     html! {
         div.figures {
             (audience)
-            (ui::figure("Messages", count(messages), if wanted > budget { "limited by the budget" } else { period }))
-            (ui::figure("Message parts", count(paid), "as the network charges them"))
+            (ui::figure("Messages", count(messages), if needed > budget { "limited by the budget" } else { period }))
+            (ui::figure("Message parts", count(billed_parts), "as the network charges them"))
             (ui::figure("Cost", cost.as_deref().unwrap_or("–"), if cost.is_some() { period } else { "the channel has no price" }))
         }
-        @if found.gets_now + deferred == 0 {
+        @if totals.gets_now + deferred == 0 {
             (ui::notice(Tone::Warn, "Nobody would get a message now. The reasons are listed under Reach."))
         }
     }

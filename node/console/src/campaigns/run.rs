@@ -1,4 +1,4 @@
-//! The page of one campaign run, and what can be done to it.
+//! A campaign run's page and its actions.
 
 use super::wizard::SCHEDULE;
 use super::{COMPARE, LIST, NEW, drafts, load, path, plan, status, title};
@@ -21,22 +21,22 @@ use node_web::access::rights::Right;
 use node_web::error::Problem;
 use node_web::page_session::CONSOLE_PREFIX;
 
-/// How often the page of a run that has not ended is loaded again: while it works, and while it is scheduled or paused.
+/// The page's refresh interval in seconds: while the run is sending, and while it is scheduled or paused.
 const REFRESH_S: [u32; 2] = [3, 30];
 const LEGACY: &str = "Legacy counts: this campaign began before messages recorded their origin. Its figures may include other \
                       campaigns with the same offer, and count a long SMS as one part.";
 
 /// `GET /console/campaigns/id/{run}`
-pub(super) async fn show(visit: Visit, id: web::Path<String>) -> Result<HttpResponse, ApiRefusal> {
-    let run = load(&visit, &id).await?;
-    let changes = if is_editable(&run) { drafts::load(&visit).await? } else { Vec::new() };
+pub(super) async fn show(context: Visit, id: web::Path<String>) -> Result<HttpResponse, ApiRefusal> {
+    let run = load(&context, &id).await?;
+    let open_drafts = if is_editable(&run) { drafts::load(&context).await? } else { Vec::new() };
     let (mut totals, lift) = join(
-        recent::of_runs(&visit, std::slice::from_ref(&run)),
-        results::lift_card(&visit, "campaign", &id),
+        recent::of_runs(&context, std::slice::from_ref(&run)),
+        results::lift_card(&context, "campaign", &id),
     )
     .await;
     let totals = totals.remove(&run.run).unwrap_or_default();
-    let settings = plan::settings(&visit, &plan::body_of(&run));
+    let settings = plan::settings(&context, &plan::to_body(&run));
     let mut reasons = Vec::from_iter(&run.counts.reasons);
     reasons.sort_by_key(|(_, count)| std::cmp::Reverse(**count));
     let bar = |(code, count): (&String, &u64)| (sentence(&reason(code)), *count as f64, grouped(*count));
@@ -49,26 +49,26 @@ pub(super) async fn show(visit: Visit, id: web::Path<String>) -> Result<HttpResp
     };
     let ((state, tone), title) = (status(&run), title(&run));
     let refresh_s = REFRESH_S[usize::from(["Scheduled", "Paused"].contains(&state))];
-    let messages = Box::pin(crate::playbook::message::of_campaign(&visit, &run)).await;
-    let lookup = deliveries::customer_lookup(&visit, &id).await;
+    let messages = Box::pin(crate::playbook::message::of_campaign(&context, &run)).await;
+    let lookup = deliveries::customer_lookup(&context, &id).await;
     let body = html! {
         div #run data-refresh=[(run.state != "ended" || run.messages.waiting > 0).then_some(refresh_s)] {
-            (Header::new(&title).back("Campaigns", LIST).badge(ui::badge(state, tone)).actions(actions(&visit, &run)))
+            (Header::new(&title).back("Campaigns", LIST).badge(ui::badge(state, tone)).actions(actions(&context, &run)))
             @for warning in &run.warnings {
                 (ui::notice(if run.cannot_send() { Tone::Bad } else { Tone::Warn }, sentence(&warning.text) + "."))
             }
-            @if let Some(trouble) = run.trouble.as_ref().filter(|_| !run.cannot_send()) {
-                (ui::notice(Tone::Bad, html! { "Failing since " (visit.formatter.moment(trouble.since)) ": " (trouble.why) }))
+            @if let Some(failure) = run.trouble.as_ref().filter(|_| !run.cannot_send()) {
+                (ui::notice(Tone::Bad, html! { "Failing since " (context.formatter.moment(failure.since)) ": " (failure.why) }))
             }
             @if run.rounded { (ui::notice(Tone::Info, node_api::campaign::ROUNDING_NOTICE)) }
             @if run.held_by.is_some() {
                 (ui::notice(Tone::Warn, html! { "Sending is paused under " a href={ (CONSOLE_PREFIX) "/operations" } { "Operations" } ", so the campaign waits." }))
             }
-            @if let Some(draft) = changes.iter().find(|draft| draft.id == run.run) {
+            @if let Some(draft) = open_drafts.iter().find(|draft| draft.id == run.run) {
                 (ui::notice(Tone::Info, html! { "There are " a href=(drafts::path(draft)) { "changes" } " that are not in effect yet." }))
             }
             @if run.legacy { (ui::notice(Tone::Warn, LEGACY)) }
-            (figures(&visit, &run, &totals))
+            (figures(&context, &run, &totals))
             div.columns {
                 div {
                     @if run.counts.asked == 0 {
@@ -85,7 +85,7 @@ pub(super) async fn show(visit: Visit, id: web::Path<String>) -> Result<HttpResp
         }
         (lookup)
     };
-    Ok(visit.page(&title, Place::Campaigns, &body))
+    Ok(context.page(&title, Place::Campaigns, &body))
 }
 
 fn funnel(run: &CampaignAnswer) -> Markup {
@@ -99,12 +99,12 @@ fn funnel(run: &CampaignAnswer) -> Markup {
     ])
 }
 
-fn figures(visit: &Visit, run: &CampaignAnswer, totals: &Figures) -> Markup {
+fn figures(context: &Visit, run: &CampaignAnswer, totals: &Figures) -> Markup {
     let (counts, done) = (&run.counts, run.progress.unwrap_or(0.0));
     let progress = html! {
         (ui::progress("Progress", done, 1.0))
         @if run.ranking { "Ranking customers" }
-        @else if let Some(at) = run.next_start { @if run.round > 1 { "Next round " } @else { "Starts " } (visit.formatter.distance(at)) }
+        @else if let Some(at) = run.next_start { @if run.round > 1 { "Next round " } @else { "Starts " } (context.formatter.distance(at)) }
         @else { (many(counts.walked, "customer")) " checked" }
     };
     let budget = html! {
@@ -112,7 +112,7 @@ fn figures(visit: &Visit, run: &CampaignAnswer, totals: &Figures) -> Markup {
             Some(budget) => {
                 (ui::progress("Budget used", counts.parts as f64, budget as f64))
                 (grouped(counts.parts)) " of " (many(budget, "message part"))
-                @if let Some(amount) = run.budget_amount { ", for " (visit.formatter.money(amount)) }
+                @if let Some(amount) = run.budget_amount { ", for " (context.formatter.money(amount)) }
             }
             None => "Messages and accepted offers",
         }
@@ -125,55 +125,55 @@ fn figures(visit: &Visit, run: &CampaignAnswer, totals: &Figures) -> Markup {
             @if run.journey.is_some() { (ui::figure("Entered the journey", grouped(counts.entered), "")) }
             @else { (ui::figure("Sent", grouped(totals.sent), accepted)) }
             (ui::figure("Excluded", grouped(excluded), format!("of {} evaluated", grouped(counts.asked))))
-            (ui::figure("Cost", visit.formatter.money(totals.cost), budget))
+            (ui::figure("Cost", context.formatter.money(totals.cost), budget))
         }
     }
 }
 
-fn button(visit: &Visit, run: &CampaignAnswer, verb: &str, label: &str, class: &str) -> Markup {
-    html! { @if visit.may(Right::Publish) { (visit.button(&path(&run.run), label, class, &[("do", verb)])) } }
+fn button(context: &Visit, run: &CampaignAnswer, verb: &str, label: &str, class: &str) -> Markup {
+    html! { @if context.may(Right::Publish) { (context.button(&path(&run.run), label, class, &[("do", verb)])) } }
 }
 
 fn is_editable(run: &CampaignAnswer) -> bool {
     run.state != "ended" && run.job.is_none() && run.round == 1 && run.counts.walked == 0
 }
 
-fn actions(visit: &Visit, run: &CampaignAnswer) -> Markup {
+fn actions(context: &Visit, run: &CampaignAnswer) -> Markup {
     let is_open = run.state != "ended";
     let may_have_unsent = run.counts.deferred > 0 || run.waiting > 0;
     html! {
-        @if is_editable(run) && visit.may(Right::Draft) {
+        @if is_editable(run) && context.may(Right::Draft) {
             (ui::link_button(&drafts::step_path(&run.run, 0), "Edit", ""))
             (ui::link_button(&drafts::step_path(&run.run, SCHEDULE), "Reschedule", ""))
-        } @else if visit.may(Right::Publish) && run.journey.is_none() && (is_open || run.resumable) {
+        } @else if context.may(Right::Publish) && run.journey.is_none() && (is_open || run.resumable) {
             @let (label, class) = if run.resumable { ("Raise budget", "primary") } else { ("Change budget", "") };
             (ui::link_button(&format!("{}/budget", path(&run.run)), label, class))
         }
-        @if run.state == "paused" { (button(visit, run, "resume", "Resume", "primary")) }
-        @else if is_open { (button(visit, run, "pause", "Pause", "")) }
+        @if run.state == "paused" { (button(context, run, "resume", "Resume", "primary")) }
+        @else if is_open { (button(context, run, "pause", "Pause", "")) }
         @if !run.cancelled && (is_open || may_have_unsent) {
-            (button(visit, run, "cancel", if is_open { "Cancel" } else { "Cancel unsent messages" }, "danger"))
+            (button(context, run, "cancel", if is_open { "Cancel" } else { "Cancel unsent messages" }, "danger"))
         }
-        (list_actions(visit, run))
+        (list_actions(context, run))
     }
 }
 
-pub(super) fn list_actions(visit: &Visit, run: &CampaignAnswer) -> Markup {
+pub(super) fn list_actions(context: &Visit, run: &CampaignAnswer) -> Markup {
     html! {
-        @if visit.may(Right::Draft) { (ui::link_button(&format!("{NEW}?from={}", encode(&run.run)), "Duplicate", "")) }
+        @if context.may(Right::Draft) { (ui::link_button(&format!("{NEW}?from={}", encode(&run.run)), "Duplicate", "")) }
         @if run.counts.asked > 0 { (ui::link_button(&format!("{COMPARE}?first={}", encode(&run.run)), "Compare", "")) }
-        @if run.archived { (button(visit, run, "unarchive", "Restore", "")) }
-        @else if run.state == "ended" { (button(visit, run, "archive", "Archive", "")) }
+        @if run.archived { (button(context, run, "unarchive", "Restore", "")) }
+        @else if run.state == "ended" { (button(context, run, "archive", "Archive", "")) }
     }
 }
 
 /// `POST /console/campaigns/id/{run}`
 pub(super) async fn change(
-    visit: Visit,
+    context: Visit,
     id: web::Path<String>,
     payload: web::Payload,
 ) -> Result<HttpResponse, ApiRefusal> {
-    let (form, page) = (visit.read_form(payload).await?, path(&id));
+    let (form, page) = (context.read_form(payload).await?, path(&id));
     let verb = form.text("do");
     let (next, message) = match verb {
         "pause" => (&*page, "The campaign is paused. Messages that it has decided on still leave."),
@@ -182,7 +182,11 @@ pub(super) async fn change(
         "cancel" => {
             let body = html! { p { "Nobody else is contacted, and messages that have not left are dropped. It can't be resumed." } };
             let (title, button) = ("Cancel this campaign?", "Cancel campaign");
-            return Ok(visit.confirm(&form, Place::Campaigns, &Confirm::danger(title, body, button, &page)));
+            return Ok(context.confirm(
+                &form,
+                Place::Campaigns,
+                &Confirm::danger(title, body, button, &page),
+            ));
         }
         "archive" => (LIST, "The campaign is archived."),
         "unarchive" => (&*page, "The campaign is back in the list."),
@@ -192,6 +196,6 @@ pub(super) async fn change(
             );
         }
     };
-    visit.api.post::<CampaignAnswer>(&format!("/v1/campaigns/{}/{verb}", encode(&id)), &()).await?;
-    Ok(visit.done(next, message))
+    context.api.post::<CampaignAnswer>(&format!("/v1/campaigns/{}/{verb}", encode(&id)), &()).await?;
+    Ok(context.done(next, message))
 }

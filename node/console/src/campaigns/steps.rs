@@ -13,55 +13,59 @@ use maud::{Markup, html};
 use playbook::Playbook;
 use playbook::offer::{Offer, OfferKind};
 
-/// With more offers than this, one is typed instead of chosen.
-const LISTED_MAX: usize = 500;
+/// With more offers than this, the drop-down becomes a text field.
+const DROPDOWN_OPTIONS_MAX: usize = 500;
 
-/// A select's options after an empty one. The chosen value stays among them, so that no browser replaces it unnoticed.
+/// A select's options, starting with an empty one. The current value is always included, so that the browser can't silently replace it.
 pub(super) fn options(
-    none: &str,
+    empty_label: &str,
     chosen: &str,
     others: impl Iterator<Item = (String, String)>,
 ) -> Vec<(String, String)> {
-    let mut all: Vec<_> = [(String::new(), none.to_owned())].into_iter().chain(others).collect();
-    if all.iter().all(|(value, _)| value != chosen) {
-        all.push((chosen.to_owned(), sentence(&plain(chosen))));
+    let mut choices: Vec<_> = [(String::new(), empty_label.to_owned())].into_iter().chain(others).collect();
+    if choices.iter().all(|(value, _)| value != chosen) {
+        choices.push((chosen.to_owned(), sentence(&plain(chosen))));
     }
-    all
+    choices
 }
 
-pub(super) async fn audience_step(visit: &Visit, form: &Form, rule: &RuleField) -> Markup {
-    let audiences = options("All customers", form.text("audience"), audience::choices(visit).into_iter());
-    let conditions = rule.show_with_reach(visit, "Further conditions").await;
+pub(super) async fn audience_step(context: &Visit, form: &Form, rule: &RuleField) -> Markup {
+    let audiences = options("All customers", form.text("audience"), audience::choices(context).into_iter());
+    let conditions = rule.show_with_reach(context, "Further conditions").await;
     let fields = html! {
         div.fields {
             (form.field("name", "Name").placeholder("Friday weekend push").required().text())
             (form.field("audience", "Audience").select(audiences))
         }
-        // The live reach reads these.
+        // The live reach estimate reads these fields.
         @for name in ["channel", "offer", "use_case"] { input type="hidden" name=(name) value=(form.text(name)); }
         (conditions)
     };
     ui::card("Who is it for?", fields)
 }
 
-pub(super) fn content_step(visit: &Visit, form: &Form, playbook: &Playbook) -> Markup {
-    let (channels, now) = (plan::channels(playbook), (visit.core.clock)());
+pub(super) fn content_step(context: &Visit, form: &Form, playbook: &Playbook) -> Markup {
+    let (channels, now) = (plan::channels(playbook), (context.core.clock)());
     let can_be_sent = |offer: &&Offer| {
-        let has_channel =
-            offer.channels.is_empty() || offer.channels.iter().any(|one| channels.contains(&&**one));
+        let has_channel = offer.channels.is_empty()
+            || offer.channels.iter().any(|channel_id| channels.contains(&&**channel_id));
         has_channel && offer.kind != OfferKind::Nothing && offer.valid.to().is_none_or(|end| end > now)
     };
-    let offers = playbook.offers.iter().filter(can_be_sent).take(LISTED_MAX + 1);
-    let mut offers: Vec<_> = offers.map(|one| (one.id.to_string(), one.title.to_string())).collect();
-    offers.sort_by(|one, other| one.1.cmp(&other.1));
-    let named = |id: &str| (id.to_owned(), sentence(&plain(id)));
-    let use_cases =
-        options("None", form.text("use_case"), playbook.use_cases.iter().map(|one| named(&one.id)));
-    let journeys = options("None", form.text("journey"), playbook.journeys.iter().map(|one| named(&one.id)));
+    let offers = playbook.offers.iter().filter(can_be_sent).take(DROPDOWN_OPTIONS_MAX + 1);
+    let mut offers: Vec<_> = offers.map(|offer| (offer.id.to_string(), offer.title.to_string())).collect();
+    offers.sort_by(|left, right| left.1.cmp(&right.1));
+    let to_option = |id: &str| (id.to_owned(), sentence(&plain(id)));
+    let use_cases = options(
+        "None",
+        form.text("use_case"),
+        playbook.use_cases.iter().map(|use_case| to_option(&use_case.id)),
+    );
+    let journeys =
+        options("None", form.text("journey"), playbook.journeys.iter().map(|journey| to_option(&journey.id)));
     let (offer, chosen) = (form.field("offer", "Offer"), form.all("offer"));
     let fields = html! {
-        @if chosen.len() > 1 { (offer.checks(chosen.iter().map(|id| (id, visit.formatter.offer(id))))) }
-        @else if offers.len() > LISTED_MAX { (offer.hint("Its name or ID. Leave it empty for each customer's best offer.").text()) }
+        @if chosen.len() > 1 { (offer.checks(chosen.iter().map(|id| (id, context.formatter.offer(id))))) }
+        @else if offers.len() > DROPDOWN_OPTIONS_MAX { (offer.hint("Its name or ID. Leave it empty for each customer's best offer.").text()) }
         @else { (offer.select(options("Best offer for each customer", form.text("offer"), offers.into_iter()))) }
         (form.field("channel", "Channel").radios(channels.iter().map(|id| (id, sentence(&channel(id))))))
         details open[form.has("use_case") || form.has("journey")] {
@@ -78,8 +82,8 @@ pub(super) fn content_step(visit: &Visit, form: &Form, playbook: &Playbook) -> M
 pub(super) fn schedule_step(form: &Form, playbook: &Playbook, plan: &Plan) -> Markup {
     let zone = playbook.tenant.zone.iana_name().unwrap_or("UTC");
     let start_hint = format!("{zone} time. Leave it empty to start at launch.");
-    let intervals =
-        ["day", "7 days", "14 days", "month", "3 months"].map(|it| (it.to_owned(), format!("Every {it}")));
+    let intervals = ["day", "7 days", "14 days", "month", "3 months"]
+        .map(|interval| (interval.to_owned(), format!("Every {interval}")));
     let intervals = options("Does not repeat", form.text("every"), intervals.into_iter());
     let schedule = html! {
         div.fields {
@@ -107,8 +111,8 @@ pub(super) fn schedule_step(form: &Form, playbook: &Playbook, plan: &Plan) -> Ma
     }
 }
 
-pub(super) fn control_step(visit: &Visit, form: &Form, playbook: &Playbook, plan: &Plan) -> Markup {
-    let now = (visit.core.clock)();
+pub(super) fn control_step(context: &Visit, form: &Form, playbook: &Playbook, plan: &Plan) -> Markup {
+    let now = (context.core.clock)();
     let mut shares = vec![0.0, 0.05, 0.1, 0.2, plan.body.control_share.unwrap_or(0.0)];
     shares.sort_by(f64::total_cmp);
     shares.dedup();

@@ -1,4 +1,4 @@
-//! The way from a campaign's first step to its review. Each step saves its own fields into the draft, which the address names.
+//! The campaign wizard. Each step saves its fields into the draft whose id is in the URL.
 
 use super::plan::{self, Plan};
 use super::{LIST, NEW, all_runs, drafts, load, review, steps, title};
@@ -30,7 +30,7 @@ const CONTROL_SHARE: f64 = 0.1;
 
 /// A campaign that is being edited.
 pub(super) struct Wizard<'a> {
-    pub visit: &'a Visit,
+    pub context: &'a Visit,
     pub playbook: &'a Playbook,
     pub id: String,
     /// `None` until a step is saved.
@@ -41,25 +41,25 @@ pub(super) struct Wizard<'a> {
 }
 
 /// `GET /console/campaigns/new?draft=ID&step=N`. A draft starts as the run `ID`, as a duplicate of the run `from`, or with only an `audience`.
-pub(super) async fn open(visit: Visit) -> Result<HttpResponse, ApiRefusal> {
-    visit.require(Right::Draft)?;
-    if !visit.query().has("draft") {
+pub(super) async fn open(context: Visit) -> Result<HttpResponse, ApiRefusal> {
+    context.require(Right::Draft)?;
+    if !context.query().has("draft") {
         // With the id in the address, the browser's Back button returns to this draft instead of starting another.
-        let id = digest(&new_secret().map_err(|why| ApiRefusal::ours(&why))?);
+        let id = digest(&new_secret().map_err(|error| ApiRefusal::ours(&error))?);
         return Ok(lead_to(
-            format!("{NEW}?draft={id}&{}", visit.request.query_string()).trim_end_matches('&'),
+            format!("{NEW}?draft={id}&{}", context.request.query_string()).trim_end_matches('&'),
         ));
     }
-    let mut wizard = Box::pin(Wizard::load(&visit)).await?;
+    let mut wizard = Box::pin(Wizard::load(&context)).await?;
     Box::pin(wizard.show(&Form::default())).await
 }
 
-/// `POST` to the same address.
-pub(super) async fn submit(visit: Visit, payload: web::Payload) -> Result<HttpResponse, ApiRefusal> {
-    visit.require(Right::Draft)?;
-    let form = visit.read_form(payload).await?;
-    let mut wizard = Box::pin(Wizard::load(&visit)).await?;
-    if wizard.step == REVIEW || wizard.is_gone() {
+/// `POST /console/campaigns/new`
+pub(super) async fn submit(context: Visit, payload: web::Payload) -> Result<HttpResponse, ApiRefusal> {
+    context.require(Right::Draft)?;
+    let form = context.read_form(payload).await?;
+    let mut wizard = Box::pin(Wizard::load(&context)).await?;
+    if wizard.step == REVIEW || wizard.is_draft_closed() {
         Box::pin(wizard.show(&form)).await
     } else {
         Ok(Box::pin(wizard.save_step(form)).await)
@@ -85,31 +85,31 @@ impl<'a> Wizard<'a> {
             (form.errors())
             (body)
         };
-        self.visit.form_page(title, Place::Campaigns, &body, form)
+        self.context.form_page(title, Place::Campaigns, &body, form)
     }
 
     pub async fn save(&self) -> Result<(), ApiRefusal> {
-        self.visit.api.send(Method::PUT, &drafts::api_path(&self.id), &self.plan.body).await
+        self.context.api.send(Method::PUT, &drafts::api_path(&self.id), &self.plan.body).await
     }
 
-    async fn load(visit: &'a Visit) -> Result<Self, ApiRefusal> {
+    async fn load(context: &'a Visit) -> Result<Self, ApiRefusal> {
         let missing = || Problem::conflict("no_playbook", "publish a playbook with an offer first");
-        let (playbook, query) = (visit.formatter.playbook().ok_or_else(missing)?, visit.query());
-        let (id, runs) = (query.text("draft").to_owned(), all_runs(visit).await?);
-        let draft = drafts::load(visit).await?.into_iter().find(|draft| draft.id == id);
+        let (playbook, query) = (context.formatter.playbook().ok_or_else(missing)?, context.query());
+        let (id, runs) = (query.text("draft").to_owned(), all_runs(context).await?);
+        let draft = drafts::load(context).await?.into_iter().find(|draft| draft.id == id);
         let run = runs.iter().find(|run| run.run == id);
         let body = match (&draft, run) {
             (Some(draft), _) => draft.campaign.clone(),
-            (_, Some(run)) => plan::body_of(run),
+            (_, Some(run)) => plan::to_body(run),
             _ if query.has("from") => {
-                let original = load(visit, query.text("from")).await?;
+                let original = load(context, query.text("from")).await?;
                 let title = Some(format!("{} (copy)", title(&original)));
-                CampaignBody { title, start: None, end: None, ..plan::body_of(&original) }
+                CampaignBody { title, start: None, end: None, ..plan::to_body(&original) }
             }
             _ => {
                 let channels = plan::channels(playbook);
-                let usual = [PREFERRED, "sms"].into_iter().find(|id| channels.contains(id));
-                let channel = Some(usual.or(channels.first().copied()).unwrap_or(PREFERRED).into());
+                let default_channel = [PREFERRED, "sms"].into_iter().find(|id| channels.contains(id));
+                let channel = Some(default_channel.or(channels.first().copied()).unwrap_or(PREFERRED).into());
                 let audience = Some(query.text("audience")).filter(|id| !id.is_empty()).map(Into::into);
                 CampaignBody {
                     audience,
@@ -121,28 +121,28 @@ impl<'a> Wizard<'a> {
         };
         let plan = Plan { is_change: run.is_some_and(|run| run.run == body.run), body };
         let step = query.text("step").parse().unwrap_or(0).min(REVIEW);
-        Ok(Wizard { visit, playbook, id, draft, plan, runs, step })
+        Ok(Wizard { context, playbook, id, draft, plan, runs, step })
     }
 
-    fn is_gone(&self) -> bool {
+    fn is_draft_closed(&self) -> bool {
         self.step > 0 && self.draft.is_none() && !self.plan.is_change
     }
 
-    /// Shows the requested step, or an earlier one that time or a publication has made invalid.
+    /// Shows the requested step, or an earlier one that has become invalid because time has passed or the playbook has changed.
     async fn show(&mut self, submitted: &Form) -> Result<HttpResponse, ApiRefusal> {
-        if self.is_gone() {
+        if self.is_draft_closed() {
             let list = ui::link_button(LIST, "Go to campaigns", "primary");
-            let gone =
+            let notice =
                 ui::card("", ui::empty("This draft is closed", "It has been launched or discarded.", list));
-            return Ok(self.visit.page(
+            return Ok(self.context.page(
                 "New campaign",
                 Place::Campaigns,
-                &html! { (Header::new("New campaign")) (gone) },
+                &html! { (Header::new("New campaign")) (notice) },
             ));
         }
-        let form = plan::form_of(&self.plan.body, self.playbook);
-        let wanted = self.step;
-        self.step = (0..wanted).find(|step| !self.read(*step, &form)).unwrap_or(wanted);
+        let form = plan::to_form(&self.plan.body, self.playbook);
+        let requested = self.step;
+        self.step = (0..requested).find(|step| !self.read(*step, &form)).unwrap_or(requested);
         if self.step == REVIEW {
             return review::respond(self, submitted).await;
         }
@@ -151,7 +151,7 @@ impl<'a> Wizard<'a> {
 
     async fn save_step(&mut self, mut form: Form) -> HttpResponse {
         if self.step == 0 {
-            let rule = RuleField::read(self.visit, "rule", &form);
+            let rule = RuleField::read(self.context, "rule", &form);
             match rule.rule() {
                 Ok(text) if !rule.is_editing() => form.set("rule", text.unwrap_or_default()),
                 _ => return self.step_page(&form).await,
@@ -159,8 +159,8 @@ impl<'a> Wizard<'a> {
         }
         if self.read(self.step, &form) {
             match (self.save().await, form.text("go")) {
-                (Err(why), _) => form.refuse(&why, &[]),
-                (_, "close") => return self.visit.done(LIST, "The draft is saved."),
+                (Err(error), _) => form.refuse(&error, &[]),
+                (_, "close") => return self.context.done(LIST, "The draft is saved."),
                 (_, "back") => return lead_to(&drafts::step_path(&self.id, self.step.saturating_sub(1))),
                 _ => return lead_to(&drafts::step_path(&self.id, self.step + 1)),
             }
@@ -173,27 +173,30 @@ impl<'a> Wizard<'a> {
         match step {
             0 => self.plan.read_audience(form, self.playbook, &self.runs),
             1 => self.plan.read_content(form, self.playbook),
-            SCHEDULE => self.plan.read_schedule(form, self.playbook, (self.visit.core.clock)()),
+            SCHEDULE => self.plan.read_schedule(form, self.playbook, (self.context.core.clock)()),
             _ => self.plan.read_control(form, self.playbook),
         }
         form.is_valid()
     }
 
     async fn step_page(&self, form: &Form) -> HttpResponse {
-        let (visit, playbook) = (self.visit, self.playbook);
+        let (context, playbook) = (self.context, self.playbook);
         let fields = match self.step {
-            0 => steps::audience_step(visit, form, &RuleField::read(visit, "rule", form)).await,
-            1 => steps::content_step(visit, form, playbook),
+            0 => steps::audience_step(context, form, &RuleField::read(context, "rule", form)).await,
+            1 => steps::content_step(context, form, playbook),
             SCHEDULE => steps::schedule_step(form, playbook, &self.plan),
-            _ => steps::control_step(visit, form, playbook, &self.plan),
+            _ => steps::control_step(context, form, playbook, &self.plan),
         };
-        let action =
-            format!("{}&from={}", drafts::step_path(&self.id, self.step), encode(visit.query().text("from")));
+        let action = format!(
+            "{}&from={}",
+            drafts::step_path(&self.id, self.step),
+            encode(context.query().text("from"))
+        );
         let body = html! {
             form.narrow method="post" action=(action) {
                 // The button that Enter presses.
                 button hidden name="go" value="next" {}
-                (visit.form_fields())
+                (context.form_fields())
                 (fields)
                 div.actions {
                     @if self.step > 0 { button name="go" value="back" { "Back" } }

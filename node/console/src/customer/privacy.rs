@@ -1,6 +1,6 @@
 //! The customer's rights: consent by purpose and channel, a copy of their data, and erasure.
 
-use super::answering::button;
+use super::actions::button;
 use super::{api_path, search};
 use crate::formatting::{channel, plain, sentence};
 use crate::layout::refusal;

@@ -1,7 +1,7 @@
 //! "Why not that one?": what became of an offer that somebody asks for by its name, in a channel.
 
 use super::DESK;
-use super::answering::button;
+use super::actions::button;
 use crate::formatting::{channel, sentence};
 use crate::layout::refusal;
 use crate::rules;

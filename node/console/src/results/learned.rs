@@ -222,7 +222,7 @@ fn calibration(card: &ModelCard) -> Markup {
             "Each dot is a group of offers shown. On the dashed line, as many were accepted as predicted."
             @if let Some(error) = card.calibration_error { " The average gap is " (decimals(error * 100.0, 1)) " percentage points." }
         }
-        (chart::agreement(["Predicted", "Accepted"], &Vec::from_iter(dots)))
+        (chart::scatter(["Predicted", "Accepted"], &Vec::from_iter(dots)))
     }
 }
 

@@ -9,15 +9,16 @@ use node_api::time::Time;
 use playbook::Timestamp;
 use std::collections::BTreeMap;
 
-/// Where tags stand that the playbook puts in no group.
+/// The heading for tags without a group.
 const UNGROUPED: &str = "everything else";
 
-/// What an agent needs first. Each figure comes from the first of a few customary tags that the customer has.
-pub(super) fn summary(visit: &Visit, customer: &CustomerAnswer) -> Markup {
-    let formatter = &visit.formatter;
+/// The key figures for an agent. Each comes from the first of a few conventional tags that the customer has.
+pub(super) fn summary(context: &Visit, customer: &CustomerAnswer) -> Markup {
+    let formatter = &context.formatter;
     let tag = |ids: &[&'static str]| {
-        let known = |id: &&'static str| Some((*id, &customer.tags.get(*id).filter(|tag| !tag.stale)?.value));
-        ids.iter().filter_map(known).find(|(_, value)| !value.is_null())
+        let fresh_value =
+            |id: &&'static str| Some((*id, &customer.tags.get(*id).filter(|tag| !tag.stale)?.value));
+        ids.iter().filter_map(fresh_value).find(|(_, value)| !value.is_null())
     };
     let text = |ids: &[&'static str]| tag(ids).and_then(|(_, value)| value.as_str());
     let is_plan = |id: &str| {
@@ -37,9 +38,10 @@ pub(super) fn summary(visit: &Visit, customer: &CustomerAnswer) -> Markup {
         (day, sentence(&formatter.distance(Time(at))))
     });
     let complaints = tag(&["open_complaints"]).and_then(|(_, value)| value.as_u64());
-    let topic = text(&["complaint_topic"]).map_or_else(|| "Unresolved".to_owned(), |it| sentence(&plain(it)));
-    let figure = |label: &str, known: Option<(String, String)>| {
-        let (value, note) = known.unwrap_or_else(|| ("–".to_owned(), "Not known".to_owned()));
+    let topic =
+        text(&["complaint_topic"]).map_or_else(|| "Unresolved".to_owned(), |topic| sentence(&plain(topic)));
+    let figure = |label: &str, content: Option<(String, String)>| {
+        let (value, note) = content.unwrap_or_else(|| ("–".to_owned(), "Not known".to_owned()));
         ui::figure(label, value, note)
     };
     html! {
@@ -56,20 +58,20 @@ pub(super) fn summary(visit: &Visit, customer: &CustomerAnswer) -> Markup {
 }
 
 /// The customer's products and orders.
-pub(super) fn owned(visit: &Visit, customer: &CustomerAnswer) -> Markup {
+pub(super) fn products_and_orders(context: &Visit, customer: &CustomerAnswer) -> Markup {
     let (products, orders) = (&customer.products, &customer.orders);
     html! {
         section.card {
             h2 { "Products and orders" }
             @if products.is_empty() && orders.is_empty() { p.quiet { "None." } }
             ul.plain {
-                @for one in products { li { bdi { (visit.formatter.offer(one)) } } }
-                @for one in orders {
+                @for product in products { li { bdi { (context.formatter.offer(product)) } } }
+                @for order in orders {
                     li {
-                        (sentence(&plain(&one.order))) " for " bdi { (visit.formatter.offer(one.offer.as_deref().unwrap_or_default())) } ": " strong { (order_state(&one.state)) }
-                        @if let Some(code) = &one.code { ", code " code { (code) } }
-                        @if let Some(reason) = &one.reason { ", " bdi { (reason) } }
-                        span.quiet { " · " (visit.formatter.moment(one.ordered_at)) }
+                        (sentence(&plain(&order.order))) " for " bdi { (context.formatter.offer(order.offer.as_deref().unwrap_or_default())) } ": " strong { (order_state(&order.state)) }
+                        @if let Some(code) = &order.code { ", code " code { (code) } }
+                        @if let Some(reason) = &order.reason { ", " bdi { (reason) } }
+                        span.quiet { " · " (context.formatter.moment(order.ordered_at)) }
                     }
                 }
             }
@@ -86,35 +88,35 @@ fn order_state(state: &str) -> &str {
 }
 
 /// Every tag with its value, under its group.
-pub(super) fn tags(visit: &Visit, customer: &CustomerAnswer) -> Markup {
+pub(super) fn tags(context: &Visit, customer: &CustomerAnswer) -> Markup {
     let Some(tags) = Some(&customer.tags).filter(|tags| !tags.is_empty()) else { return html! {} };
     let mut groups: BTreeMap<String, Vec<(String, &TagAnswer)>> = BTreeMap::new();
     for (id, tag) in tags {
-        let declared = visit.formatter.playbook().and_then(|playbook| playbook.tag(id));
+        let declared = context.formatter.playbook().and_then(|playbook| playbook.tag(id));
         let group = declared.and_then(|tag| tag.governance.as_ref()?.group.as_ref());
         let group = group.map_or(UNGROUPED, |group| group);
-        groups.entry(group.to_owned()).or_default().push((visit.formatter.tag(id), tag));
+        groups.entry(group.to_owned()).or_default().push((context.formatter.tag(id), tag));
     }
-    groups.values_mut().for_each(|tags| tags.sort_by(|one, other| one.0.cmp(&other.0)));
-    let is_one = groups.len() == 1;
+    groups.values_mut().for_each(|tags| tags.sort_by(|left, right| left.0.cmp(&right.0)));
+    let is_single_group = groups.len() == 1;
     html! {
         details.card.attributes {
             summary { h2 { "Attributes (" (tags.len()) ")" } }
             @for (group, tags) in &groups {
-                @if !is_one { h3 { bdi { (sentence(&plain(group))) } } }
-                dl { @for (name, tag) in tags { div { dt { bdi { (sentence(name)) } } dd title=(from(tag)) { (value(visit, tag)) } } } }
+                @if !is_single_group { h3 { bdi { (sentence(&plain(group))) } } }
+                dl { @for (name, tag) in tags { div { dt { bdi { (sentence(name)) } } dd title=(provenance(tag)) { (value(context, tag)) } } } }
             }
         }
     }
 }
 
-fn value(visit: &Visit, tag: &TagAnswer) -> Markup {
+fn value(context: &Visit, tag: &TagAnswer) -> Markup {
     html! {
-        @if tag.hidden == Some(true) { span.quiet { "private" } } @else { (visit.formatter.value(&tag.value)) }
+        @if tag.hidden == Some(true) { span.quiet { "private" } } @else { (context.formatter.value(&tag.value)) }
         @if tag.stale { span.quiet { " (out of date)" } }
     }
 }
 
-fn from(tag: &TagAnswer) -> String {
+fn provenance(tag: &TagAnswer) -> String {
     format!("from {}, {}", tag.source, tag.as_of.0)
 }

@@ -1,8 +1,8 @@
-//! What an agent records for a customer.
+//! The actions that an agent records for a customer.
 //!
-//! A form has an id of its own. The decision and the response both carry it, so a second click repeats the first.
+//! Each form has an idempotency key. The decision and the response both carry it, so a double click has no further effect.
 
-use super::{DESK, api_path, name};
+use super::{DESK, api_path, display_name};
 use crate::form::Form;
 use crate::formatting::{plain, sentence};
 use crate::layout::Place;
@@ -24,25 +24,25 @@ use node_web::page_session::CONSOLE_PREFIX;
 use playbook::Name;
 use playbook::base::timestamp::DAY_MS;
 
-/// Why a customer declines.
+/// The reasons that an agent can record for a rejection.
 const REASONS: [&str; 5] = ["too expensive", "not needed", "has it elsewhere", "contract too long", "other"];
 
-/// Asks for a confirmation, or does what the form says.
-pub(super) async fn act(
-    visit: &Visit,
+/// Performs the form's action, or shows its confirmation step first.
+pub(super) async fn perform(
+    context: &Visit,
     form: &Form,
     customer: &CustomerAnswer,
 ) -> Result<HttpResponse, ApiRefusal> {
-    if let Some(step) = confirmation(visit, form, customer) {
-        return Ok(visit.confirm(form, Place::Customers, &step));
+    if let Some(step) = confirmation(context, form, customer) {
+        return Ok(context.confirm(form, Place::Customers, &step));
     }
-    let (path, offer, now) = (api_path(visit, "")?, Name::from(form.text("offer")), (visit.core.clock)());
+    let (path, offer, now) = (api_path(context, "")?, Name::from(form.text("offer")), (context.core.clock)());
     let [overrides, consents, erasure] =
         ["overrides", "consents", "erasure-request"].map(|rest| format!("{path}/{rest}"));
     let put_override = async |action, reason: &str, days: i64| {
-        let (by, expires_at) = (visit.caller.name().into(), Time(now.plus_ms(days * DAY_MS)));
+        let (by, expires_at) = (context.caller.name().into(), Time(now.plus_ms(days * DAY_MS)));
         let body = OverrideBody { offer: offer.clone(), action, reason: reason.into(), by, expires_at };
-        visit.api.send(Method::PUT, &overrides, &body).await
+        context.api.send(Method::PUT, &overrides, &body).await
     };
     let put_consent = async |state, purpose: &str, channel: &str| {
         let record = ConsentBody {
@@ -55,12 +55,12 @@ pub(super) async fn act(
             at: Some(Time(now)),
             expires_at: None,
         };
-        visit.api.send(Method::PUT, &consents, &[record]).await
+        context.api.send(Method::PUT, &consents, &[record]).await
     };
     let (purpose, channel) = (form.text("purpose"), form.text("channel"));
     let (result, message) = match form.text("do") {
-        "accepted" => (respond(visit, form, ResponseWord::Accepted).await, "The acceptance is recorded."),
-        "rejected" => (respond(visit, form, ResponseWord::Rejected).await, "The rejection is recorded."),
+        "accepted" => (respond(context, form, ResponseWord::Accepted).await, "The acceptance is recorded."),
+        "rejected" => (respond(context, form, ResponseWord::Rejected).await, "The rejection is recorded."),
         "later" => (
             put_override(ActionWord::Block, "the customer wants to decide later", 7).await,
             "The offer is suppressed for a week.",
@@ -69,20 +69,22 @@ pub(super) async fn act(
         "block" => (put_override(ActionWord::Block, "not wanted", 30).await, "Blocked for 30 days."),
         "release" => {
             let path = with_query(&overrides, &OverrideQuery { offer: Some(offer.clone()) });
-            (visit.api.send(Method::DELETE, &path, &()).await, "The override is removed.")
+            (context.api.send(Method::DELETE, &path, &()).await, "The override is removed.")
         }
         "granted" => (put_consent(ConsentWord::Granted, purpose, channel).await, "The consent is recorded."),
         "withdrawn" => {
             (put_consent(ConsentWord::Withdrawn, purpose, channel).await, "The opt-out is recorded.")
         }
         "request_erasure" => (
-            visit.api.send(Method::POST, &erasure, &()).await,
+            context.api.send(Method::POST, &erasure, &()).await,
             "Erasure is requested. Marketing has stopped.",
         ),
-        "keep" => (visit.api.send(Method::DELETE, &erasure, &()).await, "The erasure request is withdrawn."),
+        "keep" => {
+            (context.api.send(Method::DELETE, &erasure, &()).await, "The erasure request is withdrawn.")
+        }
         "erase" => {
-            visit.api.send(Method::DELETE, &path, &()).await?;
-            return Ok(visit.done(&format!("{CONSOLE_PREFIX}/customers"), "The customer has been erased."));
+            context.api.send(Method::DELETE, &path, &()).await?;
+            return Ok(context.done(&format!("{CONSOLE_PREFIX}/customers"), "The customer has been erased."));
         }
         _ => {
             return Err(
@@ -90,11 +92,11 @@ pub(super) async fn act(
             );
         }
     };
-    result.map(|()| visit.done(visit.request.path(), message))
+    result.map(|()| context.done(context.request.path(), message))
 }
 
-/// The step before what can't be undone; `None` once it is confirmed, and for everything else.
-fn confirmation<'a>(visit: &'a Visit, form: &Form, customer: &CustomerAnswer) -> Option<Confirm<'a>> {
+/// The confirmation step for an irreversible action; `None` once it is confirmed, and for other actions.
+fn confirmation<'a>(context: &'a Visit, form: &Form, customer: &CustomerAnswer) -> Option<Confirm<'a>> {
     let (action, id) = (form.text("do"), form.text("offer"));
     if form.is_confirmed() {
         if action != "rejected" || form.has("reason") {
@@ -102,17 +104,17 @@ fn confirmation<'a>(visit: &'a Visit, form: &Form, customer: &CustomerAnswer) ->
         }
         form.fail("reason", "Choose a reason.");
     }
-    let offer = visit.formatter.playbook().and_then(|playbook| playbook.offer(id));
+    let offer = context.formatter.playbook().and_then(|playbook| playbook.offer(id));
     let is_order = offer.is_some_and(|offer| offer.order().is_some() || offer.price_plan().is_some());
-    let mut facts = vec![("Customer", html! { bdi { (name(customer)) } })];
-    facts.extend(form.has("offer").then(|| ("Offer", html! { bdi { (visit.formatter.offer(id)) } })));
-    facts.extend(
+    let mut details = vec![("Customer", html! { bdi { (display_name(customer)) } })];
+    details.extend(form.has("offer").then(|| ("Offer", html! { bdi { (context.formatter.offer(id)) } })));
+    details.extend(
         price(form)
             .filter(|price| *price != 0.0)
-            .map(|price| ("Price", html! { (visit.formatter.money(price)) })),
+            .map(|price| ("Price", html! { (context.formatter.money(price)) })),
     );
     let order = offer.and_then(|offer| offer.order()).filter(|_| action == "accepted");
-    facts.extend(order.map(|order| ("Order", html! { (sentence(&plain(order))) })));
+    details.extend(order.map(|order| ("Order", html! { (sentence(&plain(order))) })));
     let (title, text, button, tone) = match action {
         "accepted" if is_order => (
             "Place this order?",
@@ -140,11 +142,11 @@ fn confirmation<'a>(visit: &'a Visit, form: &Form, customer: &CustomerAnswer) ->
     };
     let reasons = REASONS.map(|reason| (reason, sentence(reason)));
     let body = html! {
-        (ui::facts(&facts))
+        (ui::facts(&details))
         @if action == "rejected" { (form.field("reason", "Reason").radios(reasons)) }
         p.quiet { (text) }
     };
-    Some(Confirm { title, body, button, tone, back: visit.request.path() })
+    Some(Confirm { title, body, button, tone, back: context.request.path() })
 }
 
 /// The price that the page showed.
@@ -152,16 +154,17 @@ fn price(form: &Form) -> Option<f64> {
     form.text("price").parse().ok()
 }
 
-/// The page was a dry run, so the decision is taken now, for this offer alone: the others use no cap and count no impression.
-async fn respond(visit: &Visit, form: &Form, response: ResponseWord) -> Result<(), ApiRefusal> {
-    let (offer, once) = (form.text("offer"), form.once().to_owned());
-    let question = DecisionQuestion {
+/// Records the customer's response. The page showed only a dry run, so a real decision is made now. It is limited to this offer, so that
+/// the others count neither against caps nor as impressions.
+async fn respond(context: &Visit, form: &Form, response: ResponseWord) -> Result<(), ApiRefusal> {
+    let (offer, idempotency_key) = (form.text("offer"), form.once().to_owned());
+    let request = DecisionQuestion {
         channel: DESK.into(),
         offers: Some(vec![offer.into()]),
-        request_id: Some(once.clone()),
+        request_id: Some(idempotency_key.clone()),
         ..DecisionQuestion::default()
     };
-    let decision: DecisionAnswer = visit.api.post(&api_path(visit, "/decisions")?, &question).await?;
+    let decision: DecisionAnswer = context.api.post(&api_path(context, "/decisions")?, &request).await?;
     let conflict = |detail: &str| Err(Problem::conflict("wrong_offer", detail).into());
     let Some(item) = decision.items.first() else {
         return conflict("the offer is no longer available to this customer. See below for what fits now");
@@ -173,13 +176,13 @@ async fn respond(visit: &Visit, form: &Form, response: ResponseWord) -> Result<(
     }
     let report = ResponseReport {
         reason: form.has("reason").then(|| form.text("reason").to_owned()),
-        ..ResponseReport::for_offer(&decision.decision_id, offer, response, once)
+        ..ResponseReport::for_offer(&decision.decision_id, offer, response, idempotency_key)
     };
-    let answer: ResponseAnswer = visit.api.post(&api_path(visit, "/responses")?, &report).await?;
-    if !answer.applied && answer.code.as_deref() != Some("repeated") {
-        return conflict(answer.detail.as_deref().unwrap_or("the response was not applied"));
+    let result: ResponseAnswer = context.api.post(&api_path(context, "/responses")?, &report).await?;
+    if !result.applied && result.code.as_deref() != Some("repeated") {
+        return conflict(result.detail.as_deref().unwrap_or("the response was not applied"));
     }
-    match answer.plan.and_then(|plan| plan.reason) {
+    match result.plan.and_then(|plan| plan.reason) {
         Some(reason) => conflict(&format!("the price plan was not issued: {}", plain(&reason))),
         None => Ok(()),
     }
@@ -187,11 +190,11 @@ async fn respond(visit: &Visit, form: &Form, response: ResponseWord) -> Result<(
 
 /// A button that posts `action` and these fields to the customer's page.
 pub(super) fn button(
-    visit: &Visit,
+    context: &Visit,
     action: &str,
     label: &str,
     class: &str,
     fields: &[(&str, &str)],
 ) -> Markup {
-    visit.button(visit.request.path(), label, class, &[&[("do", action)][..], fields].concat())
+    context.button(context.request.path(), label, class, &[&[("do", action)][..], fields].concat())
 }

@@ -1,6 +1,6 @@
 //! What applies to the customer now: what is scheduled, overrides, suppressions and frequency caps.
 
-use super::answering::button;
+use super::actions::button;
 use crate::formatting::{Formatter, channel, many, plain, sentence};
 use crate::ui;
 use crate::visit::Visit;

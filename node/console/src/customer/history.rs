@@ -1,0 +1,120 @@
+//! The contact history: the delivery log and the impressions, with their text and response.
+
+use crate::formatting::{channel, plain, sentence};
+use crate::layout::refusal;
+use crate::visit::Visit;
+use engine::customer::trace::summarize_content;
+use maud::{Markup, html};
+use node_api::code_labels::response_label;
+use node_api::customer::{ContactAnswer, CustomerAnswer};
+use node_api::decision::DecisionAnswer;
+use node_api::delivery::{DeliveriesPage, DeliveryAnswer};
+use node_api::time::Time;
+use node_api::url::customer_path;
+use playbook::Name;
+
+/// The number of entries shown initially. Older ones are collapsed.
+const SHOWN_MAX: usize = 12;
+
+/// The latest messages and responses, newest first.
+pub(super) async fn section(
+    context: &Visit,
+    customer: &CustomerAnswer,
+    decisions: &[DecisionAnswer],
+) -> Markup {
+    let log = context.api.get::<DeliveriesPage>(&customer_path(&customer.customer, "/deliveries")).await;
+    let deliveries = log.as_ref().map_or(&[][..], |page| &page.deliveries[..]);
+    let belongs_to = |delivery: &DeliveryAnswer, contact: &ContactAnswer| {
+        delivery.contact_id.as_ref() == Some(&contact.contact_id)
+    };
+    let messages = deliveries.iter().map(|delivery| {
+        let contact = customer.contacts.iter().find(|contact| belongs_to(delivery, contact));
+        let response = contact.and_then(|contact| contact.response(&customer.answers));
+        let result =
+            response.filter(|_| delivery.state == "sent").map_or_else(|| delivery.summary(), response_label);
+        let body = html! {
+            @if let Some(contact) = contact { (contact_content(context, contact, decisions)) }
+            @else if let Some(offer) = &delivery.offer { p { bdi { (context.formatter.offer(offer)) } } }
+            p.quiet.small {
+                @if let Some(origin) = &delivery.origin { bdi { (sentence(&origin.summary())) } ". " }
+                @if let Some(detail) = &delivery.detail { bdi { (sentence(detail)) } }
+            }
+        };
+        (delivery.at, entry(context, delivery.at, Some(&delivery.channel), &result, &body))
+    });
+    let others = customer
+        .contacts
+        .iter()
+        .filter(|contact| !deliveries.iter().any(|delivery| belongs_to(delivery, contact)));
+    let others = others.map(|contact| {
+        (
+            contact.at,
+            entry(
+                context,
+                contact.at,
+                Some(&contact.channel),
+                &outcome(contact, customer),
+                &contact_content(context, contact, decisions),
+            ),
+        )
+    });
+    let responses = customer.answers.iter().filter(|response| response.contact_id.is_none()).map(|response| {
+        let title = html! { p { bdi { (context.formatter.titled(&response.offer, response.title.as_deref())) } } };
+        (response.at, entry(context, response.at, response.channel.as_ref(), &response_label(&response.answer), &title))
+    });
+    let mut entries = Vec::from_iter(messages.chain(others).chain(responses));
+    entries.sort_by_key(|(at, _)| std::cmp::Reverse(*at));
+    let (latest, earlier) = entries.split_at(entries.len().min(SHOWN_MAX));
+    html! {
+        section.card #history {
+            h2 { "Contact history" }
+            @if let Err(error) = &log { (refusal("The delivery log", error)) }
+            @if entries.is_empty() { p.quiet { "No recent contacts." } }
+            ol.past { @for (_, entry) in latest { (entry) } }
+            @if !earlier.is_empty() {
+                details { summary { (earlier.len()) " earlier" } ol.past { @for (_, entry) in earlier { (entry) } } }
+            }
+        }
+    }
+}
+
+fn entry(context: &Visit, at: Time, channel_id: Option<&Name>, result: &str, body: &Markup) -> Markup {
+    html! {
+        li {
+            span.quiet { (context.formatter.moment(at)) }
+            div {
+                p { strong { @if let Some(channel_id) = channel_id { (sentence(&channel(channel_id))) } @else { "Several channels" } } " · " (result) }
+                (body)
+            }
+        }
+    }
+}
+
+/// A contact's title, and the journey's own text or else the offer's content at decision time.
+fn contact_content(context: &Visit, contact: &ContactAnswer, decisions: &[DecisionAnswer]) -> Markup {
+    let item = decisions
+        .iter()
+        .flat_map(|decision| &decision.items)
+        .find(|item| item.contact_id.as_ref() == Some(&contact.contact_id));
+    let content = item.and_then(|item| node_api::strict::value(item.content.clone()).ok());
+    let content = content.map(|content| summarize_content(&content)).filter(|text| !text.is_empty());
+    let text = contact.text.as_deref().map(str::to_owned).or(content);
+    let title = match contact.journey.as_deref() {
+        Some(journey) => sentence(&plain(journey)),
+        None => context.formatter.titled(&contact.offer, contact.title.as_deref()),
+    };
+    html! {
+        p { bdi { (title) } }
+        @if let Some(text) = text.filter(|text| *text != title) { p.said dir="auto" { (text) } }
+    }
+}
+
+/// The customer's response to the offer in any channel, or else the message's delivery state.
+fn outcome(contact: &ContactAnswer, customer: &CustomerAnswer) -> String {
+    match (contact.response(&customer.answers), &*contact.state) {
+        (Some(response), _) => response_label(response),
+        (None, _) if contact.is_inbound() => "shown".to_owned(),
+        (None, "reserved") => "not sent yet".to_owned(),
+        (None, state) => plain(state),
+    }
+}
