@@ -7,13 +7,13 @@ mod members;
 mod exact;
 mod lookalikes;
 
+use crate::api_client::ApiRefusal;
 use crate::form::Form;
-use crate::layout::Place;
-use crate::own_api::ApiRefusal;
+use crate::layout::MenuItem;
+use crate::page_context::Visit;
 use crate::results::recent::{self, Listed};
 use crate::table::{Cell, Table};
 use crate::ui::{self, Header, Tone};
-use crate::visit::Visit;
 use crate::{rules, used_by};
 use actix_web::{HttpResponse, web};
 use maud::{Markup, html};
@@ -134,7 +134,7 @@ async fn list(context: Visit) -> Result<HttpResponse, ApiRefusal> {
         ));
     let description = "Named groups of customers, for offers, campaigns and reports.";
     let body = html! { (Header::new("Audiences").about(description).actions(new)) (table.show(&context)) };
-    Ok(context.page("Audiences", Place::Audiences, &body))
+    Ok(context.page("Audiences", MenuItem::Audiences, &body))
 }
 
 fn status(audience: &AudienceAnswer, is_used: bool) -> (&'static str, Tone) {
@@ -216,7 +216,7 @@ async fn page(context: &Visit, id: &str, form: &Form, outcome: &Markup) -> Resul
             div { (ui::card("Used by", used)) (ui::card("Report", report)) }
         }
     };
-    Ok(context.form_page(&title, Place::Audiences, &body, form))
+    Ok(context.form_page(&title, MenuItem::Audiences, &body, form))
 }
 
 async fn reach_section(context: &Visit, id: &str) -> Markup {

@@ -10,13 +10,13 @@ mod run;
 mod compare;
 mod calendar;
 
-use crate::formatting::{channel, sentence};
-use crate::layout::Place;
-use crate::own_api::ApiRefusal;
+use crate::api_client::ApiRefusal;
+use crate::formatting::{capitalize, channel};
+use crate::layout::MenuItem;
+use crate::page_context::Visit;
 use crate::results::recent::{self, Figures};
 use crate::table::{Cell, Table};
 use crate::ui::{self, Header, Tone};
-use crate::visit::Visit;
 use actix_web::{HttpResponse, web};
 use maud::{Markup, html};
 use node_api::campaign::{CampaignAnswer, CampaignsAnswer};
@@ -61,7 +61,7 @@ async fn list(context: Visit) -> Result<HttpResponse, ApiRefusal> {
     let name = |run: &CampaignAnswer| {
         let content = plan::describe_content(&context, &plan::to_body(run));
         let channel_suffix =
-            run.journey.is_none().then(|| format!(" · {}", sentence(&channel(&run.channel))));
+            run.journey.is_none().then(|| format!(" · {}", capitalize(&channel(&run.channel))));
         Cell::link(title(run), path(&run.run)).note(
             content + &channel_suffix.unwrap_or_default() + if run.legacy { " · Legacy counts" } else { "" },
         )
@@ -87,7 +87,7 @@ async fn list(context: Visit) -> Result<HttpResponse, ApiRefusal> {
         @if !unlaunched.is_empty() { (drafts::table(&context, &unlaunched)) }
         (table)
     };
-    Ok(context.page("Campaigns", Place::Campaigns, &body))
+    Ok(context.page("Campaigns", MenuItem::Campaigns, &body))
 }
 
 async fn load(context: &Visit, run: &str) -> Result<CampaignAnswer, ApiRefusal> {

@@ -1,6 +1,6 @@
 //! Charts as inline SVG. Coordinates are percentages, so a chart fills any width and its text keeps its size.
 
-use crate::formatting::{grouped, percent};
+use crate::formatting::{format_count, percent};
 use crate::ui;
 use maud::{Markup, html};
 
@@ -94,7 +94,7 @@ pub fn funnel(steps: &[(&str, u64)]) -> Markup {
         let share = before.map(|(name, total)| {
             format!(" ({} of {})", percent(*count as f64 / total as f64), name.to_lowercase())
         });
-        ((*label).to_owned(), *count as f64, grouped(*count) + &share.unwrap_or_default())
+        ((*label).to_owned(), *count as f64, format_count(*count) + &share.unwrap_or_default())
     };
     ui::bars(&Vec::from_iter(steps.iter().enumerate().map(row)))
 }

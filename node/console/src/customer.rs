@@ -11,11 +11,11 @@ mod profile;
 mod privacy;
 mod actions;
 
-use crate::formatting::{plain, sentence};
-use crate::layout::{Place, refusal};
-use crate::own_api::ApiRefusal;
+use crate::api_client::ApiRefusal;
+use crate::formatting::{capitalize, humanize};
+use crate::layout::{MenuItem, error_notice};
+use crate::page_context::Visit;
 use crate::ui::{self, Header, Tone};
-use crate::visit::Visit;
 use actix_web::http::header::{CONTENT_SECURITY_POLICY, HeaderValue};
 use actix_web::{HttpResponse, web};
 use futures_util::future::join4;
@@ -80,7 +80,7 @@ async fn render(
         context.api.post::<ExplanationAnswer>(&dry_run_path, &request),
         context.api.query::<DecisionsPage>(&decisions_path, &newest),
         privacy::consents(context, customer),
-        privacy::data(context, customer),
+        privacy::personal_data(context, customer),
     )
     .await;
     let (decisions, title) =
@@ -90,24 +90,24 @@ async fn render(
     let body = html! {
         (header(context, customer, &title))
         @if let Some(error) = failure {
-            (ui::notice(Tone::Bad, html! { strong { "This was not done. " } (sentence(error.detail())) }))
+            (ui::notice(Tone::Bad, html! { strong { "This was not done. " } (capitalize(error.detail())) }))
         }
         (profile::summary(context, customer))
         div.columns {
             div {
                 @match &preview {
                     Ok(preview) => (offers::section(context, preview, customer)),
-                    Err(error) => (ui::card("Best offer", refusal("The best offer", error))),
+                    Err(error) => (ui::card("Best offer", error_notice("The best offer", error))),
                 }
                 (why_not)
                 (history)
-                div.halves { (status::next(context, customer, preview.as_ref().ok())) (profile::products_and_orders(context, customer)) }
+                div.halves { (status::upcoming(context, customer, preview.as_ref().ok())) (profile::products_and_orders(context, customer)) }
             }
             div { (consents) (status::overrides(context, customer)) (status::caps(&context.formatter, customer)) (data) }
         }
         (profile::tags(context, customer))
     };
-    let mut response = context.page(&title, Place::Customers, &body);
+    let mut response = context.page(&title, MenuItem::Customers, &body);
     if let Some(error) = failure {
         *response.status_mut() = error.status;
     }
@@ -121,7 +121,8 @@ fn is_framed(context: &Visit) -> bool {
 /// Allows the sites in `web_origins` to embed the page in a frame.
 fn allow_framing(context: &Visit, mut response: HttpResponse) -> HttpResponse {
     let sites = context.core.options.web_origins.replace(',', " ");
-    let policy = super::POLICY.replace("frame-ancestors 'none'", &format!("frame-ancestors 'self' {sites}"));
+    let policy =
+        super::DEFAULT_CSP.replace("frame-ancestors 'none'", &format!("frame-ancestors 'self' {sites}"));
     if let Some(policy) = HeaderValue::from_str(policy.trim()).ok().filter(|_| is_framed(context)) {
         response.headers_mut().insert(CONTENT_SECURITY_POLICY, policy);
     }
@@ -140,7 +141,7 @@ fn header(context: &Visit, customer: &CustomerAnswer, title: &str) -> Header {
     let stage = customer.tags.get("life_stage").and_then(|tag| tag.value.as_str());
     let badge = |stage: &str| {
         let is_at_risk = ["at_risk", "leaving", "left"].contains(&stage);
-        ui::badge(&sentence(&plain(stage)), if is_at_risk { Tone::Warn } else { Tone::Neutral })
+        ui::badge(&capitalize(&humanize(stage)), if is_at_risk { Tone::Warn } else { Tone::Neutral })
     };
     let ids: Markup = html! {
         "ID " bdi { (customer.customer) } @for alias in &customer.aliases { " · " bdi { (alias) } }

@@ -3,9 +3,9 @@
 mod field;
 mod multipart;
 
-use crate::formatting::{marked, sentence};
+use crate::api_client::ApiRefusal;
+use crate::formatting::{capitalize, with_code_spans};
 use crate::numbers;
-use crate::own_api::ApiRefusal;
 use actix_web::web::Query;
 use bytes::Bytes;
 pub use field::Field;
@@ -14,26 +14,26 @@ use std::cell::RefCell;
 
 /// The field that carries the browser's anti-forgery token.
 pub const TOKEN_FIELD: &str = "form";
-/// The field that carries the form's idempotency key: a second click is the same click.
-pub const ONCE_FIELD: &str = "once";
+/// The field that carries the form's idempotency key, which makes a double click harmless.
+pub const IDEMPOTENCY_FIELD: &str = "once";
 /// The field that the confirmation step adds.
 pub const CONFIRMED_FIELD: &str = "confirmed";
 const REQUIRED: &str = "This field is required.";
-/// Leaves room for a number within the 64 bytes of a run's name.
+/// Leaves room for a numeric suffix within the 64-byte limit of a run's name.
 const ID_BYTES_MAX: usize = 54;
 
-/// What somebody has filled in, or what a page proposes.
+/// Submitted or default values, with validation errors.
 #[derive(Clone, Debug, Default)]
 pub struct Form {
     fields: Vec<(String, String)>,
     /// The contents of uploads by field. The field's value is the file's name.
     files: Vec<(String, Bytes)>,
-    /// Field and message. The field of an error of the whole form is empty.
+    /// Pairs of field name and message. The name is empty for an error of the whole form.
     errors: RefCell<Vec<(String, String)>>,
 }
 
 impl Form {
-    pub fn of(pairs: &[(&str, &str)]) -> Form {
+    pub fn from_pairs(pairs: &[(&str, &str)]) -> Form {
         let fields = pairs.iter().map(|(name, value)| ((*name).to_owned(), (*value).to_owned()));
         Form { fields: fields.collect(), ..Form::default() }
     }
@@ -60,7 +60,7 @@ impl Form {
     }
 
     pub fn remove(&mut self, name: &str) {
-        self.fields.retain(|(own, _)| own != name);
+        self.fields.retain(|(key, _)| key != name);
     }
 
     #[allow(clippy::needless_pass_by_value, reason = "takes numbers and temporary strings")]
@@ -78,20 +78,20 @@ impl Form {
         fields.chain(self.files.iter().map(|(_, contents)| &contents[..]))
     }
 
-    /// A field without the space around it; empty if it was not filled in.
+    /// A field's trimmed value; empty if it was not filled in.
     pub fn text(&self, name: &str) -> &str {
-        self.fields.iter().find(|(own, _)| own == name).map_or("", |(_, value)| value.trim())
+        self.fields.iter().find(|(key, _)| key == name).map_or("", |(_, value)| value.trim())
     }
 
-    /// A field as it was filled in, with line ends as files have them; `None`: the form has no such field.
-    pub fn written(&self, name: &str) -> Option<String> {
-        let (_, value) = self.fields.iter().find(|(own, _)| own == name)?;
+    /// A field's untrimmed value with LF line endings; `None` if the form has no such field.
+    pub fn raw(&self, name: &str) -> Option<String> {
+        let (_, value) = self.fields.iter().find(|(key, _)| key == name)?;
         Some(value.replace("\r\n", "\n"))
     }
 
     /// Every value of a repeated field.
     pub fn all(&self, name: &str) -> Vec<&str> {
-        self.fields.iter().filter(|(own, _)| own == name).map(|(_, value)| value.trim()).collect()
+        self.fields.iter().filter(|(key, _)| key == name).map(|(_, value)| value.trim()).collect()
     }
 
     /// Whether a field is filled in or ticked.
@@ -101,20 +101,19 @@ impl Form {
 
     /// The name and the contents of an upload.
     pub fn file(&self, name: &str) -> Option<(&str, &[u8])> {
-        let (_, contents) = self.files.iter().find(|(own, _)| own == name)?;
+        let (_, contents) = self.files.iter().find(|(key, _)| key == name)?;
         Some((self.text(name), &contents[..]))
     }
 
-    /// The form's idempotency key.
-    pub fn once(&self) -> &str {
-        self.text(ONCE_FIELD)
+    pub fn idempotency_key(&self) -> &str {
+        self.text(IDEMPOTENCY_FIELD)
     }
 
     pub fn is_confirmed(&self) -> bool {
         self.has(CONFIRMED_FIELD)
     }
 
-    /// As [`Form::text`], and an empty field is an error.
+    /// Like [`Form::text`], but records an error if the field is empty.
     pub fn required(&self, name: &str) -> &str {
         if !self.has(name) {
             self.fail(name, REQUIRED);
@@ -122,16 +121,16 @@ impl Form {
         self.text(name)
     }
 
-    /// `None` if the field is empty or unreadable. The latter is an error.
+    /// `None` if the field is empty or invalid. An invalid value also records an error.
     pub fn number(&self, name: &str) -> Option<f64> {
-        self.has(name).then(|| numbers::parse(self.text(name)))?.map_err(|why| self.fail(name, why)).ok()
+        self.has(name).then(|| numbers::parse(self.text(name)))?.map_err(|error| self.fail(name, error)).ok()
     }
 
-    /// The same for a count.
-    pub fn whole(&self, name: &str) -> Option<u64> {
+    /// Like [`Form::number`], for a non-negative integer.
+    pub fn whole_number(&self, name: &str) -> Option<u64> {
         let number = self.has(name).then(|| numbers::parse_whole(self.text(name)))?;
         let count = |number| u64::try_from(number).map_err(|_| "Enter 0 or more.".to_owned());
-        number.and_then(count).map_err(|why| self.fail(name, why)).ok()
+        number.and_then(count).map_err(|error| self.fail(name, error)).ok()
     }
 
     /// Records an error of a field, or of the whole form if `name` is empty.
@@ -143,17 +142,18 @@ impl Form {
         }
     }
 
-    /// Records what the API refused. `fields` pairs a word of its messages with the field that such a message is about.
-    pub fn refuse(&self, refusal: &ApiRefusal, fields: &[(&str, &str)]) {
-        let errors = refusal.answer.mistakes.iter().filter(|one| &*one.severity == "error");
-        let mut messages: Vec<_> =
-            errors.map(|one| format!("{}. {}", sentence(&one.what), sentence(&one.fix))).collect();
+    /// Records an API error. `fields` maps a keyword in its messages to the field that should show them.
+    pub fn add_api_error(&self, error: &ApiRefusal, fields: &[(&str, &str)]) {
+        let errors = error.answer.mistakes.iter().filter(|diagnostic| &*diagnostic.severity == "error");
+        let mut messages: Vec<_> = errors
+            .map(|diagnostic| format!("{}. {}", capitalize(&diagnostic.what), capitalize(&diagnostic.fix)))
+            .collect();
         if messages.is_empty() {
-            messages.push(sentence(refusal.detail()));
+            messages.push(capitalize(error.detail()));
         }
         for message in messages {
             let lower = message.to_lowercase();
-            let field = fields.iter().find(|(word, _)| lower.contains(&word.to_lowercase()));
+            let field = fields.iter().find(|(keyword, _)| lower.contains(&keyword.to_lowercase()));
             self.fail(field.map_or("", |(_, field)| field), message);
         }
     }
@@ -164,13 +164,13 @@ impl Form {
 
     /// The first error of a field.
     pub fn error(&self, name: &str) -> Option<String> {
-        self.errors.borrow().iter().find(|(own, _)| own == name).map(|(_, message)| message.clone())
+        self.errors.borrow().iter().find(|(key, _)| key == name).map(|(_, message)| message.clone())
     }
 
     /// The summary of all errors, for the top of the form.
     pub fn errors(&self) -> Markup {
         let mut errors = self.errors.borrow().clone();
-        errors.dedup_by(|one, other| one.1 == other.1);
+        errors.dedup_by(|next, previous| next.1 == previous.1);
         html! {
             @if !errors.is_empty() {
                 div.notice.bad.errors role="alert" {
@@ -178,7 +178,7 @@ impl Form {
                     ul {
                         @for (name, message) in &errors {
                             @let message = if message == REQUIRED { "Fill in the required fields." } else { message.as_str() };
-                            li { @if name.is_empty() { (marked(message)) } @else { a href={ "#f-" (name) } { (marked(message)) } } }
+                            li { @if name.is_empty() { (with_code_spans(message)) } @else { a href={ "#f-" (name) } { (with_code_spans(message)) } } }
                         }
                     }
                 }
@@ -188,14 +188,15 @@ impl Form {
 
     /// The other fields as hidden inputs. A name in `except` that ends in `*` is a prefix.
     pub fn hidden(&self, except: &[&str]) -> Markup {
-        let is_left_out = |name: &str| {
-            let matches =
-                |own: &&str| own.strip_suffix('*').map_or(*own == name, |start| name.starts_with(start));
-            [TOKEN_FIELD, ONCE_FIELD, CONFIRMED_FIELD].contains(&name) || except.iter().any(matches)
+        let is_excluded = |name: &str| {
+            let matches = |pattern: &&str| {
+                pattern.strip_suffix('*').map_or(*pattern == name, |prefix| name.starts_with(prefix))
+            };
+            [TOKEN_FIELD, IDEMPOTENCY_FIELD, CONFIRMED_FIELD].contains(&name) || except.iter().any(matches)
         };
         html! {
             @for (name, value) in &self.fields {
-                @if !is_left_out(name) { input type="hidden" name=(name) value=(value); }
+                @if !is_excluded(name) { input type="hidden" name=(name) value=(value); }
             }
         }
     }
@@ -206,9 +207,9 @@ impl Form {
     }
 }
 
-/// A free id for something that a person has named: `Friday weekend push` becomes `friday-weekend-push`.
-pub fn id_from(name: &str, is_taken: impl Fn(&str) -> bool) -> String {
-    const LETTERS: [(&str, &str); 14] = [
+/// Derives an unused id from a name: `Friday weekend push` becomes `friday-weekend-push`.
+pub fn unique_slug(name: &str, is_taken: impl Fn(&str) -> bool) -> String {
+    const TRANSLITERATIONS: [(&str, &str); 14] = [
         ("äæ", "ae"),
         ("öøœ", "oe"),
         ("ü", "ue"),
@@ -224,10 +225,10 @@ pub fn id_from(name: &str, is_taken: impl Fn(&str) -> bool) -> String {
         ("úùû", "u"),
         ("źżž", "z"),
     ];
-    let ascii = LETTERS.iter().fold(name.to_lowercase(), |name, (letters, plain)| {
-        name.replace(|letter: char| letters.contains(letter), plain)
+    let ascii = TRANSLITERATIONS.iter().fold(name.to_lowercase(), |name, (letters, replacement)| {
+        name.replace(|ch: char| letters.contains(ch), replacement)
     });
-    let words = ascii.split(|letter: char| !letter.is_ascii_alphanumeric()).filter(|word| !word.is_empty());
+    let words = ascii.split(|ch: char| !ch.is_ascii_alphanumeric()).filter(|word| !word.is_empty());
     let mut stem = words.collect::<Vec<_>>().join("-");
     stem.truncate(ID_BYTES_MAX);
     let stem = if stem.is_empty() { "item" } else { stem.trim_end_matches('-') };
@@ -243,8 +244,8 @@ mod tests {
     use super::*;
 
     #[test]
-    fn any_name_gives_a_free_id() {
-        let check = |name: &str, expected: &str| assert_eq!(id_from(name, |id| id == "taken"), expected);
+    fn any_name_yields_an_unused_id() {
+        let check = |name: &str, expected: &str| assert_eq!(unique_slug(name, |id| id == "taken"), expected);
         check("Friday weekend push", "friday-weekend-push");
         check(" Grüße: 10 GB! ", "gruesse-10-gb");
         check("Taken", "taken-2");
@@ -256,7 +257,7 @@ mod tests {
     fn a_field_keeps_its_value_and_shows_its_error() {
         let form = Form::from_query("price=%22a+lot%22&budget=-1&rate=19%2C90");
         assert_eq!((form.number("rate"), form.number("none"), form.is_valid()), (Some(19.9), None, true));
-        assert_eq!((form.number("price"), form.whole("budget")), (None, None));
+        assert_eq!((form.number("price"), form.whole_number("budget")), (None, None));
         let field = form.field("price", "Price").number().into_string();
         assert!(field.contains("value=\"&quot;a lot&quot;\"") && field.contains("aria-invalid"), "{field}");
         assert!(form.errors().into_string().contains("href=\"#f-budget\""));

@@ -1,20 +1,20 @@
 //! The web console.
 //!
-//! Pages are API clients. They call the node's own routes as the signed-in user ([`own_api`]), so the API's permissions, masking
+//! Pages are API clients. They call the node's own routes as the signed-in user ([`api_client`]), so the API's permissions, masking
 //! and auditing apply. Only [`submission`] accesses the store directly.
 //!
-//! Reading order: the request context ([`visit`]), API calls ([`own_api`]), the [`layout`], the components ([`ui`], [`form`],
+//! Reading order: the request context ([`page_context`]), API calls ([`api_client`]), the [`layout`], the components ([`ui`], [`form`],
 //! [`table`], [`formatting`]), and a module for each menu item.
 
-mod own_api;
+mod api_client;
 mod formatting;
 mod layout;
 mod ui;
 mod form;
 mod table;
-mod moved;
+mod redirects;
 mod settings;
-mod visit;
+mod page_context;
 mod submission;
 mod assets;
 mod sign_in;
@@ -41,14 +41,14 @@ use actix_web::http::header::{
 };
 use actix_web::middleware::{Next, from_fn};
 use actix_web::{HttpResponse, web};
+use api_client::OwnApi;
 use node_web::feature::Feature;
 use node_web::page_session::CONSOLE_PREFIX;
-use own_api::OwnApi;
+use page_context::Visit;
 use std::rc::Rc;
-use visit::Visit;
 
-/// Nothing is loaded from elsewhere, no script stands in a page, and forms lead back to this node.
-const POLICY: &str = "default-src 'none'; style-src 'self'; script-src 'self'; img-src 'self' data:; connect-src 'self'; \
+/// The content security policy: no external resources, no inline scripts, and forms post only to this node.
+const DEFAULT_CSP: &str = "default-src 'none'; style-src 'self'; script-src 'self'; img-src 'self' data:; connect-src 'self'; \
                       frame-src 'self'; form-action 'self'; base-uri 'none'; frame-ancestors 'none'";
 const FRAME_OPTIONS: HeaderName = HeaderName::from_static("x-frame-options");
 
@@ -58,8 +58,8 @@ pub const FEATURE: Feature = Feature { pages: configure, ..Feature::NONE };
 fn configure(app: &mut web::ServiceConfig) {
     app.app_data(Rc::new(OwnApi::default()));
     let pages = web::scope(CONSOLE_PREFIX)
-        .route("", web::get().to(first_page))
-        .route("/", web::get().to(first_page))
+        .route("", web::get().to(start_page))
+        .route("/", web::get().to(start_page))
         .route("/assets/{name}", web::get().to(assets::show))
         .route("/sign-in", web::get().to(sign_in::ask))
         .route("/sign-in", web::post().to(sign_in::sign_in))
@@ -77,13 +77,13 @@ fn configure(app: &mut web::ServiceConfig) {
         .configure(audience::configure)
         .configure(playbook::configure)
         .configure(results::configure)
-        .configure(moved::configure)
+        .configure(redirects::configure)
         .default_service(web::to(no_such_page))
         .wrap(from_fn(settings::first_run::guide))
         .wrap(from_fn(show_errors))
         .wrap(from_fn(submission::redirect))
-        .wrap(from_fn(protect));
-    app.service(pages).route("/", web::get().to(async || layout::lead_to(CONSOLE_PREFIX)));
+        .wrap(from_fn(add_security_headers));
+    app.service(pages).route("/", web::get().to(async || layout::redirect_to(CONSOLE_PREFIX)));
 }
 
 /// Turns an error into a page.
@@ -95,23 +95,23 @@ async fn show_errors(
     let mut response = next.call(request).await?.map_into_boxed_body();
     let error = response.response().error().filter(|_| !response.status().is_redirection());
     if let Some(detail) = error.map(ToString::to_string)
-        && let Ok(visit) = Visit::of_anybody(response.request())
+        && let Ok(context) = Visit::of_anybody(response.request())
     {
-        let page = layout::error_page(&visit, response.status(), &detail);
+        let page = layout::error_page(&context, response.status(), &detail);
         response = response.into_response(page);
     }
     Ok(response)
 }
 
 /// Sets the security headers that a page has not set itself.
-async fn protect(
+async fn add_security_headers(
     request: ServiceRequest,
     next: Next<impl actix_web::body::MessageBody + 'static>,
 ) -> Result<ServiceResponse<actix_web::body::BoxBody>, actix_web::Error> {
     let mut response = next.call(request).await?.map_into_boxed_body();
     let headers = response.headers_mut();
     if !headers.contains_key(CONTENT_SECURITY_POLICY) {
-        headers.insert(CONTENT_SECURITY_POLICY, HeaderValue::from_static(POLICY));
+        headers.insert(CONTENT_SECURITY_POLICY, HeaderValue::from_static(DEFAULT_CSP));
         headers.insert(FRAME_OPTIONS, HeaderValue::from_static("DENY"));
     }
     if !headers.contains_key(CACHE_CONTROL) {
@@ -122,14 +122,18 @@ async fn protect(
     Ok(response)
 }
 
-async fn first_page(visit: Visit) -> HttpResponse {
+async fn start_page(context: Visit) -> HttpResponse {
     let detail = "Your role can use no page of the console. Sign in with a token of a person's role.";
-    match layout::first_path(&visit) {
-        Some(path) => layout::lead_to(&path),
-        None => layout::error_page(&visit, StatusCode::FORBIDDEN, detail),
+    match layout::start_path(&context) {
+        Some(path) => layout::redirect_to(&path),
+        None => layout::error_page(&context, StatusCode::FORBIDDEN, detail),
     }
 }
 
-async fn no_such_page(visit: Visit) -> HttpResponse {
-    layout::error_page(&visit, StatusCode::NOT_FOUND, "There is no page at this address. It may be mistyped.")
+async fn no_such_page(context: Visit) -> HttpResponse {
+    layout::error_page(
+        &context,
+        StatusCode::NOT_FOUND,
+        "There is no page at this address. It may be mistyped.",
+    )
 }

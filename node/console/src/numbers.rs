@@ -1,4 +1,4 @@
-//! Numbers as people type them, with a decimal point or a decimal comma. Input with two readings is refused, never guessed.
+//! Parses user-entered numbers, with a decimal point or a decimal comma. Ambiguous input is rejected, never guessed.
 
 use node_tables::numbers::{Decimal, read_number};
 
@@ -8,13 +8,13 @@ const WHOLE_MAX: f64 = 9e15;
 /// Reads `19,90`, `19.90`, `1.234,50` and `10 000`.
 ///
 /// # Errors
-/// A message for the field: the text is no number, or is ambiguous like `10.000`.
+/// A message for the field: the text is not a number, or is ambiguous like `10.000`.
 pub fn parse(text: &str) -> Result<f64, String> {
     let text = text.trim();
-    match readings(text) {
+    match interpretations(text) {
         [Some(point), Some(comma)] if point != comma => {
             let (large, small) = if point.abs() > comma.abs() { (point, comma) } else { (comma, point) };
-            Err(format!("“{text}” can mean {large} or {small}. Write {large} or {}.", editable(small)))
+            Err(format!("“{text}” can mean {large} or {small}. Write {large} or {}.", to_input_value(small)))
         }
         [Some(number), _] | [_, Some(number)] => Ok(number),
         _ if text.is_empty() => Err("Enter a number.".to_owned()),
@@ -22,10 +22,10 @@ pub fn parse(text: &str) -> Result<f64, String> {
     }
 }
 
-/// Reads a count. Nobody writes one with three decimals, so `10.000` and `10,000` are ten thousand.
+/// Parses an integer. Here `10.000` and `10,000` are unambiguous, and mean ten thousand.
 pub fn parse_whole(text: &str) -> Result<i64, String> {
     let text = text.trim();
-    match readings(text).into_iter().flatten().max_by(|a, b| a.abs().total_cmp(&b.abs())) {
+    match interpretations(text).into_iter().flatten().max_by(|a, b| a.abs().total_cmp(&b.abs())) {
         Some(number) if number.abs() >= WHOLE_MAX => Err(format!("“{text}” is too large.")),
         Some(number) if number.fract() == 0.0 => Ok(number as i64),
         None if text.is_empty() => Err("Enter a whole number.".to_owned()),
@@ -34,12 +34,12 @@ pub fn parse_whole(text: &str) -> Result<i64, String> {
 }
 
 /// A number as the value of an input, such that [`parse`] reads it back.
-pub fn editable(number: f64) -> String {
+pub fn to_input_value(number: f64) -> String {
     let text = number.to_string();
-    if readings(&text)[1].is_some_and(|other| other != number) { text + "0" } else { text }
+    if interpretations(&text)[1].is_some_and(|other| other != number) { text + "0" } else { text }
 }
 
-fn readings(text: &str) -> [Option<f64>; 2] {
+fn interpretations(text: &str) -> [Option<f64>; 2] {
     [Decimal::Point, Decimal::Comma]
         .map(|decimal| read_number(text, decimal)?.parse().ok().filter(|number: &f64| number.is_finite()))
 }
@@ -49,7 +49,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_typed_number_has_one_reading_or_is_refused() {
+    fn ambiguous_numbers_are_rejected() {
         for text in ["19,90", "19.90", " 19.9 ", "19,9000"] {
             assert_eq!(parse(text), Ok(19.9), "{text}");
         }
@@ -62,7 +62,7 @@ mod tests {
             assert!(parse(text).is_err(), "{text}");
         }
         for number in [1.125, -10.001, 0.125, 19.9, 10_000.0] {
-            assert_eq!(parse(&editable(number)), Ok(number));
+            assert_eq!(parse(&to_input_value(number)), Ok(number));
         }
     }
 

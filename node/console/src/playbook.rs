@@ -25,8 +25,8 @@ pub(crate) mod partner;
 mod proposal;
 mod findings;
 
-use crate::own_api::ApiRefusal;
-use crate::visit::Visit;
+use crate::api_client::ApiRefusal;
+use crate::page_context::Visit;
 use actix_web::web;
 use node_api::url::encode;
 use node_web::access::rights::Right;

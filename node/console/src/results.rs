@@ -17,10 +17,10 @@ mod winner;
 
 pub use lift::{lift_card, net_value};
 
-use crate::formatting::{decimals, plain, sentence};
-use crate::own_api::ApiRefusal;
+use crate::api_client::ApiRefusal;
+use crate::formatting::{capitalize, format_decimal, humanize};
+use crate::page_context::Visit;
 use crate::ui::{self, Header};
-use crate::visit::Visit;
 use actix_web::web;
 use maud::{Markup, html};
 use node_api::report::{KpisAnswer, KpisQuery, ResultsAnswer, ResultsQuery};
@@ -92,22 +92,25 @@ async fn report_of(
 }
 
 fn label(id: &str) -> String {
-    sentence(&plain(id))
+    capitalize(&humanize(id))
 }
 
 /// An estimate in the tenant's currency: without cents from 10 on.
 fn money(visit: &Visit, amount: f64) -> String {
     let currency = visit.formatter.playbook().map_or("", |playbook| &playbook.tenant.currency);
-    format!("{currency}\u{a0}{}", decimals(amount, if (0.005..10.0).contains(&amount.abs()) { 2 } else { 0 }))
+    format!(
+        "{currency}\u{a0}{}",
+        format_decimal(amount, if (0.005..10.0).contains(&amount.abs()) { 2 } else { 0 })
+    )
 }
 
 /// A share with one decimal, so that a difference of two can be followed.
 fn rate(share: f64) -> String {
-    format!("{}\u{a0}%", decimals(share * 100.0, 1))
+    format!("{}\u{a0}%", format_decimal(share * 100.0, 1))
 }
 
 /// A difference with its sign.
 fn signed(number: f64, places: usize) -> String {
-    let shown = decimals(number, places);
-    if number > 0.0 && shown != decimals(0.0, places) { format!("+{shown}") } else { shown }
+    let shown = format_decimal(number, places);
+    if number > 0.0 && shown != format_decimal(0.0, places) { format!("+{shown}") } else { shown }
 }

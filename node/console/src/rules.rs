@@ -7,11 +7,11 @@ mod rows;
 mod words;
 mod view;
 
+use crate::api_client::ApiRefusal;
 use crate::audience::reach;
 use crate::form::Form;
-use crate::own_api::ApiRefusal;
+use crate::page_context::Visit;
 use crate::playbook::partner;
-use crate::visit::Visit;
 use actix_web::{HttpResponse, web};
 use maud::{Markup, html};
 use node_api::campaign::ReachBody;

@@ -1,7 +1,7 @@
 //! Samples customers page by page, within a time limit.
 
-use crate::formatting::grouped;
-use crate::own_api::ApiRefusal;
+use crate::api_client::ApiRefusal;
+use crate::formatting::format_count;
 
 use node_api::cursor::parse_store_cursor;
 use node_web::sample::should_continue;
@@ -26,7 +26,7 @@ impl Looked {
     /// How many people there are of whom so many were seen.
     pub fn people(self, seen: u64) -> String {
         let people = |count: u64| {
-            if count == 1 { "1 person".to_owned() } else { format!("{} people", grouped(count)) }
+            if count == 1 { "1 person".to_owned() } else { format!("{} people", format_count(count)) }
         };
         match self.share.filter(|share| *share > 0.0 && !self.is_all()) {
             Some(share) => format!("about {}", people((seen as f64 / share).round() as u64)),

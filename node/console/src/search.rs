@@ -1,11 +1,11 @@
 //! One search over offers, campaigns, journeys, audiences and customers, each for the roles that may open it.
 
-use crate::formatting::{grouped, plain, sentence};
-use crate::layout::{Place, refusal};
-use crate::own_api::ApiRefusal;
+use crate::api_client::ApiRefusal;
+use crate::formatting::{capitalize, format_count, humanize};
+use crate::layout::{MenuItem, error_notice};
+use crate::page_context::Visit;
 use crate::playbook::{journey_path, offer_path};
 use crate::ui::{self, Header};
-use crate::visit::Visit;
 use crate::{audience, campaigns};
 use actix_web::HttpResponse;
 use maud::{Markup, html};
@@ -60,12 +60,12 @@ pub async fn page(visit: Visit) -> Result<HttpResponse, ApiRefusal> {
             @for (kind, hits) in &groups {
                 @match hits {
                     Ok(hits) => { (ui::card(kind, list(hits))) }
-                    Err(why) => { (refusal(kind, why)) }
+                    Err(why) => { (error_notice(kind, why)) }
                 }
             }
         }
     };
-    Ok(visit.page("Search", Place::Nowhere, &body))
+    Ok(visit.page("Search", MenuItem::NoItem, &body))
 }
 
 async fn find(visit: &Visit, query: &str) -> Vec<(&'static str, Result<Vec<Hit>, ApiRefusal>)> {
@@ -93,7 +93,7 @@ async fn find(visit: &Visit, query: &str) -> Vec<(&'static str, Result<Vec<Hit>,
         });
         groups.push(("Campaign drafts", hits));
     }
-    let journeys = playbook.journeys.iter().map(|journey| (&*journey.id, sentence(&plain(&journey.id))));
+    let journeys = playbook.journeys.iter().map(|journey| (&*journey.id, capitalize(&humanize(&journey.id))));
     groups.push(("Journeys", Ok(matching(query, journeys, journey_path))));
     if visit.may(Right::Count) {
         let audiences = playbook.audiences.keys().map(|id| (&**id, audience::title(visit, id)));
@@ -129,7 +129,7 @@ fn list(hits: &[Hit]) -> Markup {
             }
         }
         @if hits.len() > LISTED_MAX {
-            p.quiet { (grouped((hits.len() - LISTED_MAX) as u64)) " more. Add a word to narrow the search." }
+            p.quiet { (format_count((hits.len() - LISTED_MAX) as u64)) " more. Add a word to narrow the search." }
         }
     }
 }

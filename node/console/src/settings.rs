@@ -4,10 +4,10 @@ pub mod first_run;
 pub mod test_recipients;
 pub mod tokens;
 
-use crate::layout::Place;
-use crate::own_api::ApiRefusal;
+use crate::api_client::ApiRefusal;
+use crate::layout::MenuItem;
+use crate::page_context::Visit;
 use crate::ui::{self, Header};
-use crate::visit::Visit;
 use actix_web::{HttpResponse, web};
 use maud::{Markup, html};
 use node_web::access::rights::Right;
@@ -58,7 +58,7 @@ async fn show(visit: Visit) -> Result<HttpResponse, ApiRefusal> {
             ul { @for right in Right::ALL { @if visit.may(*right) { li { (right.description().replace('`', "")) } } } }
         }
     };
-    Ok(visit.page("Settings", Place::Settings, &body))
+    Ok(visit.page("Settings", MenuItem::Settings, &body))
 }
 
 fn right_for(part: &str) -> Right {

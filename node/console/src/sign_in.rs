@@ -1,10 +1,10 @@
 //! Signing in with a token or at the provider of single sign-on, and out again.
 
+use crate::api_client::ApiRefusal;
 use crate::layout;
-use crate::layout::Place;
-use crate::own_api::ApiRefusal;
+use crate::layout::MenuItem;
+use crate::page_context::Visit;
 use crate::ui::{self, Tone};
-use crate::visit::Visit;
 use actix_web::http::{Method, StatusCode};
 use actix_web::{HttpRequest, HttpResponse, web};
 use maud::{Markup, html};
@@ -88,7 +88,7 @@ pub async fn sign_out(request: HttpRequest, payload: web::Payload) -> Result<Htt
         sign_on.revoke(&session.refresh_token).await;
     }
     page_session::replace(&request, Session::default());
-    Ok(layout::lead_to(&format!("{CONSOLE_PREFIX}/sign-in")))
+    Ok(layout::redirect_to(&format!("{CONSOLE_PREFIX}/sign-in")))
 }
 
 /// `GET /console/sign-in/provider`: sends the browser to the provider of single sign-on.
@@ -99,12 +99,12 @@ pub async fn depart(
     let visit = Visit::of_anybody(&request)?;
     let to = query.to.as_deref().unwrap_or_default();
     let Some(sign_on) = &visit.core.sign_on else {
-        return Ok(layout::lead_to(&format!("{CONSOLE_PREFIX}/sign-in")));
+        return Ok(layout::redirect_to(&format!("{CONSOLE_PREFIX}/sign-in")));
     };
     let secret = || new_secret().map_err(|why| ApiRefusal::ours(&why));
     let (state, proof) = (secret()?, secret()?);
     let response = match sign_on.sign_in_url(&back_to(&visit), &state, &proof).await {
-        Ok(url) => layout::lead_to(&url),
+        Ok(url) => layout::redirect_to(&url),
         Err(why) => return Ok(failed(&visit, to, TokenError::Unavailable(why))),
     };
     Ok(visit.with_cookie(UNDER_WAY, &format!("{state}.{proof}.{}", encode(to)), response))
@@ -169,7 +169,7 @@ fn signed_in(visit: &Visit, session: Session, to: &str) -> HttpResponse {
     // Never to another site.
     let to = if is_page(to.split('?').next().unwrap_or_default()) { to } else { CONSOLE_PREFIX };
     page_session::replace(&visit.request, session);
-    layout::lead_to(to)
+    layout::redirect_to(to)
 }
 
 fn form(visit: &Visit, to: &str, error: Option<&str>) -> Markup {
@@ -196,5 +196,5 @@ fn form(visit: &Visit, to: &str, error: Option<&str>) -> Markup {
             }
         }
     };
-    layout::page(visit, "Sign in", Place::Nowhere, &body)
+    layout::page(visit, "Sign in", MenuItem::NoItem, &body)
 }

@@ -4,10 +4,10 @@
 //! a customer or a new token, so it is encrypted with a key that only the browser has. While the store is unavailable, forms are
 //! answered directly: an operator may need them most then.
 
+use crate::api_client::ApiRefusal;
 use crate::form::Form;
 use crate::layout;
-use crate::own_api::ApiRefusal;
-use crate::visit::{NOTICE, Visit};
+use crate::page_context::{NOTICE, Visit};
 use actix_web::body::{BoxBody, MessageBody};
 use actix_web::dev::{ServiceRequest, ServiceResponse};
 use actix_web::error::ErrorInternalServerError;
@@ -67,7 +67,7 @@ pub async fn redirect(
     next: Next<impl MessageBody + 'static>,
 ) -> Result<ServiceResponse<BoxBody>, actix_web::Error> {
     if request.method() == Method::GET
-        && let Some(id) = Form::from_query(request.query_string()).written(PARAMETER)
+        && let Some(id) = Form::from_query(request.query_string()).raw(PARAMETER)
     {
         let response = Box::pin(show(Visit::of_anybody(request.request())?, &id)).await;
         return Ok(request.into_response(response));
@@ -81,11 +81,11 @@ pub async fn redirect(
 
 /// Fails if this form has been submitted with the same values before, which [`redirect`] turns into the first result.
 pub async fn claim(visit: &Visit, form: &Form) -> Result<(), ApiRefusal> {
-    if form.once().is_empty() || !visit.has_session() {
+    if form.idempotency_key().is_empty() || !visit.has_session() {
         return Ok(());
     }
     // A confirmation carries the idempotency key of the form that it confirms.
-    let name = format!("{} {} {}", visit.request.path(), form.once(), form.is_confirmed());
+    let name = format!("{} {} {}", visit.request.path(), form.idempotency_key(), form.is_confirmed());
     let key = format!("console-form:{}", hex::encode(visit.sign([name.as_bytes()])));
     let own = Claim { digest: hex::encode(visit.sign(form.contents())), response_id: new_id()? };
     for _ in 0..POLLS_MAX {
@@ -167,7 +167,11 @@ fn lead_to_stored(visit: &Visit, id: &str) -> HttpResponse {
     let own = format!("{PARAMETER}={id}");
     let others = visit.request.query_string().split('&');
     let others = others.filter(|pair| !pair.is_empty() && pair.split('=').next() != Some(PARAMETER));
-    layout::lead_to(&format!("{}?{}", visit.request.path(), Vec::from_iter(others.chain([&*own])).join("&")))
+    layout::redirect_to(&format!(
+        "{}?{}",
+        visit.request.path(),
+        Vec::from_iter(others.chain([&*own])).join("&")
+    ))
 }
 
 /// Returns whether the response was stored.

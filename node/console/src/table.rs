@@ -6,9 +6,9 @@
 mod cell;
 
 use crate::form::Form;
-use crate::formatting::grouped;
+use crate::formatting::format_count;
+use crate::page_context::Visit;
 use crate::ui::{self, Tone};
-use crate::visit::Visit;
 use actix_web::http::Method;
 pub use cell::Cell;
 use maud::{Markup, html};
@@ -172,7 +172,7 @@ impl Grid<'_> {
                 }
                 @if count > page_rows {
                     div.pager {
-                        span { (grouped(start as u64 + 1)) "–" (grouped(end as u64)) " of " (grouped(count as u64)) }
+                        span { (format_count(start as u64 + 1)) "–" (format_count(end as u64)) " of " (format_count(count as u64)) }
                         @for (label, to, is_there) in [("Previous", page - 1, page > 1), ("Next", page + 1, end < count)] {
                             @if let Some(href) = view.with("page", &to.to_string()).filter(|_| is_there) {
                                 a.button.small href=(href) data-table { (label) }
@@ -264,7 +264,7 @@ impl Grid<'_> {
                         div.filter {
                             @for (status, count) in [("", listed)].iter().chain(statuses) {
                                 a href=[view.with("status", status)] data-table aria-current=[(*status == chosen).then_some("true")] {
-                                    (if status.is_empty() { "All" } else { *status }) " " span { (grouped(*count)) }
+                                    (if status.is_empty() { "All" } else { *status }) " " span { (format_count(*count)) }
                                 }
                             }
                         }

@@ -1,7 +1,7 @@
 //! An uploaded table with its first rows. It travels from step to step in a hidden field, so it is chosen only once.
 
 use crate::form::Form;
-use crate::formatting::sentence;
+use crate::formatting::capitalize;
 use crate::ui;
 use actix_web::web;
 use base64::prelude::{BASE64_URL_SAFE_NO_PAD, Engine};
@@ -118,7 +118,7 @@ pub async fn off_thread<T: Send + 'static>(
     read: impl FnOnce() -> Result<T, TableError> + Send + 'static,
 ) -> Option<T> {
     let result = web::block(read).await.unwrap_or_else(|error| Err(io::Error::other(error).into()));
-    result.map_err(|error| form.fail(field, format!("{}.", sentence(&error.to_string())))).ok()
+    result.map_err(|error| form.fail(field, format!("{}.", capitalize(&error.to_string())))).ok()
 }
 
 fn pack(bytes: &[u8]) -> Result<String, TableError> {

@@ -1,11 +1,11 @@
 //! What uses an item of the playbook, and what a change would break.
 
-use crate::formatting::{many, plain, sentence};
-use crate::layout::refusal;
-use crate::own_api::ApiRefusal;
+use crate::api_client::ApiRefusal;
+use crate::formatting::{capitalize, humanize, pluralize};
+use crate::layout::error_notice;
+use crate::page_context::Visit;
 use crate::playbook::{journey_path, offer_path};
 use crate::ui::{self, Tone};
-use crate::visit::Visit;
 use crate::{audience, campaigns, results};
 use maud::{Markup, html};
 use node_api::uses::{Breakage, ItemUses, NEW_PHASE, UsedSection, UsesAnswer, UsesQuery};
@@ -28,7 +28,7 @@ pub(crate) async fn load(
 
 pub(crate) async fn card(visit: &Visit, section: UsedSection, id: &str) -> Markup {
     let uses = load(visit, section, Some(id)).await;
-    ui::card("Used by", uses.map_or_else(|why| refusal("The list", &why), |uses| list(uses.get(id))))
+    ui::card("Used by", uses.map_or_else(|why| error_notice("The list", &why), |uses| list(uses.get(id))))
 }
 
 pub(crate) fn list(uses: Option<&ItemUses>) -> Markup {
@@ -37,10 +37,10 @@ pub(crate) fn list(uses: Option<&ItemUses>) -> Markup {
     html! {
         ul.plain {
             @for user in uses.used_by.iter().take(SHOWN_MAX) {
-                li.row { (link(&user.kind, &user.id, &user.title)) (ui::badge(&sentence(&plain(&user.kind)), Tone::Neutral)) }
+                li.row { (link(&user.kind, &user.id, &user.title)) (ui::badge(&capitalize(&humanize(&user.kind)), Tone::Neutral)) }
             }
         }
-        @if others > 0 { p.quiet { "And " (many(others, "other")) "." } }
+        @if others > 0 { p.quiet { "And " (pluralize(others, "other")) "." } }
     }
 }
 
@@ -55,7 +55,7 @@ pub(crate) fn breaks(breaks: &[Breakage]) -> Markup {
             (ui::notice(Tone::Warn, html! {
                 strong { "This change would break:" }
                 ul { @for one in breaks {
-                    li { (sentence(&one.kind)) " " (link(&one.kind, &one.id, &one.title)) ". " (sentence(&one.text)) "." }
+                    li { (capitalize(&one.kind)) " " (link(&one.kind, &one.id, &one.title)) ". " (capitalize(&one.text)) "." }
                 } }
             }))
         }

@@ -1,15 +1,15 @@
 //! Creating, editing, archiving and tracking an audience. Each is a change of the playbook.
 
 use super::{is_tracked, lookalikes, membership_rule, path, title};
+use crate::api_client::ApiRefusal;
 use crate::campaigns::plan;
 use crate::form::{self, Form};
-use crate::formatting::{channel, plain, sentence};
-use crate::layout::{Place, lead_to};
-use crate::own_api::ApiRefusal;
+use crate::formatting::{capitalize, channel, humanize};
+use crate::layout::{MenuItem, redirect_to};
+use crate::page_context::Visit;
 use crate::playbook::change::{self, Change};
 use crate::rules::RuleField;
 use crate::ui::{self, Header, Tone};
-use crate::visit::Visit;
 use actix_web::{HttpResponse, web};
 use maud::{Markup, html};
 use node_api::playbook_edit::ItemEdit;
@@ -47,7 +47,7 @@ pub(super) async fn save(context: Visit, payload: web::Payload) -> Result<HttpRe
     let (id, form) = (context.request.match_info().get("id"), context.read_form(payload).await?);
     let rule = RuleField::read(&context, "rule", &form);
     if let ("lookalikes", Ok(Some(rule))) = (form.text("do"), rule.rule()) {
-        return Ok(lead_to(&lookalikes::path(&rule)));
+        return Ok(redirect_to(&lookalikes::path(&rule)));
     }
     if change::is_submitted(&form)
         && !rule.is_editing()
@@ -92,7 +92,7 @@ async fn submit(
         };
         context.formatter.playbook().is_some_and(has_id)
     };
-    let id = edited.map_or_else(|| form::id_from(name, is_taken), str::to_owned);
+    let id = edited.map_or_else(|| form::unique_slug(name, is_taken), str::to_owned);
     let (verb, mut edits) = match edited {
         Some(_) => ("Change", vec![ItemEdit::replace(SECTION, &id, item)]),
         None => ("Create", vec![ItemEdit::create(SECTION, &id, item)]),
@@ -106,7 +106,7 @@ async fn submit(
         Err(rejected) => {
             match rejected.at(&format!("{SECTION}.{id}.match")) {
                 Some(error) => form.fail("rule", error),
-                None => form.refuse(rejected.refusal(), &[]),
+                None => form.add_api_error(rejected.refusal(), &[]),
             }
             Ok(None)
         }
@@ -137,7 +137,7 @@ pub(super) async fn apply_action(
         _ => edits.push(tracking_edit(&id)),
     }
     edits.extend((verb != "track").then(|| ItemEdit::replace(SECTION, &id, item)));
-    let summary = format!("{} audience {}", sentence(&verb), title(&context, &id));
+    let summary = format!("{} audience {}", capitalize(&verb), title(&context, &id));
     change::submit_or_fail(&context, &form, Change { summary, edits, done: path(&id) }).await
 }
 
@@ -178,7 +178,7 @@ async fn page(
         div {
             (form.field("title", "Name").required().placeholder("Young prepaid customers").text())
             @if id.is_none() && can_track(context, "") {
-                (form.field("track", "Track in reports").hint("Break report figures down by this audience.").check())
+                (form.field("track", "Track in reports").hint("Break report figures down by this audience.").checkbox())
             }
         }
     };
@@ -203,16 +203,17 @@ async fn page(
             }
         }
     };
-    context.form_page(&heading, Place::Audiences, &body, form)
+    context.form_page(&heading, MenuItem::Audiences, &body, form)
 }
 
 /// The fields that parameterise the live reach estimate. They are not saved.
 fn reach_fields(playbook: &Playbook, form: &Form) -> Markup {
-    let channels = plan::channels(playbook).into_iter().rev().map(|name| (name, sentence(&channel(name))));
+    let channels = plan::channels(playbook).into_iter().rev().map(|name| (name, capitalize(&channel(name))));
     let offers = playbook.offers.iter().filter(|offer| *offer.purpose == *"marketing").take(OFFERS_MAX);
     let mut offers: Vec<(&str, &str)> = offers.map(|offer| (&*offer.id, &*offer.title)).collect();
     offers.sort_by_key(|(_, title)| *title);
-    let use_cases = playbook.use_cases.iter().map(|use_case| (&*use_case.id, sentence(&plain(&use_case.id))));
+    let use_cases =
+        playbook.use_cases.iter().map(|use_case| (&*use_case.id, capitalize(&humanize(&use_case.id))));
     html! {
         div {
             (form.field("channel", "Channel").select(channels))

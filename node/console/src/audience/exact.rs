@@ -1,8 +1,8 @@
 //! An exact count: starts the job, and polls it for about a second per request. Each response links to the next poll.
 
-use crate::formatting::{grouped, many, percent};
-use crate::own_api::ApiRefusal;
-use crate::visit::Visit;
+use crate::api_client::ApiRefusal;
+use crate::formatting::{format_count, percent, pluralize};
+use crate::page_context::Visit;
 use actix_web::{HttpResponse, web};
 use maud::html;
 use node_api::count::{CountAnswer, CountBody};
@@ -44,12 +44,12 @@ pub(super) async fn show(context: Visit, query: web::Query<ExactQuery>) -> Resul
         p data-next=[(job.state == ScanState::Running).then_some(&next)] role="status" {
             @match (job.state, count) {
                 (ScanState::Complete, Some(count)) => {
-                    strong { (grouped(count)) } " customers"
-                    @if rounded { " of " (many(job.walked, "customer")) ", rounded because the rule reads a private attribute." }
-                    @else { " exactly, of " (many(job.walked, "customer")) "." }
+                    strong { (format_count(count)) } " customers"
+                    @if rounded { " of " (pluralize(job.walked, "customer")) ", rounded because the rule reads a private attribute." }
+                    @else { " exactly, of " (pluralize(job.walked, "customer")) "." }
                 }
                 (ScanState::Running, _) => {
-                    @if let Some(count) = count { strong { (grouped(count)) } " customers so far. " }
+                    @if let Some(count) = count { strong { (format_count(count)) } " customers so far. " }
                     (percent(job.progress)) " are counted. " a href=(next) { "Refresh" }
                 }
                 _ => { "The count was cancelled." }

@@ -1,12 +1,12 @@
 //! Lookalikes of an audience: what its customers have in common, and how many others share that.
 
-use crate::formatting::{many, percent, sentence};
-use crate::layout::Place;
-use crate::own_api::ApiRefusal;
+use crate::api_client::ApiRefusal;
+use crate::formatting::{capitalize, percent, pluralize};
+use crate::layout::MenuItem;
+use crate::page_context::Visit;
 use crate::rules;
 use crate::sample::Looked;
 use crate::ui::{self, Header};
-use crate::visit::Visit;
 use actix_web::HttpResponse;
 use learning::lookalike::SEEDS_MIN;
 use maud::html;
@@ -36,20 +36,20 @@ pub(super) async fn show(context: Visit) -> Result<HttpResponse, ApiRefusal> {
             }
             (ui::card("What they have in common", html! {
                 ul { @for (index, group) in result.groups.iter().enumerate() {
-                    li { @if index > 0 { "Or " bdi { (group) } } @else { bdi { (sentence(group)) } } }
+                    li { @if index > 0 { "Or " bdi { (group) } } @else { bdi { (capitalize(group)) } } }
                 } }
                 (ui::link_button(&builder(lookalike_rule), "Use as a new audience", "primary"))
             }))
         } @else if seed_count < SEEDS_MIN as u64 {
-            @let text = format!("The sample has {} of this audience, and it takes {SEEDS_MIN}. Widen the conditions.", many(seed_count, "customer"));
+            @let text = format!("The sample has {} of this audience, and it takes {SEEDS_MIN}. Widen the conditions.", pluralize(seed_count, "customer"));
             (ui::card("", ui::empty("Too few customers to compare", &text, "")))
         } @else {
             (ui::card("", ui::empty("Nothing sets them apart", "In all other attributes they are like everybody else.", "")))
         }
         p.quiet.small {
-            "From " (many(coverage.walked, "customer")) ". Private attributes, those of your own conditions, and customers "
+            "From " (pluralize(coverage.walked, "customer")) ". Private attributes, those of your own conditions, and customers "
             "without consent to profiling are not compared."
         }
     };
-    Ok(context.page("Lookalikes", Place::Audiences, &body))
+    Ok(context.page("Lookalikes", MenuItem::Audiences, &body))
 }

@@ -1,10 +1,10 @@
 //! The members of a list audience: page by page, or all of them as a file.
 
 use super::{path, title};
-use crate::layout::Place;
-use crate::own_api::ApiRefusal;
+use crate::api_client::ApiRefusal;
+use crate::layout::MenuItem;
+use crate::page_context::Visit;
 use crate::ui::{self, Header};
-use crate::visit::Visit;
 use actix_web::http::header::CONTENT_DISPOSITION;
 use actix_web::{HttpResponse, web};
 use bytes::Bytes;
@@ -26,7 +26,7 @@ const SCAN_MAX: Duration = Duration::from_secs(2);
 
 /// `GET /console/audiences/id/{id}/members[?cursor=CURSOR]`
 pub(super) async fn show(context: Visit, id: web::Path<String>) -> Result<HttpResponse, ApiRefusal> {
-    let (started, mut cursor, mut members) = (Instant::now(), context.query().written("cursor"), Vec::new());
+    let (started, mut cursor, mut members) = (Instant::now(), context.query().raw("cursor"), Vec::new());
     loop {
         let page = read(&context, &id, cursor).await?;
         members.extend(page.customers);
@@ -46,7 +46,7 @@ pub(super) async fn show(context: Visit, id: web::Path<String>) -> Result<HttpRe
     };
     let download = html! { a.button download href={ (path(&id)) "/members.csv" } { "Download all as CSV" } };
     let header = Header::new("Members").back(&title(&context, &id), &path(&id)).actions(download);
-    Ok(context.page("Members", Place::Audiences, &html! { (header) (ui::card("", list)) }))
+    Ok(context.page("Members", MenuItem::Audiences, &html! { (header) (ui::card("", list)) }))
 }
 
 /// `GET /console/audiences/id/{id}/members.csv`. A page that fails aborts the download, so a saved file is complete.

@@ -1,12 +1,12 @@
 //! Estimates how many customers a rule selects and how many of them a message would reach. A small customer base is counted exactly, and a
 //! large one is sampled.
 
+use crate::api_client::ApiRefusal;
 use crate::campaigns::plan::channels;
-use crate::formatting::{grouped, many, percent, sentence};
-use crate::own_api::ApiRefusal;
+use crate::formatting::{capitalize, format_count, percent, pluralize};
+use crate::page_context::Visit;
 use crate::sample::{Looked, scan};
 use crate::ui::{self, Tone};
-use crate::visit::Visit;
 use maud::{Markup, html};
 use node_api::audience::AudienceSizeAnswer;
 use node_api::campaign::{ReachBody, ReachPage, audience_rule};
@@ -62,7 +62,7 @@ impl Sample {
 
     /// The audience's size, formatted for display.
     pub fn format_audience_size(&self) -> String {
-        self.list_size.map_or_else(|| self.format_estimate(self.totals.customers), grouped)
+        self.list_size.map_or_else(|| self.format_estimate(self.totals.customers), format_count)
     }
 
     /// The sampled share of the audience. No estimate exceeds the size of a list.
@@ -73,8 +73,8 @@ impl Sample {
 
     fn format_count(&self, observed: u64) -> String {
         match self.share() {
-            _ if self.is_complete() => grouped(observed),
-            Some(share) => format!("about {}", grouped(extrapolate(observed, share))),
+            _ if self.is_complete() => format_count(observed),
+            Some(share) => format!("about {}", format_count(extrapolate(observed, share))),
             None => {
                 format!("{} of all", percent(Share { count: observed, total: self.coverage.walked }.rate()))
             }
@@ -84,7 +84,7 @@ impl Sample {
     fn bounds(&self, observed: u64) -> Option<String> {
         let share = self.coverage.share.filter(|share| *share > 0.0 && !self.is_complete())?;
         let (low, high) = bounds(observed, share, self.list_size);
-        Some(format!("{} to {}", grouped(low), grouped(high)))
+        Some(format!("{} to {}", format_count(low), format_count(high)))
     }
 }
 
@@ -130,7 +130,7 @@ async fn size_of_list(context: &Visit, id: &str) -> Result<Option<AudienceSizeAn
 /// The size of an audience, without evaluating offers for its members.
 pub(super) async fn size(context: &Visit, id: &str) -> Result<String, ApiRefusal> {
     if let Some(list) = size_of_list(context, id).await? {
-        return Ok(match list.size.map(grouped) {
+        return Ok(match list.size.map(format_count) {
             Some(size) if list.counting => format!("{size}, being recounted"),
             size => size.unwrap_or_else(|| "Being counted".to_owned()),
         });
@@ -171,7 +171,7 @@ pub fn panel(context: &Visit, sample: &Sample) -> Markup {
     let mut reasons: Vec<(&String, &u64)> = totals.out.iter().collect();
     reasons.sort_by_key(|(_, count)| std::cmp::Reverse(**count));
     let bar = |(code, count): (&String, &u64)| {
-        (sentence(&reason(code)), *count as f64, sample.format_count(*count))
+        (capitalize(&reason(code)), *count as f64, sample.format_count(*count))
     };
     let reasons: Vec<_> = reasons.into_iter().map(bar).collect();
     html! {
@@ -183,8 +183,8 @@ pub fn panel(context: &Visit, sample: &Sample) -> Markup {
             }
             @if !reasons.is_empty() { div { p { strong { "Why the others get no message now" } } (ui::bars(&reasons)) } }
             p.quiet.small {
-                @if sample.is_complete() { "From the whole base of " (many(coverage.walked, "customer")) "." }
-                @else { "From a sample of " (many(coverage.walked, "customer")) ", with 95 % confidence intervals." }
+                @if sample.is_complete() { "From the whole base of " (pluralize(coverage.walked, "customer")) "." }
+                @else { "From a sample of " (pluralize(coverage.walked, "customer")) ", with 95 % confidence intervals." }
                 @if totals.rounded { " The counts depend on a private attribute, so they are rounded, and small ones show as 0." }
                 @if totals.not_looked_at > 0 {
                     " " (percent(totals.not_looked_at as f64 / coverage.walked as f64))

@@ -1,13 +1,13 @@
 //! Loading the members of a list audience from an uploaded table, as `rapport import audience` does.
 
 use super::{page, path, title};
+use crate::api_client::ApiRefusal;
 use crate::form::Form;
-use crate::formatting::{grouped, many, percent};
-use crate::layout::Place;
-use crate::own_api::ApiRefusal;
+use crate::formatting::{format_count, percent, pluralize};
+use crate::layout::MenuItem;
+use crate::page_context::Visit;
 use crate::ui::{self, Header, Tone};
 use crate::upload::{COLUMNS_MAX, Upload, off_thread};
-use crate::visit::Visit;
 use actix_web::{HttpResponse, web};
 use maud::{Markup, html};
 use node_api::audience::{AudienceChange, AudienceChangeAnswer, AudienceLoadAnswer};
@@ -44,7 +44,7 @@ pub(super) fn card(context: &Visit, id: &str, form: &Form) -> Markup {
             html! { p.quiet { "This is an uploaded list. A publisher can change its members." } },
         );
     }
-    let rows = grouped(ROWS_MAX as u64);
+    let rows = format_count(ROWS_MAX as u64);
     let hint =
         format!("Customer ids, phone numbers or e-mail addresses, one per row. Up to {rows} rows and 8 MB.");
     let content = html! {
@@ -95,7 +95,7 @@ fn preview(context: &Visit, id: &str, form: &Form, upload: &Upload) -> HttpRespo
             div.actions { button.primary { "Import" } }
         }
     };
-    context.form_page("Change the members", Place::Audiences, &body, form)
+    context.form_page("Change the members", MenuItem::Audiences, &body, form)
 }
 
 fn parse(upload: &Upload, column: &str) -> Result<IdFile, TableError> {
@@ -163,16 +163,16 @@ async fn apply(context: &Visit, id: &str, mode: &str, file: &IdFile) -> Result<M
     unmatched.truncate(UNMATCHED_ROWS_MAX);
     let change_summary = match mode {
         "replace" => String::new(),
-        "remove" => format!(" · {} removed", many(changed, "customer")),
-        _ => format!(" · {} added", many(changed, "customer")),
+        "remove" => format!(" · {} removed", pluralize(changed, "customer")),
+        _ => format!(" · {} added", pluralize(changed, "customer")),
     };
     let content = html! {
         div.reach {
-            p.quiet { bdi { (file.name) } ": " (many(rows, "row")) ", column “" bdi { (file.column) } "”." }
+            p.quiet { bdi { (file.name) } ": " (pluralize(rows, "row")) ", column “" bdi { (file.column) } "”." }
             div.figures {
-                (ui::figure("Matched", grouped(matched), format!("{} of rows{change_summary}", percent(matched as f64 / rows as f64))))
-                (ui::figure("Unknown", grouped(unknown.len() as u64), "No customer has these ids"))
-                (ui::figure("Unreadable", grouped(file.unreadable.len() as u64), "Rows without a usable id"))
+                (ui::figure("Matched", format_count(matched), format!("{} of rows{change_summary}", percent(matched as f64 / rows as f64))))
+                (ui::figure("Unknown", format_count(unknown.len() as u64), "No customer has these ids"))
+                (ui::figure("Unreadable", format_count(file.unreadable.len() as u64), "Rows without a usable id"))
             }
             @if matched == 0 {
                 (ui::notice(Tone::Warn, "No row names a customer, so the members are unchanged. Check the file and its column."))
@@ -183,7 +183,7 @@ async fn apply(context: &Visit, id: &str, mode: &str, file: &IdFile) -> Result<M
             }
             @if !unmatched.is_empty() {
                 details {
-                    summary { "Show the " @if rows - matched > UNMATCHED_ROWS_MAX as u64 { "first " (grouped(UNMATCHED_ROWS_MAX as u64)) " " } "rows without a match" }
+                    summary { "Show the " @if rows - matched > UNMATCHED_ROWS_MAX as u64 { "first " (format_count(UNMATCHED_ROWS_MAX as u64)) " " } "rows without a match" }
                     pre.scroll tabindex="0" { @for (line, text) in unmatched { "Line " (line) ": " (text) "\n" } }
                 }
             }

@@ -1,13 +1,13 @@
 //! A campaign's budget: its fields, and the page that changes it after the start.
 
 use super::{load, path, plan, title};
+use crate::api_client::ApiRefusal;
 use crate::form::Form;
-use crate::formatting::{many, written};
-use crate::layout::Place;
-use crate::own_api::ApiRefusal;
+use crate::formatting::{format_number, pluralize};
+use crate::layout::MenuItem;
+use crate::page_context::Visit;
 use crate::playbook::active;
 use crate::ui::{self, Header};
-use crate::visit::Visit;
 use actix_web::{HttpResponse, web};
 use maud::{Markup, html};
 use node_api::campaign::{CampaignAnswer, CampaignBody, part_cost};
@@ -20,7 +20,7 @@ pub(super) fn fields(form: &Form, playbook: &Playbook, body: &CampaignBody) -> M
     let (price, currency) = (price(playbook, body), &playbook.tenant.currency);
     let hint = format!(
         "For messages. 1,000 message parts cost {currency} {}.",
-        written(price.unwrap_or(0.0) * 1_000.0)
+        format_number(price.unwrap_or(0.0) * 1_000.0)
     );
     html! {
         @if price.is_some() || form.has("amount") { (form.field("amount", "Budget").unit(currency).hint(&hint).number()) }
@@ -31,7 +31,7 @@ pub(super) fn fields(form: &Form, playbook: &Playbook, body: &CampaignBody) -> M
 }
 
 pub(super) fn read(form: &Form, playbook: &Playbook, body: &mut CampaignBody) {
-    (body.budget, body.budget_amount) = (form.whole("budget"), form.number("amount"));
+    (body.budget, body.budget_amount) = (form.whole_number("budget"), form.number("amount"));
     match (body.budget, body.budget_amount, price(playbook, body)) {
         (_, Some(_), None) => {
             form.fail("amount", "This channel has no price. Set the budget in message parts.");
@@ -88,7 +88,7 @@ pub(super) async fn change(
             Err(error) if run.resumable && error.answer.code == "run_over" => {
                 form.fail("", "Enter more than the budget that is spent.");
             }
-            Err(error) => form.refuse(&error, &[]),
+            Err(error) => form.add_api_error(&error, &[]),
         }
     }
     page(&context, &run, &form)
@@ -101,12 +101,12 @@ fn page(context: &Visit, run: &CampaignAnswer, form: &Form) -> Result<HttpRespon
         form.card.narrow method="post" action=(context.request.path()) {
             (context.form_fields()) (form.errors())
             p {
-                "Enter the new total, including the " (many(run.counts.parts, "message part")) " used so far."
+                "Enter the new total, including the " (pluralize(run.counts.parts, "message part")) " used so far."
                 @if run.resumable { " The campaign then continues with the customers that it has not reached." }
             }
             (fields)
             div.actions { button.primary { "Save budget" } (ui::link_button(&back, "Cancel", "")) }
         }
     };
-    Ok(context.form_page("Change budget", Place::Campaigns, &body, form))
+    Ok(context.form_page("Change budget", MenuItem::Campaigns, &body, form))
 }

@@ -1,14 +1,14 @@
 //! The calendar: runs and the playbook's campaign periods by month, and the periods that overlap.
 
 use super::{CALENDAR, all_runs, header, path, status, title};
-use crate::formatting::{many, plain, sentence};
-use crate::layout::Place;
-use crate::own_api::ApiRefusal;
+use crate::api_client::ApiRefusal;
+use crate::formatting::{capitalize, humanize, pluralize};
+use crate::layout::MenuItem;
+use crate::page_context::Visit;
 use crate::playbook::edit;
 use crate::rules;
 use crate::table::{Cell, Table};
 use crate::ui::{self, Tone};
-use crate::visit::Visit;
 use actix_web::HttpResponse;
 use jiff::civil::Date;
 use jiff::tz::TimeZone;
@@ -40,7 +40,7 @@ pub(super) async fn show(context: Visit) -> Result<HttpResponse, ApiRefusal> {
         html! {
             li.today[day == today].outside[day.month() != first.month()].free[runs.is_empty() && periods.is_empty()] {
                 time datetime=(day.to_string()) { span { (day.strftime("%a ").to_string()) } (day.day()) }
-                @for period in periods { span.entry.period { bdi { (sentence(&plain(&period.id))) } } }
+                @for period in periods { span.entry.period { bdi { (capitalize(&humanize(&period.id))) } } }
                 @for run in runs {
                     @let is_past = day < today && run.every.is_some();
                     @let (state, tone) = if is_past { ("Past round", Tone::Neutral) } else { status(run) };
@@ -62,13 +62,13 @@ pub(super) async fn show(context: Visit) -> Result<HttpResponse, ApiRefusal> {
         ol.month { @for calendar_day in monday.series(1.day()).take_while(|calendar_day| *calendar_day <= sunday) { (day_cell(calendar_day)) } }
     };
     let count = rounds.iter().filter(|(_, days)| days.iter().any(|day| day.month() == first.month())).count();
-    let description = format!("{} in {}.", many(count as u64, "campaign"), first.strftime("%B"));
+    let description = format!("{} in {}.", pluralize(count as u64, "campaign"), first.strftime("%B"));
     let body = html! {
         (header(&context, "Calendar", &description))
         (ui::card_with(&first.strftime("%B %Y").to_string(), navigation, grid))
         @if !periods.is_empty() { (table(&context, periods)) }
     };
-    Ok(context.page("Campaign calendar", Place::Campaigns, &body))
+    Ok(context.page("Campaign calendar", MenuItem::Campaigns, &body))
 }
 
 fn date(at: Timestamp, zone: &TimeZone) -> Date {
@@ -108,7 +108,7 @@ fn table(context: &Visit, periods: &[CalendarEntry]) -> Markup {
         let others = periods
             .iter()
             .filter(|other| other.id != period.id && period.from < other.to && other.from < period.to);
-        let names: Vec<String> = others.map(|other| sentence(&plain(&other.id))).collect();
+        let names: Vec<String> = others.map(|other| capitalize(&humanize(&other.id))).collect();
         if names.is_empty() { Cell::none() } else { Cell::text(names.join(", ")) }
     };
     let audience = |period: &CalendarEntry| {
@@ -120,7 +120,7 @@ fn table(context: &Visit, periods: &[CalendarEntry]) -> Markup {
     };
     Table::new("periods", periods)
         .title("Campaign periods")
-        .column("Period", |period| Cell::text(sentence(&plain(&period.id))))
+        .column("Period", |period| Cell::text(capitalize(&humanize(&period.id))))
         .column("From", |period| day(days_in(period, zone).start()))
         .column("To", |period| day(days_in(period, zone).end()))
         .column("Audience", audience)

@@ -2,12 +2,12 @@
 
 use super::steps::options;
 use super::{all_runs, header, path, plan, status, title};
-use crate::formatting::{grouped, percent};
-use crate::layout::Place;
-use crate::own_api::ApiRefusal;
+use crate::api_client::ApiRefusal;
+use crate::formatting::{format_count, percent};
+use crate::layout::MenuItem;
+use crate::page_context::Visit;
 use crate::results::{self, recent};
 use crate::ui;
-use crate::visit::Visit;
 use actix_web::HttpResponse;
 use maud::{Markup, html};
 use node_api::campaign::CampaignAnswer;
@@ -36,7 +36,7 @@ pub(super) async fn show(context: Visit) -> Result<HttpResponse, ApiRefusal> {
         }
         (comparison)
     };
-    Ok(context.page("Compare campaigns", Place::Campaigns, &body))
+    Ok(context.page("Compare campaigns", MenuItem::Campaigns, &body))
 }
 
 type Column = Vec<(&'static str, Markup)>;
@@ -53,9 +53,9 @@ async fn column(context: &Visit, run: &CampaignAnswer) -> Column {
             html! { (ui::badge(state, tone)) @if run.rounded { " Rounded figures" } @if run.legacy { " Legacy counts" } },
         ),
         ("Net incremental value", results::net_value(context, &run.run).await),
-        ("Evaluated", html! { (grouped(run.counts.asked)) }),
-        ("Sent", html! { (grouped(figures.sent)) }),
-        ("Accepted", html! { (grouped(figures.accepted)) }),
+        ("Evaluated", html! { (format_count(run.counts.asked)) }),
+        ("Sent", html! { (format_count(figures.sent)) }),
+        ("Accepted", html! { (format_count(figures.accepted)) }),
         ("Acceptance rate", text(figures.rate.map(percent))),
         ("Cost", html! { (context.formatter.money(figures.cost)) }),
         ("Cost per acceptance", text(cost_per_acceptance.map(|cost| context.formatter.money(cost)))),

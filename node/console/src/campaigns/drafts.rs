@@ -2,11 +2,11 @@
 
 use super::wizard::REVIEW;
 use super::{LIST, NEW, plan};
-use crate::layout::Place;
-use crate::own_api::ApiRefusal;
+use crate::api_client::ApiRefusal;
+use crate::layout::MenuItem;
+use crate::page_context::Visit;
 use crate::table::{Cell, Table};
 use crate::ui::{Confirm, Tone};
-use crate::visit::Visit;
 use actix_web::http::Method;
 use actix_web::{HttpResponse, web};
 use maud::{Markup, html};
@@ -67,7 +67,7 @@ pub(super) async fn discard(context: Visit, payload: web::Payload) -> Result<Htt
         let body =
             html! { p { "Its settings are lost. A campaign that is already scheduled stays as it is." } };
         let step = Confirm::danger("Discard this draft?", body, "Discard draft", LIST);
-        return Ok(context.confirm(&form, Place::Campaigns, &step));
+        return Ok(context.confirm(&form, MenuItem::Campaigns, &step));
     }
     context.api.send(Method::DELETE, &api_path(form.text("draft")), &()).await?;
     Ok(context.done(LIST, "The draft is discarded."))

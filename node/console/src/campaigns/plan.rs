@@ -2,9 +2,9 @@
 
 use super::budget;
 use crate::audience;
-use crate::form::{Form, id_from};
-use crate::formatting::{channel, grouped, many, percent, plain, sentence};
-use crate::visit::Visit;
+use crate::form::{Form, unique_slug};
+use crate::formatting::{capitalize, channel, format_count, humanize, percent, pluralize};
+use crate::page_context::Visit;
 use crate::{numbers, rules};
 use compiler::compile::span_minutes;
 use engine::decision::holdout::MarketingAction;
@@ -45,7 +45,7 @@ impl Plan {
             runs.iter().any(|run| run.run == id) || playbook.calendar.iter().any(|period| *period.id == *id)
         };
         if !self.is_change {
-            self.body.run = id_from(name, is_taken);
+            self.body.run = unique_slug(name, is_taken);
         }
         self.body.title = Some(name.to_owned());
         (self.body.audience, self.body.segment) =
@@ -129,7 +129,7 @@ impl Plan {
         }
         let days: Vec<String> = form.all("days").into_iter().map(str::to_owned).collect();
         [body.hours, body.days] = [hours, days].map(|list| Some(list).filter(|list| !list.is_empty()));
-        let rate = form.whole("rate");
+        let rate = form.whole_number("rate");
         if rate.is_some_and(|rate| !(1..=RATE_MAX).contains(&rate)) {
             form.fail("rate", format!("Enter 1 to {RATE_MAX}."));
         }
@@ -175,7 +175,7 @@ pub fn describe_holdouts(holdouts: &[&Holdout], campaign_share: Option<f64>) -> 
             div {
                 (percent(f64::from(holdout.buckets) / BUCKETS as f64))
                 @if holdout.matches.is_none() { " get no marketing at all" } @else { " do not get this offer" }
-                span.quiet { " (" bdi { (plain(&holdout.id)) } ")" }
+                span.quiet { " (" bdi { (humanize(&holdout.id)) } ")" }
             }
         }
         @if let Some(share) = campaign_share { div { (percent(share)) " do not get this campaign" } }
@@ -246,7 +246,7 @@ pub fn to_form(body: &CampaignBody, playbook: &Playbook) -> Form {
         Some(at) => playbook.tenant.zone.to_datetime(at.to_jiff()).strftime("%Y-%m-%dT%H:%M").to_string(),
         None => text.clone(),
     };
-    let mut form = Form::of(&[
+    let mut form = Form::from_pairs(&[
         ("name", body.title.as_deref().unwrap_or(&body.run)),
         ("audience", body.audience.as_deref().unwrap_or_default()),
         ("rule", body.segment.as_deref().unwrap_or_default()),
@@ -259,7 +259,7 @@ pub fn to_form(body: &CampaignBody, playbook: &Playbook) -> Form {
         ("hours", &body.hours.as_deref().unwrap_or_default().join(", ")),
         ("rate", &body.rate.map(|rate| rate.to_string()).unwrap_or_default()),
         ("budget", &body.budget.map(|parts| parts.to_string()).unwrap_or_default()),
-        ("amount", &body.budget_amount.map(numbers::editable).unwrap_or_default()),
+        ("amount", &body.budget_amount.map(numbers::to_input_value).unwrap_or_default()),
         ("control", &body.control_share.unwrap_or(0.0).to_string()),
         ("best_first", if body.best_first == Some(true) { "true" } else { "" }),
     ]);
@@ -272,8 +272,8 @@ pub fn to_form(body: &CampaignBody, playbook: &Playbook) -> Form {
 pub fn describe_content(context: &Visit, body: &CampaignBody) -> String {
     match (&body.offers, &body.use_case, &body.journey) {
         (Some(ids), ..) => ids.iter().map(|id| context.formatter.offer(id)).collect::<Vec<_>>().join(", "),
-        (_, Some(id), _) => format!("Best offer of the use case “{}”", plain(id)),
-        (_, _, Some(id)) => format!("Starts the journey “{}”", plain(id)),
+        (_, Some(id), _) => format!("Best offer of the use case “{}”", humanize(id)),
+        (_, _, Some(id)) => format!("Starts the journey “{}”", humanize(id)),
         _ => "Best offer for each customer".to_owned(),
     }
 }
@@ -285,7 +285,7 @@ pub fn settings(context: &Visit, body: &CampaignBody) -> Vec<(&'static str, Mark
         let at = Timestamp::parse_in(text, zone)?.to_jiff().to_zoned(zone.clone());
         Some(at.strftime("%A, %-d %B %Y, %H:%M %Z").to_string())
     };
-    let days = body.days.iter().flatten().map(|day| sentence(day));
+    let days = body.days.iter().flatten().map(|day| capitalize(day));
     let window = days.chain(body.hours.iter().flatten().cloned()).collect::<Vec<_>>().join(", ");
     let order = if body.best_first == Some(true) { ", most valuable customers first" } else { "" };
     let amount = body.budget_amount.map(|amount| context.formatter.money(amount) + order);
@@ -295,7 +295,7 @@ pub fn settings(context: &Visit, body: &CampaignBody) -> Vec<(&'static str, Mark
         let money = cost
             .map(|cost| format!(" ({})", context.formatter.money(cost * parts as f64)))
             .unwrap_or_default();
-        format!("{}{money}{order}", many(parts, "message part"))
+        format!("{}{money}{order}", pluralize(parts, "message part"))
     };
     let all_customers = body.segment.is_none().then(|| "All customers".to_owned());
     let no_limit = body.journey.is_none().then(|| "No limit".to_owned());
@@ -303,20 +303,20 @@ pub fn settings(context: &Visit, body: &CampaignBody) -> Vec<(&'static str, Mark
         ("Audience", body.audience.as_ref().map(|id| audience::title(context, id)).or(all_customers)),
         ("Conditions", body.segment.as_ref().map(|rule| rules::sentence(context, rule))),
         ("Sends", Some(describe_content(context, body))),
-        ("Channel", body.channel.as_ref().map(|channel_id| sentence(&channel(channel_id)))),
+        ("Channel", body.channel.as_ref().map(|channel_id| capitalize(&channel(channel_id)))),
         (
             "Purpose",
             body.purpose
                 .as_deref()
                 .filter(|purpose| *purpose != "marketing")
-                .map(|purpose| sentence(&plain(purpose))),
+                .map(|purpose| capitalize(&humanize(purpose))),
         ),
         ("Start", Some(body.start.as_ref().and_then(time).unwrap_or_else(|| "At launch".to_owned()))),
         ("End", body.end.as_ref().and_then(time)),
         ("Repeats", body.every.as_ref().map(|every| format!("Every {every}"))),
         ("Sending times", Some(window).filter(|window| !window.is_empty())),
         ("Budget", body.budget.map(budget).or(amount).or(no_limit)),
-        ("Speed", body.rate.map(|rate| format!("Up to {} customers a second", grouped(rate.into())))),
+        ("Speed", body.rate.map(|rate| format!("Up to {} customers a second", format_count(rate.into())))),
     ];
     let control = context.formatter.playbook().map(|playbook| {
         (

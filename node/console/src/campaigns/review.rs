@@ -6,14 +6,14 @@
 use super::plan::{self, Plan};
 use super::wizard::{REVIEW, Wizard};
 use super::{LIST, budget, drafts, path};
+use crate::api_client::ApiRefusal;
 use crate::audience::reach::{self, Sample};
 use crate::form::Form;
-use crate::formatting::{grouped, sentence};
-use crate::layout::refusal;
-use crate::own_api::ApiRefusal;
+use crate::formatting::{capitalize, format_count};
+use crate::layout::error_notice;
+use crate::page_context::Visit;
 use crate::playbook::message;
 use crate::ui::{self, Tone};
-use crate::visit::Visit;
 use actix_web::HttpResponse;
 use actix_web::http::Method;
 use maud::{Markup, html};
@@ -46,7 +46,7 @@ pub(super) async fn respond(wizard: &Wizard<'_>, form: &Form) -> Result<HttpResp
     match Box::pin(handle_action(wizard, form, &review_digest)).await {
         Ok(Some(response)) => return Ok(response),
         Ok(None) => {}
-        Err(error) => form.refuse(&error, &[("reason", "reason")]),
+        Err(error) => form.add_api_error(&error, &[("reason", "reason")]),
     }
     let reach_request = ReachBody {
         segment: body.segment.clone(),
@@ -72,7 +72,7 @@ pub(super) async fn respond(wizard: &Wizard<'_>, form: &Form) -> Result<HttpResp
         (warnings)
         @match &sample {
             Ok(sample) => (forecast(context, playbook, plan, sample, &texts)),
-            Err(error) => (refusal("The reach", error)),
+            Err(error) => (error_notice("The reach", error)),
         }
         div.halves.review {
             div {
@@ -189,7 +189,7 @@ async fn warnings(context: &Visit, plan: &Plan) -> Markup {
     };
     html! {
         @for warning in warnings {
-            @if warning.code != "no_control_group" { (ui::notice(Tone::Warn, sentence(&warning.text) + ".")) }
+            @if warning.code != "no_control_group" { (ui::notice(Tone::Warn, capitalize(&warning.text) + ".")) }
             @else {
                 (ui::notice(Tone::Warn, "Without a control group, the campaign's effect can't be measured."))
             }
@@ -229,7 +229,7 @@ fn forecast(
     let billed_parts = needed.min(budget);
     let messages = treated(totals.gets_now + deferred) * billed_parts / needed.max(1.0);
     let prefix = if sample.is_complete() && body.control_share.is_none() { "" } else { "about " };
-    let count = |count: f64| format!("{prefix}{}", grouped(count.round() as u64));
+    let count = |count: f64| format!("{prefix}{}", format_count(count.round() as u64));
     if body.journey.is_some() {
         return html! { div.figures { (audience) (ui::figure("Entering the journey", count(messages), "as of now")) } };
     }

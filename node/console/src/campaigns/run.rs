@@ -2,15 +2,15 @@
 
 use super::wizard::SCHEDULE;
 use super::{COMPARE, LIST, NEW, drafts, load, path, plan, status, title};
+use crate::api_client::ApiRefusal;
 use crate::chart;
 use crate::deliveries;
-use crate::formatting::{grouped, many, percent, sentence};
-use crate::layout::Place;
-use crate::own_api::ApiRefusal;
+use crate::formatting::{capitalize, format_count, percent, pluralize};
+use crate::layout::MenuItem;
+use crate::page_context::Visit;
 use crate::results;
 use crate::results::recent::{self, Figures};
 use crate::ui::{self, Confirm, Header, Tone};
-use crate::visit::Visit;
 use actix_web::{HttpResponse, web};
 use futures_util::future::join;
 use maud::{Markup, html};
@@ -39,12 +39,13 @@ pub(super) async fn show(context: Visit, id: web::Path<String>) -> Result<HttpRe
     let settings = plan::settings(&context, &plan::to_body(&run));
     let mut reasons = Vec::from_iter(&run.counts.reasons);
     reasons.sort_by_key(|(_, count)| std::cmp::Reverse(**count));
-    let bar = |(code, count): (&String, &u64)| (sentence(&reason(code)), *count as f64, grouped(*count));
+    let bar =
+        |(code, count): (&String, &u64)| (capitalize(&reason(code)), *count as f64, format_count(*count));
     let reasons = html! {
         @if reasons.is_empty() { p.quiet { "Nobody has been excluded." } }
         (ui::bars(&Vec::from_iter(reasons.into_iter().map(bar))))
         @if run.counts.not_looked_at > 0 {
-            p.quiet.small { (many(run.counts.not_looked_at, "more customer")) " could not be matched without consent to profiling." }
+            p.quiet.small { (pluralize(run.counts.not_looked_at, "more customer")) " could not be matched without consent to profiling." }
         }
     };
     let ((state, tone), title) = (status(&run), title(&run));
@@ -55,10 +56,10 @@ pub(super) async fn show(context: Visit, id: web::Path<String>) -> Result<HttpRe
         div #run data-refresh=[(run.state != "ended" || run.messages.waiting > 0).then_some(refresh_s)] {
             (Header::new(&title).back("Campaigns", LIST).badge(ui::badge(state, tone)).actions(actions(&context, &run)))
             @for warning in &run.warnings {
-                (ui::notice(if run.cannot_send() { Tone::Bad } else { Tone::Warn }, sentence(&warning.text) + "."))
+                (ui::notice(if run.cannot_send() { Tone::Bad } else { Tone::Warn }, capitalize(&warning.text) + "."))
             }
             @if let Some(failure) = run.trouble.as_ref().filter(|_| !run.cannot_send()) {
-                (ui::notice(Tone::Bad, html! { "Failing since " (context.formatter.moment(failure.since)) ": " (failure.why) }))
+                (ui::notice(Tone::Bad, html! { "Failing since " (context.formatter.timestamp(failure.since)) ": " (failure.why) }))
             }
             @if run.rounded { (ui::notice(Tone::Info, node_api::campaign::ROUNDING_NOTICE)) }
             @if run.held_by.is_some() {
@@ -85,7 +86,7 @@ pub(super) async fn show(context: Visit, id: web::Path<String>) -> Result<HttpRe
         }
         (lookup)
     };
-    Ok(context.page(&title, Place::Campaigns, &body))
+    Ok(context.page(&title, MenuItem::Campaigns, &body))
 }
 
 fn funnel(run: &CampaignAnswer) -> Markup {
@@ -104,27 +105,27 @@ fn figures(context: &Visit, run: &CampaignAnswer, totals: &Figures) -> Markup {
     let progress = html! {
         (ui::progress("Progress", done, 1.0))
         @if run.ranking { "Ranking customers" }
-        @else if let Some(at) = run.next_start { @if run.round > 1 { "Next round " } @else { "Starts " } (context.formatter.distance(at)) }
-        @else { (many(counts.walked, "customer")) " checked" }
+        @else if let Some(at) = run.next_start { @if run.round > 1 { "Next round " } @else { "Starts " } (context.formatter.relative_time(at)) }
+        @else { (pluralize(counts.walked, "customer")) " checked" }
     };
     let budget = html! {
         @match run.budget {
             Some(budget) => {
                 (ui::progress("Budget used", counts.parts as f64, budget as f64))
-                (grouped(counts.parts)) " of " (many(budget, "message part"))
+                (format_count(counts.parts)) " of " (pluralize(budget, "message part"))
                 @if let Some(amount) = run.budget_amount { ", for " (context.formatter.money(amount)) }
             }
             None => "Messages and accepted offers",
         }
     };
     let excluded = counts.nothing + counts.refused + counts.failed;
-    let accepted = format!("{} accepted", grouped(totals.accepted));
+    let accepted = format!("{} accepted", format_count(totals.accepted));
     html! {
         div.figures.run {
             (ui::figure("Progress", percent(done).replace(".0", ""), progress))
-            @if run.journey.is_some() { (ui::figure("Entered the journey", grouped(counts.entered), "")) }
-            @else { (ui::figure("Sent", grouped(totals.sent), accepted)) }
-            (ui::figure("Excluded", grouped(excluded), format!("of {} evaluated", grouped(counts.asked))))
+            @if run.journey.is_some() { (ui::figure("Entered the journey", format_count(counts.entered), "")) }
+            @else { (ui::figure("Sent", format_count(totals.sent), accepted)) }
+            (ui::figure("Excluded", format_count(excluded), format!("of {} evaluated", format_count(counts.asked))))
             (ui::figure("Cost", context.formatter.money(totals.cost), budget))
         }
     }
@@ -184,7 +185,7 @@ pub(super) async fn change(
             let (title, button) = ("Cancel this campaign?", "Cancel campaign");
             return Ok(context.confirm(
                 &form,
-                Place::Campaigns,
+                MenuItem::Campaigns,
                 &Confirm::danger(title, body, button, &page),
             ));
         }

@@ -4,10 +4,10 @@ use super::budget;
 use super::plan::{self, Plan};
 use crate::audience;
 use crate::form::Form;
-use crate::formatting::{channel, plain, sentence, written};
+use crate::formatting::{capitalize, channel, format_number, humanize};
+use crate::page_context::Visit;
 use crate::rules::RuleField;
 use crate::ui;
-use crate::visit::Visit;
 use compiler::compile::DAYS;
 use maud::{Markup, html};
 use playbook::Playbook;
@@ -24,7 +24,7 @@ pub(super) fn options(
 ) -> Vec<(String, String)> {
     let mut choices: Vec<_> = [(String::new(), empty_label.to_owned())].into_iter().chain(others).collect();
     if choices.iter().all(|(value, _)| value != chosen) {
-        choices.push((chosen.to_owned(), sentence(&plain(chosen))));
+        choices.push((chosen.to_owned(), capitalize(&humanize(chosen))));
     }
     choices
 }
@@ -54,7 +54,7 @@ pub(super) fn content_step(context: &Visit, form: &Form, playbook: &Playbook) ->
     let offers = playbook.offers.iter().filter(can_be_sent).take(DROPDOWN_OPTIONS_MAX + 1);
     let mut offers: Vec<_> = offers.map(|offer| (offer.id.to_string(), offer.title.to_string())).collect();
     offers.sort_by(|left, right| left.1.cmp(&right.1));
-    let to_option = |id: &str| (id.to_owned(), sentence(&plain(id)));
+    let to_option = |id: &str| (id.to_owned(), capitalize(&humanize(id)));
     let use_cases = options(
         "None",
         form.text("use_case"),
@@ -64,10 +64,10 @@ pub(super) fn content_step(context: &Visit, form: &Form, playbook: &Playbook) ->
         options("None", form.text("journey"), playbook.journeys.iter().map(|journey| to_option(&journey.id)));
     let (offer, chosen) = (form.field("offer", "Offer"), form.all("offer"));
     let fields = html! {
-        @if chosen.len() > 1 { (offer.checks(chosen.iter().map(|id| (id, context.formatter.offer(id))))) }
+        @if chosen.len() > 1 { (offer.checkboxes(chosen.iter().map(|id| (id, context.formatter.offer(id))))) }
         @else if offers.len() > DROPDOWN_OPTIONS_MAX { (offer.hint("Its name or ID. Leave it empty for each customer's best offer.").text()) }
         @else { (offer.select(options("Best offer for each customer", form.text("offer"), offers.into_iter()))) }
-        (form.field("channel", "Channel").radios(channels.iter().map(|id| (id, sentence(&channel(id))))))
+        (form.field("channel", "Channel").radios(channels.iter().map(|id| (id, capitalize(&channel(id))))))
         details open[form.has("use_case") || form.has("journey")] {
             summary { "Instead of an offer" }
             div.fields {
@@ -93,7 +93,7 @@ pub(super) fn schedule_step(form: &Form, playbook: &Playbook, plan: &Plan) -> Ma
         }
         details open[["hours", "days", "rate"].iter().any(|name| form.has(name))] {
             summary { "Sending times and speed" }
-            (form.field("days", "Days").hint("None chosen: every day.").checks(DAYS.map(|(day, _)| (day, sentence(day)))))
+            (form.field("days", "Days").hint("None chosen: every day.").checkboxes(DAYS.map(|(day, _)| (day, capitalize(day)))))
             div.fields {
                 (form.field("hours", "Hours").placeholder("09:00-18:00").hint("Quiet hours apply anyway.").text())
                 (form.field("rate", "Speed").placeholder("100").unit("customers a second").number())
@@ -103,7 +103,7 @@ pub(super) fn schedule_step(form: &Form, playbook: &Playbook, plan: &Plan) -> Ma
     let budget = html! {
         p.quiet { "Leave it empty for no limit." }
         (budget::fields(form, playbook, &plan.body))
-        (form.field("best_first", "Spend it on the most valuable customers first").check())
+        (form.field("best_first", "Spend it on the most valuable customers first").checkbox())
     };
     html! {
         (ui::card("When does it run?", schedule))
@@ -116,8 +116,9 @@ pub(super) fn control_step(context: &Visit, form: &Form, playbook: &Playbook, pl
     let mut shares = vec![0.0, 0.05, 0.1, 0.2, plan.body.control_share.unwrap_or(0.0)];
     shares.sort_by(f64::total_cmp);
     shares.dedup();
-    let label =
-        |share: f64| if share > 0.0 { format!("{} %", written(share * 100.0)) } else { "None".to_owned() };
+    let label = |share: f64| {
+        if share > 0.0 { format!("{} %", format_number(share * 100.0)) } else { "None".to_owned() }
+    };
     let sizes = shares.into_iter().map(|share| (share, label(share)));
     let hint = "They get nothing from this campaign, in any round. Other marketing still reaches them.";
     let fields = html! {

@@ -2,12 +2,12 @@
 
 use super::plan::{self, Plan};
 use super::{LIST, NEW, all_runs, drafts, load, review, steps, title};
+use crate::api_client::ApiRefusal;
 use crate::form::Form;
-use crate::layout::{Place, lead_to};
-use crate::own_api::ApiRefusal;
+use crate::layout::{MenuItem, redirect_to};
+use crate::page_context::Visit;
 use crate::rules::RuleField;
 use crate::ui::{self, Header, Tone};
-use crate::visit::Visit;
 use actix_web::http::Method;
 use actix_web::{HttpResponse, web};
 use maud::{Markup, html};
@@ -46,7 +46,7 @@ pub(super) async fn open(context: Visit) -> Result<HttpResponse, ApiRefusal> {
     if !context.query().has("draft") {
         // With the id in the address, the browser's Back button returns to this draft instead of starting another.
         let id = digest(&new_secret().map_err(|error| ApiRefusal::ours(&error))?);
-        return Ok(lead_to(
+        return Ok(redirect_to(
             format!("{NEW}?draft={id}&{}", context.request.query_string()).trim_end_matches('&'),
         ));
     }
@@ -85,7 +85,7 @@ impl<'a> Wizard<'a> {
             (form.errors())
             (body)
         };
-        self.context.form_page(title, Place::Campaigns, &body, form)
+        self.context.form_page(title, MenuItem::Campaigns, &body, form)
     }
 
     pub async fn save(&self) -> Result<(), ApiRefusal> {
@@ -136,7 +136,7 @@ impl<'a> Wizard<'a> {
                 ui::card("", ui::empty("This draft is closed", "It has been launched or discarded.", list));
             return Ok(self.context.page(
                 "New campaign",
-                Place::Campaigns,
+                MenuItem::Campaigns,
                 &html! { (Header::new("New campaign")) (notice) },
             ));
         }
@@ -159,10 +159,10 @@ impl<'a> Wizard<'a> {
         }
         if self.read(self.step, &form) {
             match (self.save().await, form.text("go")) {
-                (Err(error), _) => form.refuse(&error, &[]),
+                (Err(error), _) => form.add_api_error(&error, &[]),
                 (_, "close") => return self.context.done(LIST, "The draft is saved."),
-                (_, "back") => return lead_to(&drafts::step_path(&self.id, self.step.saturating_sub(1))),
-                _ => return lead_to(&drafts::step_path(&self.id, self.step + 1)),
+                (_, "back") => return redirect_to(&drafts::step_path(&self.id, self.step.saturating_sub(1))),
+                _ => return redirect_to(&drafts::step_path(&self.id, self.step + 1)),
             }
         }
         self.step_page(&form).await

@@ -3,12 +3,12 @@
 //! Each form has an idempotency key. The decision and the response both carry it, so a double click has no further effect.
 
 use super::{DESK, api_path, display_name};
+use crate::api_client::ApiRefusal;
 use crate::form::Form;
-use crate::formatting::{plain, sentence};
-use crate::layout::Place;
-use crate::own_api::ApiRefusal;
+use crate::formatting::{capitalize, humanize};
+use crate::layout::MenuItem;
+use crate::page_context::Visit;
 use crate::ui::{self, Confirm, Tone};
-use crate::visit::Visit;
 use actix_web::HttpResponse;
 use actix_web::http::Method;
 use maud::{Markup, html};
@@ -34,7 +34,7 @@ pub(super) async fn perform(
     customer: &CustomerAnswer,
 ) -> Result<HttpResponse, ApiRefusal> {
     if let Some(step) = confirmation(context, form, customer) {
-        return Ok(context.confirm(form, Place::Customers, &step));
+        return Ok(context.confirm(form, MenuItem::Customers, &step));
     }
     let (path, offer, now) = (api_path(context, "")?, Name::from(form.text("offer")), (context.core.clock)());
     let [overrides, consents, erasure] =
@@ -114,7 +114,7 @@ fn confirmation<'a>(context: &'a Visit, form: &Form, customer: &CustomerAnswer) 
             .map(|price| ("Price", html! { (context.formatter.money(price)) })),
     );
     let order = offer.and_then(|offer| offer.order()).filter(|_| action == "accepted");
-    details.extend(order.map(|order| ("Order", html! { (sentence(&plain(order))) })));
+    details.extend(order.map(|order| ("Order", html! { (capitalize(&humanize(order))) })));
     let (title, text, button, tone) = match action {
         "accepted" if is_order => (
             "Place this order?",
@@ -140,7 +140,7 @@ fn confirmation<'a>(context: &'a Visit, form: &Form, customer: &CustomerAnswer) 
         ),
         _ => return None,
     };
-    let reasons = REASONS.map(|reason| (reason, sentence(reason)));
+    let reasons = REASONS.map(|reason| (reason, capitalize(reason)));
     let body = html! {
         (ui::facts(&details))
         @if action == "rejected" { (form.field("reason", "Reason").radios(reasons)) }
@@ -157,7 +157,7 @@ fn price(form: &Form) -> Option<f64> {
 /// Records the customer's response. The page showed only a dry run, so a real decision is made now. It is limited to this offer, so that
 /// the others count neither against caps nor as impressions.
 async fn respond(context: &Visit, form: &Form, response: ResponseWord) -> Result<(), ApiRefusal> {
-    let (offer, idempotency_key) = (form.text("offer"), form.once().to_owned());
+    let (offer, idempotency_key) = (form.text("offer"), form.idempotency_key().to_owned());
     let request = DecisionQuestion {
         channel: DESK.into(),
         offers: Some(vec![offer.into()]),
@@ -183,7 +183,7 @@ async fn respond(context: &Visit, form: &Form, response: ResponseWord) -> Result
         return conflict(result.detail.as_deref().unwrap_or("the response was not applied"));
     }
     match result.plan.and_then(|plan| plan.reason) {
-        Some(reason) => conflict(&format!("the price plan was not issued: {}", plain(&reason))),
+        Some(reason) => conflict(&format!("the price plan was not issued: {}", humanize(&reason))),
         None => Ok(()),
     }
 }

@@ -1,8 +1,8 @@
 //! The contact history: the delivery log and the impressions, with their text and response.
 
-use crate::formatting::{channel, plain, sentence};
-use crate::layout::refusal;
-use crate::visit::Visit;
+use crate::formatting::{capitalize, channel, humanize};
+use crate::layout::error_notice;
+use crate::page_context::Visit;
 use engine::customer::trace::summarize_content;
 use maud::{Markup, html};
 use node_api::code_labels::response_label;
@@ -36,8 +36,8 @@ pub(super) async fn section(
             @if let Some(contact) = contact { (contact_content(context, contact, decisions)) }
             @else if let Some(offer) = &delivery.offer { p { bdi { (context.formatter.offer(offer)) } } }
             p.quiet.small {
-                @if let Some(origin) = &delivery.origin { bdi { (sentence(&origin.summary())) } ". " }
-                @if let Some(detail) = &delivery.detail { bdi { (sentence(detail)) } }
+                @if let Some(origin) = &delivery.origin { bdi { (capitalize(&origin.summary())) } ". " }
+                @if let Some(detail) = &delivery.detail { bdi { (capitalize(detail)) } }
             }
         };
         (delivery.at, entry(context, delivery.at, Some(&delivery.channel), &result, &body))
@@ -59,7 +59,7 @@ pub(super) async fn section(
         )
     });
     let responses = customer.answers.iter().filter(|response| response.contact_id.is_none()).map(|response| {
-        let title = html! { p { bdi { (context.formatter.titled(&response.offer, response.title.as_deref())) } } };
+        let title = html! { p { bdi { (context.formatter.offer_title(&response.offer, response.title.as_deref())) } } };
         (response.at, entry(context, response.at, response.channel.as_ref(), &response_label(&response.answer), &title))
     });
     let mut entries = Vec::from_iter(messages.chain(others).chain(responses));
@@ -68,7 +68,7 @@ pub(super) async fn section(
     html! {
         section.card #history {
             h2 { "Contact history" }
-            @if let Err(error) = &log { (refusal("The delivery log", error)) }
+            @if let Err(error) = &log { (error_notice("The delivery log", error)) }
             @if entries.is_empty() { p.quiet { "No recent contacts." } }
             ol.past { @for (_, entry) in latest { (entry) } }
             @if !earlier.is_empty() {
@@ -81,9 +81,9 @@ pub(super) async fn section(
 fn entry(context: &Visit, at: Time, channel_id: Option<&Name>, result: &str, body: &Markup) -> Markup {
     html! {
         li {
-            span.quiet { (context.formatter.moment(at)) }
+            span.quiet { (context.formatter.timestamp(at)) }
             div {
-                p { strong { @if let Some(channel_id) = channel_id { (sentence(&channel(channel_id))) } @else { "Several channels" } } " · " (result) }
+                p { strong { @if let Some(channel_id) = channel_id { (capitalize(&channel(channel_id))) } @else { "Several channels" } } " · " (result) }
                 (body)
             }
         }
@@ -100,8 +100,8 @@ fn contact_content(context: &Visit, contact: &ContactAnswer, decisions: &[Decisi
     let content = content.map(|content| summarize_content(&content)).filter(|text| !text.is_empty());
     let text = contact.text.as_deref().map(str::to_owned).or(content);
     let title = match contact.journey.as_deref() {
-        Some(journey) => sentence(&plain(journey)),
-        None => context.formatter.titled(&contact.offer, contact.title.as_deref()),
+        Some(journey) => capitalize(&humanize(journey)),
+        None => context.formatter.offer_title(&contact.offer, contact.title.as_deref()),
     };
     html! {
         p { bdi { (title) } }
@@ -115,6 +115,6 @@ fn outcome(contact: &ContactAnswer, customer: &CustomerAnswer) -> String {
         (Some(response), _) => response_label(response),
         (None, _) if contact.is_inbound() => "shown".to_owned(),
         (None, "reserved") => "not sent yet".to_owned(),
-        (None, state) => plain(state),
+        (None, state) => humanize(state),
     }
 }

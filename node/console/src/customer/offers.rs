@@ -1,9 +1,9 @@
 //! The best offers, each with its script, its reasons and the buttons for the customer's response.
 
 use super::actions::button;
-use crate::formatting::{channel, percent, sentence};
+use crate::formatting::{capitalize, channel, percent};
+use crate::page_context::Visit;
 use crate::ui;
-use crate::visit::Visit;
 use maud::{Markup, html};
 use node_api::code_labels::reason;
 use node_api::customer::CustomerAnswer;
@@ -29,7 +29,7 @@ pub(super) fn section(context: &Visit, preview: &ExplanationAnswer, customer: &C
                 h2 { "Alternatives" }
                 @for item in items.iter().skip(1).take(ALTERNATIVES_MAX) {
                     details.alternative {
-                        summary { bdi { (context.formatter.titled(&item.offer, item.title.as_deref())) } (price(context, item)) }
+                        summary { bdi { (context.formatter.offer_title(&item.offer, item.title.as_deref())) } (price(context, item)) }
                         (offer(context, preview, customer, item, false))
                     }
                 }
@@ -43,7 +43,7 @@ fn no_offer(context: &Visit, preview: &ExplanationAnswer) -> Markup {
     html! {
         p { strong { "Nothing to offer now." } @if let Some(main_reason) = main_reason { " Main reason: " (reason(&main_reason.code)) "." } }
         @if let Some(at) = preview.decision.next_free_at {
-            p { "More offers become available " (context.formatter.distance(at)) ", " (context.formatter.moment(at)) "." }
+            p { "More offers become available " (context.formatter.relative_time(at)) ", " (context.formatter.timestamp(at)) "." }
         }
     }
 }
@@ -64,7 +64,7 @@ fn offer(
         ([("offer", &*item.offer)], [("offer", &*item.offer), ("price", &*quoted)]);
     let script = item.content["script"].as_str().unwrap_or(&item.script);
     html! {
-        @if is_first { h3 { bdi { (context.formatter.titled(&item.offer, item.title.as_deref())) } (price(context, item)) } }
+        @if is_first { h3 { bdi { (context.formatter.offer_title(&item.offer, item.title.as_deref())) } (price(context, item)) } }
         @if !script.is_empty() { blockquote dir="auto" { (script) } }
         (reasons(context, preview, customer, item))
         @if context.may(Right::Respond) {
@@ -100,11 +100,11 @@ fn reasons(
     html! {
         ul.why {
             @if let Some(pinned) = pinned { li { "Pinned by " bdi { (pinned.by) } ": " bdi { (pinned.reason) } } }
-            @if let Some(journey) = journey { li { "The next step of “" (crate::formatting::plain(&journey.journey)) "”" } }
-            @for selling_point in selling_points { li { bdi { (sentence(selling_point)) } } }
+            @if let Some(journey) = journey { li { "The next step of “" (crate::formatting::humanize(&journey.journey)) "”" } }
+            @for selling_point in selling_points { li { bdi { (capitalize(selling_point)) } } }
             @if selling_points.is_empty() { li { "About " (percent(item.propensity)) " of similar customers accept" } }
             @if let Some(presented) = presented {
-                li { "Already presented by " (channel(&presented.channel)) ", " (formatter.moment(presented.sent_at)) }
+                li { "Already presented by " (channel(&presented.channel)) ", " (formatter.timestamp(presented.sent_at)) }
             }
         }
     }

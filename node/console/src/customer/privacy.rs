@@ -2,12 +2,12 @@
 
 use super::actions::button;
 use super::{api_path, search};
-use crate::formatting::{channel, plain, sentence};
-use crate::layout::refusal;
-use crate::own_api::ApiRefusal;
+use crate::api_client::ApiRefusal;
+use crate::formatting::{capitalize, channel, humanize};
+use crate::layout::error_notice;
+use crate::page_context::Visit;
 use crate::table::{Cell, Table};
 use crate::ui::{self, Tone};
-use crate::visit::Visit;
 use actix_web::HttpResponse;
 use actix_web::http::header::CONTENT_DISPOSITION;
 use maud::{Markup, html};
@@ -21,24 +21,24 @@ use node_web::page_session::CONSOLE_PREFIX;
 use playbook::base::consent::ANY_CHANNEL;
 use serde_json::value::RawValue;
 
-/// Each purpose as a whole, and by channel for marketing and where a channel differs.
-pub(super) async fn consents(visit: &Visit, customer: &CustomerAnswer) -> Markup {
-    let answer = match visit.api.get::<ConsentsAnswer>(&customer_path(&customer.customer, "/consents")).await
-    {
-        Ok(answer) => answer,
-        Err(why) => return ui::card("Consent", refusal("Consent", &why)),
-    };
-    let mut purposes = Vec::from_iter(&answer.permitted);
+/// Renders a row per purpose. Marketing, and any purpose whose channels differ, also gets a row per channel.
+pub(super) async fn consents(context: &Visit, customer: &CustomerAnswer) -> Markup {
+    let response =
+        match context.api.get::<ConsentsAnswer>(&customer_path(&customer.customer, "/consents")).await {
+            Ok(response) => response,
+            Err(error) => return ui::card("Consent", error_notice("Consent", &error)),
+        };
+    let mut purposes = Vec::from_iter(&response.permitted);
     purposes.sort_by_key(|(purpose, _)| ***purpose != *"marketing");
     let body = html! {
         @for (purpose, channels) in purposes {
             @let permitted = channels.values().filter(|is_permitted| **is_permitted).count();
             @let is_mixed = (1..channels.len()).contains(&permitted);
             ul.plain.consents {
-                (consent(visit, &answer.consents, purpose, ANY_CHANNEL, Some(permitted > 0).filter(|_| !is_mixed)))
+                (consent(context, &response.consents, purpose, ANY_CHANNEL, Some(permitted > 0).filter(|_| !is_mixed)))
                 @for (id, is_permitted) in channels {
                     @if **id != *ANY_CHANNEL && (is_mixed || **purpose == *"marketing") {
-                        (consent(visit, &answer.consents, purpose, id, Some(*is_permitted)))
+                        (consent(context, &response.consents, purpose, id, Some(*is_permitted)))
                     }
                 }
             }
@@ -47,102 +47,108 @@ pub(super) async fn consents(visit: &Visit, customer: &CustomerAnswer) -> Markup
     ui::card("Consent", body)
 }
 
-/// `is_permitted` is `None` where only some channels are.
+/// Renders one row. `is_permitted` is `None` if only some channels are permitted.
 fn consent(
-    visit: &Visit,
+    context: &Visit,
     records: &[ConsentAnswer],
     purpose: &str,
-    by: &str,
+    channel_id: &str,
     is_permitted: Option<bool>,
 ) -> Markup {
-    let applies =
-        |one: &&ConsentAnswer| *one.purpose == *purpose && [by, ANY_CHANNEL].contains(&&*one.channel);
-    let newest = records.iter().filter(applies).max_by_key(|one| one.at);
+    let applies = |record: &&ConsentAnswer| {
+        *record.purpose == *purpose && [channel_id, ANY_CHANNEL].contains(&&*record.channel)
+    };
+    let newest = records.iter().filter(applies).max_by_key(|record| record.at);
     let is_opted_out =
-        newest.is_some_and(|one| matches!(one.state, ConsentWord::Denied | ConsentWord::Withdrawn));
+        newest.is_some_and(|record| matches!(record.state, ConsentWord::Denied | ConsentWord::Withdrawn));
     let (state, tone) = match is_permitted {
         None => ("Some channels", Tone::Info),
         Some(true) => ("Allowed", Tone::Good),
         Some(false) if is_opted_out => ("Opted out", Tone::Bad),
         Some(false) => ("No consent", Tone::Neutral),
     };
-    let label = if by == ANY_CHANNEL { plain(purpose) } else { channel(by) };
-    let all = if by == ANY_CHANNEL && purpose == "marketing" { " of all" } else { "" };
-    let fields = [("purpose", purpose), ("channel", by)];
+    let label = if channel_id == ANY_CHANNEL { humanize(purpose) } else { channel(channel_id) };
+    let label_suffix = if channel_id == ANY_CHANNEL && purpose == "marketing" { " of all" } else { "" };
+    let fields = [("purpose", purpose), ("channel", channel_id)];
     html! {
         li {
             span {
-                (sentence(&label))
-                @if let Some(one) = newest.filter(|one| *one.channel == *by) {
-                    span.quiet.small { (visit.formatter.moment(one.at)) }
+                (capitalize(&label))
+                @if let Some(record) = newest.filter(|record| *record.channel == *channel_id) {
+                    span.quiet.small { (context.formatter.timestamp(record.at)) }
                 }
             }
             (ui::badge(state, tone))
             @if is_permitted == Some(false) {
-                @if visit.may(Right::Consents) { (button(visit, "granted", "Opt in", "small quiet", &fields)) }
-            } @else if visit.may(Right::OptOut) {
-                (button(visit, "withdrawn", &format!("Opt out{all}"), "small quiet", &fields))
+                @if context.may(Right::Consents) { (button(context, "granted", "Opt in", "small quiet", &fields)) }
+            } @else if context.may(Right::OptOut) {
+                (button(context, "withdrawn", &format!("Opt out{label_suffix}"), "small quiet", &fields))
             }
         }
     }
 }
 
-/// Requests for access and for erasure.
-pub(super) async fn data(visit: &Visit, customer: &CustomerAnswer) -> Markup {
+/// The card for data access and erasure requests.
+pub(super) async fn personal_data(context: &Visit, customer: &CustomerAnswer) -> Markup {
     let id = &customer.customer;
-    let open = visit.api.get::<ErasureRequestsAnswer>(&customer_path(id, "/erasure-request")).await;
+    let open = context.api.get::<ErasureRequestsAnswer>(&customer_path(id, "/erasure-request")).await;
     let request = open.as_ref().ok().and_then(|open| open.requests.first());
     let body = html! {
-        @if let Err(why) = &open { (refusal("The erasure request", why)) }
-        @if let Some(one) = request {
-            (ui::notice(Tone::Warn, html! { "Erasure requested " (visit.formatter.moment(one.at)) " by " bdi { (one.by) } "." }))
-            @if one.overdue { p { (ui::badge("Overdue", Tone::Bad)) } }
+        @if let Err(error) = &open { (error_notice("The erasure request", error)) }
+        @if let Some(request) = request {
+            (ui::notice(Tone::Warn, html! { "Erasure requested " (context.formatter.timestamp(request.at)) " by " bdi { (request.by) } "." }))
+            @if request.overdue { p { (ui::badge("Overdue", Tone::Bad)) } }
         }
         p.quiet.small {
-            @if visit.may(Right::SeePrivate) { "The download holds everything that is stored about the customer." }
+            @if context.may(Right::SeePrivate) { "The download holds everything that is stored about the customer." }
             @else { "If private attributes exist, only an administrator's download is complete." }
         }
         div.actions {
             a.button download href={ (CONSOLE_PREFIX) "/customers/" (encode(id)) "/data?as=text" } { "Download data" }
             a.button.quiet download href={ (CONSOLE_PREFIX) "/customers/" (encode(id)) "/data" } { "As JSON" }
-            @if visit.may(Right::Consents) {
-                @if request.is_some() { (button(visit, "keep", "Withdraw request", "", &[])) }
-                @else { (button(visit, "request_erasure", "Request erasure", "", &[])) }
+            @if context.may(Right::Consents) {
+                @if request.is_some() { (button(context, "keep", "Withdraw request", "", &[])) }
+                @else { (button(context, "request_erasure", "Request erasure", "", &[])) }
             }
-            @if request.is_some() && visit.may(Right::Erase) { (button(visit, "erase", "Erase now", "danger", &[])) }
+            @if request.is_some() && context.may(Right::Erase) { (button(context, "erase", "Erase now", "danger", &[])) }
         }
     };
     ui::card("Personal data", body)
 }
 
 /// `GET /console/customers/{id}/data[?as=text]`
-pub(super) async fn download(visit: Visit) -> Result<HttpResponse, ApiRefusal> {
-    let export: Box<RawValue> = visit.api.get(&api_path(&visit, "/export")?).await?;
-    let (extension, kind, body) = match visit.query().text("as") {
+pub(super) async fn download(context: Visit) -> Result<HttpResponse, ApiRefusal> {
+    let export: Box<RawValue> = context.api.get(&api_path(&context, "/export")?).await?;
+    let (extension, content_type, body) = match context.query().text("as") {
         "text" => {
             ("txt", "text/plain; charset=utf-8", export_text::render(&serde_json::from_str(export.get())?))
         }
         _ => ("json", "application/json", export.get().to_owned()),
     };
     let file = (CONTENT_DISPOSITION, format!("attachment; filename=\"customer-data.{extension}\""));
-    Ok(HttpResponse::Ok().content_type(kind).insert_header(file).body(body))
+    Ok(HttpResponse::Ok().content_type(content_type).insert_header(file).body(body))
 }
 
-/// The open requests for erasure, for who may erase.
-pub(super) async fn requests(visit: &Visit) -> Markup {
-    if !visit.may(Right::Erase) {
+/// The open erasure requests, for users who may erase.
+pub(super) async fn requests(context: &Visit) -> Markup {
+    if !context.may(Right::Erase) {
         return html! {};
     }
-    let customer = |one: &ErasureRequest| Cell::link(&one.customer, search::address(visit, &one.customer));
-    match visit.api.get::<ErasureRequestsAnswer>("/v1/erasure-requests").await {
-        Err(why) => refusal("Erasure requests", &why),
+    let customer = |request: &ErasureRequest| {
+        Cell::link(&request.customer, search::page_url(context, &request.customer))
+    };
+    match context.api.get::<ErasureRequestsAnswer>("/v1/erasure-requests").await {
+        Err(error) => error_notice("Erasure requests", &error),
         Ok(open) => Table::new("erasure-requests", &open.requests)
             .title("Erasure requests")
             .column("Customer", customer)
-            .column("Requested", |one| Cell::time(&visit.formatter, one.at))
-            .status("Status", |one| if one.overdue { ("Overdue", Tone::Bad) } else { ("Open", Tone::Info) })
-            .column("Recorded by", |one| Cell::text(&one.by))
+            .column("Requested", |request| Cell::time(&context.formatter, request.at))
+            .status(
+                "Status",
+                |request| if request.overdue { ("Overdue", Tone::Bad) } else { ("Open", Tone::Info) },
+            )
+            .column("Recorded by", |request| Cell::text(&request.by))
             .empty(ui::empty("No open erasure requests", "Requests that agents record appear here.", ""))
-            .show(visit),
+            .show(context),
     }
 }

@@ -1,8 +1,8 @@
 //! The customer's key figures, products, orders and attributes.
 
-use crate::formatting::{plain, sentence};
+use crate::formatting::{capitalize, humanize};
+use crate::page_context::Visit;
 use crate::ui::{self, Tone};
-use crate::visit::Visit;
 use maud::{Markup, html};
 use node_api::customer::{CustomerAnswer, TagAnswer};
 use node_api::time::Time;
@@ -26,20 +26,20 @@ pub(super) fn summary(context: &Visit, customer: &CustomerAnswer) -> Markup {
         offer.is_some_and(|offer| offer.family.split(['-', '_']).any(|word| word == "plan"))
     };
     let owned = customer.products.iter().map(|id| &**id).find(|id| is_plan(id));
-    let plan = text(&["plan", "tariff"]).or(owned).map(|id| sentence(&formatter.offer(id)));
-    let contract = text(&["contract"]).map(|kind| sentence(&plain(kind)));
+    let plan = text(&["plan", "tariff"]).or(owned).map(|id| capitalize(&formatter.offer(id)));
+    let contract = text(&["contract"]).map(|kind| capitalize(&humanize(kind)));
     let plan_note = contract.clone().filter(|_| plan.is_some()).unwrap_or_default();
     let spend = tag(&["monthly_charges", "last_bill_amount", "topup_eur_30d", "arpu"]);
-    let spend =
-        spend.and_then(|(id, value)| Some((formatter.money(value.as_f64()?), sentence(&formatter.tag(id)))));
+    let spend = spend
+        .and_then(|(id, value)| Some((formatter.money(value.as_f64()?), capitalize(&formatter.tag(id)))));
     let end = text(&["contract_end_at"]).and_then(Timestamp::parse).map(|at| {
         let day =
             at.to_jiff().to_zoned(formatter.now().time_zone().clone()).strftime("%-d %b %Y").to_string();
-        (day, sentence(&formatter.distance(Time(at))))
+        (day, capitalize(&formatter.relative_time(Time(at))))
     });
     let complaints = tag(&["open_complaints"]).and_then(|(_, value)| value.as_u64());
-    let topic =
-        text(&["complaint_topic"]).map_or_else(|| "Unresolved".to_owned(), |topic| sentence(&plain(topic)));
+    let topic = text(&["complaint_topic"])
+        .map_or_else(|| "Unresolved".to_owned(), |topic| capitalize(&humanize(topic)));
     let figure = |label: &str, content: Option<(String, String)>| {
         let (value, note) = content.unwrap_or_else(|| ("–".to_owned(), "Not known".to_owned()));
         ui::figure(label, value, note)
@@ -68,10 +68,10 @@ pub(super) fn products_and_orders(context: &Visit, customer: &CustomerAnswer) ->
                 @for product in products { li { bdi { (context.formatter.offer(product)) } } }
                 @for order in orders {
                     li {
-                        (sentence(&plain(&order.order))) " for " bdi { (context.formatter.offer(order.offer.as_deref().unwrap_or_default())) } ": " strong { (order_state(&order.state)) }
+                        (capitalize(&humanize(&order.order))) " for " bdi { (context.formatter.offer(order.offer.as_deref().unwrap_or_default())) } ": " strong { (order_state(&order.state)) }
                         @if let Some(code) = &order.code { ", code " code { (code) } }
                         @if let Some(reason) = &order.reason { ", " bdi { (reason) } }
-                        span.quiet { " · " (context.formatter.moment(order.ordered_at)) }
+                        span.quiet { " · " (context.formatter.timestamp(order.ordered_at)) }
                     }
                 }
             }
@@ -103,8 +103,8 @@ pub(super) fn tags(context: &Visit, customer: &CustomerAnswer) -> Markup {
         details.card.attributes {
             summary { h2 { "Attributes (" (tags.len()) ")" } }
             @for (group, tags) in &groups {
-                @if !is_single_group { h3 { bdi { (sentence(&plain(group))) } } }
-                dl { @for (name, tag) in tags { div { dt { bdi { (sentence(name)) } } dd title=(provenance(tag)) { (value(context, tag)) } } } }
+                @if !is_single_group { h3 { bdi { (capitalize(&humanize(group))) } } }
+                dl { @for (name, tag) in tags { div { dt { bdi { (capitalize(name)) } } dd title=(provenance(tag)) { (value(context, tag)) } } } }
             }
         }
     }

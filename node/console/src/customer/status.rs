@@ -1,9 +1,9 @@
-//! What applies to the customer now: what is scheduled, overrides, suppressions and frequency caps.
+//! The customer's current state: upcoming contacts, overrides, suppressions and frequency caps.
 
 use super::actions::button;
-use crate::formatting::{Formatter, channel, many, plain, sentence};
+use crate::formatting::{Formatter, capitalize, channel, humanize, pluralize};
+use crate::page_context::Visit;
 use crate::ui;
-use crate::visit::Visit;
 use maud::{Markup, html};
 use node_api::code_labels::response_label;
 use node_api::customer::{CustomerAnswer, RefusalAnswer};
@@ -13,44 +13,48 @@ use playbook::Playbook;
 use playbook::base::timestamp::DAY_MS;
 use playbook::contact_rules::{CalendarUnit, CapWindow};
 
-/// Journeys, messages that wait, and what becomes possible.
-pub(super) fn next(visit: &Visit, customer: &CustomerAnswer, look: Option<&ExplanationAnswer>) -> Markup {
-    let (formatter, outbox) = (&visit.formatter, &customer.outbox);
+/// Active journeys, queued and deferred messages, and the time when more offers become available.
+pub(super) fn upcoming(
+    context: &Visit,
+    customer: &CustomerAnswer,
+    preview: Option<&ExplanationAnswer>,
+) -> Markup {
+    let (formatter, outbox) = (&context.formatter, &customer.outbox);
     let journeys = &customer.journeys;
-    let (waits, asks) = (&outbox.waiting, &outbox.deferred);
-    let free = look.and_then(|look| look.decision.next_free_at);
+    let (queued, deferred) = (&outbox.waiting, &outbox.deferred);
+    let next_free_at = preview.and_then(|preview| preview.decision.next_free_at);
     html! {
         section.card {
             h2 { "Upcoming" }
-            @if journeys.is_empty() && waits.is_empty() && asks.is_empty() && free.is_none() {
+            @if journeys.is_empty() && queued.is_empty() && deferred.is_empty() && next_free_at.is_none() {
                 p.quiet { "Nothing is planned." }
             }
             ul.plain {
-                @for one in journeys {
+                @for journey in journeys {
                     li {
-                        strong { (sentence(&plain(&one.journey))) } " "
-                        @if let Some(offer) = &one.offer { "offers " bdi { (formatter.titled(offer, one.title.as_deref())) } } @else { "is at “" (plain(&one.step)) "”" }
+                        strong { (capitalize(&humanize(&journey.journey))) } " "
+                        @if let Some(offer) = &journey.offer { "offers " bdi { (formatter.offer_title(offer, journey.title.as_deref())) } } @else { "is at “" (humanize(&journey.step)) "”" }
                         span.quiet {
-                            @if let Some(at) = one.next_at { " · continues " (formatter.distance(at)) ", " (formatter.moment(at)) }
+                            @if let Some(at) = journey.next_at { " · continues " (formatter.relative_time(at)) ", " (formatter.timestamp(at)) }
                             @else { " · waits for an event" }
                         }
                     }
                 }
-                @for one in waits {
-                    li { "A message waits, next try " (formatter.moment(one.next_at)) }
+                @for message in queued {
+                    li { "A message waits, next try " (formatter.timestamp(message.next_at)) }
                 }
-                @for one in asks {
-                    li { (sentence(&channel(&one.channel))) " message, deferred until " (formatter.moment(one.next_at)) }
+                @for message in deferred {
+                    li { (capitalize(&channel(&message.channel))) " message, deferred until " (formatter.timestamp(message.next_at)) }
                 }
-                @if let Some(at) = free { li { "More offers become available " (formatter.distance(at)) } }
+                @if let Some(at) = next_free_at { li { "More offers become available " (formatter.relative_time(at)) } }
             }
         }
     }
 }
 
-/// Pins and blocks, and what is suppressed after the customer's responses.
-pub(super) fn overrides(visit: &Visit, customer: &CustomerAnswer) -> Markup {
-    let (formatter, overrides, refusals) = (&visit.formatter, &customer.overrides, &customer.refusals);
+/// Pins, blocks, and the suppressions that follow from the customer's responses.
+pub(super) fn overrides(context: &Visit, customer: &CustomerAnswer) -> Markup {
+    let (formatter, overrides, refusals) = (&context.formatter, &customer.overrides, &customer.refusals);
     if overrides.is_empty() && refusals.is_empty() {
         return html! {};
     }
@@ -58,22 +62,22 @@ pub(super) fn overrides(visit: &Visit, customer: &CustomerAnswer) -> Markup {
         section.card {
             h2 { "Pinned and suppressed" }
             ul.plain {
-                @for one in overrides {
+                @for offer_override in overrides {
                     li.row {
                         span {
-                            bdi { (formatter.offer(&one.offer)) } ": "
-                            strong { (if one.action == "pin" { "pinned" } else { "blocked" }) }
-                            span.quiet { " until " (formatter.moment(one.expires_at)) ", " bdi { (one.reason) } " (" bdi { (one.by) } ")" }
+                            bdi { (formatter.offer(&offer_override.offer)) } ": "
+                            strong { (if offer_override.action == "pin" { "pinned" } else { "blocked" }) }
+                            span.quiet { " until " (formatter.timestamp(offer_override.expires_at)) ", " bdi { (offer_override.reason) } " (" bdi { (offer_override.by) } ")" }
                         }
-                        @if visit.may(Right::Override) { (button(visit, "release", "Remove", "small quiet", &[("offer", &*one.offer)])) }
+                        @if context.may(Right::Override) { (button(context, "release", "Remove", "small quiet", &[("offer", &*offer_override.offer)])) }
                     }
                 }
-                @for one in refusals {
+                @for suppression in refusals {
                     li {
-                        bdi { (suppressed(formatter, one)) } ": " strong { "suppressed" }
+                        bdi { (describe_suppression(formatter, suppression)) } ": " strong { "suppressed" }
                         span.quiet {
-                            @if one.until.is_some() { " until " (formatter.moment(one.until)) } @else { " for good" }
-                            @if let Some(after) = &one.after { ", the customer " (response_label(after)) }
+                            @if suppression.until.is_some() { " until " (formatter.timestamp(suppression.until)) } @else { " for good" }
+                            @if let Some(after) = &suppression.after { ", the customer " (response_label(after)) }
                         }
                     }
                 }
@@ -82,10 +86,10 @@ pub(super) fn overrides(visit: &Visit, customer: &CustomerAnswer) -> Markup {
     }
 }
 
-fn suppressed(formatter: &Formatter, one: &RefusalAnswer) -> String {
-    let id = plain(&one.id);
-    match &*one.scope {
-        "offer" => formatter.titled(&one.id, one.title.as_deref()),
+fn describe_suppression(formatter: &Formatter, suppression: &RefusalAnswer) -> String {
+    let id = humanize(&suppression.id);
+    match &*suppression.scope {
+        "offer" => formatter.offer_title(&suppression.id, suppression.title.as_deref()),
         "family" => format!("Everything like “{id}”"),
         "group" => format!("All of “{id}”"),
         "partner" => format!("Everything of the partner “{id}”"),
@@ -96,7 +100,7 @@ fn suppressed(formatter: &Formatter, one: &RefusalAnswer) -> String {
 /// How much of each frequency cap is used.
 pub(super) fn caps(formatter: &Formatter, customer: &CustomerAnswer) -> Markup {
     let row = |cap: &CapAnswer| {
-        let name = sentence(&plain(&cap.id));
+        let name = capitalize(&humanize(&cap.id));
         html! {
             li {
                 div.row {
@@ -104,7 +108,7 @@ pub(super) fn caps(formatter: &Formatter, customer: &CustomerAnswer) -> Markup {
                     span.quiet { (cap.used) " of " (cap.limit) " used" (window(formatter.playbook(), &cap.id)) }
                 }
                 (ui::progress(&name, f64::from(cap.used), f64::from(cap.limit)))
-                @if let Some(at) = cap.next_free_at { span.quiet.small { "Next contact possible " (formatter.distance(at)) } }
+                @if let Some(at) = cap.next_free_at { span.quiet.small { "Next contact possible " (formatter.relative_time(at)) } }
             }
         }
     };
@@ -115,12 +119,12 @@ pub(super) fn caps(formatter: &Formatter, customer: &CustomerAnswer) -> Markup {
     ui::card("Frequency caps", body)
 }
 
-/// ` in 30 days`, as the playbook has it.
+/// Describes a cap's window, such as ` in 30 days`.
 fn window(playbook: Option<&Playbook>, id: &str) -> String {
     let cap = playbook.and_then(|playbook| playbook.caps.iter().find(|cap| *cap.id == *id));
     match cap.map(|cap| cap.window) {
         Some(CapWindow::Rolling { length_ms }) if length_ms >= DAY_MS => {
-            format!(" in {}", many((length_ms / DAY_MS).unsigned_abs(), "day"))
+            format!(" in {}", pluralize((length_ms / DAY_MS).unsigned_abs(), "day"))
         }
         Some(CapWindow::Calendar(CalendarUnit::Month)) => " this month".to_owned(),
         Some(CapWindow::Calendar(CalendarUnit::Week)) => " this week".to_owned(),

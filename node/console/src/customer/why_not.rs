@@ -1,11 +1,11 @@
-//! "Why not that one?": what became of an offer that somebody asks for by its name, in a channel.
+//! Explains why a named offer is or is not available to the customer in a channel.
 
 use super::DESK;
 use super::actions::button;
-use crate::formatting::{channel, sentence};
-use crate::layout::refusal;
+use crate::formatting::{capitalize, channel};
+use crate::layout::error_notice;
+use crate::page_context::Visit;
 use crate::rules;
-use crate::visit::Visit;
 use maud::{Markup, html};
 use node_api::code_labels::reason;
 use node_api::decision::DirectionWord;
@@ -15,43 +15,47 @@ use node_web::access::rights::Right;
 use playbook::{Name, Playbook};
 
 /// With more offers than this, the page suggests no names.
-const LISTED_MAX: usize = 500;
+const SUGGESTIONS_MAX: usize = 500;
 
-/// The form, and the answer to what was entered into it. `looks` is the customer's path for dry runs.
-pub(super) async fn section(visit: &Visit, looks: &str) -> Markup {
-    let Some(playbook) = visit.formatter.playbook() else { return html! {} };
-    let query = visit.query();
-    let words = query.text("why_not");
+/// Renders the form, and the explanation for the offer entered.
+pub(super) async fn section(context: &Visit, dry_run_path: &str) -> Markup {
+    let Some(playbook) = context.formatter.playbook() else { return html! {} };
+    let query = context.query();
+    let search = query.text("why_not");
     let chosen = Some(query.text("channel")).filter(|name| !name.is_empty()).unwrap_or(DESK);
-    let result = match find(playbook, words) {
-        _ if words.is_empty() => html! {},
-        None => html! { p role="status" { "No offer is called “" bdi { (words) } "”." } },
+    let result = match find(playbook, search) {
+        _ if search.is_empty() => html! {},
+        None => html! { p role="status" { "No offer is called “" bdi { (search) } "”." } },
         offer => {
-            let sends = chosen != DESK && playbook.channels.get(chosen).is_some_and(|one| !one.inbound_only);
-            let direction = sends.then_some(DirectionWord::Outbound);
-            let question =
+            let is_outbound =
+                chosen != DESK && playbook.channels.get(chosen).is_some_and(|config| !config.inbound_only);
+            let direction = is_outbound.then_some(DirectionWord::Outbound);
+            let request =
                 LookQuestion { channel: chosen.into(), direction, offer, ..LookQuestion::default() };
-            match visit.api.post::<ExplanationAnswer>(looks, &question).await {
-                Ok(look) => html! { @for fate in &look.candidates { (answer(visit, fate, &look)) } },
-                Err(why) => refusal("The explanation", &why),
+            match context.api.post::<ExplanationAnswer>(dry_run_path, &request).await {
+                Ok(preview) => {
+                    html! { @for candidate in &preview.candidates { (response_label(context, candidate, &preview)) } }
+                }
+                Err(error) => error_notice("The explanation", &error),
             }
         }
     };
-    let declared = playbook.channels.iter().filter(|(_, one)| !one.orders_only).map(|(name, _)| &**name);
+    let declared =
+        playbook.channels.iter().filter(|(_, config)| !config.orders_only).map(|(name, _)| &**name);
     let channels = std::iter::once(DESK).chain(declared.filter(|name| *name != DESK));
     html! {
         section.card #why-not {
             h2 { "Why not another offer?" }
-            form action={ (visit.request.path()) "#why-not" } {
+            form action={ (context.request.path()) "#why-not" } {
                 label for="why" { "Offer that the customer asks for" }
                 div.ask {
-                    input #why name="why_not" list="offers" value=(words) required maxlength="200" dir="auto";
+                    input #why name="why_not" list="offers" value=(search) required maxlength="200" dir="auto";
                     select name="channel" aria-label="Channel of the offer" {
-                        @for name in channels { option value=(name) selected[name == chosen] { (sentence(&channel(name))) } }
+                        @for name in channels { option value=(name) selected[name == chosen] { (capitalize(&channel(name))) } }
                     }
                     button { "Explain" }
                 }
-                @if playbook.offers.len() <= LISTED_MAX {
+                @if playbook.offers.len() <= SUGGESTIONS_MAX {
                     datalist #offers { @for offer in &playbook.offers { option value=(offer.title) {} } }
                 }
             }
@@ -60,55 +64,55 @@ pub(super) async fn section(visit: &Visit, looks: &str) -> Markup {
     }
 }
 
-/// The offer with this title or id, or else the first whose title contains the words.
-fn find(playbook: &Playbook, words: &str) -> Option<Name> {
-    let words = words.to_lowercase();
-    let is_called = |name: &str| name.to_lowercase() == words;
-    let exact = playbook.offers.iter().find(|offer| is_called(&offer.title) || is_called(&offer.id));
-    let near = || playbook.offers.iter().find(|offer| offer.title.to_lowercase().contains(&words));
-    exact.or_else(near).map(|offer| Name::clone(&offer.id))
+/// The offer with this title or id, or else the first whose title contains `search`.
+fn find(playbook: &Playbook, search: &str) -> Option<Name> {
+    let search = search.to_lowercase();
+    let is_exact = |name: &str| name.to_lowercase() == search;
+    let exact = playbook.offers.iter().find(|offer| is_exact(&offer.title) || is_exact(&offer.id));
+    let partial = || playbook.offers.iter().find(|offer| offer.title.to_lowercase().contains(&search));
+    exact.or_else(partial).map(|offer| Name::clone(&offer.id))
 }
 
-fn answer(visit: &Visit, fate: &CandidateAnswer, look: &ExplanationAnswer) -> Markup {
-    let lacks_profiling = fate.code == "missing_tag" && look.decision.basis == "context_only";
+fn response_label(context: &Visit, candidate: &CandidateAnswer, preview: &ExplanationAnswer) -> Markup {
+    let lacks_profiling = candidate.code == "missing_tag" && preview.decision.basis == "context_only";
     html! {
         div role="status" {
-            p { strong { bdi { (fate.title) } } ": " (reason(if lacks_profiling { "profiling" } else { &fate.code })) "." }
-            @if let Some(cap) = &fate.cap {
+            p { strong { bdi { (candidate.title) } } ": " (reason(if lacks_profiling { "profiling" } else { &candidate.code })) "." }
+            @if let Some(cap) = &candidate.cap {
                 p { (cap.used) " of " (cap.limit) " contacts are used." }
             }
-            @if let Some(text) = condition(visit, fate).filter(|_| !lacks_profiling) { p { bdi { (text) } "." } }
-            @if let Some(at) = fate.next_free_at {
-                p { "It becomes available " (visit.formatter.distance(at)) ", " (visit.formatter.moment(at)) "." }
+            @if let Some(text) = condition(context, candidate).filter(|_| !lacks_profiling) { p { bdi { (text) } "." } }
+            @if let Some(at) = candidate.next_free_at {
+                p { "It becomes available " (context.formatter.relative_time(at)) ", " (context.formatter.timestamp(at)) "." }
             }
-            @if visit.may(Right::Override) && fate.stage != "shown" {
-                div.actions { (button(visit, "pin", "Pin for when it is available", "small", &[("offer", &*fate.offer)])) }
+            @if context.may(Right::Override) && candidate.stage != "shown" {
+                div.actions { (button(context, "pin", "Pin for when it is available", "small", &[("offer", &*candidate.offer)])) }
             }
         }
     }
 }
 
-/// What the offer requires and the customer lacks, without rule syntax.
-fn condition(visit: &Visit, fate: &CandidateAnswer) -> Option<String> {
-    let (needed, actual) = (fate.needed.as_deref()?, fate.actual.as_deref().unwrap_or_default());
-    let in_words = |text: &str| {
-        let word = |word: &str| match word.split_once('.') {
-            Some(("t", id)) => visit.formatter.tag(id),
+/// Describes the unmet requirement without rule syntax.
+fn condition(context: &Visit, candidate: &CandidateAnswer) -> Option<String> {
+    let (needed, actual) = (candidate.needed.as_deref()?, candidate.actual.as_deref().unwrap_or_default());
+    let describe = |text: &str| {
+        let describe_token = |token: &str| match token.split_once('.') {
+            Some(("t", id)) => context.formatter.tag(id),
             Some(("c", name)) => format!("the {name}"),
-            _ => word.to_owned(),
+            _ => token.to_owned(),
         };
-        sentence(&text.split(' ').map(word).collect::<Vec<_>>().join(" "))
+        capitalize(&text.split(' ').map(describe_token).collect::<Vec<_>>().join(" "))
     };
-    let required = || format!("Required: {}", rules::sentence(visit, needed));
-    match &*fate.code {
+    let required = || format!("Required: {}", rules::sentence(context, needed));
+    match &*candidate.code {
         // `actual` names audiences and past responses by their functions, and adds nothing to the requirement.
         "not_eligible" | "not_applicable" | "not_suitable" if actual.contains("('") => Some(required()),
         "not_eligible" | "not_applicable" | "not_suitable" => {
-            Some(format!("{}. {}", required(), in_words(actual)))
+            Some(format!("{}. {}", required(), describe(actual)))
         }
-        "paused" => Some(format!("Paused while: {}", rules::sentence(visit, needed.strip_prefix("not ")?))),
+        "paused" => Some(format!("Paused while: {}", rules::sentence(context, needed.strip_prefix("not ")?))),
         "missing_tag" | "requires" | "follows" | "excluded" | "oversized" | "undersized" | "blocked"
-        | "held" => Some(in_words(actual)).filter(|text| !text.is_empty() && !text.contains("('")),
+        | "held" => Some(describe(actual)).filter(|text| !text.is_empty() && !text.contains("('")),
         _ => None,
     }
 }

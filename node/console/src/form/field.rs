@@ -1,10 +1,10 @@
 //! Inputs with their label, hint and error.
 
 use super::Form;
-use crate::formatting::marked;
+use crate::formatting::with_code_spans;
 use maud::{Markup, html};
 
-/// An input that is being described. The method that names its kind renders it.
+/// A builder for a form input. A final method such as `text` or `select` renders it.
 #[derive(Clone, Copy)]
 #[must_use]
 pub struct Field<'a> {
@@ -35,31 +35,31 @@ impl<'a> Field<'a> {
         Field { unit: Some(unit), ..self }
     }
 
-    /// For the browser. The handler checks it with [`Form::required`].
+    /// Enables the browser's check. The handler must still call [`Form::required`].
     pub fn required(self) -> Self {
         Field { is_required: true, ..self }
     }
 
     pub fn text(self) -> Markup {
-        self.line("text", None)
+        self.single_line("text", None)
     }
 
-    /// A text input, because browsers drop or misread decimal commas in one of the type `number`.
+    /// A text input, because browsers drop or misread decimal commas in `type="number"`.
     pub fn number(self) -> Markup {
-        self.line("text", Some("decimal"))
+        self.single_line("text", Some("decimal"))
     }
 
     pub fn input(self, kind: &str) -> Markup {
-        self.line(kind, None)
+        self.single_line(kind, None)
     }
 
-    pub fn area(self, rows: u32) -> Markup {
+    pub fn textarea(self, rows: u32) -> Markup {
         self.labelled(&html! {
             textarea id=(self.id()) name=(self.name) rows=(rows) dir="auto"
                 placeholder=[self.placeholder] required[self.is_required]
                 aria-invalid=[self.invalid()] aria-describedby=[self.notes_id()] {
                 // Browsers drop the first line break.
-                "\n" (self.form.written(self.name).unwrap_or_default())
+                "\n" (self.form.raw(self.name).unwrap_or_default())
             }
         })
     }
@@ -73,11 +73,11 @@ impl<'a> Field<'a> {
         self.group("radio", &strings(options))
     }
 
-    pub fn checks(self, options: impl IntoIterator<Item = (impl ToString, impl ToString)>) -> Markup {
+    pub fn checkboxes(self, options: impl IntoIterator<Item = (impl ToString, impl ToString)>) -> Markup {
         self.group("checkbox", &strings(options))
     }
 
-    pub fn check(self) -> Markup {
+    pub fn checkbox(self) -> Markup {
         html! {
             div.field {
                 label.choice {
@@ -90,7 +90,7 @@ impl<'a> Field<'a> {
         }
     }
 
-    fn line(self, kind: &str, mode: Option<&str>) -> Markup {
+    fn single_line(self, kind: &str, mode: Option<&str>) -> Markup {
         let value = (!["password", "file"].contains(&kind)).then(|| self.form.text(self.name));
         self.labelled(&html! {
             input id=(self.id()) type=(kind) name=(self.name) value=[value] inputmode=[mode] dir="auto"
@@ -134,8 +134,8 @@ impl<'a> Field<'a> {
         html! {
             @if let Some(id) = self.notes_id() {
                 div id=(id) {
-                    @if let Some(error) = self.form.error(self.name) { p.error { (marked(&error)) } }
-                    @if let Some(hint) = self.hint { p.hint { (marked(hint)) } }
+                    @if let Some(error) = self.form.error(self.name) { p.error { (with_code_spans(&error)) } }
+                    @if let Some(hint) = self.hint { p.hint { (with_code_spans(hint)) } }
                 }
             }
         }

@@ -4,10 +4,10 @@ use super::Form;
 use bytes::Bytes;
 use memchr::memmem;
 
-/// As many as a URL-encoded form may have.
+/// The same limit as for URL-encoded forms.
 const FIELDS_MAX: usize = 10_000;
 
-/// Leaves out a part that no boundary ends.
+/// Parses the body, skipping a part without a closing boundary.
 pub(super) fn read(boundary: &str, body: &Bytes) -> Form {
     let (mut form, mut start) = (Form::default(), 0);
     for end in memmem::find_iter(body, &format!("\r\n--{boundary}")).take(FIELDS_MAX) {

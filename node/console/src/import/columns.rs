@@ -1,10 +1,10 @@
-//! What each column of an uploaded table becomes: the form for it, and the mapping that it stands for.
+//! The form that maps the columns of an uploaded table, and its conversion to an import mapping.
 
-use crate::form::{Form, id_from};
-use crate::formatting::{plain, sentence};
+use crate::form::{Form, unique_slug};
+use crate::formatting::{capitalize, humanize};
+use crate::page_context::Visit;
 use crate::ui;
 use crate::upload::{COLUMNS_MAX, Upload};
-use crate::visit::Visit;
 use maud::{Markup, html};
 use node_api::playbook_edit::ItemEdit;
 use node_tables::column_plan::TableSubject;
@@ -13,7 +13,7 @@ use node_web::access::rights::Right;
 use serde_json::{Map, Value as Json, json};
 
 const CUSTOMER: &str = "customer";
-/// Like the choices below, it starts with a sign that no attribute has.
+/// Like the choices below, this starts with a character that no attribute id can start with.
 const SKIP: &str = "-";
 const NEW_ATTRIBUTES: [(&str, &str, FieldKind); 5] = [
     ("+string", "New attribute: text", FieldKind::Text),
@@ -25,7 +25,7 @@ const NEW_ATTRIBUTES: [(&str, &str, FieldKind); 5] = [
 
 /// The user's choices.
 pub(super) struct Columns {
-    /// As the API takes it.
+    /// The mapping as JSON, for the API.
     pub(super) mapping: String,
     /// The positions of the id's column, and of a column of aliases.
     pub(super) aliases: Option<(usize, usize)>,
@@ -39,31 +39,32 @@ pub(super) struct NewAttribute {
     pub(super) edit: ItemEdit,
 }
 
-/// Proposes what the names of the columns say. An unknown column is left to the user.
-pub(super) fn propose(visit: &Visit, upload: &Upload, subject: &TableSubject, form: &mut Form) {
+/// Preselects each column's target from its name. Unrecognised columns are left to the user.
+pub(super) fn prefill(context: &Visit, upload: &Upload, subject: &TableSubject, form: &mut Form) {
     let has_id = upload.columns().iter().any(|name| subject.field(name) == Some(CUSTOMER));
-    for (at, name) in mappable(upload) {
-        let target = subject.field(name).or((at == 0 && !has_id).then_some(CUSTOMER));
-        form.set(&field(at), target.unwrap_or_default());
-        let is_address = |cell: &String| cell.contains(['+', '@']) && super::address(visit, cell).is_some();
+    for (index, name) in mappable(upload) {
+        let target = subject.field(name).or((index == 0 && !has_id).then_some(CUSTOMER));
+        form.set(&field(index), target.unwrap_or_default());
+        let is_address =
+            |cell: &String| cell.contains(['+', '@']) && super::normalize_address(context, cell).is_some();
         if target != Some(CUSTOMER)
             && !form.has("alias")
-            && upload.first_rows[0].get(at).is_some_and(is_address)
+            && upload.first_rows[0].get(index).is_some_and(is_address)
         {
-            form.set("alias", at);
+            form.set("alias", index);
         }
     }
 }
 
-/// Records in the form what is missing or contradictory.
+/// Reads the user's choices, and records missing or contradictory ones as form errors.
 pub(super) fn read(upload: &Upload, subject: &TableSubject, form: &Form) -> Columns {
     let formats = ["decimal", "dates"].into_iter().filter(|key| form.has(key));
     let mut mapping: Json = formats.map(|key| (key, form.text(key))).collect();
     let (mut rules, mut created, mut customer) = (Map::new(), Vec::<NewAttribute>::new(), None);
-    for (at, name) in mappable(upload) {
-        let field = field(at);
+    for (index, name) in mappable(upload) {
+        let field = field(index);
         let choice = form.required(&field);
-        if upload.columns()[..at].contains(name) {
+        if upload.columns()[..index].contains(name) {
             form.fail(&field, "Two columns have this name. Rename one in the file.");
         }
         let rule = if let Some(&(.., kind)) = NEW_ATTRIBUTES.iter().find(|new| new.0 == choice) {
@@ -72,11 +73,11 @@ pub(super) fn read(upload: &Upload, subject: &TableSubject, form: &Form) -> Colu
                     || created.iter().any(|new| name_key(&new.edit.id) == name_key(id))
             };
             let id = attribute_id(name, is_taken);
-            let edit = ItemEdit::create("tags", &id, json!({"type": &choice[1..], "text": plain(name)}));
+            let edit = ItemEdit::create("tags", &id, json!({"type": &choice[1..], "text": humanize(name)}));
             created.push(NewAttribute { field, kind, edit });
             json!({"tag": id})
         } else if choice == CUSTOMER {
-            if customer.replace(at).is_some() {
+            if customer.replace(index).is_some() {
                 form.fail(&field, "Only one column can be the customer ID.");
             }
             continue;
@@ -88,35 +89,36 @@ pub(super) fn read(upload: &Upload, subject: &TableSubject, form: &Form) -> Colu
         rules.insert(name.clone(), rule);
     }
     match customer {
-        Some(at) => {
-            mapping["customer"] = upload.columns()[at].as_str().into();
+        Some(index) => {
+            mapping["customer"] = upload.columns()[index].as_str().into();
             mapping["columns"] = rules.into();
         }
         None if rules.is_empty() => {}
         None => form.fail("", "Choose the column with the customer ID."),
     }
-    let alias = form.text("alias").parse().ok().filter(|at| *at < upload.columns().len());
+    let alias = form.text("alias").parse().ok().filter(|index| *index < upload.columns().len());
     Columns { mapping: mapping.to_string(), aliases: customer.zip(alias), created }
 }
 
-pub(super) fn fields(visit: &Visit, upload: &Upload, subject: &TableSubject, form: &Form) -> Markup {
+pub(super) fn fields(context: &Visit, upload: &Upload, subject: &TableSubject, form: &Form) -> Markup {
     let is_tags = subject.kind == RowKind::Tags;
     let mut fixed = vec![("", "Choose…"), (CUSTOMER, "Customer ID"), (SKIP, "Skip this column")];
-    if is_tags && visit.may(Right::Draft) {
+    if is_tags && context.may(Right::Draft) {
         fixed.extend(NEW_ATTRIBUTES.map(|(choice, label, _)| (choice, label)));
     }
-    let names = subject.free_fields.names().chain(subject.kind.own_fields().iter().map(|own| own.0));
-    let mut targets = Vec::from_iter(names.map(|id| (sentence(&visit.formatter.tag(id)), id)));
+    let names =
+        subject.free_fields.names().chain(subject.kind.own_fields().iter().map(|built_in| built_in.0));
+    let mut targets = Vec::from_iter(names.map(|id| (capitalize(&context.formatter.tag(id)), id)));
     targets.sort_unstable();
     let choices = fixed.iter().copied().chain(targets.iter().map(|(label, id)| (*id, label.as_str())));
-    let aliases = mappable(upload).map(|(at, name)| (at.to_string(), name.as_str()));
+    let aliases = mappable(upload).map(|(index, name)| (index.to_string(), name.as_str()));
     let columns = html! {
         @if upload.columns().len() > COLUMNS_MAX {
             p { "The file has more than " (COLUMNS_MAX) " columns, so each is read as the attribute of its name." }
         }
         @if !is_tags { p { "Without a column for the state, every row is an opt-out." } }
         div.fields {
-            @for (at, name) in mappable(upload) { (form.field(&field(at), name).required().select(choices.clone())) }
+            @for (index, name) in mappable(upload) { (form.field(&field(index), name).required().select(choices.clone())) }
         }
     };
     let options = html! {
@@ -137,15 +139,15 @@ fn mappable(upload: &Upload) -> impl Iterator<Item = (usize, &String)> {
     columns.iter().enumerate().filter(move |(_, name)| !name.is_empty() && columns.len() <= COLUMNS_MAX)
 }
 
-fn field(at: usize) -> String {
-    format!("column-{at}")
+fn field(index: usize) -> String {
+    format!("column-{index}")
 }
 
 /// An attribute's id starts with a letter, and has no dashes.
 fn attribute_id(column: &str, is_taken: impl Fn(&str) -> bool) -> String {
-    let starts_with_digit = id_from(column, |_| false).starts_with(|first: char| first.is_ascii_digit());
+    let starts_with_digit = unique_slug(column, |_| false).starts_with(|first: char| first.is_ascii_digit());
     let prefix = if starts_with_digit { "attribute " } else { "" };
-    id_from(&format!("{prefix}{column}"), is_taken).replace('-', "_")
+    unique_slug(&format!("{prefix}{column}"), is_taken).replace('-', "_")
 }
 
 #[cfg(test)]
@@ -154,9 +156,9 @@ mod tests {
     use node_tables::mapping::Mapping;
 
     #[test]
-    fn choices_become_a_mapping_and_free_attribute_ids() {
-        let free_fields = [("age".to_owned(), FieldKind::Int)].into_iter().collect();
-        let subject = TableSubject { free_fields, ..TableSubject::plain(RowKind::Tags) };
+    fn choices_become_a_mapping_with_unused_attribute_ids() {
+        let declared_fields = [("age".to_owned(), FieldKind::Int)].into_iter().collect();
+        let subject = TableSubject { free_fields: declared_fields, ..TableSubject::plain(RowKind::Tags) };
         let upload = Upload::of("Kunde;Alter;Age;5G ready;Note: x\nc-1;40;old;yes;-\n", &subject).unwrap();
         let form =
             Form::from_query("column-0=customer&column-1=age&column-2=%2Bstring&column-3=%2Bbool&column-4=-");

@@ -1,14 +1,14 @@
 //! Recent changes, from the audit log.
 
-use crate::formatting::sentence;
+use crate::formatting::capitalize;
+use crate::page_context::Visit;
 use crate::table::{Cell, Table};
 use crate::ui::{self, Tone};
-use crate::visit::Visit;
 use maud::Markup;
 use node_api::audit::{AuditEntry, AuditPage};
 
-/// Operations whose name does not say what was done.
-const DONE: &[(&str, &str)] = &[
+/// Labels for operations whose ids are not self-explanatory.
+const OPERATION_LABELS: &[(&str, &str)] = &[
     ("postPlaybook", "Uploaded a playbook version"),
     ("editPlaybook", "Changed the playbook"),
     ("editDraft", "Saved to a draft"),
@@ -37,32 +37,36 @@ const DONE: &[(&str, &str)] = &[
     ("revokeToken", "Revoked a token"),
 ];
 
-pub fn table(visit: &Visit, audit: &AuditPage) -> Markup {
+pub fn table(context: &Visit, audit: &AuditPage) -> Markup {
     Table::new("changes", &audit.entries)
         .title("Recent changes")
         .column("Change", describe)
-        .column("By", |one| Cell::text(&one.who))
-        .column("Time", |one| Cell::time(&visit.formatter, one.at))
+        .column("By", |entry| Cell::text(&entry.who))
+        .column("Time", |entry| Cell::time(&context.formatter, entry.at))
         .status(
             "Result",
-            |one| if one.code.is_some() { ("Refused", Tone::Bad) } else { ("Done", Tone::Good) },
+            |entry| if entry.code.is_some() { ("Refused", Tone::Bad) } else { ("Done", Tone::Good) },
         )
         .empty(ui::empty("No changes yet", "Publishing, launching and pausing are listed here.", ""))
-        .show(visit)
+        .show(context)
 }
 
 fn describe(entry: &AuditEntry) -> Cell {
-    let known = DONE.iter().find(|(own, _)| **own == *entry.what).map(|(_, done)| (*done).to_owned());
-    let spaced = |letter: char| letter.is_uppercase().then_some(' ').into_iter().chain(letter.to_lowercase());
-    let done = known.unwrap_or_else(|| sentence(&String::from_iter(entry.what.chars().flat_map(spaced))));
+    let custom_label = OPERATION_LABELS
+        .iter()
+        .find(|(operation, _)| **operation == *entry.what)
+        .map(|(_, label)| (*label).to_owned());
+    let spaced = |ch: char| ch.is_uppercase().then_some(' ').into_iter().chain(ch.to_lowercase());
+    let label =
+        custom_label.unwrap_or_else(|| capitalize(&String::from_iter(entry.what.chars().flat_map(spaced))));
     if let Some(summary) = &entry.summary {
-        return Cell::text(summary).note(done);
+        return Cell::text(summary).note(label);
     }
     let subject = [&entry.after, &entry.before, &entry.about].into_iter().flatten().next();
-    // Ids of playbooks are long, and begin differently.
+    // Playbook ids are long hashes, so a prefix is enough.
     let short = |text: &String| match text.bytes().all(|digit| digit.is_ascii_hexdigit()) {
         true => text.chars().take(8).collect(),
         false => text.clone(),
     };
-    Cell::text(done).note(subject.map(short).unwrap_or_default())
+    Cell::text(label).note(subject.map(short).unwrap_or_default())
 }

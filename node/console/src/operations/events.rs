@@ -1,11 +1,11 @@
 //! The latest accepted and rejected events of all nodes, for debugging an integration.
 
-use crate::formatting::marked;
-use crate::layout::refusal;
-use crate::own_api::ApiRefusal;
+use crate::api_client::ApiRefusal;
+use crate::formatting::with_code_spans;
+use crate::layout::error_notice;
+use crate::page_context::Visit;
 use crate::table::{Cell, Table};
 use crate::ui::{self, Tone};
-use crate::visit::Visit;
 use actix_web::HttpResponse;
 use maud::{Markup, html};
 use node_api::recent_event::{RecentEventsAnswer, RecentEventsQuery};
@@ -14,14 +14,14 @@ use node_web::access::rights::Right;
 
 const REFRESH_S: u32 = 3;
 
-pub async fn show(visit: Visit) -> Result<HttpResponse, ApiRefusal> {
-    visit.require(Right::Metrics)?;
-    let form = visit.query();
+pub async fn show(context: Visit) -> Result<HttpResponse, ApiRefusal> {
+    context.require(Right::Metrics)?;
+    let form = context.query();
     let filled = |name: &str| form.has(name).then(|| form.text(name).to_owned());
     let refused = filled("refused").map(|refused| refused == "true");
     let query =
         RecentEventsQuery { customer: filled("customer"), kind: filled("kind"), refused, limit: Some(100) };
-    let answer = visit.api.query("/v1/events/recent", &query).await;
+    let response = context.api.query("/v1/events/recent", &query).await;
     let body = html! {
         form.card.fields.filters {
             (form.field("customer", "Customer id").text())
@@ -30,45 +30,48 @@ pub async fn show(visit: Visit) -> Result<HttpResponse, ApiRefusal> {
             div.actions { button { "Apply" } }
         }
         div #live data-refresh=(REFRESH_S) {
-            @match &answer {
-                Ok(answer) => { (tables(&visit, answer)) }
-                Err(why) => { (refusal("Events", why)) }
+            @match &response {
+                Ok(response) => { (tables(&context, response)) }
+                Err(error) => { (error_notice("Events", error)) }
             }
         }
     };
-    Ok(super::page(&visit, "Live events", &body))
+    Ok(super::page(&context, "Live events", &body))
 }
 
-fn tables(visit: &Visit, answer: &RecentEventsAnswer) -> Markup {
-    let mut codes: Vec<(&str, u64)> = answer.refused.iter().map(|(code, count)| (&**code, *count)).collect();
+fn tables(context: &Visit, response: &RecentEventsAnswer) -> Markup {
+    let mut codes: Vec<(&str, u64)> =
+        response.refused.iter().map(|(code, count)| (&**code, *count)).collect();
     codes.sort_by_key(|(_, count)| std::cmp::Reverse(*count));
     let rejections = Table::new("rejections", &codes)
         .title("Rejected since the nodes started")
         .column("Error", |(code, _)| Cell::text(code))
-        .column("What to do", |(code, _)| Cell::markup(remedy(code), marked(remedy(code))))
+        .column("What to do", |(code, _)| Cell::markup(remedy(code), with_code_spans(remedy(code))))
         .column("Events", |(_, count)| Cell::count(*count));
     let text = |text: &Option<String>| text.clone().unwrap_or_default();
-    let events = Table::new("events", &answer.events)
+    let events = Table::new("events", &response.events)
         .title("Latest events")
-        .column("Type", |one| Cell::text(one.kind.as_deref().unwrap_or("Unreadable")).note(text(&one.id)))
-        .column("Time", |one| Cell::markup(one.at.0, visit.formatter.second(one.at)))
-        .column("Customer (pseudonym)", |one| Cell::text(text(&one.customer)))
-        .column("Result", |one| {
-            let (word, tone) =
-                if one.code.is_some() { ("Rejected", Tone::Bad) } else { ("Accepted", Tone::Good) };
-            Cell::markup(word, ui::badge(word, tone)).note(text(&one.detail))
+        .column("Type", |event| {
+            Cell::text(event.kind.as_deref().unwrap_or("Unreadable")).note(text(&event.id))
         })
-        .column("Node", |one| Cell::text(&one.node))
+        .column("Time", |event| Cell::markup(event.at.0, context.formatter.timestamp_with_seconds(event.at)))
+        .column("Customer (pseudonym)", |event| Cell::text(text(&event.customer)))
+        .column("Result", |event| {
+            let (label, tone) =
+                if event.code.is_some() { ("Rejected", Tone::Bad) } else { ("Accepted", Tone::Good) };
+            Cell::markup(label, ui::badge(label, tone)).note(text(&event.detail))
+        })
+        .column("Node", |event| Cell::text(&event.node))
         .empty(ui::empty("No events in the last hour", "Under load, accepted events are sampled.", ""));
-    html! { @if !codes.is_empty() { (rejections.show(visit)) } (events.show(visit)) }
+    html! { @if !codes.is_empty() { (rejections.show(context)) } (events.show(context)) }
 }
 
 fn remedy(code: &str) -> &'static str {
     if remedies::SELF_EXPLANATORY.contains(&code) {
         return "Correct the event. Recent rejections appear below with their reasons.";
     }
-    let all =
+    let catalogues =
         [remedies::REQUEST, remedies::DATA, remedies::DECISION, remedies::IDENTITY, remedies::OPERATION];
-    let found = all.into_iter().flatten().find(|(own, _)| *own == code);
-    found.map_or("The node could not apply the event at the time. Send it again.", |(_, remedy)| *remedy)
+    let matching = catalogues.into_iter().flatten().find(|(candidate, _)| *candidate == code);
+    matching.map_or("The node could not apply the event at the time. Send it again.", |(_, remedy)| *remedy)
 }

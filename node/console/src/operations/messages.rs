@@ -1,11 +1,11 @@
 //! Queued messages, and the campaigns that are sending.
 
-use crate::formatting::{channel, many, plain, sentence};
-use crate::own_api::ApiRefusal;
+use crate::api_client::ApiRefusal;
+use crate::formatting::{capitalize, channel, humanize, pluralize};
+use crate::page_context::Visit;
 use crate::sample::scan;
 use crate::table::{Cell, Table};
 use crate::ui;
-use crate::visit::Visit;
 use actix_web::HttpResponse;
 use maud::{Markup, html};
 use node_api::campaign::CampaignsAnswer;
@@ -21,61 +21,62 @@ use std::time::Duration;
 const SCAN_TIME_MAX: Duration = Duration::from_millis(1_500);
 const SCAN_PAGE_ROWS: i64 = 1_000;
 
-pub async fn show(visit: Visit) -> Result<HttpResponse, ApiRefusal> {
-    let mut all: Vec<WaitingDispatch> = Vec::new();
-    let (looked, rest) = scan(SCAN_TIME_MAX, None, async |cursor| {
+pub async fn show(context: Visit) -> Result<HttpResponse, ApiRefusal> {
+    let mut queued: Vec<WaitingDispatch> = Vec::new();
+    let (coverage, next_cursor) = scan(SCAN_TIME_MAX, None, async |cursor| {
         let query = WaitingQuery { channel: None, limit: Some(SCAN_PAGE_ROWS), cursor };
-        let page: WaitingPage = visit.api.query("/v1/messages/waiting", &query).await?;
-        all.extend(page.waiting);
+        let page: WaitingPage = context.api.query("/v1/messages/waiting", &query).await?;
+        queued.extend(page.waiting);
         Ok((page.walked, page.next_cursor))
     })
     .await?;
     let mut counts = BTreeMap::new();
-    for one in &all {
-        *counts.entry((&*one.reason, &*one.channel)).or_insert(0) += 1;
+    for message in &queued {
+        *counts.entry((&*message.reason, &*message.channel)).or_insert(0) += 1;
     }
     let counts: Vec<((&str, &str), u64)> = counts.into_iter().collect();
     let reasons = Table::new("reasons", &counts)
         .title("Why messages are queued")
-        .column("Reason", |((reason, _), _)| Cell::text(sentence(&waiting(reason))))
-        .column("Channel", |((_, by), _)| Cell::text(sentence(&channel(by))))
+        .column("Reason", |((reason, _), _)| Cell::text(capitalize(&waiting(reason))))
+        .column("Channel", |((_, channel_id), _)| Cell::text(capitalize(&channel(channel_id))))
         .column("Messages", |(_, count)| Cell::count(*count))
         .empty(ui::empty("No queued messages", "Deferred and retried messages are listed here.", ""));
-    let messages = Table::new("messages", &all)
+    let messages = Table::new("messages", &queued)
         .title("Messages")
-        .column("Customer", |one| match visit.may(Right::SeeCustomer) {
-            true => {
-                Cell::link(&one.customer, format!("{CONSOLE_PREFIX}/customers/{}", encode(&one.customer)))
-            }
-            false => Cell::text(&one.customer),
+        .column("Customer", |message| match context.may(Right::SeeCustomer) {
+            true => Cell::link(
+                &message.customer,
+                format!("{CONSOLE_PREFIX}/customers/{}", encode(&message.customer)),
+            ),
+            false => Cell::text(&message.customer),
         })
-        .column("Channel", |one| Cell::text(sentence(&channel(&one.channel))))
-        .column("Reason", |one| Cell::text(sentence(&waiting(&one.reason))))
-        .column("Next attempt", |one| Cell::time(&visit.formatter, one.next_at));
+        .column("Channel", |message| Cell::text(capitalize(&channel(&message.channel))))
+        .column("Reason", |message| Cell::text(capitalize(&waiting(&message.reason))))
+        .column("Next attempt", |message| Cell::time(&context.formatter, message.next_at));
     let body = html! {
-        (reasons.show(&visit))
-        @if !all.is_empty() { (messages.show(&visit)) }
-        @if rest.is_some() {
-            p.quiet { "From a sample of " (many(looked.walked, "customer")) ". " code { "rapport message waiting" } " lists all." }
+        (reasons.show(&context))
+        @if !queued.is_empty() { (messages.show(&context)) }
+        @if next_cursor.is_some() {
+            p.quiet { "From a sample of " (pluralize(coverage.walked, "customer")) ". " code { "rapport message waiting" } " lists all." }
         }
     };
-    Ok(super::page(&visit, "Queued messages", &body))
+    Ok(super::page(&context, "Queued messages", &body))
 }
 
-pub fn campaigns(visit: &Visit, campaigns: &CampaignsAnswer) -> Markup {
-    let active: Vec<_> = campaigns.campaigns.iter().filter(|one| one.state != "ended").collect();
+pub fn campaigns(context: &Visit, campaigns: &CampaignsAnswer) -> Markup {
+    let active: Vec<_> = campaigns.campaigns.iter().filter(|run| run.state != "ended").collect();
     Table::new("campaigns", &active)
         .title("Active campaigns")
-        .column("Campaign", |one| {
-            let failure = one.trouble.as_ref().map(|trouble| sentence(&trouble.why));
-            Cell::link(crate::campaigns::title(one), crate::campaigns::path(&one.run))
+        .column("Campaign", |run| {
+            let failure = run.trouble.as_ref().map(|failure| capitalize(&failure.why));
+            Cell::link(crate::campaigns::title(run), crate::campaigns::path(&run.run))
                 .note(failure.unwrap_or_default())
         })
-        .column("State", |one| Cell::text(sentence(&plain(&one.state))))
-        .column("Channel", |one| Cell::text(sentence(&channel(&one.channel))))
-        .column("Progress", |one| Cell::percent(one.progress))
-        .column("Evaluated", |one| Cell::count(one.counts.asked))
-        .column("Sent", |one| Cell::count(one.counts.delivered))
+        .column("State", |run| Cell::text(capitalize(&humanize(&run.state))))
+        .column("Channel", |run| Cell::text(capitalize(&channel(&run.channel))))
+        .column("Progress", |run| Cell::percent(run.progress))
+        .column("Evaluated", |run| Cell::count(run.counts.asked))
+        .column("Sent", |run| Cell::count(run.counts.delivered))
         .empty(ui::empty("No active campaigns", "Running and scheduled campaigns are listed here.", ""))
-        .show(visit)
+        .show(context)
 }

@@ -1,12 +1,12 @@
 //! Sending pauses, which the API calls holds.
 
+use crate::api_client::ApiRefusal;
 use crate::form::Form;
-use crate::formatting::{channel, plain};
-use crate::layout::Place;
-use crate::own_api::ApiRefusal;
+use crate::formatting::{channel, humanize};
+use crate::layout::MenuItem;
+use crate::page_context::Visit;
 use crate::playbook::journey_path;
 use crate::ui::{self, Header, Tone};
-use crate::visit::Visit;
 use actix_web::http::Method;
 use actix_web::{HttpResponse, web};
 use maud::{Markup, html};
@@ -31,7 +31,7 @@ pub async fn pause(visit: Visit, payload: web::Payload) -> Result<HttpResponse, 
             let (id, by) = ((!id.is_empty()).then(|| id.into()), Some(visit.caller.name().into()));
             match visit.api.send(Method::POST, "/v1/holds", &HoldBody { scope, id, reason, by }).await {
                 Ok(()) => return Ok(visit.done(&origin(&form), "The pause is in effect.")),
-                Err(why) => form.refuse(&why, &[("reason", "reason")]),
+                Err(why) => form.add_api_error(&why, &[("reason", "reason")]),
             }
         }
         Ok(_) => {}
@@ -77,7 +77,7 @@ pub fn list(visit: &Visit, holds: &HoldsAnswer) -> Markup {
             (ui::notice(tone, html! { div.row {
                 span {
                     strong { (subject(&hold.scope, hold.id.as_deref().unwrap_or_default())) (state) }
-                    " since " (visit.formatter.moment(hold.at)) " by " bdi { (hold.by) } ": " bdi { (hold.reason) }
+                    " since " (visit.formatter.timestamp(hold.at)) " by " bdi { (hold.by) } ": " bdi { (hold.reason) }
                 }
                 @if visit.may(Right::Release) {
                     (visit.button("/console/operations/resume", "Resume", "small", &[("hold", hold.hold.as_str())]))
@@ -106,7 +106,7 @@ fn page(visit: &Visit, form: &Form) -> HttpResponse {
             div.actions { button.primary.danger { "Pause sending" } (ui::link_button(&origin(form), "Cancel", "")) }
         }
     };
-    visit.form_page("Pause sending", Place::Operations, &body, form)
+    visit.form_page("Pause sending", MenuItem::Operations, &body, form)
 }
 
 /// The page from which the form was opened.
@@ -120,6 +120,6 @@ fn subject(scope: &str, id: &str) -> String {
         "marketing" => "All marketing".to_owned(),
         "channel" => format!("Sending by {}", channel(id)),
         "run" => format!("The campaign “{id}”"),
-        scope => format!("The {scope} “{}”", plain(id)),
+        scope => format!("The {scope} “{}”", humanize(id)),
     }
 }

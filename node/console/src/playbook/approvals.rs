@@ -3,15 +3,15 @@
 use super::change::{self, Change};
 use super::versions::{self, State, Version};
 use super::{drafts, impact, partner, proposal, review};
+use crate::api_client::ApiRefusal;
 use crate::campaigns;
 use crate::form::Form;
-use crate::formatting::{plain, sentence};
-use crate::layout::{Place, refusal};
-use crate::own_api::ApiRefusal;
+use crate::formatting::{capitalize, humanize};
+use crate::layout::{MenuItem, error_notice};
+use crate::page_context::Visit;
 use crate::table::{Cell, Table};
 use crate::ui::{self, Header, Tone};
 use crate::used_by;
-use crate::visit::Visit;
 use actix_web::http::Method;
 use actix_web::{HttpResponse, web};
 use maud::{Markup, html};
@@ -66,7 +66,7 @@ pub(super) async fn list(visit: Visit) -> Result<HttpResponse, ApiRefusal> {
         (inbox.show(&visit))
         @if !rejected.is_empty() { (refused.show(&visit)) }
     };
-    Ok(visit.page("Approvals", Place::Approvals, &body))
+    Ok(visit.page("Approvals", MenuItem::Approvals, &body))
 }
 
 /// The latest first.
@@ -156,7 +156,7 @@ pub(super) async fn decide(
     for call in calls.iter().take_while(|_| form.is_valid()) {
         match visit.api.send(Method::POST, &format!("/v1/playbooks/{}/{call}", encode(&id)), &reason).await {
             Err(why) if why.status.is_client_error() && !why.is_forbidden() => {
-                form.refuse(&why, &[("reason", "reason")]);
+                form.add_api_error(&why, &[("reason", "reason")]);
             }
             sent => sent?,
         }
@@ -220,15 +220,15 @@ async fn page(visit: &Visit, id: &str, form: &Form) -> Result<HttpResponse, ApiR
     };
     let items = changes.as_ref().map_or(&[][..], |changes| &changes.items);
     let (place, list, list_path) = match path.contains("/approvals/") {
-        true => (Place::Approvals, "Approvals", "approvals"),
-        false => (Place::Settings, "Versions", "settings/versions"),
+        true => (MenuItem::Approvals, "Approvals", "approvals"),
+        false => (MenuItem::Settings, "Versions", "settings/versions"),
     };
     let about = html! {
         "Version " (versions::short(id)) ", submitted "
-        (visit.formatter.moment(entry.submitted_at.unwrap_or(entry.stored_at)))
+        (visit.formatter.timestamp(entry.submitted_at.unwrap_or(entry.stored_at)))
         @if let Some(author) = &entry.handed_in_by { " by " bdi { (author) } }
         @for approval in &entry.approved_by { ", approved by " bdi { (approval.who) } }
-        @if let Some(at) = version.published_at { ", published " (visit.formatter.moment(at)) }
+        @if let Some(at) = version.published_at { ", published " (visit.formatter.timestamp(at)) }
     };
     let badge = ui::badge(state.badge().0, state.badge().1);
     let body = html! {
@@ -249,7 +249,7 @@ async fn page(visit: &Visit, id: &str, form: &Form) -> Result<HttpResponse, ApiR
             }))
         }
         @if let Some(Ok(found)) = &breaks { (used_by::breaks(&found.breaks)) }
-        @if let Some(Err(why)) = &breaks { (refusal("The effect on campaigns and journeys", why)) }
+        @if let Some(Err(why)) = &breaks { (error_notice("The effect on campaigns and journeys", why)) }
         @if is_candidate { (review::warnings(visit, items, "")) }
         h2 { (heading) }
         @match &changes {
@@ -260,7 +260,7 @@ async fn page(visit: &Visit, id: &str, form: &Form) -> Result<HttpResponse, ApiR
                     .any(|item| part.starts_with(&format!("{}:", item.section)))));
                 @if !others.is_empty() {
                     (ui::card("Other changes", html! {
-                        ul { @for part in &others { li { (sentence(&plain(part))) } } }
+                        ul { @for part in &others { li { (capitalize(&humanize(part))) } } }
                     }))
                 }
                 @if let Some(found) = &affected { (impact::section(visit, found)) }
@@ -273,7 +273,7 @@ async fn page(visit: &Visit, id: &str, form: &Form) -> Result<HttpResponse, ApiR
                     }
                 }
             }
-            Err(why) => { (refusal("The changes", why)) }
+            Err(why) => { (error_notice("The changes", why)) }
         }
         @if visit.may(Right::Publish) && !matches!(state, State::Active | State::Rejected) {
             (ui::card("Decision", decision(visit, &version, form, &review::acknowledgement(items))))

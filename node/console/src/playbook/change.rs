@@ -4,13 +4,13 @@
 //! The review page keeps no state. Its buttons post the page's own form again, with another value in the field `do`.
 
 use super::{drafts, impact, review, versions, working_draft};
+use crate::api_client::ApiRefusal;
 use crate::form::Form;
-use crate::formatting::sentence;
-use crate::layout::{Place, lead_to};
-use crate::own_api::ApiRefusal;
+use crate::formatting::capitalize;
+use crate::layout::{MenuItem, redirect_to};
+use crate::page_context::Visit;
 use crate::ui::{self, Header, Tone};
 use crate::used_by;
-use crate::visit::Visit;
 use actix_web::HttpResponse;
 use actix_web::http::Method;
 use maud::{Markup, html};
@@ -67,7 +67,7 @@ impl Rejected {
             form.fail(field.unwrap_or_default(), describe(error));
         }
         if form.is_valid() {
-            form.refuse(self.refusal(), &[]);
+            form.add_api_error(self.refusal(), &[]);
         }
     }
 
@@ -81,7 +81,7 @@ fn is_within(path: &str, outer: &str) -> bool {
 }
 
 fn describe(diagnostic: &MistakeAnswer) -> String {
-    format!("{}. {}", sentence(&diagnostic.what), sentence(&diagnostic.fix))
+    format!("{}. {}", capitalize(&diagnostic.what), capitalize(&diagnostic.fix))
 }
 
 pub(super) fn active_id(visit: &Visit) -> String {
@@ -152,7 +152,7 @@ async fn send(visit: &Visit, form: &Form, change: Change) -> Result<HttpResponse
     let began_from = Some(base(visit, Some(form)));
     if matches!(action, "draft" | "submit") {
         // A new draft takes the form's key as its id, so that a second click creates no second one.
-        let named = [form.text("draft_id"), form.once()].into_iter().find(|id| !id.is_empty());
+        let named = [form.text("draft_id"), form.idempotency_key()].into_iter().find(|id| !id.is_empty());
         let id =
             named.map_or_else(new_secret, |id| Ok(id.to_owned())).map_err(|why| ApiRefusal::ours(&why))?;
         let name = if form.has("draft_name") { form.text("draft_name").to_owned() } else { summary };
@@ -199,7 +199,7 @@ pub(crate) async fn submit_or_fail(
     change: Change,
 ) -> Result<HttpResponse, ApiRefusal> {
     if form.text("do") == "edit" {
-        return Ok(lead_to(&change.done));
+        return Ok(redirect_to(&change.done));
     }
     submit(visit, form, change).await?.map_err(|rejected| {
         let mut refusal = rejected.0.clone();
@@ -274,12 +274,12 @@ fn review_page(
         }
     };
     let place = match visit.request.path().split('/').nth(2).unwrap_or_default() {
-        "offers" => Place::Offers,
-        "journeys" => Place::Journeys,
-        "audiences" => Place::Audiences,
-        "experiments" => Place::Experiments,
-        "approvals" => Place::Approvals,
-        _ => Place::Settings,
+        "offers" => MenuItem::Offers,
+        "journeys" => MenuItem::Journeys,
+        "audiences" => MenuItem::Audiences,
+        "experiments" => MenuItem::Experiments,
+        "approvals" => MenuItem::Approvals,
+        _ => MenuItem::Settings,
     };
     visit.page("Review", place, &body)
 }

@@ -9,7 +9,7 @@ pub(crate) mod placeholders;
 use super::device::Medium;
 use super::inputs::{self, Input, Kind};
 use crate::form::Form;
-use crate::formatting::{plain, sentence};
+use crate::formatting::{capitalize, humanize};
 use maud::{Markup, html};
 use playbook::Playbook;
 use playbook::text_message::{BASIC, EXTENDED};
@@ -192,7 +192,7 @@ fn input(playbook: &Playbook, slot: &Slot<'_>, key: Option<&str>) -> Input {
         "unsubscribe_label" => (word, "The words of the unsubscribe link.", Kind::Text),
         "html" => ("HTML", "Without a layout, add a link to `{{ unsubscribe_url }}`.", Kind::Lines),
         "layout" => {
-            let own = playbook.layouts.iter().map(|id| (id.to_string(), sentence(&plain(id))));
+            let own = playbook.layouts.iter().map(|id| (id.to_string(), capitalize(&humanize(id))));
             let all = own.chain([(BUILT_IN_LAYOUT.to_owned(), "Built-in".to_owned())]).collect();
             (word, "Not set: the built-in one for blocks, and none for HTML.", Kind::Choice(all))
         }
@@ -200,7 +200,7 @@ fn input(playbook: &Playbook, slot: &Slot<'_>, key: Option<&str>) -> Input {
     };
     let mut input = Input::new(slot.content, key.as_slice(), kind);
     input.name = key.map_or_else(|| slot.name.clone(), |key| format!("{}.{key}", slot.name));
-    input.label = sentence(format!("{} {}", slot.prefix, label.replace('_', " ")).trim());
+    input.label = capitalize(format!("{} {}", slot.prefix, label.replace('_', " ")).trim());
     if !slot.language.is_empty() {
         input.label = format!("{} ({})", input.label, slot.language);
     }

@@ -2,9 +2,9 @@
 //!
 //! A message's HTML and images never enter the page. `assets/devices.js` writes them into a frame that runs no scripts.
 
-use crate::formatting::{plain, sentence};
+use crate::formatting::{capitalize, humanize};
 use crate::layout;
-use crate::visit::Visit;
+use crate::page_context::Visit;
 use actix_web::http::header::{CONTENT_SECURITY_POLICY, HeaderValue};
 use actix_web::{HttpResponse, web};
 use compiler::compile::with_builtin_layout;
@@ -128,7 +128,7 @@ pub(crate) fn show(visit: &Visit, channel: &str, content: &Json, images: RemoteI
         } },
         Medium::Speech(_) => html! { blockquote.speech dir="auto" { (text) } },
     };
-    html! { (device) @for (key, value) in &others { p.note { (sentence(&plain(key))) ": " bdi { (plain_text(value)) } } } }
+    html! { (device) @for (key, value) in &others { p.note { (capitalize(&humanize(key))) ": " bdi { (plain_text(value)) } } } }
 }
 
 /// The same for a message as its author wrote it. A mail's layout is not known here, so it gets the built-in one.

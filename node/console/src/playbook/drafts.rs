@@ -1,14 +1,14 @@
 //! Drafts: their list, and a draft's page, where it is reviewed, submitted, approved, published, scheduled or discarded.
 
 use super::{approvals, impact, review, working_draft};
+use crate::api_client::ApiRefusal;
 use crate::form::Form;
-use crate::formatting::{many, sentence};
-use crate::layout::{Place, lead_to};
-use crate::own_api::ApiRefusal;
+use crate::formatting::{capitalize, pluralize};
+use crate::layout::{MenuItem, redirect_to};
+use crate::page_context::Visit;
 use crate::table::{Cell, Table};
 use crate::ui::{self, Confirm, Header, Tone};
 use crate::used_by;
-use crate::visit::Visit;
 use actix_web::http::Method;
 use actix_web::{HttpResponse, web};
 use maud::{Markup, html};
@@ -53,7 +53,7 @@ pub(super) async fn list(visit: Visit) -> Result<HttpResponse, ApiRefusal> {
     let table = Table::new("drafts", &drafts)
         .search("Search drafts")
         .column("Draft", |one| {
-            Cell::link(&one.name, path(&one.id)).note(many(one.edits.len() as u64, "change"))
+            Cell::link(&one.name, path(&one.id)).note(pluralize(one.edits.len() as u64, "change"))
         })
         .status("Status", status)
         .column("Authors", |one| Cell::text(one.authors.join(", ")))
@@ -66,7 +66,7 @@ pub(super) async fn list(visit: Visit) -> Result<HttpResponse, ApiRefusal> {
         ));
     let header =
         Header::new("Drafts").about("Changes that are collected under a name and published together.");
-    Ok(visit.page("Drafts", Place::Drafts, &html! { (header) (table.show(&visit)) }))
+    Ok(visit.page("Drafts", MenuItem::Drafts, &html! { (header) (table.show(&visit)) }))
 }
 
 /// `GET /console/drafts/id/{id}`
@@ -95,13 +95,13 @@ pub(super) async fn act(
     let (call, message) = match action {
         "continue" => {
             let editor = editor_path(section, item).unwrap_or_else(|| format!("{CONSOLE_PREFIX}/offers"));
-            return Ok(working_draft::set(&visit, &id, lead_to(&editor)));
+            return Ok(working_draft::set(&visit, &id, redirect_to(&editor)));
         }
-        "leave" => return Ok(working_draft::set(&visit, "", lead_to(&own))),
+        "leave" => return Ok(working_draft::set(&visit, "", redirect_to(&own))),
         "discard" if !form.is_confirmed() => {
             let body = html! { p { "Its changes are lost. Nothing that is published is affected." } };
             let step = Confirm::danger("Discard this draft?", body, "Discard", &own);
-            return Ok(visit.confirm(&form, Place::Drafts, &step));
+            return Ok(visit.confirm(&form, MenuItem::Drafts, &step));
         }
         "discard" => (Some((Method::DELETE, api_path(&id, ""))), "The draft was discarded."),
         "remove" => {
@@ -123,7 +123,7 @@ pub(super) async fn act(
         ),
         "reject" => (Some((Method::POST, format!("/v1/playbooks/{version}/reject"))), "Rejected."),
         "approve" => (None, "Approved."),
-        _ => return Ok(lead_to(&own)),
+        _ => return Ok(redirect_to(&own)),
     };
     let reason = (action == "reject").then(|| RefusalBody { reason: form.required("reason").into() });
     for (method, call) in calls.into_iter().chain(call).take_while(|_| form.is_valid()) {
@@ -132,7 +132,7 @@ pub(super) async fn act(
                 return Ok(visit.done(&list, "This draft has already been published or discarded."));
             }
             Err(why) if why.status.is_client_error() && !why.is_forbidden() => {
-                form.refuse(&why, &[("reason", "reason")]);
+                form.add_api_error(&why, &[("reason", "reason")]);
             }
             sent => sent?,
         }
@@ -178,7 +178,7 @@ async fn page(visit: &Visit, id: &str, form: &Form) -> Result<HttpResponse, ApiR
         }
     };
     let about = html! {
-        (many(draft.edits.len() as u64, "change")) ", updated " (visit.formatter.moment(draft.updated_at))
+        (pluralize(draft.edits.len() as u64, "change")) ", updated " (visit.formatter.timestamp(draft.updated_at))
         @if !draft.authors.is_empty() { " by " bdi { (draft.authors.join(", ")) } }
         @if !draft.approved_by.is_empty() { ", approved by " bdi { (draft.approved_by.join(", ")) } }
     };
@@ -207,7 +207,7 @@ async fn page(visit: &Visit, id: &str, form: &Form) -> Result<HttpResponse, ApiR
             }
         }
     };
-    Ok(visit.form_page(&draft.name, Place::Drafts, &body, form))
+    Ok(visit.form_page(&draft.name, MenuItem::Drafts, &body, form))
 }
 
 fn notices(visit: &Visit, draft: &DraftAnswer) -> Markup {
@@ -223,10 +223,10 @@ fn notices(visit: &Visit, draft: &DraftAnswer) -> Markup {
             (ui::notice(Tone::Bad, html! { "Rejected by " bdi { (rejection.who) } ": " bdi { (rejection.reason) } }))
         }
         @if let Some(error) = &draft.error {
-            (ui::notice(Tone::Bad, html! { "It was not published at " (visit.formatter.moment(draft.scheduled_at)) ": " (error) }))
+            (ui::notice(Tone::Bad, html! { "It was not published at " (visit.formatter.timestamp(draft.scheduled_at)) ": " (error) }))
         } @else if let Some(at) = draft.scheduled_at {
             (ui::notice(Tone::Info, html! {
-                "It will be published " (visit.formatter.distance(at)) " (" (visit.formatter.moment(at)) ")"
+                "It will be published " (visit.formatter.relative_time(at)) " (" (visit.formatter.timestamp(at)) ")"
                 @if draft.approvals_missing > 0 { ", if it is approved by then" } "."
             }))
         }
@@ -244,7 +244,7 @@ fn entry(visit: &Visit, draft: &DraftAnswer, edit: &ItemEdit, may_edit: bool) ->
             div {
                 bdi { (item.as_ref().and_then(|item| item["title"].as_str()).unwrap_or(id)) } " "
                 @if is_conflict { (ui::badge("Conflict", Tone::Warn)) }
-                div.note { (sentence(&review::noun(section))) }
+                div.note { (capitalize(&review::noun(section))) }
             }
             @if may_edit {
                 div.actions {

@@ -4,11 +4,11 @@ use super::change::{self, Change};
 use super::inputs;
 use super::review::noun;
 use super::{active, journey_path, offer_path};
+use crate::api_client::ApiRefusal;
 use crate::form::{self, Form};
-use crate::formatting::sentence;
-use crate::own_api::ApiRefusal;
+use crate::formatting::capitalize;
+use crate::page_context::Visit;
 use crate::rules::RuleField;
-use crate::visit::Visit;
 use actix_web::{HttpResponse, web};
 use maud::{Markup, html};
 use node_api::playbook_edit::ItemEdit;
@@ -71,7 +71,7 @@ pub(super) async fn archive(
         journey_path(&id)
     };
     let summary =
-        format!("{} {} {}", sentence(&action), noun(&section), item["title"].as_str().unwrap_or(&id));
+        format!("{} {} {}", capitalize(&action), noun(&section), item["title"].as_str().unwrap_or(&id));
     let edits = vec![ItemEdit::replace(&section, &id, item)];
     change::submit_or_fail(&visit, &form, Change { summary, edits, done }).await
 }

@@ -1,7 +1,7 @@
 //! What the preflight found in the active playbook after its activation.
 
-use crate::formatting::{many, marked};
-use crate::visit::Visit;
+use crate::formatting::{pluralize, with_code_spans};
+use crate::page_context::Visit;
 use maud::{Markup, html};
 use node_api::preflight::PreflightAnswer;
 
@@ -17,12 +17,12 @@ pub(super) async fn section(visit: &Visit, playbook: &str) -> Markup {
     html! {
         details.card open[preflight.report.is_none()] {
             summary {
-                "Preflight" @if preflight.report.is_some() { ": " (many(findings.len() as u64, "finding")) }
+                "Preflight" @if preflight.report.is_some() { ": " (pluralize(findings.len() as u64, "finding")) }
             }
             @match (&preflight.report, &preflight.detail) {
                 (Some(_), _) => p {
-                    "The active version was checked against " (many(preflight.customers, "customer")) ": "
-                    (many(findings.len() as u64, "finding")) "."
+                    "The active version was checked against " (pluralize(preflight.customers, "customer")) ": "
+                    (pluralize(findings.len() as u64, "finding")) "."
                 },
                 (None, Some(why)) => p.bad { "The check of the active version failed: " (why) },
                 (None, None) => p.quiet {
@@ -33,7 +33,7 @@ pub(super) async fn section(visit: &Visit, playbook: &str) -> Markup {
                 @for finding in findings.iter().take(SHOWN_MAX) {
                     li {
                         @if let Some(offer) = &finding.offer { strong { bdi { (offer) } } ": " }
-                        (marked(&finding.text))
+                        (with_code_spans(&finding.text))
                     }
                 }
             }

@@ -1,10 +1,10 @@
 //! Whom a change of the playbook affects, in words.
 
 use super::journeys::describe_step;
-use crate::formatting::{many, plain, sentence};
+use crate::formatting::{capitalize, humanize, pluralize};
+use crate::page_context::Visit;
 use crate::sample::Looked;
 use crate::ui;
-use crate::visit::Visit;
 use maud::{Markup, html};
 use node_api::impact::ImpactAnswer;
 
@@ -32,8 +32,8 @@ fn describe(visit: &Visit, impact: &ImpactAnswer) -> Markup {
             }
             @for one in steps {
                 li {
-                    strong { (looked.people(one.people)) } " in the journey " (plain(&one.journey)) ", at the step: "
-                    (describe_step(visit, &one.journey, &one.step).unwrap_or_else(|| sentence(&plain(&one.step))))
+                    strong { (looked.people(one.people)) } " in the journey " (humanize(&one.journey)) ", at the step: "
+                    (describe_step(visit, &one.journey, &one.step).unwrap_or_else(|| capitalize(&humanize(&one.step))))
                 }
             }
         }
@@ -44,7 +44,7 @@ fn describe(visit: &Visit, impact: &ImpactAnswer) -> Markup {
             }
         }
         @if looked.walked > 0 && !looked.is_all() {
-            p.quiet { "From a sample of " (many(looked.walked, "customer")) "." }
+            p.quiet { "From a sample of " (pluralize(looked.walked, "customer")) "." }
         }
     }
 }

@@ -4,7 +4,7 @@
 
 use super::journeys::duration;
 use crate::form::Form;
-use crate::formatting::{channel, plain, sentence};
+use crate::formatting::{capitalize, channel, humanize};
 use crate::numbers;
 use maud::{Markup, html};
 use node_api::value::plain_text;
@@ -49,8 +49,8 @@ impl Input {
             (Kind::Select(options), Json::Null, _) if !options.is_empty() => options[0].0.clone(),
             (_, Json::Null, _) => String::new(),
             (Kind::Duration, ..) => duration::words(value),
-            (Kind::Percent, _, Some(share)) => numbers::editable((share * 1e10).round() / 1e8),
-            (Kind::Number | Kind::Formula, _, Some(number)) => numbers::editable(number),
+            (Kind::Percent, _, Some(share)) => numbers::to_input_value((share * 1e10).round() / 1e8),
+            (Kind::Number | Kind::Formula, _, Some(number)) => numbers::to_input_value(number),
             (_, Json::Array(words), _) => Vec::from_iter(words.iter().map(plain_text)).join(", "),
             _ => plain_text(value).trim().to_owned(),
         };
@@ -69,7 +69,7 @@ impl Input {
 
     /// Gives the form the item's value, unless it has one.
     pub(super) fn prefill(&self, form: &mut Form) {
-        if form.written(&self.name).is_none() {
+        if form.raw(&self.name).is_none() {
             self.shown_values().into_iter().for_each(|value| form.add(&self.name, value));
         }
     }
@@ -103,7 +103,7 @@ impl Input {
         }
         match &self.kind {
             Kind::Text | Kind::Formula | Kind::List | Kind::Duration => field.text(),
-            Kind::Lines => field.area(3),
+            Kind::Lines => field.textarea(3),
             Kind::Date => field.input("date"),
             Kind::Number | Kind::Percent => field.number(),
             Kind::Flag => field.select([("", "Default"), ("true", "Yes"), ("false", "No")]),
@@ -113,14 +113,14 @@ impl Input {
             Kind::Select(options) => field.select(self.with_unlisted(options)),
             // Without the hidden field, a form with no box ticked would look like one that lacks this input.
             Kind::Checks(options) => html! {
-                div.wide { (field.checks(self.with_unlisted(options))) input type="hidden" name=(self.name) value=""; }
+                div.wide { (field.checkboxes(self.with_unlisted(options))) input type="hidden" name=(self.name) value=""; }
             },
         }
     }
 
     /// Writes the field into the item if it was changed, or records its error in the form.
     pub(super) fn apply(&self, form: &Form, item: &mut Json) {
-        let mut written = form.written(&self.name);
+        let mut written = form.raw(&self.name);
         if matches!(self.kind, Kind::Checks(_)) {
             let (mut ticked, before) = (form.all(&self.name), self.shown_values());
             ticked.retain(|value| !value.is_empty());
@@ -200,7 +200,7 @@ pub(super) fn label(item: &Json, path: &[&str]) -> String {
         ["affinity", place, key] => {
             return format!(
                 "Affinity to {}: {key}",
-                plain(&plain_text(at(item, &["affinity", place, "tag"])))
+                humanize(&plain_text(at(item, &["affinity", place, "tag"])))
             );
         }
         ["answer_within", by] => return format!("Response window, {}", channel(by)),
@@ -208,22 +208,22 @@ pub(super) fn label(item: &Json, path: &[&str]) -> String {
             return format!("{} ({})", label(item, rest), variant_name(member(&item["variants"], place)));
         }
         ["steps", id, rest @ ..] => {
-            return format!("{}: {}", sentence(&plain(id)), label(item, rest));
+            return format!("{}: {}", capitalize(&humanize(id)), label(item, rest));
         }
         ["content", by, rest @ ..] => {
             return format!(
                 "{} {}",
                 place_name(by),
-                if rest.is_empty() { "text".to_owned() } else { plain(&rest.join(" ")) }
+                if rest.is_empty() { "text".to_owned() } else { humanize(&rest.join(" ")) }
             );
         }
         ["entries", place, key] => {
             let entry = member(&item["entries"], place);
             let scope = ["offer", "family", "group"].into_iter().find_map(|scope| entry[scope].as_str());
-            return format!("{}: {key}", sentence(&plain(scope.unwrap_or("all offers"))));
+            return format!("{}: {key}", capitalize(&humanize(scope.unwrap_or("all offers"))));
         }
         ["texts", id, ..] => return format!("Shared text {id}"),
-        ["value", kpi] => return format!("Value ({})", plain(kpi)),
+        ["value", kpi] => return format!("Value ({})", humanize(kpi)),
         ["prior", by] if *by != "default" => return format!("Expected acceptance rate, {}", channel(by)),
         ["prior", _] => "Expected acceptance rate",
         ["title"] => "Name",
@@ -250,7 +250,7 @@ pub(super) fn label(item: &Json, path: &[&str]) -> String {
         ["wait", "for"] => "Duration",
         ["wait", "when"] => "Event condition",
         ["message", "while"] => "Send only while",
-        ["set_tag", tag] => return format!("Set {}", plain(tag)),
+        ["set_tag", tag] => return format!("Set {}", humanize(tag)),
         ["branch", at, key] => {
             let number = at.parse::<usize>().unwrap_or_default() + 1;
             return format!("Path {number}{}", if *key == "then" { " leads to" } else { "" });
@@ -260,8 +260,8 @@ pub(super) fn label(item: &Json, path: &[&str]) -> String {
         ["else"] => "Otherwise",
         _ => {
             let word =
-                |key: &&str| key.parse::<usize>().map_or_else(|_| plain(key), |at| (at + 1).to_string());
-            return sentence(
+                |key: &&str| key.parse::<usize>().map_or_else(|_| humanize(key), |at| (at + 1).to_string());
+            return capitalize(
                 &Vec::from_iter(path.iter().filter(|key| **key != "content").map(word)).join(" "),
             );
         }
@@ -272,9 +272,9 @@ pub(super) fn label(item: &Json, path: &[&str]) -> String {
 /// A channel, a placement in one, or `default`.
 pub(super) fn place_name(key: &str) -> String {
     match key.split_once(':') {
-        Some((by, placement)) => format!("{}, {}", place_name(by), plain(placement)),
+        Some((by, placement)) => format!("{}, {}", place_name(by), humanize(placement)),
         None if key == "default" => "Other channels".to_owned(),
-        None => sentence(&channel(key)),
+        None => capitalize(&channel(key)),
     }
 }
 

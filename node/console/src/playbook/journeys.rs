@@ -10,16 +10,16 @@ mod templates;
 mod editor;
 
 use super::{active, edit, journey_path};
+use crate::api_client::ApiRefusal;
 use crate::form::Form;
-use crate::formatting::{many, plain, sentence};
-use crate::layout::{Place, refusal};
+use crate::formatting::{capitalize, humanize, pluralize};
+use crate::layout::{MenuItem, error_notice};
 use crate::operations::pauses;
-use crate::own_api::ApiRefusal;
+use crate::page_context::Visit;
 use crate::results::recent::{self, Listed};
 use crate::sample::scan;
 use crate::table::{Cell, Table};
 use crate::ui::{self, Header, Tone};
-use crate::visit::Visit;
 use crate::{deliveries, results, rules, used_by};
 use actix_web::{HttpResponse, web};
 use diagram::Diagram;
@@ -72,7 +72,7 @@ async fn list(visit: Visit) -> Result<HttpResponse, ApiRefusal> {
     let mut table = Table::new("journeys", &rows)
         .search("Search journeys")
         .column("Journey", |one| {
-            Cell::link(sentence(&plain(&one.id)), journey_path(&one.id)).note(trigger(one))
+            Cell::link(capitalize(&humanize(&one.id)), journey_path(&one.id)).note(trigger(one))
         })
         .status("Status", |one| status(&visit, one))
         .column("Steps", |one| Cell::count(one.steps.len() as u64))
@@ -97,7 +97,7 @@ async fn list(visit: Visit) -> Result<HttpResponse, ApiRefusal> {
     }
     let about = "Conversations over several steps. Figures cover the last 30 days.";
     let body = html! { (Header::new("Journeys").about(about).actions(&new)) (table.show(&visit)) };
-    Ok(visit.page("Journeys", Place::Journeys, &body))
+    Ok(visit.page("Journeys", MenuItem::Journeys, &body))
 }
 
 /// What a step does in the active playbook.
@@ -136,13 +136,13 @@ async fn run(visit: Visit, id: web::Path<String>, payload: web::Payload) -> Resu
 
 async fn page(visit: &Visit, id: &str, form: &Form) -> Result<HttpResponse, ApiRefusal> {
     let (journey, playbook) = (find(visit, id)?, active(visit)?);
-    let (title, path, state) = (sentence(&plain(id)), journey_path(id), status(visit, &journey));
+    let (title, path, state) = (capitalize(&humanize(id)), journey_path(id), status(visit, &journey));
     let item = compiled::item(playbook, &journey);
     let mut dry_run = DryRun::new(visit, playbook, &item, form);
     if form.text("do") == "run" {
         dry_run.run(form, id, &[]).await;
     }
-    let counted = deliveries::of_journey(visit, id).await;
+    let counted = deliveries::load_journey_messages(visit, id).await;
     let messages = html! { @if let Some(counted) = &counted { (deliveries::steps_table(visit, counted)) } };
     let reached = counted.and_then(Result::ok).map(|counted| counted.reached);
     let diagram =
@@ -202,7 +202,7 @@ async fn page(visit: &Visit, id: &str, form: &Form) -> Result<HttpResponse, ApiR
         (lift)
         (used)
     };
-    Ok(visit.form_page(&title, Place::Journeys, &body, form))
+    Ok(visit.form_page(&title, MenuItem::Journeys, &body, form))
 }
 
 /// `GET /console/journeys/id/{id}/people`: the diagram with the customers at each step.
@@ -219,11 +219,13 @@ async fn show_people(visit: Visit, id: web::Path<String>) -> Result<HttpResponse
     });
     let looked = looked.await;
     let item = compiled::item(active(&visit)?, &journey);
-    let reached =
-        deliveries::of_journey(&visit, &id).await.and_then(Result::ok).map(|counted| counted.reached);
+    let reached = deliveries::load_journey_messages(&visit, &id)
+        .await
+        .and_then(Result::ok)
+        .map(|counted| counted.reached);
     let mut diagram = Diagram { reached, ..Diagram::new(&visit, &item) };
     let note = match looked {
-        Err(why) => refusal("The number of customers at each step", &why),
+        Err(why) => error_notice("The number of customers at each step", &why),
         Ok((looked, _)) => {
             // Customers stay only at steps that wait.
             let waits = steps::all(&item)
@@ -238,8 +240,8 @@ async fn show_people(visit: Visit, id: web::Path<String>) -> Result<HttpResponse
                 p.note {
                     "The number beside a step's name is the customers who are there now. "
                     @if looked.is_all() {
-                        "All " (many(looked.walked, "customer")) " were counted."
-                    } @else { "They are estimated from " (many(looked.walked, "customer")) "." }
+                        "All " (pluralize(looked.walked, "customer")) " were counted."
+                    } @else { "They are estimated from " (pluralize(looked.walked, "customer")) "." }
                 }
             }
         }

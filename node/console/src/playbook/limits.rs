@@ -1,13 +1,13 @@
 //! The contact policy: how often and when customers may be contacted, and who is held out.
 
 use super::{active, edit};
-use crate::formatting::{channel, many, plain, sentence, span};
-use crate::layout::Place;
-use crate::own_api::ApiRefusal;
+use crate::api_client::ApiRefusal;
+use crate::formatting::{capitalize, channel, format_duration, humanize, pluralize};
+use crate::layout::MenuItem;
+use crate::page_context::Visit;
 use crate::rules;
 use crate::table::{Cell, Table};
 use crate::ui::{self, Header};
-use crate::visit::Visit;
 use actix_web::HttpResponse;
 use maud::html;
 use node_api::time::Time;
@@ -25,11 +25,11 @@ pub(super) async fn show(visit: Visit) -> Result<HttpResponse, ApiRefusal> {
             Some(rule) => rules::sentence(&visit, rule),
         })
     };
-    let name = |id: &str| Cell::text(sentence(&plain(id)));
+    let name = |id: &str| Cell::text(capitalize(&humanize(id)));
     let caps = Table::new("caps", &playbook.caps)
         .title("Frequency caps")
         .column("Cap", |cap| name(&cap.id))
-        .column("Limit", |cap| Cell::text(sentence(&limit(cap))))
+        .column("Limit", |cap| Cell::text(capitalize(&limit(cap))))
         .column("Applies when", |cap| rule(Some(&cap.matches), ""))
         .actions(|cap| edit::link(&visit, "caps", &cap.id))
         .empty(ui::empty("No frequency caps", "Nothing limits how often a customer is contacted.", ""));
@@ -41,8 +41,9 @@ pub(super) async fn show(visit: Visit) -> Result<HttpResponse, ApiRefusal> {
                 quiet.local.iter().map(|(from, to)| format!("{} to {}", hour(*from), hour(*to))),
             );
             let holidays = Some(quiet.holidays.len() as u64).filter(|count| *count > 0);
-            Cell::text(hours.join(", "))
-                .note(holidays.map(|count| format!("and on {}", many(count, "holiday"))).unwrap_or_default())
+            Cell::text(hours.join(", ")).note(
+                holidays.map(|count| format!("and on {}", pluralize(count, "holiday"))).unwrap_or_default(),
+            )
         })
         .column("Applies when", |(_, quiet)| rule(Some(&quiet.matches), ""))
         .actions(|(at, _)| edit::link(&visit, "quiet_hours", &at.to_string()))
@@ -51,8 +52,15 @@ pub(super) async fn show(visit: Visit) -> Result<HttpResponse, ApiRefusal> {
     let suppression = Table::new("suppression", &suppression)
         .title("Suppression")
         .column("After", |(_, one)| {
-            let within = one.within_ms.map(|ms| format!(" within {}", span(ms / 1_000))).unwrap_or_default();
-            Cell::text(format!("{} {}{within}", sentence(one.on.as_str()), many(one.count.into(), "time")))
+            let within = one
+                .within_ms
+                .map(|ms| format!(" within {}", format_duration(ms / 1_000)))
+                .unwrap_or_default();
+            Cell::text(format!(
+                "{} {}{within}",
+                capitalize(one.on.as_str()),
+                pluralize(one.count.into(), "time")
+            ))
         })
         .column("Suppresses", |(_, one)| {
             let scope = match one.scope {
@@ -65,7 +73,9 @@ pub(super) async fn show(visit: Visit) -> Result<HttpResponse, ApiRefusal> {
             Cell::text(scope).note(Vec::from_iter(one.channels.iter().map(|name| channel(name))).join(", "))
         })
         .column("Duration", |(_, one)| {
-            Cell::text(one.duration_ms.map_or_else(|| "Permanently".to_owned(), |ms| span(ms / 1_000)))
+            Cell::text(
+                one.duration_ms.map_or_else(|| "Permanently".to_owned(), |ms| format_duration(ms / 1_000)),
+            )
         })
         .actions(|(at, _)| edit::link(&visit, "suppress", &at.to_string()))
         .empty(ui::empty("No suppression rules", "", ""));
@@ -95,21 +105,21 @@ pub(super) async fn show(visit: Visit) -> Result<HttpResponse, ApiRefusal> {
         (caps.show(&visit)) (quiet.show(&visit)) (suppression.show(&visit)) (groups.show(&visit))
         @if !playbook.calendar.is_empty() { (calendar.show(&visit)) }
     };
-    Ok(visit.page("Contact policy", Place::Settings, &body))
+    Ok(visit.page("Contact policy", MenuItem::Settings, &body))
 }
 
 fn limit(cap: &Cap) -> String {
     let count = match cap.counts {
-        CountedContacts::Reserved => many(u64::from(cap.limit), "contact"),
-        CountedContacts::Shown => many(u64::from(cap.limit), "impression"),
-        CountedContacts::Accepted => many(u64::from(cap.limit), "acceptance"),
+        CountedContacts::Reserved => pluralize(u64::from(cap.limit), "contact"),
+        CountedContacts::Shown => pluralize(u64::from(cap.limit), "impression"),
+        CountedContacts::Accepted => pluralize(u64::from(cap.limit), "acceptance"),
     };
     let span = match cap.window {
         CapWindow::Calendar(CalendarUnit::Day) => " a day".to_owned(),
         CapWindow::Calendar(CalendarUnit::Week) => " a week".to_owned(),
         CapWindow::Calendar(CalendarUnit::Month) => " a month".to_owned(),
         CapWindow::Calendar(CalendarUnit::Quarter) => " a quarter".to_owned(),
-        CapWindow::Rolling { length_ms } => format!(" in any {}", span(length_ms / 1_000)),
+        CapWindow::Rolling { length_ms } => format!(" in any {}", format_duration(length_ms / 1_000)),
         CapWindow::Lifetime => " ever".to_owned(),
     };
     let whose = match cap.subject {

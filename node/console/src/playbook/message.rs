@@ -2,12 +2,12 @@
 
 use super::device::{self, RemoteImages};
 use super::inputs::{language_name, place_name};
+use crate::api_client::ApiRefusal;
 use crate::form::Form;
-use crate::formatting::{decimals, many, sentence};
-use crate::own_api::ApiRefusal;
+use crate::formatting::{capitalize, format_decimal, pluralize};
+use crate::page_context::Visit;
 use crate::settings::test_recipients;
 use crate::ui::{self, Tone};
-use crate::visit::Visit;
 use maud::{Markup, html};
 use node_api::campaign::CampaignAnswer;
 use node_api::message_test::{
@@ -113,7 +113,7 @@ fn previews(
     let body = |message: &PreviewedMessage| {
         html! {
             @if let Some(why) = &message.not_sent {
-                (ui::notice(Tone::Warn, html! { strong { "Not sent to this customer. " } (sentence(&why.detail)) }))
+                (ui::notice(Tone::Warn, html! { strong { "Not sent to this customer. " } (capitalize(&why.detail)) }))
             } @else if message.is_sent && !message.missing.is_empty() {
                 @let names = message.missing.iter().map(|name| visit.formatter.tag(name.trim_start_matches("t.")));
                 (ui::notice(Tone::Warn, format!("Not sent to customers without: {}. Add a fallback.", Vec::from_iter(names).join(", "))))
@@ -121,18 +121,18 @@ fn previews(
             (device::show(visit, &message.channel, &message.content, images))
             p.note {
                 @if let Some(count) = message.characters {
-                    (many(count as u64, "character")) " · " (many(message.parts.into(), "part"))
+                    (pluralize(count as u64, "character")) " · " (pluralize(message.parts.into(), "part"))
                 }
                 @if let Some(cost) = message.cost.filter(|_| message.is_sent) {
                     @if message.characters.is_some() { " · " }
-                    (answer.currency) " " (decimals(cost, if (cost * 100.0).fract() > 1e-6 { 3 } else { 2 })) " per message"
+                    (answer.currency) " " (format_decimal(cost, if (cost * 100.0).fract() > 1e-6 { 3 } else { 2 })) " per message"
                 }
             }
             @if let Some(offer) = tested { (variant_link(offer, &message.channel)) }
         }
     };
     html! {
-        @for warning in &answer.warnings { (ui::notice(Tone::Warn, sentence(warning))) }
+        @for warning in &answer.warnings { (ui::notice(Tone::Warn, capitalize(warning))) }
         div.previews {
             @for message in &answer.messages { (entry(&message.channel, message.language.as_deref(), &body(message))) }
         }

@@ -9,13 +9,13 @@ use super::edit::{apply_rule, rule_field};
 use super::inputs::{self, Input, Kind, place_name};
 use super::offer_settings::{self, Group};
 use super::{active, message, offer_path, partner, working_draft};
+use crate::api_client::ApiRefusal;
 use crate::form::{self, Form};
-use crate::layout::Place;
+use crate::layout::MenuItem;
 use crate::numbers;
-use crate::own_api::ApiRefusal;
+use crate::page_context::{IdPath, Visit};
 use crate::rules::RuleField;
 use crate::ui::{self, Header, Tone};
-use crate::visit::{IdPath, Visit};
 use actix_web::{HttpResponse, web};
 use maud::{Markup, html};
 use node_api::message_test::MessagePreview;
@@ -49,7 +49,7 @@ fn control_rule(offer: &str) -> String {
 
 /// `GET /console/offers/new`, `GET /console/offers/id/{id}/edit`
 pub(super) async fn show(visit: Visit) -> Result<HttpResponse, ApiRefusal> {
-    let mut form = Form::of(&[("copy_of", visit.query().text("from"))]);
+    let mut form = Form::from_pairs(&[("copy_of", visit.query().text("from"))]);
     let editor = Editor::open(&visit, &mut form).await?;
     Ok(Box::pin(editor.page(&form)).await)
 }
@@ -126,7 +126,7 @@ impl<'a> Editor<'a> {
             None => (visit.require(Right::Draft).and_then(|()| active(visit))?, Vec::new()),
         };
         let edited = visit.request.match_info().load::<IdPath>().ok().map(|IdPath { id }| id);
-        let source = edited.clone().or_else(|| form.written("copy_of")).filter(|id| !id.is_empty());
+        let source = edited.clone().or_else(|| form.raw("copy_of")).filter(|id| !id.is_empty());
         let mut item = match &source {
             Some(id) if is_partner => {
                 let mut item = partner::find(&own, id)?.item.clone();
@@ -148,7 +148,7 @@ impl<'a> Editor<'a> {
             let group = source.as_ref().filter(|_| !is_partner).and_then(|id| control_group(playbook, id));
             form.set(
                 "control",
-                group.map(|it| numbers::editable(f64::from(it.buckets) / 100.0)).unwrap_or_default(),
+                group.map(|it| numbers::to_input_value(f64::from(it.buckets) / 100.0)).unwrap_or_default(),
             );
             let channels = if source.is_some() { offered_in(playbook, &item) } else { Vec::new() };
             channels.iter().for_each(|channel| form.add("channels", channel));
@@ -182,8 +182,8 @@ impl<'a> Editor<'a> {
             playbook.offer(id).is_some() || own.iter().any(|one| one.id == id && partner::title(one) != name)
         };
         let new_id = || match (visit.caller.partner(), form.text("new_id")) {
-            (Some(partner), _) => form::id_from(&format!("{partner} {name}"), is_taken),
-            (_, "") => form::id_from(name, is_taken),
+            (Some(partner), _) => form::unique_slug(&format!("{partner} {name}"), is_taken),
+            (_, "") => form::unique_slug(name, is_taken),
             (_, id) => id.to_owned(),
         };
         let (is_new, rules) = (edited.is_none(), RULES.map(|path| rule_field(visit, &path, form, &item)));
@@ -326,7 +326,7 @@ impl<'a> Editor<'a> {
                 (visit.form_fields()) (change::base_field(visit, Some(form))) (form.errors())
                 input type="hidden" name="copy_of" value=(form.text("copy_of"));
                 input type="hidden" name="control_before"
-                value=(form.written("control_before").or_else(|| form.written("control")).unwrap_or_default());
+                value=(form.raw("control_before").or_else(|| form.raw("control")).unwrap_or_default());
                 div.columns {
                     div {
                         (ui::card("Basics", fields(&self.basics)))
@@ -359,7 +359,7 @@ impl<'a> Editor<'a> {
             }
             (placeholders::picker(visit, self.playbook, &placeholders::OF_OFFERS))
         };
-        visit.form_page(&title, Place::Offers, &body, form)
+        visit.form_page(&title, MenuItem::Offers, &body, form)
     }
 
     fn messages(&self, form: &Form) -> Markup {

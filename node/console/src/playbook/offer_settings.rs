@@ -1,7 +1,7 @@
 //! An offer's less common settings, grouped by purpose.
 
 use super::inputs::{self, Input, Kind};
-use crate::formatting::{plain, sentence};
+use crate::formatting::{capitalize, humanize};
 use playbook::Playbook;
 use serde_json::Value as Json;
 
@@ -102,7 +102,7 @@ pub(super) fn input(playbook: &Playbook, item: &Json, name: &str, hint: &str) ->
         (["trigger", "at"], _) => {
             let dates =
                 playbook.tags.values().filter(|tag| tag.kind == playbook::TagKind::Time && !tag.private);
-            Kind::Choice(dates.map(|tag| (format!("t.{}", tag.id), sentence(&tag.text))).collect())
+            Kind::Choice(dates.map(|tag| (format!("t.{}", tag.id), capitalize(&tag.text))).collect())
         }
         (["prior", _], _) => Kind::Percent,
         (["value", _] | [_, "sum" | "at_least"], _) => Kind::Formula,
@@ -134,7 +134,7 @@ pub(super) fn purposes(playbook: &Playbook) -> Kind {
 
 fn choice(ids: impl IntoIterator<Item = impl ToString>) -> Kind {
     let ids = std::collections::BTreeSet::from_iter(ids.into_iter().map(|id| id.to_string()));
-    Kind::Choice(ids.into_iter().map(|id| (id.clone(), sentence(&plain(&id)))).collect())
+    Kind::Choice(ids.into_iter().map(|id| (id.clone(), capitalize(&humanize(&id)))).collect())
 }
 
 fn expand(item: &Json, path: &str) -> Vec<String> {

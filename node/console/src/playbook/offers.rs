@@ -3,14 +3,14 @@
 use super::inputs::{language_name, place_name};
 use super::offer_editor::control_group;
 use super::{active, edit, message, offer_path, partner};
+use crate::api_client::ApiRefusal;
 use crate::form::Form;
-use crate::formatting::{grouped, percent, plain, sentence};
-use crate::layout::Place;
-use crate::own_api::ApiRefusal;
+use crate::formatting::{capitalize, format_count, humanize, percent};
+use crate::layout::MenuItem;
+use crate::page_context::Visit;
 use crate::results::recent::{self, Figures, Listed};
 use crate::table::{Cell, Table};
 use crate::ui::{self, Header, Tone};
-use crate::visit::Visit;
 use crate::{results, rules, used_by};
 use actix_web::{HttpResponse, web};
 use maud::{Markup, html};
@@ -67,7 +67,7 @@ pub(super) async fn list(visit: Visit) -> Result<HttpResponse, ApiRefusal> {
     }
     let about = "What customers can be offered. Figures cover the last 30 days.";
     let body = html! { (Header::new("Offers").about(about).actions(&new)) (table.show(&visit)) };
-    Ok(visit.page("Offers", Place::Offers, &body))
+    Ok(visit.page("Offers", MenuItem::Offers, &body))
 }
 
 /// The offers with figures by their acceptances, then all others. Of a large catalogue few have figures, and only those are sorted.
@@ -89,7 +89,7 @@ fn best_first<'a>(
 fn category(offer: &Offer) -> String {
     let parts =
         [&offer.group, &offer.family].into_iter().filter(|part| !part.is_empty() && **part != offer.id);
-    sentence(&Vec::from_iter(parts.map(|part| part.replace(['-', '_'], " "))).join(" · "))
+    capitalize(&Vec::from_iter(parts.map(|part| part.replace(['-', '_'], " "))).join(" · "))
 }
 
 fn status(offer: &Offer, now_ms: i64) -> (&'static str, Tone) {
@@ -157,8 +157,8 @@ async fn page(visit: &Visit, id: &str, form: Option<&Form>) -> Result<HttpRespon
         (header.about(category(offer)).actions(actions))
         @if let Some(figures) = figures {
             div.figures {
-                (ui::figure("Impressions", grouped(figures.reached), "Last 30 days"))
-                (ui::figure("Accepted", grouped(figures.accepted), "Last 30 days"))
+                (ui::figure("Impressions", format_count(figures.reached), "Last 30 days"))
+                (ui::figure("Accepted", format_count(figures.accepted), "Last 30 days"))
                 (ui::figure("Acceptance rate", figures.rate.map_or_else(|| "–".to_owned(), percent), "Of impressions"))
                 (ui::figure("Cost", visit.formatter.money(figures.cost), "Messages and acceptances"))
             }
@@ -182,12 +182,12 @@ async fn page(visit: &Visit, id: &str, form: Option<&Form>) -> Result<HttpRespon
             div { (details(visit, playbook, offer)) (used) }
         }
     };
-    Ok(visit.page(&offer.title, Place::Offers, &body))
+    Ok(visit.page(&offer.title, MenuItem::Offers, &body))
 }
 
 fn details(visit: &Visit, playbook: &Playbook, offer: &Offer) -> Markup {
     let moment = |at: Option<_>, open: &str| {
-        at.map_or_else(|| html! { (open) }, |at| visit.formatter.moment(Time(at)))
+        at.map_or_else(|| html! { (open) }, |at| visit.formatter.timestamp(Time(at)))
     };
     let control =
         control_group(playbook, &offer.id).map(|group| percent(f64::from(group.buckets) / 10_000.0));
@@ -200,8 +200,8 @@ fn details(visit: &Visit, playbook: &Playbook, offer: &Offer) -> Markup {
         ("Ends", moment(offer.valid.to(), "Open")),
         ("Control group", html! { (control.as_deref().unwrap_or("None of its own")) }),
         ("Expected acceptance", html! { (percent(offer.prior_default)) }),
-        ("Purpose", html! { (sentence(&plain(&offer.purpose))) }),
-        ("Owner", html! { bdi { (sentence(&plain(&offer.owner))) } }),
+        ("Purpose", html! { (capitalize(&humanize(&offer.purpose))) }),
+        ("Owner", html! { bdi { (capitalize(&humanize(&offer.owner))) } }),
         ("ID", html! { code { (offer.id) } }),
     ];
     let conditions = [

@@ -2,14 +2,14 @@
 
 use super::change::Rejected;
 use super::{device, message, offer_path};
+use crate::api_client::ApiRefusal;
 use crate::form::Form;
-use crate::formatting::{grouped, many};
-use crate::layout::{Place, refusal};
-use crate::own_api::ApiRefusal;
+use crate::formatting::{format_count, pluralize};
+use crate::layout::{MenuItem, error_notice};
+use crate::page_context::{IdPath, Visit};
 use crate::rules;
 use crate::table::{Cell, Table};
 use crate::ui::{self, Confirm, Header, Tone};
-use crate::visit::{IdPath, Visit};
 use actix_web::http::Method;
 use actix_web::{HttpRequest, HttpResponse, web};
 use maud::{Markup, html};
@@ -51,7 +51,7 @@ fn status(state: ProposalState) -> (&'static str, Tone) {
 
 fn leads(answer: &PartnerLeadsAnswer, offer: &PartnerOffer) -> (f64, String) {
     match answer.leads.get(&offer.id) {
-        Some(count) => (*count as f64, format!("{}+", grouped(*count))),
+        Some(count) => (*count as f64, format!("{}+", format_count(*count))),
         None if offer.is_published => (0.0, format!("Under {}", answer.step)),
         None => (0.0, "–".to_owned()),
     }
@@ -66,8 +66,8 @@ pub(super) async fn list(visit: &Visit) -> Result<HttpResponse, ApiRefusal> {
         Err(why) => {
             return Ok(visit.page(
                 "Offers",
-                Place::Offers,
-                &html! { (header) (refusal("Your offers", &why)) },
+                MenuItem::Offers,
+                &html! { (header) (error_notice("Your offers", &why)) },
             ));
         }
     };
@@ -94,13 +94,13 @@ pub(super) async fn list(visit: &Visit) -> Result<HttpResponse, ApiRefusal> {
         (table.show(visit))
         @for one in &files {
             (ui::card_with("Proposed as files", ui::badge(status(one.state).0, status(one.state).1), html! {
-                p { (many(one.offers.len() as u64, "offer")) ": " bdi { (one.offers.join(", ")) } }
+                p { (pluralize(one.offers.len() as u64, "offer")) ": " bdi { (one.offers.join(", ")) } }
                 @if let Some(reason) = &one.reason { blockquote { (reason) } }
                 (visit.button(&format!("{CONSOLE_PREFIX}/offers/withdraw"), "Withdraw proposal", "danger", &[]))
             }))
         }
     };
-    Ok(visit.page("Offers", Place::Offers, &body))
+    Ok(visit.page("Offers", MenuItem::Offers, &body))
 }
 
 /// `GET /console/offers/id/{id}`
@@ -121,7 +121,7 @@ pub(super) async fn show(visit: &Visit, id: &str) -> Result<HttpResponse, ApiRef
     };
     let about = html! {
         @if offer.proposed_at.is_some() {
-            "Proposed " (visit.formatter.moment(offer.proposed_at)) "."
+            "Proposed " (visit.formatter.timestamp(offer.proposed_at)) "."
             @if offer.is_published { " Customers still get the published version." }
         }
     };
@@ -150,7 +150,7 @@ pub(super) async fn show(visit: &Visit, id: &str) -> Result<HttpResponse, ApiRef
             }
         }
     };
-    Ok(visit.page(title(offer), Place::Offers, &body))
+    Ok(visit.page(title(offer), MenuItem::Offers, &body))
 }
 
 /// All rules of an offer as one.
@@ -164,10 +164,10 @@ pub(crate) async fn audience(visit: &Visit, rule: Option<&str>) -> Markup {
     let query = AudienceQuery { matches: rule.unwrap_or("true").to_owned() };
     let (size, note) = match visit.api.query::<AudienceAnswer>(&api_path(visit, "/audience"), &query).await {
         Ok(AudienceAnswer { customers: Some(count), .. }) => {
-            (format!("About {}", grouped(count)), "Customers who match".to_owned())
+            (format!("About {}", format_count(count)), "Customers who match".to_owned())
         }
         Ok(answer) => {
-            (format!("Under {}", grouped(answer.smallest)), "Smaller counts are not shown".to_owned())
+            (format!("Under {}", format_count(answer.smallest)), "Smaller counts are not shown".to_owned())
         }
         Err(why) => ("Unknown".to_owned(), why.detail().to_owned()),
     };
@@ -217,7 +217,7 @@ pub(super) async fn withdraw(
         let body =
             html! { p { "What you have proposed is deleted. Offers that are published stay as they are." } };
         let step = Confirm::danger("Withdraw this proposal?", body, "Withdraw", &list);
-        return Ok(visit.confirm(&form, Place::Offers, &step));
+        return Ok(visit.confirm(&form, MenuItem::Offers, &step));
     }
     let offer = request.match_info().load::<IdPath>().map(|IdPath { id }| format!("/offers/{}", encode(&id)));
     visit.api.send(Method::DELETE, &api_path(&visit, &offer.unwrap_or_default()), &()).await?;

@@ -2,13 +2,13 @@
 
 use super::inputs::Input;
 use super::{active, drafts, offer_editor, partner, review};
+use crate::api_client::ApiRefusal;
 use crate::audience::reach;
 use crate::form::Form;
-use crate::layout::{Place, refusal};
-use crate::own_api::ApiRefusal;
+use crate::layout::{MenuItem, error_notice};
+use crate::page_context::Visit;
 use crate::ui::{self, Header, Tone};
 use crate::used_by;
-use crate::visit::Visit;
 use actix_web::http::Method;
 use actix_web::{HttpResponse, web};
 use maud::html;
@@ -121,7 +121,7 @@ async fn respond(visit: &Visit, target: &Target, mut form: Form) -> Result<HttpR
     };
     match decided {
         Ok(Some(response)) => return Ok(response),
-        Err(why) if why.status.is_client_error() => form.refuse(&why, &[("reason", "reason")]),
+        Err(why) if why.status.is_client_error() => form.add_api_error(&why, &[("reason", "reason")]),
         other => drop(other?),
     }
     let edit = PlaybookEdit { edits: proposal.edits.clone(), ..PlaybookEdit::default() };
@@ -140,7 +140,7 @@ async fn respond(visit: &Visit, target: &Target, mut form: Form) -> Result<HttpR
     let minimum =
         playbook.partners.iter().find(|one| *one.id == *target.partner).map_or(0, |one| one.audience_min);
     let fields = html! { (visit.form_fields()) input type="hidden" name="seen" value=(id); };
-    let about = html! { "Proposed by the partner " bdi { (target.partner) } ", " (visit.formatter.moment(proposal.at)) };
+    let about = html! { "Proposed by the partner " bdi { (target.partner) } ", " (visit.formatter.timestamp(proposal.at)) };
     let decision = html! {
         form method="post" action=(visit.request.path()) {
             (fields)
@@ -162,7 +162,7 @@ async fn respond(visit: &Visit, target: &Target, mut form: Form) -> Result<HttpR
         (review::warnings(visit, items, ""))
         div.columns {
             div {
-                @if let Err(why) = &checked { (refusal("The changes", why)) }
+                @if let Err(why) = &checked { (error_notice("The changes", why)) }
                 (review::changes(visit, items))
                 @if let Some(audience) = audience {
                     (ui::card("Audience", html! {
@@ -174,7 +174,7 @@ async fn respond(visit: &Visit, target: &Target, mut form: Form) -> Result<HttpR
             @if visit.may(Right::Publish) { (ui::card("Decision", decision)) }
         }
     };
-    Ok(visit.form_page(&proposal.title, Place::Approvals, &body, &form))
+    Ok(visit.form_page(&proposal.title, MenuItem::Approvals, &body, &form))
 }
 
 async fn approve(

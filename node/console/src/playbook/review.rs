@@ -4,11 +4,11 @@ use super::inputs::{self, label};
 use super::journeys::duration;
 use super::setting::{Setting, view};
 use crate::form::Form;
-use crate::formatting::{channel, percent, plain, sentence};
+use crate::formatting::{capitalize, channel, humanize, percent};
+use crate::page_context::Visit;
 use crate::rules;
 use crate::table::{Cell, Table};
 use crate::ui::{self, Tone};
-use crate::visit::Visit;
 use maud::{Markup, html};
 use node_api::playbook_edit::ItemChange;
 use node_api::value::plain_text;
@@ -26,7 +26,7 @@ pub(super) fn noun(section: &str) -> String {
         "segments" => "report segment".to_owned(),
         "kpi" | "learning" | "context_weights" => "strategy".to_owned(),
         _ => Setting::of(section)
-            .map_or_else(|| plain(section.trim_end_matches('s')), |one| one.noun.to_owned()),
+            .map_or_else(|| humanize(section.trim_end_matches('s')), |one| one.noun.to_owned()),
     }
 }
 
@@ -42,9 +42,9 @@ fn name(section: &str, id: &str, item: &Json) -> String {
     match (section, item[if section == "tags" { "text" } else { "title" }].as_str()) {
         ("kpi", _) => "KPI".to_owned(),
         ("context_weights", _) => "weights and group levers".to_owned(),
-        ("channels", _) => sentence(&channel(id)),
+        ("channels", _) => capitalize(&channel(id)),
         ("events", _) => id.to_owned(),
-        (_, title) => title.map_or_else(|| sentence(&plain(id)), str::to_owned),
+        (_, title) => title.map_or_else(|| capitalize(&humanize(id)), str::to_owned),
     }
 }
 
@@ -77,7 +77,7 @@ pub(super) fn field_label(visit: &Visit, item: &Json, path: &[&str]) -> String {
         }
         _ => label(arm, rest),
     };
-    format!("{}: {field}", sentence(&plain(arm["id"].as_str().unwrap_or("variant"))))
+    format!("{}: {field}", capitalize(&humanize(arm["id"].as_str().unwrap_or("variant"))))
 }
 
 /// The paths of all values below a key.
@@ -122,7 +122,7 @@ pub(super) fn acknowledgement(items: &[ItemChange]) -> Markup {
     let has_warnings = items.iter().any(|item| item.is_large_price_change || !item.old_price_in.is_empty());
     html! {
         @if has_warnings {
-            (Form::default().field("checked", "I have checked the price warnings above").required().check())
+            (Form::default().field("checked", "I have checked the price warnings above").required().checkbox())
         }
     }
 }
@@ -262,13 +262,13 @@ fn value(visit: &Visit, path: &[&str], value: &Json) -> String {
             rules::sentence(visit, rule)
         }
         (["steps", .., "then" | "else" | "on_accept" | "on_reject"], Json::String(id), _) => {
-            sentence(&plain(id))
+            capitalize(&humanize(id))
         }
         (["steps", _, "offer"], Json::String(id), _) => visit.formatter.offer(id),
-        (["steps", .., "channel" | "send"], Json::String(id), _) => sentence(&channel(id)),
+        (["steps", .., "channel" | "send"], Json::String(id), _) => capitalize(&channel(id)),
         ([.., "after" | "for" | "timeout" | "within" | "answer_within"], ..) => duration::words(value),
         (["channels"], Json::Array(all), _) => {
-            sentence(&Vec::from_iter(all.iter().map(|one| channel(&plain_text(one)))).join(", "))
+            capitalize(&Vec::from_iter(all.iter().map(|one| channel(&plain_text(one)))).join(", "))
         }
         (_, Json::Array(all), _) => Vec::from_iter(all.iter().map(plain_text)).join(", "),
         (_, Json::Bool(is), _) => (if *is { "Yes" } else { "No" }).to_owned(),

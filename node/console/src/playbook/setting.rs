@@ -9,9 +9,9 @@ pub(super) mod lists;
 
 use super::inputs::Kind;
 use super::journeys::duration;
-use crate::formatting::{channel, percent, plain, sentence};
+use crate::formatting::{capitalize, channel, humanize, percent};
+use crate::page_context::Visit;
 use crate::rules;
-use crate::visit::Visit;
 use forms::{CHANNEL_KINDS, SETTINGS};
 use node_api::value::plain_text;
 use playbook::{Playbook, Tag, TagKind};
@@ -96,7 +96,7 @@ impl Setting {
         let (at, (_, label, control, hint)) = fields.find(|(_, field)| numbered(field.0, row) == key)?;
         let words = control.words(visit, super::inputs::at(view, path))?;
         let unticked = hint.strip_prefix("None ticked: ").filter(|_| words.is_empty());
-        let words = unticked.map_or(words, |meaning| sentence(meaning.trim_end_matches('.')));
+        let words = unticked.map_or(words, |meaning| capitalize(meaning.trim_end_matches('.')));
         Some((1 + at + 100 * row, numbered(label, row + 1), words))
     }
 }
@@ -164,7 +164,7 @@ impl Options {
             }
             _ => &[],
         };
-        let named = |id: &str| (sentence(&plain(id)), id.to_owned());
+        let named = |id: &str| (capitalize(&humanize(id)), id.to_owned());
         let texts = |before: &str| {
             let option = |tag: &Tag| (format!("{before} {}", tag.text), format!("t.{}", tag.id));
             BTreeSet::from_iter(playbook.tags.values().filter(|tag| tag.kind == TagKind::Text).map(option))
@@ -173,7 +173,7 @@ impl Options {
         let by_label: BTreeSet<(String, String)> = match self {
             Options::Fixed(_) => BTreeSet::new(),
             Options::Channels => {
-                words.channels.iter().map(|id| (sentence(&channel(id)), id.to_owned())).collect()
+                words.channels.iter().map(|id| (capitalize(&channel(id)), id.to_owned())).collect()
             }
             Options::Purposes => words.purposes.iter().filter(|id| *id != "profiling").map(named).collect(),
             Options::Offers => {
@@ -185,7 +185,7 @@ impl Options {
                 .map(named)
                 .collect(),
             Options::Attributes => {
-                playbook.tags.values().map(|tag| (sentence(&tag.text), tag.id.to_string())).collect()
+                playbook.tags.values().map(|tag| (capitalize(&tag.text), tag.id.to_string())).collect()
             }
             Options::Events => playbook.events.keys().map(|id| (id.to_string(), id.to_string())).collect(),
             Options::Amounts => {

@@ -1,11 +1,11 @@
 //! The versions of the playbook: which is active, which are scheduled, and which came before.
 
 use super::findings;
-use crate::layout::Place;
-use crate::own_api::ApiRefusal;
+use crate::api_client::ApiRefusal;
+use crate::layout::MenuItem;
+use crate::page_context::Visit;
 use crate::table::{Cell, Table};
 use crate::ui::{self, Header, Tone};
-use crate::visit::Visit;
 use actix_web::http::header::{CONTENT_DISPOSITION, CONTENT_TYPE};
 use actix_web::{HttpResponse, web};
 use futures_util::future::try_join;
@@ -61,7 +61,7 @@ impl Version {
         let Some(schedule) = &self.schedule else { return html! {} };
         let is_sound = schedule.error.is_none() && schedule.overwrites.is_empty();
         let text = html! {
-            bdi { (self.title()) } " is scheduled for " (visit.formatter.moment(schedule.at))
+            bdi { (self.title()) } " is scheduled for " (visit.formatter.timestamp(schedule.at))
             @if schedule.approvals_missing > 0 { ", if it is approved by then" } "."
             @if let Some(error) = &schedule.error { " It could not be activated: " (error) }
             @else if !is_sound {
@@ -132,7 +132,7 @@ pub(super) async fn list(visit: Visit) -> Result<HttpResponse, ApiRefusal> {
         (table.show(&visit))
         (findings)
     };
-    Ok(visit.page("Versions", Place::Settings, &body))
+    Ok(visit.page("Versions", MenuItem::Settings, &body))
 }
 
 /// The first digits of a version's id, which is a hash.

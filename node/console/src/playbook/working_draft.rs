@@ -1,8 +1,8 @@
 //! The draft that a browser is working in. Editors read its unpublished items and save into it; all other pages show what is published.
 
 use super::drafts;
+use crate::page_context::Visit;
 use crate::ui::{self, Tone};
-use crate::visit::Visit;
 use actix_web::dev::ServiceRequest;
 use actix_web::{HttpMessage, HttpRequest, HttpResponse, web};
 use maud::{Markup, html};

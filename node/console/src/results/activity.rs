@@ -3,10 +3,10 @@
 use super::period::day_name;
 use super::{address, label, rate};
 use crate::chart::{self, Point};
-use crate::formatting::{channel, decimals, percent, sentence, written};
+use crate::formatting::{capitalize, channel, format_decimal, format_number, percent};
+use crate::page_context::Visit;
 use crate::table::{Cell, Table};
 use crate::ui::{self, Tone};
-use crate::visit::Visit;
 use jiff::ToSpan;
 use jiff::civil::Date;
 use maud::{Markup, html};
@@ -31,7 +31,7 @@ pub(super) fn trend(days: &[KpiAnswer], span: [&str; 2]) -> Markup {
     let point =
         |(label, [accepted, _]): (String, [u64; 2])| Point { label, value: accepted as f64, interval: None };
     let points = Vec::from_iter(buckets(days, span, 1).into_iter().map(point));
-    ui::card(TITLE, chart::columns(TITLE, &points, &written))
+    ui::card(TITLE, chart::columns(TITLE, &points, &format_number))
 }
 
 pub(super) fn offer_cell(visit: &Visit, offer: &KpiAnswer, query: &str) -> Cell {
@@ -69,7 +69,7 @@ pub(super) fn by_day(visit: &Visit, days: &[KpiAnswer]) -> Markup {
 
 pub(super) fn by_channel(visit: &Visit, mut channels: Vec<KpiAnswer>) -> Markup {
     channels.retain(is_active);
-    let name = |one: &KpiAnswer| Cell::text(sentence(&channel(&one.id)));
+    let name = |one: &KpiAnswer| Cell::text(capitalize(&channel(&one.id)));
     let table = Table::new("channels", &channels).title("By channel").column("Channel", name);
     columns(table, visit).empty(nothing()).show(visit)
 }
@@ -90,7 +90,7 @@ pub(super) fn outcomes(visit: &Visit, total: &KpiAnswer) -> Markup {
     }
     let is_survey = |one: &KpiOutcomeAnswer| matches!(one.unit.as_deref(), Some("nps" | "csat"));
     let number = |value: Option<f64>, places| {
-        value.map_or_else(Cell::none, |value| Cell::number(value, decimals(value, places)))
+        value.map_or_else(Cell::none, |value| Cell::number(value, format_decimal(value, places)))
     };
     let rows = Vec::from_iter(&total.outcomes);
     Table::new("outcomes", &rows)
@@ -110,7 +110,7 @@ pub(super) fn drifts(visit: &Visit, kpis: &KpisAnswer) -> Markup {
         strong { "Rates that changed in the last week" }
         ul.plain {
             @for one in &kpis.drifts {
-                @let name = if one.by == "offer" { visit.formatter.offer(&one.id) } else { sentence(&channel(&one.id)) };
+                @let name = if one.by == "offer" { visit.formatter.offer(&one.id) } else { capitalize(&channel(&one.id)) };
                 li {
                     bdi { (name) } ": " (label(&one.rate).to_lowercase()) " " (rate(one.now.rate)) ", after "
                     (rate(one.before.rate)) " in the four weeks before."

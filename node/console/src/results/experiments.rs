@@ -8,14 +8,14 @@ use super::report::{caveats, groups, segment_name};
 use super::tested_text;
 use super::winner::is_in_use;
 use super::{address, label, report_of};
-use crate::formatting::{grouped, many, percent};
-use crate::layout::Place;
-use crate::own_api::ApiRefusal;
+use crate::api_client::ApiRefusal;
+use crate::formatting::{format_count, percent, pluralize};
+use crate::layout::MenuItem;
+use crate::page_context::Visit;
 use crate::playbook::change::{self, Change};
 use crate::playbook::{device, message};
 use crate::table::{Cell, Table};
 use crate::ui::{self, Header, Tone};
-use crate::visit::Visit;
 use actix_web::{HttpResponse, web};
 use maud::{Markup, html};
 use node_api::playbook_edit::ItemEdit;
@@ -85,7 +85,7 @@ pub(super) async fn list(visit: Visit) -> Result<HttpResponse, ApiRefusal> {
         .empty(ui::empty("No experiments yet", "Test two texts of an offer against each other.", ""))
         .show(&visit);
     let body = html! { (Header::new("Experiments").about("A/B tests of texts and priorities.").actions(new)) (table) };
-    Ok(visit.page("Experiments", Place::Experiments, &body))
+    Ok(visit.page("Experiments", MenuItem::Experiments, &body))
 }
 
 fn actions(visit: &Visit, experiment: &Experiment, report: Option<&ResultsAnswer>) -> Markup {
@@ -174,7 +174,7 @@ pub(super) async fn show(visit: Visit, id: web::Path<String>) -> Result<HttpResp
         (groups(&visit, &report, "Variant"))
         @if report.phase.is_some() && !report.segments.is_empty() { (by_segment(&visit, &report)) }
     };
-    Ok(visit.page(&title, Place::Experiments, &body))
+    Ok(visit.page(&title, MenuItem::Experiments, &body))
 }
 
 /// A tab for each phase, if there are several, and the dates of the reported one.
@@ -188,8 +188,8 @@ fn phase_tabs(visit: &Visit, report: &ResultsAnswer) -> Markup {
     html! {
         (ui::tabs(&tabs, &name(shown.phase)))
         p.quiet {
-            "Started " (visit.formatter.moment(shown.started_at)) ", because " (shown.reason) ". "
-            @if let Some(end) = shown.ended_at { "Ended " (visit.formatter.moment(end)) ". " }
+            "Started " (visit.formatter.timestamp(shown.started_at)) ", because " (shown.reason) ". "
+            @if let Some(end) = shown.ended_at { "Ended " (visit.formatter.timestamp(end)) ". " }
             "Each phase is counted separately."
         }
     }
@@ -250,7 +250,7 @@ fn result(visit: &Visit, experiment: &Experiment, report: &ResultsAnswer) -> Mar
         @if lifts.is_empty() { p.quiet { "No customer has reached the success metric yet." } } @else { (ui::bars(&bars)) }
         div.figures.within {
             (ui::figure("Days still needed", days, days_note))
-            (ui::figure("Customers", grouped(customers), format!("In {}", many(experiment.arms.len() as u64, "variant"))))
+            (ui::figure("Customers", format_count(customers), format!("In {}", pluralize(experiment.arms.len() as u64, "variant"))))
         }
         @if !report.guardrails.is_empty() { h3 { "Guardrails" } }
         @for id in &report.guardrails {
@@ -281,7 +281,9 @@ fn setup(visit: &Visit, experiment: &Experiment, report: &ResultsAnswer) -> Mark
         ("Taking part", html! { (percent(share)) }),
         ("Stops automatically", html! { (stop) }),
     ];
-    facts.extend(experiment.until.map(|until| ("Ends", visit.formatter.moment(node_api::time::Time(until)))));
+    facts.extend(
+        experiment.until.map(|until| ("Ends", visit.formatter.timestamp(node_api::time::Time(until)))),
+    );
     let body = html! {
         (ui::facts(&facts))
         @for arm in &experiment.arms {
@@ -314,7 +316,7 @@ fn by_segment(visit: &Visit, report: &ResultsAnswer) -> Markup {
     Table::new("segments", &rows)
         .title("Success metric by segment")
         .column("Segment", |(id, _)| {
-            Cell::text(segment_name(visit, id)).note(format!("{} customers", grouped(customers(id))))
+            Cell::text(segment_name(visit, id)).note(format!("{} customers", format_count(customers(id))))
         })
         .column("Variant", |(_, one)| Cell::text(label(one.group)))
         .column("Difference", |(_, one)| one.difference_cell())

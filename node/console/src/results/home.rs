@@ -3,14 +3,14 @@
 use super::lift::{self, Verdict, WRONG_SIZES};
 use super::period::{CALENDAR, Period, day_name, days_name, period_name};
 use super::{activity, label, money, rate, signed};
+use crate::api_client::ApiRefusal;
 use crate::chart::{self, Point};
-use crate::formatting::{decimals, grouped, written};
-use crate::layout::{Place, refusal};
-use crate::own_api::ApiRefusal;
+use crate::formatting::{format_count, format_decimal, format_number};
+use crate::layout::{MenuItem, error_notice};
+use crate::page_context::Visit;
 use crate::settings::first_run;
 use crate::table::{Cell, Table};
 use crate::ui::{self, Header, Tone};
-use crate::visit::Visit;
 use actix_web::HttpResponse;
 use maud::{Markup, html};
 use node_api::report::{
@@ -47,7 +47,7 @@ pub(super) async fn show(visit: Visit) -> Result<HttpResponse, ApiRefusal> {
     };
     let periods = period.links(&visit, CALENDAR, &html! {});
     let body = match &overview {
-        Err(why) => html! { (Header::new("Home")) (periods) (refusal("The overview", why)) },
+        Err(why) => html! { (Header::new("Home")) (periods) (error_notice("The overview", why)) },
         Ok(overview) => {
             let [now, before] = [&overview.current, &overview.previous].map(|one| name_of(overview, one));
             let export = ui::link_button(&format!("?period={}&csv=summary", period.key), "Export CSV", "");
@@ -59,7 +59,7 @@ pub(super) async fn show(visit: Visit) -> Result<HttpResponse, ApiRefusal> {
             }
         }
     };
-    Ok(visit.page("Home", Place::Home, &body))
+    Ok(visit.page("Home", MenuItem::Home, &body))
 }
 
 async fn load(visit: &Visit, period: &Period) -> Result<OverviewAnswer, ApiRefusal> {
@@ -113,7 +113,7 @@ fn dashboard(visit: &Visit, overview: &OverviewAnswer, key: &str) -> Markup {
             (lift::folded(visit, "months", "Months, with intervals", &months(visit, &overview.months)))
         }
         p.quiet.small {
-            @if overview.counted_until.is_some() { "Counted until " (visit.formatter.moment(overview.counted_until)) ". " }
+            @if overview.counted_until.is_some() { "Counted until " (visit.formatter.timestamp(overview.counted_until)) ". " }
             a href={ (CONSOLE_PREFIX) "/reports?period=" (key) } { "Figures by day, channel and outcome" }
         }
     }
@@ -167,9 +167,9 @@ fn headline(visit: &Visit, overview: &OverviewAnswer) -> Markup {
             }
             div {
                 h3 { (title) }
-                (chart::columns(&title, &points, &|value| decimals(value, 0)))
+                (chart::columns(&title, &points, &|value| format_decimal(value, 0)))
                 p.quiet.small {
-                    (grouped(programme.customers)) " customers, compared with " (grouped(programme.control_customers))
+                    (format_count(programme.customers)) " customers, compared with " (format_count(programme.control_customers))
                     " in the control group, who get no marketing."
                 }
             }
@@ -204,7 +204,7 @@ fn tiles(visit: &Visit, overview: &OverviewAnswer) -> Markup {
 
     let churn = churn_of(&overview.current);
     let churned = [churn, churn_of(&overview.previous)].map(|churn| churn.map(|churn| churn.total));
-    let customers = |count: f64| decimals(count, 0);
+    let customers = |count: f64| format_decimal(count, 0);
     let of_churn = html! { @match (churn, &overview.churn_outcome) {
         (Some(churn), Some(outcome)) => {
             @let verdict = Verdict { word: churn.verdict, interval: [churn.low, churn.high] };
@@ -225,7 +225,7 @@ fn tiles(visit: &Visit, overview: &OverviewAnswer) -> Markup {
     let (more, noise) = (opt_outs - earlier_opt_outs, 2.0 * (opt_outs + earlier_opt_outs).sqrt());
     let of_opt_outs = was(
         relative(opt_outs, earlier_opt_outs, tone(more < -noise, more > noise)),
-        written(earlier_opt_outs),
+        format_number(earlier_opt_outs),
     );
     let avoided =
         churn.map_or_else(|| "–".to_owned(), |churn| format!("{} customers", customers(churn.total)));
@@ -234,7 +234,7 @@ fn tiles(visit: &Visit, overview: &OverviewAnswer) -> Markup {
             (ui::figure("Acceptance rate", if now.offered > 0 { rate(share.rate) } else { "–".to_owned() }, acceptance))
             (ui::figure("Churn avoided", avoided, of_churn))
             (ui::figure("Cost", money(visit, cost), of_cost))
-            (ui::figure("Opt-outs", grouped(now.opt_outs), of_opt_outs))
+            (ui::figure("Opt-outs", format_count(now.opt_outs), of_opt_outs))
         }
     }
 }
@@ -297,7 +297,7 @@ fn summary(visit: &Visit, overview: &OverviewAnswer) -> Markup {
     let rows = Vec::from_iter(row(&overview.current).into_iter().zip(row(&overview.previous)));
     let cell = |values: &Option<Vec<f64>>, place: usize| {
         let value = values.as_ref().and_then(|values| values.get(place));
-        value.map_or_else(Cell::none, |value| Cell::number(lift::cents(*value), written(*value)))
+        value.map_or_else(Cell::none, |value| Cell::number(lift::cents(*value), format_number(*value)))
     };
     let table = Table::new("summary", &rows)
         .title("Summary")
@@ -322,7 +322,7 @@ fn months(visit: &Visit, months: &[ProgrammeAnswer]) -> Markup {
         .title("By month")
         .column("Month", |month| Cell::markup(&month.period, html! { (period_name(&month.period)) }));
     let churn = |month: &ProgrammeAnswer| {
-        let cell = |it: EstimateAnswer| Cell::number(it.total.round() + 0.0, decimals(it.total, 0));
+        let cell = |it: EstimateAnswer| Cell::number(it.total.round() + 0.0, format_decimal(it.total, 0));
         month.churn_avoided.map_or_else(Cell::none, cell)
     };
     lift::net_columns(table, visit, |month| month.net_value.as_ref())

@@ -3,13 +3,15 @@
 use super::activity::buckets;
 use super::period::Period;
 use super::{kpis, rate, reports_header, signed};
+use crate::api_client::ApiRefusal;
 use crate::chart::{self, Point};
-use crate::formatting::{channel, decimals, grouped, many, percent, sentence, written};
-use crate::layout::Place;
-use crate::own_api::ApiRefusal;
+use crate::formatting::{
+    capitalize, channel, format_count, format_decimal, format_number, percent, pluralize,
+};
+use crate::layout::MenuItem;
+use crate::page_context::Visit;
 use crate::table::{Cell, Table};
 use crate::ui::{self, Tone};
-use crate::visit::Visit;
 use actix_web::HttpResponse;
 use maud::{Markup, html};
 use node_api::learning::{LearnedPriorAnswer, LearningAnswer};
@@ -43,7 +45,7 @@ pub(super) async fn show(visit: Visit) -> Result<HttpResponse, ApiRefusal> {
         .title("Acceptance rate by offer and channel")
         .search("Search offers")
         .column("Offer", |one| Cell::text(visit.formatter.offer(&one.offer)))
-        .column("Channel", |one| Cell::text(sentence(&channel(&one.channel))))
+        .column("Channel", |one| Cell::text(capitalize(&channel(&one.channel))))
         .column("Impressions", |one| Cell::count(one.shown))
         .column("Accepted", |one| Cell::count(one.accepted))
         .column("Expected at first", |one| Cell::percent(one.prior))
@@ -56,7 +58,7 @@ pub(super) async fn show(visit: Visit) -> Result<HttpResponse, ApiRefusal> {
         @for card in &models.models { (model_card(&visit, card)) }
         (priors)
     };
-    Ok(visit.page("Reports: Learning", Place::Reports, &text))
+    Ok(visit.page("Reports: Learning", MenuItem::Reports, &text))
 }
 
 /// The acceptance rate of each week that had impressions.
@@ -73,7 +75,7 @@ fn curve(kpis: &KpisAnswer) -> Markup {
     let points =
         Vec::from_iter(buckets(&kpis.items, [&kpis.from, &kpis.to], 7).into_iter().filter_map(point));
     let body = html! {
-        (chart::columns(TITLE, &points, &|value| format!("{}\u{a0}%", written(value))))
+        (chart::columns(TITLE, &points, &|value| format!("{}\u{a0}%", format_number(value))))
         p.quiet.small { "With 95 % confidence intervals. Campaigns and seasons move this rate too, not only learning." }
     };
     html! { @if !points.is_empty() { (ui::card(TITLE, body)) } }
@@ -86,19 +88,19 @@ fn overview(visit: &Visit, learning: &LearningAnswer) -> Markup {
         ("Offers are scored by", html! { strong { (title_of(&model.decides)) } }),
         (
             "Learned from",
-            html! { (many(learning.impressions, "impression")) ", " (grouped(learning.accepted)) " accepted" },
+            html! { (pluralize(learning.impressions, "impression")) ", " (format_count(learning.accepted)) " accepted" },
         ),
     ];
     if let Some((offer, reward)) = model.best_for_all.as_ref().zip(model.best_for_all_reward) {
         facts.push(("Value per top offer", html! {
-            (decimals(model.reward, 2)) ", against " (decimals(reward, 2)) " if everybody got " bdi { (visit.formatter.offer(offer)) }
+            (format_decimal(model.reward, 2)) ", against " (format_decimal(reward, 2)) " if everybody got " bdi { (visit.formatter.offer(offer)) }
         }));
     }
     let why = model
         .why
         .replace("priors and affinities", "the base rates")
         .replace("`interactions`", "the personalised model");
-    facts.insert(1, ("Why", html! { (sentence(&why)) }));
+    facts.insert(1, ("Why", html! { (capitalize(&why)) }));
     ui::card(
         "How offers are ranked",
         html! {
@@ -119,7 +121,7 @@ fn title_of(id: &str) -> &str {
 /// A model that is not in use is folded.
 fn model_card(visit: &Visit, card: &ModelCard) -> Markup {
     let own = MODELS.iter().find(|model| !card.imported && *model.0 == *card.id);
-    let title = own.map_or_else(|| sentence(&visit.formatter.tag(&card.id)), |model| model.1.to_owned());
+    let title = own.map_or_else(|| capitalize(&visit.formatter.tag(&card.id)), |model| model.1.to_owned());
     // The other sentences of the API are about the model's present state.
     let does = own.map(|model| model.2).filter(|does| !does.is_empty()).unwrap_or(&card.does);
     let (status, tone) = match (card.decides, own) {
@@ -132,10 +134,10 @@ fn model_card(visit: &Visit, card: &ModelCard) -> Markup {
             summary { h2 { bdi { (title) } } " " (ui::badge(status, tone)) }
             p { (does) }
             p.quiet.small {
-                @if let Some(count) = card.learned_from { "Learned from " (many(count, "example")) ". " }
-                @if card.since.is_some() { "In this form since " (visit.formatter.moment(card.since)) ". " }
+                @if let Some(count) = card.learned_from { "Learned from " (pluralize(count, "example")) ". " }
+                @if card.since.is_some() { "In this form since " (visit.formatter.timestamp(card.since)) ". " }
                 @if card.changed_at.is_some() {
-                    "Customers began to respond differently on " (visit.formatter.moment(card.changed_at)) ", so older examples count less."
+                    "Customers began to respond differently on " (visit.formatter.timestamp(card.changed_at)) ", so older examples count less."
                 }
             }
             div.model-parts {
@@ -165,7 +167,7 @@ fn comparison(gate: &ModelGate) -> Markup {
     html! {
         h3 { "Does it help?" }
         @if let Some([low, high]) = gate.interval {
-            p { strong class=(class) { (verdict) } ", in a test on " (many(gate.judged, "unseen example")) "." }
+            p { strong class=(class) { (verdict) } ", in a test on " (pluralize(gate.judged, "unseen example")) "." }
             div.scale title=(gate.summary) { "Worse" (chart::interval(gate.gain, [low, high], class)) "Better" }
             p.quiet.small {
                 // Log-likelihood means nothing to a marketer; money does.
@@ -181,7 +183,7 @@ fn comparison(gate: &ModelGate) -> Markup {
 fn ranking(card: &ModelCard, gate: &ModelGate) -> Markup {
     let bars = [
         ("This model".to_owned(), card.auc),
-        (sentence(&rival(gate)), gate.auc_against),
+        (capitalize(&rival(gate)), gate.auc_against),
         ("Guessing".to_owned(), Some(0.5)),
     ];
     let bars = Vec::from_iter(bars.into_iter().filter_map(|(label, auc)| Some((label, auc?, percent(auc?)))));
@@ -196,9 +198,9 @@ fn ranking(card: &ModelCard, gate: &ModelGate) -> Markup {
 
 fn importance(visit: &Visit, card: &ModelCard) -> Markup {
     let (first, rest) = card.importance.split_at(BARS_MAX.min(card.importance.len()));
-    let first = first.iter().map(|one| (sentence(&visit.formatter.tag(&one.tag)), one.share));
+    let first = first.iter().map(|one| (capitalize(&visit.formatter.tag(&one.tag)), one.share));
     let rest = (!rest.is_empty())
-        .then(|| (many(rest.len() as u64, "other"), rest.iter().map(|one| one.share).sum()));
+        .then(|| (pluralize(rest.len() as u64, "other"), rest.iter().map(|one| one.share).sum()));
     html! {
         h3 { "What matters most?" }
         p.quiet.small { "Each attribute's share of the differences that the model finds between customers." }
@@ -212,7 +214,7 @@ fn calibration(card: &ModelCard) -> Markup {
             "predicted {}, accepted {} of {}",
             rate(band.told),
             rate(band.seen),
-            grouped(band.outcomes)
+            format_count(band.outcomes)
         );
         (label, [band.told * 100.0, band.seen * 100.0])
     });
@@ -220,7 +222,7 @@ fn calibration(card: &ModelCard) -> Markup {
         h3 { "Do its predictions come true?" }
         p.quiet.small {
             "Each dot is a group of offers shown. On the dashed line, as many were accepted as predicted."
-            @if let Some(error) = card.calibration_error { " The average gap is " (decimals(error * 100.0, 1)) " percentage points." }
+            @if let Some(error) = card.calibration_error { " The average gap is " (format_decimal(error * 100.0, 1)) " percentage points." }
         }
         (chart::scatter(["Predicted", "Accepted"], &Vec::from_iter(dots)))
     }
@@ -244,7 +246,7 @@ fn attributes(visit: &Visit, card: &ModelCard) -> Markup {
         (
             why,
             if group.tags.is_empty() {
-                html! { (many(group.count, "attribute")) }
+                html! { (pluralize(group.count, "attribute")) }
             } else {
                 names(&group.tags)
             },
@@ -253,6 +255,6 @@ fn attributes(visit: &Visit, card: &ModelCard) -> Markup {
     let used = (!card.reads.is_empty()).then(|| ("Used", names(&card.reads)));
     let facts = Vec::from_iter(used.into_iter().chain(card.left_out.iter().map(unused)));
     html! {
-        @if !facts.is_empty() { details { summary { "It uses " (many(card.reads.len() as u64, "attribute")) } (ui::facts(&facts)) } }
+        @if !facts.is_empty() { details { summary { "It uses " (pluralize(card.reads.len() as u64, "attribute")) } (ui::facts(&facts)) } }
     }
 }

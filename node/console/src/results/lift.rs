@@ -4,11 +4,11 @@ use super::period::Period;
 use super::recent::{events, treated};
 use super::{address, label, money, rate, report_of, signed};
 use crate::chart;
-use crate::formatting::decimals;
-use crate::layout::refusal;
+use crate::formatting::format_decimal;
+use crate::layout::error_notice;
+use crate::page_context::Visit;
 use crate::table::{Cell, Table};
 use crate::ui::{self, Tone};
-use crate::visit::Visit;
 use engine::customer::results::OPTIMISED;
 use maud::{Markup, html};
 use node_api::report::{GroupAnswer, NetValueAnswer, OutcomeAnswer, ResultWord, ResultsAnswer, unit_label};
@@ -118,7 +118,7 @@ impl<'a> Lift<'a> {
     }
 
     pub fn level(&self, value: f64) -> String {
-        if self.is_rate { rate(value) } else { decimals(value, 2) }
+        if self.is_rate { rate(value) } else { format_decimal(value, 2) }
     }
 
     pub fn difference(&self, value: f64) -> String {
@@ -156,7 +156,7 @@ pub async fn lift_card(visit: &Visit, kind: &str, id: &str) -> Markup {
         return html! {};
     }
     match report_of(visit, kind, id, &Period::default()).await {
-        Err(why) if why.status != 404 => refusal(TITLE, &why),
+        Err(why) if why.status != 404 => error_notice(TITLE, &why),
         Ok(report) if !report.groups.is_empty() => {
             let link = ui::link_button(&address(kind, id), "Full report", "small");
             html! {
@@ -171,7 +171,7 @@ pub async fn lift_card(visit: &Visit, kind: &str, id: &str) -> Markup {
 /// A run's net value and its verdict, in one line.
 pub async fn net_value(visit: &Visit, run: &str) -> Markup {
     let report = match report_of(visit, "campaign", run, &Period::default()).await {
-        Err(why) if why.status != 404 => return refusal("The net value", &why),
+        Err(why) if why.status != 404 => return error_notice("The net value", &why),
         report => report.ok().filter(|report| !report.covers_all_marketing),
     };
     let treated = report.iter().flat_map(|report| &report.groups).find(|group| group.id == OPTIMISED);
@@ -280,7 +280,9 @@ pub(super) fn net_columns<'a, T>(
 ) -> Table<'a, T> {
     let currency = visit.formatter.playbook().map_or("", |playbook| &playbook.tenant.currency);
     let amount = move |of: fn(&NetValueAnswer) -> f64| {
-        move |row: &T| net(row).map(of).map_or_else(Cell::none, |it| Cell::number(cents(it), decimals(it, 0)))
+        move |row: &T| {
+            net(row).map(of).map_or_else(Cell::none, |it| Cell::number(cents(it), format_decimal(it, 0)))
+        }
     };
     table
         .column(&format!("Net incremental value ({currency})"), amount(|net| net.total))

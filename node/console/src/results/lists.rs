@@ -5,11 +5,11 @@ use super::period::{CALENDAR, Period, RECENT};
 use super::recent::{Figures, REPORTS_MAX, reports};
 use super::report::{is_audience, programme_days, programme_report, segment_name};
 use super::{activity, address, kpis, label, reports_header};
-use crate::layout::{Place, refusal};
-use crate::own_api::ApiRefusal;
+use crate::api_client::ApiRefusal;
+use crate::layout::{MenuItem, error_notice};
+use crate::page_context::Visit;
 use crate::table::{Cell, Table};
 use crate::ui;
-use crate::visit::Visit;
 use actix_web::{HttpResponse, web};
 use engine::customer::results::OPTIMISED;
 use maud::{Markup, html};
@@ -25,11 +25,11 @@ type Body = Result<Markup, ApiRefusal>;
 fn page(visit: &Visit, tab: &str, choices: &[&'static str], body: Body) -> Result<HttpResponse, ApiRefusal> {
     let body = match body {
         Err(why) if why.is_forbidden() => return Err(why),
-        body => body.unwrap_or_else(|why| refusal("The report", &why)),
+        body => body.unwrap_or_else(|why| error_notice("The report", &why)),
     };
     let picker = Period::read(visit, choices).picker(visit, choices);
     let body = html! { (reports_header(visit, tab)) (picker) (body) };
-    Ok(visit.page(&format!("Reports: {tab}"), Place::Reports, &body))
+    Ok(visit.page(&format!("Reports: {tab}"), MenuItem::Reports, &body))
 }
 
 /// `GET /console/reports/offers`

@@ -4,16 +4,16 @@ use super::experiments::{all, is_running};
 use super::strategy::active;
 use super::tested_text::{self, by_language, translation};
 use super::{address, label};
+use crate::api_client::ApiRefusal;
 use crate::form::{self, Field, Form};
-use crate::formatting::{channel, sentence};
-use crate::layout::Place;
-use crate::own_api::ApiRefusal;
+use crate::formatting::{capitalize, channel};
+use crate::layout::MenuItem;
+use crate::page_context::Visit;
 use crate::playbook::change::{self, Change};
 use crate::playbook::composer::languages::{Location, Translated};
 use crate::playbook::composer::placeholders;
 use crate::playbook::{device, message, working_draft};
 use crate::ui::{self, Header, Tone};
-use crate::visit::Visit;
 use actix_web::{HttpResponse, web};
 use maud::{Markup, html};
 use node_api::message_test::MessagePreview;
@@ -119,7 +119,7 @@ impl Tested {
 pub(super) async fn show(visit: Visit) -> Result<HttpResponse, ApiRefusal> {
     visit.require(Right::Draft)?;
     let (playbook, query) = (active(&visit)?, visit.query());
-    let mut form = Form::of(&[("kpi", "accepted"), ("share", "100"), ("stop", "harmful")]);
+    let mut form = Form::from_pairs(&[("kpi", "accepted"), ("share", "100"), ("stop", "harmful")]);
     ["offer", "channel"].into_iter().for_each(|name| form.set(name, query.text(name)));
     let mut arms = Vec::new();
     if let Some(source) = playbook.experiments.iter().find(|one| *one.id == *query.text("from")) {
@@ -165,7 +165,7 @@ pub(super) async fn submit(visit: Visit, payload: web::Payload) -> Result<HttpRe
         let taken = playbook.experiments.iter().map(|one| &*one.id);
         let taken = Vec::from_iter(taken.chain(playbook.holdouts.iter().map(|one| &*one.id)));
         // The review page sends the id back, so that a second click on Publish starts no second experiment.
-        form.set("new_id", form::id_from(form.text("name"), |id| taken.contains(&id)));
+        form.set("new_id", form::unique_slug(form.text("name"), |id| taken.contains(&id)));
     }
     let (id, summary) = (form.text("new_id"), format!("Start the experiment {}", form.required("name")));
     let edits = vec![ItemEdit::create("experiments", id, item(&form, &tested, id))];
@@ -187,7 +187,7 @@ pub(super) async fn submit(visit: Visit, payload: web::Payload) -> Result<HttpRe
                         .for_each(|it| form.fail(field, it));
                 }
                 if form.is_valid() {
-                    form.refuse(rejected.refusal(), &[]);
+                    form.add_api_error(rejected.refusal(), &[]);
                 }
             }
         }
@@ -236,7 +236,7 @@ fn choice_page(visit: &Visit, playbook: &Playbook, form: &Form) -> HttpResponse 
     }
     let channels = playbook.channels.iter().filter(|(_, one)| !one.orders_only).map(|(id, _)| &**id);
     let channels =
-        channels.map(|id| (id, sentence(&channel(id)))).chain([(ANY_CHANNEL, "Other channels".to_owned())]);
+        channels.map(|id| (id, capitalize(&channel(id)))).chain([(ANY_CHANNEL, "Other channels".to_owned())]);
     let fields = html! {
         div.fields {
             (offer_field(playbook, form.field("offer", "Offer").required()))
@@ -251,7 +251,7 @@ fn choice_page(visit: &Visit, playbook: &Playbook, form: &Form) -> HttpResponse 
             div.actions { button.primary { "Continue" } }
         }
     };
-    visit.form_page("New experiment", Place::Experiments, &body, form)
+    visit.form_page("New experiment", MenuItem::Experiments, &body, form)
 }
 
 async fn page(visit: &Visit, form: &Form, tested: &Tested) -> Result<HttpResponse, ApiRefusal> {
@@ -284,7 +284,7 @@ async fn page(visit: &Visit, form: &Form, tested: &Tested) -> Result<HttpRespons
         (form.field("name", "Name").required().text())
         (form.field("hypothesis", "Hypothesis").placeholder("A shorter text sells more").text())
         (form.field("kpi", "Success metric").select(metrics.clone()))
-        (form.field("guardrails", "Guardrails").hint("A variant that makes one of these worse can't win.").checks(metrics))
+        (form.field("guardrails", "Guardrails").hint("A variant that makes one of these worse can't win.").checkboxes(metrics))
         (form.field("stop", "Stop automatically").hint("Harm is a worse success metric or guardrail.")
             .select(STOP_RULES.map(|(_, word, title)| (word, title))))
         div.fields {
@@ -314,5 +314,5 @@ async fn page(visit: &Visit, form: &Form, tested: &Tested) -> Result<HttpRespons
         }
         (picker)
     };
-    Ok(visit.form_page("New experiment", Place::Experiments, &body, form))
+    Ok(visit.form_page("New experiment", MenuItem::Experiments, &body, form))
 }

@@ -1,6 +1,6 @@
 //! The days that a page reports on, chosen by `period`, or by `from` and `to`.
 
-use crate::visit::Visit;
+use crate::page_context::Visit;
 use jiff::ToSpan;
 use jiff::civil::{Date, date};
 use maud::{Markup, html};

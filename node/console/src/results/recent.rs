@@ -2,8 +2,8 @@
 
 use super::period::Period;
 use super::{kpis, report_of};
-use crate::own_api::ApiRefusal;
-use crate::visit::Visit;
+use crate::api_client::ApiRefusal;
+use crate::page_context::Visit;
 use engine::customer::results::{OPTIMISED, UNCOMPARED};
 use futures_util::{StreamExt, stream};
 use node_api::campaign::CampaignAnswer;

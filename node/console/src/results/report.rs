@@ -3,13 +3,13 @@
 use super::lift::{self, Lift};
 use super::period::{CALENDAR, LIFETIME, Period, days_name};
 use super::{activity, kpis, label, report_of, reports_header};
+use crate::api_client::ApiRefusal;
 use crate::audience;
-use crate::formatting::{plain, written};
-use crate::layout::{Place, refusal};
-use crate::own_api::ApiRefusal;
+use crate::formatting::{format_number, humanize};
+use crate::layout::{MenuItem, error_notice};
+use crate::page_context::Visit;
 use crate::table::{Cell, Table};
 use crate::ui::{self, Header, Tone};
-use crate::visit::Visit;
 use actix_web::{HttpResponse, web};
 use engine::customer::results::OPTIMISED;
 use futures_util::future::join3;
@@ -45,7 +45,7 @@ pub(super) async fn programme(visit: Visit) -> Result<HttpResponse, ApiRefusal> 
             }
         }
         @match (report, days, parts) {
-            (Err(why), ..) | (_, Err(why), _) | (.., Err(why)) => { (refusal("The report", &why)) }
+            (Err(why), ..) | (_, Err(why), _) | (.., Err(why)) => { (error_notice("The report", &why)) }
             (Ok(report), Ok(days), Ok(parts)) => {
                 @if let Some(report) = &report { (programme_effect(&visit, report, segment)) }
                 @if let Some(segment) = segment {
@@ -64,7 +64,7 @@ pub(super) async fn programme(visit: Visit) -> Result<HttpResponse, ApiRefusal> 
             }
         }
     };
-    Ok(visit.page("Reports", Place::Reports, &body))
+    Ok(visit.page("Reports", MenuItem::Reports, &body))
 }
 
 /// The report of the universal holdout, if there is one.
@@ -127,13 +127,15 @@ pub(super) async fn show(visit: Visit, path: web::Path<ReportPath>) -> Result<Ht
         Err(why) if why.status != 400 => return Err(why),
         report => Some(report),
     };
-    let about =
-        format!("Report of the {}. Customers count on the day on which it first reached them.", plain(&kind));
+    let about = format!(
+        "Report of the {}. Customers count on the day on which it first reached them.",
+        humanize(&kind)
+    );
     let body = html! {
         (Header::new(&title).back("Reports", &format!("{CONSOLE_PREFIX}/reports/{tab}")).about(about))
         (period.picker(&visit, LIFETIME))
         @match &report {
-            Some(Err(why)) => { (refusal("The report", why)) }
+            Some(Err(why)) => { (error_notice("The report", why)) }
             Some(Ok(report)) if !report.groups.is_empty() => {
                 (caveats(report))
                 (ui::card("Against the control group", lift::effect(&visit, report, &report.groups)))
@@ -141,12 +143,12 @@ pub(super) async fn show(visit: Visit, path: web::Path<ReportPath>) -> Result<Ht
                 (ui::card("Funnel", lift::funnel_of(report)))
                 (groups(&visit, report, "Group"))
                 (by_segment(&visit, report))
-                p.quiet.small { "Counted until " (visit.formatter.moment(report.counted_until)) "." }
+                p.quiet.small { "Counted until " (visit.formatter.timestamp(report.counted_until)) "." }
             }
             _ => { (ui::card("", activity::nothing())) }
         }
     };
-    Ok(visit.page(&title, Place::Reports, &body))
+    Ok(visit.page(&title, MenuItem::Reports, &body))
 }
 
 /// What limits the whole report.
@@ -173,7 +175,7 @@ pub(super) fn groups(visit: &Visit, report: &ResultsAnswer, noun: &str) -> Marku
         .column("Customers", |group| Cell::count(group.customers))
         .column("Clicked", |group| Cell::count(group.clicked))
         .column("Accepted", |group| Cell::count(group.accepted))
-        .column(&value, |group| Cell::number(group.value, written(group.value)))
+        .column(&value, |group| Cell::number(group.value, format_number(group.value)))
         .column("Cost", |group| Cell::money(&visit.formatter, group.cost))
         .show(visit)
 }

@@ -2,15 +2,15 @@
 
 use super::new_experiment::offer_field;
 use super::{label, signed};
+use crate::api_client::ApiRefusal;
 use crate::form::Form;
-use crate::formatting::{grouped, many};
-use crate::layout::{Place, lead_to};
+use crate::formatting::{format_count, pluralize};
+use crate::layout::{MenuItem, redirect_to};
 use crate::numbers;
-use crate::own_api::ApiRefusal;
+use crate::page_context::Visit;
 use crate::playbook::change::{self, Change};
 use crate::playbook::working_draft;
 use crate::ui::{self, Header};
-use crate::visit::Visit;
 use actix_web::{HttpResponse, web};
 use maud::html;
 use node_api::playbook_edit::ItemEdit;
@@ -166,7 +166,7 @@ pub(super) async fn submit(visit: Visit, payload: web::Payload) -> Result<HttpRe
     let (changes, is_what_if) = (changes(playbook, &form), form.text("do") == "what-if");
     if changes.is_empty() && form.is_valid() && form.text("do") == "publish" {
         // A second click.
-        return Ok(lead_to(PATH));
+        return Ok(redirect_to(PATH));
     }
     if !form.is_valid() || !is_what_if && !change::is_submitted(&form) {
         return page(&visit, form);
@@ -180,15 +180,15 @@ pub(super) async fn submit(visit: Visit, payload: web::Payload) -> Result<HttpRe
         match visit.api.post::<WhatIfAnswer>("/v1/what-ifs", &WhatIfRequest { edits }).await {
             Ok(begun) => {
                 let query = Vec::from_iter(changes.iter().map(|(name, _)| (*name, form.text(name))));
-                return Ok(lead_to(&with_query(&format!("{PATH}/what-if/{}", begun.what_if), &query)));
+                return Ok(redirect_to(&with_query(&format!("{PATH}/what-if/{}", begun.what_if), &query)));
             }
-            Err(why) => form.refuse(&why, &fields),
+            Err(why) => form.add_api_error(&why, &fields),
         }
     } else {
         let summary = Vec::from_iter(changes.iter().map(|(_, one)| one.describe(&visit))).join("; ");
         match change::submit(&visit, &form, Change { summary, edits, done: PATH.to_owned() }).await? {
             Ok(response) => return Ok(response),
-            Err(rejected) => form.refuse(rejected.refusal(), &fields),
+            Err(rejected) => form.add_api_error(rejected.refusal(), &fields),
         }
     }
     page(&visit, form)
@@ -222,7 +222,7 @@ fn page(visit: &Visit, mut form: Form) -> Result<HttpResponse, ApiRefusal> {
     groups.sort_unstable();
     let offers =
         playbook.offers.iter().filter(|offer| offer.lever != 0.0 && playbook.declares_offer(&offer.id));
-    let number = |lever: Option<&f64>| lever.copied().map(numbers::editable).unwrap_or_default();
+    let number = |lever: Option<&f64>| lever.copied().map(numbers::to_input_value).unwrap_or_default();
     let mut current = vec![
         ("kpi".to_owned(), playbook.kpi.to_string()),
         ("objective".to_owned(), objective(playbook).to_owned()),
@@ -232,14 +232,14 @@ fn page(visit: &Visit, mut form: Form) -> Result<HttpResponse, ApiRefusal> {
         offers.clone().take(LEVERS_MAX).map(|it| (format!("offer.{}", it.id), number(Some(&it.lever)))),
     );
     for (name, value) in current {
-        if form.written(&name).is_none() {
+        if form.raw(&name).is_none() {
             form.set(&name, value);
         }
     }
     let unlisted = offers.count().saturating_sub(LEVERS_MAX) as u64;
     let kpis = playbook.kpis.iter().map(|(id, count)| match playbook.offers.len().saturating_sub(*count) {
         0 => (id, label(id)),
-        without => (id, format!("{} (no value for {})", label(id), many(without as u64, "offer"))),
+        without => (id, format!("{} (no value for {})", label(id), pluralize(without as u64, "offer"))),
     });
     let goal = html! {
         (form.field("kpi", "KPI").hint("Offers are ranked by their value in this KPI.").radios(kpis))
@@ -254,14 +254,14 @@ fn page(visit: &Visit, mut form: Form) -> Result<HttpResponse, ApiRefusal> {
         @if !groups.is_empty() {
             h3 { "Groups" }
             div.fields.levers { @for (id, size) in &groups {
-                (form.field(&format!("group.{id}"), &label(id)).unit("%").placeholder("0").hint(&many(*size, "offer")).number())
+                (form.field(&format!("group.{id}"), &label(id)).unit("%").placeholder("0").hint(&pluralize(*size, "offer")).number())
             } }
         }
         h3 { "Offers" }
         div.fields.levers { @for (name, _) in form.pairs() { @if let Some(id) = name.strip_prefix("offer.") {
             (form.field(name, &visit.formatter.offer(id)).unit("%").placeholder("0").number())
         } } }
-        @if unlisted > 0 { p.hint { (grouped(unlisted)) " more have a lever. Choose one below to change it." } }
+        @if unlisted > 0 { p.hint { (format_count(unlisted)) " more have a lever. Choose one below to change it." } }
         div.with-button {
             (offer_field(playbook, form.field("new_offer", "Another offer")))
             (form.field("new_lever", "Its lever").unit("%").number())
@@ -282,7 +282,7 @@ fn page(visit: &Visit, mut form: Form) -> Result<HttpResponse, ApiRefusal> {
             div.actions { (actions) }
         }
     };
-    Ok(visit.form_page("Strategy", Place::Settings, &body, &form))
+    Ok(visit.form_page("Strategy", MenuItem::Settings, &body, &form))
 }
 
 #[cfg(test)]

@@ -1,11 +1,11 @@
 //! The texts that experiments vary: those of offers and of journeys' message steps, in each language.
 
 use super::label;
+use crate::api_client::ApiRefusal;
 use crate::form::Form;
-use crate::own_api::ApiRefusal;
+use crate::page_context::Visit;
 use crate::playbook::composer::languages;
 use crate::playbook::{change, journey_path, offer_path};
-use crate::visit::Visit;
 use maud::{Markup, html};
 use node_api::value::{plain_text, to_json};
 use playbook::contents::ANY_CHANNEL;

@@ -2,15 +2,15 @@
 
 use super::strategy::{PATH, Setting, active, changes};
 use super::{label, rate, signed};
+use crate::api_client::ApiRefusal;
 use crate::chart;
 use crate::form::Form;
-use crate::formatting::{decimals, grouped, many, sentence, span};
-use crate::layout::{Place, lead_to};
-use crate::own_api::ApiRefusal;
+use crate::formatting::{capitalize, format_count, format_decimal, format_duration, pluralize};
+use crate::layout::{MenuItem, redirect_to};
+use crate::page_context::Visit;
 use crate::playbook::change;
 use crate::table::{Cell, Table};
 use crate::ui::{self, Header, Tone};
-use crate::visit::Visit;
 use actix_web::http::Method;
 use actix_web::{HttpResponse, web};
 use maud::{Markup, html};
@@ -63,7 +63,7 @@ pub(super) async fn show(visit: Visit, id: web::Path<String>) -> Result<HttpResp
     let body = html! {
         div #what-if data-refresh=[is_running.then_some(1)] {
             (Header::new("What would change").back("Strategy", PATH).about(about).actions(actions))
-            @if let Some(problem) = problem { (ui::notice(Tone::Warn, sentence(problem))) }
+            @if let Some(problem) = problem { (ui::notice(Tone::Warn, capitalize(problem))) }
             @if changes.iter().any(|(_, one)| matches!(one, Setting::Objective("incremental"))) {
                 (ui::notice(Tone::Info, "The incremental model learns from trials after the objective is published. \
                                          Until it is ready, offers rank by expected value, as they do here."))
@@ -83,7 +83,7 @@ pub(super) async fn show(visit: Visit, id: web::Path<String>) -> Result<HttpResp
             }
         }
     };
-    Ok(visit.page("What would change", Place::Settings, &body))
+    Ok(visit.page("What would change", MenuItem::Settings, &body))
 }
 
 /// `POST` to the same address cancels it.
@@ -95,7 +95,7 @@ pub(super) async fn cancel(
     visit.read_form(payload).await?;
     match visit.api.send(Method::DELETE, &format!("/v1/what-ifs/{}", encode(&id)), &()).await {
         Err(why) if why.status != 404 => Err(why),
-        _ => Ok(lead_to(&visit.request.uri().to_string())),
+        _ => Ok(redirect_to(&visit.request.uri().to_string())),
     }
 }
 
@@ -118,7 +118,7 @@ fn results(visit: &Visit, answer: &WhatIfAnswer, sample: &WhatIfSample) -> Marku
         });
     let reasons = Table::new("underserved", &sample.underserved)
         .title("Underserved customers")
-        .column("Why they get no offer", |one| Cell::text(sentence(&reason(&one.code))))
+        .column("Why they get no offer", |one| Cell::text(capitalize(&reason(&one.code))))
         .column(NOW, |one| Cell::count(one.before))
         .column(CHANGED, |one| Cell::count(one.after))
         .empty(ui::empty(
@@ -148,16 +148,16 @@ fn results(visit: &Visit, answer: &WhatIfAnswer, sample: &WhatIfSample) -> Marku
     };
     html! {
         div.figures {
-            (ui::figure("Top offer changes", rate(share(sample.changed)), format!("Of {}", many(sample.decisions, "decision"))))
+            (ui::figure("Top offer changes", rate(share(sample.changed)), format!("Of {}", pluralize(sample.decisions, "decision"))))
             @for one in &sample.values {
                 (figure(&format!("{} per 1,000 decisions", label(&one.kpi)), [one.before, one.after], &per_thousand, 1.0))
             }
             (figure("Expected acceptance", [sample.acceptance.before, sample.acceptance.after], &rate, 1.0))
-            (figure("Underserved customers", underserved.map(|count| count as f64), &|count| decimals(count, 0), -1.0))
+            (figure("Underserved customers", underserved.map(|count| count as f64), &|count| format_decimal(count, 0), -1.0))
         }
         p.quiet.small {
             "Expected by today's models, for " (if sample.complete { "all " } else { "a sample of " })
-            (many(sample.customers, "customer")) " with one decision in each channel."
+            (pluralize(sample.customers, "customer")) " with one decision in each channel."
             @if sample.rounded { " Figures are rounded, because offers use private attributes." }
         }
         div.halves { (ui::card("Offer mix", mix)) (ui::card("Backtest", backtest(answer))) }
@@ -167,7 +167,7 @@ fn results(visit: &Visit, answer: &WhatIfAnswer, sample: &WhatIfSample) -> Marku
 }
 
 fn per_thousand(value: f64) -> String {
-    decimals(value * 1e3, usize::from(value.abs() < 0.1))
+    format_decimal(value * 1e3, usize::from(value.abs() < 0.1))
 }
 
 /// A figure with the change, beside today's. `direction` is -1 if less is better.
@@ -193,14 +193,14 @@ fn backtest(answer: &WhatIfAnswer) -> Markup {
         } } };
     };
     let BacktestReport { decisions, changed, acceptance, value, kpi, .. } = report;
-    let period = span(i64::from(hours) * 3_600);
+    let period = format_duration(i64::from(hours) * 3_600);
     if *decisions == 0 && report.inputs_expired == 0 {
         return html! { p.quiet { "No decision was logged in the last " (period) "." } };
     }
     let kpi = label(kpi.as_deref().unwrap_or_default());
     html! {
-        p { (many(*decisions, "logged decision")) " of the last " (period) " replayed: " strong { (grouped(*changed)) } " get another top offer." }
-        @if report.inputs_expired > 0 { p.quiet { (many(report.inputs_expired, "decision")) " skipped: too old to replay." } }
+        p { (pluralize(*decisions, "logged decision")) " of the last " (period) " replayed: " strong { (format_count(*changed)) } " get another top offer." }
+        @if report.inputs_expired > 0 { p.quiet { (pluralize(report.inputs_expired, "decision")) " skipped: too old to replay." } }
         @if let Some(acceptance) = acceptance.as_ref().filter(|it| it.enough) {
             (gain("Acceptance rate", acceptance, &|gain| format!("{}\u{a0}pp", signed(gain * 100.0, 1))))
             @match value {

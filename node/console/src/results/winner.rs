@@ -2,9 +2,9 @@
 
 use super::strategy::active;
 use super::{address, label, tested_text};
-use crate::own_api::ApiRefusal;
+use crate::api_client::ApiRefusal;
+use crate::page_context::Visit;
 use crate::playbook::change::{self, Change};
-use crate::visit::Visit;
 use actix_web::{HttpResponse, web};
 use node_api::playbook_edit::ItemEdit;
 use node_web::error::Problem;

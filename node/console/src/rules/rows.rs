@@ -1,9 +1,9 @@
 //! The rows of the rule builder, and their translation to and from the rule language.
 
 use crate::form::Form;
-use crate::formatting::sentence;
-use crate::numbers::{self, editable};
-use crate::visit::Visit;
+use crate::formatting::capitalize;
+use crate::numbers::{self, to_input_value};
+use crate::page_context::Visit;
 use node_web::masks::TagMask;
 use playbook::rules::Scope;
 use playbook::rules::expr::ANY_OFFER;
@@ -350,7 +350,7 @@ impl<'a> Terms<'a> {
             }
             _ => {
                 let tag = self.tag(subject).ok_or("Choose an attribute.")?;
-                tag_code(tag, row, not).map_err(|error| format!("{}: {error}", sentence(&tag.text)))
+                tag_code(tag, row, not).map_err(|error| format!("{}: {error}", capitalize(&tag.text)))
             }
         }
     }
@@ -407,7 +407,7 @@ fn literal(tree: &RuleTree) -> Option<String> {
     match tree {
         RuleTree::Bool(value) => Some(value.to_string()),
         RuleTree::Int(number) => Some(number.to_string()),
-        RuleTree::Number(number) => Some(editable(*number)),
+        RuleTree::Number(number) => Some(to_input_value(*number)),
         RuleTree::Text(text) => {
             (text.trim() == text && !text.contains(char::is_control)).then(|| text.clone())
         }

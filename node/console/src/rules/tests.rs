@@ -93,7 +93,9 @@ fn a_typed_number_means_what_was_typed_or_is_refused() {
                 ("r.1.value", value),
                 ("r.1.depth", "9"),
             ];
-            Rows::read(terms, "r", &Form::of(&row), "add:0").code(terms).map_err(|errors| errors[&1].clone())
+            Rows::read(terms, "r", &Form::from_pairs(&row), "add:0")
+                .code(terms)
+                .map_err(|errors| errors[&1].clone())
         };
         assert_eq!(code("t.bill", ">", "19,90").as_deref(), Ok("t.bill > 19.9"));
         assert_eq!(code("t.age", ">", "10.000").as_deref(), Ok("t.age > 10000"));

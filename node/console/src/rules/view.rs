@@ -3,8 +3,8 @@
 use super::rows::{AUDIENCE, GROUP, PRODUCT, RESPONSE, ROWS_MAX, Row, Rows, Terms};
 use super::{Input, RuleField};
 use crate::audience;
-use crate::formatting::{plain, sentence};
-use crate::visit::Visit;
+use crate::formatting::{capitalize, humanize};
+use crate::page_context::Visit;
 use maud::{Markup, html};
 use playbook::rules::expr::ANY_OFFER;
 use playbook::{Tag, TagKind};
@@ -114,8 +114,8 @@ impl View<'_> {
         let mut groups: BTreeMap<String, Options> = BTreeMap::new();
         for tag in self.terms.playbook.tags.values().filter(|tag| !self.terms.mask.hides(tag)) {
             let group = tag.governance.as_ref().and_then(|governance| governance.group.as_deref());
-            let options = groups.entry(sentence(&plain(group.unwrap_or("attributes")))).or_default();
-            options.push((format!("t.{}", tag.id), sentence(&tag.text)));
+            let options = groups.entry(capitalize(&humanize(group.unwrap_or("attributes")))).or_default();
+            options.push((format!("t.{}", tag.id), capitalize(&tag.text)));
         }
         groups.values_mut().for_each(|options| options.sort_by(|a, b| a.1.cmp(&b.1)));
         let chosen = &self.rows.0[index].subject;
@@ -203,7 +203,7 @@ impl View<'_> {
 
     fn enum_values(&self, tag: Option<&Tag>) -> Options {
         let values = tag.into_iter().flat_map(|tag| self.terms.playbook.dictionary.enum_values(tag.number));
-        values.map(|value| (value.to_string(), sentence(&plain(value)))).collect()
+        values.map(|value| (value.to_string(), capitalize(&humanize(value)))).collect()
     }
 
     fn select(&self, index: usize, first: (&str, &str), mut options: Options) -> Markup {

@@ -1,7 +1,7 @@
 //! Any rule as a sentence, also one that the builder can't show.
 
 use super::rows::{AUDIENCE, PRODUCT, RESPONSE, Row, Terms, items};
-use crate::formatting::{decimals, many, plain, sentence};
+use crate::formatting::{capitalize, format_decimal, humanize, pluralize};
 use crate::{audience, numbers};
 use playbook::rules::expr::ANY_OFFER;
 use playbook::rules::parse::{RuleTree, parse};
@@ -10,7 +10,7 @@ use playbook::{Tag, TagKind};
 impl Terms<'_> {
     pub fn sentence(&self, rule: &str) -> String {
         match parse(rule) {
-            Ok(tree) => sentence(&self.condition(&tree)),
+            Ok(tree) => capitalize(&self.condition(&tree)),
             Err(_) if rule.trim().is_empty() => "All customers".to_owned(),
             Err(_) => rule.to_owned(),
         }
@@ -53,7 +53,7 @@ impl Terms<'_> {
             RuleTree::Path(path) => self.name(path)?,
             RuleTree::Has(path) => format!("{} is known", self.name(path)?),
             RuleTree::List(parts) => list(parts)?,
-            RuleTree::Call(name, parts) => format!("{} {}", plain(name), list(parts)?).trim().to_owned(),
+            RuleTree::Call(name, parts) => format!("{} {}", humanize(name), list(parts)?).trim().to_owned(),
             RuleTree::Negate(inner) => format!("−{}", operand(inner)?),
             RuleTree::Not(inner) => format!("not ({})", self.expression(inner)?),
             RuleTree::In(left, right) => format!("{} is one of {}", operand(left)?, operand(right)?),
@@ -74,7 +74,7 @@ impl Terms<'_> {
             [root, id] if root == "t" && self.playbook.tag(id).is_some() => {
                 self.tag(&path.join(".")).map(|tag| tag.text.to_string())
             }
-            [_, rest @ ..] if !rest.is_empty() => Some(plain(&rest.join(" "))),
+            [_, rest @ ..] if !rest.is_empty() => Some(humanize(&rest.join(" "))),
             _ => Some(path.join(" ")),
         }
     }
@@ -103,9 +103,9 @@ impl Terms<'_> {
 fn tag_words(tag: &Tag, row: &Row, label: &str) -> String {
     let (name, value) = (&tag.text, row.value());
     let show = |text: &str| match (tag.kind, numbers::parse(text)) {
-        (TagKind::Enum, _) => plain(text),
+        (TagKind::Enum, _) => humanize(text),
         (TagKind::Int | TagKind::Number, Ok(read)) if tag.money && (read * 100.0).round() / 100.0 == read => {
-            decimals(read, 2)
+            format_decimal(read, 2)
         }
         (TagKind::Int | TagKind::Number, Ok(read)) => number(read),
         _ => format!("“{text}”"),
@@ -141,10 +141,10 @@ fn tag_words(tag: &Tag, row: &Row, label: &str) -> String {
 }
 
 fn days(text: &str) -> String {
-    text.parse().map_or_else(|_| format!("{text} days"), |count| many(count, "day"))
+    text.parse().map_or_else(|_| format!("{text} days"), |count| pluralize(count, "day"))
 }
 
 /// With all its decimals: a rounded threshold would misstate the rule.
 fn number(value: f64) -> String {
-    decimals(value, value.to_string().split_once('.').map_or(0, |(_, fraction)| fraction.len()))
+    format_decimal(value, value.to_string().split_once('.').map_or(0, |(_, fraction)| fraction.len()))
 }

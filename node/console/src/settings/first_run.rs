@@ -4,11 +4,11 @@ mod starter;
 mod customers;
 mod decision;
 
+use crate::api_client::ApiRefusal;
 use crate::form::Form;
-use crate::layout::{self, Place};
-use crate::own_api::ApiRefusal;
+use crate::layout::{self, MenuItem};
+use crate::page_context::Visit;
 use crate::ui::{self, Header, Tone};
-use crate::visit::Visit;
 use actix_web::body::{BoxBody, MessageBody};
 use actix_web::dev::{ServiceRequest, ServiceResponse};
 use actix_web::http::{Method, StatusCode};
@@ -65,7 +65,7 @@ pub fn configure(pages: &mut web::ServiceConfig) {
         .route("/setup/playbook", web::post().to(starter::publish))
         .route(
             "/setup/channel",
-            web::get().to(async || layout::lead_to("/console/settings/new/channels?setup=true")),
+            web::get().to(async || layout::redirect_to("/console/settings/new/channels?setup=true")),
         )
         .route("/setup/customers", web::get().to(customers::show))
         .route("/setup/customers", web::post().to(customers::add))
@@ -93,15 +93,15 @@ pub async fn guide(
 }
 
 async fn empty_page(visit: Visit) -> Option<HttpResponse> {
-    let (place, path) = (layout::place_of(&visit)?, visit.request.path());
-    if place != Place::Operations && visit.core.node.check_loaded().is_err() {
+    let (place, path) = (layout::current_menu_item(&visit)?, visit.request.path());
+    if place != MenuItem::Operations && visit.core.node.check_loaded().is_err() {
         let body = html! { (Header::new("Starting")) p { "This node is loading its playbook. Try again in a moment." } };
         let mut page = visit.page("Starting", place, &body);
         *page.status_mut() = StatusCode::SERVICE_UNAVAILABLE;
         return Some(page);
     }
     // The first playbook may be waiting there as a stored version.
-    let works = place == Place::Approvals
+    let works = place == MenuItem::Approvals
         || ["/console/settings", "/console/operations", "/console/operations/pause"].contains(&path)
         || path.starts_with("/console/settings/versions")
         || path.starts_with(super::tokens::PATH);
@@ -111,7 +111,7 @@ async fn empty_page(visit: Visit) -> Option<HttpResponse> {
     let title = format!("{place:?}");
     let body = html! {
         (Header::new(&title))
-        @if place == Place::Home { (checklist(&visit).await) } @else { (no_playbook(&visit)) }
+        @if place == MenuItem::Home { (checklist(&visit).await) } @else { (no_playbook(&visit)) }
     };
     Some(visit.page(&title, place, &body))
 }
@@ -131,7 +131,7 @@ pub fn no_playbook(visit: &Visit) -> Markup {
 
 async fn show(visit: Visit) -> Result<HttpResponse, ApiRefusal> {
     visit.require(Right::Report)?;
-    Ok(visit.page("Setup", Place::Home, &html! { (Header::new("Setup")) (checklist(&visit).await) }))
+    Ok(visit.page("Setup", MenuItem::Home, &html! { (Header::new("Setup")) (checklist(&visit).await) }))
 }
 
 /// Each step is ticked by the state of the node, however it came about.
@@ -187,5 +187,5 @@ fn step_page(visit: &Visit, at: usize, form: &Form, body: &Markup) -> HttpRespon
         (Header::new(title).back("Setup", PATH).about(about))
         div.narrow { @if is_possible { (form.errors()) (body) } @else { (no_playbook(visit)) } }
     };
-    visit.form_page(title, Place::Home, &body, form)
+    visit.form_page(title, MenuItem::Home, &body, form)
 }

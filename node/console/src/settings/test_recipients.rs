@@ -1,11 +1,11 @@
 //! The list of test recipients, and the choice of one beside a preview.
 
+use crate::api_client::ApiRefusal;
 use crate::form::Form;
-use crate::layout::{Place, refusal};
-use crate::own_api::ApiRefusal;
+use crate::layout::{MenuItem, error_notice};
+use crate::page_context::Visit;
 use crate::table::{Cell, Table};
 use crate::ui::{self, Header};
-use crate::visit::Visit;
 use actix_web::http::Method;
 use actix_web::{HttpResponse, web};
 use maud::{Markup, html};
@@ -30,7 +30,7 @@ pub async fn choose(visit: &Visit, form: &Form) -> (Markup, Form) {
     }
     let recipients = match visit.api.get::<TestRecipients>(API).await {
         Ok(answer) => answer.recipients,
-        Err(why) => return (refusal("The test recipients", &why), filled),
+        Err(why) => return (error_notice("The test recipients", &why), filled),
     };
     if let Some(chosen) = recipients.get(form.text("test_recipient")) {
         for (name, value) in [("preview_customer", chosen.customer.as_ref()), ("test_to", Some(&chosen.to))] {
@@ -72,7 +72,9 @@ async fn change(visit: Visit, payload: web::Payload) -> Result<HttpResponse, Api
     if form.is_valid() {
         match visit.api.send(Method::POST, API, &recipient).await {
             Ok(()) => return Ok(visit.done(PATH, "The test recipient is added.")),
-            Err(why) => form.refuse(&why, &[("customer", "customer"), ("number", "to"), ("name", "name")]),
+            Err(why) => {
+                form.add_api_error(&why, &[("customer", "customer"), ("number", "to"), ("name", "name")])
+            }
         }
     }
     page(&visit, &form).await
@@ -104,5 +106,5 @@ async fn page(visit: &Visit, form: &Form) -> Result<HttpResponse, ApiRefusal> {
             }
         }
     };
-    Ok(visit.form_page("Test recipients", Place::Settings, &body, form))
+    Ok(visit.form_page("Test recipients", MenuItem::Settings, &body, form))
 }

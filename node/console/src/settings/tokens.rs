@@ -1,12 +1,12 @@
 //! Lists, creates and revokes access tokens.
 
+use crate::api_client::ApiRefusal;
 use crate::form::Form;
-use crate::formatting::{plain, sentence};
-use crate::layout::Place;
-use crate::own_api::ApiRefusal;
+use crate::formatting::{capitalize, humanize};
+use crate::layout::MenuItem;
+use crate::page_context::Visit;
 use crate::table::{Cell, Table};
 use crate::ui::{self, Confirm, Header, Tone};
-use crate::visit::Visit;
 use actix_web::http::Method;
 use actix_web::{HttpResponse, web};
 use maud::html;
@@ -47,7 +47,7 @@ async fn list(visit: Visit) -> Result<HttpResponse, ApiRefusal> {
     let (TokensAnswer { tokens }, now) = (visit.api.get(API).await?, (visit.core.clock)());
     let table = Table::new("tokens", &tokens)
         .column("Name", |one| Cell::text(&one.name).note(&one.id))
-        .column("Role", |one| Cell::text(sentence(&one.role.replace(':', " "))))
+        .column("Role", |one| Cell::text(capitalize(&one.role.replace(':', " "))))
         .status("Status", |one| match (one.revoked_at, one.expires_at) {
             (Some(_), _) => ("Revoked", Tone::Neutral),
             (_, Some(end)) if end.0 <= now => ("Expired", Tone::Warn),
@@ -64,14 +64,14 @@ async fn list(visit: Visit) -> Result<HttpResponse, ApiRefusal> {
     let new = ui::link_button(&format!("{PATH}/new"), "New token", "primary");
     let header = Header::new("Access tokens").back("Settings", "/console/settings").actions(new);
     let body = html! { (header) (table.show(&visit)) };
-    Ok(visit.page("Access tokens", Place::Settings, &body))
+    Ok(visit.page("Access tokens", MenuItem::Settings, &body))
 }
 
 fn form_page(visit: &Visit, form: &Form) -> Result<HttpResponse, ApiRefusal> {
     visit.require(Right::Access)?;
     let partners = visit.formatter.playbook().into_iter().flat_map(|playbook| &playbook.partners);
     let partners = partners
-        .map(|one| (format!("partner:{}", one.id), format!("Partner: {}", sentence(&plain(&one.id)))));
+        .map(|one| (format!("partner:{}", one.id), format!("Partner: {}", capitalize(&humanize(&one.id)))));
     let roles = ROLES.into_iter().map(|(role, label)| (role.to_owned(), label.to_owned())).chain(partners);
     let body = html! {
         (Header::new("New token").back("Access tokens", PATH))
@@ -86,7 +86,7 @@ fn form_page(visit: &Visit, form: &Form) -> Result<HttpResponse, ApiRefusal> {
             div.actions { button.primary { "Create token" } }
         }
     };
-    Ok(visit.form_page("New token", Place::Settings, &body, form))
+    Ok(visit.form_page("New token", MenuItem::Settings, &body, form))
 }
 
 async fn create(visit: Visit, payload: web::Payload) -> Result<HttpResponse, ApiRefusal> {
@@ -99,7 +99,7 @@ async fn create(visit: Visit, payload: web::Payload) -> Result<HttpResponse, Api
     let made: MadeTokenAnswer = match visit.api.post(API, &wanted).await {
         Ok(made) => made,
         Err(why) => {
-            form.refuse(&why, &[("role", "role"), ("team", "team"), ("name", "name")]);
+            form.add_api_error(&why, &[("role", "role"), ("team", "team"), ("name", "name")]);
             return form_page(&visit, &form);
         }
     };
@@ -111,7 +111,7 @@ async fn create(visit: Visit, payload: web::Payload) -> Result<HttpResponse, Api
             @if let Some(secret) = &made.site_secret { p { "For the site's server only: " code.secret { (secret) } } }
         }
     };
-    Ok(visit.page("Token created", Place::Settings, &body))
+    Ok(visit.page("Token created", MenuItem::Settings, &body))
 }
 
 async fn revoke(visit: Visit, payload: web::Payload) -> Result<HttpResponse, ApiRefusal> {
@@ -120,7 +120,7 @@ async fn revoke(visit: Visit, payload: web::Payload) -> Result<HttpResponse, Api
     if !form.is_confirmed() {
         let body = html! { p { bdi { (form.text("name")) } " loses access at once. This can't be undone." } };
         let step = Confirm::danger("Revoke this token?", body, "Revoke", PATH);
-        return Ok(visit.confirm(&form, Place::Settings, &step));
+        return Ok(visit.confirm(&form, MenuItem::Settings, &step));
     }
     visit.api.send(Method::DELETE, &format!("{API}/{}", encode(form.text("id"))), &()).await?;
     Ok(visit.done(PATH, "The token is revoked."))

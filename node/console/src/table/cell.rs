@@ -2,7 +2,7 @@
 
 #![allow(clippy::needless_pass_by_value, reason = "cells take literals, names and temporary strings")]
 
-use crate::formatting::{Formatter, decimals, percent};
+use crate::formatting::{Formatter, format_decimal, percent};
 use maud::{Markup, Render, html};
 use node_api::time::Time;
 use serde_json::Value as Json;
@@ -118,8 +118,8 @@ impl Render for Cell {
         html! {
             @match (&self.look, self.number) {
                 (Look::Markup(shown), _) => { (shown) }
-                (Look::Time(formatter, at), _) => { (formatter.moment(*at)) }
-                (Look::Count, Some(count)) => { (decimals(count, 0)) }
+                (Look::Time(formatter, at), _) => { (formatter.timestamp(*at)) }
+                (Look::Count, Some(count)) => { (format_decimal(count, 0)) }
                 (Look::Percent, Some(share)) => { (percent(share)) }
                 (Look::Money(formatter), Some(amount)) => { (formatter.money(amount)) }
                 (Look::Link(href), _) => { a href=(href) { bdi { (self.text) } } }

@@ -1,7 +1,7 @@
 //! The blocks of a mail. All blocks have fields of the same names, so their order in the page is their order in the mail.
 
 use crate::form::Form;
-use crate::formatting::sentence;
+use crate::formatting::capitalize;
 use maud::{Markup, html};
 use serde_json::{Value as Json, json};
 
@@ -61,7 +61,7 @@ fn block(name: &str, values: Block<'_>) -> Markup {
         _ => ["", "Paragraph", "", ""],
     };
     html! {
-        div.block role="group" aria-label=(sentence(kind)) {
+        div.block role="group" aria-label=(capitalize(kind)) {
             @for ((field, caption), value) in FIELDS.into_iter().zip(labels).zip(values) {
                 @let field = format!("{name}-{field}");
                 @if caption.is_empty() { input type="hidden" name=(field) value=(value); }

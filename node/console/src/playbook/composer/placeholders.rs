@@ -1,8 +1,8 @@
 //! The dialog that inserts a placeholder. It stands after the composer's form, so its fields are never submitted.
 
 use crate::form::Form;
-use crate::formatting::sentence;
-use crate::visit::Visit;
+use crate::formatting::capitalize;
+use crate::page_context::Visit;
 use maud::{Markup, html};
 use node_web::masks::TagMask;
 use playbook::{Playbook, TagKind};
@@ -17,7 +17,7 @@ pub(crate) fn picker(visit: &Visit, playbook: &Playbook, own: &[(&str, &str)]) -
     let tags = playbook.tags.values().filter(|tag| !tag.private && !mask.hides(tag));
     let mut attributes = Vec::from_iter(tags.map(|tag| {
         (
-            sentence(&tag.text),
+            capitalize(&tag.text),
             format!("t.{}{}", tag.id, if tag.kind == TagKind::Time { " | date" } else { "" }),
         )
     }));
@@ -32,7 +32,7 @@ pub(crate) fn picker(visit: &Visit, playbook: &Playbook, own: &[(&str, &str)]) -
                 (form.field("placeholder", "Placeholder").radios(all))
                 div.fallback {
                     (form.field("fallback", "Fallback").hint("For customers without the value, or without consent to profiling.").text())
-                    (form.field("no_fallback", "No fallback: leave these customers out").check())
+                    (form.field("no_fallback", "No fallback: leave these customers out").checkbox())
                 }
                 div.actions { button.primary value="insert" { "Insert" } button formnovalidate { "Cancel" } }
             }

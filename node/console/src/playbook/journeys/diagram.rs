@@ -1,9 +1,9 @@
 //! A journey as a diagram. Its boxes are HTML within an SVG, so their text wraps and their buttons work without script.
 
 use super::steps::{self, END, KINDS, Way, name, text};
-use crate::formatting::grouped;
+use crate::formatting::format_count;
+use crate::page_context::Visit;
 use crate::playbook::flow::{self, Link, Size};
-use crate::visit::Visit;
 use maud::{Markup, html};
 use node_api::journey::preview::JourneyPreviewAnswer;
 use playbook::Name;
@@ -157,7 +157,7 @@ impl<'a> Diagram<'a> {
             }
             " " span.about dir="auto" { (about) }
             @if let Some((reached, id)) = self.reached.as_ref().zip(step.as_deref()) {
-                " " span.reached { (grouped(reached.get(id).copied().unwrap_or(0))) " reached this step" }
+                " " span.reached { (format_count(reached.get(id).copied().unwrap_or(0))) " reached this step" }
             }
         };
         html! {

@@ -4,11 +4,11 @@
 use super::panel::{labelled, tags, value_kind};
 use super::steps::{self, name};
 use crate::form::Form;
-use crate::formatting::{plain, sentence};
+use crate::formatting::{capitalize, humanize};
+use crate::page_context::Visit;
 use crate::playbook::device::{self, RemoteImages};
 use crate::playbook::inputs::{Input, Kind, place_name};
 use crate::ui::{self, Tone};
-use crate::visit::Visit;
 use maud::{Markup, html};
 use node_api::code_labels::reason;
 use node_api::journey::preview::JourneyPreviewAnswer;
@@ -42,11 +42,10 @@ impl<'a> DryRun<'a> {
         let read = Vec::from_iter(rules.flat_map(|rule| rule.reads_tags()));
         let input = |part: &str, id: &str, label: &str, kind: TagKind, values: &[playbook::Name]| {
             let control = if kind == TagKind::Time { Kind::Date } else { value_kind(kind, values) };
-            labelled(&Json::Null, &[part.to_owned(), id.to_owned()], &sentence(label), "", control)
+            labelled(&Json::Null, &[part.to_owned(), id.to_owned()], &capitalize(label), "", control)
         };
         let attributes = tags(playbook).into_iter().filter(|tag| {
-            let is_added =
-                *form.text(NEW_TAG) == *tag.id || form.written(&format!("set.{}", tag.id)).is_some();
+            let is_added = *form.text(NEW_TAG) == *tag.id || form.raw(&format!("set.{}", tag.id)).is_some();
             is_added
                 || read.contains(&tag.number)
                 || words.iter().any(|word| word.strip_prefix("t.") == Some(&*tag.id))
@@ -58,7 +57,7 @@ impl<'a> DryRun<'a> {
         let fields =
             kinds.filter_map(|kind| playbook.events.get(kind.as_str()?)).flat_map(|event| &event.data);
         let mut data = Vec::from_iter(
-            fields.map(|(id, field)| input("data", id, &format!("Event: {}", plain(id)), field.kind, &[])),
+            fields.map(|(id, field)| input("data", id, &format!("Event: {}", humanize(id)), field.kind, &[])),
         );
         data.sort_by(|one, other| one.name.cmp(&other.name));
         data.dedup_by(|one, other| one.name == other.name);
@@ -80,7 +79,8 @@ impl<'a> DryRun<'a> {
         }
         if form.is_valid() {
             let answer = self.visit.api.post("/v1/journey-previews", &body).await;
-            self.answer = answer.map_err(|why| form.refuse(&why, &[("no customer", "test-customer")])).ok();
+            self.answer =
+                answer.map_err(|why| form.add_api_error(&why, &[("no customer", "test-customer")])).ok();
         }
     }
 
@@ -89,8 +89,9 @@ impl<'a> DryRun<'a> {
         let others = tags(self.playbook)
             .into_iter()
             .filter(|tag| self.attributes.iter().all(|it| *it.path[1] != *tag.id));
-        let others =
-            [("", "Choose…".to_owned())].into_iter().chain(others.map(|tag| (&*tag.id, sentence(&tag.text))));
+        let others = [("", "Choose…".to_owned())]
+            .into_iter()
+            .chain(others.map(|tag| (&*tag.id, capitalize(&tag.text))));
         html! {
             @if let Some(answer) = &self.answer { (self.timeline(answer)) }
             @else { p.quiet { "Follow one customer through the journey. Nothing is sent or stored." } }
@@ -107,8 +108,8 @@ impl<'a> DryRun<'a> {
                 @if has("offer") {
                     (form.field("test-accepts", "Response to offers").select([("", "Ignores"), ("true", "Accepts"), ("false", "Declines")]))
                 }
-                @if has("event") { (form.field("test-events", "Awaited events arrive").check()) }
-                @if has("order") { (form.field("test-orders", "Orders fail").check()) }
+                @if has("event") { (form.field("test-events", "Awaited events arrive").checkbox()) }
+                @if has("order") { (form.field("test-orders", "Orders fail").checkbox()) }
             }
             div.actions { button name="do" value="run" { "Start dry run" } }
         }
@@ -124,10 +125,10 @@ impl<'a> DryRun<'a> {
                 @for reached in &answer.steps {
                     @let step = steps::position(self.item, &reached.step).map(|at| &self.item["steps"][at]);
                     li {
-                        div.row { strong { bdi { (name(&json!(reached.step))) } } span.note { (formatter.moment(reached.at)) } }
+                        div.row { strong { bdi { (name(&json!(reached.step))) } } span.note { (formatter.timestamp(reached.at)) } }
                         @if let (Some(content), Some(channel)) = (&reached.content, &reached.channel) {
                             (device::show(self.visit, channel, content, RemoteImages::Blocked))
-                            p.note { (place_name(channel)) ", " (formatter.moment(reached.sent_at)) }
+                            p.note { (place_name(channel)) ", " (formatter.timestamp(reached.sent_at)) }
                         } @else if let Some(step) = step { p.note { bdi { (steps::describe(self.visit, step)) } } }
                         @if let Some(code) = &reached.obstacle { p.note.warn { "Not sent: " (reason(code)) "." } }
                     }
@@ -135,7 +136,7 @@ impl<'a> DryRun<'a> {
                 li { strong {
                     @match answer.end.as_deref() {
                         Some(steps::END) => "The journey ends",
-                        Some(why) => { "The journey ends: " (plain(why)) },
+                        Some(why) => { "The journey ends: " (humanize(why)) },
                         None => "The customer is still in the journey",
                     }
                 } }

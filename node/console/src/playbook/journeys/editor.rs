@@ -8,14 +8,14 @@ use super::dry_run::{self, DryRun};
 use super::panel::Panel;
 use super::steps::{self, KINDS, STEPS_MAX, name};
 use super::templates;
+use crate::api_client::ApiRefusal;
 use crate::form::{self, Form};
-use crate::layout::Place;
-use crate::own_api::ApiRefusal;
+use crate::layout::MenuItem;
+use crate::page_context::{IdPath, Visit};
 use crate::playbook::change::{self, Change};
 use crate::playbook::composer::placeholders;
 use crate::playbook::{active, inputs, journey_path, message, working_draft};
 use crate::ui::Header;
-use crate::visit::{IdPath, Visit};
 use actix_web::{HttpResponse, web};
 use maud::{Markup, html};
 use node_api::message_test::MessagePreview;
@@ -87,7 +87,8 @@ pub(super) async fn save(visit: Visit, payload: web::Payload) -> Result<HttpResp
     }
     let kept =
         form.pairs().iter().filter(|(name, _)| !PANEL_FIELDS.iter().any(|start| name.starts_with(start)));
-    let mut next = Form::of(&Vec::from_iter(kept.map(|(name, value)| (name.as_str(), value.as_str()))));
+    let mut next =
+        Form::from_pairs(&Vec::from_iter(kept.map(|(name, value)| (name.as_str(), value.as_str()))));
     let (action, argument) = form.text("do").split_once(':').unwrap_or((form.text("do"), ""));
     match (action, editor.step()) {
         ("open", _) => argument.clone_into(&mut editor.panel),
@@ -131,7 +132,7 @@ impl<'a> Editor<'a> {
     }
 
     fn id(&self, form: &Form) -> String {
-        self.id.clone().unwrap_or_else(|| form::id_from(form.text("name"), |_| false))
+        self.id.clone().unwrap_or_else(|| form::unique_slug(form.text("name"), |_| false))
     }
 
     fn insert(&mut self, form: &Form, next: &Form, kind: &str) {
@@ -288,7 +289,7 @@ impl<'a> Editor<'a> {
             }
             @if !preview.0.is_empty() { (placeholders::picker(visit, self.playbook, &[])) }
         };
-        visit.form_page(&title, Place::Journeys, &body, &form)
+        visit.form_page(&title, MenuItem::Journeys, &body, &form)
     }
 
     /// The kinds of steps, and the outcomes that the new step is to follow.
@@ -302,7 +303,7 @@ impl<'a> Editor<'a> {
             @match &ways[..] {
                 [] => {}
                 [only] => { input type="hidden" name="ways" value=(only.key); }
-                _ => (chosen.field("ways", "After these outcomes").checks(ways.iter().map(|way| (&way.key, &way.label)))),
+                _ => (chosen.field("ways", "After these outcomes").checkboxes(ways.iter().map(|way| (&way.key, &way.label)))),
             }
             div.kinds {
                 @for (kind, label, about, path) in KINDS {

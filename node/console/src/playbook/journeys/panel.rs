@@ -1,14 +1,14 @@
 //! The editor's side panel for the entry or for one step. Only fields that were changed are written back.
 
 use super::steps::{self, END, KINDS, name, text};
-use crate::form::{Form, id_from};
-use crate::formatting::{plain, sentence};
+use crate::form::{Form, unique_slug};
+use crate::formatting::{capitalize, humanize};
+use crate::page_context::Visit;
 use crate::playbook::composer::languages::{self, Location, Translated};
 use crate::playbook::edit::apply_rule;
 use crate::playbook::inputs::{self, Input, Kind, place_name};
 use crate::playbook::offer_settings::purposes;
 use crate::rules::RuleField;
-use crate::visit::Visit;
 use maud::{Markup, html};
 use playbook::{Playbook, Rule, Tag, TagKind};
 use serde_json::{Value as Json, json};
@@ -83,7 +83,7 @@ impl<'a> Panel<'a> {
                 input.prefill(form);
             }
         }
-        if let Some(at) = step.filter(|_| form.written(STEP_NAME).is_none()) {
+        if let Some(at) = step.filter(|_| form.raw(STEP_NAME).is_none()) {
             form.set(STEP_NAME, name(&item["steps"][at]["id"]));
         }
         panel
@@ -127,7 +127,7 @@ impl<'a> Panel<'a> {
             "Within a group, the journey with the highest value is entered.",
             Kind::Formula,
         );
-        let use_cases = self.playbook.use_cases.iter().map(|one| (&one.id, sentence(&plain(&one.id))));
+        let use_cases = self.playbook.use_cases.iter().map(|one| (&one.id, capitalize(&humanize(&one.id))));
         self.input("use_case", "Use case", "", choice(use_cases));
     }
 
@@ -166,7 +166,7 @@ impl<'a> Panel<'a> {
                 let dates = choice(
                     [fixed]
                         .into_iter()
-                        .chain(dates.map(|tag| (format!("t.{}", tag.id), sentence(&tag.text)))),
+                        .chain(dates.map(|tag| (format!("t.{}", tag.id), capitalize(&tag.text)))),
                 );
                 let field = self.input("wait.until", "Wait until", "", dates);
                 if let Control::Input(input) = &mut field.control {
@@ -187,7 +187,7 @@ impl<'a> Panel<'a> {
                     (true, Some(("add-path".to_owned(), "Add path".to_owned())));
             }
             "order" => {
-                let orders = choice(playbook.orders.keys().map(|id| (id, sentence(&plain(id)))));
+                let orders = choice(playbook.orders.keys().map(|id| (id, capitalize(&humanize(id)))));
                 self.input("order", "Order", "The journey waits for its result.", orders).is_required = true;
             }
             "goal" => {
@@ -198,7 +198,7 @@ impl<'a> Panel<'a> {
                 for tag in
                     step["set_tag"].as_object().into_iter().flatten().filter_map(|(id, _)| playbook.tag(id))
                 {
-                    let (label, hint) = (sentence(&tag.text), "Without a value, the attribute is cleared.");
+                    let (label, hint) = (capitalize(&tag.text), "Without a value, the attribute is cleared.");
                     let control = value_kind(tag.kind, playbook.dictionary.enum_values(tag.number));
                     self.input(&format!("set_tag.{}", tag.id), &label, hint, control).button =
                         Some((format!("remove-attribute:{}", tag.id), "Leave unchanged".to_owned()));
@@ -375,7 +375,7 @@ impl<'a> Panel<'a> {
         if form.has(STEP_NAME) && form.text(STEP_NAME) != name(&before["id"]) {
             let is_taken =
                 |id: &str| id == END || steps::position(&self.item, id).is_some_and(|own| own != at);
-            let id = id_from(form.text(STEP_NAME), is_taken);
+            let id = unique_slug(form.text(STEP_NAME), is_taken);
             step["id"] = id.as_str().into();
             steps::redirect(self.visit, &mut item, &text(&before["id"]), &id);
         }
@@ -391,7 +391,7 @@ impl<'a> Panel<'a> {
             Control::Input(input) => form.error(&input.name).is_some(),
             Control::Rule { builder, .. } => builder.is_editing() || builder.rule().is_err(),
         };
-        let attributes = || tags(self.playbook).into_iter().map(|tag| (&*tag.id, sentence(&tag.text)));
+        let attributes = || tags(self.playbook).into_iter().map(|tag| (&*tag.id, capitalize(&tag.text)));
         let body = html! {
             (first)
             @if step.is_some() { (form.field(STEP_NAME, "Step name").text()) }
@@ -457,7 +457,7 @@ pub(super) fn value_kind(kind: TagKind, values: &[playbook::Name]) -> Kind {
         TagKind::Int | TagKind::Number => Kind::Number,
         TagKind::Bool => Kind::Flag,
         TagKind::Enum if !values.is_empty() => {
-            choice(values.iter().map(|value| (value, sentence(&plain(value)))))
+            choice(values.iter().map(|value| (value, capitalize(&humanize(value)))))
         }
         _ => Kind::Text,
     }

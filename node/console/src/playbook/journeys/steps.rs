@@ -3,11 +3,11 @@
 //! A step may be incomplete while it is edited, so nothing here relies on the compiler.
 
 use super::duration;
-use crate::form::id_from;
-use crate::formatting::{channel, plain, sentence, unfilled};
+use crate::form::unique_slug;
+use crate::formatting::{capitalize, channel, elide_placeholders, humanize};
+use crate::page_context::Visit;
 use crate::playbook::inputs::{at, set};
 use crate::rules;
-use crate::visit::Visit;
 use node_api::value::plain_text;
 use playbook::TagKind;
 use serde_json::{Value as Json, json};
@@ -51,7 +51,7 @@ pub(super) fn text(value: &Json) -> String {
 
 /// What a step or a journey with this id is called.
 pub(super) fn name(id: &Json) -> String {
-    sentence(&plain(&text(id)))
+    capitalize(&humanize(&text(id)))
 }
 
 pub(super) fn position(item: &Json, id: &str) -> Option<usize> {
@@ -108,8 +108,8 @@ pub(super) fn describe(visit: &Visit, step: &Json) -> String {
             let content = &message["content"];
             let words = ["subject", "text", "body", "title"].iter().find_map(|key| content[key].as_str());
             let by = text(&message["channel"]);
-            let by = if by == "preferred" { "Send".to_owned() } else { sentence(&channel(&by)) };
-            format!("{by}: “{}”", unfilled(words.or(content.as_str()).unwrap_or_default()))
+            let by = if by == "preferred" { "Send".to_owned() } else { capitalize(&channel(&by)) };
+            format!("{by}: “{}”", elide_placeholders(words.or(content.as_str()).unwrap_or_default()))
         }
         "offer" => {
             let by = step["send"].as_str().map(|by| format!(" by {}", channel(by)));
@@ -126,14 +126,14 @@ pub(super) fn describe(visit: &Visit, step: &Json) -> String {
             until.strip_prefix("t.").map_or(until.clone(), |id| visit.formatter.tag(id))
         ),
         "branch" => "Take the first path that applies".to_owned(),
-        "order" => format!("Order: {}", plain(&text(&step["order"]))),
-        "goal" => format!("Goal: {}", plain(&text(&step["goal"]))),
+        "order" => format!("Order: {}", humanize(&text(&step["order"]))),
+        "goal" => format!("Goal: {}", humanize(&text(&step["goal"]))),
         "set_tag" => {
             let tags =
                 step["set_tag"].as_object().into_iter().flatten().map(|(id, _)| visit.formatter.tag(id));
             format!("Set: {}", Vec::from_iter(tags).join(", "))
         }
-        _ => format!("Exit: {}", plain(&text(&step["exit"]))),
+        _ => format!("Exit: {}", humanize(&text(&step["exit"]))),
     }
 }
 
@@ -221,7 +221,7 @@ pub(super) fn insert(
         _ => json!({"exit": "stopped"}),
     };
     let label = KINDS.iter().find(|own| own.0 == kind)?.1;
-    let id = id_from(label, |id| position(item, id).is_some());
+    let id = unique_slug(label, |id| position(item, id).is_some());
     step["id"] = id.as_str().into();
     ways(visit, &step).iter().for_each(|way| lead(&mut step, way, &next));
     let steps = item["steps"].as_array_mut()?;

@@ -1,8 +1,8 @@
 //! What a new journey starts from. Attributes and events that the playbook does not declare are left for the author to choose.
 
-use crate::layout::Place;
+use crate::layout::MenuItem;
+use crate::page_context::Visit;
 use crate::ui::Header;
-use crate::visit::Visit;
 use actix_web::HttpResponse;
 use maud::html;
 use node_web::page_session::CONSOLE_PREFIX;
@@ -29,7 +29,7 @@ pub(super) fn page(visit: &Visit) -> HttpResponse {
             }
         }
     };
-    visit.page("New journey", Place::Journeys, &body)
+    visit.page("New journey", MenuItem::Journeys, &body)
 }
 
 /// The proposed name and the journey.

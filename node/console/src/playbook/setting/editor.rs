@@ -2,10 +2,11 @@
 
 use super::forms::{CHANNEL_KINDS, MORE, SENDING};
 use super::{Control, Setting, numbered, view};
+use crate::api_client::ApiRefusal;
 use crate::form::{self, Form};
-use crate::formatting::sentence;
-use crate::layout::Place;
-use crate::own_api::ApiRefusal;
+use crate::formatting::capitalize;
+use crate::layout::MenuItem;
+use crate::page_context::Visit;
 use crate::playbook::change::{self, Change};
 use crate::playbook::edit::{apply_rule, rule_field};
 use crate::playbook::inputs::{self, Input, Kind};
@@ -13,7 +14,6 @@ use crate::playbook::{active, review, working_draft};
 use crate::rules::RuleField;
 use crate::settings::first_run;
 use crate::ui::{self, Header, Tone};
-use crate::visit::Visit;
 use actix_web::{HttpResponse, web};
 use maud::{Markup, html};
 use node_api::channel_test::{ChannelTest, ChannelTestAnswer};
@@ -37,7 +37,7 @@ pub(crate) struct Target {
 
 pub(crate) async fn show(visit: Visit, target: web::Path<Target>) -> Result<HttpResponse, ApiRefusal> {
     let query = visit.query();
-    let mut form = Form::of(&CONTEXT.map(|(parameter, field)| (field, query.text(parameter))));
+    let mut form = Form::from_pairs(&CONTEXT.map(|(parameter, field)| (field, query.text(parameter))));
     Ok(Editor::open(&visit, &target, &mut form).await?.page(&form, &html! {}))
 }
 
@@ -164,7 +164,7 @@ impl<'a> Editor<'a> {
 
     fn item_id(&self, form: &Form) -> String {
         // Offers and the sample playbook spell e-mail without a hyphen.
-        let id = form::id_from(form.text("name"), |_| false).replace("e-mail", "email");
+        let id = form::unique_slug(form.text("name"), |_| false).replace("e-mail", "email");
         match (self.id, self.setting.section) {
             (Some(id), _) => id.to_owned(),
             (_, "events") => form.text("name").to_owned(),
@@ -235,7 +235,10 @@ impl<'a> Editor<'a> {
         }
         let named = self.inputs().filter(|input| input.name.len() > 2 && !form.has("remove"));
         let words = Vec::from_iter(named.map(|input| (format!(" {}", input.name), input.name.as_str())));
-        form.refuse(refusal, &Vec::from_iter(words.iter().map(|(word, field)| (word.as_str(), *field))));
+        form.add_api_error(
+            refusal,
+            &Vec::from_iter(words.iter().map(|(word, field)| (word.as_str(), *field))),
+        );
     }
 
     async fn test_connection(&self, form: &Form) -> Markup {
@@ -295,7 +298,7 @@ impl<'a> Editor<'a> {
                 }
             }
         };
-        let place = if *section == "experiments" { Place::Experiments } else { Place::Settings };
+        let place = if *section == "experiments" { MenuItem::Experiments } else { MenuItem::Settings };
         visit.form_page(&title, place, &body, form)
     }
 
@@ -303,7 +306,7 @@ impl<'a> Editor<'a> {
         let name = if self.id.is_some() || form.has("name") { self.item_id(form) } else { "NAME".to_owned() };
         let text = html! {
             p { "Passwords and keys stay in the configuration of each node, where an operator enters them." }
-            p.quiet.secret { (sentence(&node_outbound::secret::how_to_set(&name))) "." }
+            p.quiet.secret { (capitalize(&node_outbound::secret::how_to_set(&name))) "." }
         };
         ui::card("Password", text)
     }

@@ -1,15 +1,15 @@
 //! The lists of attributes, events, outcomes, partners and channels.
 
 use super::forms::{SETTINGS, TYPES};
-use crate::formatting::{channel, many, plain, sentence, span};
-use crate::layout::Place;
-use crate::own_api::ApiRefusal;
+use crate::api_client::ApiRefusal;
+use crate::formatting::{capitalize, channel, format_duration, humanize, pluralize};
+use crate::layout::MenuItem;
+use crate::page_context::Visit;
 use crate::playbook::{active, edit};
 use crate::settings::tokens;
 use crate::table::{Cell, Table};
 use crate::ui::{self, Header};
 use crate::used_by;
-use crate::visit::Visit;
 use actix_web::{HttpResponse, web};
 use maud::{Markup, html};
 use node_api::url::encode;
@@ -34,7 +34,7 @@ pub(crate) async fn show(visit: Visit, list: web::Path<String>) -> Result<HttpRe
     };
     let header = Header::new(setting.list.0).back("Settings", &format!("{CONSOLE_PREFIX}/settings"));
     let body = html! { (header.actions(edit::new_link(&visit, setting.section, "primary"))) (table) };
-    Ok(visit.page(setting.list.0, Place::Settings, &body))
+    Ok(visit.page(setting.list.0, MenuItem::Settings, &body))
 }
 
 fn attributes(visit: &Visit, playbook: &Playbook) -> Markup {
@@ -42,7 +42,7 @@ fn attributes(visit: &Visit, playbook: &Playbook) -> Markup {
     tags.sort_by_cached_key(|tag| tag.text.to_lowercase());
     Table::new("attributes", &tags)
         .column("Attribute", |tag| {
-            Cell::text(sentence(&tag.text)).note(if tag.private { "Private" } else { "" })
+            Cell::text(capitalize(&tag.text)).note(if tag.private { "Private" } else { "" })
         })
         .column("ID in files and the API", |tag| Cell::text(&tag.id))
         .column("Type", |tag| {
@@ -68,9 +68,9 @@ fn events(visit: &Visit, playbook: &Playbook) -> Markup {
 
 fn outcomes(visit: &Visit, playbook: &Playbook) -> Markup {
     Table::new("outcomes", &playbook.results.outcomes)
-        .column("Outcome", |one| Cell::text(sentence(&plain(&one.id))))
+        .column("Outcome", |one| Cell::text(capitalize(&humanize(&one.id))))
         .column("Event", |one| Cell::text(&one.on))
-        .column("Within", |one| Cell::text(span(one.within_ms / 1_000)))
+        .column("Within", |one| Cell::text(format_duration(one.within_ms / 1_000)))
         .actions(|one| edit::link(visit, "outcomes", &one.id))
         .empty(ui::empty("No outcomes", "Without one, reports count only responses.", ""))
         .show(visit)
@@ -78,7 +78,7 @@ fn outcomes(visit: &Visit, playbook: &Playbook) -> Markup {
 
 fn partners(visit: &Visit, playbook: &Playbook) -> Markup {
     Table::new("partners", &playbook.partners)
-        .column("Partner", |one| Cell::text(sentence(&plain(&one.id))))
+        .column("Partner", |one| Cell::text(capitalize(&humanize(&one.id))))
         .column("Attributes", |one| Cell::count(one.tags.len() as u64))
         .column("Smallest audience", |one| Cell::count(one.audience_min))
         .actions(|one| {
@@ -91,7 +91,7 @@ fn partners(visit: &Visit, playbook: &Playbook) -> Markup {
 
 fn layouts(visit: &Visit, playbook: &Playbook) -> Markup {
     Table::new("layouts", &playbook.layouts)
-        .column("Layout", |id| Cell::text(sentence(&plain(id))))
+        .column("Layout", |id| Cell::text(capitalize(&humanize(id))))
         .actions(|id| edit::link(visit, "layouts", id))
         .empty(ui::empty("No layouts", "E-mails use the built-in one, without your logo.", ""))
         .show(visit)
@@ -100,7 +100,7 @@ fn layouts(visit: &Visit, playbook: &Playbook) -> Markup {
 fn channels(visit: &Visit, playbook: &Playbook, uses: &UsesAnswer) -> Markup {
     let channels: Vec<_> = playbook.channels.iter().collect();
     Table::new("channels", &channels)
-        .column("Channel", |(id, _)| Cell::text(sentence(&channel(id))))
+        .column("Channel", |(id, _)| Cell::text(capitalize(&channel(id))))
         .column("Use", |(_, one)| {
             let destination = one.adapter.as_ref().and_then(|adapter| adapter.destination.as_ref());
             Cell::text(match (one.inbound_only, one.orders_only) {
@@ -112,7 +112,7 @@ fn channels(visit: &Visit, playbook: &Playbook, uses: &UsesAnswer) -> Markup {
         })
         .column("Used by", |(id, _)| {
             uses.get(id).map_or_else(Cell::none, |uses| {
-                let count = many(uses.count, "item");
+                let count = pluralize(uses.count, "item");
                 Cell::markup(&count, html! { details { summary { (count) } (used_by::list(Some(uses))) } })
             })
         })

@@ -1,11 +1,11 @@
 //! Adds one test customer, or starts an upload of many.
 
 use super::{PATH, step_page};
+use crate::api_client::ApiRefusal;
 use crate::form::Form;
-use crate::formatting::{plain, sentence};
+use crate::formatting::{capitalize, humanize};
 use crate::import;
-use crate::own_api::ApiRefusal;
-use crate::visit::Visit;
+use crate::page_context::Visit;
 use actix_web::http::Method;
 use actix_web::{HttpResponse, web};
 use maud::html;
@@ -30,7 +30,7 @@ pub(super) async fn add(visit: Visit, payload: web::Payload) -> Result<HttpRespo
     if form.is_valid()
         && let Err(why) = create(&visit, &form, id).await
     {
-        form.refuse(&why, &[]);
+        form.add_api_error(&why, &[]);
     }
     Ok(match form.is_valid() {
         true => {
@@ -62,7 +62,7 @@ async fn create(visit: &Visit, form: &Form, id: &str) -> Result<(), ApiRefusal> 
             TagKind::Int | TagKind::Number => form.number(&name).map(|number| number.to_string()),
             _ => form.has(&name).then(|| form.text(&name).to_owned()),
         };
-        let address = import::address(visit, form.text(&name))
+        let address = import::normalize_address(visit, form.text(&name))
             .filter(|address| tag.kind == TagKind::Text && address != id);
         if let Some(address) = address {
             if exists(visit, &address).await? {
@@ -75,7 +75,7 @@ async fn create(visit: &Visit, form: &Form, id: &str) -> Result<(), ApiRefusal> 
     if form.is_valid() && !cells.is_empty() {
         let line = json!({"customer": id, "source": "console", "cells": cells});
         let answer: ImportAnswer = visit.api.post("/v1/imports/tags", &line).await?;
-        answer.rejected.iter().for_each(|line| form.fail("", sentence(&line.detail)));
+        answer.rejected.iter().for_each(|line| form.fail("", capitalize(&line.detail)));
     }
     if cells.is_empty() && !form.has("consent") {
         form.fail("consent", "Enter an attribute, or record the consent.");
@@ -105,9 +105,9 @@ async fn exists(visit: &Visit, id: &str) -> Result<bool, ApiRefusal> {
 fn page(visit: &Visit, form: &Form) -> HttpResponse {
     let tags = tags(visit);
     let field = |tag: &Tag| {
-        let (name, label) = (format!("tag-{}", tag.id), sentence(&visit.formatter.tag(&tag.id)));
+        let (name, label) = (format!("tag-{}", tag.id), capitalize(&visit.formatter.tag(&tag.id)));
         let values = visit.formatter.playbook().map_or(&[][..], |it| it.dictionary.enum_values(tag.number));
-        let choices = values.iter().map(|value| (&**value, sentence(&plain(value))));
+        let choices = values.iter().map(|value| (&**value, capitalize(&humanize(value))));
         let field = form.field(&name, &label);
         match tag.kind {
             TagKind::Int | TagKind::Number => field.number(),
@@ -122,7 +122,7 @@ fn page(visit: &Visit, form: &Form) -> HttpResponse {
                 (visit.form_fields())
                 div.fields { (form.field("id", "Customer ID").required().text()) @for tag in &tags { (field(tag)) } }
                 (form.field("consent", "Has consented to marketing and profiling")
-                    .hint("Without consent a customer gets no offers.").check())
+                    .hint("Without consent a customer gets no offers.").checkbox())
                 div.actions { button.primary { "Add customer" } }
             }
         }

@@ -1,11 +1,11 @@
 //! Takes one real decision for a known customer, in a channel that sends nothing.
 
 use super::step_page;
+use crate::api_client::ApiRefusal;
 use crate::form::Form;
-use crate::formatting::{channel, many, percent, sentence};
-use crate::own_api::ApiRefusal;
+use crate::formatting::{capitalize, channel, percent, pluralize};
+use crate::page_context::Visit;
 use crate::ui;
-use crate::visit::Visit;
 use actix_web::{HttpResponse, web};
 use maud::{Markup, html};
 use node_api::code_labels::reason;
@@ -25,7 +25,7 @@ pub(super) async fn decide(visit: Visit, payload: web::Payload) -> Result<HttpRe
     visit.require(Right::Decide)?;
     let form = visit.read_form(payload).await?;
     let result = request(&visit, &form).await.unwrap_or_else(|why| {
-        form.refuse(&why, &[("channel", "channel")]);
+        form.add_api_error(&why, &[("channel", "channel")]);
         html! {}
     });
     Ok(page(&visit, &form, &result))
@@ -46,18 +46,18 @@ async fn request(visit: &Visit, form: &Form) -> Result<Markup, ApiRefusal> {
     let (path, mut body) =
         (customer_path(&id, "/decisions"), json!({"channel": form.text("channel"), "limit": 1}));
     let call = format!("POST {path}\ncontent-type: application/json\n\n{body}");
-    body["request_id"] = form.once().into();
+    body["request_id"] = form.idempotency_key().into();
     let decision: DecisionAnswer = visit.api.post(&path, &body).await?;
     Ok(ui::card(
         "The decision",
         html! {
             @if let Some(item) = decision.items.first() {
-                h3 { bdi { (visit.formatter.titled(&item.offer, item.title.as_deref())) } }
+                h3 { bdi { (visit.formatter.offer_title(&item.offer, item.title.as_deref())) } }
                 @if let Some(text) = item.content["text"].as_str() { blockquote dir="auto" { (text) } }
                 p { "Estimated chance of acceptance: " (percent(item.propensity)) "." }
             } @else { p { strong { "No offer for this customer." } } }
             @if !decision.withheld.is_empty() {
-                ul { @for one in &decision.withheld { li { (many(one.offers as u64, "offer")) " excluded: " (reason(&one.code)) } } }
+                ul { @for one in &decision.withheld { li { (pluralize(one.offers as u64, "offer")) " excluded: " (reason(&one.code)) } } }
             }
             p.quiet { "Your channel gets the same with this request:" }
             pre { (call) }
@@ -83,7 +83,7 @@ fn page(visit: &Visit, form: &Form, result: &Markup) -> HttpResponse {
             (visit.form_fields())
             div.fields {
                 (form.field("id", "Customer ID").required().text())
-                (form.field("channel", "Channel").select(channels.iter().map(|id| (id, sentence(&channel(id))))))
+                (form.field("channel", "Channel").select(channels.iter().map(|id| (id, capitalize(&channel(id))))))
             }
             p.quiet { "The decision is real and counts as an impression. No message is sent." }
             div.actions { button.primary[result.0.is_empty()] { "Decide" } }

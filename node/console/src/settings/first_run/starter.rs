@@ -1,9 +1,9 @@
 //! Publishes `playbooks/starter` on an empty node.
 
 use super::{PATH, is_empty, step_page};
+use crate::api_client::ApiRefusal;
 use crate::form::Form;
-use crate::own_api::ApiRefusal;
-use crate::visit::Visit;
+use crate::page_context::Visit;
 use actix_web::http::Method;
 use actix_web::{HttpResponse, web};
 use jiff::tz::TimeZone;
@@ -16,7 +16,7 @@ const TENANT: &str = "{zone: UTC, currency: EUR}";
 
 pub(super) async fn show(visit: Visit) -> Result<HttpResponse, ApiRefusal> {
     visit.require(Right::Publish)?;
-    Ok(page(&visit, &Form::of(&[("zone", "UTC"), ("currency", "EUR")])))
+    Ok(page(&visit, &Form::from_pairs(&[("zone", "UTC"), ("currency", "EUR")])))
 }
 
 pub(super) async fn publish(visit: Visit, payload: web::Payload) -> Result<HttpResponse, ApiRefusal> {
@@ -42,7 +42,7 @@ pub(super) async fn publish(visit: Visit, payload: web::Payload) -> Result<HttpR
         match visit.api.send(Method::POST, "/v1/playbooks", &json!({"files": [file], "activate": true})).await
         {
             Ok(()) => return Ok(visit.done(PATH, "The starter playbook is published.")),
-            Err(why) => form.refuse(&why, &[("zone", "zone"), ("currency", "currency")]),
+            Err(why) => form.add_api_error(&why, &[("zone", "zone"), ("currency", "currency")]),
         }
     }
     Ok(page(&visit, &form))

@@ -1,10 +1,10 @@
 //! The context of a page request: the user and their form submissions.
 
-use crate::form::{CONFIRMED_FIELD, Form, ONCE_FIELD, TOKEN_FIELD};
+use crate::api_client::{ApiRefusal, OwnApi, PageClient};
+use crate::form::{CONFIRMED_FIELD, Form, IDEMPOTENCY_FIELD, TOKEN_FIELD};
 use crate::formatting::Formatter;
 use crate::layout;
-use crate::layout::Place;
-use crate::own_api::{ApiRefusal, OwnApi, PageClient};
+use crate::layout::MenuItem;
 use crate::playbook::working_draft;
 use crate::sign_in::outage_text;
 use crate::submission;
@@ -91,7 +91,7 @@ impl Visit {
     }
 
     /// A page within the frame, below the message that [`Visit::done`] has left.
-    pub fn page(&self, title: &str, place: Place, body: &Markup) -> HttpResponse {
+    pub fn page(&self, title: &str, place: MenuItem, body: &Markup) -> HttpResponse {
         let message = self.notice();
         let body = html! {
             @if let Some(message) = &message { (ui::notice(Tone::Good, message)) }
@@ -105,7 +105,7 @@ impl Visit {
     }
 
     /// The same with the status 422 if the form has errors.
-    pub fn form_page(&self, title: &str, place: Place, body: &Markup, form: &Form) -> HttpResponse {
+    pub fn form_page(&self, title: &str, place: MenuItem, body: &Markup, form: &Form) -> HttpResponse {
         let mut response = self.page(title, place, body);
         if !form.is_valid() {
             *response.status_mut() = StatusCode::UNPROCESSABLE_ENTITY;
@@ -114,12 +114,12 @@ impl Visit {
     }
 
     /// Asks before an action. The answer posts the same form to the same address, and then [`Form::is_confirmed`].
-    pub fn confirm(&self, form: &Form, place: Place, step: &Confirm<'_>) -> HttpResponse {
+    pub fn confirm(&self, form: &Form, place: MenuItem, step: &Confirm<'_>) -> HttpResponse {
         let body = html! {
             form.card.dialog method="post" action=(self.request.uri().path_and_query().map_or("", |own| own.as_str())) {
                 h1 { (step.title) }
                 (step.body)
-                @if form.has(ONCE_FIELD) { input type="hidden" name=(ONCE_FIELD) value=(form.once()); }
+                @if form.has(IDEMPOTENCY_FIELD) { input type="hidden" name=(IDEMPOTENCY_FIELD) value=(form.idempotency_key()); }
                 (self.form_fields())
                 (form.hidden(&[]))
                 input type="hidden" name=(CONFIRMED_FIELD) value="true";
@@ -134,7 +134,7 @@ impl Visit {
 
     /// Redirects after a change. The next page shows the message, once.
     pub fn done(&self, path: &str, message: &str) -> HttpResponse {
-        self.with_notice(message, layout::lead_to(path))
+        self.with_notice(message, layout::redirect_to(path))
     }
 
     /// Leaves a message for the next page. An empty one removes it.
@@ -159,7 +159,10 @@ impl Visit {
 
     /// The user comes back to this page afterwards.
     pub fn lead_to_sign_in(&self) -> HttpResponse {
-        layout::lead_to(&format!("{CONSOLE_PREFIX}/sign-in?to={}", encode(&self.request.uri().to_string())))
+        layout::redirect_to(&format!(
+            "{CONSOLE_PREFIX}/sign-in?to={}",
+            encode(&self.request.uri().to_string())
+        ))
     }
 
     /// A signature that can be computed only for this user in this browser.
@@ -233,7 +236,7 @@ impl Visit {
         let once = new_secret().unwrap_or_default();
         html! {
             input type="hidden" name=(TOKEN_FIELD) value=(self.form);
-            input type="hidden" name=(ONCE_FIELD) value=(once.trim_start_matches("rapport_"));
+            input type="hidden" name=(IDEMPOTENCY_FIELD) value=(once.trim_start_matches("rapport_"));
         }
     }
 

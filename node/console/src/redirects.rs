@@ -1,6 +1,6 @@
 //! Redirects from the addresses of earlier releases.
 
-use crate::visit::Visit;
+use crate::page_context::Visit;
 use actix_web::http::header::LOCATION;
 use actix_web::{HttpResponse, web};
 use node_web::page_session::CONSOLE_PREFIX;
@@ -38,16 +38,16 @@ const MOVED: &[(&str, &str)] = &[
 
 pub fn configure(pages: &mut web::ServiceConfig) {
     for &(old, new) in MOVED {
-        pages.route(old, web::get().to(move |visit: Visit| redirect(visit, old, new)));
+        pages.route(old, web::get().to(move |context: Visit| redirect(context, old, new)));
     }
 }
 
-async fn redirect(visit: Visit, old: &str, new: &str) -> HttpResponse {
-    // The segments stay percent-encoded as they came.
-    let segments = old.rsplit('/').zip(visit.request.path().rsplit('/'));
+async fn redirect(context: Visit, old: &str, new: &str) -> HttpResponse {
+    // The segments keep their original percent-encoding.
+    let segments = old.rsplit('/').zip(context.request.path().rsplit('/'));
     let parameters = segments.filter(|(name, _)| name.starts_with('{'));
     let path =
         parameters.fold(format!("{CONSOLE_PREFIX}{new}"), |path, (name, value)| path.replace(name, value));
-    let query = visit.request.uri().query().map(|query| format!("?{query}")).unwrap_or_default();
+    let query = context.request.uri().query().map(|query| format!("?{query}")).unwrap_or_default();
     HttpResponse::PermanentRedirect().insert_header((LOCATION, path + &query)).finish()
 }
