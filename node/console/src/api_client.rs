@@ -25,40 +25,41 @@ use std::future::Future;
 use std::pin::Pin;
 use std::rc::Rc;
 
-/// An answer larger than this is none for a page.
-const ANSWER_BYTES_MAX: usize = 32 << 20;
-/// What the audit keeps of where a request came from.
-const OF_THE_READER: [HeaderName; 2] =
+/// The largest API response that a page reads.
+const RESPONSE_BYTES_MAX: usize = 32 << 20;
+/// Headers copied from the page request, so that the audit log records the client's address.
+const FORWARDED_HEADERS: [HeaderName; 2] =
     [HeaderName::from_static("x-forwarded-for"), HeaderName::from_static("forwarded")];
 
 type ApiResult = Result<ServiceResponse<BoxBody>, actix_web::Error>;
 type ApiService = dyn Fn(Request) -> Pin<Box<dyn Future<Output = ApiResult>>>;
 
-/// The routes as one thread has them, made when a page asks first.
+/// One thread's copy of the API routes, built on first use.
 #[derive(Default)]
-pub struct OwnApi {
+pub struct LocalApi {
     service: OnceCell<Rc<ApiService>>,
 }
 
-impl OwnApi {
-    async fn service(&self, core: &web::Data<Core>) -> Result<Rc<ApiService>, ApiRefusal> {
+impl LocalApi {
+    async fn service(&self, core: &web::Data<Core>) -> Result<Rc<ApiService>, ApiError> {
         if let Some(service) = self.service.get() {
             return Ok(Rc::clone(service));
         }
         let app = App::new().app_data(core.clone()).configure(|app| core.routes.register(app));
-        let made = app.into_factory().new_service(AppConfig::default()).await;
-        let made = Rc::new(made.map_err(|()| ApiRefusal::ours("the routes can't be opened for pages"))?);
+        let routes = app.into_factory().new_service(AppConfig::default()).await;
+        let routes =
+            Rc::new(routes.map_err(|()| ApiError::internal("the routes can't be opened for pages"))?);
         let service: Rc<ApiService> = Rc::new(move |request| {
-            let made = Rc::clone(&made);
-            Box::pin(async move { made.call(request).await })
+            let routes = Rc::clone(&routes);
+            Box::pin(async move { routes.call(request).await })
         });
         Ok(Rc::clone(self.service.get_or_init(|| service)))
     }
 }
 
-/// Asks the API for one reader.
+/// An API client that acts as one console user.
 pub struct PageClient {
-    api: Rc<OwnApi>,
+    api: Rc<LocalApi>,
     core: web::Data<Core>,
     caller: Caller,
     page: HttpRequest,
@@ -67,7 +68,7 @@ pub struct PageClient {
 
 impl PageClient {
     /// A client that acts as the user who requested `page`.
-    pub fn new(api: Rc<OwnApi>, core: web::Data<Core>, caller: Caller, page: HttpRequest) -> Self {
+    pub fn new(api: Rc<LocalApi>, core: web::Data<Core>, caller: Caller, page: HttpRequest) -> Self {
         PageClient { api, core, caller, page, is_incomplete: Cell::new(false) }
     }
 
@@ -76,127 +77,122 @@ impl PageClient {
         self.is_incomplete.get()
     }
 
-    /// What `GET` answers. The path is written with [`encode`](node_api::url::encode) where it holds words of people.
-    pub async fn get<T: DeserializeOwned>(&self, path: &str) -> Result<T, ApiRefusal> {
-        parse(&self.ask(Method::GET, path, None).await?)
+    /// Sends a `GET` request. User input in `path` must be escaped with [`encode`](node_api::url::encode).
+    pub async fn get<T: DeserializeOwned>(&self, path: &str) -> Result<T, ApiError> {
+        parse(&self.call_json(Method::GET, path, None).await?)
     }
 
-    /// The same with a query.
+    /// Sends a `GET` request with query parameters.
     pub async fn query<T: DeserializeOwned>(
         &self,
         path: &str,
         query: &impl Serialize,
-    ) -> Result<T, ApiRefusal> {
+    ) -> Result<T, ApiError> {
         self.get(&with_query(path, query)).await
     }
 
-    /// What `POST` answers.
-    pub async fn post<T: DeserializeOwned>(
-        &self,
-        path: &str,
-        body: &impl Serialize,
-    ) -> Result<T, ApiRefusal> {
-        parse(&self.ask(Method::POST, path, Some(serde_json::to_vec(body)?)).await?)
+    /// Sends a `POST` request with a JSON body.
+    pub async fn post<T: DeserializeOwned>(&self, path: &str, body: &impl Serialize) -> Result<T, ApiError> {
+        parse(&self.call_json(Method::POST, path, Some(serde_json::to_vec(body)?)).await?)
     }
 
-    /// The same with a CSV file as the body.
-    pub async fn post_table<T: DeserializeOwned>(&self, path: &str, table: &[u8]) -> Result<T, ApiRefusal> {
-        parse(&self.ask_as(Method::POST, path, "text/csv", Some(table.to_vec())).await?)
+    /// Sends a `POST` request with a CSV body.
+    pub async fn post_table<T: DeserializeOwned>(&self, path: &str, table: &[u8]) -> Result<T, ApiError> {
+        parse(&self.call(Method::POST, path, "text/csv", Some(table.to_vec())).await?)
     }
 
-    /// Requests a change whose answer is not needed.
-    pub async fn send(&self, method: Method, path: &str, body: &impl Serialize) -> Result<(), ApiRefusal> {
-        self.ask(method, path, Some(serde_json::to_vec(body)?)).await.map(|_| ())
+    /// Sends a request and discards the response body.
+    pub async fn send(&self, method: Method, path: &str, body: &impl Serialize) -> Result<(), ApiError> {
+        self.call_json(method, path, Some(serde_json::to_vec(body)?)).await.map(|_| ())
     }
 
-    async fn ask(&self, method: Method, path: &str, body: Option<Vec<u8>>) -> Result<Bytes, ApiRefusal> {
-        self.ask_as(method, path, "application/json", body).await
+    async fn call_json(&self, method: Method, path: &str, body: Option<Vec<u8>>) -> Result<Bytes, ApiError> {
+        self.call(method, path, "application/json", body).await
     }
 
-    async fn ask_as(
+    async fn call(
         &self,
         method: Method,
         path: &str,
-        kind: &'static str,
+        content_type: &'static str,
         body: Option<Vec<u8>>,
-    ) -> Result<Bytes, ApiRefusal> {
+    ) -> Result<Bytes, ApiError> {
         let service = self.api.service(&self.core).await?;
-        let uri: Uri = path.parse().map_err(|_| ApiRefusal::ours(&format!("{path} is no path")))?;
+        let uri: Uri = path.parse().map_err(|_| ApiError::internal(&format!("{path} is no path")))?;
         let payload = body.map_or(Payload::None, |body| Payload::from(Bytes::from(body)));
         let mut request = Request::with_payload(payload);
         let head = request.head_mut();
         (head.method, head.uri, head.peer_addr) = (method, uri, self.page.peer_addr());
-        head.headers.insert(CONTENT_TYPE, HeaderValue::from_static(kind));
-        for name in OF_THE_READER {
+        head.headers.insert(CONTENT_TYPE, HeaderValue::from_static(content_type));
+        for name in FORWARDED_HEADERS {
             if let Some(value) = self.page.headers().get(&name) {
                 head.headers.insert(name, value.clone());
             }
         }
         request.extensions_mut().insert(self.caller.clone());
-        let response = service(request).await.map_err(|error| ApiRefusal::ours(&error.to_string()))?;
+        let response = service(request).await.map_err(|error| ApiError::internal(&error.to_string()))?;
         if response.headers().contains_key(INCOMPLETE) {
             self.is_incomplete.set(true);
         }
         let status = response.status();
-        let body = to_bytes_limited(response.into_body(), ANSWER_BYTES_MAX).await;
+        let body = to_bytes_limited(response.into_body(), RESPONSE_BYTES_MAX).await;
         let body = body.ok().and_then(Result::ok);
-        let body = body.ok_or_else(|| ApiRefusal::ours("the answer is too large for a page"))?;
+        let body = body.ok_or_else(|| ApiError::internal("the answer is too large for a page"))?;
         if status.is_success() {
             Ok(body)
         } else {
-            Err(ApiRefusal { status, answer: Box::new(parse(&body).unwrap_or_default()) })
+            Err(ApiError { status, problem: Box::new(parse(&body).unwrap_or_default()) })
         }
     }
 }
 
-fn parse<T: DeserializeOwned>(body: &[u8]) -> Result<T, ApiRefusal> {
+fn parse<T: DeserializeOwned>(body: &[u8]) -> Result<T, ApiError> {
     Ok(serde_json::from_slice(body)?)
 }
 
-/// What the API said instead of an answer.
+/// An error response from the API.
 #[derive(Clone, Debug)]
-pub struct ApiRefusal {
+pub struct ApiError {
     pub status: StatusCode,
-    /// The problem, as clients get it.
-    pub answer: Box<ProblemAnswer>,
+    /// The response body.
+    pub problem: Box<ProblemAnswer>,
 }
 
-impl ApiRefusal {
-    /// A fault of this program.
-    pub fn ours(detail: &str) -> Self {
+impl ApiError {
+    /// An internal error.
+    pub fn internal(detail: &str) -> Self {
         Problem::internal("internal", detail).into()
     }
 
-    /// What is wrong, and what to do.
+    /// The error message for the user.
     pub fn detail(&self) -> &str {
-        &self.answer.detail
+        &self.problem.detail
     }
 
-    /// Whether the reader's role may not ask this.
     pub fn is_forbidden(&self) -> bool {
         self.status == StatusCode::FORBIDDEN
     }
 }
 
-impl From<Problem> for ApiRefusal {
+impl From<Problem> for ApiError {
     fn from(problem: Problem) -> Self {
-        ApiRefusal { status: problem.status(), answer: Box::new(problem.to_document()) }
+        ApiError { status: problem.status(), problem: Box::new(problem.to_document()) }
     }
 }
 
-impl From<serde_json::Error> for ApiRefusal {
+impl From<serde_json::Error> for ApiError {
     fn from(error: serde_json::Error) -> Self {
-        ApiRefusal::ours(&error.to_string())
+        ApiError::internal(&error.to_string())
     }
 }
 
-impl fmt::Display for ApiRefusal {
+impl fmt::Display for ApiError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(self.detail())
     }
 }
 
-impl ResponseError for ApiRefusal {
+impl ResponseError for ApiError {
     fn status_code(&self) -> StatusCode {
         self.status
     }

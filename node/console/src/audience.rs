@@ -7,7 +7,7 @@ mod members;
 mod exact;
 mod lookalikes;
 
-use crate::api_client::ApiRefusal;
+use crate::api_client::ApiError;
 use crate::form::Form;
 use crate::layout::MenuItem;
 use crate::page_context::Visit;
@@ -79,7 +79,7 @@ fn is_tracked(context: &Visit, id: &str) -> bool {
     segments.any(|segment| *segment.id == *id && segment.matches.text() == membership_rule(id))
 }
 
-async fn load_all(context: &Visit) -> Result<Vec<AudienceAnswer>, ApiRefusal> {
+async fn load_all(context: &Visit) -> Result<Vec<AudienceAnswer>, ApiError> {
     context.require(Right::Count)?;
     if context.formatter.playbook().is_none() {
         return Ok(Vec::new());
@@ -87,13 +87,13 @@ async fn load_all(context: &Visit) -> Result<Vec<AudienceAnswer>, ApiRefusal> {
     Ok(context.api.get::<AudiencesAnswer>("/v1/audiences").await?.audiences)
 }
 
-async fn find(context: &Visit, id: &str) -> Result<AudienceAnswer, ApiRefusal> {
+async fn find(context: &Visit, id: &str) -> Result<AudienceAnswer, ApiError> {
     let audience = load_all(context).await?.into_iter().find(|audience| *audience.id == *id);
     let detail = format!("there is no audience {id}; choose one from the list of audiences");
     audience.ok_or_else(|| Problem::not_found("unknown_audience", detail).into())
 }
 
-async fn list(context: Visit) -> Result<HttpResponse, ApiRefusal> {
+async fn list(context: Visit) -> Result<HttpResponse, ApiError> {
     let mut audiences = load_all(&context).await?;
     audiences.sort_by_cached_key(|audience| title(&context, &audience.id).to_lowercase());
     let figures = recent::figures(&context, Listed::Audiences, &[]).await;
@@ -163,12 +163,12 @@ fn actions(context: &Visit, audience: &AudienceAnswer) -> Markup {
     }
 }
 
-async fn show(context: Visit, id: web::Path<String>) -> Result<HttpResponse, ApiRefusal> {
+async fn show(context: Visit, id: web::Path<String>) -> Result<HttpResponse, ApiError> {
     page(&context, &id, &Form::default(), &html! {}).await
 }
 
 /// Renders an audience's page. `form` and `outcome` are the upload form and its result.
-async fn page(context: &Visit, id: &str, form: &Form, outcome: &Markup) -> Result<HttpResponse, ApiRefusal> {
+async fn page(context: &Visit, id: &str, form: &Form, outcome: &Markup) -> Result<HttpResponse, ApiError> {
     let audience = find(context, id).await?;
     let (title, path) = (title(context, id), path(id));
     let uses = used_by::load(context, UsedSection::Audiences, Some(id)).await?;
@@ -229,7 +229,7 @@ pub(super) struct FragmentPath {
     part: String,
 }
 
-async fn fragment(context: Visit, path: web::Path<FragmentPath>) -> Result<HttpResponse, ApiRefusal> {
+async fn fragment(context: Visit, path: web::Path<FragmentPath>) -> Result<HttpResponse, ApiError> {
     let FragmentPath { id, part } = path.into_inner();
     let markup = match part.as_str() {
         "size" => html! { (reach::size(&context, &id).await?) },

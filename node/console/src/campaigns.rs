@@ -10,7 +10,7 @@ mod run;
 mod compare;
 mod calendar;
 
-use crate::api_client::ApiRefusal;
+use crate::api_client::ApiError;
 use crate::formatting::{capitalize, channel};
 use crate::layout::MenuItem;
 use crate::page_context::Visit;
@@ -52,7 +52,7 @@ pub fn title(run: &CampaignAnswer) -> String {
     run.title.clone().unwrap_or_else(|| run.run.clone())
 }
 
-async fn list(context: Visit) -> Result<HttpResponse, ApiRefusal> {
+async fn list(context: Visit) -> Result<HttpResponse, ApiError> {
     let runs = all_runs(&context).await?;
     let figures = recent::of_runs(&context, &runs).await;
     let recent = |run: &CampaignAnswer, cell: &dyn Fn(&Figures) -> Cell| {
@@ -90,12 +90,12 @@ async fn list(context: Visit) -> Result<HttpResponse, ApiRefusal> {
     Ok(context.page("Campaigns", MenuItem::Campaigns, &body))
 }
 
-async fn load(context: &Visit, run: &str) -> Result<CampaignAnswer, ApiRefusal> {
+async fn load(context: &Visit, run: &str) -> Result<CampaignAnswer, ApiError> {
     context.api.get(&format!("/v1/campaigns/{}", encode(run))).await
 }
 
 /// The newest first. A node without a playbook has none.
-pub async fn all_runs(context: &Visit) -> Result<Vec<CampaignAnswer>, ApiRefusal> {
+pub async fn all_runs(context: &Visit) -> Result<Vec<CampaignAnswer>, ApiError> {
     context.require(Right::Report)?;
     if context.formatter.playbook().is_none() {
         return Ok(Vec::new());

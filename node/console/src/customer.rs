@@ -11,7 +11,7 @@ mod profile;
 mod privacy;
 mod actions;
 
-use crate::api_client::ApiRefusal;
+use crate::api_client::ApiError;
 use crate::formatting::{capitalize, humanize};
 use crate::layout::{MenuItem, error_notice};
 use crate::page_context::Visit;
@@ -40,7 +40,7 @@ pub fn configure(pages: &mut web::ServiceConfig) {
     }
 }
 
-async fn show(context: Visit) -> Result<HttpResponse, ApiRefusal> {
+async fn show(context: Visit) -> Result<HttpResponse, ApiError> {
     let response = match search::resolve(&context).await? {
         Ok(customer) => render(&context, &customer, None).await?,
         Err(other_page) => other_page,
@@ -48,7 +48,7 @@ async fn show(context: Visit) -> Result<HttpResponse, ApiRefusal> {
     Ok(allow_framing(&context, response))
 }
 
-async fn response_label(context: Visit, payload: web::Payload) -> Result<HttpResponse, ApiRefusal> {
+async fn response_label(context: Visit, payload: web::Payload) -> Result<HttpResponse, ApiError> {
     let form = context.read_form(payload).await?;
     let response = match search::resolve(&context).await? {
         Err(other_page) => other_page,
@@ -61,15 +61,15 @@ async fn response_label(context: Visit, payload: web::Payload) -> Result<HttpRes
 }
 
 /// The customer's API path. It uses the id in the page's URL, because an alias also identifies the line that the call is about.
-fn api_path(context: &Visit, rest: &str) -> Result<String, ApiRefusal> {
+fn api_path(context: &Visit, rest: &str) -> Result<String, ApiError> {
     Ok(customer_path(context.customer_id()?.as_str(), rest))
 }
 
 async fn render(
     context: &Visit,
     customer: &CustomerAnswer,
-    failure: Option<&ApiRefusal>,
-) -> Result<HttpResponse, ApiRefusal> {
+    failure: Option<&ApiError>,
+) -> Result<HttpResponse, ApiError> {
     let (dry_run_path, decisions_path) = (api_path(context, "/looks")?, api_path(context, "/decisions")?);
     // Unless one offer is named, the API explains all of them.
     let offer =

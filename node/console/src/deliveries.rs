@@ -1,6 +1,6 @@
 //! Cards with the delivery status of a campaign's or journey's messages.
 
-use crate::api_client::ApiRefusal;
+use crate::api_client::ApiError;
 use crate::formatting::{capitalize, format_count, humanize};
 use crate::layout::error_notice;
 use crate::page_context::Visit;
@@ -50,13 +50,13 @@ pub async fn customer_lookup(context: &Visit, run: &str) -> Markup {
 pub async fn load_journey_messages(
     context: &Visit,
     journey: &str,
-) -> Option<Result<JourneyMessages, ApiRefusal>> {
+) -> Option<Result<JourneyMessages, ApiError>> {
     let path = format!("/v1/journeys/{}/messages", encode(journey));
     if context.may(Right::Report) { Some(context.api.get(&path).await) } else { None }
 }
 
 /// The messages of each step of a journey.
-pub fn steps_table(context: &Visit, result: &Result<JourneyMessages, ApiRefusal>) -> Markup {
+pub fn steps_table(context: &Visit, result: &Result<JourneyMessages, ApiError>) -> Markup {
     let steps = match result {
         Ok(response) => &response.steps,
         Err(error) => return error_notice("The number of messages", error),

@@ -3,7 +3,7 @@
 mod field;
 mod multipart;
 
-use crate::api_client::ApiRefusal;
+use crate::api_client::ApiError;
 use crate::formatting::{capitalize, with_code_spans};
 use crate::numbers;
 use actix_web::web::Query;
@@ -143,8 +143,8 @@ impl Form {
     }
 
     /// Records an API error. `fields` maps a keyword in its messages to the field that should show them.
-    pub fn add_api_error(&self, error: &ApiRefusal, fields: &[(&str, &str)]) {
-        let errors = error.answer.mistakes.iter().filter(|diagnostic| &*diagnostic.severity == "error");
+    pub fn add_api_error(&self, error: &ApiError, fields: &[(&str, &str)]) {
+        let errors = error.problem.mistakes.iter().filter(|diagnostic| &*diagnostic.severity == "error");
         let mut messages: Vec<_> = errors
             .map(|diagnostic| format!("{}. {}", capitalize(&diagnostic.what), capitalize(&diagnostic.fix)))
             .collect();

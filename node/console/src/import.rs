@@ -2,7 +2,7 @@
 
 mod columns;
 
-use crate::api_client::ApiRefusal;
+use crate::api_client::ApiError;
 use crate::form::Form;
 use crate::formatting::{format_count, pluralize};
 use crate::layout::{MenuItem, error_notice};
@@ -55,13 +55,13 @@ pub fn file_card(context: &Visit, form: &Form) -> Markup {
 }
 
 /// `GET /console/import`
-pub async fn show(context: Visit) -> Result<HttpResponse, ApiRefusal> {
+pub async fn show(context: Visit) -> Result<HttpResponse, ApiError> {
     require(&context)?;
     Ok(page(&context, &Form::default(), &file_card(&context, &Form::default())))
 }
 
 /// `POST /console/import`
-pub async fn submit(context: Visit, payload: web::Payload) -> Result<HttpResponse, ApiRefusal> {
+pub async fn submit(context: Visit, payload: web::Payload) -> Result<HttpResponse, ApiError> {
     require(&context)?;
     let mut form = context.read_form(payload).await?;
     context.require(KINDS[usize::from(is_consents(&form))].2)?;
@@ -102,7 +102,7 @@ fn normalized(playbook: &Playbook, text: &str) -> Option<String> {
 }
 
 /// Refuses a user who may import neither attributes nor consents.
-pub fn require(context: &Visit) -> Result<(), ApiRefusal> {
+pub fn require(context: &Visit) -> Result<(), ApiError> {
     context.require(Right::LoadConsents).or_else(|_| context.require(Right::Ingest))
 }
 
@@ -129,11 +129,7 @@ fn subject(context: &Visit, form: &Form, created: &[NewAttribute]) -> TableSubje
 }
 
 /// `None` if the form has errors.
-async fn apply(
-    context: &Visit,
-    upload: &Upload,
-    form: &mut Form,
-) -> Result<Option<HttpResponse>, ApiRefusal> {
+async fn apply(context: &Visit, upload: &Upload, form: &mut Form) -> Result<Option<HttpResponse>, ApiError> {
     let Columns { mapping, aliases, created } = columns::read(upload, &subject(context, form, &[]), form);
     let (file, parsed, subject) =
         (upload.clone(), Mapping::parse(&mapping), subject(context, form, &created));
@@ -144,11 +140,11 @@ async fn apply(
     if !created.is_empty() {
         let summary = format!("Create {} for {}", pluralize(created.len() as u64, "attribute"), upload.name);
         let edits = created.iter().map(|new| new.edit.clone()).collect();
-        match change::submit(context, form, Change { summary, edits, done: PATH.to_owned() }).await? {
+        match change::submit(context, form, Change { summary, edits, success_path: PATH.to_owned() }).await? {
             Ok(response) if form.text("do") != "publish" => return Ok(Some(response)),
             Ok(_) => created.iter().for_each(|new| form.set(&new.field, &new.edit.id)),
             Err(rejected) => {
-                form.add_api_error(rejected.refusal(), &[]);
+                form.add_api_error(rejected.error(), &[]);
                 return Ok(None);
             }
         }

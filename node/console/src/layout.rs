@@ -1,6 +1,6 @@
 //! The layout of every page: the document, the side menu, and error displays.
 
-use crate::api_client::ApiRefusal;
+use crate::api_client::ApiError;
 use crate::formatting::{capitalize, with_code_spans};
 use crate::page_context::Visit;
 use crate::playbook::working_draft;
@@ -145,7 +145,7 @@ pub fn redirect_to(path: &str) -> HttpResponse {
 }
 
 /// The notice that replaces a section whose API call failed.
-pub fn error_notice(subject: &str, error: &ApiRefusal) -> Markup {
+pub fn error_notice(subject: &str, error: &ApiError) -> Markup {
     if error.is_forbidden() {
         return html! { p.quiet { (subject) " can't be shown: your role may not see it." } };
     }

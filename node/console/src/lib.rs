@@ -41,7 +41,7 @@ use actix_web::http::header::{
 };
 use actix_web::middleware::{Next, from_fn};
 use actix_web::{HttpResponse, web};
-use api_client::OwnApi;
+use api_client::LocalApi;
 use node_web::feature::Feature;
 use node_web::page_session::CONSOLE_PREFIX;
 use page_context::Visit;
@@ -56,7 +56,7 @@ pub const FEATURE: Feature = Feature { pages: configure, ..Feature::NONE };
 
 /// Registers every page.
 fn configure(app: &mut web::ServiceConfig) {
-    app.app_data(Rc::new(OwnApi::default()));
+    app.app_data(Rc::new(LocalApi::default()));
     let pages = web::scope(CONSOLE_PREFIX)
         .route("", web::get().to(start_page))
         .route("/", web::get().to(start_page))

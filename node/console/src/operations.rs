@@ -6,7 +6,7 @@ mod changes;
 mod events;
 pub mod pauses;
 
-use crate::api_client::ApiRefusal;
+use crate::api_client::ApiError;
 use crate::formatting::capitalize;
 use crate::layout::{MenuItem, error_notice};
 use crate::page_context::Visit;
@@ -27,7 +27,7 @@ pub fn configure(pages: &mut web::ServiceConfig) {
         .route("/operations", web::get().to(show))
         .route("/operations/events", web::get().to(events::show))
         .route("/operations/messages", web::get().to(messages::show))
-        .route("/operations/pause", web::get().to(pauses::ask))
+        .route("/operations/pause", web::get().to(pauses::show_form))
         .route("/operations/pause", web::post().to(pauses::pause))
         .route("/operations/resume", web::post().to(pauses::resume));
 }
@@ -49,7 +49,7 @@ fn page(context: &Visit, tab: &str, body: &Markup) -> HttpResponse {
     context.page("Operations", MenuItem::Operations, &body)
 }
 
-async fn show(context: Visit) -> Result<HttpResponse, ApiRefusal> {
+async fn show(context: Visit) -> Result<HttpResponse, ApiError> {
     context.require(Right::Metrics).or_else(|_| context.require(Right::Hold))?;
     let (cluster, holds, campaigns, audit) = join4(
         read::<ClusterAnswer>(&context, Right::Operate, "/v1/cluster"),
@@ -72,15 +72,11 @@ async fn show(context: Visit) -> Result<HttpResponse, ApiRefusal> {
 }
 
 /// Calls the API. Returns `None` if the user lacks `right`.
-async fn read<T: DeserializeOwned>(
-    context: &Visit,
-    right: Right,
-    path: &str,
-) -> Option<Result<T, ApiRefusal>> {
+async fn read<T: DeserializeOwned>(context: &Visit, right: Right, path: &str) -> Option<Result<T, ApiError>> {
     if context.may(right) { Some(context.api.get(path).await) } else { None }
 }
 
-fn section<T>(subject: &str, result: &Option<Result<T, ApiRefusal>>, show: impl Fn(&T) -> Markup) -> Markup {
+fn section<T>(subject: &str, result: &Option<Result<T, ApiError>>, show: impl Fn(&T) -> Markup) -> Markup {
     match result {
         Some(Ok(response)) => show(response),
         Some(Err(error)) => error_notice(subject, error),

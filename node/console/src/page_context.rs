@@ -1,6 +1,6 @@
 //! The context of a page request: the user and their form submissions.
 
-use crate::api_client::{ApiRefusal, OwnApi, PageClient};
+use crate::api_client::{ApiError, LocalApi, PageClient};
 use crate::form::{CONFIRMED_FIELD, Form, IDEMPOTENCY_FIELD, TOKEN_FIELD};
 use crate::formatting::Formatter;
 use crate::layout;
@@ -60,13 +60,13 @@ pub struct IdPath {
 
 impl Visit {
     /// Also for somebody who has not signed in.
-    pub fn of_anybody(request: &HttpRequest) -> Result<Visit, ApiRefusal> {
+    pub fn of_anybody(request: &HttpRequest) -> Result<Visit, ApiError> {
         let core = request.app_data::<web::Data<Core>>().expect("a node that answers has them").clone();
-        let api = Rc::clone(request.app_data::<Rc<OwnApi>>().expect("pages are registered with it"));
+        let api = Rc::clone(request.app_data::<Rc<LocalApi>>().expect("pages are registered with it"));
         let caller = request.extensions().get::<Caller>().cloned().unwrap_or(Caller::Unauthenticated);
         let known = cookie(request.headers(), FORM).map(str::to_owned);
         let is_new = known.is_none();
-        let form = known.map_or_else(|| new_secret().map_err(|why| ApiRefusal::ours(&why)), Ok)?;
+        let form = known.map_or_else(|| new_secret().map_err(|why| ApiError::internal(&why)), Ok)?;
         let playbook = working_draft::playbook(request).or_else(|| Some(core.node.playbook()?.playbook));
         Ok(Visit {
             api: PageClient::new(api, core.clone(), caller.clone(), request.clone()),
@@ -86,7 +86,7 @@ impl Visit {
     }
 
     /// Refuses a reader who lacks a right, as the API would: for pages that show what the node knows without asking it.
-    pub fn require(&self, right: Right) -> Result<(), ApiRefusal> {
+    pub fn require(&self, right: Right) -> Result<(), ApiError> {
         Ok(require(&self.caller, right)?)
     }
 
@@ -244,7 +244,7 @@ impl Visit {
     ///
     /// # Errors
     /// It comes from elsewhere, can't be read, or repeats an earlier submission.
-    pub async fn read_form(&self, payload: web::Payload) -> Result<Form, ApiRefusal> {
+    pub async fn read_form(&self, payload: web::Payload) -> Result<Form, ApiError> {
         // The limits of pages are enforced already.
         let body = request::read_body(&self.request, &self.core, payload, usize::MAX).await?;
         let kind = self.request.headers().get(CONTENT_TYPE).and_then(|kind| kind.to_str().ok());
@@ -270,7 +270,7 @@ impl FromRequest for Visit {
                 if let Some(ProviderOutage(why)) = request.extensions().get() {
                     let outage =
                         Problem::new(StatusCode::SERVICE_UNAVAILABLE, "unavailable", outage_text(why));
-                    return ready(Err(ApiRefusal::from(outage).into()));
+                    return ready(Err(ApiError::from(outage).into()));
                 }
                 Err(InternalError::from_response("not signed in", visit.lead_to_sign_in()).into())
             }

@@ -25,7 +25,7 @@ pub(crate) mod partner;
 mod proposal;
 mod findings;
 
-use crate::api_client::ApiRefusal;
+use crate::api_client::ApiError;
 use crate::page_context::Visit;
 use actix_web::web;
 use node_api::url::encode;
@@ -49,7 +49,7 @@ pub fn configure(pages: &mut web::ServiceConfig) {
         .route("/approvals", web::get().to(approvals::list))
         .route("/drafts", web::get().to(drafts::list))
         .route("/drafts/id/{id}", web::get().to(drafts::show))
-        .route("/drafts/id/{id}", web::post().to(drafts::act))
+        .route("/drafts/id/{id}", web::post().to(drafts::handle_action))
         .route("/offers/withdraw", web::post().to(partner::withdraw))
         .route("/offers/id/{id}/withdraw", web::post().to(partner::withdraw))
         .route("/settings/versions", web::get().to(versions::list))
@@ -83,9 +83,9 @@ pub(crate) fn journey_path(id: &str) -> String {
     format!("{CONSOLE_PREFIX}/journeys/id/{}", encode(id))
 }
 
-/// The active playbook, for a reader who may see it.
-pub(crate) fn active(visit: &Visit) -> Result<&Playbook, ApiRefusal> {
-    visit.require(Right::SeePlaybooks)?;
+/// The active playbook, if the user may see it.
+pub(crate) fn active_playbook(context: &Visit) -> Result<&Playbook, ApiError> {
+    context.require(Right::SeePlaybooks)?;
     let detail = "no playbook is active yet; publish one with `rapport playbook apply DIR`";
-    visit.formatter.playbook().ok_or_else(|| Problem::not_found("no_playbook", detail).into())
+    context.formatter.playbook().ok_or_else(|| Problem::not_found("no_playbook", detail).into())
 }

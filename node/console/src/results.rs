@@ -17,7 +17,7 @@ mod winner;
 
 pub use lift::{lift_card, net_value};
 
-use crate::api_client::ApiRefusal;
+use crate::api_client::ApiError;
 use crate::formatting::{capitalize, format_decimal, humanize};
 use crate::page_context::Visit;
 use crate::ui::{self, Header};
@@ -71,17 +71,12 @@ fn reports_header(visit: &Visit, tab: &str) -> Markup {
     html! { (Header::new("Reports")) (ui::tabs(&tabs, tab)) }
 }
 
-async fn kpis(visit: &Visit, period: &Period, by: &str) -> Result<KpisAnswer, ApiRefusal> {
+async fn kpis(visit: &Visit, period: &Period, by: &str) -> Result<KpisAnswer, ApiError> {
     let query = KpisQuery { from: period.from.clone(), to: period.to.clone(), by: Some(by.to_owned()) };
     visit.api.query("/v1/kpis", &query).await
 }
 
-async fn report_of(
-    visit: &Visit,
-    kind: &str,
-    id: &str,
-    period: &Period,
-) -> Result<ResultsAnswer, ApiRefusal> {
+async fn report_of(visit: &Visit, kind: &str, id: &str, period: &Period) -> Result<ResultsAnswer, ApiError> {
     let query = ResultsQuery {
         from: period.from.clone(),
         to: period.to.clone(),

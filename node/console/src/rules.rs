@@ -7,7 +7,7 @@ mod rows;
 mod words;
 mod view;
 
-use crate::api_client::ApiRefusal;
+use crate::api_client::ApiError;
 use crate::audience::reach;
 use crate::form::Form;
 use crate::page_context::Visit;
@@ -214,7 +214,7 @@ async fn part(
     visit: Visit,
     part: web::Path<String>,
     payload: web::Payload,
-) -> Result<HttpResponse, ApiRefusal> {
+) -> Result<HttpResponse, ApiError> {
     visit.require(Right::Propose).or_else(|_| visit.require(Right::SeePlaybooks))?;
     let form = visit.read_form(payload).await?;
     let field = RuleField::read(&visit, form.text("rule_name"), &form);

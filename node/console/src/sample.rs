@@ -1,6 +1,6 @@
 //! Samples customers page by page, within a time limit.
 
-use crate::api_client::ApiRefusal;
+use crate::api_client::ApiError;
 use crate::formatting::format_count;
 
 use node_api::cursor::parse_store_cursor;
@@ -40,8 +40,8 @@ impl Looked {
 pub async fn scan(
     patience: Duration,
     mut cursor: Option<String>,
-    mut read_page: impl AsyncFnMut(Option<String>) -> Result<(usize, Option<String>), ApiRefusal>,
-) -> Result<(Looked, Option<String>), ApiRefusal> {
+    mut read_page: impl AsyncFnMut(Option<String>) -> Result<(usize, Option<String>), ApiError>,
+) -> Result<(Looked, Option<String>), ApiError> {
     let (mut walked, begun) = (0, Instant::now());
     loop {
         let (scanned, next) = read_page(cursor).await?;

@@ -1,6 +1,6 @@
 //! One search over offers, campaigns, journeys, audiences and customers, each for the roles that may open it.
 
-use crate::api_client::ApiRefusal;
+use crate::api_client::ApiError;
 use crate::formatting::{capitalize, format_count, humanize};
 use crate::layout::{MenuItem, error_notice};
 use crate::page_context::Visit;
@@ -38,7 +38,7 @@ pub fn field(visit: &Visit) -> Markup {
 }
 
 /// `GET /console/search?q=WORDS`
-pub async fn page(visit: Visit) -> Result<HttpResponse, ApiRefusal> {
+pub async fn page(visit: Visit) -> Result<HttpResponse, ApiError> {
     visit.require(Right::SeePlaybooks)?;
     let form = visit.query();
     let mut groups = if form.has("q") { find(&visit, form.text("q")).await } else { Vec::new() };
@@ -68,7 +68,7 @@ pub async fn page(visit: Visit) -> Result<HttpResponse, ApiRefusal> {
     Ok(visit.page("Search", MenuItem::NoItem, &body))
 }
 
-async fn find(visit: &Visit, query: &str) -> Vec<(&'static str, Result<Vec<Hit>, ApiRefusal>)> {
+async fn find(visit: &Visit, query: &str) -> Vec<(&'static str, Result<Vec<Hit>, ApiError>)> {
     let Some(playbook) = visit.formatter.playbook() else { return Vec::new() };
     let mut groups = Vec::new();
     if visit.may(Right::SeeCustomer) && CustomerId::new(query).is_some() {

@@ -4,7 +4,7 @@ pub mod first_run;
 pub mod test_recipients;
 pub mod tokens;
 
-use crate::api_client::ApiRefusal;
+use crate::api_client::ApiError;
 use crate::layout::MenuItem;
 use crate::page_context::Visit;
 use crate::ui::{self, Header};
@@ -37,7 +37,7 @@ pub fn configure(pages: &mut web::ServiceConfig) {
         .configure(tokens::configure);
 }
 
-async fn show(visit: Visit) -> Result<HttpResponse, ApiRefusal> {
+async fn show(visit: Visit) -> Result<HttpResponse, ApiError> {
     visit.require(Right::SeePlaybooks)?;
     let actions = html! { @if visit.formatter.playbook().is_some() {
         @if visit.may(Right::Report) { (ui::link_button(first_run::PATH, "Setup checklist", "")) }

@@ -1,6 +1,6 @@
 //! Signing in with a token or at the provider of single sign-on, and out again.
 
-use crate::api_client::ApiRefusal;
+use crate::api_client::ApiError;
 use crate::layout;
 use crate::layout::MenuItem;
 use crate::page_context::Visit;
@@ -37,7 +37,7 @@ pub struct SignInQuery {
 }
 
 /// `GET /console/sign-in`
-pub async fn ask(request: HttpRequest, query: web::Query<SignInQuery>) -> Result<HttpResponse, ApiRefusal> {
+pub async fn ask(request: HttpRequest, query: web::Query<SignInQuery>) -> Result<HttpResponse, ApiError> {
     let visit = Visit::of_anybody(&request)?;
     let error = visit.notice().filter(|_| visit.query().has("failed"));
     let mut page = visit.answer(&form(&visit, query.to.as_deref().unwrap_or_default(), error.as_deref()));
@@ -49,7 +49,7 @@ pub async fn ask(request: HttpRequest, query: web::Query<SignInQuery>) -> Result
 }
 
 /// `POST /console/sign-in`
-pub async fn sign_in(request: HttpRequest, payload: web::Payload) -> Result<HttpResponse, ApiRefusal> {
+pub async fn sign_in(request: HttpRequest, payload: web::Payload) -> Result<HttpResponse, ApiError> {
     let visit = Visit::of_anybody(&request)?;
     let form_sent = visit.read_form(payload).await?;
     let (token, to) = (form_sent.text("token"), form_sent.text("to"));
@@ -81,7 +81,7 @@ fn ask_again(visit: &Visit, to: &str, error: &str) -> HttpResponse {
 }
 
 /// `POST /console/sign-out`
-pub async fn sign_out(request: HttpRequest, payload: web::Payload) -> Result<HttpResponse, ApiRefusal> {
+pub async fn sign_out(request: HttpRequest, payload: web::Payload) -> Result<HttpResponse, ApiError> {
     let visit = Visit::of_anybody(&request)?;
     visit.read_form(payload).await?;
     if let Some((sign_on, session)) = visit.core.sign_on.as_ref().zip(page_session::refreshable(&request)) {
@@ -92,16 +92,13 @@ pub async fn sign_out(request: HttpRequest, payload: web::Payload) -> Result<Htt
 }
 
 /// `GET /console/sign-in/provider`: sends the browser to the provider of single sign-on.
-pub async fn depart(
-    request: HttpRequest,
-    query: web::Query<SignInQuery>,
-) -> Result<HttpResponse, ApiRefusal> {
+pub async fn depart(request: HttpRequest, query: web::Query<SignInQuery>) -> Result<HttpResponse, ApiError> {
     let visit = Visit::of_anybody(&request)?;
     let to = query.to.as_deref().unwrap_or_default();
     let Some(sign_on) = &visit.core.sign_on else {
         return Ok(layout::redirect_to(&format!("{CONSOLE_PREFIX}/sign-in")));
     };
-    let secret = || new_secret().map_err(|why| ApiRefusal::ours(&why));
+    let secret = || new_secret().map_err(|why| ApiError::internal(&why));
     let (state, proof) = (secret()?, secret()?);
     let response = match sign_on.sign_in_url(&back_to(&visit), &state, &proof).await {
         Ok(url) => layout::redirect_to(&url),
@@ -111,7 +108,7 @@ pub async fn depart(
 }
 
 /// `GET /console/sign-in/back`: the browser comes from the provider.
-pub async fn arrive(request: HttpRequest, query: web::Query<BackQuery>) -> Result<HttpResponse, ApiRefusal> {
+pub async fn arrive(request: HttpRequest, query: web::Query<BackQuery>) -> Result<HttpResponse, ApiError> {
     let visit = Visit::of_anybody(&request)?;
     let under_way = cookie(request.headers(), UNDER_WAY).unwrap_or_default().to_owned();
     let mut parts = under_way.splitn(3, '.');

@@ -4,7 +4,7 @@
 //! a customer or a new token, so it is encrypted with a key that only the browser has. While the store is unavailable, forms are
 //! answered directly: an operator may need them most then.
 
-use crate::api_client::ApiRefusal;
+use crate::api_client::ApiError;
 use crate::form::Form;
 use crate::layout;
 use crate::page_context::{NOTICE, Visit};
@@ -80,7 +80,7 @@ pub async fn redirect(
 }
 
 /// Fails if this form has been submitted with the same values before, which [`redirect`] turns into the first result.
-pub async fn claim(visit: &Visit, form: &Form) -> Result<(), ApiRefusal> {
+pub async fn claim(visit: &Visit, form: &Form) -> Result<(), ApiError> {
     if form.idempotency_key().is_empty() || !visit.has_session() {
         return Ok(());
     }
@@ -221,6 +221,6 @@ fn claim_record<'a>(visit: &'a Visit, key: &str) -> Document<'a, Claim> {
     Document::new(&*visit.core.store, key).with_ttl(ttl)
 }
 
-fn new_id() -> Result<String, ApiRefusal> {
-    Ok(new_secret().map_err(|why| ApiRefusal::ours(&why))?.replacen("rapport_", "", 1))
+fn new_id() -> Result<String, ApiError> {
+    Ok(new_secret().map_err(|why| ApiError::internal(&why))?.replacen("rapport_", "", 1))
 }

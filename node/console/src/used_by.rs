@@ -1,6 +1,6 @@
 //! What uses an item of the playbook, and what a change would break.
 
-use crate::api_client::ApiRefusal;
+use crate::api_client::ApiError;
 use crate::formatting::{capitalize, humanize, pluralize};
 use crate::layout::error_notice;
 use crate::page_context::Visit;
@@ -18,7 +18,7 @@ pub(crate) async fn load(
     visit: &Visit,
     section: UsedSection,
     id: Option<&str>,
-) -> Result<UsesAnswer, ApiRefusal> {
+) -> Result<UsesAnswer, ApiError> {
     if visit.formatter.playbook().is_none() {
         return Ok(UsesAnswer::default());
     }

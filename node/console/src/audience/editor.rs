@@ -1,7 +1,7 @@
 //! Creating, editing, archiving and tracking an audience. Each is a change of the playbook.
 
 use super::{is_tracked, lookalikes, membership_rule, path, title};
-use crate::api_client::ApiRefusal;
+use crate::api_client::ApiError;
 use crate::campaigns::plan;
 use crate::form::{self, Form};
 use crate::formatting::{capitalize, channel, humanize};
@@ -24,7 +24,7 @@ const SECTION: &str = "audiences";
 const OFFERS_MAX: usize = 500;
 
 /// `GET /console/audiences/new[?from=ID|?rule=RULE|?kind=list]`, `GET /console/audiences/id/{id}/edit`
-pub(super) async fn open(context: Visit) -> Result<HttpResponse, ApiRefusal> {
+pub(super) async fn open(context: Visit) -> Result<HttpResponse, ApiError> {
     context.require(Right::Count)?;
     let (id, mut form) = (context.request.match_info().get("id"), context.query());
     if let Some(source) = id.or(Some(form.text("from")).filter(|from| !from.is_empty())).map(str::to_owned) {
@@ -42,7 +42,7 @@ pub(super) async fn open(context: Visit) -> Result<HttpResponse, ApiRefusal> {
 }
 
 /// `POST /console/audiences/new`, `POST /console/audiences/id/{id}/edit`
-pub(super) async fn save(context: Visit, payload: web::Payload) -> Result<HttpResponse, ApiRefusal> {
+pub(super) async fn save(context: Visit, payload: web::Payload) -> Result<HttpResponse, ApiError> {
     context.require(Right::Count)?;
     let (id, form) = (context.request.match_info().get("id"), context.read_form(payload).await?);
     let rule = RuleField::read(&context, "rule", &form);
@@ -64,7 +64,7 @@ async fn submit(
     edited: Option<&str>,
     form: &Form,
     rule: &RuleField,
-) -> Result<Option<HttpResponse>, ApiRefusal> {
+) -> Result<Option<HttpResponse>, ApiError> {
     let (name, is_list) = (form.required("title"), form.text("kind") == "list");
     let is_duplicate =
         |(id, title): &(String, String)| Some(id.as_str()) != edited && title.eq_ignore_ascii_case(name);
@@ -100,13 +100,13 @@ async fn submit(
     edits.extend(
         (edited.is_none() && form.has("track") && can_track(context, &id)).then(|| tracking_edit(&id)),
     );
-    let change = Change { summary: format!("{verb} audience {name}"), edits, done: path(&id) };
+    let change = Change { summary: format!("{verb} audience {name}"), edits, success_path: path(&id) };
     match change::submit(context, form, change).await? {
         Ok(response) => Ok(Some(response)),
         Err(rejected) => {
-            match rejected.at(&format!("{SECTION}.{id}.match")) {
+            match rejected.error_at(&format!("{SECTION}.{id}.match")) {
                 Some(error) => form.fail("rule", error),
-                None => form.add_api_error(rejected.refusal(), &[]),
+                None => form.add_api_error(rejected.error(), &[]),
             }
             Ok(None)
         }
@@ -124,7 +124,7 @@ pub(super) async fn apply_action(
     context: Visit,
     route: web::Path<ActionPath>,
     payload: web::Payload,
-) -> Result<HttpResponse, ApiRefusal> {
+) -> Result<HttpResponse, ApiError> {
     let (ActionPath { id, verb }, form) = (route.into_inner(), context.read_form(payload).await?);
     let mut item = change::item(&context, Some(&form), SECTION, &id).await?;
     let mut edits = Vec::new();
@@ -138,7 +138,7 @@ pub(super) async fn apply_action(
     }
     edits.extend((verb != "track").then(|| ItemEdit::replace(SECTION, &id, item)));
     let summary = format!("{} audience {}", capitalize(&verb), title(&context, &id));
-    change::submit_or_fail(&context, &form, Change { summary, edits, done: path(&id) }).await
+    change::submit_or_fail(&context, &form, Change { summary, edits, success_path: path(&id) }).await
 }
 
 /// Whether reports have room for a segment with this id.

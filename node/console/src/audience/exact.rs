@@ -1,6 +1,6 @@
 //! An exact count: starts the job, and polls it for about a second per request. Each response links to the next poll.
 
-use crate::api_client::ApiRefusal;
+use crate::api_client::ApiError;
 use crate::formatting::{format_count, percent, pluralize};
 use crate::page_context::Visit;
 use actix_web::{HttpResponse, web};
@@ -24,7 +24,7 @@ pub(super) struct ExactQuery {
 }
 
 /// `GET /console/audiences/count`
-pub(super) async fn show(context: Visit, query: web::Query<ExactQuery>) -> Result<HttpResponse, ApiRefusal> {
+pub(super) async fn show(context: Visit, query: web::Query<ExactQuery>) -> Result<HttpResponse, ApiError> {
     let ExactQuery { rule, count } = query.into_inner();
     let path = |id: &str| format!("/v1/counts/{}", encode(id));
     let body = CountBody { segment: Some(rule.clone()), channel: None };

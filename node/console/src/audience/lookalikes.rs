@@ -1,6 +1,6 @@
 //! Lookalikes of an audience: what its customers have in common, and how many others share that.
 
-use crate::api_client::ApiRefusal;
+use crate::api_client::ApiError;
 use crate::formatting::{capitalize, percent, pluralize};
 use crate::layout::MenuItem;
 use crate::page_context::Visit;
@@ -19,7 +19,7 @@ pub(super) fn path(rule: &str) -> String {
 }
 
 /// `GET /console/audiences/lookalikes?rule=RULE`
-pub(super) async fn show(context: Visit) -> Result<HttpResponse, ApiRefusal> {
+pub(super) async fn show(context: Visit) -> Result<HttpResponse, ApiError> {
     let rule = context.query().text("rule").to_owned();
     let request = AlikeQuestion { segment: Some(rule.clone()), customers: None };
     let result: AlikeAnswer = context.api.post("/v1/learning/alike", &request).await?;

@@ -1,7 +1,7 @@
 //! Estimates how many customers a rule selects and how many of them a message would reach. A small customer base is counted exactly, and a
 //! large one is sampled.
 
-use crate::api_client::ApiRefusal;
+use crate::api_client::ApiError;
 use crate::campaigns::plan::channels;
 use crate::formatting::{capitalize, format_count, percent, pluralize};
 use crate::page_context::Visit;
@@ -95,7 +95,7 @@ pub fn default_request(context: &Visit) -> ReachBody {
 }
 
 /// Samples `/v1/reach`.
-pub async fn estimate(context: &Visit, request: &ReachBody) -> Result<Sample, ApiRefusal> {
+pub async fn estimate(context: &Visit, request: &ReachBody) -> Result<Sample, ApiError> {
     let mut totals = ReachPage::default();
     let (coverage, _) = scan(REACH_SAMPLE_TIME, None, async |cursor| {
         let body = ReachBody { limit: Some(PAGE_SIZE), cursor, ..request.clone() };
@@ -120,7 +120,7 @@ pub async fn estimate(context: &Visit, request: &ReachBody) -> Result<Sample, Ap
 }
 
 /// `None` for an audience that is defined by a rule.
-async fn size_of_list(context: &Visit, id: &str) -> Result<Option<AudienceSizeAnswer>, ApiRefusal> {
+async fn size_of_list(context: &Visit, id: &str) -> Result<Option<AudienceSizeAnswer>, ApiError> {
     match context.formatter.playbook().and_then(|playbook| playbook.audiences.get(id)?.list_tag()) {
         Some(_) => context.api.get(&format!("/v1/audiences/{}/size", encode(id))).await.map(Some),
         None => Ok(None),
@@ -128,7 +128,7 @@ async fn size_of_list(context: &Visit, id: &str) -> Result<Option<AudienceSizeAn
 }
 
 /// The size of an audience, without evaluating offers for its members.
-pub(super) async fn size(context: &Visit, id: &str) -> Result<String, ApiRefusal> {
+pub(super) async fn size(context: &Visit, id: &str) -> Result<String, ApiError> {
     if let Some(list) = size_of_list(context, id).await? {
         return Ok(match list.size.map(format_count) {
             Some(size) if list.counting => format!("{size}, being recounted"),

@@ -1,7 +1,7 @@
 //! Loading the members of a list audience from an uploaded table, as `rapport import audience` does.
 
 use super::{page, path, title};
-use crate::api_client::ApiRefusal;
+use crate::api_client::ApiError;
 use crate::form::Form;
 use crate::formatting::{format_count, percent, pluralize};
 use crate::layout::MenuItem;
@@ -62,7 +62,7 @@ pub(super) async fn submit(
     context: Visit,
     id: web::Path<String>,
     payload: web::Payload,
-) -> Result<HttpResponse, ApiRefusal> {
+) -> Result<HttpResponse, ApiError> {
     context.require(Right::LoadAudiences)?;
     let (mut form, subject) = (context.read_form(payload).await?, TableSubject::plain(RowKind::Customers));
     let Some(upload) = Upload::read(&form, subject.clone()).await else {
@@ -123,7 +123,7 @@ fn parse(upload: &Upload, column: &str) -> Result<IdFile, TableError> {
 }
 
 /// Applies a file as the form's `mode` says, and shows the audience's page with the result.
-async fn load(context: &Visit, id: &str, form: &Form, file: &IdFile) -> Result<HttpResponse, ApiRefusal> {
+async fn load(context: &Visit, id: &str, form: &Form, file: &IdFile) -> Result<HttpResponse, ApiError> {
     let outcome = Box::pin(apply(context, id, form.text("mode"), file)).await.unwrap_or_else(|error| {
         let fix = "Some rows may have been applied. Upload the file again: repeating it is safe.";
         ui::notice(Tone::Bad, format!("The upload stopped: {}. {fix}", error.detail()))
@@ -131,7 +131,7 @@ async fn load(context: &Visit, id: &str, form: &Form, file: &IdFile) -> Result<H
     Box::pin(page(context, id, form, &outcome)).await
 }
 
-async fn apply(context: &Visit, id: &str, mode: &str, file: &IdFile) -> Result<Markup, ApiRefusal> {
+async fn apply(context: &Visit, id: &str, mode: &str, file: &IdFile) -> Result<Markup, ApiError> {
     let route = format!("/v1/audiences/{}", encode(id));
     let load = match mode {
         "replace" => {

@@ -1,12 +1,12 @@
 //! A campaign's budget: its fields, and the page that changes it after the start.
 
 use super::{load, path, plan, title};
-use crate::api_client::ApiRefusal;
+use crate::api_client::ApiError;
 use crate::form::Form;
 use crate::formatting::{format_number, pluralize};
 use crate::layout::MenuItem;
 use crate::page_context::Visit;
-use crate::playbook::active;
+use crate::playbook::active_playbook;
 use crate::ui::{self, Header};
 use actix_web::{HttpResponse, web};
 use maud::{Markup, html};
@@ -53,10 +53,10 @@ pub(super) fn price(playbook: &Playbook, body: &CampaignBody) -> Option<f64> {
 }
 
 /// `GET /console/campaigns/id/{run}/budget`
-pub(super) async fn show(context: Visit, id: web::Path<String>) -> Result<HttpResponse, ApiRefusal> {
+pub(super) async fn show(context: Visit, id: web::Path<String>) -> Result<HttpResponse, ApiError> {
     context.require(Right::Publish)?;
     let run = load(&context, &id).await?;
-    page(&context, &run, &plan::to_form(&plan::to_body(&run), active(&context)?))
+    page(&context, &run, &plan::to_form(&plan::to_body(&run), active_playbook(&context)?))
 }
 
 /// `POST /console/campaigns/id/{run}/budget`
@@ -64,7 +64,7 @@ pub(super) async fn change(
     context: Visit,
     id: web::Path<String>,
     payload: web::Payload,
-) -> Result<HttpResponse, ApiRefusal> {
+) -> Result<HttpResponse, ApiError> {
     let (form, run) = (context.read_form(payload).await?, load(&context, &id).await?);
     // These identify the run. The API keeps every setting that is left out.
     let CampaignBody { segment, audience, channel, purpose, offers, use_case, .. } = plan::to_body(&run);
@@ -78,14 +78,14 @@ pub(super) async fn change(
         use_case,
         ..CampaignBody::default()
     };
-    read(&form, active(&context)?, &mut body);
+    read(&form, active_playbook(&context)?, &mut body);
     if !form.has("budget") && !form.has("amount") {
         form.fail("", "Enter a budget.");
     }
     if form.is_valid() {
         match context.api.post::<CampaignAnswer>("/v1/campaigns", &body).await {
             Ok(_) => return Ok(context.done(&path(&id), "The budget is saved.")),
-            Err(error) if run.resumable && error.answer.code == "run_over" => {
+            Err(error) if run.resumable && error.problem.code == "run_over" => {
                 form.fail("", "Enter more than the budget that is spent.");
             }
             Err(error) => form.add_api_error(&error, &[]),
@@ -94,8 +94,8 @@ pub(super) async fn change(
     page(&context, &run, &form)
 }
 
-fn page(context: &Visit, run: &CampaignAnswer, form: &Form) -> Result<HttpResponse, ApiRefusal> {
-    let (fields, back) = (fields(form, active(context)?, &plan::to_body(run)), path(&run.run));
+fn page(context: &Visit, run: &CampaignAnswer, form: &Form) -> Result<HttpResponse, ApiError> {
+    let (fields, back) = (fields(form, active_playbook(context)?, &plan::to_body(run)), path(&run.run));
     let body = html! {
         (Header::new("Change budget").back(&title(run), &back))
         form.card.narrow method="post" action=(context.request.path()) {

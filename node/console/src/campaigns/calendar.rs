@@ -1,7 +1,7 @@
 //! The calendar: runs and the playbook's campaign periods by month, and the periods that overlap.
 
 use super::{CALENDAR, all_runs, header, path, status, title};
-use crate::api_client::ApiRefusal;
+use crate::api_client::ApiError;
 use crate::formatting::{capitalize, humanize, pluralize};
 use crate::layout::MenuItem;
 use crate::page_context::Visit;
@@ -22,7 +22,7 @@ use playbook::contact_rules::CalendarEntry;
 const ROUNDS_MAX: usize = 3_660;
 
 /// `GET /console/campaigns/calendar?month=2027-01`
-pub(super) async fn show(context: Visit) -> Result<HttpResponse, ApiRefusal> {
+pub(super) async fn show(context: Visit) -> Result<HttpResponse, ApiError> {
     let (today, zone) = (context.formatter.now().date(), context.formatter.now().time_zone());
     let requested = format!("{}-01", context.query().text("month")).parse::<Date>();
     let first = requested.unwrap_or_else(|_| today.first_of_month());

@@ -2,7 +2,7 @@
 
 use super::steps::options;
 use super::{all_runs, header, path, plan, status, title};
-use crate::api_client::ApiRefusal;
+use crate::api_client::ApiError;
 use crate::formatting::{format_count, percent};
 use crate::layout::MenuItem;
 use crate::page_context::Visit;
@@ -13,7 +13,7 @@ use maud::{Markup, html};
 use node_api::campaign::CampaignAnswer;
 
 /// `GET /console/campaigns/compare?first=RUN&second=RUN`
-pub(super) async fn show(context: Visit) -> Result<HttpResponse, ApiRefusal> {
+pub(super) async fn show(context: Visit) -> Result<HttpResponse, ApiError> {
     let (runs, query) = (all_runs(&context).await?, context.query());
     let comparison = match ["first", "second"].map(|name| runs.iter().find(|run| run.run == query.text(name)))
     {

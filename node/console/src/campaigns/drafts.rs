@@ -2,7 +2,7 @@
 
 use super::wizard::REVIEW;
 use super::{LIST, NEW, plan};
-use crate::api_client::ApiRefusal;
+use crate::api_client::ApiError;
 use crate::layout::MenuItem;
 use crate::page_context::Visit;
 use crate::table::{Cell, Table};
@@ -15,7 +15,7 @@ use node_api::url::encode;
 use node_web::access::rights::Right;
 
 /// Loads all drafts; empty for a role that may not see them.
-pub async fn load(context: &Visit) -> Result<Vec<CampaignDraft>, ApiRefusal> {
+pub async fn load(context: &Visit) -> Result<Vec<CampaignDraft>, ApiError> {
     if !context.may(Right::Draft) {
         return Ok(Vec::new());
     }
@@ -61,7 +61,7 @@ pub(super) fn table(context: &Visit, drafts: &[CampaignDraft]) -> Markup {
 }
 
 /// `POST /console/campaigns`
-pub(super) async fn discard(context: Visit, payload: web::Payload) -> Result<HttpResponse, ApiRefusal> {
+pub(super) async fn discard(context: Visit, payload: web::Payload) -> Result<HttpResponse, ApiError> {
     let form = context.read_form(payload).await?;
     if !form.is_confirmed() {
         let body =

@@ -6,7 +6,7 @@
 use super::plan::{self, Plan};
 use super::wizard::{REVIEW, Wizard};
 use super::{LIST, budget, drafts, path};
-use crate::api_client::ApiRefusal;
+use crate::api_client::ApiError;
 use crate::audience::reach::{self, Sample};
 use crate::form::Form;
 use crate::formatting::{capitalize, format_count};
@@ -28,7 +28,7 @@ use playbook::audiences::Audience;
 use playbook::channels::PREFERRED;
 use serde_json::json;
 
-pub(super) async fn respond(wizard: &Wizard<'_>, form: &Form) -> Result<HttpResponse, ApiRefusal> {
+pub(super) async fn respond(wizard: &Wizard<'_>, form: &Form) -> Result<HttpResponse, ApiError> {
     let (context, playbook, plan) = (wizard.context, wizard.playbook, &wizard.plan);
     let body = &plan.body;
     let summary = ui::facts(&plan::settings(context, body));
@@ -123,7 +123,7 @@ async fn handle_action(
     wizard: &Wizard<'_>,
     form: &Form,
     review_digest: &str,
-) -> Result<Option<HttpResponse>, ApiRefusal> {
+) -> Result<Option<HttpResponse>, ApiError> {
     let (context, plan, draft) = (wizard.context, &wizard.plan, drafts::api_path(&wizard.id));
     Ok(match form.text("do") {
         "launch" if form.text("reviewed") != review_digest => {
@@ -167,7 +167,7 @@ async fn post_campaign(
     context: &Visit,
     plan: &Plan,
     query: CampaignQuery,
-) -> Result<CampaignAnswer, ApiRefusal> {
+) -> Result<CampaignAnswer, ApiError> {
     context.api.post(&with_query("/v1/campaigns", &query), &plan.body).await
 }
 

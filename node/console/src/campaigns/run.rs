@@ -2,7 +2,7 @@
 
 use super::wizard::SCHEDULE;
 use super::{COMPARE, LIST, NEW, drafts, load, path, plan, status, title};
-use crate::api_client::ApiRefusal;
+use crate::api_client::ApiError;
 use crate::chart;
 use crate::deliveries;
 use crate::formatting::{capitalize, format_count, percent, pluralize};
@@ -27,7 +27,7 @@ const LEGACY: &str = "Legacy counts: this campaign began before messages recorde
                       campaigns with the same offer, and count a long SMS as one part.";
 
 /// `GET /console/campaigns/id/{run}`
-pub(super) async fn show(context: Visit, id: web::Path<String>) -> Result<HttpResponse, ApiRefusal> {
+pub(super) async fn show(context: Visit, id: web::Path<String>) -> Result<HttpResponse, ApiError> {
     let run = load(&context, &id).await?;
     let open_drafts = if is_editable(&run) { drafts::load(&context).await? } else { Vec::new() };
     let (mut totals, lift) = join(
@@ -173,7 +173,7 @@ pub(super) async fn change(
     context: Visit,
     id: web::Path<String>,
     payload: web::Payload,
-) -> Result<HttpResponse, ApiRefusal> {
+) -> Result<HttpResponse, ApiError> {
     let (form, page) = (context.read_form(payload).await?, path(&id));
     let verb = form.text("do");
     let (next, message) = match verb {

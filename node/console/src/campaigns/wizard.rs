@@ -2,7 +2,7 @@
 
 use super::plan::{self, Plan};
 use super::{LIST, NEW, all_runs, drafts, load, review, steps, title};
-use crate::api_client::ApiRefusal;
+use crate::api_client::ApiError;
 use crate::form::Form;
 use crate::layout::{MenuItem, redirect_to};
 use crate::page_context::Visit;
@@ -41,11 +41,11 @@ pub(super) struct Wizard<'a> {
 }
 
 /// `GET /console/campaigns/new?draft=ID&step=N`. A draft starts as the run `ID`, as a duplicate of the run `from`, or with only an `audience`.
-pub(super) async fn open(context: Visit) -> Result<HttpResponse, ApiRefusal> {
+pub(super) async fn open(context: Visit) -> Result<HttpResponse, ApiError> {
     context.require(Right::Draft)?;
     if !context.query().has("draft") {
         // With the id in the address, the browser's Back button returns to this draft instead of starting another.
-        let id = digest(&new_secret().map_err(|error| ApiRefusal::ours(&error))?);
+        let id = digest(&new_secret().map_err(|error| ApiError::internal(&error))?);
         return Ok(redirect_to(
             format!("{NEW}?draft={id}&{}", context.request.query_string()).trim_end_matches('&'),
         ));
@@ -55,7 +55,7 @@ pub(super) async fn open(context: Visit) -> Result<HttpResponse, ApiRefusal> {
 }
 
 /// `POST /console/campaigns/new`
-pub(super) async fn submit(context: Visit, payload: web::Payload) -> Result<HttpResponse, ApiRefusal> {
+pub(super) async fn submit(context: Visit, payload: web::Payload) -> Result<HttpResponse, ApiError> {
     context.require(Right::Draft)?;
     let form = context.read_form(payload).await?;
     let mut wizard = Box::pin(Wizard::load(&context)).await?;
@@ -88,11 +88,11 @@ impl<'a> Wizard<'a> {
         self.context.form_page(title, MenuItem::Campaigns, &body, form)
     }
 
-    pub async fn save(&self) -> Result<(), ApiRefusal> {
+    pub async fn save(&self) -> Result<(), ApiError> {
         self.context.api.send(Method::PUT, &drafts::api_path(&self.id), &self.plan.body).await
     }
 
-    async fn load(context: &'a Visit) -> Result<Self, ApiRefusal> {
+    async fn load(context: &'a Visit) -> Result<Self, ApiError> {
         let missing = || Problem::conflict("no_playbook", "publish a playbook with an offer first");
         let (playbook, query) = (context.formatter.playbook().ok_or_else(missing)?, context.query());
         let (id, runs) = (query.text("draft").to_owned(), all_runs(context).await?);
@@ -129,7 +129,7 @@ impl<'a> Wizard<'a> {
     }
 
     /// Shows the requested step, or an earlier one that has become invalid because time has passed or the playbook has changed.
-    async fn show(&mut self, submitted: &Form) -> Result<HttpResponse, ApiRefusal> {
+    async fn show(&mut self, submitted: &Form) -> Result<HttpResponse, ApiError> {
         if self.is_draft_closed() {
             let list = ui::link_button(LIST, "Go to campaigns", "primary");
             let notice =

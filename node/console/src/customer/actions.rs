@@ -3,7 +3,7 @@
 //! Each form has an idempotency key. The decision and the response both carry it, so a double click has no further effect.
 
 use super::{DESK, api_path, display_name};
-use crate::api_client::ApiRefusal;
+use crate::api_client::ApiError;
 use crate::form::Form;
 use crate::formatting::{capitalize, humanize};
 use crate::layout::MenuItem;
@@ -32,7 +32,7 @@ pub(super) async fn perform(
     context: &Visit,
     form: &Form,
     customer: &CustomerAnswer,
-) -> Result<HttpResponse, ApiRefusal> {
+) -> Result<HttpResponse, ApiError> {
     if let Some(step) = confirmation(context, form, customer) {
         return Ok(context.confirm(form, MenuItem::Customers, &step));
     }
@@ -156,7 +156,7 @@ fn price(form: &Form) -> Option<f64> {
 
 /// Records the customer's response. The page showed only a dry run, so a real decision is made now. It is limited to this offer, so that
 /// the others count neither against caps nor as impressions.
-async fn respond(context: &Visit, form: &Form, response: ResponseWord) -> Result<(), ApiRefusal> {
+async fn respond(context: &Visit, form: &Form, response: ResponseWord) -> Result<(), ApiError> {
     let (offer, idempotency_key) = (form.text("offer"), form.idempotency_key().to_owned());
     let request = DecisionQuestion {
         channel: DESK.into(),

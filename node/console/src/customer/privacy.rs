@@ -2,7 +2,7 @@
 
 use super::actions::button;
 use super::{api_path, search};
-use crate::api_client::ApiRefusal;
+use crate::api_client::ApiError;
 use crate::formatting::{capitalize, channel, humanize};
 use crate::layout::error_notice;
 use crate::page_context::Visit;
@@ -117,7 +117,7 @@ pub(super) async fn personal_data(context: &Visit, customer: &CustomerAnswer) ->
 }
 
 /// `GET /console/customers/{id}/data[?as=text]`
-pub(super) async fn download(context: Visit) -> Result<HttpResponse, ApiRefusal> {
+pub(super) async fn download(context: Visit) -> Result<HttpResponse, ApiError> {
     let export: Box<RawValue> = context.api.get(&api_path(&context, "/export")?).await?;
     let (extension, content_type, body) = match context.query().text("as") {
         "text" => {

@@ -1,7 +1,7 @@
 //! Customer search. Only existing customers have a page, so a mistyped number can't create a customer.
 
 use super::{api_path, is_framed, privacy};
-use crate::api_client::ApiRefusal;
+use crate::api_client::ApiError;
 use crate::form::Form;
 use crate::import;
 use crate::layout::{MenuItem, redirect_to};
@@ -19,7 +19,7 @@ use node_web::page_session::CONSOLE_PREFIX;
 use playbook::base::customer_id::CustomerId;
 
 /// `GET /console/customers`
-pub(super) async fn page(context: Visit) -> Result<HttpResponse, ApiRefusal> {
+pub(super) async fn page(context: Visit) -> Result<HttpResponse, ApiError> {
     context.require(Right::SeeCustomer)?;
     let form = context.query();
     if let Some(id) = CustomerId::new(form.text("id")) {
@@ -33,7 +33,7 @@ pub(super) async fn page(context: Visit) -> Result<HttpResponse, ApiRefusal> {
 }
 
 /// Resolves the id in the URL to a customer. Otherwise returns a redirect, a list of matches, or the search page.
-pub(super) async fn resolve(context: &Visit) -> Result<Result<CustomerAnswer, HttpResponse>, ApiRefusal> {
+pub(super) async fn resolve(context: &Visit) -> Result<Result<CustomerAnswer, HttpResponse>, ApiError> {
     let (path, matches) = (api_path(context, "")?, api_path(context, "/matches")?);
     let (customer, MatchesAnswer { customers }) =
         try_join(context.api.get::<CustomerAnswer>(&path), context.api.get::<MatchesAnswer>(&matches))

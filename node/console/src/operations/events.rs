@@ -1,6 +1,6 @@
 //! The latest accepted and rejected events of all nodes, for debugging an integration.
 
-use crate::api_client::ApiRefusal;
+use crate::api_client::ApiError;
 use crate::formatting::with_code_spans;
 use crate::layout::error_notice;
 use crate::page_context::Visit;
@@ -14,7 +14,7 @@ use node_web::access::rights::Right;
 
 const REFRESH_S: u32 = 3;
 
-pub async fn show(context: Visit) -> Result<HttpResponse, ApiRefusal> {
+pub async fn show(context: Visit) -> Result<HttpResponse, ApiError> {
     context.require(Right::Metrics)?;
     let form = context.query();
     let filled = |name: &str| form.has(name).then(|| form.text(name).to_owned());

@@ -1,6 +1,6 @@
 //! Queued messages, and the campaigns that are sending.
 
-use crate::api_client::ApiRefusal;
+use crate::api_client::ApiError;
 use crate::formatting::{capitalize, channel, humanize, pluralize};
 use crate::page_context::Visit;
 use crate::sample::scan;
@@ -21,7 +21,7 @@ use std::time::Duration;
 const SCAN_TIME_MAX: Duration = Duration::from_millis(1_500);
 const SCAN_PAGE_ROWS: i64 = 1_000;
 
-pub async fn show(context: Visit) -> Result<HttpResponse, ApiRefusal> {
+pub async fn show(context: Visit) -> Result<HttpResponse, ApiError> {
     let mut queued: Vec<WaitingDispatch> = Vec::new();
     let (coverage, next_cursor) = scan(SCAN_TIME_MAX, None, async |cursor| {
         let query = WaitingQuery { channel: None, limit: Some(SCAN_PAGE_ROWS), cursor };

@@ -1,6 +1,6 @@
 //! Sending pauses, which the API calls holds.
 
-use crate::api_client::ApiRefusal;
+use crate::api_client::ApiError;
 use crate::form::Form;
 use crate::formatting::{channel, humanize};
 use crate::layout::MenuItem;
@@ -17,51 +17,51 @@ use playbook::base::hold::{Hold, HoldScope};
 
 pub const PATH: &str = "/console/operations/pause";
 
-pub async fn ask(visit: Visit) -> Result<HttpResponse, ApiRefusal> {
-    visit.require(Right::Hold)?;
-    Ok(page(&visit, &visit.query()))
+pub async fn show_form(context: Visit) -> Result<HttpResponse, ApiError> {
+    context.require(Right::Hold)?;
+    Ok(page(&context, &context.query()))
 }
 
-pub async fn pause(visit: Visit, payload: web::Payload) -> Result<HttpResponse, ApiRefusal> {
-    let form = visit.read_form(payload).await?;
+pub async fn pause(context: Visit, payload: web::Payload) -> Result<HttpResponse, ApiError> {
+    let form = context.read_form(payload).await?;
     let (scope, id) = form.text("what").split_once(':').unwrap_or((form.text("what"), ""));
     let reason = form.required("reason").into();
     match serde_json::from_value(scope.into()) {
         Ok(scope) if form.is_valid() => {
-            let (id, by) = ((!id.is_empty()).then(|| id.into()), Some(visit.caller.name().into()));
-            match visit.api.send(Method::POST, "/v1/holds", &HoldBody { scope, id, reason, by }).await {
-                Ok(()) => return Ok(visit.done(&origin(&form), "The pause is in effect.")),
-                Err(why) => form.add_api_error(&why, &[("reason", "reason")]),
+            let (id, by) = ((!id.is_empty()).then(|| id.into()), Some(context.caller.name().into()));
+            match context.api.send(Method::POST, "/v1/holds", &HoldBody { scope, id, reason, by }).await {
+                Ok(()) => return Ok(context.done(&return_path(&form), "The pause is in effect.")),
+                Err(error) => form.add_api_error(&error, &[("reason", "reason")]),
             }
         }
         Ok(_) => {}
         Err(_) => form.fail("what", "Choose what to pause."),
     }
-    Ok(page(&visit, &form))
+    Ok(page(&context, &form))
 }
 
-pub async fn resume(visit: Visit, payload: web::Payload) -> Result<HttpResponse, ApiRefusal> {
-    let form = visit.read_form(payload).await?;
-    visit.api.send(Method::DELETE, &format!("/v1/holds/{}", encode(form.text("hold"))), &()).await?;
-    Ok(visit.done(&origin(&form), "Sending has resumed."))
+pub async fn resume(context: Visit, payload: web::Payload) -> Result<HttpResponse, ApiError> {
+    let form = context.read_form(payload).await?;
+    context.api.send(Method::DELETE, &format!("/v1/holds/{}", encode(form.text("hold"))), &()).await?;
+    Ok(context.done(&return_path(&form), "Sending has resumed."))
 }
 
-/// The pause of this journey alone.
-pub fn of_journey(visit: &Visit, id: &str) -> Option<Hold> {
-    let holds = visit.core.node.holds();
+/// The hold on this particular journey, if any.
+pub fn journey_hold(context: &Visit, id: &str) -> Option<Hold> {
+    let holds = context.core.node.holds();
     holds.iter().find(|hold| hold.scope == HoldScope::Journey && *hold.subject == *id).cloned()
 }
 
-/// Pauses or resumes a journey, and returns to its page.
-pub fn journey_button(visit: &Visit, id: &str) -> Markup {
-    match of_journey(visit, id) {
-        Some(hold) if visit.may(Right::Release) => visit.button(
+/// A button that pauses or resumes a journey, and then returns to its page.
+pub fn journey_button(context: &Visit, id: &str) -> Markup {
+    match journey_hold(context, id) {
+        Some(hold) if context.may(Right::Release) => context.button(
             "/console/operations/resume",
             "Resume",
             "",
             &[("hold", hold.id().as_str()), ("journey", id)],
         ),
-        None if visit.may(Right::Hold) => {
+        None if context.may(Right::Hold) => {
             ui::link_button(&format!("{PATH}?what=journey:{0}&journey={0}", encode(id)), "Pause", "")
         }
         _ => html! {},
@@ -69,52 +69,52 @@ pub fn journey_button(visit: &Visit, id: &str) -> Markup {
 }
 
 /// The pauses in effect.
-pub fn list(visit: &Visit, holds: &HoldsAnswer) -> Markup {
+pub fn list(context: &Visit, holds: &HoldsAnswer) -> Markup {
     html! {
-        @if holds.holds.is_empty() && !visit.may(Right::Operate) { (ui::notice(Tone::Good, "Sending is not paused.")) }
+        @if holds.holds.is_empty() && !context.may(Right::Operate) { (ui::notice(Tone::Good, "Sending is not paused.")) }
         @for hold in &holds.holds {
             @let (tone, state) = if hold.scope == "experiment" { (Tone::Neutral, " is stopped") } else { (Tone::Warn, " is paused") };
             (ui::notice(tone, html! { div.row {
                 span {
-                    strong { (subject(&hold.scope, hold.id.as_deref().unwrap_or_default())) (state) }
-                    " since " (visit.formatter.timestamp(hold.at)) " by " bdi { (hold.by) } ": " bdi { (hold.reason) }
+                    strong { (describe_scope(&hold.scope, hold.id.as_deref().unwrap_or_default())) (state) }
+                    " since " (context.formatter.timestamp(hold.at)) " by " bdi { (hold.by) } ": " bdi { (hold.reason) }
                 }
-                @if visit.may(Right::Release) {
-                    (visit.button("/console/operations/resume", "Resume", "small", &[("hold", hold.hold.as_str())]))
+                @if context.may(Right::Release) {
+                    (context.button("/console/operations/resume", "Resume", "small", &[("hold", hold.hold.as_str())]))
                 }
             } }))
         }
     }
 }
 
-fn page(visit: &Visit, form: &Form) -> HttpResponse {
+fn page(context: &Visit, form: &Form) -> HttpResponse {
     let mut scopes = vec![("all", "")];
-    if let Some(playbook) = visit.formatter.playbook() {
+    if let Some(playbook) = context.formatter.playbook() {
         scopes.extend(playbook.adapters().map(|(id, _)| ("channel", id)));
         scopes.extend(playbook.calendar.iter().map(|entry| ("campaign", &*entry.id)));
         scopes.extend(playbook.journeys.iter().map(|journey| ("journey", &*journey.id)));
     }
-    let options = scopes.iter().map(|(scope, id)| (format!("{scope}:{id}"), subject(scope, id)));
-    let about = "Takes effect at once. Messages that a gateway already has can't be recalled.";
+    let options = scopes.iter().map(|(scope, id)| (format!("{scope}:{id}"), describe_scope(scope, id)));
+    let description = "Takes effect at once. Messages that a gateway already has can't be recalled.";
     let body = html! {
-        (Header::new("Pause sending").back("Operations", super::PATH).about(about))
+        (Header::new("Pause sending").back("Operations", super::PATH).about(description))
         form.card.narrow method="post" action=(PATH) {
-            (visit.form_fields()) (form.errors())
+            (context.form_fields()) (form.errors())
             input type="hidden" name="journey" value=(form.text("journey"));
             (form.field("what", "What to pause").select(options))
             (form.field("reason", "Reason").hint("Shown to the publisher or operator who resumes sending.").required().text())
-            div.actions { button.primary.danger { "Pause sending" } (ui::link_button(&origin(form), "Cancel", "")) }
+            div.actions { button.primary.danger { "Pause sending" } (ui::link_button(&return_path(form), "Cancel", "")) }
         }
     };
-    visit.form_page("Pause sending", MenuItem::Operations, &body, form)
+    context.form_page("Pause sending", MenuItem::Operations, &body, form)
 }
 
 /// The page from which the form was opened.
-fn origin(form: &Form) -> String {
+fn return_path(form: &Form) -> String {
     if form.has("journey") { journey_path(form.text("journey")) } else { super::PATH.to_owned() }
 }
 
-fn subject(scope: &str, id: &str) -> String {
+fn describe_scope(scope: &str, id: &str) -> String {
     match scope {
         "all" => "All sending".to_owned(),
         "marketing" => "All marketing".to_owned(),

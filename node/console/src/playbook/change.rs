@@ -1,10 +1,10 @@
-//! The one way in which a page changes the playbook: it describes the change as edits, and this module reviews it,
-//! saves it to a draft or publishes it.
+//! The single path by which pages change the playbook. A page describes its change as edits, and this module reviews them, saves them to a
+//! draft or publishes them.
 //!
 //! The review page keeps no state. Its buttons post the page's own form again, with another value in the field `do`.
 
 use super::{drafts, impact, review, versions, working_draft};
-use crate::api_client::ApiRefusal;
+use crate::api_client::ApiError;
 use crate::form::Form;
 use crate::formatting::capitalize;
 use crate::layout::{MenuItem, redirect_to};
@@ -27,34 +27,34 @@ use node_web::error::Problem;
 use node_web::request::percent_decoded;
 use serde_json::Value as Json;
 
-/// The field with the version that a form was filled in for.
+/// The form field that holds the base version.
 const BASE: &str = "began_from";
 
-/// What a page wants to change.
+/// A change that a page requests.
 pub(crate) struct Change {
     /// For the review and the list of versions: `Create offer Weekend 10 GB`.
     pub(crate) summary: String,
     pub(crate) edits: Vec<ItemEdit>,
-    /// The page that follows publishing.
-    pub(crate) done: String,
+    /// The page to redirect to after publishing.
+    pub(crate) success_path: String,
 }
 
 /// A change that its author has to correct.
-pub(crate) struct Rejected(pub(super) ApiRefusal);
+pub(crate) struct Rejected(pub(super) ApiError);
 
 impl Rejected {
-    pub(crate) fn refusal(&self) -> &ApiRefusal {
+    pub(crate) fn error(&self) -> &ApiError {
         &self.0
     }
 
     pub(crate) fn code(&self) -> &str {
-        &self.0.answer.code
+        &self.0.problem.code
     }
 
     /// The first error at or below a path such as `audiences.young.match`.
-    pub(crate) fn at(&self, path: &str) -> Option<String> {
+    pub(crate) fn error_at(&self, path: &str) -> Option<String> {
         self.errors()
-            .find(|error| error.path.as_deref().is_some_and(|own| is_within(own, path)))
+            .find(|error| error.path.as_deref().is_some_and(|error_path| is_within(error_path, path)))
             .map(describe)
     }
 
@@ -67,12 +67,12 @@ impl Rejected {
             form.fail(field.unwrap_or_default(), describe(error));
         }
         if form.is_valid() {
-            form.add_api_error(self.refusal(), &[]);
+            form.add_api_error(self.error(), &[]);
         }
     }
 
     fn errors(&self) -> impl Iterator<Item = &MistakeAnswer> {
-        self.0.answer.mistakes.iter().filter(|one| &*one.severity == "error")
+        self.0.problem.mistakes.iter().filter(|diagnostic| &*diagnostic.severity == "error")
     }
 }
 
@@ -84,27 +84,27 @@ fn describe(diagnostic: &MistakeAnswer) -> String {
     format!("{}. {}", capitalize(&diagnostic.what), capitalize(&diagnostic.fix))
 }
 
-pub(super) fn active_id(visit: &Visit) -> String {
-    visit
+pub(super) fn active_id(context: &Visit) -> String {
+    context
         .core
         .node
         .playbook()
         .map_or_else(|| "active".to_owned(), |active| authored_id(&active.playbook.id).to_owned())
 }
 
-fn base(visit: &Visit, form: Option<&Form>) -> String {
+fn base(context: &Visit, form: Option<&Form>) -> String {
     form.map(|form| form.text(BASE))
         .filter(|id| !id.is_empty())
-        .map_or_else(|| version_to_edit(visit), str::to_owned)
+        .map_or_else(|| version_to_edit(context), str::to_owned)
 }
 
 /// The version that a new form shows. A draft that is behind the active playbook has outdated copies of the items that it does not edit.
-fn version_to_edit(visit: &Visit) -> String {
-    let (active, copied) = (active_id(visit), visit.query().text("from").to_owned());
-    let id = visit.request.match_info().get("id").and_then(percent_decoded).unwrap_or(copied);
-    let section = visit.request.match_info().get("section").unwrap_or_default();
+fn version_to_edit(context: &Visit) -> String {
+    let (active, copied) = (active_id(context), context.query().text("from").to_owned());
+    let id = context.request.match_info().get("id").and_then(percent_decoded).unwrap_or(copied);
+    let section = context.request.match_info().get("section").unwrap_or_default();
     let is_about_item = |edit: &ItemEdit| edit.id == id || edit.id == section;
-    match working_draft::get(visit) {
+    match working_draft::get(context) {
         Some(draft) if draft.base == active || id.is_empty() || draft.edits.iter().any(is_about_item) => {
             draft.version.clone()
         }
@@ -112,20 +112,20 @@ fn version_to_edit(visit: &Visit) -> String {
     }
 }
 
-/// Belongs into every form that changes the playbook, so that it can't overwrite what somebody else changes meanwhile.
-pub(crate) fn base_field(visit: &Visit, form: Option<&Form>) -> Markup {
-    html! { input type="hidden" name=(BASE) value=(base(visit, form)); }
+/// A hidden field with the base version. Every form that changes the playbook needs it, so that it can't overwrite concurrent changes.
+pub(crate) fn base_field(context: &Visit, form: Option<&Form>) -> Markup {
+    html! { input type="hidden" name=(BASE) value=(base(context, form)); }
 }
 
-/// An item as its file has it in the version that the form was filled in for.
+/// Loads an item's source from the form's base version.
 pub(crate) async fn item(
-    visit: &Visit,
+    context: &Visit,
     form: Option<&Form>,
     section: &str,
     id: &str,
-) -> Result<Json, ApiRefusal> {
-    let path = format!("/v1/playbooks/{}/items/{section}/{}", encode(&base(visit, form)), encode(id));
-    Ok(visit.api.get::<ItemAnswer>(&path).await?.item)
+) -> Result<Json, ApiError> {
+    let path = format!("/v1/playbooks/{}/items/{section}/{}", encode(&base(context, form)), encode(id));
+    Ok(context.api.get::<ItemAnswer>(&path).await?.item)
 }
 
 /// Whether the form was sent for [`submit`], and not by one of the page's own buttons.
@@ -133,130 +133,140 @@ pub(crate) fn is_submitted(form: &Form) -> bool {
     matches!(form.text("do"), "review" | "publish" | "submit" | "draft" | "patch")
 }
 
-/// Reviews, submits or publishes a change, as the form's button says.
+/// Reviews, submits or publishes a change, depending on the pressed button.
 pub(crate) async fn submit(
-    visit: &Visit,
+    context: &Visit,
     form: &Form,
     change: Change,
-) -> Result<Result<HttpResponse, Rejected>, ApiRefusal> {
+) -> Result<Result<HttpResponse, Rejected>, ApiError> {
     let mut summary = change.summary.replace(char::is_control, " ");
     summary.truncate(summary.floor_char_boundary(SUMMARY_BYTES_MAX));
-    match Box::pin(send(visit, form, Change { summary, ..change })).await {
-        Err(why) if why.status.is_client_error() && !why.is_forbidden() => Ok(Err(Rejected(why))),
-        sent => sent.map(Ok),
+    match Box::pin(send(context, form, Change { summary, ..change })).await {
+        Err(error) if error.status.is_client_error() && !error.is_forbidden() => Ok(Err(Rejected(error))),
+        result => result.map(Ok),
     }
 }
 
-async fn send(visit: &Visit, form: &Form, change: Change) -> Result<HttpResponse, ApiRefusal> {
-    let (action, Change { summary, edits, done }) = (form.text("do"), change);
-    let began_from = Some(base(visit, Some(form)));
+async fn send(context: &Visit, form: &Form, change: Change) -> Result<HttpResponse, ApiError> {
+    let (action, Change { summary, edits, success_path }) = (form.text("do"), change);
+    let base_id = Some(base(context, Some(form)));
     if matches!(action, "draft" | "submit") {
-        // A new draft takes the form's key as its id, so that a second click creates no second one.
-        let named = [form.text("draft_id"), form.idempotency_key()].into_iter().find(|id| !id.is_empty());
-        let id =
-            named.map_or_else(new_secret, |id| Ok(id.to_owned())).map_err(|why| ApiRefusal::ours(&why))?;
+        // A new draft takes the form's idempotency key as its id, so that a double click creates only one draft.
+        let chosen_id = [form.text("draft_id"), form.idempotency_key()].into_iter().find(|id| !id.is_empty());
+        let id = chosen_id
+            .map_or_else(new_secret, |id| Ok(id.to_owned()))
+            .map_err(|error| ApiError::internal(&error))?;
         let name = if form.has("draft_name") { form.text("draft_name").to_owned() } else { summary };
-        let edit = DraftEdit { name: (!form.has("draft_id")).then_some(name), edits, began_from };
-        visit.api.send(Method::POST, &drafts::api_path(&id, "/edits"), &edit).await?;
+        let edit = DraftEdit { name: (!form.has("draft_id")).then_some(name), edits, began_from: base_id };
+        context.api.send(Method::POST, &drafts::api_path(&id, "/edits"), &edit).await?;
         if action == "draft" {
-            return Ok(visit.done(&drafts::path(&id), "Saved. Nothing changes until the draft is published."));
+            return Ok(
+                context.done(&drafts::path(&id), "Saved. Nothing changes until the draft is published.")
+            );
         }
-        visit.api.send(Method::POST, &drafts::api_path(&id, "/submit"), &()).await?;
+        context.api.send(Method::POST, &drafts::api_path(&id, "/submit"), &()).await?;
         return Ok(
-            visit.done(&drafts::path(&id), "Submitted for review. Nothing changes until it is published.")
+            context.done(&drafts::path(&id), "Submitted for review. Nothing changes until it is published.")
         );
     }
-    let edit =
-        PlaybookEdit { edits, began_from, summary: Some(summary.clone()), activate: action == "publish" };
+    let edit = PlaybookEdit {
+        edits,
+        began_from: base_id,
+        summary: Some(summary.clone()),
+        activate: action == "publish",
+    };
     if edit.activate {
-        visit.api.send(Method::POST, "/v1/playbooks/edits", &edit).await?;
-        return Ok(visit.done(&done, &format!("Published: {summary}")));
+        context.api.send(Method::POST, "/v1/playbooks/edits", &edit).await?;
+        return Ok(context.done(&success_path, &format!("Published: {summary}")));
     }
-    let query = CheckQuery { draft: working_draft::get(visit).map(|draft| draft.id.clone()) };
-    let mut answer: EditAnswer =
-        visit.api.post(&with_query("/v1/playbooks/edits/check", &query), &edit).await?;
-    answer.items.retain(|item| working_draft::touches(&edit.edits, &item.section, &item.id));
+    let query = CheckQuery { draft: working_draft::get(context).map(|draft| draft.id.clone()) };
+    let mut checked: EditAnswer =
+        context.api.post(&with_query("/v1/playbooks/edits/check", &query), &edit).await?;
+    checked.items.retain(|item| working_draft::touches(&edit.edits, &item.section, &item.id));
     if action == "patch" {
-        return Ok(versions::file("playbook-change", &answer.patch));
+        return Ok(versions::file("playbook-change", &checked.patch));
     }
-    if answer.items.is_empty() {
+    if checked.items.is_empty() {
         return Err(Problem::bad_request("bad_request", "nothing has been changed yet").into());
     }
     // The review does not show another draft's version of an item.
-    let mut open = drafts::load(visit).await?;
-    open.retain(|draft| {
-        let overlaps =
-            draft.edits.iter().any(|own| working_draft::touches(&edit.edits, &own.section, &own.id));
+    let mut open_drafts = drafts::load(context).await?;
+    open_drafts.retain(|draft| {
+        let overlaps = draft
+            .edits
+            .iter()
+            .any(|draft_edit| working_draft::touches(&edit.edits, &draft_edit.section, &draft_edit.id));
         draft.state != DraftState::Scheduled && !overlaps
     });
-    Ok(review_page(visit, form, &summary, &answer, &open))
+    Ok(review_page(context, form, &summary, &checked, &open_drafts))
 }
 
-/// The same for a button without a form to go back to.
+/// Like [`submit`], but turns a rejection into an error page. For buttons without a form to return to.
 pub(crate) async fn submit_or_fail(
-    visit: &Visit,
+    context: &Visit,
     form: &Form,
     change: Change,
-) -> Result<HttpResponse, ApiRefusal> {
+) -> Result<HttpResponse, ApiError> {
     if form.text("do") == "edit" {
-        return Ok(redirect_to(&change.done));
+        return Ok(redirect_to(&change.success_path));
     }
-    submit(visit, form, change).await?.map_err(|rejected| {
-        let mut refusal = rejected.0.clone();
+    submit(context, form, change).await?.map_err(|rejected| {
+        let mut api_error = rejected.0.clone();
         if let Some(error) = rejected.errors().next() {
-            refusal.answer.detail = describe(error);
+            api_error.problem.detail = describe(error);
         }
-        refusal
+        api_error
     })
 }
 
 fn review_page(
-    visit: &Visit,
+    context: &Visit,
     form: &Form,
     summary: &str,
-    answer: &EditAnswer,
-    open: &[DraftAnswer],
+    checked: &EditAnswer,
+    open_drafts: &[DraftAnswer],
 ) -> HttpResponse {
-    let choices = [("", "A new draft")].into_iter().chain(open.iter().map(|one| (&*one.id, &*one.name)));
-    let may_publish = visit.may(Right::Publish) && answer.playbook.approvals_missing == 0;
-    let advice = answer.playbook.warnings.iter().filter(|warning| warning.path.is_some());
-    let advice = Vec::from_iter(advice.map(describe));
+    let choices =
+        [("", "A new draft")].into_iter().chain(open_drafts.iter().map(|draft| (&*draft.id, &*draft.name)));
+    let may_publish = context.may(Right::Publish) && checked.playbook.approvals_missing == 0;
+    let item_warnings = checked.playbook.warnings.iter().filter(|warning| warning.path.is_some());
+    let item_warnings = Vec::from_iter(item_warnings.map(describe));
     let is_stale_text = |path: &String| !path.starts_with("value.") && !path.starts_with("texts.");
     let can_fix =
-        form.has("price") && answer.items.iter().flat_map(|item| &item.old_price_in).any(is_stale_text);
+        form.has("price") && checked.items.iter().flat_map(|item| &item.old_price_in).any(is_stale_text);
     let body = html! {
         (Header::new("Review").about(html! { bdi { (summary) } ". Nothing has changed yet." }))
-        form method="post" action=(visit.request.uri().path_and_query().map_or("", |own| own.as_str())) {
-            (visit.form_fields())
+        form method="post" action=(context.request.uri().path_and_query().map_or("", |target| target.as_str())) {
+            (context.form_fields())
             // The Enter key presses the first button, which must not publish.
             button hidden name="do" value="draft" { "Keep" }
             (form.hidden(&["do", "checked", "draft_id", "draft_name", BASE]))
-            (base_field(visit, Some(form)))
-            (used_by::breaks(&answer.playbook.breaks))
-            (review::warnings(visit, &answer.items, html! {
+            (base_field(context, Some(form)))
+            (used_by::breaks(&checked.playbook.breaks))
+            (review::warnings(context, &checked.items, html! {
                 @if can_fix {
                     button.small name="do" value="placeholder" formnovalidate {
                         "Use the price placeholder in these texts"
                     }
                 }
             }))
-            @if !advice.is_empty() {
+            @if !item_warnings.is_empty() {
                 (ui::notice(Tone::Info, html! {
-                    strong { "Worth a look" } ul { @for one in &advice { li { (one) } } }
+                    strong { "Worth a look" } ul { @for warning in &item_warnings { li { (warning) } } }
                 }))
             }
-            (review::changes(visit, &answer.items))
-            @if let Some(found) = &answer.impact { (impact::section(visit, found)) }
-            (review::patch(&answer.patch))
-            (review::acknowledgement(&answer.items))
-            @if answer.playbook.approvals_missing > 0 {
+            (review::changes(context, &checked.items))
+            @if let Some(estimate) = &checked.impact { (impact::section(context, estimate)) }
+            (review::patch(&checked.patch))
+            (review::acknowledgement(&checked.items))
+            @if checked.playbook.approvals_missing > 0 {
                 p.quiet { "Somebody else has to approve this change before it is published." }
             }
-            @let working = working_draft::get(visit);
+            @let working = working_draft::get(context);
             @if let Some(draft) = &working { input type="hidden" name="draft_id" value=(draft.id); } @else {
                 (ui::card("", html! {
                     div.fields.draft-choice {
-                        @if !open.is_empty() { (form.field("draft_id", "Save or submit in").select(choices)) }
+                        @if !open_drafts.is_empty() { (form.field("draft_id", "Save or submit in").select(choices)) }
                         (form.field("draft_name", "Draft name").placeholder(summary)
                             .hint("A draft collects changes, to publish them together or at a set time.").text())
                     }
@@ -273,7 +283,7 @@ fn review_page(
             }
         }
     };
-    let place = match visit.request.path().split('/').nth(2).unwrap_or_default() {
+    let menu_item = match context.request.path().split('/').nth(2).unwrap_or_default() {
         "offers" => MenuItem::Offers,
         "journeys" => MenuItem::Journeys,
         "audiences" => MenuItem::Audiences,
@@ -281,5 +291,5 @@ fn review_page(
         "approvals" => MenuItem::Approvals,
         _ => MenuItem::Settings,
     };
-    visit.page("Review", place, &body)
+    context.page("Review", menu_item, &body)
 }

@@ -20,17 +20,17 @@ const FORMATS: [(&str, &str); 3] = [("blocks", "Blocks"), ("html", "Pasted HTML"
 const LAYOUT_KEYS: [&str; 4] = ["layout", "logo", "footer", "unsubscribe_label"];
 const BUILT_IN_LAYOUT: &str = "builtin";
 
-/// Which message a composer edits.
+/// Identifies the message that a composer edits.
 pub(crate) struct Slot<'a> {
-    /// The start of its fields' names.
+    /// The prefix of the field names.
     pub name: String,
     pub channel: &'a str,
-    /// The start of its labels, on a page with several channels.
+    /// The prefix of the labels, on a page with several channels.
     pub prefix: &'a str,
     /// The name of a translation's language; empty for the original.
     pub language: String,
     pub content: &'a Json,
-    /// A new translation gets the same fields.
+    /// The untranslated content, from which a new translation takes its fields.
     pub original: &'a Json,
 }
 
@@ -46,13 +46,14 @@ pub(crate) struct Composer {
 }
 
 impl Composer {
-    /// Fills in what the form does not have yet.
-    pub(crate) fn open(playbook: &Playbook, slot: Slot<'_>, form: &mut Form) -> Composer {
-        let model = if slot.content.is_null() { slot.original } else { slot.content };
-        let medium = Medium::of(playbook, slot.channel, model);
-        let inputs = Vec::from_iter(keys(medium, model).into_iter().map(|key| input(playbook, &slot, key)));
+    /// Creates a composer, and prefills the fields that the form lacks.
+    pub(crate) fn new(playbook: &Playbook, slot: Slot<'_>, form: &mut Form) -> Composer {
+        let template = if slot.content.is_null() { slot.original } else { slot.content };
+        let medium = Medium::detect(playbook, slot.channel, template);
+        let inputs =
+            Vec::from_iter(keys(medium, template).into_iter().map(|key| input(playbook, &slot, key)));
         inputs.iter().for_each(|input| input.prefill(form));
-        let format = (medium == Medium::Mail && !model.is_string()).then(|| format_of(model));
+        let format = (medium == Medium::Mail && !template.is_string()).then(|| format_of(template));
         let (channel, before) = (slot.channel.to_owned(), slot.content.clone());
         let composer =
             Composer { name: slot.name, channel, language: slot.language, medium, before, inputs, format };
@@ -63,7 +64,7 @@ impl Composer {
         composer
     }
 
-    /// The message as the form has it; null if it is empty.
+    /// The message with the form's changes; null if it is empty.
     pub(crate) fn content(&self, form: &Form) -> Json {
         let (mut content, format) = (self.before.clone(), form.text(&self.format_field()));
         for input in &self.inputs {
@@ -132,7 +133,7 @@ impl Composer {
     fn formats_of(&self, input: &Input) -> Option<&'static str> {
         match (key(input), self.format?) {
             ("html", _) => Some("html"),
-            // A text beside the HTML replaces the generated one.
+            // An explicit plain-text body overrides the one generated from the HTML.
             (key @ ("text" | "body"), "html" | "blocks") if has_text(&self.before[key]) => None,
             ("text" | "body", _) => Some("plain"),
             (key, _) => (key == "preheader" || LAYOUT_KEYS.contains(&key)).then_some("blocks html"),
@@ -158,19 +159,20 @@ fn format_of(mail: &Json) -> &'static str {
     }
 }
 
-/// The medium's usual keys, then the content's own. `None` is a content that is only a text.
+/// The medium's standard keys, then any others in the content. `None` stands for content that is a bare string.
 fn keys(medium: Medium, content: &Json) -> Vec<Option<&str>> {
     if content.is_string() {
         return vec![None];
     }
-    let body =
-        |usual| [usual, "text", "body"].into_iter().find(|key| content[*key].is_string()).unwrap_or(usual);
+    let body = |default_key| {
+        [default_key, "text", "body"].into_iter().find(|key| content[*key].is_string()).unwrap_or(default_key)
+    };
     let mut keys = match medium {
         Medium::Sms => vec![body("text")],
         Medium::Push => vec!["title", body("text")],
         Medium::Card => vec!["title", body("body"), "image", "button"],
         Medium::Mail => [["subject", "preheader", body("body"), "html"], LAYOUT_KEYS].concat(),
-        Medium::Speech(usual) => vec![body(usual)],
+        Medium::Speech(default_key) => vec![body(default_key)],
     };
     for key in content.as_object().into_iter().flat_map(serde_json::Map::keys) {
         if !keys.contains(&key.as_str()) {
@@ -182,21 +184,21 @@ fn keys(medium: Medium, content: &Json) -> Vec<Option<&str>> {
 }
 
 fn input(playbook: &Playbook, slot: &Slot<'_>, key: Option<&str>) -> Input {
-    let word = key.unwrap_or("text");
-    let (label, hint, kind) = match word {
-        "title" | "subject" | "button" | "link" | "url" => (word, "", Kind::Text),
-        "preheader" => (word, "Inboxes show it after the subject.", Kind::Text),
+    let field = key.unwrap_or("text");
+    let (label, hint, kind) = match field {
+        "title" | "subject" | "button" | "link" | "url" => (field, "", Kind::Text),
+        "preheader" => (field, "Inboxes show it after the subject.", Kind::Text),
         "image" => ("image URL", "", Kind::Text),
         "logo" => ("logo URL", "Empty: the layout's.", Kind::Text),
-        "footer" => (word, "Your company and its address. Empty: the layout's.", Kind::Lines),
-        "unsubscribe_label" => (word, "The words of the unsubscribe link.", Kind::Text),
+        "footer" => (field, "Your company and its address. Empty: the layout's.", Kind::Lines),
+        "unsubscribe_label" => (field, "The words of the unsubscribe link.", Kind::Text),
         "html" => ("HTML", "Without a layout, add a link to `{{ unsubscribe_url }}`.", Kind::Lines),
         "layout" => {
-            let own = playbook.layouts.iter().map(|id| (id.to_string(), capitalize(&humanize(id))));
-            let all = own.chain([(BUILT_IN_LAYOUT.to_owned(), "Built-in".to_owned())]).collect();
-            (word, "Not set: the built-in one for blocks, and none for HTML.", Kind::Choice(all))
+            let custom = playbook.layouts.iter().map(|id| (id.to_string(), capitalize(&humanize(id))));
+            let choices = custom.chain([(BUILT_IN_LAYOUT.to_owned(), "Built-in".to_owned())]).collect();
+            (field, "Not set: the built-in one for blocks, and none for HTML.", Kind::Choice(choices))
         }
-        _ => (word, "", Kind::Lines),
+        _ => (field, "", Kind::Lines),
     };
     let mut input = Input::new(slot.content, key.as_slice(), kind);
     input.name = key.map_or_else(|| slot.name.clone(), |key| format!("{}.{key}", slot.name));

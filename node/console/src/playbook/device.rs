@@ -25,7 +25,7 @@ pub(crate) enum Medium {
     Push,
     Card,
     Mail,
-    /// Read out by an agent or a voice portal, usually from this key.
+    /// Read out by an agent or a voice portal. Holds the default content key.
     Speech(&'static str),
 }
 
@@ -37,8 +37,8 @@ pub(crate) enum RemoteImages {
 }
 
 impl Medium {
-    /// A webhook can carry anything, so the channel's name and the content count too.
-    pub(crate) fn of(playbook: &Playbook, channel: &str, content: &Json) -> Medium {
+    /// Infers the medium. A webhook can carry anything, so the channel's name and the content are considered too.
+    pub(crate) fn detect(playbook: &Playbook, channel: &str, content: &Json) -> Medium {
         let adapter = playbook.adapter(channel);
         let is_mail = channel.contains("mail")
             || adapter.is_some_and(|adapter| matches!(adapter.destination, Some(Destination::Smtp(_))));
@@ -65,9 +65,9 @@ pub(super) async fn empty_frame(images: web::Path<String>) -> HttpResponse {
     response
 }
 
-/// Fields that the device has no place for are listed below it.
-pub(crate) fn show(visit: &Visit, channel: &str, content: &Json, images: RemoteImages) -> Markup {
-    let Some(playbook) = visit.formatter.playbook() else { return html! {} };
+/// Renders a message preview. Fields that the device does not display are listed below it.
+pub(crate) fn show(context: &Visit, channel: &str, content: &Json, images: RemoteImages) -> Markup {
+    let Some(playbook) = context.formatter.playbook() else { return html! {} };
     let sender = match playbook.adapter(channel).and_then(|adapter| adapter.destination.as_ref()) {
         Some(Destination::Smpp(smpp)) => &*smpp.sender,
         Some(Destination::Smtp(smtp)) if smtp.from.name.is_empty() => &*smtp.from.address,
@@ -87,7 +87,7 @@ pub(crate) fn show(visit: &Visit, channel: &str, content: &Json, images: RemoteI
             }
         }
     };
-    let device = match Medium::of(playbook, channel, content) {
+    let device = match Medium::detect(playbook, channel, content) {
         Medium::Sms => {
             let coding = playbook
                 .sms_alphabet(channel)
@@ -131,15 +131,15 @@ pub(crate) fn show(visit: &Visit, channel: &str, content: &Json, images: RemoteI
     html! { (device) @for (key, value) in &others { p.note { (capitalize(&humanize(key))) ": " bdi { (plain_text(value)) } } } }
 }
 
-/// The same for a message as its author wrote it. A mail's layout is not known here, so it gets the built-in one.
-pub(crate) fn show_source(visit: &Visit, channel: &str, content: &Json) -> Markup {
+/// Like [`show`], for an unrendered template. A mail's layout is not available here, so the built-in one is used.
+pub(crate) fn show_source(context: &Visit, channel: &str, content: &Json) -> Markup {
     let mail =
         content.get("layout").and_then(|_| with_builtin_layout(&node_api::strict::value(content).ok()?));
-    show(visit, channel, mail.as_ref().map(to_json).as_ref().unwrap_or(content), RemoteImages::Loaded)
+    show(context, channel, mail.as_ref().map(to_json).as_ref().unwrap_or(content), RemoteImages::Loaded)
 }
 
 /// The HTML mails of an item that are new or changed, for reviewers.
-pub(super) fn changed_mails(visit: &Visit, before: &Json, after: &Json) -> Markup {
+pub(super) fn changed_mails(context: &Visit, before: &Json, after: &Json) -> Markup {
     if before == after {
         return html! {};
     }
@@ -148,11 +148,11 @@ pub(super) fn changed_mails(visit: &Visit, before: &Json, after: &Json) -> Marku
             details.card {
                 summary { "Preview of the e-mail “" bdi { (plain_text(&after["subject"])) } "”" }
                 @if after.get("layout").is_some_and(|id| id != "builtin") { p.note { "Shown in the built-in layout." } }
-                (show_source(visit, "email", after))
+                (show_source(context, "email", after))
             }
         } @else {
-            @for (key, inner) in after.as_object().into_iter().flatten() { (changed_mails(visit, &before[key], inner)) }
-            @for (at, inner) in after.as_array().into_iter().flatten().enumerate() { (changed_mails(visit, &before[at], inner)) }
+            @for (key, inner) in after.as_object().into_iter().flatten() { (changed_mails(context, &before[key], inner)) }
+            @for (index, inner) in after.as_array().into_iter().flatten().enumerate() { (changed_mails(context, &before[index], inner)) }
         }
     }
 }

@@ -1,7 +1,7 @@
 //! Drafts: their list, and a draft's page, where it is reviewed, submitted, approved, published, scheduled or discarded.
 
 use super::{approvals, impact, review, working_draft};
-use crate::api_client::ApiRefusal;
+use crate::api_client::ApiError;
 use crate::form::Form;
 use crate::formatting::{capitalize, pluralize};
 use crate::layout::{MenuItem, redirect_to};
@@ -28,8 +28,8 @@ pub(super) fn api_path(id: &str, rest: &str) -> String {
     format!("/v1/drafts/{}{rest}", encode(id))
 }
 
-pub(super) async fn load(visit: &Visit) -> Result<Vec<DraftAnswer>, ApiRefusal> {
-    Ok(visit.api.get::<DraftsAnswer>("/v1/drafts").await?.drafts)
+pub(super) async fn load(context: &Visit) -> Result<Vec<DraftAnswer>, ApiError> {
+    Ok(context.api.get::<DraftsAnswer>("/v1/drafts").await?.drafts)
 }
 
 pub(super) fn status(draft: &DraftAnswer) -> (&'static str, Tone) {
@@ -48,17 +48,17 @@ pub(super) fn status(draft: &DraftAnswer) -> (&'static str, Tone) {
 }
 
 /// `GET /console/drafts`
-pub(super) async fn list(visit: Visit) -> Result<HttpResponse, ApiRefusal> {
-    let drafts = load(&visit).await?;
+pub(super) async fn list(context: Visit) -> Result<HttpResponse, ApiError> {
+    let drafts = load(&context).await?;
     let table = Table::new("drafts", &drafts)
         .search("Search drafts")
-        .column("Draft", |one| {
-            Cell::link(&one.name, path(&one.id)).note(pluralize(one.edits.len() as u64, "change"))
+        .column("Draft", |draft| {
+            Cell::link(&draft.name, path(&draft.id)).note(pluralize(draft.edits.len() as u64, "change"))
         })
         .status("Status", status)
-        .column("Authors", |one| Cell::text(one.authors.join(", ")))
-        .column("Updated", |one| Cell::time(&visit.formatter, one.updated_at))
-        .column("Scheduled for", |one| Cell::time(&visit.formatter, one.scheduled_at))
+        .column("Authors", |draft| Cell::text(draft.authors.join(", ")))
+        .column("Updated", |draft| Cell::time(&context.formatter, draft.updated_at))
+        .column("Scheduled for", |draft| Cell::time(&context.formatter, draft.scheduled_at))
         .empty(ui::empty(
             "No drafts",
             "Edit an offer, a journey or an audience, and choose “Save as draft”.",
@@ -66,42 +66,45 @@ pub(super) async fn list(visit: Visit) -> Result<HttpResponse, ApiRefusal> {
         ));
     let header =
         Header::new("Drafts").about("Changes that are collected under a name and published together.");
-    Ok(visit.page("Drafts", MenuItem::Drafts, &html! { (header) (table.show(&visit)) }))
+    Ok(context.page("Drafts", MenuItem::Drafts, &html! { (header) (table.show(&context)) }))
 }
 
 /// `GET /console/drafts/id/{id}`
-pub(super) async fn show(visit: Visit, id: web::Path<String>) -> Result<HttpResponse, ApiRefusal> {
-    Box::pin(page(&visit, &id, &Form::default())).await
+pub(super) async fn show(context: Visit, id: web::Path<String>) -> Result<HttpResponse, ApiError> {
+    Box::pin(page(&context, &id, &Form::default())).await
 }
 
-/// `POST` to the same address.
-pub(super) async fn act(
-    visit: Visit,
+/// `POST /console/drafts/id/{id}`
+pub(super) async fn handle_action(
+    context: Visit,
     id: web::Path<String>,
     payload: web::Payload,
-) -> Result<HttpResponse, ApiRefusal> {
-    let (form, own, list) = (visit.read_form(payload).await?, path(&id), format!("{CONSOLE_PREFIX}/drafts"));
+) -> Result<HttpResponse, ApiError> {
+    let (form, draft_path, list) =
+        (context.read_form(payload).await?, path(&id), format!("{CONSOLE_PREFIX}/drafts"));
     let (action, version) = (form.text("do"), encode(form.text("version")));
     let (section, item) = (form.text("section"), form.text("item"));
     let mut calls = Vec::new();
     if form.has("approve") {
         calls.push((Method::POST, format!("/v1/playbooks/{version}/approve")));
     }
-    let publish = |at: Option<&str>| {
-        let query =
-            PublishQuery { at: at.map(str::to_owned), version: Some(form.text("version").to_owned()) };
+    let publish = |publish_at: Option<&str>| {
+        let query = PublishQuery {
+            at: publish_at.map(str::to_owned),
+            version: Some(form.text("version").to_owned()),
+        };
         (Method::POST, with_query(&api_path(&id, "/publish"), &query))
     };
     let (call, message) = match action {
         "continue" => {
             let editor = editor_path(section, item).unwrap_or_else(|| format!("{CONSOLE_PREFIX}/offers"));
-            return Ok(working_draft::set(&visit, &id, redirect_to(&editor)));
+            return Ok(working_draft::set(&context, &id, redirect_to(&editor)));
         }
-        "leave" => return Ok(working_draft::set(&visit, "", redirect_to(&own))),
+        "leave" => return Ok(working_draft::set(&context, "", redirect_to(&draft_path))),
         "discard" if !form.is_confirmed() => {
             let body = html! { p { "Its changes are lost. Nothing that is published is affected." } };
-            let step = Confirm::danger("Discard this draft?", body, "Discard", &own);
-            return Ok(visit.confirm(&form, MenuItem::Drafts, &step));
+            let step = Confirm::danger("Discard this draft?", body, "Discard", &draft_path);
+            return Ok(context.confirm(&form, MenuItem::Drafts, &step));
         }
         "discard" => (Some((Method::DELETE, api_path(&id, ""))), "The draft was discarded."),
         "remove" => {
@@ -111,8 +114,11 @@ pub(super) async fn act(
         "submit" => (Some((Method::POST, api_path(&id, "/submit"))), "Submitted for review."),
         "publish" => (Some(publish(None)), "The draft was published."),
         "schedule" => {
-            let at = playbook::Timestamp::parse_in(form.required("at"), visit.formatter.now().time_zone());
-            if at.is_some_and(|at| at.ms() <= visit.formatter.now().timestamp().as_millisecond()) {
+            let publish_at =
+                playbook::Timestamp::parse_in(form.required("at"), context.formatter.now().time_zone());
+            if publish_at.is_some_and(|publish_at| {
+                publish_at.ms() <= context.formatter.now().timestamp().as_millisecond()
+            }) {
                 form.fail("at", "Choose a time in the future.");
             }
             (Some(publish(Some(form.text("at")))), "The draft is scheduled.")
@@ -123,24 +129,24 @@ pub(super) async fn act(
         ),
         "reject" => (Some((Method::POST, format!("/v1/playbooks/{version}/reject"))), "Rejected."),
         "approve" => (None, "Approved."),
-        _ => return Ok(redirect_to(&own)),
+        _ => return Ok(redirect_to(&draft_path)),
     };
     let reason = (action == "reject").then(|| RefusalBody { reason: form.required("reason").into() });
     for (method, call) in calls.into_iter().chain(call).take_while(|_| form.is_valid()) {
-        match visit.api.send(method, &call, &reason).await {
-            Err(why) if why.answer.code == "unknown_draft" => {
-                return Ok(visit.done(&list, "This draft has already been published or discarded."));
+        match context.api.send(method, &call, &reason).await {
+            Err(error) if error.problem.code == "unknown_draft" => {
+                return Ok(context.done(&list, "This draft has already been published or discarded."));
             }
-            Err(why) if why.status.is_client_error() && !why.is_forbidden() => {
-                form.add_api_error(&why, &[("reason", "reason")]);
+            Err(error) if error.status.is_client_error() && !error.is_forbidden() => {
+                form.add_api_error(&error, &[("reason", "reason")]);
             }
-            sent => sent?,
+            result => result?,
         }
     }
     Ok(match action {
-        _ if !form.is_valid() => Box::pin(page(&visit, &id, &form)).await?,
-        "publish" | "discard" => visit.done(&list, message),
-        _ => visit.done(&own, message),
+        _ if !form.is_valid() => Box::pin(page(&context, &id, &form)).await?,
+        "publish" | "discard" => context.done(&list, message),
+        _ => context.done(&draft_path, message),
     })
 }
 
@@ -155,30 +161,31 @@ fn editor_path(section: &str, id: &str) -> Option<String> {
     }
 }
 
-async fn page(visit: &Visit, id: &str, form: &Form) -> Result<HttpResponse, ApiRefusal> {
-    let draft: DraftAnswer = visit.api.get(&api_path(id, "")).await?;
+async fn page(context: &Visit, id: &str, form: &Form) -> Result<HttpResponse, ApiError> {
+    let draft: DraftAnswer = context.api.get(&api_path(id, "")).await?;
     let changes = format!("/v1/playbooks/{}/changes?from={}", draft.version, draft.began_from);
-    let ChangesAnswer { items, patch, .. } = visit.api.get(&changes).await?;
+    let ChangesAnswer { items, patch, .. } = context.api.get(&changes).await?;
     // Against a newer active version, the sample would count other people's changes as undone.
-    let is_current = super::change::active_id(visit) == draft.began_from;
-    let affected = match is_current && items.iter().any(ItemChange::has_impact) {
-        true => approvals::affected(visit, &draft.version).await.ok(),
+    let is_current = super::change::active_id(context) == draft.began_from;
+    let impact_estimate = match is_current && items.iter().any(ItemChange::has_impact) {
+        true => approvals::estimate_impact(context, &draft.version).await.ok(),
         false => None,
     };
-    let may_edit = visit.may(Right::Draft) && (draft.state != DraftState::Scheduled || draft.error.is_some());
+    let may_edit =
+        context.may(Right::Draft) && (draft.state != DraftState::Scheduled || draft.error.is_some());
     let button =
-        |label: &str, class: &str, action: &str| visit.button(&path(id), label, class, &[("do", action)]);
+        |label: &str, class: &str, action: &str| context.button(&path(id), label, class, &[("do", action)]);
     let actions = html! {
         @if may_edit {
             (button("Discard", "danger", "discard"))
             (button("Add changes", "", "continue"))
             @if draft.state != DraftState::Submitted {
-                (button("Submit for review", if visit.may(Right::Publish) { "" } else { "primary" }, "submit"))
+                (button("Submit for review", if context.may(Right::Publish) { "" } else { "primary" }, "submit"))
             }
         }
     };
-    let about = html! {
-        (pluralize(draft.edits.len() as u64, "change")) ", updated " (visit.formatter.timestamp(draft.updated_at))
+    let description = html! {
+        (pluralize(draft.edits.len() as u64, "change")) ", updated " (context.formatter.timestamp(draft.updated_at))
         @if !draft.authors.is_empty() { " by " bdi { (draft.authors.join(", ")) } }
         @if !draft.approved_by.is_empty() { ", approved by " bdi { (draft.approved_by.join(", ")) } }
     };
@@ -187,30 +194,30 @@ async fn page(visit: &Visit, id: &str, form: &Form) -> Result<HttpResponse, ApiR
         .back("Drafts", &format!("{CONSOLE_PREFIX}/drafts"))
         .badge(ui::badge(label, tone));
     let body = html! {
-        (header.about(about).actions(actions))
+        (header.about(description).actions(actions))
         (form.errors())
-        (notices(visit, &draft))
+        (notices(context, &draft))
         (used_by::breaks(&draft.breaks))
-        (review::warnings(visit, &items, ""))
+        (review::warnings(context, &items, ""))
         div.columns {
             div {
                 @if items.is_empty() { (ui::card("", ui::empty("No differences", "The playbook already has these changes.", ""))) }
-                (review::changes(visit, &items))
-                @if let Some(found) = &affected { (impact::section(visit, found)) }
+                (review::changes(context, &items))
+                @if let Some(estimate) = &impact_estimate { (impact::section(context, estimate)) }
                 (review::patch(patch.as_deref().unwrap_or_default()))
             }
             div {
                 (ui::card("In this draft", html! {
-                    ul.plain { @for edit in &draft.edits { (entry(visit, &draft, edit, may_edit)) } }
+                    ul.plain { @for edit in &draft.edits { (entry(context, &draft, edit, may_edit)) } }
                 }))
-                @if visit.may(Right::Publish) { (ui::card("Decision", decision(visit, &draft, form, &items))) }
+                @if context.may(Right::Publish) { (ui::card("Decision", decision(context, &draft, form, &items))) }
             }
         }
     };
-    Ok(visit.form_page(&draft.name, MenuItem::Drafts, &body, form))
+    Ok(context.form_page(&draft.name, MenuItem::Drafts, &body, form))
 }
 
-fn notices(visit: &Visit, draft: &DraftAnswer) -> Markup {
+fn notices(context: &Visit, draft: &DraftAnswer) -> Markup {
     html! {
         @if !draft.conflicts.is_empty() {
             (ui::notice(Tone::Warn, html! {
@@ -223,20 +230,25 @@ fn notices(visit: &Visit, draft: &DraftAnswer) -> Markup {
             (ui::notice(Tone::Bad, html! { "Rejected by " bdi { (rejection.who) } ": " bdi { (rejection.reason) } }))
         }
         @if let Some(error) = &draft.error {
-            (ui::notice(Tone::Bad, html! { "It was not published at " (visit.formatter.timestamp(draft.scheduled_at)) ": " (error) }))
-        } @else if let Some(at) = draft.scheduled_at {
+            (ui::notice(Tone::Bad, html! { "It was not published at " (context.formatter.timestamp(draft.scheduled_at)) ": " (error) }))
+        } @else if let Some(publish_at) = draft.scheduled_at {
             (ui::notice(Tone::Info, html! {
-                "It will be published " (visit.formatter.relative_time(at)) " (" (visit.formatter.timestamp(at)) ")"
+                "It will be published " (context.formatter.relative_time(publish_at)) " (" (context.formatter.timestamp(publish_at)) ")"
                 @if draft.approvals_missing > 0 { ", if it is approved by then" } "."
             }))
         }
     }
 }
 
-fn entry(visit: &Visit, draft: &DraftAnswer, edit: &ItemEdit, may_edit: bool) -> Markup {
+fn entry(context: &Visit, draft: &DraftAnswer, edit: &ItemEdit, may_edit: bool) -> Markup {
     let ItemEdit { section, id, item, .. } = edit;
     let button = |label: &str, action: &str| {
-        visit.button(&path(&draft.id), label, "small", &[("do", action), ("section", section), ("item", id)])
+        context.button(
+            &path(&draft.id),
+            label,
+            "small",
+            &[("do", action), ("section", section), ("item", id)],
+        )
     };
     let is_conflict = draft.conflicts.contains(&format!("{section}/{id}"));
     html! {
@@ -256,14 +268,14 @@ fn entry(visit: &Visit, draft: &DraftAnswer, edit: &ItemEdit, may_edit: bool) ->
     }
 }
 
-fn decision(visit: &Visit, draft: &DraftAnswer, form: &Form, items: &[ItemChange]) -> Markup {
+fn decision(context: &Visit, draft: &DraftAnswer, form: &Form, items: &[ItemChange]) -> Markup {
     let has_agreed =
-        draft.authors.iter().chain(&draft.approved_by).any(|name| **name == *visit.caller.name());
+        draft.authors.iter().chain(&draft.approved_by).any(|name| **name == *context.caller.name());
     let approves = draft.approvals_missing > 0 && !has_agreed;
     let is_last = draft.approvals_missing <= usize::from(approves);
     let is_scheduled = draft.state == DraftState::Scheduled;
-    let fields = html! { (visit.form_fields()) input type="hidden" name="version" value=(draft.version); };
-    let zone = format!("Time zone: {}.", visit.formatter.now().time_zone().iana_name().unwrap_or("UTC"));
+    let fields = html! { (context.form_fields()) input type="hidden" name="version" value=(draft.version); };
+    let zone = format!("Time zone: {}.", context.formatter.now().time_zone().iana_name().unwrap_or("UTC"));
     html! {
         @if draft.conflicts.is_empty() {
             form method="post" action=(path(&draft.id)) {

@@ -1,10 +1,10 @@
-//! What the editors of items share: links to them, archiving, and rule fields.
+//! Helpers shared by the item editors: links, archiving, and rule fields.
 
 use super::change::{self, Change};
 use super::inputs;
 use super::review::noun;
-use super::{active, journey_path, offer_path};
-use crate::api_client::ApiRefusal;
+use super::{active_playbook, journey_path, offer_path};
+use crate::api_client::ApiError;
 use crate::form::{self, Form};
 use crate::formatting::capitalize;
 use crate::page_context::Visit;
@@ -19,22 +19,22 @@ use node_web::page_session::CONSOLE_PREFIX;
 use playbook::Timestamp;
 use serde_json::Value as Json;
 
-/// The button that creates a setting, for those who may.
-pub(super) fn new_link(visit: &Visit, section: &str, class: &str) -> Markup {
-    html! { @if visit.may(Right::Draft) { a.button.(class) href={ (CONSOLE_PREFIX) "/settings/new/" (section) } { "New " (noun(section)) } } }
+/// The button that creates a setting, for users who may draft.
+pub(super) fn new_link(context: &Visit, section: &str, class: &str) -> Markup {
+    html! { @if context.may(Right::Draft) { a.button.(class) href={ (CONSOLE_PREFIX) "/settings/new/" (section) } { "New " (noun(section)) } } }
 }
 
 /// The link to an item's editor, for those who may use it.
-pub(crate) fn link(visit: &Visit, section: &str, id: &str) -> Markup {
-    html! { @if visit.may(Right::Draft) { a href={ (CONSOLE_PREFIX) "/settings/edit/" (section) "/" (encode(id)) } { "Edit" } } }
+pub(crate) fn link(context: &Visit, section: &str, id: &str) -> Markup {
+    html! { @if context.may(Right::Draft) { a href={ (CONSOLE_PREFIX) "/settings/edit/" (section) "/" (encode(id)) } { "Edit" } } }
 }
 
 /// Duplicate and Archive, for the menu of an offer or a journey.
-pub(super) fn actions(visit: &Visit, section: &str, id: &str, is_archived: bool) -> Markup {
+pub(super) fn actions(context: &Visit, section: &str, id: &str, is_archived: bool) -> Markup {
     let (action, label) = if is_archived { ("restore", "Restore") } else { ("archive", "Archive") };
     html! {
         a href={ (CONSOLE_PREFIX) "/" (section) "/new?from=" (encode(id)) } { "Duplicate" }
-        (visit.button(&format!("{CONSOLE_PREFIX}/{section}/id/{}/{action}", encode(id)), label, "", &[]))
+        (context.button(&format!("{CONSOLE_PREFIX}/{section}/id/{}/{action}", encode(id)), label, "", &[]))
     }
 }
 
@@ -47,21 +47,21 @@ pub(super) struct ArchivePath {
 
 /// `POST /console/{offers|journeys}/id/{id}/{archive|restore}`. An offer is archived by ending it now, so its reports and references stay.
 pub(super) async fn archive(
-    visit: Visit,
+    context: Visit,
     path: web::Path<ArchivePath>,
     payload: web::Payload,
-) -> Result<HttpResponse, ApiRefusal> {
+) -> Result<HttpResponse, ApiError> {
     let (ArchivePath { section, id, action }, mut form) =
-        (path.into_inner(), visit.read_form(payload).await?);
-    let mut item = change::item(&visit, Some(&form), &section, &id).await?;
-    let now = visit.formatter.now();
+        (path.into_inner(), context.read_form(payload).await?);
+    let mut item = change::item(&context, Some(&form), &section, &id).await?;
+    let now = context.formatter.now();
     if !form.has("at") {
         form.set("at", now.strftime("%Y-%m-%dT%H:%M:%S%:z"));
     }
     let is_archived = action == "archive";
-    let done = if section == "offers" {
-        let begins = active(&visit)?.offer(&id).and_then(|offer| offer.valid.from());
-        if is_archived && begins >= Timestamp::parse(form.text("at")) {
+    let success_path = if section == "offers" {
+        let valid_from = active_playbook(&context)?.offer(&id).and_then(|offer| offer.valid.from());
+        if is_archived && valid_from >= Timestamp::parse(form.text("at")) {
             inputs::set(&mut item, &["valid", "from"], Json::Null);
         }
         inputs::set(&mut item, &["valid", "to"], is_archived.then(|| form.text("at")).into());
@@ -73,7 +73,7 @@ pub(super) async fn archive(
     let summary =
         format!("{} {} {}", capitalize(&action), noun(&section), item["title"].as_str().unwrap_or(&id));
     let edits = vec![ItemEdit::replace(&section, &id, item)];
-    change::submit_or_fail(&visit, &form, Change { summary, edits, done }).await
+    change::submit_or_fail(&context, &form, Change { summary, edits, success_path }).await
 }
 
 /// Writes a builder's rule into the item. A rule that differs only in its line breaks stays as it is written.
@@ -86,11 +86,11 @@ pub(super) fn apply_rule(field: &RuleField, path: &[&str], form: &Form, item: &m
 }
 
 /// The builder for a rule of an item, with the form's input if it has any.
-pub(super) fn rule_field(visit: &Visit, path: &[&str], form: &Form, item: &Json) -> RuleField {
+pub(super) fn rule_field(context: &Visit, path: &[&str], form: &Form, item: &Json) -> RuleField {
     let name = path.join("-");
     match form.has(form::TOKEN_FIELD) {
-        true => RuleField::read(visit, &name, form),
-        false => RuleField::new(visit, &name, &rule_at(item, path)),
+        true => RuleField::read(context, &name, form),
+        false => RuleField::new(context, &name, &rule_at(item, path)),
     }
 }
 

@@ -1,17 +1,19 @@
-//! What the preflight found in the active playbook after its activation.
+//! The findings of the preflight that followed the active playbook's activation.
 
 use crate::formatting::{pluralize, with_code_spans};
 use crate::page_context::Visit;
 use maud::{Markup, html};
 use node_api::preflight::PreflightAnswer;
 
-/// Findings on the page.
+/// Maximum findings listed.
 const SHOWN_MAX: usize = 20;
 
 /// Empty if this playbook had no such preflight.
-pub(super) async fn section(visit: &Visit, playbook: &str) -> Markup {
-    let last = visit.api.get::<PreflightAnswer>("/v1/playbooks/preflight?activation=true").await;
-    let Some(preflight) = last.ok().filter(|it| playbook.starts_with(&*it.playbook)) else { return html! {} };
+pub(super) async fn section(context: &Visit, playbook: &str) -> Markup {
+    let last = context.api.get::<PreflightAnswer>("/v1/playbooks/preflight?activation=true").await;
+    let Some(preflight) = last.ok().filter(|preflight| playbook.starts_with(&*preflight.playbook)) else {
+        return html! {};
+    };
     let findings = preflight.report.iter().flat_map(|report| &report.findings);
     let findings: Vec<_> = findings.filter(|finding| finding.severity != "note").collect();
     html! {
@@ -24,7 +26,7 @@ pub(super) async fn section(visit: &Visit, playbook: &str) -> Markup {
                     "The active version was checked against " (pluralize(preflight.customers, "customer")) ": "
                     (pluralize(findings.len() as u64, "finding")) "."
                 },
-                (None, Some(why)) => p.bad { "The check of the active version failed: " (why) },
+                (None, Some(error)) => p.bad { "The check of the active version failed: " (error) },
                 (None, None) => p.quiet {
                     "The active version is being checked against stored customers. Reload this page in a few seconds."
                 },

@@ -4,7 +4,7 @@ use dagre::graph::{Graph, GraphOptions};
 use dagre::layout::types::LabelPos;
 use dagre::{EdgeLabel, LayoutOptions, NodeLabel};
 
-/// The time of a layout grows faster than this number. Sixty-four steps with four outcomes each stay below it.
+/// Layout time grows superlinearly with the number of links. Sixty-four steps with four outcomes each stay below this limit.
 const LINKS_MAX: usize = 260;
 const MARGIN: f64 = 16.0;
 
@@ -19,9 +19,9 @@ pub(super) struct Link {
     pub(super) label: Size,
 }
 
-pub(super) struct Placement {
+pub(super) struct GraphLayout {
     pub(super) size: Size,
-    /// Their centres.
+    /// The centre of each node.
     pub(super) nodes: Vec<Size>,
     /// The centre of each label, and the line as an SVG path.
     pub(super) links: Vec<(Size, String)>,
@@ -29,13 +29,13 @@ pub(super) struct Placement {
 
 /// `None` if the graph is too large.
 #[allow(clippy::needless_pass_by_value, reason = "runs on another thread")]
-pub(super) fn place(sizes: Vec<Size>, links: Vec<Link>) -> Option<Placement> {
+pub(super) fn lay_out(sizes: Vec<Size>, links: Vec<Link>) -> Option<GraphLayout> {
     if links.len() > LINKS_MAX {
         return None;
     }
     let mut graph: Graph<NodeLabel, EdgeLabel> =
         Graph::with_options(GraphOptions { directed: true, multigraph: true, compound: true });
-    let names = Vec::from_iter((0..sizes.len()).map(|at| format!("n{at:03}")));
+    let names = Vec::from_iter((0..sizes.len()).map(|index| format!("n{index:03}")));
     for (name, &(width, height)) in names.iter().zip(&sizes) {
         graph.set_node(name.clone(), Some(NodeLabel { width, height, ..NodeLabel::default() }));
     }
@@ -64,15 +64,19 @@ pub(super) fn place(sizes: Vec<Size>, links: Vec<Link>) -> Option<Placement> {
         nodes.iter().zip(sizes.iter().copied()).chain(labels.iter().zip(links.iter().map(|link| link.label)));
     let boxes = Vec::from_iter(boxes);
     let row_height = |y: f64| {
-        boxes.iter().filter(|(at, _)| (at.1 - y).abs() < 1.0).map(|(_, size)| size.1).fold(0.0, f64::max)
+        boxes
+            .iter()
+            .filter(|(position, _)| (position.1 - y).abs() < 1.0)
+            .map(|(_, size)| size.1)
+            .fold(0.0, f64::max)
     };
     // A line is vertical within each row and bends only between rows, so it crosses no box.
     let line = |link: &Link, route: &EdgeLabel| {
         let bends = route.points.get(1..route.points.len().checked_sub(1)?)?;
         let half = (nodes[link.to].1 - nodes[link.from].1).signum() / 2.0;
         let port = |node: usize, towards: f64| {
-            let ((x, y), reach) = (nodes[node], sizes[node].0 / 2.0 - 24.0);
-            (x + ((towards - x) / 2.0).clamp(-reach, reach), y)
+            let ((x, y), max_offset) = (nodes[node], sizes[node].0 / 2.0 - 24.0);
+            (x + ((towards - x) / 2.0).clamp(-max_offset, max_offset), y)
         };
         let (start, end) = (port(link.from, bends.first()?.x), port(link.to, bends.last()?.x));
         let mut last = (start.0, start.1 + half * sizes[link.from].1);
@@ -81,10 +85,10 @@ pub(super) fn place(sizes: Vec<Size>, links: Vec<Link>) -> Option<Placement> {
             .iter()
             .map(|bend| (bend.x, bend.y - half * row_height(bend.y), bend.y + half * row_height(bend.y)));
         let arrival = (end.0, end.1 - half * (row_height(end.1) + 12.0), end.1 - half * sizes[link.to].1);
-        for (x, enters, leaves) in rows.chain([arrival]) {
-            let middle = f64::midpoint(last.1, enters);
-            path += &format!("C{:.0} {middle:.0} {x:.0} {middle:.0} {x:.0} {enters:.0}V{leaves:.0}", last.0);
-            last = (x, leaves);
+        for (x, enter_y, exit_y) in rows.chain([arrival]) {
+            let middle = f64::midpoint(last.1, enter_y);
+            path += &format!("C{:.0} {middle:.0} {x:.0} {middle:.0} {x:.0} {enter_y:.0}V{exit_y:.0}", last.0);
+            last = (x, exit_y);
         }
         Some(path)
     };
@@ -93,8 +97,8 @@ pub(super) fn place(sizes: Vec<Size>, links: Vec<Link>) -> Option<Placement> {
     let corners = boxes.iter().map(|((x, y), (width, height))| (x + width / 2.0, y + height / 2.0));
     let bends = routes.iter().flat_map(|route| &route.points).map(|point| (point.x, point.y));
     let (right, bottom) =
-        corners.chain(bends).fold((0.0, 0.0), |(x, y): Size, at| (x.max(at.0), y.max(at.1)));
+        corners.chain(bends).fold((0.0, 0.0), |(x, y): Size, point| (x.max(point.0), y.max(point.1)));
     let size = ((right + MARGIN).ceil(), (bottom + MARGIN).ceil());
     let links = labels.iter().copied().zip(lines).collect();
-    Some(Placement { size, nodes, links })
+    Some(GraphLayout { size, nodes, links })
 }

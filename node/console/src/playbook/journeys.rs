@@ -9,8 +9,8 @@ mod dry_run;
 mod templates;
 mod editor;
 
-use super::{active, edit, journey_path};
-use crate::api_client::ApiRefusal;
+use super::{active_playbook, edit, journey_path};
+use crate::api_client::ApiError;
 use crate::form::Form;
 use crate::formatting::{capitalize, humanize, pluralize};
 use crate::layout::{MenuItem, error_notice};
@@ -49,7 +49,7 @@ pub(super) fn configure(pages: &mut web::ServiceConfig) {
     }
 }
 
-fn find(visit: &Visit, id: &str) -> Result<Arc<Journey>, ApiRefusal> {
+fn find(visit: &Visit, id: &str) -> Result<Arc<Journey>, ApiError> {
     visit.require(Right::SeePlaybooks)?;
     let found = visit.formatter.playbook().and_then(|playbook| playbook.journeys.get(id)).cloned();
     found.ok_or_else(|| {
@@ -58,7 +58,7 @@ fn find(visit: &Visit, id: &str) -> Result<Arc<Journey>, ApiRefusal> {
 }
 
 /// `GET /console/journeys`
-async fn list(visit: Visit) -> Result<HttpResponse, ApiRefusal> {
+async fn list(visit: Visit) -> Result<HttpResponse, ApiError> {
     visit.require(Right::SeePlaybooks)?;
     let playbook = visit.formatter.playbook();
     let rows = Vec::from_iter(playbook.iter().flat_map(|playbook| playbook.journeys.iter()));
@@ -108,7 +108,7 @@ pub(super) fn describe_step(visit: &Visit, journey: &str, step: &str) -> Option<
 }
 
 fn status(visit: &Visit, journey: &Journey) -> (&'static str, Tone) {
-    match (journey.is_archived, pauses::of_journey(visit, &journey.id)) {
+    match (journey.is_archived, pauses::journey_hold(visit, &journey.id)) {
         (true, _) => ("Archived", Tone::Neutral),
         (_, Some(_)) => ("Paused", Tone::Warn),
         _ => ("Active", Tone::Good),
@@ -124,18 +124,18 @@ fn trigger(journey: &Journey) -> String {
 }
 
 /// `GET /console/journeys/id/{id}`
-async fn show(visit: Visit, id: web::Path<String>) -> Result<HttpResponse, ApiRefusal> {
+async fn show(visit: Visit, id: web::Path<String>) -> Result<HttpResponse, ApiError> {
     Box::pin(page(&visit, &id, &Form::default())).await
 }
 
 /// `POST` to the same address: a dry run.
-async fn run(visit: Visit, id: web::Path<String>, payload: web::Payload) -> Result<HttpResponse, ApiRefusal> {
+async fn run(visit: Visit, id: web::Path<String>, payload: web::Payload) -> Result<HttpResponse, ApiError> {
     let form = visit.read_form(payload).await?;
     Box::pin(page(&visit, &id, &form)).await
 }
 
-async fn page(visit: &Visit, id: &str, form: &Form) -> Result<HttpResponse, ApiRefusal> {
-    let (journey, playbook) = (find(visit, id)?, active(visit)?);
+async fn page(visit: &Visit, id: &str, form: &Form) -> Result<HttpResponse, ApiError> {
+    let (journey, playbook) = (find(visit, id)?, active_playbook(visit)?);
     let (title, path, state) = (capitalize(&humanize(id)), journey_path(id), status(visit, &journey));
     let item = compiled::item(playbook, &journey);
     let mut dry_run = DryRun::new(visit, playbook, &item, form);
@@ -160,7 +160,7 @@ async fn page(visit: &Visit, id: &str, form: &Form) -> Result<HttpResponse, ApiR
     let body = html! {
         (Header::new(&title).back("Journeys", &format!("{CONSOLE_PREFIX}/journeys")).badge(ui::badge(state.0, state.1))
             .actions(actions))
-        @if let Some(hold) = pauses::of_journey(visit, id).filter(|_| visit.may(Right::Hold)) {
+        @if let Some(hold) = pauses::journey_hold(visit, id).filter(|_| visit.may(Right::Hold)) {
             (ui::notice(Tone::Warn, html! {
                 "Paused by " bdi { (hold.by) } ": " bdi { (hold.reason) } ". It sends nothing until a publisher resumes it."
             }))
@@ -206,7 +206,7 @@ async fn page(visit: &Visit, id: &str, form: &Form) -> Result<HttpResponse, ApiR
 }
 
 /// `GET /console/journeys/id/{id}/people`: the diagram with the customers at each step.
-async fn show_people(visit: Visit, id: web::Path<String>) -> Result<HttpResponse, ApiRefusal> {
+async fn show_people(visit: Visit, id: web::Path<String>) -> Result<HttpResponse, ApiError> {
     let journey = find(&visit, &id)?;
     let mut seen: BTreeMap<String, u64> = BTreeMap::new();
     let looked = scan(LOOK_MAX, None, async |cursor| {
@@ -218,7 +218,7 @@ async fn show_people(visit: Visit, id: web::Path<String>) -> Result<HttpResponse
         Ok((page.walked, page.next_cursor))
     });
     let looked = looked.await;
-    let item = compiled::item(active(&visit)?, &journey);
+    let item = compiled::item(active_playbook(&visit)?, &journey);
     let reached = deliveries::load_journey_messages(&visit, &id)
         .await
         .and_then(Result::ok)

@@ -1,7 +1,7 @@
 //! The contact policy: how often and when customers may be contacted, and who is held out.
 
-use super::{active, edit};
-use crate::api_client::ApiRefusal;
+use super::{active_playbook, edit};
+use crate::api_client::ApiError;
 use crate::formatting::{capitalize, channel, format_duration, humanize, pluralize};
 use crate::layout::MenuItem;
 use crate::page_context::Visit;
@@ -16,8 +16,8 @@ use playbook::Rule;
 use playbook::contact_rules::{CalendarUnit, Cap, CapSubject, CapWindow, CountedContacts, SuppressScope};
 
 /// `GET /console/settings/contact-policy`
-pub(super) async fn show(visit: Visit) -> Result<HttpResponse, ApiRefusal> {
-    let playbook = active(&visit)?;
+pub(super) async fn show(visit: Visit) -> Result<HttpResponse, ApiError> {
+    let playbook = active_playbook(&visit)?;
     let rule = |rule: Option<&Rule>, all: &str| {
         Cell::text(match rule.map(Rule::public_text) {
             None => all.to_owned(),

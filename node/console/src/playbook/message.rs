@@ -2,7 +2,7 @@
 
 use super::device::{self, RemoteImages};
 use super::inputs::{language_name, place_name};
-use crate::api_client::ApiRefusal;
+use crate::api_client::ApiError;
 use crate::form::Form;
 use crate::formatting::{capitalize, format_decimal, pluralize};
 use crate::page_context::Visit;
@@ -160,8 +160,8 @@ fn heading(message: &PreviewedMessage) -> String {
     place_name(&message.channel) + &language.unwrap_or_default()
 }
 
-fn reason(refusal: &ApiRefusal) -> String {
-    let error = refusal.answer.mistakes.iter().find(|one| &*one.severity == "error");
+fn reason(refusal: &ApiError) -> String {
+    let error = refusal.problem.mistakes.iter().find(|one| &*one.severity == "error");
     error.map_or_else(|| refusal.detail().to_owned(), |error| format!("{}; {}", error.what, error.fix))
 }
 

@@ -3,13 +3,13 @@
 //! Partners use it to propose offers, with the fields that they may set.
 
 use super::change::{self, Change};
-use super::composer::languages::{self, Location, Translated};
+use super::composer::languages::{self, Location, TranslatedMessage};
 use super::composer::placeholders;
 use super::edit::{apply_rule, rule_field};
 use super::inputs::{self, Input, Kind, place_name};
 use super::offer_settings::{self, Group};
-use super::{active, message, offer_path, partner, working_draft};
-use crate::api_client::ApiRefusal;
+use super::{active_playbook, message, offer_path, partner, working_draft};
+use crate::api_client::ApiError;
 use crate::form::{self, Form};
 use crate::layout::MenuItem;
 use crate::numbers;
@@ -48,14 +48,14 @@ fn control_rule(offer: &str) -> String {
 }
 
 /// `GET /console/offers/new`, `GET /console/offers/id/{id}/edit`
-pub(super) async fn show(visit: Visit) -> Result<HttpResponse, ApiRefusal> {
+pub(super) async fn show(visit: Visit) -> Result<HttpResponse, ApiError> {
     let mut form = Form::from_pairs(&[("copy_of", visit.query().text("from"))]);
     let editor = Editor::open(&visit, &mut form).await?;
     Ok(Box::pin(editor.page(&form)).await)
 }
 
 /// `POST` to the same addresses.
-pub(super) async fn save(visit: Visit, payload: web::Payload) -> Result<HttpResponse, ApiRefusal> {
+pub(super) async fn save(visit: Visit, payload: web::Payload) -> Result<HttpResponse, ApiError> {
     let mut form = visit.read_form(payload).await?;
     let editor = Editor::open(&visit, &mut form).await?;
     if form.has("fragment") {
@@ -87,8 +87,12 @@ pub(super) async fn save(visit: Visit, payload: web::Payload) -> Result<HttpResp
         let mut edits = vec![editor.edit(&form)];
         edits.extend(editor.control_edit(&form).await?);
         if form.is_valid() {
-            match change::submit(&visit, &form, Change { summary, edits, done: offer_path(&editor.id) })
-                .await?
+            match change::submit(
+                &visit,
+                &form,
+                Change { summary, edits, success_path: offer_path(&editor.id) },
+            )
+            .await?
             {
                 Ok(response) => return Ok(response),
                 Err(rejected) => rejected.report(&form, &format!("offers.{}", editor.id)),
@@ -112,18 +116,18 @@ struct Editor<'a> {
     /// The offer's name in other languages.
     titles: Vec<Input>,
     /// By channel, placement or `default`.
-    texts: Vec<(String, Translated)>,
+    texts: Vec<(String, TranslatedMessage)>,
     others: Vec<Group>,
     rules: [RuleField; 3],
 }
 
 impl<'a> Editor<'a> {
     /// Fills in what the form does not have yet.
-    async fn open(visit: &'a Visit, form: &mut Form) -> Result<Self, ApiRefusal> {
+    async fn open(visit: &'a Visit, form: &mut Form) -> Result<Self, ApiError> {
         let (is_partner, is_fresh) = (visit.caller.partner().is_some(), !form.has(form::TOKEN_FIELD));
         let (playbook, own) = match visit.formatter.playbook().filter(|_| is_partner) {
             Some(playbook) => (playbook, partner::offers(visit).await?),
-            None => (visit.require(Right::Draft).and_then(|()| active(visit))?, Vec::new()),
+            None => (visit.require(Right::Draft).and_then(|()| active_playbook(visit))?, Vec::new()),
         };
         let edited = visit.request.match_info().load::<IdPath>().ok().map(|IdPath { id }| id);
         let source = edited.clone().or_else(|| form.raw("copy_of")).filter(|id| !id.is_empty());
@@ -163,7 +167,7 @@ impl<'a> Editor<'a> {
         let texts = places(playbook, &item)
             .into_iter()
             .map(|place| {
-                (place.clone(), Translated::open(playbook, &item, &place, Location::ByChannel, form))
+                (place.clone(), TranslatedMessage::new(playbook, &item, &place, Location::ByChannel, form))
             })
             .collect();
         let mut basics = basics(playbook, &item);
@@ -259,7 +263,7 @@ impl<'a> Editor<'a> {
     }
 
     /// A group that is resized keeps its salt, and so its members.
-    async fn control_edit(&self, form: &Form) -> Result<Option<ItemEdit>, ApiRefusal> {
+    async fn control_edit(&self, form: &Form) -> Result<Option<ItemEdit>, ApiError> {
         let share = form.number("control").unwrap_or_default();
         if !(0.0..100.0).contains(&share) {
             form.fail("control", "Enter at least 0 and less than 100.");
@@ -357,7 +361,7 @@ impl<'a> Editor<'a> {
                     div.sticky { (ui::card("Preview", preview)) }
                 }
             }
-            (placeholders::picker(visit, self.playbook, &placeholders::OF_OFFERS))
+            (placeholders::picker(visit, self.playbook, &placeholders::OFFER_PLACEHOLDERS))
         };
         visit.form_page(&title, MenuItem::Offers, &body, form)
     }

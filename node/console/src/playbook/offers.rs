@@ -2,8 +2,8 @@
 
 use super::inputs::{language_name, place_name};
 use super::offer_editor::control_group;
-use super::{active, edit, message, offer_path, partner};
-use crate::api_client::ApiRefusal;
+use super::{active_playbook, edit, message, offer_path, partner};
+use crate::api_client::ApiError;
 use crate::form::Form;
 use crate::formatting::{capitalize, format_count, humanize, percent};
 use crate::layout::MenuItem;
@@ -28,7 +28,7 @@ use std::collections::BTreeMap;
 const ARCHIVED: (&str, Tone) = ("Archived", Tone::Neutral);
 
 /// `GET /console/offers`
-pub(super) async fn list(visit: Visit) -> Result<HttpResponse, ApiRefusal> {
+pub(super) async fn list(visit: Visit) -> Result<HttpResponse, ApiError> {
     if visit.caller.partner().is_some() {
         return Box::pin(partner::list(&visit)).await;
     }
@@ -101,7 +101,7 @@ fn status(offer: &Offer, now_ms: i64) -> (&'static str, Tone) {
 }
 
 /// `GET /console/offers/id/{id}`
-pub(super) async fn show(visit: Visit, id: web::Path<String>) -> Result<HttpResponse, ApiRefusal> {
+pub(super) async fn show(visit: Visit, id: web::Path<String>) -> Result<HttpResponse, ApiError> {
     if visit.caller.partner().is_some() {
         return Box::pin(partner::show(&visit, &id)).await;
     }
@@ -113,13 +113,13 @@ pub(super) async fn preview(
     visit: Visit,
     id: web::Path<String>,
     payload: web::Payload,
-) -> Result<HttpResponse, ApiRefusal> {
+) -> Result<HttpResponse, ApiError> {
     let form = visit.read_form(payload).await?;
     page(&visit, &id, Some(&form)).await
 }
 
-async fn page(visit: &Visit, id: &str, form: Option<&Form>) -> Result<HttpResponse, ApiRefusal> {
-    let playbook = active(visit)?;
+async fn page(visit: &Visit, id: &str, form: Option<&Form>) -> Result<HttpResponse, ApiError> {
+    let playbook = active_playbook(visit)?;
     let offer = playbook
         .offer(id)
         .ok_or_else(|| Problem::not_found("unknown_offer", "the active playbook has no such offer"))?;

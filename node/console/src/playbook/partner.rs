@@ -2,7 +2,7 @@
 
 use super::change::Rejected;
 use super::{device, message, offer_path};
-use crate::api_client::ApiRefusal;
+use crate::api_client::ApiError;
 use crate::form::Form;
 use crate::formatting::{format_count, pluralize};
 use crate::layout::{MenuItem, error_notice};
@@ -28,11 +28,11 @@ fn api_path(visit: &Visit, rest: &str) -> String {
     format!("/v1/proposals/{}{rest}", encode(visit.caller.partner().map_or("", |name| name)))
 }
 
-pub(super) async fn offers(visit: &Visit) -> Result<Vec<PartnerOffer>, ApiRefusal> {
+pub(super) async fn offers(visit: &Visit) -> Result<Vec<PartnerOffer>, ApiError> {
     Ok(visit.api.get::<PartnerOffersAnswer>(&api_path(visit, "/offers")).await?.offers)
 }
 
-pub(super) fn find<'a>(offers: &'a [PartnerOffer], id: &str) -> Result<&'a PartnerOffer, ApiRefusal> {
+pub(super) fn find<'a>(offers: &'a [PartnerOffer], id: &str) -> Result<&'a PartnerOffer, ApiError> {
     let found = offers.iter().find(|one| one.id == id);
     found.ok_or_else(|| Problem::not_found("unknown_offer", "there is no such offer of this partner").into())
 }
@@ -58,7 +58,7 @@ fn leads(answer: &PartnerLeadsAnswer, offer: &PartnerOffer) -> (f64, String) {
 }
 
 /// `GET /console/offers`
-pub(super) async fn list(visit: &Visit) -> Result<HttpResponse, ApiRefusal> {
+pub(super) async fn list(visit: &Visit) -> Result<HttpResponse, ApiError> {
     let header =
         Header::new("Offers").about("Your offers. Customers see a proposal only after it is approved.");
     let offers = match offers(visit).await {
@@ -104,7 +104,7 @@ pub(super) async fn list(visit: &Visit) -> Result<HttpResponse, ApiRefusal> {
 }
 
 /// `GET /console/offers/id/{id}`
-pub(super) async fn show(visit: &Visit, id: &str) -> Result<HttpResponse, ApiRefusal> {
+pub(super) async fn show(visit: &Visit, id: &str) -> Result<HttpResponse, ApiError> {
     let offers = offers(visit).await?;
     let (offer, path) = (find(&offers, id)?, offer_path(id));
     let (item, (label, tone)) = (&offer.item, status(offer.state));
@@ -192,7 +192,7 @@ pub(super) async fn propose(
     visit: &Visit,
     form: &Form,
     edit: ItemEdit,
-) -> Result<Option<HttpResponse>, ApiRefusal> {
+) -> Result<Option<HttpResponse>, ApiError> {
     let ItemEdit { id, mut item, .. } = edit;
     item.iter_mut().for_each(|item| super::inputs::set(item, &["id"], Json::Null));
     let path = api_path(visit, &format!("/offers/{}", encode(&id)));
@@ -211,7 +211,7 @@ pub(super) async fn withdraw(
     visit: Visit,
     request: HttpRequest,
     payload: web::Payload,
-) -> Result<HttpResponse, ApiRefusal> {
+) -> Result<HttpResponse, ApiError> {
     let (form, list) = (visit.read_form(payload).await?, format!("{CONSOLE_PREFIX}/offers"));
     if !form.is_confirmed() {
         let body =

@@ -1,8 +1,8 @@
 //! A partner's proposal, as a publisher reviews it. Approving makes a draft of it, which is published unless more people have to approve.
 
 use super::inputs::Input;
-use super::{active, drafts, offer_editor, partner, review};
-use crate::api_client::ApiRefusal;
+use super::{active_playbook, drafts, offer_editor, partner, review};
+use crate::api_client::ApiError;
 use crate::audience::reach;
 use crate::form::Form;
 use crate::layout::{MenuItem, error_notice};
@@ -46,7 +46,7 @@ struct Proposal {
 }
 
 /// `None` unless it is waiting.
-async fn load(visit: &Visit, target: &Target) -> Result<Option<Proposal>, ApiRefusal> {
+async fn load(visit: &Visit, target: &Target) -> Result<Option<Proposal>, ApiError> {
     visit.require(Right::Draft)?;
     let Some(id) = &target.offer else {
         let all = visit.api.get::<ProposalsAnswer>("/v1/proposals").await?.proposals;
@@ -72,7 +72,7 @@ async fn load(visit: &Visit, target: &Target) -> Result<Option<Proposal>, ApiRef
 }
 
 /// `GET /console/approvals/proposals/{partner}` and `…/offers/{offer}`
-pub(super) async fn show(visit: Visit, target: web::Path<Target>) -> Result<HttpResponse, ApiRefusal> {
+pub(super) async fn show(visit: Visit, target: web::Path<Target>) -> Result<HttpResponse, ApiError> {
     Box::pin(respond(&visit, &target, Form::default())).await
 }
 
@@ -81,18 +81,18 @@ pub(super) async fn decide(
     visit: Visit,
     target: web::Path<Target>,
     payload: web::Payload,
-) -> Result<HttpResponse, ApiRefusal> {
+) -> Result<HttpResponse, ApiError> {
     visit.require(Right::Publish)?;
     let form = visit.read_form(payload).await?;
     Box::pin(respond(&visit, &target, form)).await
 }
 
-async fn respond(visit: &Visit, target: &Target, mut form: Form) -> Result<HttpResponse, ApiRefusal> {
+async fn respond(visit: &Visit, target: &Target, mut form: Form) -> Result<HttpResponse, ApiError> {
     let inbox = format!("{CONSOLE_PREFIX}/approvals");
     let Some(proposal) = load(visit, target).await? else {
         return Ok(visit.done(&inbox, "This proposal has already been decided or withdrawn."));
     };
-    let (playbook, id) = (active(visit)?, draft_id(&target.partner, proposal.at));
+    let (playbook, id) = (active_playbook(visit)?, draft_id(&target.partner, proposal.at));
     let single = proposal.edits.first().filter(|_| target.offer.is_some());
     let terms = single
         .and_then(|edit| edit.item.as_ref())
@@ -183,7 +183,7 @@ async fn approve(
     id: &str,
     proposal: &Proposal,
     terms: &[Input],
-) -> Result<Option<HttpResponse>, ApiRefusal> {
+) -> Result<Option<HttpResponse>, ApiError> {
     let mut edits = proposal.edits.clone();
     for item in edits.iter_mut().filter_map(|edit| edit.item.as_mut()) {
         terms.iter().for_each(|input| input.apply(form, item));

@@ -1,7 +1,7 @@
 //! The versions of the playbook: which is active, which are scheduled, and which came before.
 
 use super::findings;
-use crate::api_client::ApiRefusal;
+use crate::api_client::ApiError;
 use crate::layout::MenuItem;
 use crate::page_context::Visit;
 use crate::table::{Cell, Table};
@@ -74,7 +74,7 @@ impl Version {
 }
 
 /// All versions, the latest first.
-pub(super) async fn load(visit: &Visit) -> Result<Vec<Version>, ApiRefusal> {
+pub(super) async fn load(visit: &Visit) -> Result<Vec<Version>, ApiError> {
     let (stored, scheduled): (PlaybooksAnswer, ScheduledAnswer) =
         try_join(visit.api.get("/v1/playbooks"), visit.api.get("/v1/playbooks/scheduled")).await?;
     let published: HashMap<&str, Time> =
@@ -108,7 +108,7 @@ pub(super) async fn load(visit: &Visit) -> Result<Vec<Version>, ApiRefusal> {
 }
 
 /// `GET /console/settings/versions`
-pub(super) async fn list(visit: Visit) -> Result<HttpResponse, ApiRefusal> {
+pub(super) async fn list(visit: Visit) -> Result<HttpResponse, ApiError> {
     let versions = load(&visit).await?;
     let findings =
         findings::section(&visit, visit.formatter.playbook().map_or("", |playbook| &playbook.id)).await;
@@ -141,7 +141,7 @@ pub(super) fn short(id: &str) -> String {
 }
 
 /// `GET /console/settings/versions/id/{id}/patch`
-pub(super) async fn download(visit: Visit, id: web::Path<String>) -> Result<HttpResponse, ApiRefusal> {
+pub(super) async fn download(visit: Visit, id: web::Path<String>) -> Result<HttpResponse, ApiError> {
     let query = visit.request.query_string();
     let changes: ChangesAnswer =
         visit.api.get(&format!("/v1/playbooks/{}/changes?{query}", encode(&id))).await?;

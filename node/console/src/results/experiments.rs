@@ -8,7 +8,7 @@ use super::report::{caveats, groups, segment_name};
 use super::tested_text;
 use super::winner::is_in_use;
 use super::{address, label, report_of};
-use crate::api_client::ApiRefusal;
+use crate::api_client::ApiError;
 use crate::formatting::{format_count, percent, pluralize};
 use crate::layout::MenuItem;
 use crate::page_context::Visit;
@@ -33,7 +33,7 @@ const RUNNING: &str = "Running";
 pub(super) type Reported<'a> = (&'a Experiment, Option<ResultsAnswer>);
 
 /// The playbook's experiments, in the order in which they take customers.
-pub(super) async fn all(visit: &Visit) -> Result<Vec<Reported<'_>>, ApiRefusal> {
+pub(super) async fn all(visit: &Visit) -> Result<Vec<Reported<'_>>, ApiError> {
     let experiments = visit.formatter.playbook().map_or(&[][..], |playbook| &playbook.experiments);
     let ids = Vec::from_iter(experiments.iter().map(|one| &*one.id));
     let mut reports: BTreeMap<_, _> = reports(visit, "experiment", &ids, &Period::default()).await?;
@@ -55,7 +55,7 @@ fn status(visit: &Visit, experiment: &Experiment, report: Option<&ResultsAnswer>
 }
 
 /// `GET /console/experiments`
-pub(super) async fn list(visit: Visit) -> Result<HttpResponse, ApiRefusal> {
+pub(super) async fn list(visit: Visit) -> Result<HttpResponse, ApiError> {
     visit.require(Right::Report)?;
     let rows = all(&visit).await?;
     let new = html! { @if visit.may(Right::Draft) {
@@ -138,7 +138,7 @@ fn conclusion(report: &ResultsAnswer, is_running: bool) -> (String, Tone, Option
 }
 
 /// `GET /console/experiments/id/{id}`
-pub(super) async fn show(visit: Visit, id: web::Path<String>) -> Result<HttpResponse, ApiRefusal> {
+pub(super) async fn show(visit: Visit, id: web::Path<String>) -> Result<HttpResponse, ApiError> {
     let period = Period { phase: visit.query().text("phase").parse().ok(), ..Period::read(&visit, LIFETIME) };
     let report = report_of(&visit, "experiment", &id, &period).await?;
     let mut experiments = visit.formatter.playbook().into_iter().flat_map(|playbook| &playbook.experiments);
@@ -336,7 +336,7 @@ pub(super) async fn end(
     visit: Visit,
     path: web::Path<ActionPath>,
     payload: web::Payload,
-) -> Result<HttpResponse, ApiRefusal> {
+) -> Result<HttpResponse, ApiError> {
     let (ActionPath { id, verb }, form) = (path.into_inner(), visit.read_form(payload).await?);
     let mut item = change::item(&visit, Some(&form), "experiments", &id).await?;
     item["enabled"] = false.into();
@@ -345,5 +345,5 @@ pub(super) async fn end(
         _ => (ItemEdit::remove("experiments", &id), format!("{CONSOLE_PREFIX}/experiments")),
     };
     let summary = format!("{} the experiment {}", label(&verb), label(&id));
-    change::submit_or_fail(&visit, &form, Change { summary, edits: vec![edit], done }).await
+    change::submit_or_fail(&visit, &form, Change { summary, edits: vec![edit], success_path: done }).await
 }

@@ -3,7 +3,7 @@
 use super::lift::{self, Verdict, WRONG_SIZES};
 use super::period::{CALENDAR, Period, day_name, days_name, period_name};
 use super::{activity, label, money, rate, signed};
-use crate::api_client::ApiRefusal;
+use crate::api_client::ApiError;
 use crate::chart::{self, Point};
 use crate::formatting::{format_count, format_decimal, format_number};
 use crate::layout::{MenuItem, error_notice};
@@ -27,7 +27,7 @@ const RANKED: usize = 5;
 const IMPRESSIONS_MIN: u64 = 20;
 
 /// `GET /console/home`
-pub(super) async fn show(visit: Visit) -> Result<HttpResponse, ApiRefusal> {
+pub(super) async fn show(visit: Visit) -> Result<HttpResponse, ApiError> {
     visit.require(Right::Report)?;
     let (query, today) = (visit.query(), visit.formatter.now().date());
     let chosen = CALENDAR.iter().copied().find(|key| *key == query.text("period"));
@@ -62,7 +62,7 @@ pub(super) async fn show(visit: Visit) -> Result<HttpResponse, ApiRefusal> {
     Ok(visit.page("Home", MenuItem::Home, &body))
 }
 
-async fn load(visit: &Visit, period: &Period) -> Result<OverviewAnswer, ApiRefusal> {
+async fn load(visit: &Visit, period: &Period) -> Result<OverviewAnswer, ApiError> {
     visit.api.query("/v1/overview", &OverviewQuery { period: period.calendar.clone() }).await
 }
 

@@ -3,7 +3,7 @@
 use super::activity::buckets;
 use super::period::Period;
 use super::{kpis, rate, reports_header, signed};
-use crate::api_client::ApiRefusal;
+use crate::api_client::ApiError;
 use crate::chart::{self, Point};
 use crate::formatting::{
     capitalize, channel, format_count, format_decimal, format_number, percent, pluralize,
@@ -34,7 +34,7 @@ const MODELS: [(&str, &str, &str); 6] = [
 ];
 
 /// `GET /console/reports/learning`
-pub(super) async fn show(visit: Visit) -> Result<HttpResponse, ApiRefusal> {
+pub(super) async fn show(visit: Visit) -> Result<HttpResponse, ApiError> {
     let learning: LearningAnswer = visit.api.get("/v1/learning").await?;
     let mut models: ModelsAnswer = visit.api.get("/v1/learning/models").await?;
     models.models.sort_by_key(|card| !card.decides);

@@ -5,7 +5,7 @@ use super::period::{CALENDAR, Period, RECENT};
 use super::recent::{Figures, REPORTS_MAX, reports};
 use super::report::{is_audience, programme_days, programme_report, segment_name};
 use super::{activity, address, kpis, label, reports_header};
-use crate::api_client::ApiRefusal;
+use crate::api_client::ApiError;
 use crate::layout::{MenuItem, error_notice};
 use crate::page_context::Visit;
 use crate::table::{Cell, Table};
@@ -20,9 +20,9 @@ use node_web::access::rights::Right;
 use node_web::page_session::CONSOLE_PREFIX;
 use std::cmp::Reverse;
 
-type Body = Result<Markup, ApiRefusal>;
+type Body = Result<Markup, ApiError>;
 
-fn page(visit: &Visit, tab: &str, choices: &[&'static str], body: Body) -> Result<HttpResponse, ApiRefusal> {
+fn page(visit: &Visit, tab: &str, choices: &[&'static str], body: Body) -> Result<HttpResponse, ApiError> {
     let body = match body {
         Err(why) if why.is_forbidden() => return Err(why),
         body => body.unwrap_or_else(|why| error_notice("The report", &why)),
@@ -33,7 +33,7 @@ fn page(visit: &Visit, tab: &str, choices: &[&'static str], body: Body) -> Resul
 }
 
 /// `GET /console/reports/offers`
-pub(super) async fn offers(visit: Visit) -> Result<HttpResponse, ApiRefusal> {
+pub(super) async fn offers(visit: Visit) -> Result<HttpResponse, ApiError> {
     let body = async {
         let mut offers = kpis(&visit, &Period::read(&visit, RECENT), "offer").await?.items;
         offers.retain(activity::is_active);
@@ -54,7 +54,7 @@ pub(super) async fn offers(visit: Visit) -> Result<HttpResponse, ApiRefusal> {
 }
 
 /// `GET /console/reports/campaigns`: the runs, newest first, and the entries of the calendar.
-pub(super) async fn campaigns(visit: Visit) -> Result<HttpResponse, ApiRefusal> {
+pub(super) async fn campaigns(visit: Visit) -> Result<HttpResponse, ApiError> {
     let body = async {
         let runs: CampaignsAnswer = visit.api.get("/v1/campaigns").await?;
         let calendar = visit.formatter.playbook().into_iter().flat_map(|playbook| &playbook.calendar);
@@ -67,7 +67,7 @@ pub(super) async fn campaigns(visit: Visit) -> Result<HttpResponse, ApiRefusal> 
 }
 
 /// `GET /console/reports/journeys`
-pub(super) async fn journeys(visit: Visit) -> Result<HttpResponse, ApiRefusal> {
+pub(super) async fn journeys(visit: Visit) -> Result<HttpResponse, ApiError> {
     visit.require(Right::Report)?;
     let journeys = visit.formatter.playbook().into_iter().flat_map(|playbook| playbook.journeys.iter());
     let all = Vec::from_iter(journeys.map(|one| (&*one.id, label(&one.id))));
@@ -117,7 +117,7 @@ async fn compared(visit: &Visit, kind: &str, items: &[(&str, String)]) -> Body {
 }
 
 /// `GET /console/reports/segments` and `/audiences`. An audience is counted by the segment of the same id.
-pub(super) async fn segments(visit: Visit, kind: web::Path<String>) -> Result<HttpResponse, ApiRefusal> {
+pub(super) async fn segments(visit: Visit, kind: web::Path<String>) -> Result<HttpResponse, ApiError> {
     let (tab, of_audiences) = (label(&kind), *kind == "audiences");
     let body = async {
         let period = Period::read(&visit, CALENDAR);

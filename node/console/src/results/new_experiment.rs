@@ -4,13 +4,13 @@ use super::experiments::{all, is_running};
 use super::strategy::active;
 use super::tested_text::{self, by_language, translation};
 use super::{address, label};
-use crate::api_client::ApiRefusal;
+use crate::api_client::ApiError;
 use crate::form::{self, Field, Form};
 use crate::formatting::{capitalize, channel};
 use crate::layout::MenuItem;
 use crate::page_context::Visit;
 use crate::playbook::change::{self, Change};
-use crate::playbook::composer::languages::{Location, Translated};
+use crate::playbook::composer::languages::{Location, TranslatedMessage};
 use crate::playbook::composer::placeholders;
 use crate::playbook::{device, message, working_draft};
 use crate::ui::{self, Header, Tone};
@@ -50,12 +50,12 @@ pub(super) fn offer_field(playbook: &Playbook, field: Field<'_>) -> Markup {
 struct Tested {
     current: Json,
     /// By the number in the names of their fields, which stays when another variant is removed.
-    variants: Vec<(u32, Translated)>,
+    variants: Vec<(u32, TranslatedMessage)>,
 }
 
 impl Tested {
     /// `copied`: the arms whose texts the variants start with.
-    async fn open(visit: &Visit, form: &mut Form, copied: &[Json]) -> Result<Option<Tested>, ApiRefusal> {
+    async fn open(visit: &Visit, form: &mut Form, copied: &[Json]) -> Result<Option<Tested>, ApiError> {
         let playbook = active(visit)?;
         let Some(current) = tested_text::editable(visit, playbook, form).await? else { return Ok(None) };
         let [key, named] = ["offer", "channel"].map(|name| form.text(name).to_owned());
@@ -74,14 +74,16 @@ impl Tested {
                 }
             }
             let (channel, name) = (tested_text::channel(visit, &key, &named), format!("v{number}."));
-            variants
-                .push((number, Translated::open(playbook, &start, channel, Location::Single(&name), form)));
+            variants.push((
+                number,
+                TranslatedMessage::new(playbook, &start, channel, Location::Single(&name), form),
+            ));
         }
         Ok(Some(Tested { current, variants }))
     }
 
     /// An arm with those texts of a variant that differ from the current ones.
-    fn arm(&self, form: &Form, texts: &Translated) -> Json {
+    fn arm(&self, form: &Form, texts: &TranslatedMessage) -> Json {
         let (mut own, mut arm) = (self.current.clone(), json!({}));
         texts.apply(form, &mut own);
         for ((language, content), (_, current)) in by_language(&own).zip(by_language(&self.current)) {
@@ -116,7 +118,7 @@ impl Tested {
 }
 
 /// `GET /console/experiments/new`: the choice of a text, the form for `offer` and `channel`, or a copy of `from`.
-pub(super) async fn show(visit: Visit) -> Result<HttpResponse, ApiRefusal> {
+pub(super) async fn show(visit: Visit) -> Result<HttpResponse, ApiError> {
     visit.require(Right::Draft)?;
     let (playbook, query) = (active(&visit)?, visit.query());
     let mut form = Form::from_pairs(&[("kpi", "accepted"), ("share", "100"), ("stop", "harmful")]);
@@ -148,7 +150,7 @@ fn copy(source: &Experiment, form: &mut Form) {
 }
 
 /// `POST /console/experiments/new`
-pub(super) async fn submit(visit: Visit, payload: web::Payload) -> Result<HttpResponse, ApiRefusal> {
+pub(super) async fn submit(visit: Visit, payload: web::Payload) -> Result<HttpResponse, ApiError> {
     visit.require(Right::Draft)?;
     let (playbook, mut form) = (active(&visit)?, visit.read_form(payload).await?);
     let Some(tested) = Tested::open(&visit, &mut form, &[]).await? else {
@@ -170,8 +172,12 @@ pub(super) async fn submit(visit: Visit, payload: web::Payload) -> Result<HttpRe
     let (id, summary) = (form.text("new_id"), format!("Start the experiment {}", form.required("name")));
     let edits = vec![ItemEdit::create("experiments", id, item(&form, &tested, id))];
     if form.is_valid() {
-        match change::submit(&visit, &form, Change { summary, edits, done: address("experiment", id) })
-            .await?
+        match change::submit(
+            &visit,
+            &form,
+            Change { summary, edits, success_path: address("experiment", id) },
+        )
+        .await?
         {
             Ok(response) => return Ok(response),
             Err(rejected) => {
@@ -182,12 +188,12 @@ pub(super) async fn submit(visit: Visit, payload: web::Payload) -> Result<HttpRe
                     .map(|((_, texts), at)| (format!("arms.{at}"), texts.original().main_field()));
                 for (path, field) in variants.chain([("until".to_owned(), "until")]) {
                     rejected
-                        .at(&format!("experiments.{id}.{path}"))
+                        .error_at(&format!("experiments.{id}.{path}"))
                         .into_iter()
                         .for_each(|it| form.fail(field, it));
                 }
                 if form.is_valid() {
-                    form.add_api_error(rejected.refusal(), &[]);
+                    form.add_api_error(rejected.error(), &[]);
                 }
             }
         }
@@ -254,7 +260,7 @@ fn choice_page(visit: &Visit, playbook: &Playbook, form: &Form) -> HttpResponse 
     visit.form_page("New experiment", MenuItem::Experiments, &body, form)
 }
 
-async fn page(visit: &Visit, form: &Form, tested: &Tested) -> Result<HttpResponse, ApiRefusal> {
+async fn page(visit: &Visit, form: &Form, tested: &Tested) -> Result<HttpResponse, ApiError> {
     let outcomes = active(visit)?.results.outcomes.iter().map(|one| &*one.id);
     let metrics = ["accepted", "clicked"].into_iter().chain(outcomes).map(|id| (id, label(id)));
     let mut running = all(visit).await?;
@@ -296,8 +302,11 @@ async fn page(visit: &Visit, form: &Form, tested: &Tested) -> Result<HttpRespons
     let messages = tested.preview(visit, form).await;
     let choices = tested.variants.iter().zip(1..).map(|((number, _), at)| (number, format!("Variant {at}")));
     let preview = html! { @if count > 1 { (form.field("previewed", "Show").select(choices)) } (messages) };
-    let own =
-        if active(visit)?.offer(form.text("offer")).is_some() { &placeholders::OF_OFFERS[..] } else { &[] };
+    let own = if active(visit)?.offer(form.text("offer")).is_some() {
+        &placeholders::OFFER_PLACEHOLDERS[..]
+    } else {
+        &[]
+    };
     let picker = placeholders::picker(visit, active(visit)?, own);
     let review = html! { button.primary name="do" value="review" { "Review" } };
     let body = html! {

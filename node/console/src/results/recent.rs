@@ -2,7 +2,7 @@
 
 use super::period::Period;
 use super::{kpis, report_of};
-use crate::api_client::ApiRefusal;
+use crate::api_client::ApiError;
 use crate::page_context::Visit;
 use engine::customer::results::{OPTIMISED, UNCOMPARED};
 use futures_util::{StreamExt, stream};
@@ -95,10 +95,10 @@ pub(super) async fn reports(
     kind: &str,
     ids: &[&str],
     period: &Period,
-) -> Result<BTreeMap<String, ResultsAnswer>, ApiRefusal> {
+) -> Result<BTreeMap<String, ResultsAnswer>, ApiError> {
     let calls = ids.iter().take(REPORTS_MAX).map(|id| report_of(visit, kind, id, period));
     let answers: Vec<_> = stream::iter(calls).buffer_unordered(REPORTS_AT_ONCE).collect().await;
-    let is_known = |answer: &Result<ResultsAnswer, ApiRefusal>| match answer {
+    let is_known = |answer: &Result<ResultsAnswer, ApiError>| match answer {
         Ok(report) => !report.groups.is_empty(),
         Err(refusal) => refusal.status != 404,
     };

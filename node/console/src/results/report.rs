@@ -3,7 +3,7 @@
 use super::lift::{self, Lift};
 use super::period::{CALENDAR, LIFETIME, Period, days_name};
 use super::{activity, kpis, label, report_of, reports_header};
-use crate::api_client::ApiRefusal;
+use crate::api_client::ApiError;
 use crate::audience;
 use crate::formatting::{format_number, humanize};
 use crate::layout::{MenuItem, error_notice};
@@ -21,7 +21,7 @@ use node_web::access::rights::Right;
 use node_web::page_session::CONSOLE_PREFIX;
 
 /// `GET /console/reports`
-pub(super) async fn programme(visit: Visit) -> Result<HttpResponse, ApiRefusal> {
+pub(super) async fn programme(visit: Visit) -> Result<HttpResponse, ApiError> {
     visit.require(Right::Report)?;
     let (query, period) = (visit.query(), Period::read(&visit, CALENDAR));
     let segment = Some(query.text("segment")).filter(|id| !id.is_empty());
@@ -71,7 +71,7 @@ pub(super) async fn programme(visit: Visit) -> Result<HttpResponse, ApiRefusal> 
 pub(super) async fn programme_report(
     visit: &Visit,
     period: &Period,
-) -> Result<Option<ResultsAnswer>, ApiRefusal> {
+) -> Result<Option<ResultsAnswer>, ApiError> {
     let mut holdouts = visit.formatter.playbook().into_iter().flat_map(|playbook| &playbook.holdouts);
     let Some(holdout) = holdouts.find(|holdout| holdout.matches.is_none()) else { return Ok(None) };
     report_of(visit, "experiment", &holdout.id, period).await.map(Some)
@@ -110,7 +110,7 @@ pub(super) struct ReportPath {
 }
 
 /// `GET /console/reports/{kind}s/id/{id}`
-pub(super) async fn show(visit: Visit, path: web::Path<ReportPath>) -> Result<HttpResponse, ApiRefusal> {
+pub(super) async fn show(visit: Visit, path: web::Path<ReportPath>) -> Result<HttpResponse, ApiError> {
     let (kind, id, period) = (path.kind.replace('-', "_"), &path.id, Period::read(&visit, LIFETIME));
     let (title, tab) = match kind.as_str() {
         "offer" => (visit.formatter.offer(id), "offers"),

@@ -2,7 +2,7 @@
 
 use super::new_experiment::offer_field;
 use super::{label, signed};
-use crate::api_client::ApiRefusal;
+use crate::api_client::ApiError;
 use crate::form::Form;
 use crate::formatting::{format_count, pluralize};
 use crate::layout::{MenuItem, redirect_to};
@@ -55,7 +55,7 @@ impl Setting<'_> {
     }
 }
 
-pub(super) fn active(visit: &Visit) -> Result<&Playbook, ApiRefusal> {
+pub(super) fn active(visit: &Visit) -> Result<&Playbook, ApiError> {
     visit.require(Right::SeePlaybooks)?;
     let detail = "no playbook is active yet, so there is no strategy to show";
     visit.formatter.playbook().ok_or_else(|| Problem::not_found("no_playbook", detail).into())
@@ -103,7 +103,7 @@ async fn edits(
     visit: &Visit,
     form: &Form,
     changes: &[(&str, Setting<'_>)],
-) -> Result<Vec<ItemEdit>, ApiRefusal> {
+) -> Result<Vec<ItemEdit>, ApiError> {
     let mut items = BTreeMap::<(&str, &str), Json>::new();
     for (_, setting) in changes.iter().take(LEVERS_MAX * 3) {
         let key @ (section, id) = match setting {
@@ -115,7 +115,7 @@ async fn edits(
         let mut item = match items.remove(&key) {
             Some(item) => item,
             None => match change::item(visit, Some(form), section, id).await {
-                Err(why) if &*why.answer.code == "not_found" && section != "offers" => json!({}),
+                Err(why) if &*why.problem.code == "not_found" && section != "offers" => json!({}),
                 found => found?,
             },
         };
@@ -154,12 +154,12 @@ fn add_weight(weights: &Json, group: &str, more: f64) -> Json {
 }
 
 /// `GET /console/settings/strategy`. The query holds the changes of a what-if.
-pub(super) async fn show(visit: Visit) -> Result<HttpResponse, ApiRefusal> {
+pub(super) async fn show(visit: Visit) -> Result<HttpResponse, ApiError> {
     page(&visit, visit.query())
 }
 
 /// `POST /console/settings/strategy`
-pub(super) async fn submit(visit: Visit, payload: web::Payload) -> Result<HttpResponse, ApiRefusal> {
+pub(super) async fn submit(visit: Visit, payload: web::Payload) -> Result<HttpResponse, ApiError> {
     visit.require(Right::Draft)?;
     let (playbook, mut form) = (active(&visit)?, visit.read_form(payload).await?);
     add_lever(playbook, &mut form);
@@ -186,9 +186,9 @@ pub(super) async fn submit(visit: Visit, payload: web::Payload) -> Result<HttpRe
         }
     } else {
         let summary = Vec::from_iter(changes.iter().map(|(_, one)| one.describe(&visit))).join("; ");
-        match change::submit(&visit, &form, Change { summary, edits, done: PATH.to_owned() }).await? {
+        match change::submit(&visit, &form, Change { summary, edits, success_path: PATH.to_owned() }).await? {
             Ok(response) => return Ok(response),
-            Err(rejected) => form.add_api_error(rejected.refusal(), &fields),
+            Err(rejected) => form.add_api_error(rejected.error(), &fields),
         }
     }
     page(&visit, form)
@@ -210,7 +210,7 @@ fn add_lever(playbook: &Playbook, form: &mut Form) {
     }
 }
 
-fn page(visit: &Visit, mut form: Form) -> Result<HttpResponse, ApiRefusal> {
+fn page(visit: &Visit, mut form: Form) -> Result<HttpResponse, ApiError> {
     let playbook = active(visit)?;
     let (levers, mut sizes) = (group_levers(playbook), BTreeMap::<&str, u64>::new());
     for offer in playbook.offers.iter().filter(|offer| !offer.group.is_empty()) {

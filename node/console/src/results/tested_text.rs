@@ -1,7 +1,7 @@
 //! The texts that experiments vary: those of offers and of journeys' message steps, in each language.
 
 use super::label;
-use crate::api_client::ApiRefusal;
+use crate::api_client::ApiError;
 use crate::form::Form;
 use crate::page_context::Visit;
 use crate::playbook::composer::languages;
@@ -64,7 +64,7 @@ pub(super) async fn editable(
     visit: &Visit,
     playbook: &Playbook,
     form: &Form,
-) -> Result<Option<Json>, ApiRefusal> {
+) -> Result<Option<Json>, ApiError> {
     let (key, channel) = (form.text("offer"), form.text("channel"));
     let Some(texts) = current(playbook, key, channel) else { return Ok(None) };
     let (section, id, step) = locate(playbook, key);

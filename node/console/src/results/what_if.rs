@@ -2,7 +2,7 @@
 
 use super::strategy::{PATH, Setting, active, changes};
 use super::{label, rate, signed};
-use crate::api_client::ApiRefusal;
+use crate::api_client::ApiError;
 use crate::chart;
 use crate::form::Form;
 use crate::formatting::{capitalize, format_count, format_decimal, format_duration, pluralize};
@@ -29,7 +29,7 @@ const NOW: &str = "Now";
 const CHANGED: &str = "With the change";
 
 /// `GET /console/settings/strategy/what-if/{id}`. The query holds the changed fields of the strategy.
-pub(super) async fn show(visit: Visit, id: web::Path<String>) -> Result<HttpResponse, ApiRefusal> {
+pub(super) async fn show(visit: Visit, id: web::Path<String>) -> Result<HttpResponse, ApiError> {
     let (playbook, query) = (active(&visit)?, visit.query());
     let answer = match visit.api.get::<WhatIfAnswer>(&format!("/v1/what-ifs/{}", encode(&id))).await {
         Err(why) if why.status == 404 => None,
@@ -91,7 +91,7 @@ pub(super) async fn cancel(
     visit: Visit,
     id: web::Path<String>,
     payload: web::Payload,
-) -> Result<HttpResponse, ApiRefusal> {
+) -> Result<HttpResponse, ApiError> {
     visit.read_form(payload).await?;
     match visit.api.send(Method::DELETE, &format!("/v1/what-ifs/{}", encode(&id)), &()).await {
         Err(why) if why.status != 404 => Err(why),

@@ -2,7 +2,7 @@
 
 use super::strategy::active;
 use super::{address, label, tested_text};
-use crate::api_client::ApiRefusal;
+use crate::api_client::ApiError;
 use crate::page_context::Visit;
 use crate::playbook::change::{self, Change};
 use actix_web::{HttpResponse, web};
@@ -29,7 +29,7 @@ pub(super) async fn adopt(
     visit: Visit,
     id: web::Path<String>,
     payload: web::Payload,
-) -> Result<HttpResponse, ApiRefusal> {
+) -> Result<HttpResponse, ApiError> {
     let form = visit.read_form(payload).await?;
     let mut experiment = change::item(&visit, Some(&form), "experiments", &id).await?;
     let mut arms = experiment["arms"].as_array().into_iter().flatten();
@@ -61,7 +61,8 @@ pub(super) async fn adopt(
     experiment["enabled"] = false.into();
     edits.push(ItemEdit::replace("experiments", &id, experiment));
     let summary = format!("Use {} and stop the experiment {}", label(form.text("variant")), label(&id));
-    change::submit_or_fail(&visit, &form, Change { summary, edits, done: address("experiment", &id) }).await
+    change::submit_or_fail(&visit, &form, Change { summary, edits, success_path: address("experiment", &id) })
+        .await
 }
 
 fn set_text(offer: &mut Json, channel: &str, text: &Json) {

@@ -4,7 +4,7 @@ mod starter;
 mod customers;
 mod decision;
 
-use crate::api_client::ApiRefusal;
+use crate::api_client::ApiError;
 use crate::form::Form;
 use crate::layout::{self, MenuItem};
 use crate::page_context::Visit;
@@ -129,7 +129,7 @@ pub fn no_playbook(visit: &Visit) -> Markup {
     )
 }
 
-async fn show(visit: Visit) -> Result<HttpResponse, ApiRefusal> {
+async fn show(visit: Visit) -> Result<HttpResponse, ApiError> {
     visit.require(Right::Report)?;
     Ok(visit.page("Setup", MenuItem::Home, &html! { (Header::new("Setup")) (checklist(&visit).await) }))
 }

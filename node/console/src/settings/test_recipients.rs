@@ -1,6 +1,6 @@
 //! The list of test recipients, and the choice of one beside a preview.
 
-use crate::api_client::ApiRefusal;
+use crate::api_client::ApiError;
 use crate::form::Form;
 use crate::layout::{MenuItem, error_notice};
 use crate::page_context::Visit;
@@ -54,11 +54,11 @@ pub async fn choose(visit: &Visit, form: &Form) -> (Markup, Form) {
     (field, filled)
 }
 
-async fn show(visit: Visit) -> Result<HttpResponse, ApiRefusal> {
+async fn show(visit: Visit) -> Result<HttpResponse, ApiError> {
     page(&visit, &Form::default()).await
 }
 
-async fn change(visit: Visit, payload: web::Payload) -> Result<HttpResponse, ApiRefusal> {
+async fn change(visit: Visit, payload: web::Payload) -> Result<HttpResponse, ApiError> {
     let form = visit.read_form(payload).await?;
     if form.has("remove") {
         visit.api.send(Method::DELETE, &format!("{API}/{}", encode(form.text("remove"))), &()).await?;
@@ -80,7 +80,7 @@ async fn change(visit: Visit, payload: web::Payload) -> Result<HttpResponse, Api
     page(&visit, &form).await
 }
 
-async fn page(visit: &Visit, form: &Form) -> Result<HttpResponse, ApiRefusal> {
+async fn page(visit: &Visit, form: &Form) -> Result<HttpResponse, ApiError> {
     let mut rows = Vec::from_iter(visit.api.get::<TestRecipients>(API).await?.recipients);
     rows.sort_by(|one, other| one.1.name.cmp(&other.1.name));
     let mut table = Table::new("recipients", &rows)

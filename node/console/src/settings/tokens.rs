@@ -1,6 +1,6 @@
 //! Lists, creates and revokes access tokens.
 
-use crate::api_client::ApiRefusal;
+use crate::api_client::ApiError;
 use crate::form::Form;
 use crate::formatting::{capitalize, humanize};
 use crate::layout::MenuItem;
@@ -43,7 +43,7 @@ pub fn configure(pages: &mut web::ServiceConfig) {
         .route("/settings/tokens/new", web::post().to(create));
 }
 
-async fn list(visit: Visit) -> Result<HttpResponse, ApiRefusal> {
+async fn list(visit: Visit) -> Result<HttpResponse, ApiError> {
     let (TokensAnswer { tokens }, now) = (visit.api.get(API).await?, (visit.core.clock)());
     let table = Table::new("tokens", &tokens)
         .column("Name", |one| Cell::text(&one.name).note(&one.id))
@@ -67,7 +67,7 @@ async fn list(visit: Visit) -> Result<HttpResponse, ApiRefusal> {
     Ok(visit.page("Access tokens", MenuItem::Settings, &body))
 }
 
-fn form_page(visit: &Visit, form: &Form) -> Result<HttpResponse, ApiRefusal> {
+fn form_page(visit: &Visit, form: &Form) -> Result<HttpResponse, ApiError> {
     visit.require(Right::Access)?;
     let partners = visit.formatter.playbook().into_iter().flat_map(|playbook| &playbook.partners);
     let partners = partners
@@ -89,7 +89,7 @@ fn form_page(visit: &Visit, form: &Form) -> Result<HttpResponse, ApiRefusal> {
     Ok(visit.form_page("New token", MenuItem::Settings, &body, form))
 }
 
-async fn create(visit: Visit, payload: web::Payload) -> Result<HttpResponse, ApiRefusal> {
+async fn create(visit: Visit, payload: web::Payload) -> Result<HttpResponse, ApiError> {
     let form = visit.read_form(payload).await?;
     let end = |days: u16| Time((visit.core.clock)().plus_ms(i64::from(days) * DAY_MS));
     let (team, expires_at) =
@@ -114,7 +114,7 @@ async fn create(visit: Visit, payload: web::Payload) -> Result<HttpResponse, Api
     Ok(visit.page("Token created", MenuItem::Settings, &body))
 }
 
-async fn revoke(visit: Visit, payload: web::Payload) -> Result<HttpResponse, ApiRefusal> {
+async fn revoke(visit: Visit, payload: web::Payload) -> Result<HttpResponse, ApiError> {
     visit.require(Right::Access)?;
     let form = visit.read_form(payload).await?;
     if !form.is_confirmed() {

@@ -25,7 +25,7 @@ pub(super) fn prefill(name: &str, blocks: &Json, form: &mut Form) {
 
 /// The blocks that are filled in; null if there is none.
 pub(super) fn read(name: &str, form: &Form) -> Json {
-    let filled = of_form(name, form).into_iter().filter(|[_, value, ..]| !value.is_empty());
+    let filled = from_form(name, form).into_iter().filter(|[_, value, ..]| !value.is_empty());
     let blocks = Vec::from_iter(filled.map(|[kind, value, alt, link]| {
         let fields =
             [(kind, value), ("alt", alt), ("link", link)].into_iter().filter(|(_, text)| !text.is_empty());
@@ -36,7 +36,7 @@ pub(super) fn read(name: &str, form: &Form) -> Json {
 
 pub(super) fn show(name: &str, form: &Form) -> Markup {
     html! {
-        div.blocks { @for values in of_form(name, form) { (block(name, values)) } }
+        div.blocks { @for values in from_form(name, form) { (block(name, values)) } }
         div.add-block.js-only {
             @for kind in KINDS {
                 button.small type="button" data-action="add" { "Add " (kind) }
@@ -46,9 +46,9 @@ pub(super) fn show(name: &str, form: &Form) -> Markup {
     }
 }
 
-fn of_form<'a>(name: &str, form: &'a Form) -> Vec<Block<'a>> {
+fn from_form<'a>(name: &str, form: &'a Form) -> Vec<Block<'a>> {
     let columns = FIELDS.map(|field| form.all(&format!("{name}-{field}")));
-    let row = |at: usize| columns.each_ref().map(|column| column.get(at).copied().unwrap_or_default());
+    let row = |index: usize| columns.each_ref().map(|column| column.get(index).copied().unwrap_or_default());
     (0..columns[0].len()).map(row).collect()
 }
 
@@ -69,8 +69,8 @@ fn block(name: &str, values: Block<'_>) -> Markup {
                 @else { label { (caption) input name=(field) value=(value) dir="auto"; } }
             }
             div.moves.js-only {
-                @for (action, caption, sign) in [("up", "Move up", "↑"), ("down", "Move down", "↓"), ("remove", "Remove block", "✕")] {
-                    button.quiet type="button" data-action=(action) aria-label=(caption) title=(caption) { (sign) }
+                @for (action, caption, symbol) in [("up", "Move up", "↑"), ("down", "Move down", "↓"), ("remove", "Remove block", "✕")] {
+                    button.quiet type="button" data-action=(action) aria-label=(caption) title=(caption) { (symbol) }
                 }
             }
         }

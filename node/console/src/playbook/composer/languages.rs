@@ -7,53 +7,53 @@ use maud::{Markup, html};
 use playbook::Playbook;
 use serde_json::{Value as Json, json};
 
-/// Languages that one form may add.
+/// Maximum languages that one form may add.
 const ADDED_MAX: usize = 30;
 
-/// Where an owner keeps a message.
+/// The location of a message within its owner.
 #[derive(Clone, Copy)]
 pub(crate) enum Location<'a> {
-    /// Under its channel, as an offer does.
+    /// Under `content.CHANNEL`, as in an offer.
     ByChannel,
-    /// Directly under `content`. The names of the fields start with this.
+    /// Directly under `content`. Holds the prefix of the field names.
     Single(&'a str),
 }
 
 /// The composers of the original and of each translation, with their paths in the owner.
-pub(crate) struct Translated(Vec<(Vec<String>, Composer)>);
+pub(crate) struct TranslatedMessage(Vec<(Vec<String>, Composer)>);
 
-impl Translated {
-    pub(crate) fn open(
+impl TranslatedMessage {
+    pub(crate) fn new(
         playbook: &Playbook,
         owner: &Json,
         channel: &str,
         location: Location<'_>,
         form: &mut Form,
     ) -> Self {
-        let (own, start, prefix) = match location {
+        let (content_path, field_prefix, prefix) = match location {
             Location::ByChannel => (vec!["content", channel], "", place_name(channel)),
-            Location::Single(start) => (vec!["content"], start, String::new()),
+            Location::Single(field_prefix) => (vec!["content"], field_prefix, String::new()),
         };
-        let mut open = |path: &[&str], language: String| {
-            let (content, original) = (inputs::at(owner, path), inputs::at(owner, &own));
+        let mut new_composer = |path: &[&str], language: String| {
+            let (content, original) = (inputs::at(owner, path), inputs::at(owner, &content_path));
             let slot = Slot {
-                name: format!("{start}{}", path.join(".")),
+                name: format!("{field_prefix}{}", path.join(".")),
                 channel,
                 prefix: &prefix,
                 language,
                 content,
                 original,
             };
-            (Vec::from_iter(path.iter().map(ToString::to_string)), Composer::open(playbook, slot, form))
+            (Vec::from_iter(path.iter().map(ToString::to_string)), Composer::new(playbook, slot, form))
         };
-        let mut all = vec![open(&own, String::new())];
-        for (at, variant) in variants(owner).iter().enumerate() {
-            all.push(open(
-                &[&["variants", at.to_string().as_str()][..], &own[..]].concat(),
+        let mut composers = vec![new_composer(&content_path, String::new())];
+        for (index, variant) in variants(owner).iter().enumerate() {
+            composers.push(new_composer(
+                &[&["variants", index.to_string().as_str()][..], &content_path[..]].concat(),
                 variant_name(variant),
             ));
         }
-        Translated(all)
+        TranslatedMessage(composers)
     }
 
     pub(crate) fn original(&self) -> &Composer {
@@ -66,7 +66,7 @@ impl Translated {
         }
     }
 
-    /// A mail is long, so its translations are folded.
+    /// Renders all composers. Mail translations are collapsed because they are long.
     pub(crate) fn show(&self, form: &Form) -> Markup {
         html! {
             div.texts {
@@ -91,12 +91,12 @@ pub(crate) fn position(owner: &Json, language: &str) -> Option<usize> {
     variants(owner).iter().position(|variant| variant["language"] == language && variant["tone"].is_null())
 }
 
-/// The same, after adding an empty translation if there is none.
+/// Like [`position`], but adds an empty translation if there is none.
 pub(crate) fn insert(owner: &mut Json, language: &str) -> usize {
     position(owner, language).unwrap_or_else(|| {
-        let mut all = variants(owner).to_vec();
-        all.push(json!({"language": language}));
-        inputs::set(owner, &["variants"], all.into());
+        let mut updated = variants(owner).to_vec();
+        updated.push(json!({"language": language}));
+        inputs::set(owner, &["variants"], updated.into());
         variants(owner).len() - 1
     })
 }
@@ -113,9 +113,9 @@ pub(crate) fn add(owner: &mut Json, form: &mut Form) {
 }
 
 pub(crate) fn remove_empty(owner: &mut Json) {
-    let mut all = variants(owner).to_vec();
-    all.retain(|variant| !variant["title"].is_null() || !variant["content"].is_null());
-    inputs::set(owner, &["variants"], Some(all).filter(|all| !all.is_empty()).into());
+    let mut updated = variants(owner).to_vec();
+    updated.retain(|variant| !variant["title"].is_null() || !variant["content"].is_null());
+    inputs::set(owner, &["variants"], Some(updated).filter(|updated| !updated.is_empty()).into());
 }
 
 /// The fields that [`add`] reads.

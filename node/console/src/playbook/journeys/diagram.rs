@@ -53,7 +53,7 @@ impl<'a> Diagram<'a> {
         let (nodes, edges) = self.graph();
         let (sizes, links) =
             (nodes.iter().map(|node| node.0).collect(), edges.iter().map(|it| it.link).collect());
-        let placed = self.visit.core.blocking_pool.run(move || flow::place(sizes, links)).await;
+        let placed = self.visit.core.blocking_pool.run(move || flow::lay_out(sizes, links)).await;
         let leaving = |node: usize| edges.iter().enumerate().filter(move |(_, edge)| edge.link.from == node);
         let Ok(Some(placed)) = placed else {
             return html! {

@@ -8,13 +8,13 @@ use super::dry_run::{self, DryRun};
 use super::panel::Panel;
 use super::steps::{self, KINDS, STEPS_MAX, name};
 use super::templates;
-use crate::api_client::ApiRefusal;
+use crate::api_client::ApiError;
 use crate::form::{self, Form};
 use crate::layout::MenuItem;
 use crate::page_context::{IdPath, Visit};
 use crate::playbook::change::{self, Change};
 use crate::playbook::composer::placeholders;
-use crate::playbook::{active, inputs, journey_path, message, working_draft};
+use crate::playbook::{active_playbook, inputs, journey_path, message, working_draft};
 use crate::ui::Header;
 use actix_web::{HttpResponse, web};
 use maud::{Markup, html};
@@ -44,7 +44,7 @@ struct Editor<'a> {
 }
 
 /// `GET /console/journeys/new`, `GET /console/journeys/id/{id}/edit`
-pub(super) async fn show(visit: Visit) -> Result<HttpResponse, ApiRefusal> {
+pub(super) async fn show(visit: Visit) -> Result<HttpResponse, ApiError> {
     let (mut editor, query, mut form) = (Editor::new(&visit)?, visit.query(), Form::default());
     if let Some(id) = &editor.id {
         editor.item = change::item(&visit, None, "journeys", id).await?;
@@ -64,7 +64,7 @@ pub(super) async fn show(visit: Visit) -> Result<HttpResponse, ApiRefusal> {
 }
 
 /// `POST` to the same addresses.
-pub(super) async fn save(visit: Visit, payload: web::Payload) -> Result<HttpResponse, ApiRefusal> {
+pub(super) async fn save(visit: Visit, payload: web::Payload) -> Result<HttpResponse, ApiError> {
     let (mut editor, mut form) = (Editor::new(&visit)?, visit.read_form(payload).await?);
     let is_journey = |item: &Json| {
         item["steps"].as_array().is_some_and(|all| all.len() <= STEPS_MAX && all.iter().all(Json::is_object))
@@ -109,10 +109,16 @@ pub(super) async fn save(visit: Visit, payload: web::Payload) -> Result<HttpResp
 }
 
 impl<'a> Editor<'a> {
-    fn new(visit: &'a Visit) -> Result<Self, ApiRefusal> {
+    fn new(visit: &'a Visit) -> Result<Self, ApiError> {
         visit.require(Right::Draft)?;
         let id = visit.request.match_info().load::<IdPath>().ok().map(|IdPath { id }| id);
-        Ok(Editor { visit, playbook: active(visit)?, id, item: Json::Null, panel: "entry".to_owned() })
+        Ok(Editor {
+            visit,
+            playbook: active_playbook(visit)?,
+            id,
+            item: Json::Null,
+            panel: "entry".to_owned(),
+        })
     }
 
     /// The position of the step whose panel is open.
@@ -169,7 +175,7 @@ impl<'a> Editor<'a> {
     }
 
     /// `None`: the errors are in `next`, and the panel of the first is open.
-    async fn submit(&mut self, form: &Form, next: &mut Form) -> Result<Option<HttpResponse>, ApiRefusal> {
+    async fn submit(&mut self, form: &Form, next: &mut Form) -> Result<Option<HttpResponse>, ApiError> {
         self.check(next);
         if self.id.is_none() && next.required("name").is_empty() {
             "entry".clone_into(&mut self.panel);
@@ -183,12 +189,12 @@ impl<'a> Editor<'a> {
             None => ("Create", ItemEdit::create("journeys", &id, item)),
         };
         let summary = format!("{verb} journey {}", name(&id.as_str().into()));
-        let change = Change { summary, edits: vec![edit], done: journey_path(&id) };
+        let change = Change { summary, edits: vec![edit], success_path: journey_path(&id) };
         let rejected = match change::submit(self.visit, form, change).await? {
             Ok(response) => return Ok(Some(response)),
             Err(rejected) => rejected,
         };
-        let is_faulty = |at: &usize| rejected.at(&format!("journeys.{id}.steps.{at}")).is_some();
+        let is_faulty = |at: &usize| rejected.error_at(&format!("journeys.{id}.steps.{at}")).is_some();
         let faulty = (0..steps::all(&self.item).len()).find(is_faulty);
         self.panel = faulty.map_or_else(|| "entry".to_owned(), |at| format!("step:{at}"));
         self.fields(next);

@@ -4,7 +4,7 @@ use super::steps::{self, END, KINDS, name, text};
 use crate::form::{Form, unique_slug};
 use crate::formatting::{capitalize, humanize};
 use crate::page_context::Visit;
-use crate::playbook::composer::languages::{self, Location, Translated};
+use crate::playbook::composer::languages::{self, Location, TranslatedMessage};
 use crate::playbook::edit::apply_rule;
 use crate::playbook::inputs::{self, Input, Kind, place_name};
 use crate::playbook::offer_settings::purposes;
@@ -30,7 +30,7 @@ pub(super) struct Panel<'a> {
     /// How many of the fields are shown unfolded.
     basic_count: usize,
     /// Of a message step.
-    texts: Option<Translated>,
+    texts: Option<TranslatedMessage>,
 }
 
 struct Field {
@@ -70,7 +70,7 @@ impl<'a> Panel<'a> {
         if let Some(at) = step.filter(|at| item["steps"][*at]["message"].is_object()) {
             let (message, start) = (&mut panel.item["steps"][at]["message"], format!("steps.{at}.message."));
             languages::add(message, form);
-            panel.texts = Some(Translated::open(
+            panel.texts = Some(TranslatedMessage::new(
                 playbook,
                 message,
                 &text(&message["channel"]),

@@ -2,7 +2,7 @@
 
 use super::forms::{CHANNEL_KINDS, MORE, SENDING};
 use super::{Control, Setting, numbered, view};
-use crate::api_client::ApiRefusal;
+use crate::api_client::ApiError;
 use crate::form::{self, Form};
 use crate::formatting::capitalize;
 use crate::layout::MenuItem;
@@ -10,7 +10,7 @@ use crate::page_context::Visit;
 use crate::playbook::change::{self, Change};
 use crate::playbook::edit::{apply_rule, rule_field};
 use crate::playbook::inputs::{self, Input, Kind};
-use crate::playbook::{active, review, working_draft};
+use crate::playbook::{active_playbook, review, working_draft};
 use crate::rules::RuleField;
 use crate::settings::first_run;
 use crate::ui::{self, Header, Tone};
@@ -35,7 +35,7 @@ pub(crate) struct Target {
     id: Option<String>,
 }
 
-pub(crate) async fn show(visit: Visit, target: web::Path<Target>) -> Result<HttpResponse, ApiRefusal> {
+pub(crate) async fn show(visit: Visit, target: web::Path<Target>) -> Result<HttpResponse, ApiError> {
     let query = visit.query();
     let mut form = Form::from_pairs(&CONTEXT.map(|(parameter, field)| (field, query.text(parameter))));
     Ok(Editor::open(&visit, &target, &mut form).await?.page(&form, &html! {}))
@@ -45,7 +45,7 @@ pub(crate) async fn save(
     visit: Visit,
     target: web::Path<Target>,
     payload: web::Payload,
-) -> Result<HttpResponse, ApiRefusal> {
+) -> Result<HttpResponse, ApiError> {
     let mut form = visit.read_form(payload).await?;
     let editor = Editor::open(&visit, &target, &mut form).await?;
     let mut result = html! {};
@@ -56,7 +56,7 @@ pub(crate) async fn save(
     {
         match change::submit(&visit, &form, change).await? {
             Ok(response) => return Ok(response),
-            Err(rejected) => editor.report(&form, rejected.refusal()),
+            Err(rejected) => editor.report(&form, rejected.error()),
         }
     }
     Ok(editor.page(&form, &result))
@@ -76,7 +76,7 @@ struct Editor<'a> {
 }
 
 impl<'a> Editor<'a> {
-    async fn open(visit: &'a Visit, target: &'a Target, form: &mut Form) -> Result<Self, ApiRefusal> {
+    async fn open(visit: &'a Visit, target: &'a Target, form: &mut Form) -> Result<Self, ApiError> {
         visit.require(Right::Draft)?;
         let missing = || Problem::not_found("not_found", "the playbook has no such setting");
         let (section, id) = (target.section.as_str(), target.id.as_deref());
@@ -84,7 +84,7 @@ impl<'a> Editor<'a> {
         let whole = match section {
             "channels" | "quiet_hours" | "suppress" => {
                 match change::item(visit, Some(form), section, section).await {
-                    Err(why) if why.answer.code == "not_found" => json!({}),
+                    Err(why) if why.problem.code == "not_found" => json!({}),
                     found => found?,
                 }
             }
@@ -114,8 +114,8 @@ impl<'a> Editor<'a> {
         Ok(editor)
     }
 
-    fn add_cards(&mut self, form: &Form) -> Result<(), ApiRefusal> {
-        let (playbook, view) = (active(self.visit)?, &self.view);
+    fn add_cards(&mut self, form: &Form) -> Result<(), ApiError> {
+        let (playbook, view) = (active_playbook(self.visit)?, &self.view);
         let input = |path: &[&str], label: String, hint: &str, kind: Kind| {
             let mut input = Input::new(view, path, kind);
             (input.label, input.hint) = (label, hint.to_owned());
@@ -225,12 +225,12 @@ impl<'a> Editor<'a> {
             Some(item) if self.id.is_none() => ItemEdit::create(section, &id, item),
             Some(item) => ItemEdit::replace(section, &id, item),
         };
-        form.is_valid().then(|| Change { summary, edits: vec![edit], done: self.list(form).1 })
+        form.is_valid().then(|| Change { summary, edits: vec![edit], success_path: self.list(form).1 })
     }
 
     /// Records each of the compiler's errors at the field that it names.
-    fn report(&self, form: &Form, refusal: &ApiRefusal) {
-        if refusal.answer.code == "item_exists" {
+    fn report(&self, form: &Form, refusal: &ApiError) {
+        if refusal.problem.code == "item_exists" {
             return form.fail("name", "This name is taken.");
         }
         let named = self.inputs().filter(|input| input.name.len() > 2 && !form.has("remove"));

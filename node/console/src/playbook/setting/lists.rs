@@ -1,11 +1,11 @@
 //! The lists of attributes, events, outcomes, partners and channels.
 
 use super::forms::{SETTINGS, TYPES};
-use crate::api_client::ApiRefusal;
+use crate::api_client::ApiError;
 use crate::formatting::{capitalize, channel, format_duration, humanize, pluralize};
 use crate::layout::MenuItem;
 use crate::page_context::Visit;
-use crate::playbook::{active, edit};
+use crate::playbook::{active_playbook, edit};
 use crate::settings::tokens;
 use crate::table::{Cell, Table};
 use crate::ui::{self, Header};
@@ -20,8 +20,8 @@ use node_web::page_session::CONSOLE_PREFIX;
 use playbook::Playbook;
 
 /// `GET /console/settings/{attributes|events|outcomes|partners|layouts|channels}`
-pub(crate) async fn show(visit: Visit, list: web::Path<String>) -> Result<HttpResponse, ApiRefusal> {
-    let playbook = active(&visit)?;
+pub(crate) async fn show(visit: Visit, list: web::Path<String>) -> Result<HttpResponse, ApiError> {
+    let playbook = active_playbook(&visit)?;
     let setting =
         SETTINGS.iter().find(|one| one.list.1.ends_with(list.as_str())).expect("the route names a list");
     let table = match setting.section {

@@ -1,7 +1,7 @@
 //! Adds one test customer, or starts an upload of many.
 
 use super::{PATH, step_page};
-use crate::api_client::ApiRefusal;
+use crate::api_client::ApiError;
 use crate::form::Form;
 use crate::formatting::{capitalize, humanize};
 use crate::import;
@@ -19,12 +19,12 @@ use serde_json::{Map, json};
 /// Attributes that the form of a test customer asks for.
 const TAGS_MAX: usize = 8;
 
-pub(super) async fn show(visit: Visit) -> Result<HttpResponse, ApiRefusal> {
+pub(super) async fn show(visit: Visit) -> Result<HttpResponse, ApiError> {
     import::require(&visit)?;
     Ok(page(&visit, &Form::default()))
 }
 
-pub(super) async fn add(visit: Visit, payload: web::Payload) -> Result<HttpResponse, ApiRefusal> {
+pub(super) async fn add(visit: Visit, payload: web::Payload) -> Result<HttpResponse, ApiError> {
     let form = visit.read_form(payload).await?;
     let id = form.required("id");
     if form.is_valid()
@@ -49,7 +49,7 @@ fn tags(visit: &Visit) -> Vec<&Tag> {
     tags
 }
 
-async fn create(visit: &Visit, form: &Form, id: &str) -> Result<(), ApiRefusal> {
+async fn create(visit: &Visit, form: &Form, id: &str) -> Result<(), ApiError> {
     // Test data must not replace a real customer's attributes or consent.
     if exists(visit, id).await? {
         form.fail("id", "This customer exists already. Choose another ID.");
@@ -98,7 +98,7 @@ async fn create(visit: &Visit, form: &Form, id: &str) -> Result<(), ApiRefusal> 
     Ok(())
 }
 
-async fn exists(visit: &Visit, id: &str) -> Result<bool, ApiRefusal> {
+async fn exists(visit: &Visit, id: &str) -> Result<bool, ApiError> {
     Ok(!visit.api.get::<MatchesAnswer>(&customer_path(id, "/matches")).await?.customers.is_empty())
 }
 

@@ -1,7 +1,7 @@
 //! Takes one real decision for a known customer, in a channel that sends nothing.
 
 use super::step_page;
-use crate::api_client::ApiRefusal;
+use crate::api_client::ApiError;
 use crate::form::Form;
 use crate::formatting::{capitalize, channel, percent, pluralize};
 use crate::page_context::Visit;
@@ -16,12 +16,12 @@ use node_web::access::rights::Right;
 use node_web::page_session::CONSOLE_PREFIX;
 use serde_json::json;
 
-pub(super) async fn show(visit: Visit) -> Result<HttpResponse, ApiRefusal> {
+pub(super) async fn show(visit: Visit) -> Result<HttpResponse, ApiError> {
     visit.require(Right::Decide)?;
     Ok(page(&visit, &visit.query(), &html! {}))
 }
 
-pub(super) async fn decide(visit: Visit, payload: web::Payload) -> Result<HttpResponse, ApiRefusal> {
+pub(super) async fn decide(visit: Visit, payload: web::Payload) -> Result<HttpResponse, ApiError> {
     visit.require(Right::Decide)?;
     let form = visit.read_form(payload).await?;
     let result = request(&visit, &form).await.unwrap_or_else(|why| {
@@ -31,7 +31,7 @@ pub(super) async fn decide(visit: Visit, payload: web::Payload) -> Result<HttpRe
     Ok(page(&visit, &form, &result))
 }
 
-async fn request(visit: &Visit, form: &Form) -> Result<Markup, ApiRefusal> {
+async fn request(visit: &Visit, form: &Form) -> Result<Markup, ApiError> {
     let mut id = form.required("id").to_owned();
     // A decision creates its customer, so a mistyped id must not get one.
     if form.is_valid() && visit.may(Right::SeeCustomer) {

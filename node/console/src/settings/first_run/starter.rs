@@ -1,7 +1,7 @@
 //! Publishes `playbooks/starter` on an empty node.
 
 use super::{PATH, is_empty, step_page};
-use crate::api_client::ApiRefusal;
+use crate::api_client::ApiError;
 use crate::form::Form;
 use crate::page_context::Visit;
 use actix_web::http::Method;
@@ -14,12 +14,12 @@ use serde_json::json;
 const STARTER: &str = include_str!("../../../../../playbooks/starter/playbook.yaml");
 const TENANT: &str = "{zone: UTC, currency: EUR}";
 
-pub(super) async fn show(visit: Visit) -> Result<HttpResponse, ApiRefusal> {
+pub(super) async fn show(visit: Visit) -> Result<HttpResponse, ApiError> {
     visit.require(Right::Publish)?;
     Ok(page(&visit, &Form::from_pairs(&[("zone", "UTC"), ("currency", "EUR")])))
 }
 
-pub(super) async fn publish(visit: Visit, payload: web::Payload) -> Result<HttpResponse, ApiRefusal> {
+pub(super) async fn publish(visit: Visit, payload: web::Payload) -> Result<HttpResponse, ApiError> {
     visit.require(Right::Publish)?;
     let form = visit.read_form(payload).await?;
     if visit.formatter.playbook().is_some() {
