@@ -99,7 +99,7 @@ impl Composer {
             Vec::from_iter(texts.extract_if(.., |input| matches!(key(input), "subject" | "preheader")));
         let fields = |inputs: &[&Input]| {
             html! {
-                @for input in inputs { div data-formats=[self.formats_of(input)] data-key=(key(input)) { (input.show(form)) } }
+                @for input in inputs { div data-formats=[self.formats_of(input)] data-key=(key(input)) { (input.render(form)) } }
             }
         };
         let is_sms = self.medium == Medium::Sms || self.channel == "preferred";

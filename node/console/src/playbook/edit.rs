@@ -95,5 +95,5 @@ pub(super) fn rule_field(context: &Visit, path: &[&str], form: &Form, item: &Jso
 }
 
 fn rule_at(item: &Json, path: &[&str]) -> String {
-    Some(inputs::at(item, path)).filter(|rule| !rule.is_null()).map(plain_text).unwrap_or_default()
+    Some(inputs::value_at(item, path)).filter(|rule| !rule.is_null()).map(plain_text).unwrap_or_default()
 }

@@ -17,8 +17,8 @@ pub(super) struct Input {
     pub(super) hint: String,
     pub(super) unit: String,
     pub(super) kind: Kind,
-    /// The item's value as the field shows it.
-    shown: String,
+    /// The item's stored value, formatted for the field.
+    initial_text: String,
 }
 
 pub(super) enum Kind {
@@ -30,13 +30,13 @@ pub(super) enum Kind {
     Percent,
     /// A number, or an expression.
     Formula,
-    /// Words with commas between them.
+    /// Comma-separated values.
     List,
     Flag,
-    /// As people write it: `3 days`.
+    /// A human-readable duration, such as `3 days`.
     Duration,
     Choice(Vec<(String, String)>),
-    /// A choice whose first option is what a missing key means. `true` and `false` are written as flags.
+    /// A choice whose first option is the default for a missing key. `true` and `false` are stored as booleans.
     Select(Vec<(String, String)>),
     /// A list, as check boxes.
     Checks(Vec<(String, String)>),
@@ -44,14 +44,14 @@ pub(super) enum Kind {
 
 impl Input {
     pub(super) fn new(item: &Json, path: &[&str], kind: Kind) -> Input {
-        let value = at(item, path);
-        let shown = match (&kind, value, value.as_f64()) {
+        let value = value_at(item, path);
+        let initial_text = match (&kind, value, value.as_f64()) {
             (Kind::Select(options), Json::Null, _) if !options.is_empty() => options[0].0.clone(),
             (_, Json::Null, _) => String::new(),
-            (Kind::Duration, ..) => duration::words(value),
+            (Kind::Duration, ..) => duration::humanize(value),
             (Kind::Percent, _, Some(share)) => numbers::to_input_value((share * 1e10).round() / 1e8),
             (Kind::Number | Kind::Formula, _, Some(number)) => numbers::to_input_value(number),
-            (_, Json::Array(words), _) => Vec::from_iter(words.iter().map(plain_text)).join(", "),
+            (_, Json::Array(elements), _) => Vec::from_iter(elements.iter().map(plain_text)).join(", "),
             _ => plain_text(value).trim().to_owned(),
         };
         let unit = if matches!(kind, Kind::Percent) { "%" } else { "" }.to_owned();
@@ -63,37 +63,37 @@ impl Input {
             hint: String::new(),
             unit,
             kind,
-            shown,
+            initial_text,
         }
     }
 
-    /// Gives the form the item's value, unless it has one.
+    /// Copies the item's value into the form, unless the form already has this field.
     pub(super) fn prefill(&self, form: &mut Form) {
         if form.raw(&self.name).is_none() {
-            self.shown_values().into_iter().for_each(|value| form.add(&self.name, value));
+            self.initial_values().into_iter().for_each(|value| form.add(&self.name, value));
         }
     }
 
-    fn shown_values(&self) -> Vec<&str> {
+    fn initial_values(&self) -> Vec<&str> {
         if matches!(self.kind, Kind::Checks(_)) {
-            self.shown.split(", ").collect()
+            self.initial_text.split(", ").collect()
         } else {
-            vec![&self.shown]
+            vec![&self.initial_text]
         }
     }
 
     /// The options, and the item's values that are not among them.
     fn with_unlisted(&self, options: &[(String, String)]) -> Vec<(String, String)> {
-        let mut unlisted = self.shown_values();
-        unlisted.retain(|own| !own.is_empty() && !options.iter().any(|(value, _)| value == own));
+        let mut unlisted = self.initial_values();
+        unlisted.retain(|initial| !initial.is_empty() && !options.iter().any(|(value, _)| value == initial));
         unlisted
             .into_iter()
-            .map(|own| (own.to_owned(), own.to_owned()))
+            .map(|initial| (initial.to_owned(), initial.to_owned()))
             .chain(options.iter().cloned())
             .collect()
     }
 
-    pub(super) fn show(&self, form: &Form) -> Markup {
+    pub(super) fn render(&self, form: &Form) -> Markup {
         let mut field = form.field(&self.name, &self.label);
         if !self.hint.is_empty() {
             field = field.hint(&self.hint);
@@ -120,22 +120,25 @@ impl Input {
 
     /// Writes the field into the item if it was changed, or records its error in the form.
     pub(super) fn apply(&self, form: &Form, item: &mut Json) {
-        let mut written = form.raw(&self.name);
+        let mut submitted = form.raw(&self.name);
         if matches!(self.kind, Kind::Checks(_)) {
-            let (mut ticked, before) = (form.all(&self.name), self.shown_values());
+            let (mut ticked, before) = (form.all(&self.name), self.initial_values());
             ticked.retain(|value| !value.is_empty());
-            ticked.sort_by_key(|value| before.iter().position(|own| own == value).unwrap_or(usize::MAX));
-            written = written.map(|_| ticked.join(", "));
+            ticked.sort_by_key(|value| {
+                before.iter().position(|initial| initial == value).unwrap_or(usize::MAX)
+            });
+            submitted = submitted.map(|_| ticked.join(", "));
         }
-        let Some(written) = written.filter(|text| text.trim() != self.shown) else { return };
-        let text = written.trim();
-        let is_numeric = text.chars().all(|sign| sign.is_ascii_digit() || "., ".contains(sign));
-        let read = |scale: f64| form.number(&self.name).map_or(Json::Null, |typed| number(typed / scale));
+        let Some(submitted) = submitted.filter(|text| text.trim() != self.initial_text) else { return };
+        let text = submitted.trim();
+        let is_numeric = text.chars().all(|ch| ch.is_ascii_digit() || "., ".contains(ch));
+        let parse_scaled =
+            |scale: f64| form.number(&self.name).map_or(Json::Null, |entered| number(entered / scale));
         let value = match self.kind {
             _ if text.is_empty() => Json::Null,
-            Kind::Number => read(1.0),
-            Kind::Formula if is_numeric => read(1.0),
-            Kind::Percent => read(100.0),
+            Kind::Number => parse_scaled(1.0),
+            Kind::Formula if is_numeric => parse_scaled(1.0),
+            Kind::Percent => parse_scaled(100.0),
             Kind::Flag => (text == "true").into(),
             Kind::Select(_) => text.parse::<bool>().map_or_else(|_| text.into(), Json::Bool),
             Kind::Duration if text.eq_ignore_ascii_case("forever") => "forever".into(),
@@ -144,7 +147,7 @@ impl Input {
                 None => return form.fail(&self.name, "Enter a duration such as 7 days or 12 hours."),
             },
             Kind::List | Kind::Checks(_) => {
-                text.split(',').map(str::trim).filter(|word| !word.is_empty()).collect()
+                text.split(',').map(str::trim).filter(|element| !element.is_empty()).collect()
             }
             _ => text.into(),
         };
@@ -152,7 +155,7 @@ impl Input {
     }
 }
 
-/// Without the noise of binary fractions, and whole if it is.
+/// Converts to a JSON integer if the number is whole, and otherwise rounds away floating-point noise.
 pub(super) fn number(number: f64) -> Json {
     if number.fract() == 0.0 && number.abs() < 1e15 {
         json!(number as i64)
@@ -165,17 +168,17 @@ pub(super) fn member<'a>(value: &'a Json, key: &str) -> &'a Json {
     value.get(key).or_else(|| value.get(key.parse::<usize>().ok()?)).unwrap_or(&Json::Null)
 }
 
-pub(super) fn at<'a>(item: &'a Json, path: &[&str]) -> &'a Json {
+pub(super) fn value_at<'a>(item: &'a Json, path: &[&str]) -> &'a Json {
     path.iter().fold(item, |value, key| member(value, key))
 }
 
-/// Null removes the key, and the maps that this leaves empty.
+/// Sets the value at `path`. Null removes the key, and any maps that become empty.
 pub(super) fn set(target: &mut Json, path: &[&str], value: Json) {
     let Some((key, rest)) = path.split_first() else {
         *target = value;
         return;
     };
-    if let Some(item) = key.parse::<usize>().ok().and_then(|at| target.get_mut(at)) {
+    if let Some(item) = key.parse::<usize>().ok().and_then(|index| target.get_mut(index)) {
         return set(item, rest, value);
     }
     let mut fields = if let Json::Object(fields) = target.take() { fields } else { serde_json::Map::new() };
@@ -187,44 +190,46 @@ pub(super) fn set(target: &mut Json, path: &[&str], value: Json) {
     *target = fields.into();
 }
 
-/// What people call a place in an item: `variants.0.content.sms.text` is `SMS text (German)`.
+/// The display label of a path in an item: `variants.0.content.sms.text` is `SMS text (German)`.
 pub(super) fn label(item: &Json, path: &[&str]) -> String {
-    if let Some(own) = super::offer_settings::label(&path.join(".")) {
-        return own.to_owned();
+    if let Some(setting_label) = super::offer_settings::label(&path.join(".")) {
+        return setting_label.to_owned();
     }
-    let known = match path {
-        [start @ .., "blocks", place, key] => {
-            let (mail, number) = (label(item, &[start, &["block"]].concat()), label(item, &[*place]));
-            return format!("{mail} {number}: {}", if *key == "alt" { "description" } else { *key });
+    let fixed_label = match path {
+        [prefix @ .., "blocks", index, key] => {
+            let (block_label, number) = (label(item, &[prefix, &["block"]].concat()), label(item, &[*index]));
+            return format!("{block_label} {number}: {}", if *key == "alt" { "description" } else { *key });
         }
-        ["affinity", place, key] => {
+        ["affinity", index, key] => {
             return format!(
                 "Affinity to {}: {key}",
-                humanize(&plain_text(at(item, &["affinity", place, "tag"])))
+                humanize(&plain_text(value_at(item, &["affinity", index, "tag"])))
             );
         }
-        ["answer_within", by] => return format!("Response window, {}", channel(by)),
-        ["variants", place, rest @ ..] => {
-            return format!("{} ({})", label(item, rest), variant_name(member(&item["variants"], place)));
+        ["answer_within", channel_id] => return format!("Response window, {}", channel(channel_id)),
+        ["variants", index, rest @ ..] => {
+            return format!("{} ({})", label(item, rest), variant_name(member(&item["variants"], index)));
         }
         ["steps", id, rest @ ..] => {
             return format!("{}: {}", capitalize(&humanize(id)), label(item, rest));
         }
-        ["content", by, rest @ ..] => {
+        ["content", channel_id, rest @ ..] => {
             return format!(
                 "{} {}",
-                place_name(by),
+                placement_label(channel_id),
                 if rest.is_empty() { "text".to_owned() } else { humanize(&rest.join(" ")) }
             );
         }
-        ["entries", place, key] => {
-            let entry = member(&item["entries"], place);
+        ["entries", index, key] => {
+            let entry = member(&item["entries"], index);
             let scope = ["offer", "family", "group"].into_iter().find_map(|scope| entry[scope].as_str());
             return format!("{}: {key}", capitalize(&humanize(scope.unwrap_or("all offers"))));
         }
         ["texts", id, ..] => return format!("Shared text {id}"),
         ["value", kpi] => return format!("Value ({})", humanize(kpi)),
-        ["prior", by] if *by != "default" => return format!("Expected acceptance rate, {}", channel(by)),
+        ["prior", channel_id] if *channel_id != "default" => {
+            return format!("Expected acceptance rate, {}", channel(channel_id));
+        }
         ["prior", _] => "Expected acceptance rate",
         ["title"] => "Name",
         ["order"] => "Order on acceptance",
@@ -251,28 +256,29 @@ pub(super) fn label(item: &Json, path: &[&str]) -> String {
         ["wait", "when"] => "Event condition",
         ["message", "while"] => "Send only while",
         ["set_tag", tag] => return format!("Set {}", humanize(tag)),
-        ["branch", at, key] => {
-            let number = at.parse::<usize>().unwrap_or_default() + 1;
+        ["branch", index, key] => {
+            let number = index.parse::<usize>().unwrap_or_default() + 1;
             return format!("Path {number}{}", if *key == "then" { " leads to" } else { "" });
         }
         ["entry", "key"] => "Re-entry key",
         ["entry", "within"] => "Ignore events older than",
         ["else"] => "Otherwise",
         _ => {
-            let word =
-                |key: &&str| key.parse::<usize>().map_or_else(|_| humanize(key), |at| (at + 1).to_string());
+            let segment_label = |key: &&str| {
+                key.parse::<usize>().map_or_else(|_| humanize(key), |index| (index + 1).to_string())
+            };
             return capitalize(
-                &Vec::from_iter(path.iter().filter(|key| **key != "content").map(word)).join(" "),
+                &Vec::from_iter(path.iter().filter(|key| **key != "content").map(segment_label)).join(" "),
             );
         }
     };
-    known.to_owned()
+    fixed_label.to_owned()
 }
 
-/// A channel, a placement in one, or `default`.
-pub(super) fn place_name(key: &str) -> String {
+/// The display name of a content key: a channel, `channel:placement`, or `default`.
+pub(super) fn placement_label(key: &str) -> String {
     match key.split_once(':') {
-        Some((by, placement)) => format!("{}, {}", place_name(by), humanize(placement)),
+        Some((channel_id, placement)) => format!("{}, {}", placement_label(channel_id), humanize(placement)),
         None if key == "default" => "Other channels".to_owned(),
         None => capitalize(&channel(key)),
     }
@@ -302,5 +308,5 @@ pub(super) const LANGUAGES: [(&str, &str); 14] = [
 ];
 
 pub(super) fn language_name(code: &str) -> &str {
-    LANGUAGES.iter().find(|(own, _)| *own == code).map_or(code, |(_, name)| name)
+    LANGUAGES.iter().find(|(candidate, _)| *candidate == code).map_or(code, |(_, name)| name)
 }

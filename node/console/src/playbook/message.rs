@@ -1,7 +1,7 @@
 //! An offer's messages as customers read them, with their parts and cost, and the test message. Part of the form of the page that shows it.
 
 use super::device::{self, RemoteImages};
-use super::inputs::{language_name, place_name};
+use super::inputs::{language_name, placement_label};
 use crate::api_client::ApiError;
 use crate::form::Form;
 use crate::formatting::{capitalize, format_decimal, pluralize};
@@ -150,14 +150,14 @@ pub(crate) fn entry(channel: &str, language: Option<&str>, body: &Markup) -> Mar
     let language = language.map(language_name);
     html! {
         div.message data-channel=(channel) data-language=(language.unwrap_or_default()) {
-            h3 { (place_name(channel)) @if let Some(name) = language { " (" (name) ")" } } (body)
+            h3 { (placement_label(channel)) @if let Some(name) = language { " (" (name) ")" } } (body)
         }
     }
 }
 
 fn heading(message: &PreviewedMessage) -> String {
     let language = message.language.as_deref().map(|code| format!(" ({})", language_name(code)));
-    place_name(&message.channel) + &language.unwrap_or_default()
+    placement_label(&message.channel) + &language.unwrap_or_default()
 }
 
 fn reason(refusal: &ApiError) -> String {

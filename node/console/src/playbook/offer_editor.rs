@@ -6,7 +6,7 @@ use super::change::{self, Change};
 use super::composer::languages::{self, Location, TranslatedMessage};
 use super::composer::placeholders;
 use super::edit::{apply_rule, rule_field};
-use super::inputs::{self, Input, Kind, place_name};
+use super::inputs::{self, Input, Kind, placement_label};
 use super::offer_settings::{self, Group};
 use super::{active_playbook, message, offer_path, partner, working_draft};
 use crate::api_client::ApiError;
@@ -318,7 +318,8 @@ impl<'a> Editor<'a> {
                 self.item["title"].as_str().map_or_else(|| visit.formatter.offer(&self.id), str::to_owned)
             )
         };
-        let fields = |inputs: &[Input]| html! { div.fields { @for input in inputs { (input.show(form)) } } };
+        let fields =
+            |inputs: &[Input]| html! { div.fields { @for input in inputs { (input.render(form)) } } };
         let review = html! { button.primary name="do" value="review" { (if self.is_partner { "Send proposal" } else { "Review" }) } };
         let [eligible, applicable, suitable] = &self.rules;
         let (eligibility, preview) =
@@ -380,15 +381,15 @@ impl<'a> Editor<'a> {
                         @if is_channel(place) {
                             label.choice {
                                 input type="checkbox" name="channels" value=(place)
-                                checked[chosen.contains(&place.as_str())]; (place_name(place))
+                                checked[chosen.contains(&place.as_str())]; (placement_label(place))
                             }
-                        } @else { h3 { (place_name(place)) } }
+                        } @else { h3 { (placement_label(place)) } }
                         (texts.show(form))
                     }
                 }
             }
             div.fields {
-                @for input in &self.titles { (input.show(form)) }
+                @for input in &self.titles { (input.render(form)) }
                 (languages::chooser(&self.item, form))
             }
         };

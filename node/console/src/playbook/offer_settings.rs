@@ -91,7 +91,7 @@ pub(super) fn label(path: &str) -> Option<&'static str> {
 /// `None`: the offer has a map there.
 pub(super) fn input(playbook: &Playbook, item: &Json, name: &str, hint: &str) -> Option<Input> {
     let path = Vec::from_iter(name.split('.'));
-    let kind = match (&path[..], inputs::at(item, &path)) {
+    let kind = match (&path[..], inputs::value_at(item, &path)) {
         (_, Json::Object(_)) => return None,
         (["kind"], _) => choice(["offer", "service", "retention", "info", "survey", "nothing"]),
         (["purpose"], _) => purposes(playbook),
@@ -139,7 +139,7 @@ fn choice(ids: impl IntoIterator<Item = impl ToString>) -> Kind {
 
 fn expand(item: &Json, path: &str) -> Vec<String> {
     let Some((start, rest)) = path.split_once(".*") else { return vec![path.to_owned()] };
-    let keys: Vec<String> = match inputs::at(item, &Vec::from_iter(start.split('.'))) {
+    let keys: Vec<String> = match inputs::value_at(item, &Vec::from_iter(start.split('.'))) {
         Json::Object(fields) => fields.keys().filter(|key| !key.contains(['.', '*'])).cloned().collect(),
         Json::Array(entries) => (0..entries.len()).map(|at| at.to_string()).collect(),
         _ => Vec::new(),

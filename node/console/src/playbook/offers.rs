@@ -1,6 +1,6 @@
 //! The list of offers, and an offer's page. Both read the compiled playbook, so they are fast with any number of offers.
 
-use super::inputs::{language_name, place_name};
+use super::inputs::{language_name, placement_label};
 use super::offer_editor::control_group;
 use super::{active_playbook, edit, message, offer_path, partner};
 use crate::api_client::ApiError;
@@ -173,7 +173,7 @@ async fn page(visit: &Visit, id: &str, form: Option<&Form>) -> Result<HttpRespon
                     (ui::card(&format!("Texts for the tone “{tone}”, {language}"), html! {
                         div.previews { @for key in variant.content.keys() {
                             @if let Some(content) = variant.content.get(key) {
-                            div { h3 { (place_name(key)) } (super::device::show_source(visit, key, &to_json(&content.value()))) }
+                            div { h3 { (placement_label(key)) } (super::device::show_source(visit, key, &to_json(&content.value()))) }
                         } } }
                     }))
                 }

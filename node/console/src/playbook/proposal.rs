@@ -145,7 +145,7 @@ async fn respond(visit: &Visit, target: &Target, mut form: Form) -> Result<HttpR
         form method="post" action=(visit.request.path()) {
             (fields)
             @if !terms.is_empty() { p.quiet { "The partner does not see these settings." } }
-            @for input in &terms { (input.show(&form)) }
+            @for input in &terms { (input.render(&form)) }
             (review::acknowledgement(items))
             button.primary name="do" value="approve" { (if playbook.approvals > 0 { "Approve" } else { "Approve and publish" }) }
         }

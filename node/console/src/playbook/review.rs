@@ -266,7 +266,7 @@ fn value(visit: &Visit, path: &[&str], value: &Json) -> String {
         }
         (["steps", _, "offer"], Json::String(id), _) => visit.formatter.offer(id),
         (["steps", .., "channel" | "send"], Json::String(id), _) => capitalize(&channel(id)),
-        ([.., "after" | "for" | "timeout" | "within" | "answer_within"], ..) => duration::words(value),
+        ([.., "after" | "for" | "timeout" | "within" | "answer_within"], ..) => duration::humanize(value),
         (["channels"], Json::Array(all), _) => {
             capitalize(&Vec::from_iter(all.iter().map(|one| channel(&plain_text(one)))).join(", "))
         }

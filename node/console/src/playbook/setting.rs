@@ -94,7 +94,7 @@ impl Setting {
         let (row, key) = (path.iter().find_map(|key| key.parse::<usize>().ok()).unwrap_or(0), path.join("."));
         let mut fields = self.groups(view).iter().flat_map(|group| group.1).enumerate();
         let (at, (_, label, control, hint)) = fields.find(|(_, field)| numbered(field.0, row) == key)?;
-        let words = control.words(visit, super::inputs::at(view, path))?;
+        let words = control.words(visit, super::inputs::value_at(view, path))?;
         let unticked = hint.strip_prefix("None ticked: ").filter(|_| words.is_empty());
         let words = unticked.map_or(words, |meaning| capitalize(meaning.trim_end_matches('.')));
         Some((1 + at + 100 * row, numbered(label, row + 1), words))
@@ -140,7 +140,7 @@ impl Control {
             (Control::One(_), Json::Null) => options.first()?.1.clone(),
             (_, Json::Null) => String::new(),
             (Control::Percent, _) => percent(value.as_f64()?),
-            (Control::Duration, _) => duration::words(value),
+            (Control::Duration, _) => duration::humanize(value),
             (Control::Condition | Control::Customers, _) => rules::sentence(visit, &plain_text(value)),
             (_, Json::Array(all)) => Vec::from_iter(all.iter().map(plain_text).map(label)).join(", "),
             _ => label(plain_text(value)),

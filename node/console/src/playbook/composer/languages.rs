@@ -2,7 +2,7 @@
 
 use super::{Composer, Slot};
 use crate::form::Form;
-use crate::playbook::inputs::{self, LANGUAGES, place_name, variant_name};
+use crate::playbook::inputs::{self, LANGUAGES, placement_label, variant_name};
 use maud::{Markup, html};
 use playbook::Playbook;
 use serde_json::{Value as Json, json};
@@ -31,11 +31,11 @@ impl TranslatedMessage {
         form: &mut Form,
     ) -> Self {
         let (content_path, field_prefix, prefix) = match location {
-            Location::ByChannel => (vec!["content", channel], "", place_name(channel)),
+            Location::ByChannel => (vec!["content", channel], "", placement_label(channel)),
             Location::Single(field_prefix) => (vec!["content"], field_prefix, String::new()),
         };
         let mut new_composer = |path: &[&str], language: String| {
-            let (content, original) = (inputs::at(owner, path), inputs::at(owner, &content_path));
+            let (content, original) = (inputs::value_at(owner, path), inputs::value_at(owner, &content_path));
             let slot = Slot {
                 name: format!("{field_prefix}{}", path.join(".")),
                 channel,

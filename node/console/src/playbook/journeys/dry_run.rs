@@ -1,13 +1,13 @@
 //! The dry run of a journey: its form, and the customer's path as a timeline. Anybody can run it for a test customer; a stored
 //! customer needs the right `look`.
 
-use super::panel::{labelled, tags, value_kind};
+use super::panel::{labelled_input, tags, value_kind};
 use super::steps::{self, name};
 use crate::form::Form;
 use crate::formatting::{capitalize, humanize};
 use crate::page_context::Visit;
 use crate::playbook::device::{self, RemoteImages};
-use crate::playbook::inputs::{Input, Kind, place_name};
+use crate::playbook::inputs::{Input, Kind, placement_label};
 use crate::ui::{self, Tone};
 use maud::{Markup, html};
 use node_api::code_labels::reason;
@@ -17,54 +17,54 @@ use node_web::access::rights::Right;
 use playbook::{Playbook, TagKind};
 use serde_json::{Value as Json, json};
 
-/// The names of its fields begin with these.
-pub(super) const FIELDS: [&str; 3] = ["test-", "set.", "data."];
+/// Name prefixes of the dry run's form fields.
+pub(super) const FIELD_PREFIXES: [&str; 3] = ["test-", "set.", "data."];
 const NEW_TAG: &str = "test-attribute";
 
 pub(super) struct DryRun<'a> {
-    visit: &'a Visit,
+    context: &'a Visit,
     playbook: &'a Playbook,
     item: &'a Json,
     /// The attributes that the journey and its offers read, and those that the form adds.
     attributes: Vec<Input>,
-    /// The fields of the events that it names.
+    /// The data fields of the events that the journey refers to.
     data: Vec<Input>,
-    pub(super) answer: Option<JourneyPreviewAnswer>,
+    pub(super) response: Option<JourneyPreviewAnswer>,
 }
 
 impl<'a> DryRun<'a> {
-    pub(super) fn new(visit: &'a Visit, playbook: &'a Playbook, item: &'a Json, form: &Form) -> Self {
-        let (all, source) = (steps::all(item), item.to_string());
-        let words =
-            Vec::from_iter(source.split(|sign: char| !sign.is_alphanumeric() && !"_.".contains(sign)));
-        let offers = all.iter().filter_map(|step| playbook.offer(step["offer"].as_str()?));
+    pub(super) fn new(context: &'a Visit, playbook: &'a Playbook, item: &'a Json, form: &Form) -> Self {
+        let (all_steps, source) = (steps::all(item), item.to_string());
+        let tokens = Vec::from_iter(source.split(|ch: char| !ch.is_alphanumeric() && !"_.".contains(ch)));
+        let offers = all_steps.iter().filter_map(|step| playbook.offer(step["offer"].as_str()?));
         let rules = offers.flat_map(|offer| [&offer.eligible, &offer.applicable, &offer.suitable]).flatten();
-        let read = Vec::from_iter(rules.flat_map(|rule| rule.reads_tags()));
-        let input = |part: &str, id: &str, label: &str, kind: TagKind, values: &[playbook::Name]| {
+        let tags_read = Vec::from_iter(rules.flat_map(|rule| rule.reads_tags()));
+        let input = |group: &str, id: &str, label: &str, kind: TagKind, values: &[playbook::Name]| {
             let control = if kind == TagKind::Time { Kind::Date } else { value_kind(kind, values) };
-            labelled(&Json::Null, &[part.to_owned(), id.to_owned()], &capitalize(label), "", control)
+            labelled_input(&Json::Null, &[group.to_owned(), id.to_owned()], &capitalize(label), "", control)
         };
         let attributes = tags(playbook).into_iter().filter(|tag| {
             let is_added = *form.text(NEW_TAG) == *tag.id || form.raw(&format!("set.{}", tag.id)).is_some();
             is_added
-                || read.contains(&tag.number)
-                || words.iter().any(|word| word.strip_prefix("t.") == Some(&*tag.id))
+                || tags_read.contains(&tag.number)
+                || tokens.iter().any(|token| token.strip_prefix("t.") == Some(&*tag.id))
         });
         let attributes = attributes.map(|tag| {
             input("set", &tag.id, &tag.text, tag.kind, playbook.dictionary.enum_values(tag.number))
         });
-        let kinds = [&item["entry"]["on"]].into_iter().chain(all.iter().map(|step| &step["wait"]["event"]));
+        let kinds =
+            [&item["entry"]["on"]].into_iter().chain(all_steps.iter().map(|step| &step["wait"]["event"]));
         let fields =
             kinds.filter_map(|kind| playbook.events.get(kind.as_str()?)).flat_map(|event| &event.data);
         let mut data = Vec::from_iter(
             fields.map(|(id, field)| input("data", id, &format!("Event: {}", humanize(id)), field.kind, &[])),
         );
-        data.sort_by(|one, other| one.name.cmp(&other.name));
-        data.dedup_by(|one, other| one.name == other.name);
-        DryRun { visit, playbook, item, attributes: attributes.collect(), data, answer: None }
+        data.sort_by(|left, right| left.name.cmp(&right.name));
+        data.dedup_by(|left, right| left.name == right.name);
+        DryRun { context, playbook, item, attributes: attributes.collect(), data, response: None }
     }
 
-    /// Records in the form what went wrong.
+    /// Performs the dry run, recording any errors in the form.
     pub(super) async fn run(&mut self, form: &Form, id: &str, edits: &[ItemEdit]) {
         let mut body = json!({
             "journey": id, "edits": edits, "customer": form.has("test-customer").then(|| form.text("test-customer")),
@@ -78,65 +78,67 @@ impl<'a> DryRun<'a> {
             }
         }
         if form.is_valid() {
-            let answer = self.visit.api.post("/v1/journey-previews", &body).await;
-            self.answer =
-                answer.map_err(|why| form.add_api_error(&why, &[("no customer", "test-customer")])).ok();
+            let response = self.context.api.post("/v1/journey-previews", &body).await;
+            self.response = response
+                .map_err(|error| form.add_api_error(&error, &[("no customer", "test-customer")]))
+                .ok();
         }
     }
 
-    pub(super) fn show(&self, form: &Form) -> Markup {
-        let has = |key: &str| steps::all(self.item).iter().any(|step| steps::kind(self.visit, step) == key);
+    pub(super) fn render(&self, form: &Form) -> Markup {
+        let has_step =
+            |key: &str| steps::all(self.item).iter().any(|step| steps::kind(self.context, step) == key);
         let others = tags(self.playbook)
             .into_iter()
-            .filter(|tag| self.attributes.iter().all(|it| *it.path[1] != *tag.id));
+            .filter(|tag| self.attributes.iter().all(|input| *input.path[1] != *tag.id));
         let others = [("", "Choose…".to_owned())]
             .into_iter()
             .chain(others.map(|tag| (&*tag.id, capitalize(&tag.text))));
         html! {
-            @if let Some(answer) = &self.answer { (self.timeline(answer)) }
+            @if let Some(response) = &self.response { (self.timeline(response)) }
             @else { p.quiet { "Follow one customer through the journey. Nothing is sent or stored." } }
-            details open[self.answer.as_ref().is_none_or(|answer| answer.obstacle.is_some())] {
+            details open[self.response.as_ref().is_none_or(|response| response.obstacle.is_some())] {
                 summary { "Customer and behaviour" }
-                @if self.visit.may(Right::Look) {
+                @if self.context.may(Right::Look) {
                     (form.field("test-customer", "Customer ID").hint("Empty: a test customer who consents to everything.").text())
                 }
-                @for input in self.attributes.iter().chain(&self.data) { (input.show(form)) }
+                @for input in self.attributes.iter().chain(&self.data) { (input.render(form)) }
                 div.with-button {
                     (form.field(NEW_TAG, "Another attribute").select(others))
                     button name="do" value="apply" { "Add" }
                 }
-                @if has("offer") {
+                @if has_step("offer") {
                     (form.field("test-accepts", "Response to offers").select([("", "Ignores"), ("true", "Accepts"), ("false", "Declines")]))
                 }
-                @if has("event") { (form.field("test-events", "Awaited events arrive").checkbox()) }
-                @if has("order") { (form.field("test-orders", "Orders fail").checkbox()) }
+                @if has_step("event") { (form.field("test-events", "Awaited events arrive").checkbox()) }
+                @if has_step("order") { (form.field("test-orders", "Orders fail").checkbox()) }
             }
             div.actions { button name="do" value="run" { "Start dry run" } }
         }
     }
 
-    fn timeline(&self, answer: &JourneyPreviewAnswer) -> Markup {
-        if let Some(code) = &answer.obstacle {
+    fn timeline(&self, response: &JourneyPreviewAnswer) -> Markup {
+        if let Some(code) = &response.obstacle {
             return ui::notice(Tone::Warn, format!("The customer does not enter: {}.", reason(code)));
         }
-        let formatter = &self.visit.formatter;
+        let formatter = &self.context.formatter;
         html! {
             ol.journey-timeline {
-                @for reached in &answer.steps {
-                    @let step = steps::position(self.item, &reached.step).map(|at| &self.item["steps"][at]);
+                @for reached in &response.steps {
+                    @let step = steps::position(self.item, &reached.step).map(|index| &self.item["steps"][index]);
                     li {
                         div.row { strong { bdi { (name(&json!(reached.step))) } } span.note { (formatter.timestamp(reached.at)) } }
                         @if let (Some(content), Some(channel)) = (&reached.content, &reached.channel) {
-                            (device::show(self.visit, channel, content, RemoteImages::Blocked))
-                            p.note { (place_name(channel)) ", " (formatter.timestamp(reached.sent_at)) }
-                        } @else if let Some(step) = step { p.note { bdi { (steps::describe(self.visit, step)) } } }
+                            (device::show(self.context, channel, content, RemoteImages::Blocked))
+                            p.note { (placement_label(channel)) ", " (formatter.timestamp(reached.sent_at)) }
+                        } @else if let Some(step) = step { p.note { bdi { (steps::describe(self.context, step)) } } }
                         @if let Some(code) = &reached.obstacle { p.note.warn { "Not sent: " (reason(code)) "." } }
                     }
                 }
                 li { strong {
-                    @match answer.end.as_deref() {
+                    @match response.end.as_deref() {
                         Some(steps::END) => "The journey ends",
-                        Some(why) => { "The journey ends: " (humanize(why)) },
+                        Some(exit_reason) => { "The journey ends: " (humanize(exit_reason)) },
                         None => "The customer is still in the journey",
                     }
                 } }

@@ -6,37 +6,37 @@ use crate::formatting::{capitalize, humanize};
 use crate::page_context::Visit;
 use crate::playbook::composer::languages::{self, Location, TranslatedMessage};
 use crate::playbook::edit::apply_rule;
-use crate::playbook::inputs::{self, Input, Kind, place_name};
+use crate::playbook::inputs::{self, Input, Kind, placement_label};
 use crate::playbook::offer_settings::purposes;
 use crate::rules::RuleField;
 use maud::{Markup, html};
 use playbook::{Playbook, Rule, Tag, TagKind};
 use serde_json::{Value as Json, json};
 
-/// With more offers than this, the id is typed.
+/// With more offers than this, a text field for the id replaces the drop-down list.
 const OFFERS_MAX: usize = 500;
 const STEP_NAME: &str = "steps-name";
 const EVENT_RULE: &str = "entry-data";
 const NEW_TAG: &str = "steps-attribute";
 
 pub(super) struct Panel<'a> {
-    visit: &'a Visit,
+    context: &'a Visit,
     playbook: &'a Playbook,
-    /// Before the form's changes.
+    /// The journey before the form's changes.
     item: Json,
     /// `None`: the entry.
     step: Option<usize>,
     fields: Vec<Field>,
-    /// How many of the fields are shown unfolded.
+    /// The number of leading fields that are shown outside "More settings".
     basic_count: usize,
-    /// Of a message step.
+    /// The texts of a message step.
     texts: Option<TranslatedMessage>,
 }
 
 struct Field {
     control: Control,
     is_required: bool,
-    /// A button below it: its action and label.
+    /// The action and label of a button below the field.
     button: Option<(String, String)>,
 }
 
@@ -46,16 +46,16 @@ enum Control {
 }
 
 impl<'a> Panel<'a> {
-    /// Fills in what the form does not have yet.
+    /// Builds the panel, and prefills the fields that the form does not have yet.
     pub(super) fn open(
-        visit: &'a Visit,
+        context: &'a Visit,
         playbook: &'a Playbook,
         item: &Json,
         step: Option<usize>,
         form: &mut Form,
     ) -> Self {
         let mut panel = Panel {
-            visit,
+            context,
             playbook,
             item: item.clone(),
             step,
@@ -64,17 +64,18 @@ impl<'a> Panel<'a> {
             texts: None,
         };
         match step {
-            Some(at) => panel.add_step_fields(&item["steps"][at], form),
+            Some(index) => panel.add_step_fields(&item["steps"][index], form),
             None => panel.add_entry_fields(form),
         }
-        if let Some(at) = step.filter(|at| item["steps"][*at]["message"].is_object()) {
-            let (message, start) = (&mut panel.item["steps"][at]["message"], format!("steps.{at}.message."));
+        if let Some(index) = step.filter(|index| item["steps"][*index]["message"].is_object()) {
+            let (message, prefix) =
+                (&mut panel.item["steps"][index]["message"], format!("steps.{index}.message."));
             languages::add(message, form);
             panel.texts = Some(TranslatedMessage::new(
                 playbook,
                 message,
                 &text(&message["channel"]),
-                Location::Single(&start),
+                Location::Single(&prefix),
                 form,
             ));
         }
@@ -83,17 +84,17 @@ impl<'a> Panel<'a> {
                 input.prefill(form);
             }
         }
-        if let Some(at) = step.filter(|_| form.raw(STEP_NAME).is_none()) {
-            form.set(STEP_NAME, name(&item["steps"][at]["id"]));
+        if let Some(index) = step.filter(|_| form.raw(STEP_NAME).is_none()) {
+            form.set(STEP_NAME, name(&item["steps"][index]["id"]));
         }
         panel
     }
 
     fn add_entry_fields(&mut self, form: &Form) {
         let hint = "Not set: customers enter when a change of an attribute makes the condition true.";
-        self.input("entry.on", "Entry event", hint, self.events());
-        self.rule("entry.when", "Entry condition", form);
-        let again = [
+        self.add_input("entry.on", "Entry event", hint, self.events());
+        self.add_rule("entry.when", "Entry condition", form);
+        let reentry_options = [
             ("never", "Never"),
             ("per day", "Once a day"),
             ("per week", "Once a week"),
@@ -104,94 +105,107 @@ impl<'a> Panel<'a> {
             ("180d", "After 180 days"),
             ("per key", "Once for each key"),
         ];
-        self.input("entry.reentry", "Re-entry", "Not set: never.", choice(again));
+        self.add_input("entry.reentry", "Re-entry", "Not set: never.", choice(reentry_options));
         self.basic_count = self.fields.len();
-        self.input(
+        self.add_input(
             "entry.key",
             "Re-entry key",
             "With “Once for each key”, such as `data.order`.",
             Kind::Text,
         );
-        self.duration("entry.within", "Ignore events older than", "Empty: 1 day.");
+        self.add_duration("entry.within", "Ignore events older than", "Empty: 1 day.");
         let hint = "Service and regulatory journeys read attributes without consent to profiling.";
-        self.input("purpose", "Purpose", hint, purposes(self.playbook));
-        self.input(
+        self.add_input("purpose", "Purpose", hint, purposes(self.playbook));
+        self.add_input(
             "group",
             "Exclusive group",
             "A customer is in one journey of a group at a time.",
             Kind::Text,
         );
-        self.input(
+        self.add_input(
             "worth",
             "Value",
             "Within a group, the journey with the highest value is entered.",
             Kind::Formula,
         );
-        let use_cases = self.playbook.use_cases.iter().map(|one| (&one.id, capitalize(&humanize(&one.id))));
-        self.input("use_case", "Use case", "", choice(use_cases));
+        let use_cases = self
+            .playbook
+            .use_cases
+            .iter()
+            .map(|use_case| (&use_case.id, capitalize(&humanize(&use_case.id))));
+        self.add_input("use_case", "Use case", "", choice(use_cases));
     }
 
     fn add_step_fields(&mut self, step: &Json, form: &Form) {
-        let (playbook, kind) = (self.playbook, steps::kind(self.visit, step));
+        let (playbook, kind) = (self.playbook, steps::kind(self.context, step));
         match kind {
             "message" => self.add_message_fields(),
             "offer" => {
-                let mut offers =
-                    Vec::from_iter(playbook.offers.iter().take(OFFERS_MAX + 1).map(|it| (&it.id, &it.title)));
+                let mut offers = Vec::from_iter(
+                    playbook.offers.iter().take(OFFERS_MAX + 1).map(|offer| (&offer.id, &offer.title)),
+                );
                 offers.sort_by_key(|(_, title)| *title);
                 let (hint, control) = match offers.len() > OFFERS_MAX {
                     true => ("The offer's ID, as in the address of its page.", Kind::Text),
                     false => ("It competes with all other offers, and the best one wins.", choice(offers)),
                 };
-                self.input("offer", "Offer", hint, control).is_required = true;
-                self.input(
+                self.add_input("offer", "Offer", hint, control).is_required = true;
+                self.add_input(
                     "send",
                     "Send by",
                     "Not set: it is shown when the customer visits a channel.",
                     self.channels(),
                 );
-                self.duration("on_ignore.after", "Wait for a response", "Empty: 90 days.");
+                self.add_duration("on_ignore.after", "Wait for a response", "Empty: 90 days.");
             }
-            "wait" => self.duration("wait.for", "Duration", "Such as 3 days or 12 hours.").is_required = true,
-            "event" => self.input("wait.event", "Event", "", self.events()).is_required = true,
-            "condition" => self.rule("wait.until", "Condition", form),
+            "wait" => {
+                self.add_duration("wait.for", "Duration", "Such as 3 days or 12 hours.").is_required = true
+            }
+            "event" => self.add_input("wait.event", "Event", "", self.events()).is_required = true,
+            "condition" => self.add_rule("wait.until", "Condition", form),
             "date" => {
                 let until = Some(text(&step["wait"]["until"])).filter(|until| !until.starts_with("t."));
                 if let Some(date) = &until {
                     let control = if date.len() == 10 { Kind::Date } else { Kind::Text };
-                    self.input("wait.until", "Date", "", control).is_required = true;
+                    self.add_input("wait.until", "Date", "", control).is_required = true;
                 }
-                let fixed = (until.unwrap_or_else(|| steps::tomorrow(self.visit)), "A fixed date".to_owned());
+                let fixed =
+                    (until.unwrap_or_else(|| steps::tomorrow(self.context)), "A fixed date".to_owned());
                 let dates = tags(playbook).into_iter().filter(|tag| tag.kind == TagKind::Time);
                 let dates = choice(
                     [fixed]
                         .into_iter()
                         .chain(dates.map(|tag| (format!("t.{}", tag.id), capitalize(&tag.text)))),
                 );
-                let field = self.input("wait.until", "Wait until", "", dates);
+                let field = self.add_input("wait.until", "Wait until", "", dates);
                 if let Control::Input(input) = &mut field.control {
                     (input.name, field.is_required) = ("steps-date".to_owned(), true);
                 }
             }
             "branch" => {
                 let count = step["branch"].as_array().map_or(0, Vec::len);
-                for (at, number) in (1..count).enumerate() {
-                    self.rule(&format!("branch.{at}.when"), &format!("Path {number}"), form);
-                    let field =
-                        self.target(&format!("branch.{at}.then"), &format!("Path {number} leads to"), "");
+                for (index, number) in (1..count).enumerate() {
+                    self.add_rule(&format!("branch.{index}.when"), &format!("Path {number}"), form);
+                    let field = self.add_target(
+                        &format!("branch.{index}.then"),
+                        &format!("Path {number} leads to"),
+                        "",
+                    );
                     field.is_required = true;
-                    field.button = Some((format!("remove-path:{at}"), format!("Remove path {number}")));
+                    field.button = Some((format!("remove-path:{index}"), format!("Remove path {number}")));
                 }
-                let field = self.target(&format!("branch.{}.then", count.saturating_sub(1)), "Otherwise", "");
+                let field =
+                    self.add_target(&format!("branch.{}.then", count.saturating_sub(1)), "Otherwise", "");
                 (field.is_required, field.button) =
                     (true, Some(("add-path".to_owned(), "Add path".to_owned())));
             }
             "order" => {
                 let orders = choice(playbook.orders.keys().map(|id| (id, capitalize(&humanize(id)))));
-                self.input("order", "Order", "The journey waits for its result.", orders).is_required = true;
+                self.add_input("order", "Order", "The journey waits for its result.", orders).is_required =
+                    true;
             }
             "goal" => {
-                self.input("goal", "Goal", "Reports count the customers who reach it.", Kind::Text)
+                self.add_input("goal", "Goal", "Reports count the customers who reach it.", Kind::Text)
                     .is_required = true;
             }
             "set_tag" => {
@@ -200,31 +214,31 @@ impl<'a> Panel<'a> {
                 {
                     let (label, hint) = (capitalize(&tag.text), "Without a value, the attribute is cleared.");
                     let control = value_kind(tag.kind, playbook.dictionary.enum_values(tag.number));
-                    self.input(&format!("set_tag.{}", tag.id), &label, hint, control).button =
+                    self.add_input(&format!("set_tag.{}", tag.id), &label, hint, control).button =
                         Some((format!("remove-attribute:{}", tag.id), "Leave unchanged".to_owned()));
                 }
             }
-            _ => self.input("exit", "Reason", "", Kind::Text).is_required = true,
+            _ => self.add_input("exit", "Reason", "", Kind::Text).is_required = true,
         }
         if matches!(kind, "event" | "condition") {
-            self.duration("wait.timeout", "Timeout", "Empty: customers may wait for ever.");
+            self.add_duration("wait.timeout", "Timeout", "Empty: customers may wait for ever.");
         }
         self.basic_count = self.fields.len();
-        for way in steps::ways(self.visit, step).iter().filter(|_| kind != "branch") {
-            let label = if way.key == "then" {
+        for transition in steps::transitions(self.context, step).iter().filter(|_| kind != "branch") {
+            let label = if transition.key == "then" {
                 "Next step".to_owned()
             } else {
-                format!("Next step: {}", way.label.to_lowercase())
+                format!("Next step: {}", transition.label.to_lowercase())
             };
-            self.target(&way.key, &label, "").is_required = way.key == "then";
+            self.add_target(&transition.key, &label, "").is_required = transition.key == "then";
         }
         match kind {
             "message" | "date" if step["else"].is_null() => {
                 let label = if kind == "date" { "Next step: no date" } else { "Next step: not sent" };
-                self.target("else", label, "Not set: the same step.");
+                self.add_target("else", label, "Not set: the same step.");
             }
             "offer" => {
-                self.input(
+                self.add_input(
                     "on_ignore.max",
                     "Times that it may be ignored",
                     "Then the journey ends.",
@@ -232,31 +246,31 @@ impl<'a> Panel<'a> {
                 );
             }
             "event" => {
-                self.input("wait.when", "Event condition", "Such as `data.amount >= 20`.", Kind::Lines);
+                self.add_input("wait.when", "Event condition", "Such as `data.amount >= 20`.", Kind::Lines);
             }
             _ => {}
         }
         if matches!(kind, "message" | "offer") {
-            self.duration(
+            self.add_duration(
                 "on_capped.after",
                 "If capped, continue after",
                 "Adds a path for customers at a frequency cap.",
             );
         }
         if kind == "message" {
-            self.rule("message.while", "Send only while", form);
+            self.add_rule("message.while", "Send only while", form);
         }
     }
 
     fn add_message_fields(&mut self) {
-        self.input("message.channel", "Channel", "", self.channels()).is_required = true;
+        self.add_input("message.channel", "Channel", "", self.channels()).is_required = true;
         let hint = "Consents, frequency caps and quiet hours apply by purpose.";
-        self.input("message.purpose", "Purpose", hint, purposes(self.playbook)).is_required = true;
+        self.add_input("message.purpose", "Purpose", hint, purposes(self.playbook)).is_required = true;
     }
 
-    /// The path in the item of a dotted key of the step or the journey.
+    /// Converts a dotted key, relative to the open step or the journey, to a path in the item.
     fn path(&self, key: &str) -> Vec<String> {
-        let step = self.step.into_iter().flat_map(|at| ["steps".to_owned(), at.to_string()]);
+        let step = self.step.into_iter().flat_map(|index| ["steps".to_owned(), index.to_string()]);
         step.chain(key.split('.').map(str::to_owned)).collect()
     }
 
@@ -265,11 +279,11 @@ impl<'a> Panel<'a> {
         self.fields.last_mut().expect("one was just added")
     }
 
-    fn input(&mut self, key: &str, label: &str, hint: &str, kind: Kind) -> &mut Field {
+    fn add_input(&mut self, key: &str, label: &str, hint: &str, kind: Kind) -> &mut Field {
         let path = self.path(key);
-        let has_lines =
-            matches!(kind, Kind::Text | Kind::Formula) && text(at(&self.item, &path)).trim().contains('\n');
-        self.add(Control::Input(labelled(
+        let has_lines = matches!(kind, Kind::Text | Kind::Formula)
+            && text(value_at(&self.item, &path)).trim().contains('\n');
+        self.add(Control::Input(labelled_input(
             &self.item,
             &path,
             label,
@@ -278,26 +292,31 @@ impl<'a> Panel<'a> {
         )))
     }
 
-    fn duration(&mut self, key: &str, label: &str, hint: &str) -> &mut Field {
-        self.input(key, label, hint, Kind::Duration)
+    fn add_duration(&mut self, key: &str, label: &str, hint: &str) -> &mut Field {
+        self.add_input(key, label, hint, Kind::Duration)
     }
 
-    fn target(&mut self, key: &str, label: &str, hint: &str) -> &mut Field {
-        let all = steps::all(&self.item).iter().map(|step| (text(&step["id"]), name(&step["id"])));
-        self.input(key, label, hint, choice(all.chain([(END.to_owned(), "End of the journey".to_owned())])))
+    fn add_target(&mut self, key: &str, label: &str, hint: &str) -> &mut Field {
+        let step_options = steps::all(&self.item).iter().map(|step| (text(&step["id"]), name(&step["id"])));
+        self.add_input(
+            key,
+            label,
+            hint,
+            choice(step_options.chain([(END.to_owned(), "End of the journey".to_owned())])),
+        )
     }
 
-    /// A rule over an event's data is beyond the builder, and stays code.
-    fn rule(&mut self, key: &str, legend: &str, form: &Form) {
+    /// Adds a rule builder, or a code field for a rule on event data, which the builder does not support.
+    fn add_rule(&mut self, key: &str, legend: &str, form: &Form) {
         let path = self.path(key);
-        let (name, rule) = (path.join("-"), text(at(&self.item, &path)));
+        let (name, rule) = (path.join("-"), text(value_at(&self.item, &path)));
         if !rule.is_empty() && Rule::compile(&rule, &self.playbook.scope()).is_err() {
-            self.input(key, legend, "Conditions on an event's data are written as code.", Kind::Lines);
+            self.add_input(key, legend, "Conditions on an event's data are written as code.", Kind::Lines);
             return;
         }
         let builder = match form.has(&format!("{name}.mode")) {
-            true => RuleField::read(self.visit, &name, form),
-            false => RuleField::new(self.visit, &name, &rule),
+            true => RuleField::read(self.context, &name, form),
+            false => RuleField::new(self.context, &name, &rule),
         };
         self.add(Control::Rule { builder: Box::new(builder), path, legend: legend.to_owned() });
     }
@@ -309,9 +328,13 @@ impl<'a> Panel<'a> {
     }
 
     fn channels(&self) -> Kind {
-        let sending = self.playbook.channels.iter().filter(|(_, it)| it.adapter.is_some() && !it.orders_only);
+        let outbound = self
+            .playbook
+            .channels
+            .iter()
+            .filter(|(_, channel)| channel.adapter.is_some() && !channel.orders_only);
         let preferred = ("preferred", "Preferred channel".to_owned());
-        choice([preferred].into_iter().chain(sending.map(|(id, _)| (&**id, place_name(id)))))
+        choice([preferred].into_iter().chain(outbound.map(|(id, _)| (&**id, placement_label(id)))))
     }
 
     /// Whether a button of a rule builder submitted the form.
@@ -321,11 +344,11 @@ impl<'a> Panel<'a> {
             .any(|field| matches!(&field.control, Control::Rule { builder, .. } if builder.is_editing()))
     }
 
-    /// The journey as the form has it, after the panel's own button. Records the errors of fields.
+    /// Returns the journey with the form's values and the pressed panel button applied. Records field errors in the form.
     pub(super) fn apply(&self, form: &Form) -> Json {
         let mut item = self.item.clone();
         self.fields.iter().for_each(|field| field.apply(form, &mut item));
-        let Some(at) = self.step else {
+        let Some(index) = self.step else {
             if form.has(EVENT_RULE) {
                 let rule = item["entry"]["when"]
                     .as_str()
@@ -339,13 +362,13 @@ impl<'a> Panel<'a> {
             return item;
         };
         if let Some(texts) = &self.texts {
-            texts.apply(form, &mut item["steps"][at]["message"]);
-            languages::remove_empty(&mut item["steps"][at]["message"]);
+            texts.apply(form, &mut item["steps"][index]["message"]);
+            languages::remove_empty(&mut item["steps"][index]["message"]);
         }
         if !form.is_valid() {
             return item;
         }
-        let (before, step) = (&self.item["steps"][at], &mut item["steps"][at]);
+        let (before, step) = (&self.item["steps"][index], &mut item["steps"][index]);
         if !before["wait"]["timeout"].is_null() && step["wait"]["timeout"].is_null() {
             inputs::set(step, &["else"], Json::Null);
         }
@@ -359,8 +382,8 @@ impl<'a> Panel<'a> {
                 .keys()
                 .map(String::as_str)
                 .chain(self.playbook.tag(form.text(NEW_TAG)).map(|tag| &*tag.id));
-            let kept = ids.filter(|id| (action, argument) != ("remove-attribute", *id));
-            step["set_tag"] = kept.map(|id| (id, step["set_tag"][id].clone())).collect();
+            let remaining_ids = ids.filter(|id| (action, argument) != ("remove-attribute", *id));
+            step["set_tag"] = remaining_ids.map(|id| (id, step["set_tag"][id].clone())).collect();
         }
         if let Some(paths) =
             step.get_mut("branch").and_then(Json::as_array_mut).filter(|paths| !paths.is_empty())
@@ -374,18 +397,18 @@ impl<'a> Panel<'a> {
         }
         if form.has(STEP_NAME) && form.text(STEP_NAME) != name(&before["id"]) {
             let is_taken =
-                |id: &str| id == END || steps::position(&self.item, id).is_some_and(|own| own != at);
+                |id: &str| id == END || steps::position(&self.item, id).is_some_and(|other| other != index);
             let id = unique_slug(form.text(STEP_NAME), is_taken);
             step["id"] = id.as_str().into();
-            steps::redirect(self.visit, &mut item, &text(&before["id"]), &id);
+            steps::redirect(self.context, &mut item, &text(&before["id"]), &id);
         }
         item
     }
 
-    /// `first` stands above the fields.
-    pub(super) fn show(&self, form: &Form, first: &Markup) -> (String, Markup) {
-        let step = self.step.map(|at| &self.item["steps"][at]);
-        let kind = step.map_or("entry", |step| steps::kind(self.visit, step));
+    /// Returns the heading and the body. `preamble` is rendered above the fields.
+    pub(super) fn render(&self, form: &Form, preamble: &Markup) -> (String, Markup) {
+        let step = self.step.map(|index| &self.item["steps"][index]);
+        let kind = step.map_or("entry", |step| steps::kind(self.context, step));
         let (basics, others) = self.fields.split_at(self.basic_count);
         let needs_attention = |field: &Field| match &field.control {
             Control::Input(input) => form.error(&input.name).is_some(),
@@ -393,9 +416,9 @@ impl<'a> Panel<'a> {
         };
         let attributes = || tags(self.playbook).into_iter().map(|tag| (&*tag.id, capitalize(&tag.text)));
         let body = html! {
-            (first)
+            (preamble)
             @if step.is_some() { (form.field(STEP_NAME, "Step name").text()) }
-            @for field in basics { (field.show(self.visit, form)) }
+            @for field in basics { (field.render(self.context, form)) }
             @if let Some((texts, step)) = self.texts.as_ref().zip(step) { (texts.show(form)) (languages::chooser(&step["message"], form)) }
             @if kind == "set_tag" {
                 div.with-button {
@@ -409,7 +432,7 @@ impl<'a> Panel<'a> {
                     @if step.is_none() {
                         (form.field(EVENT_RULE, "Add a condition on the event").hint("Such as `data.amount >= 20`.").text())
                     }
-                    @for field in others { (field.show(self.visit, form)) }
+                    @for field in others { (field.render(self.context, form)) }
                 }
             }
             div.actions {
@@ -417,34 +440,41 @@ impl<'a> Panel<'a> {
                 @if step.is_some() { button.danger name="do" value="remove" { "Remove step" } }
             }
         };
-        (KINDS.iter().find(|own| own.0 == kind).map_or("Entry", |own| own.1).to_owned(), body)
+        (
+            KINDS
+                .iter()
+                .find(|definition| definition.0 == kind)
+                .map_or("Entry", |definition| definition.1)
+                .to_owned(),
+            body,
+        )
     }
 }
 
 impl Field {
     fn apply(&self, form: &Form, item: &mut Json) {
         let input = match &self.control {
-            Control::Rule { builder, path, .. } => return apply_rule(builder, &borrowed(path), form, item),
+            Control::Rule { builder, path, .. } => return apply_rule(builder, &as_strs(path), form, item),
             Control::Input(input) => input,
         };
-        if self.is_required && at(item, &input.path) != "" {
+        if self.is_required && value_at(item, &input.path) != "" {
             form.required(&input.name);
         }
         input.apply(form, item);
     }
 
-    fn show(&self, visit: &Visit, form: &Form) -> Markup {
+    fn render(&self, context: &Visit, form: &Form) -> Markup {
         html! {
             @match &self.control {
-                Control::Input(input) => (input.show(form)),
-                Control::Rule { builder, legend, .. } => (builder.show(visit, legend)),
+                Control::Input(input) => (input.render(form)),
+                Control::Rule { builder, legend, .. } => (builder.show(context, legend)),
             }
             @if let Some((action, label)) = &self.button { button.small.below name="do" value=(action) { (label) } }
         }
     }
 }
 
-/// The attributes that are not private, by their labels.
+/// The attributes that are not private, sorted by label.
 pub(super) fn tags(playbook: &Playbook) -> Vec<&Tag> {
     let mut tags = Vec::from_iter(playbook.tags.values().filter(|tag| !tag.private));
     tags.sort_by_cached_key(|tag| tag.text.to_lowercase());
@@ -463,8 +493,8 @@ pub(super) fn value_kind(kind: TagKind, values: &[playbook::Name]) -> Kind {
     }
 }
 
-pub(super) fn labelled(item: &Json, path: &[String], label: &str, hint: &str, kind: Kind) -> Input {
-    let mut input = Input::new(item, &borrowed(path), kind);
+pub(super) fn labelled_input(item: &Json, path: &[String], label: &str, hint: &str, kind: Kind) -> Input {
+    let mut input = Input::new(item, &as_strs(path), kind);
     (input.label, input.hint) = (label.to_owned(), hint.to_owned());
     input
 }
@@ -473,10 +503,10 @@ fn choice(options: impl IntoIterator<Item = (impl ToString, impl ToString)>) -> 
     Kind::Choice(options.into_iter().map(|(value, label)| (value.to_string(), label.to_string())).collect())
 }
 
-fn at<'a>(item: &'a Json, path: &[String]) -> &'a Json {
-    inputs::at(item, &borrowed(path))
+fn value_at<'a>(item: &'a Json, path: &[String]) -> &'a Json {
+    inputs::value_at(item, &as_strs(path))
 }
 
-fn borrowed(path: &[String]) -> Vec<&str> {
+fn as_strs(path: &[String]) -> Vec<&str> {
     path.iter().map(String::as_str).collect()
 }

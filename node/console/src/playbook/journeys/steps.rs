@@ -1,4 +1,4 @@
-//! The steps of a journey as the playbook's files have them: their kinds, their paths, and changes to the graph.
+//! Journey steps in the playbook's file format: their kinds, their transitions, and changes to the graph.
 //!
 //! A step may be incomplete while it is edited, so nothing here relies on the compiler.
 
@@ -6,7 +6,7 @@ use super::duration;
 use crate::form::unique_slug;
 use crate::formatting::{capitalize, channel, elide_placeholders, humanize};
 use crate::page_context::Visit;
-use crate::playbook::inputs::{at, set};
+use crate::playbook::inputs::{set, value_at};
 use crate::rules;
 use node_api::value::plain_text;
 use playbook::TagKind;
@@ -33,8 +33,8 @@ pub(super) const KINDS: [(&str, &str, &str, &str); 11] = [
 ];
 
 /// One outcome of a step, and where it leads.
-pub(super) struct Way {
-    /// Of the target, within the step: `on_ignore.then`.
+pub(super) struct Transition {
+    /// The dotted key of the target within the step, such as `on_ignore.then`.
     pub(super) key: String,
     pub(super) label: String,
     pub(super) to: String,
@@ -49,7 +49,7 @@ pub(super) fn text(value: &Json) -> String {
     if value.is_null() { String::new() } else { plain_text(value) }
 }
 
-/// What a step or a journey with this id is called.
+/// The display name for the id of a step or journey.
 pub(super) fn name(id: &Json) -> String {
     capitalize(&humanize(&text(id)))
 }
@@ -59,9 +59,9 @@ pub(super) fn position(item: &Json, id: &str) -> Option<usize> {
 }
 
 /// A key of [`KINDS`].
-pub(super) fn kind(visit: &Visit, step: &Json) -> &'static str {
+pub(super) fn kind(context: &Visit, step: &Json) -> &'static str {
     let until = text(&step["wait"]["until"]);
-    let tag = until.strip_prefix("t.").and_then(|id| visit.formatter.playbook()?.tag(id));
+    let tag = until.strip_prefix("t.").and_then(|id| context.formatter.playbook()?.tag(id));
     let is_date = until.starts_with(|first: char| first.is_ascii_digit()) && until.contains('-');
     match KINDS.iter().map(|kind| kind.0).find(|key| step.get(key).is_some()).unwrap_or("exit") {
         "wait" if step["wait"].get("event").is_some() => "event",
@@ -71,12 +71,15 @@ pub(super) fn kind(visit: &Visit, step: &Json) -> &'static str {
     }
 }
 
-/// What its author has yet to do.
-pub(super) fn lacks(visit: &Visit, step: &Json) -> Option<&'static str> {
-    let paths = step["branch"].as_array().and_then(|all| all.split_last()).map_or(&[][..], |(_, rest)| rest);
+/// A prompt for the author if the step is incomplete.
+pub(super) fn missing_input(context: &Visit, step: &Json) -> Option<&'static str> {
+    let paths = step["branch"]
+        .as_array()
+        .and_then(|branches| branches.split_last())
+        .map_or(&[][..], |(_, rest)| rest);
     let content = &step["message"]["content"];
     let has_text = content.as_object().is_some_and(|fields| fields.values().any(|field| field != ""));
-    let (is_lacking, task) = match kind(visit, step) {
+    let (is_incomplete, prompt) = match kind(context, step) {
         "message" => (!has_text && !content.is_string(), "Write the message"),
         "offer" => (step["offer"] == "", "Choose an offer"),
         "event" => (step["wait"]["event"] == "", "Choose an event"),
@@ -86,12 +89,12 @@ pub(super) fn lacks(visit: &Visit, step: &Json) -> Option<&'static str> {
         "set_tag" => (step["set_tag"] == json!({}), "Add an attribute"),
         _ => return None,
     };
-    is_lacking.then_some(task)
+    is_incomplete.then_some(prompt)
 }
 
-/// Who enters.
-pub(super) fn describe_entry(visit: &Visit, item: &Json) -> Option<String> {
-    let rule = item["entry"]["when"].as_str().map(|rule| condition(visit, rule));
+/// Describes the entry event and condition.
+pub(super) fn describe_entry(context: &Visit, item: &Json) -> Option<String> {
+    let rule = item["entry"]["when"].as_str().map(|rule| condition(context, rule));
     match (item["entry"]["on"].as_str(), rule) {
         (Some(event), Some(rule)) => Some(format!("On {event}, if: {rule}")),
         (Some(event), None) => Some(format!("On {event}")),
@@ -99,38 +102,43 @@ pub(super) fn describe_entry(visit: &Visit, item: &Json) -> Option<String> {
     }
 }
 
-/// What a step does.
-pub(super) fn describe(visit: &Visit, step: &Json) -> String {
+/// Summarises a step in one line.
+pub(super) fn describe(context: &Visit, step: &Json) -> String {
     let (wait, message) = (&step["wait"], &step["message"]);
     let until = text(&wait["until"]);
-    match kind(visit, step) {
+    match kind(context, step) {
         "message" => {
             let content = &message["content"];
-            let words = ["subject", "text", "body", "title"].iter().find_map(|key| content[key].as_str());
-            let by = text(&message["channel"]);
-            let by = if by == "preferred" { "Send".to_owned() } else { capitalize(&channel(&by)) };
-            format!("{by}: “{}”", elide_placeholders(words.or(content.as_str()).unwrap_or_default()))
+            let excerpt = ["subject", "text", "body", "title"].iter().find_map(|key| content[key].as_str());
+            let channel_id = text(&message["channel"]);
+            let prefix =
+                if channel_id == "preferred" { "Send".to_owned() } else { capitalize(&channel(&channel_id)) };
+            format!("{prefix}: “{}”", elide_placeholders(excerpt.or(content.as_str()).unwrap_or_default()))
         }
         "offer" => {
-            let by = step["send"].as_str().map(|by| format!(" by {}", channel(by)));
-            format!("Offer “{}”{}", visit.formatter.offer(&text(&step["offer"])), by.unwrap_or_default())
+            let suffix = step["send"].as_str().map(|channel_id| format!(" by {}", channel(channel_id)));
+            format!(
+                "Offer “{}”{}",
+                context.formatter.offer(&text(&step["offer"])),
+                suffix.unwrap_or_default()
+            )
         }
-        "wait" => format!("Wait {}", duration::words(&wait["for"])),
+        "wait" => format!("Wait {}", duration::humanize(&wait["for"])),
         "event" => {
-            let rule = wait["when"].as_str().map(|rule| format!(", if: {}", condition(visit, rule)));
+            let rule = wait["when"].as_str().map(|rule| format!(", if: {}", condition(context, rule)));
             format!("Wait for {}{}", text(&wait["event"]), rule.unwrap_or_default())
         }
-        "condition" => format!("Wait until: {}", condition(visit, &until)),
+        "condition" => format!("Wait until: {}", condition(context, &until)),
         "date" => format!(
             "Wait until {}",
-            until.strip_prefix("t.").map_or(until.clone(), |id| visit.formatter.tag(id))
+            until.strip_prefix("t.").map_or(until.clone(), |id| context.formatter.tag(id))
         ),
         "branch" => "Take the first path that applies".to_owned(),
         "order" => format!("Order: {}", humanize(&text(&step["order"]))),
         "goal" => format!("Goal: {}", humanize(&text(&step["goal"]))),
         "set_tag" => {
             let tags =
-                step["set_tag"].as_object().into_iter().flatten().map(|(id, _)| visit.formatter.tag(id));
+                step["set_tag"].as_object().into_iter().flatten().map(|(id, _)| context.formatter.tag(id));
             format!("Set: {}", Vec::from_iter(tags).join(", "))
         }
         _ => format!("Exit: {}", humanize(&text(&step["exit"]))),
@@ -138,44 +146,55 @@ pub(super) fn describe(visit: &Visit, step: &Json) -> String {
 }
 
 /// The outcomes of a step, the usual one first.
-pub(super) fn ways(visit: &Visit, step: &Json) -> Vec<Way> {
-    let way = |key: &str, label: &str| {
+pub(super) fn transitions(context: &Visit, step: &Json) -> Vec<Transition> {
+    let transition = |key: &str, label: &str| {
         let key = if step[key].is_object() { format!("{key}.then") } else { key.to_owned() };
-        let target = at(step, &Vec::from_iter(key.split('.')));
-        Way { to: if target.is_null() { END.to_owned() } else { text(target) }, key, label: label.to_owned() }
-    };
-    let optional = |key: &str, label: &str| step.get(key).map(|_| way(key, label));
-    let capped =
-        optional("on_capped", &format!("Capped for {}", duration::words(&step["on_capped"]["after"])));
-    let timeout =
-        step["wait"].get("timeout").map(|after| way("else", &format!("After {}", duration::words(after))));
-    let (first, others) = match kind(visit, step) {
-        "message" => (way("then", "Sent"), [optional("else", "Not sent"), capped, None]),
-        "offer" => {
-            let after = step["on_ignore"].get("after").map_or_else(|| "90 days".to_owned(), duration::words);
-            let ignored = way("on_ignore.then", &format!("Ignored for {after}"));
-            (way("on_accept", "Accepted"), [Some(way("on_reject", "Declined")), Some(ignored), capped])
+        let target = value_at(step, &Vec::from_iter(key.split('.')));
+        Transition {
+            to: if target.is_null() { END.to_owned() } else { text(target) },
+            key,
+            label: label.to_owned(),
         }
-        "event" => (way("then", "Event arrives"), [timeout, None, None]),
-        "condition" => (way("then", "Condition holds"), [timeout, None, None]),
-        "date" => (way("then", "On the date"), [optional("else", "No date"), None, None]),
-        "order" => (way("then", "Done"), [Some(way("else", "Failed")), None, None]),
+    };
+    let optional = |key: &str, label: &str| step.get(key).map(|_| transition(key, label));
+    let capped =
+        optional("on_capped", &format!("Capped for {}", duration::humanize(&step["on_capped"]["after"])));
+    let timeout = step["wait"]
+        .get("timeout")
+        .map(|after| transition("else", &format!("After {}", duration::humanize(after))));
+    let (first, others) = match kind(context, step) {
+        "message" => (transition("then", "Sent"), [optional("else", "Not sent"), capped, None]),
+        "offer" => {
+            let after =
+                step["on_ignore"].get("after").map_or_else(|| "90 days".to_owned(), duration::humanize);
+            let ignored = transition("on_ignore.then", &format!("Ignored for {after}"));
+            (
+                transition("on_accept", "Accepted"),
+                [Some(transition("on_reject", "Declined")), Some(ignored), capped],
+            )
+        }
+        "event" => (transition("then", "Event arrives"), [timeout, None, None]),
+        "condition" => (transition("then", "Condition holds"), [timeout, None, None]),
+        "date" => (transition("then", "On the date"), [optional("else", "No date"), None, None]),
+        "order" => (transition("then", "Done"), [Some(transition("else", "Failed")), None, None]),
         "branch" => {
             let paths = step["branch"].as_array().map_or(&[][..], Vec::as_slice);
-            let label = |at: usize| match paths[at]["when"].as_str() {
-                Some(rule) => format!("{}. {}", at + 1, condition(visit, rule)),
-                None if at + 1 == paths.len() => "Otherwise".to_owned(),
-                None => format!("Path {}", at + 1),
+            let label = |index: usize| match paths[index]["when"].as_str() {
+                Some(rule) => format!("{}. {}", index + 1, condition(context, rule)),
+                None if index + 1 == paths.len() => "Otherwise".to_owned(),
+                None => format!("Path {}", index + 1),
             };
-            return (0..paths.len()).map(|at| way(&format!("branch.{at}.then"), &label(at))).collect();
+            return (0..paths.len())
+                .map(|index| transition(&format!("branch.{index}.then"), &label(index)))
+                .collect();
         }
         "exit" => return Vec::new(),
-        _ => (way("then", "Next step"), [None, None, None]),
+        _ => (transition("then", "Next step"), [None, None, None]),
     };
     [first].into_iter().chain(others.into_iter().flatten()).collect()
 }
 
-/// Adds what the compiler requires together with a key that was set or cleared.
+/// Adds or removes the keys that the compiler accepts only together with another key.
 pub(super) fn complete(step: &mut Json) {
     let pairs: [(&[&str], &[&str], &str); 4] = [
         (&["wait", "timeout"], &["else"], END),
@@ -183,9 +202,9 @@ pub(super) fn complete(step: &mut Json) {
         (&["on_ignore"], &["on_ignore", "then"], END),
         (&["on_capped", "after"], &["on_capped", "then"], END),
     ];
-    for (given, required, default) in pairs {
-        if !at(step, given).is_null() && at(step, required).is_null() {
-            set(step, required, default.into());
+    for (trigger_key, required_key, default) in pairs {
+        if !value_at(step, trigger_key).is_null() && value_at(step, required_key).is_null() {
+            set(step, required_key, default.into());
         }
     }
     if step["on_capped"]["after"].is_null() {
@@ -193,16 +212,21 @@ pub(super) fn complete(step: &mut Json) {
     }
 }
 
-/// Puts a new step on the ways `keys` of the step at `from`, or before the first step. Returns its position.
+/// Inserts a step on the transitions `keys` of the step at `from`, or before the first step. Returns its position.
 pub(super) fn insert(
-    visit: &Visit,
+    context: &Visit,
     item: &mut Json,
     from: Option<usize>,
     keys: &[&str],
     kind: &str,
 ) -> Option<usize> {
     let next = match from {
-        Some(from) => ways(visit, all(item).get(from)?).into_iter().find(|way| keys.contains(&&*way.key))?.to,
+        Some(from) => {
+            transitions(context, all(item).get(from)?)
+                .into_iter()
+                .find(|transition| keys.contains(&&*transition.key))?
+                .to
+        }
         None => all(item).first().map_or_else(|| END.to_owned(), |first| text(&first["id"])),
     };
     let mut step = match kind {
@@ -213,62 +237,65 @@ pub(super) fn insert(
         "wait" => json!({"wait": {"for": "1d"}}),
         "event" => json!({"wait": {"event": "", "timeout": "7d"}}),
         "condition" => json!({"wait": {"until": "", "timeout": "7d"}}),
-        "date" => json!({"wait": {"until": tomorrow(visit)}}),
+        "date" => json!({"wait": {"until": tomorrow(context)}}),
         "branch" => json!({"branch": [{}, {}]}),
         "order" => json!({"order": ""}),
         "goal" => json!({"goal": "converted"}),
         "set_tag" => json!({"set_tag": {}}),
         _ => json!({"exit": "stopped"}),
     };
-    let label = KINDS.iter().find(|own| own.0 == kind)?.1;
+    let label = KINDS.iter().find(|definition| definition.0 == kind)?.1;
     let id = unique_slug(label, |id| position(item, id).is_some());
     step["id"] = id.as_str().into();
-    ways(visit, &step).iter().for_each(|way| lead(&mut step, way, &next));
+    transitions(context, &step).iter().for_each(|transition| set_target(&mut step, transition, &next));
     let steps = item["steps"].as_array_mut()?;
-    if let Some(before) = from.and_then(|from| steps.get_mut(from)) {
-        ways(visit, before)
+    if let Some(predecessor) = from.and_then(|from| steps.get_mut(from)) {
+        transitions(context, predecessor)
             .iter()
-            .filter(|way| keys.contains(&&*way.key))
-            .for_each(|way| lead(before, way, &id));
-        complete(before);
+            .filter(|transition| keys.contains(&&*transition.key))
+            .for_each(|transition| set_target(predecessor, transition, &id));
+        complete(predecessor);
     }
-    let place = from.map_or(0, |from| from + 1);
-    steps.insert(place, step);
-    Some(place)
+    let index = from.map_or(0, |from| from + 1);
+    steps.insert(index, step);
+    Some(index)
 }
 
-/// What led to the step then leads to where its first way did.
-pub(super) fn remove(visit: &Visit, item: &mut Json, place: usize) {
-    let Some(step) = item["steps"].as_array_mut().map(|steps| steps.remove(place)) else { return };
+/// Removes a step, and redirects its incoming transitions to its first successor.
+pub(super) fn remove(context: &Visit, item: &mut Json, index: usize) {
+    let Some(step) = item["steps"].as_array_mut().map(|steps| steps.remove(index)) else { return };
     let id = text(&step["id"]);
-    let next = ways(visit, &step).into_iter().map(|way| way.to).find(|to| *to != id);
+    let next = transitions(context, &step).into_iter().map(|transition| transition.to).find(|to| *to != id);
     let next = next.as_deref().unwrap_or(END);
-    redirect(visit, item, &id, next);
-    if let (0, Some(start), Some(steps)) = (place, position(item, next), item["steps"].as_array_mut()) {
+    redirect(context, item, &id, next);
+    if let (0, Some(start), Some(steps)) = (index, position(item, next), item["steps"].as_array_mut()) {
         steps[..=start].rotate_right(1);
     }
 }
 
-/// Has every reference to one step name another.
-pub(super) fn redirect(visit: &Visit, item: &mut Json, from: &str, to: &str) {
+/// Replaces every reference to the step `from` with `to`.
+pub(super) fn redirect(context: &Visit, item: &mut Json, from: &str, to: &str) {
     for step in item["steps"].as_array_mut().into_iter().flatten() {
-        ways(visit, step).iter().filter(|way| way.to == from).for_each(|way| lead(step, way, to));
+        transitions(context, step)
+            .iter()
+            .filter(|transition| transition.to == from)
+            .for_each(|transition| set_target(step, transition, to));
     }
-    let moves = item.get_mut("migrate").and_then(Json::as_object_mut).into_iter().flatten();
-    moves.filter(|(_, target)| text(target) == from).for_each(|(_, target)| *target = to.into());
+    let migrations = item.get_mut("migrate").and_then(Json::as_object_mut).into_iter().flatten();
+    migrations.filter(|(_, target)| text(target) == from).for_each(|(_, target)| *target = to.into());
 }
 
-pub(super) fn tomorrow(visit: &Visit) -> String {
-    visit.formatter.now().date().tomorrow().map(|day| day.to_string()).unwrap_or_default()
+pub(super) fn tomorrow(context: &Visit) -> String {
+    context.formatter.now().date().tomorrow().map(|day| day.to_string()).unwrap_or_default()
 }
 
-/// A rule in words, without a leading `has(t.x)` that only guards a test of the same attribute: boxes are small.
-fn condition(visit: &Visit, rule: &str) -> String {
+/// Describes a rule in words. To save space in the diagram, omits a leading `has(t.x)` that only guards a test of the same attribute.
+fn condition(context: &Visit, rule: &str) -> String {
     let guarded = rule.strip_prefix("has(").and_then(|rest| rest.split_once(") && "));
     let test = guarded.filter(|(tag, test)| test.starts_with(&format!("{tag} ")));
-    rules::sentence(visit, test.map_or(rule, |(_, test)| test))
+    rules::sentence(context, test.map_or(rule, |(_, test)| test))
 }
 
-fn lead(step: &mut Json, way: &Way, to: &str) {
-    set(step, &Vec::from_iter(way.key.split('.')), to.into());
+fn set_target(step: &mut Json, transition: &Transition, to: &str) {
+    set(step, &Vec::from_iter(transition.key.split('.')), to.into());
 }

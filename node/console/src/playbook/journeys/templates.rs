@@ -1,4 +1,4 @@
-//! What a new journey starts from. Attributes and events that the playbook does not declare are left for the author to choose.
+//! Templates for new journeys. Attributes and events that the playbook does not declare are left for the author to choose.
 
 use crate::layout::MenuItem;
 use crate::page_context::Visit;
@@ -20,16 +20,16 @@ const TEMPLATES: [(&str, &str, &str); 4] = [
     ("blank", "Blank journey", "Start without steps."),
 ];
 
-pub(super) fn page(visit: &Visit) -> HttpResponse {
+pub(super) fn page(context: &Visit) -> HttpResponse {
     let body = html! {
         (Header::new("New journey").back("Journeys", &format!("{CONSOLE_PREFIX}/journeys")).about("Choose a template to start from."))
         div.grid {
-            @for (id, title, about) in TEMPLATES {
-                a.card href={ (CONSOLE_PREFIX) "/journeys/new?template=" (id) } { h2 { (title) } p.quiet { (about) } }
+            @for (id, title, description) in TEMPLATES {
+                a.card href={ (CONSOLE_PREFIX) "/journeys/new?template=" (id) } { h2 { (title) } p.quiet { (description) } }
             }
         }
     };
-    visit.page("New journey", MenuItem::Journeys, &body)
+    context.page("New journey", MenuItem::Journeys, &body)
 }
 
 /// The proposed name and the journey.
@@ -47,7 +47,7 @@ pub(super) fn find(playbook: &Playbook, id: &str) -> Option<(&'static str, Json)
     let top_ups = playbook
         .events
         .keys()
-        .filter(|kind| ["topup", "top_up", "recharge"].iter().any(|it| kind.contains(it)));
+        .filter(|kind| ["topup", "top_up", "recharge"].iter().any(|keyword| kind.contains(keyword)));
     let &(_, title, _) = TEMPLATES.iter().find(|template| template.0 == id)?;
     let item = match id {
         "welcome" => json!({"entry": entry("t.life_stage == 'new'", "never"), "steps": [

@@ -123,7 +123,7 @@ impl<'a> Editor<'a> {
         };
         let variants = review::leaves(view, "arms").into_iter().filter_map(|path| {
             let path = Vec::from_iter(path.iter().map(String::as_str));
-            let kind = match (*path.last()?, inputs::at(view, &path)) {
+            let kind = match (*path.last()?, inputs::value_at(view, &path)) {
                 ("id" | "language", _) => return None,
                 ("share", _) => Kind::Percent,
                 (_, Json::Number(_)) => Kind::Number,
@@ -140,7 +140,7 @@ impl<'a> Editor<'a> {
                 for &(key, label, control, hint) in fields {
                     let key = numbered(key, row);
                     let path = Vec::from_iter(key.split('.'));
-                    let kind = control.kind(playbook, inputs::at(view, &path));
+                    let kind = control.kind(playbook, inputs::value_at(view, &path));
                     match control {
                         Control::Customers => {
                             self.customers = Some(rule_field(self.visit, &path, form, view));
@@ -322,7 +322,7 @@ fn kinds(form: &Form, current: &str) -> Markup {
 }
 
 fn card(form: &Form, title: &str, inputs: &[Input]) -> Markup {
-    let fields = html! { div.fields { @for input in inputs { (input.show(form)) } } };
+    let fields = html! { div.fields { @for input in inputs { (input.render(form)) } } };
     // A condition that narrows the setting must not be overlooked.
     let matters = |input: &Input| {
         form.error(&input.name).is_some() || input.path[0] == "match" && form.has(&input.name)
