@@ -82,7 +82,7 @@ pub(super) async fn respond(wizard: &Wizard<'_>, form: &Form) -> Result<HttpResp
             }
             form method="post" action=(action) {
                 (context.form_fields())
-                (ui::card("Message", html! { (messages) @for other in texts.iter().skip(1) { (message::bubbles(context, other)) } }))
+                (ui::card("Message", html! { (messages) @for other in texts.iter().skip(1) { (message::render_previews(context, other)) } }))
             }
         }
         (buttons(wizard, form, &review_digest))

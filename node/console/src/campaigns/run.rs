@@ -50,7 +50,7 @@ pub(super) async fn show(context: Visit, id: web::Path<String>) -> Result<HttpRe
     };
     let ((state, tone), title) = (status(&run), title(&run));
     let refresh_s = REFRESH_S[usize::from(["Scheduled", "Paused"].contains(&state))];
-    let messages = Box::pin(crate::playbook::message::of_campaign(&context, &run)).await;
+    let messages = Box::pin(crate::playbook::message::campaign_previews(&context, &run)).await;
     let lookup = deliveries::customer_lookup(&context, &id).await;
     let body = html! {
         div #run data-refresh=[(run.state != "ended" || run.messages.waiting > 0).then_some(refresh_s)] {

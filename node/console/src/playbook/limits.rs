@@ -16,105 +16,107 @@ use playbook::Rule;
 use playbook::contact_rules::{CalendarUnit, Cap, CapSubject, CapWindow, CountedContacts, SuppressScope};
 
 /// `GET /console/settings/contact-policy`
-pub(super) async fn show(visit: Visit) -> Result<HttpResponse, ApiError> {
-    let playbook = active_playbook(&visit)?;
-    let rule = |rule: Option<&Rule>, all: &str| {
+pub(super) async fn show(context: Visit) -> Result<HttpResponse, ApiError> {
+    let playbook = active_playbook(&context)?;
+    let rule_cell = |rule: Option<&Rule>, fallback: &str| {
         Cell::text(match rule.map(Rule::public_text) {
-            None => all.to_owned(),
+            None => fallback.to_owned(),
             Some("true") => "Always".to_owned(),
-            Some(rule) => rules::sentence(&visit, rule),
+            Some(rule) => rules::sentence(&context, rule),
         })
     };
-    let name = |id: &str| Cell::text(capitalize(&humanize(id)));
+    let name_cell = |id: &str| Cell::text(capitalize(&humanize(id)));
     let caps = Table::new("caps", &playbook.caps)
         .title("Frequency caps")
-        .column("Cap", |cap| name(&cap.id))
-        .column("Limit", |cap| Cell::text(capitalize(&limit(cap))))
-        .column("Applies when", |cap| rule(Some(&cap.matches), ""))
-        .actions(|cap| edit::link(&visit, "caps", &cap.id))
+        .column("Cap", |cap| name_cell(&cap.id))
+        .column("Limit", |cap| Cell::text(capitalize(&describe_limit(cap))))
+        .column("Applies when", |cap| rule_cell(Some(&cap.matches), ""))
+        .actions(|cap| edit::link(&context, "caps", &cap.id))
         .empty(ui::empty("No frequency caps", "Nothing limits how often a customer is contacted.", ""));
-    let quiet = Vec::from_iter(playbook.quiet_hours.iter().enumerate());
-    let quiet = Table::new("quiet-hours", &quiet)
+    let quiet_hours = Vec::from_iter(playbook.quiet_hours.iter().enumerate());
+    let quiet_hours = Table::new("quiet-hours", &quiet_hours)
         .title("Quiet hours")
-        .column("Customer's local time", |(_, quiet)| {
-            let hours = Vec::from_iter(
-                quiet.local.iter().map(|(from, to)| format!("{} to {}", hour(*from), hour(*to))),
-            );
-            let holidays = Some(quiet.holidays.len() as u64).filter(|count| *count > 0);
+        .column("Customer's local time", |(_, quiet_hours)| {
+            let hours =
+                Vec::from_iter(quiet_hours.local.iter().map(|(from, to)| {
+                    format!("{} to {}", format_time_of_day(*from), format_time_of_day(*to))
+                }));
+            let holidays = Some(quiet_hours.holidays.len() as u64).filter(|count| *count > 0);
             Cell::text(hours.join(", ")).note(
                 holidays.map(|count| format!("and on {}", pluralize(count, "holiday"))).unwrap_or_default(),
             )
         })
-        .column("Applies when", |(_, quiet)| rule(Some(&quiet.matches), ""))
-        .actions(|(at, _)| edit::link(&visit, "quiet_hours", &at.to_string()))
+        .column("Applies when", |(_, quiet_hours)| rule_cell(Some(&quiet_hours.matches), ""))
+        .actions(|(index, _)| edit::link(&context, "quiet_hours", &index.to_string()))
         .empty(ui::empty("No quiet hours", "Messages may be sent at any time of day.", ""));
     let suppression = Vec::from_iter(playbook.suppress.iter().enumerate());
     let suppression = Table::new("suppression", &suppression)
         .title("Suppression")
-        .column("After", |(_, one)| {
-            let within = one
+        .column("After", |(_, policy)| {
+            let within = policy
                 .within_ms
                 .map(|ms| format!(" within {}", format_duration(ms / 1_000)))
                 .unwrap_or_default();
             Cell::text(format!(
                 "{} {}{within}",
-                capitalize(one.on.as_str()),
-                pluralize(one.count.into(), "time")
+                capitalize(policy.on.as_str()),
+                pluralize(policy.count.into(), "time")
             ))
         })
-        .column("Suppresses", |(_, one)| {
-            let scope = match one.scope {
+        .column("Suppresses", |(_, policy)| {
+            let scope = match policy.scope {
                 SuppressScope::Offer => "The offer",
                 SuppressScope::Family => "The offer's family",
                 SuppressScope::Group => "The offer's group",
                 SuppressScope::Partner => "The partner's offers",
                 SuppressScope::All => "All offers",
             };
-            Cell::text(scope).note(Vec::from_iter(one.channels.iter().map(|name| channel(name))).join(", "))
+            Cell::text(scope)
+                .note(Vec::from_iter(policy.channels.iter().map(|name| channel(name))).join(", "))
         })
-        .column("Duration", |(_, one)| {
+        .column("Duration", |(_, policy)| {
             Cell::text(
-                one.duration_ms.map_or_else(|| "Permanently".to_owned(), |ms| format_duration(ms / 1_000)),
+                policy.duration_ms.map_or_else(|| "Permanently".to_owned(), |ms| format_duration(ms / 1_000)),
             )
         })
-        .actions(|(at, _)| edit::link(&visit, "suppress", &at.to_string()))
+        .actions(|(index, _)| edit::link(&context, "suppress", &index.to_string()))
         .empty(ui::empty("No suppression rules", "", ""));
     let groups = Table::new("control-groups", &playbook.holdouts)
         .title("Control groups")
-        .column("Group", |group| name(&group.id))
+        .column("Group", |group| name_cell(&group.id))
         .column("Size", |group| Cell::percent(f64::from(group.buckets) / 10_000.0))
-        .column("Gets nothing when", |group| rule(group.matches.as_ref(), "The contact is marketing"))
-        .actions(|group| edit::link(&visit, "holdouts", &group.id))
+        .column("Gets nothing when", |group| rule_cell(group.matches.as_ref(), "The contact is marketing"))
+        .actions(|group| edit::link(&context, "holdouts", &group.id))
         .empty(ui::empty("No control group", "Without one, reports can't tell what marketing adds.", ""));
     let calendar = Table::new("calendar", &playbook.calendar)
         .title("Calendar entries")
         .column("Entry", |entry| {
-            name(&entry.id).note(if entry.exclusive { "Other marketing waits" } else { "" })
+            name_cell(&entry.id).note(if entry.exclusive { "Other marketing waits" } else { "" })
         })
-        .column("Starts", |entry| Cell::time(&visit.formatter, Time(entry.from)))
-        .column("Ends", |entry| Cell::time(&visit.formatter, Time(entry.to)))
-        .column("Customers", |entry| rule(entry.segment.as_ref(), "All"))
-        .actions(|entry| edit::link(&visit, "calendar", &entry.id));
+        .column("Starts", |entry| Cell::time(&context.formatter, Time(entry.from)))
+        .column("Ends", |entry| Cell::time(&context.formatter, Time(entry.to)))
+        .column("Customers", |entry| rule_cell(entry.segment.as_ref(), "All"))
+        .actions(|entry| edit::link(&context, "calendar", &entry.id));
     let actions = html! {
-        @for section in ["holdouts", "suppress", "quiet_hours"] { (edit::new_link(&visit, section, "")) }
-        (edit::new_link(&visit, "caps", "primary"))
+        @for section in ["holdouts", "suppress", "quiet_hours"] { (edit::new_link(&context, section, "")) }
+        (edit::new_link(&context, "caps", "primary"))
     };
     let header = Header::new("Contact policy").back("Settings", &format!("{CONSOLE_PREFIX}/settings"));
     let body = html! {
         (header.about("These rules apply to every offer, campaign and journey.").actions(actions))
-        (caps.show(&visit)) (quiet.show(&visit)) (suppression.show(&visit)) (groups.show(&visit))
-        @if !playbook.calendar.is_empty() { (calendar.show(&visit)) }
+        (caps.show(&context)) (quiet_hours.show(&context)) (suppression.show(&context)) (groups.show(&context))
+        @if !playbook.calendar.is_empty() { (calendar.show(&context)) }
     };
-    Ok(visit.page("Contact policy", MenuItem::Settings, &body))
+    Ok(context.page("Contact policy", MenuItem::Settings, &body))
 }
 
-fn limit(cap: &Cap) -> String {
+fn describe_limit(cap: &Cap) -> String {
     let count = match cap.counts {
         CountedContacts::Reserved => pluralize(u64::from(cap.limit), "contact"),
         CountedContacts::Shown => pluralize(u64::from(cap.limit), "impression"),
         CountedContacts::Accepted => pluralize(u64::from(cap.limit), "acceptance"),
     };
-    let span = match cap.window {
+    let window = match cap.window {
         CapWindow::Calendar(CalendarUnit::Day) => " a day".to_owned(),
         CapWindow::Calendar(CalendarUnit::Week) => " a week".to_owned(),
         CapWindow::Calendar(CalendarUnit::Month) => " a month".to_owned(),
@@ -122,15 +124,15 @@ fn limit(cap: &Cap) -> String {
         CapWindow::Rolling { length_ms } => format!(" in any {}", format_duration(length_ms / 1_000)),
         CapWindow::Lifetime => " ever".to_owned(),
     };
-    let whose = match cap.subject {
+    let subject = match cap.subject {
         CapSubject::Customer => "for each customer",
         CapSubject::Line => "for each line",
         CapSubject::Shared(_) => "for customers who share an attribute value",
         CapSubject::OfferTotal => "for all customers together",
     };
-    format!("at most {count}{span}, {whose}")
+    format!("at most {count}{window}, {subject}")
 }
 
-fn hour(minutes: u16) -> String {
+fn format_time_of_day(minutes: u16) -> String {
     format!("{}:{:02}", minutes / 60, minutes % 60)
 }

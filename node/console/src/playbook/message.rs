@@ -1,4 +1,4 @@
-//! An offer's messages as customers read them, with their parts and cost, and the test message. Part of the form of the page that shows it.
+//! Previews of an offer's messages, with their part counts and cost, and test messages. The controls belong to the enclosing page's form.
 
 use super::device::{self, RemoteImages};
 use super::inputs::{language_name, placement_label};
@@ -20,53 +20,59 @@ use node_web::page_session::CONSOLE_PREFIX;
 const CAMPAIGN_OFFERS_MAX: usize = 3;
 
 /// The preview and its controls. Sends the test message if that button was pressed.
-pub(crate) async fn panel(visit: &Visit, form: Option<&Form>, mut question: MessagePreview) -> Markup {
+pub(crate) async fn panel(context: &Visit, form: Option<&Form>, mut request: MessagePreview) -> Markup {
     let form = form.cloned().unwrap_or_default();
-    let (recipient, chosen) = Box::pin(test_recipients::choose(visit, &form)).await;
-    question.customer =
-        Some(chosen.text("preview_customer").to_owned()).filter(|id| !id.is_empty()).or(question.customer);
-    let answer = visit.api.post::<MessagePreviewAnswer>("/v1/message-previews", &question).await;
-    let sent =
-        Vec::from_iter(answer.iter().flat_map(|answer| &answer.messages).filter(|message| message.is_sent));
+    let (recipient_picker, recipient_form) = Box::pin(test_recipients::choose(context, &form)).await;
+    request.customer = Some(recipient_form.text("preview_customer").to_owned())
+        .filter(|id| !id.is_empty())
+        .or(request.customer);
+    let response = context.api.post::<MessagePreviewAnswer>("/v1/message-previews", &request).await;
+    let outbound = Vec::from_iter(
+        response.iter().flat_map(|response| &response.messages).filter(|message| message.is_sent),
+    );
     let key = |message: &PreviewedMessage| {
         format!("{} {}", message.channel, message.language.as_deref().unwrap_or_default())
     };
-    let result = match sent.iter().find(|one| key(one).trim() == form.text("test_message")).or(sent.first()) {
-        _ if form.text("do") != "test" || answer.is_err() => html! {},
-        Some(message) => send_test(visit, &chosen, &question, message).await,
+    let result = match outbound
+        .iter()
+        .find(|message| key(message).trim() == form.text("test_message"))
+        .or(outbound.first())
+    {
+        _ if form.text("do") != "test" || response.is_err() => html! {},
+        Some(message) => send_test(context, &recipient_form, &request, message).await,
         None => ui::notice(Tone::Bad, "No channel of this offer sends messages."),
     };
-    let images = if question.customer.is_some() { RemoteImages::Blocked } else { RemoteImages::Loaded };
+    let images = if request.customer.is_some() { RemoteImages::Blocked } else { RemoteImages::Loaded };
     // With unsaved changes, the texts shown are not those that an experiment would start from.
-    let testable = visit.may(Right::Draft)
-        && question.edits.is_empty()
-        && visit.formatter.playbook().is_some_and(|playbook| playbook.declares_offer(&question.offer));
+    let testable = context.may(Right::Draft)
+        && request.edits.is_empty()
+        && context.formatter.playbook().is_some_and(|playbook| playbook.declares_offer(&request.offer));
     html! {
         div #previews {
-            @match &answer {
-                Ok(answer) => { (previews(visit, answer, images, testable.then_some(&*question.offer))) }
-                Err(why) => { p.warn { "No preview: " (reason(why)) } }
+            @match &response {
+                Ok(response) => { (previews(context, response, images, testable.then_some(&*request.offer))) }
+                Err(error) => { p.warn { "No preview: " (error_detail(error)) } }
             }
         }
-        div data-transient { (recipient) }
-        @if visit.may(Right::Look) {
+        div data-transient { (recipient_picker) }
+        @if context.may(Right::Look) {
             div.with-button data-transient {
                 (form.field("preview_customer", "Preview for customer").placeholder("Customer ID")
                     .text())
                 button name="do" value="preview" formnovalidate { "Update preview" }
             }
         } @else {
-            button.no-js[!visit.may(Right::Draft)] name="do" value="preview" formnovalidate { "Update preview" }
+            button.no-js[!context.may(Right::Draft)] name="do" value="preview" formnovalidate { "Update preview" }
         }
-        @if visit.may(Right::Draft) {
+        @if context.may(Right::Draft) {
             div #test-choice data-transient {
-                @if sent.len() > 1 {
-                    (form.field("test_message", "Message to test").select(sent.iter().map(|one| (key(one).trim()
-                        .to_owned(), heading(one)))))
+                @if outbound.len() > 1 {
+                    (form.field("test_message", "Message to test").select(outbound.iter().map(|message| (key(message).trim()
+                        .to_owned(), heading(message)))))
                 }
             }
             div.with-button data-transient {
-                @if visit.may(Right::Publish) {
+                @if context.may(Right::Publish) {
                     (form.field("test_to", "Send test to").placeholder("Number or address").text())
                 }
                 button name="do" value="test" formnovalidate { "Send test message" }
@@ -76,21 +82,21 @@ pub(crate) async fn panel(visit: &Visit, form: Option<&Form>, mut question: Mess
     }
 }
 
-pub(crate) fn bubbles(visit: &Visit, answer: &MessagePreviewAnswer) -> Markup {
-    previews(visit, answer, RemoteImages::Loaded, None)
+pub(crate) fn render_previews(context: &Visit, response: &MessagePreviewAnswer) -> Markup {
+    previews(context, response, RemoteImages::Loaded, None)
 }
 
 /// The current messages of a campaign's first offers.
-pub(crate) async fn of_campaign(visit: &Visit, run: &CampaignAnswer) -> Markup {
+pub(crate) async fn campaign_previews(context: &Visit, run: &CampaignAnswer) -> Markup {
     let mut cards = Vec::new();
     for offer in run.offers.iter().flatten().take(CAMPAIGN_OFFERS_MAX) {
         let channel = Some(run.channel.clone()).filter(|channel| &**channel != "preferred");
-        let question = MessagePreview { offer: offer.clone(), channel, ..MessagePreview::default() };
-        let body = match visit.api.post("/v1/message-previews", &question).await {
-            Ok(answer) => bubbles(visit, &answer),
-            Err(why) => html! { p.quiet { "No preview: " (reason(&why)) } },
+        let request = MessagePreview { offer: offer.clone(), channel, ..MessagePreview::default() };
+        let body = match context.api.post("/v1/message-previews", &request).await {
+            Ok(response) => render_previews(context, &response),
+            Err(error) => html! { p.quiet { "No preview: " (error_detail(&error)) } },
         };
-        let link = html! { a href=(super::offer_path(offer)) { bdi { (visit.formatter.offer(offer)) } } };
+        let link = html! { a href=(super::offer_path(offer)) { bdi { (context.formatter.offer(offer)) } } };
         cards.push(ui::card_with("Message", link, body));
     }
     html! {
@@ -103,44 +109,44 @@ pub(crate) async fn of_campaign(visit: &Visit, run: &CampaignAnswer) -> Markup {
     }
 }
 
-/// `tested`: the offer, if its texts get a link to a new experiment.
+/// With `testable_offer`, each text links to a new experiment on that offer.
 fn previews(
-    visit: &Visit,
-    answer: &MessagePreviewAnswer,
+    context: &Visit,
+    response: &MessagePreviewAnswer,
     images: RemoteImages,
-    tested: Option<&str>,
+    testable_offer: Option<&str>,
 ) -> Markup {
     let body = |message: &PreviewedMessage| {
         html! {
-            @if let Some(why) = &message.not_sent {
-                (ui::notice(Tone::Warn, html! { strong { "Not sent to this customer. " } (capitalize(&why.detail)) }))
+            @if let Some(not_sent) = &message.not_sent {
+                (ui::notice(Tone::Warn, html! { strong { "Not sent to this customer. " } (capitalize(&not_sent.detail)) }))
             } @else if message.is_sent && !message.missing.is_empty() {
-                @let names = message.missing.iter().map(|name| visit.formatter.tag(name.trim_start_matches("t.")));
+                @let names = message.missing.iter().map(|name| context.formatter.tag(name.trim_start_matches("t.")));
                 (ui::notice(Tone::Warn, format!("Not sent to customers without: {}. Add a fallback.", Vec::from_iter(names).join(", "))))
             }
-            (device::show(visit, &message.channel, &message.content, images))
+            (device::show(context, &message.channel, &message.content, images))
             p.note {
                 @if let Some(count) = message.characters {
                     (pluralize(count as u64, "character")) " · " (pluralize(message.parts.into(), "part"))
                 }
                 @if let Some(cost) = message.cost.filter(|_| message.is_sent) {
                     @if message.characters.is_some() { " · " }
-                    (answer.currency) " " (format_decimal(cost, if (cost * 100.0).fract() > 1e-6 { 3 } else { 2 })) " per message"
+                    (response.currency) " " (format_decimal(cost, if (cost * 100.0).fract() > 1e-6 { 3 } else { 2 })) " per message"
                 }
             }
-            @if let Some(offer) = tested { (variant_link(offer, &message.channel)) }
+            @if let Some(offer) = testable_offer { (variant_link(offer, &message.channel)) }
         }
     };
     html! {
-        @for warning in &answer.warnings { (ui::notice(Tone::Warn, capitalize(warning))) }
+        @for warning in &response.warnings { (ui::notice(Tone::Warn, capitalize(warning))) }
         div.previews {
-            @for message in &answer.messages { (entry(&message.channel, message.language.as_deref(), &body(message))) }
+            @for message in &response.messages { (entry(&message.channel, message.language.as_deref(), &body(message))) }
         }
         @if images == RemoteImages::Blocked { p.note { "A customer's preview loads no remote images." } }
     }
 }
 
-/// Leads to a new experiment on the text of an offer or of a `JOURNEY/STEP`.
+/// A link to a new experiment on the text of an offer or of a `JOURNEY/STEP`.
 pub(super) fn variant_link(key: &str, channel: &str) -> Markup {
     html! { a.small href={ (CONSOLE_PREFIX) "/experiments/new?offer=" (encode(key)) "&channel=" (encode(channel)) } { "Add variant" } }
 }
@@ -160,15 +166,15 @@ fn heading(message: &PreviewedMessage) -> String {
     placement_label(&message.channel) + &language.unwrap_or_default()
 }
 
-fn reason(refusal: &ApiError) -> String {
-    let error = refusal.problem.mistakes.iter().find(|one| &*one.severity == "error");
-    error.map_or_else(|| refusal.detail().to_owned(), |error| format!("{}; {}", error.what, error.fix))
+fn error_detail(api_error: &ApiError) -> String {
+    let error = api_error.problem.mistakes.iter().find(|diagnostic| &*diagnostic.severity == "error");
+    error.map_or_else(|| api_error.detail().to_owned(), |error| format!("{}; {}", error.what, error.fix))
 }
 
 async fn send_test(
-    visit: &Visit,
+    context: &Visit,
     form: &Form,
-    question: &MessagePreview,
+    request: &MessagePreview,
     message: &PreviewedMessage,
 ) -> Markup {
     let to = form.text("test_to");
@@ -176,25 +182,27 @@ async fn send_test(
         return ui::notice(Tone::Bad, "Choose who gets the test message.");
     }
     let test = MessageTest {
-        offer: question.offer.clone(),
+        offer: request.offer.clone(),
         to: to.to_owned(),
         channel: Some(message.channel.clone()),
         language: message.language.clone(),
-        arm: question.arm.clone(),
-        edits: question.edits.clone(),
+        arm: request.arm.clone(),
+        edits: request.edits.clone(),
     };
     let path = format!(
         "/v1/customers/{}/test-messages",
-        encode(question.customer.as_deref().unwrap_or(BLANK_CUSTOMER))
+        encode(request.customer.as_deref().unwrap_or(BLANK_CUSTOMER))
     );
-    match visit.api.post::<MessageTestAnswer>(&path, &test).await {
-        Ok(answer) if &*answer.result == "sent" => {
-            ui::notice(Tone::Good, html! { "Test message sent to " bdi { (answer.to) } "." })
+    match context.api.post::<MessageTestAnswer>(&path, &test).await {
+        Ok(response) if &*response.result == "sent" => {
+            ui::notice(Tone::Good, html! { "Test message sent to " bdi { (response.to) } "." })
         }
-        Ok(answer) => ui::notice(
+        Ok(response) => ui::notice(
             Tone::Bad,
-            format!("The gateway did not confirm the test message: {}", answer.detail.unwrap_or_default()),
+            format!("The gateway did not confirm the test message: {}", response.detail.unwrap_or_default()),
         ),
-        Err(why) => ui::notice(Tone::Bad, format!("The test message was not sent: {}", reason(&why))),
+        Err(error) => {
+            ui::notice(Tone::Bad, format!("The test message was not sent: {}", error_detail(&error)))
+        }
     }
 }

@@ -32,15 +32,15 @@ use serde_json::{Value as Json, json};
 
 const RULES: [[&str; 2]; 3] = [["rules", "eligible"], ["rules", "applicable"], ["rules", "suitable"]];
 /// Proposed when the playbook declares no channels.
-const USUAL_CHANNELS: [&str; 5] = ["sms", "email", "push", "app", "web"];
+const DEFAULT_CHANNELS: [&str; 5] = ["sms", "email", "push", "app", "web"];
 
-/// The holdout that is for this offer alone.
+/// The holdout that applies only to this offer.
 pub(super) fn control_group<'a>(playbook: &'a Playbook, offer: &str) -> Option<&'a Holdout> {
     let rule = control_rule(offer);
     playbook
         .holdouts
         .iter()
-        .find(|group| group.matches.as_ref().is_some_and(|own| *own.public_text() == *rule))
+        .find(|group| group.matches.as_ref().is_some_and(|condition| *condition.public_text() == *rule))
 }
 
 fn control_rule(offer: &str) -> String {
@@ -48,18 +48,18 @@ fn control_rule(offer: &str) -> String {
 }
 
 /// `GET /console/offers/new`, `GET /console/offers/id/{id}/edit`
-pub(super) async fn show(visit: Visit) -> Result<HttpResponse, ApiError> {
-    let mut form = Form::from_pairs(&[("copy_of", visit.query().text("from"))]);
-    let editor = Editor::open(&visit, &mut form).await?;
+pub(super) async fn show(context: Visit) -> Result<HttpResponse, ApiError> {
+    let mut form = Form::from_pairs(&[("copy_of", context.query().text("from"))]);
+    let editor = Editor::open(&context, &mut form).await?;
     Ok(Box::pin(editor.page(&form)).await)
 }
 
 /// `POST` to the same addresses.
-pub(super) async fn save(visit: Visit, payload: web::Payload) -> Result<HttpResponse, ApiError> {
-    let mut form = visit.read_form(payload).await?;
-    let editor = Editor::open(&visit, &mut form).await?;
+pub(super) async fn save(context: Visit, payload: web::Payload) -> Result<HttpResponse, ApiError> {
+    let mut form = context.read_form(payload).await?;
+    let editor = Editor::open(&context, &mut form).await?;
     if form.has("fragment") {
-        return Ok(visit.answer(&Box::pin(editor.preview(&form)).await));
+        return Ok(context.answer(&Box::pin(editor.preview(&form)).await));
     }
     if let Some(price) = editor.item["price"].as_f64().filter(|_| form.text("do") == "placeholder") {
         let is_text = |name: &str| {
@@ -71,31 +71,31 @@ pub(super) async fn save(visit: Visit, payload: web::Payload) -> Result<HttpResp
         form.set("do", "review");
     }
     if change::is_submitted(&form) && editor.is_partner {
-        editor.check(&form);
+        editor.validate(&form);
         let edit = editor.edit(&form);
         if form.is_valid()
-            && let Some(response) = partner::propose(&visit, &form, edit).await?
+            && let Some(response) = partner::propose(&context, &form, edit).await?
         {
             return Ok(response);
         }
     } else if change::is_submitted(&form) {
         // The review page sends the id back, so that a second click on Publish creates no second offer.
         form.set("new_id", &editor.id);
-        editor.check(&form);
+        editor.validate(&form);
         let (verb, name) = (if editor.is_new { "Create" } else { "Change" }, form.text("title"));
         let summary = format!("{verb} offer {}", if name.is_empty() { editor.id.as_str() } else { name });
         let mut edits = vec![editor.edit(&form)];
         edits.extend(editor.control_edit(&form).await?);
         if form.is_valid() {
             match change::submit(
-                &visit,
+                &context,
                 &form,
                 Change { summary, edits, success_path: offer_path(&editor.id) },
             )
             .await?
             {
                 Ok(response) => return Ok(response),
-                Err(rejected) => rejected.report(&form, &format!("offers.{}", editor.id)),
+                Err(rejection) => rejection.report(&form, &format!("offers.{}", editor.id)),
             }
         }
     }
@@ -103,98 +103,109 @@ pub(super) async fn save(visit: Visit, payload: web::Payload) -> Result<HttpResp
 }
 
 struct Editor<'a> {
-    visit: &'a Visit,
+    context: &'a Visit,
     playbook: &'a Playbook,
     id: String,
     is_new: bool,
     is_partner: bool,
-    /// False if the operator keeps the rules from a partner.
+    /// False if the operator has hidden the rules from the partner.
     has_rules: bool,
-    /// Before the form's changes, with an empty variant for each language that the form adds.
+    /// The offer before the form's changes, with an empty variant for each language that the form adds.
     item: Json,
     basics: Vec<Input>,
     /// The offer's name in other languages.
     titles: Vec<Input>,
-    /// By channel, placement or `default`.
+    /// Keyed by channel, placement or `default`.
     texts: Vec<(String, TranslatedMessage)>,
-    others: Vec<Group>,
+    setting_groups: Vec<Group>,
     rules: [RuleField; 3],
 }
 
 impl<'a> Editor<'a> {
-    /// Fills in what the form does not have yet.
-    async fn open(visit: &'a Visit, form: &mut Form) -> Result<Self, ApiError> {
-        let (is_partner, is_fresh) = (visit.caller.partner().is_some(), !form.has(form::TOKEN_FIELD));
-        let (playbook, own) = match visit.formatter.playbook().filter(|_| is_partner) {
-            Some(playbook) => (playbook, partner::offers(visit).await?),
-            None => (visit.require(Right::Draft).and_then(|()| active_playbook(visit))?, Vec::new()),
+    /// Loads the offer, and prefills the fields that the form does not have yet.
+    async fn open(context: &'a Visit, form: &mut Form) -> Result<Self, ApiError> {
+        let (is_partner, is_first_load) = (context.caller.partner().is_some(), !form.has(form::TOKEN_FIELD));
+        let (playbook, partner_offers) = match context.formatter.playbook().filter(|_| is_partner) {
+            Some(playbook) => (playbook, partner::offers(context).await?),
+            None => (context.require(Right::Draft).and_then(|()| active_playbook(context))?, Vec::new()),
         };
-        let edited = visit.request.match_info().load::<IdPath>().ok().map(|IdPath { id }| id);
-        let source = edited.clone().or_else(|| form.raw("copy_of")).filter(|id| !id.is_empty());
+        let edited_id = context.request.match_info().load::<IdPath>().ok().map(|IdPath { id }| id);
+        let source = edited_id.clone().or_else(|| form.raw("copy_of")).filter(|id| !id.is_empty());
         let mut item = match &source {
             Some(id) if is_partner => {
-                let mut item = partner::find(&own, id)?.item.clone();
+                let mut item = partner::find(&partner_offers, id)?.item.clone();
                 item["id"] = id.as_str().into();
                 item
             }
-            Some(id) => change::item(visit, Some(form), "offers", id).await?,
+            Some(id) => change::item(context, Some(form), "offers", id).await?,
             None => json!({}),
         };
-        if let Some(id) = source.as_ref().filter(|_| is_fresh && edited.is_none()) {
-            form.set("title", format!("Copy of {}", visit.formatter.offer(id)));
+        if let Some(id) = source.as_ref().filter(|_| is_first_load && edited_id.is_none()) {
+            form.set("title", format!("Copy of {}", context.formatter.offer(id)));
             ["valid.from", "valid.to"].into_iter().for_each(|name| form.set(name, ""));
         }
-        if is_fresh {
-            let audience = visit.query().text("audience").to_owned();
+        if is_first_load {
+            let audience = context.query().text("audience").to_owned();
             if playbook.audiences.contains_key(audience.as_str()) && source.is_none() && !is_partner {
                 item["rules"] = json!({"eligible": format!("in_audience('{audience}')")});
             }
             let group = source.as_ref().filter(|_| !is_partner).and_then(|id| control_group(playbook, id));
             form.set(
                 "control",
-                group.map(|it| numbers::to_input_value(f64::from(it.buckets) / 100.0)).unwrap_or_default(),
+                group
+                    .map(|holdout| numbers::to_input_value(f64::from(holdout.buckets) / 100.0))
+                    .unwrap_or_default(),
             );
-            let channels = if source.is_some() { offered_in(playbook, &item) } else { Vec::new() };
+            let channels = if source.is_some() { offer_channels(playbook, &item) } else { Vec::new() };
             channels.iter().for_each(|channel| form.add("channels", channel));
             let languages = playbook.languages.translated.iter().filter(|_| source.is_none());
             languages.for_each(|language| form.add("languages", language));
         }
         languages::add(&mut item, form);
-        let variants =
-            Vec::from_iter((0..item["variants"].as_array().map_or(0, Vec::len)).map(|at| at.to_string()));
-        let titles =
-            variants.iter().map(|at| Input::new(&item, &["variants", at, "title"], Kind::Text)).collect();
-        let texts = places(playbook, &item)
+        let variants = Vec::from_iter(
+            (0..item["variants"].as_array().map_or(0, Vec::len)).map(|index| index.to_string()),
+        );
+        let titles = variants
+            .iter()
+            .map(|index| Input::new(&item, &["variants", index, "title"], Kind::Text))
+            .collect();
+        let texts = placements(playbook, &item)
             .into_iter()
-            .map(|place| {
-                (place.clone(), TranslatedMessage::new(playbook, &item, &place, Location::ByChannel, form))
+            .map(|placement| {
+                (
+                    placement.clone(),
+                    TranslatedMessage::new(playbook, &item, &placement, Location::ByChannel, form),
+                )
             })
             .collect();
         let mut basics = basics(playbook, &item);
-        let mut others = offer_settings::groups(playbook, &item, &basics);
+        let mut setting_groups = offer_settings::groups(playbook, &item, &basics);
         if is_partner {
             basics.retain(|input| PARTNER_KEYS.contains(&input.path[0].as_str()));
             let mut fee = Input::new(&item, &["partner_pays"], Kind::Number);
             (fee.unit, fee.hint) =
                 (playbook.tenant.currency.to_string(), "What you pay for each acceptance.".to_owned());
             basics.insert(2, fee);
-            others.clear();
+            setting_groups.clear();
         }
         let name = form.text("title");
         // A proposal with the same name is replaced, so that a second click creates no second one.
         let is_taken = |id: &str| {
-            playbook.offer(id).is_some() || own.iter().any(|one| one.id == id && partner::title(one) != name)
+            playbook.offer(id).is_some()
+                || partner_offers.iter().any(|offer| offer.id == id && partner::title(offer) != name)
         };
-        let new_id = || match (visit.caller.partner(), form.text("new_id")) {
+        let new_id = || match (context.caller.partner(), form.text("new_id")) {
             (Some(partner), _) => form::unique_slug(&format!("{partner} {name}"), is_taken),
             (_, "") => form::unique_slug(name, is_taken),
             (_, id) => id.to_owned(),
         };
-        let (is_new, rules) = (edited.is_none(), RULES.map(|path| rule_field(visit, &path, form, &item)));
-        let id = edited.unwrap_or_else(new_id);
-        let has_rules = !own.iter().any(|one: &PartnerOffer| one.id == id && one.has_locked_rules);
+        let (is_new, rules) =
+            (edited_id.is_none(), RULES.map(|path| rule_field(context, &path, form, &item)));
+        let id = edited_id.unwrap_or_else(new_id);
+        let has_rules =
+            !partner_offers.iter().any(|offer: &PartnerOffer| offer.id == id && offer.has_locked_rules);
         let editor = Editor {
-            visit,
+            context,
             playbook,
             id,
             is_new,
@@ -204,7 +215,7 @@ impl<'a> Editor<'a> {
             basics,
             titles,
             texts,
-            others,
+            setting_groups,
             rules,
         };
         editor.fields().for_each(|input| input.prefill(form));
@@ -213,46 +224,52 @@ impl<'a> Editor<'a> {
 
     /// All inputs but the texts.
     fn fields(&self) -> impl Iterator<Item = &Input> {
-        self.basics.iter().chain(&self.titles).chain(self.others.iter().flat_map(|group| &group.inputs))
+        self.basics
+            .iter()
+            .chain(&self.titles)
+            .chain(self.setting_groups.iter().flat_map(|group| &group.inputs))
     }
 
-    /// What the compiler would accept, but nobody means.
-    fn check(&self, form: &Form) {
+    /// Rejects input that the compiler would accept but that is almost certainly unintended.
+    fn validate(&self, form: &Form) {
         if self.is_new {
             form.required("title");
         }
         if self.is_new && !self.is_partner {
             form.required(&format!("value.{}", self.playbook.kpi));
         }
-        let chosen = form.all("channels");
-        if chosen.is_empty() {
+        let selected_channels = form.all("channels");
+        if selected_channels.is_empty() {
             form.fail("channels", "Choose at least one channel.");
         }
         let has_default = !self.item["content"][ANY_CHANNEL].is_null();
-        for (place, texts) in self.texts.iter().filter(|(place, _)| chosen.contains(&place.as_str())) {
-            let had_none = !self.item["id"].is_null()
-                && self.item["content"][place].is_null()
-                && offered_in(self.playbook, &self.item).contains(place);
-            if !has_default && !had_none && texts.original().content(form).is_null() {
+        for (placement, texts) in
+            self.texts.iter().filter(|(placement, _)| selected_channels.contains(&placement.as_str()))
+        {
+            let had_no_text = !self.item["id"].is_null()
+                && self.item["content"][placement].is_null()
+                && offer_channels(self.playbook, &self.item).contains(placement);
+            if !has_default && !had_no_text && texts.original().content(form).is_null() {
                 form.fail(texts.original().main_field(), "Write a text, or untick this channel.");
             }
         }
     }
 
-    /// The offer as the form has it. Records the errors of fields.
+    /// Builds the edit from the form's values. Records field errors in the form.
     fn edit(&self, form: &Form) -> ItemEdit {
-        let (mut item, chosen) = (self.item.clone(), form.all("channels"));
-        let texts =
-            self.texts.iter().filter(|(place, _)| !is_channel(place) || chosen.contains(&place.as_str()));
+        let (mut item, selected_channels) = (self.item.clone(), form.all("channels"));
+        let texts = self.texts.iter().filter(|(placement, _)| {
+            !is_channel(placement) || selected_channels.contains(&placement.as_str())
+        });
         self.fields().for_each(|input| input.apply(form, &mut item));
         texts.for_each(|(_, texts)| texts.apply(form, &mut item));
         self.rules.iter().zip(&RULES).for_each(|(rule, path)| apply_rule(rule, path, form, &mut item));
-        let before = offered_in(self.playbook, &self.item);
+        let before = offer_channels(self.playbook, &self.item);
         if self.item["id"].is_null()
-            || before.len() != chosen.len()
-            || !before.iter().all(|one| chosen.contains(&one.as_str()))
+            || before.len() != selected_channels.len()
+            || !before.iter().all(|channel| selected_channels.contains(&channel.as_str()))
         {
-            item["channels"] = chosen.into();
+            item["channels"] = selected_channels.into();
         }
         languages::remove_empty(&mut item);
         if self.is_new {
@@ -262,7 +279,7 @@ impl<'a> Editor<'a> {
         }
     }
 
-    /// A group that is resized keeps its salt, and so its members.
+    /// The edit of the offer's control group, if any. A resized group keeps its salt, and therefore its members.
     async fn control_edit(&self, form: &Form) -> Result<Option<ItemEdit>, ApiError> {
         let share = form.number("control").unwrap_or_default();
         if !(0.0..100.0).contains(&share) {
@@ -273,7 +290,7 @@ impl<'a> Editor<'a> {
             _ if !self.is_new && form.text("control") == form.text("control_before") => None,
             Some(group) if share == 0.0 => Some(ItemEdit::remove("holdouts", &group.id)),
             Some(group) => {
-                let mut item = change::item(self.visit, Some(form), "holdouts", &group.id).await?;
+                let mut item = change::item(self.context, Some(form), "holdouts", &group.id).await?;
                 item["share"] = share_json;
                 Some(ItemEdit::replace("holdouts", &group.id, item))
             }
@@ -293,13 +310,14 @@ impl<'a> Editor<'a> {
         // Errors are shown when the form is submitted, not while it is being filled in.
         let draft = form.clone();
         let has_changes = self.is_new || form.has(form::TOKEN_FIELD);
-        let edits = working_draft::with_edits(self.visit, has_changes.then(|| self.edit(&draft)).as_slice());
-        let question = MessagePreview { offer: self.id.as_str().into(), edits, ..MessagePreview::default() };
+        let edits =
+            working_draft::with_edits(self.context, has_changes.then(|| self.edit(&draft)).as_slice());
+        let request = MessagePreview { offer: self.id.as_str().into(), edits, ..MessagePreview::default() };
         let messages = match form.has("channels") {
             true if self.is_partner => {
-                partner::messages(self.visit, &self.edit(&draft).item.unwrap_or_default())
+                partner::messages(self.context, &self.edit(&draft).item.unwrap_or_default())
             }
-            true => message::panel(self.visit, Some(form), question).await,
+            true => message::panel(self.context, Some(form), request).await,
             false => html! {
                 p.quiet { "Tick a channel and write its text to see it here." }
                 button.no-js name="do" value="preview" formnovalidate { "Update preview" }
@@ -309,13 +327,13 @@ impl<'a> Editor<'a> {
     }
 
     async fn page(&self, form: &Form) -> HttpResponse {
-        let visit = self.visit;
+        let context = self.context;
         let title = if self.is_new {
             "New offer".to_owned()
         } else {
             format!(
                 "Edit {}",
-                self.item["title"].as_str().map_or_else(|| visit.formatter.offer(&self.id), str::to_owned)
+                self.item["title"].as_str().map_or_else(|| context.formatter.offer(&self.id), str::to_owned)
             )
         };
         let fields =
@@ -323,12 +341,12 @@ impl<'a> Editor<'a> {
         let review = html! { button.primary name="do" value="review" { (if self.is_partner { "Send proposal" } else { "Review" }) } };
         let [eligible, applicable, suitable] = &self.rules;
         let (eligibility, preview) =
-            (eligible.show_with_reach(visit, "Eligibility").await, self.preview(form).await);
+            (eligible.show_with_reach(context, "Eligibility").await, self.preview(form).await);
         let control_hint = "They never get the offer, so that reports can show what it adds.";
         let body = html! {
-            form.offer-editor method="post" action=(visit.request.path()) {
+            form.offer-editor method="post" action=(context.request.path()) {
                 (Header::new(&title).back("Offers", &format!("{CONSOLE_PREFIX}/offers")).actions(&review))
-                (visit.form_fields()) (change::base_field(visit, Some(form))) (form.errors())
+                (context.form_fields()) (change::base_field(context, Some(form))) (form.errors())
                 input type="hidden" name="copy_of" value=(form.text("copy_of"));
                 input type="hidden" name="control_before"
                 value=(form.raw("control_before").or_else(|| form.raw("control")).unwrap_or_default());
@@ -339,8 +357,8 @@ impl<'a> Editor<'a> {
                             (eligibility)
                             details open[self.rules[1..].iter().any(|rule| rule.is_editing() || rule.rule().is_err())] {
                                 summary { "Applicability and suitability" }
-                                (applicable.show(visit, "Applicability: does it make sense now?"))
-                                (suitable.show(visit, "Suitability: is it right for this customer?"))
+                                (applicable.show(context, "Applicability: does it make sense now?"))
+                                (suitable.show(context, "Suitability: is it right for this customer?"))
                             }
                         })) }
                         (self.messages(form))
@@ -351,9 +369,9 @@ impl<'a> Editor<'a> {
                                         .hint(control_hint).number()) div {}
                                 }
                             }))
-                            (ui::card("More settings", html! { @for group in &self.others {
+                            (ui::card("More settings", html! { @for group in &self.setting_groups {
                                 details.setting-group open[group.inputs.iter().any(|input| form.error(&input.name).is_some())] {
-                                    summary { (group.title) " " span.note { (group.about) } } (fields(&group.inputs))
+                                    summary { (group.title) " " span.note { (group.description) } } (fields(&group.inputs))
                                 }
                             } }))
                         }
@@ -362,13 +380,13 @@ impl<'a> Editor<'a> {
                     div.sticky { (ui::card("Preview", preview)) }
                 }
             }
-            (placeholders::picker(visit, self.playbook, &placeholders::OFFER_PLACEHOLDERS))
+            (placeholders::picker(context, self.playbook, &placeholders::OFFER_PLACEHOLDERS))
         };
-        visit.form_page(&title, MenuItem::Offers, &body, form)
+        context.form_page(&title, MenuItem::Offers, &body, form)
     }
 
     fn messages(&self, form: &Form) -> Markup {
-        let chosen = form.all("channels");
+        let selected_channels = form.all("channels");
         let body = html! {
             p.hint {
                 "Tick the channels and write their texts. " code { "{{ price }}" } " always shows the current price. "
@@ -376,14 +394,14 @@ impl<'a> Editor<'a> {
             }
             div #f-channels {
                 @if let Some(error) = form.error("channels") { (ui::notice(Tone::Bad, error)) }
-                @for (place, texts) in &self.texts {
+                @for (placement, texts) in &self.texts {
                     div.channel-texts {
-                        @if is_channel(place) {
+                        @if is_channel(placement) {
                             label.choice {
-                                input type="checkbox" name="channels" value=(place)
-                                checked[chosen.contains(&place.as_str())]; (placement_label(place))
+                                input type="checkbox" name="channels" value=(placement)
+                                checked[selected_channels.contains(&placement.as_str())]; (placement_label(placement))
                             }
-                        } @else { h3 { (placement_label(place)) } }
+                        } @else { h3 { (placement_label(placement)) } }
                         (texts.show(form))
                     }
                 }
@@ -425,38 +443,44 @@ fn basics(playbook: &Playbook, item: &Json) -> Vec<Input> {
     fields.into_iter().map(input).chain(order).collect()
 }
 
-/// What a publisher sets when approving a partner's offer.
-pub(super) fn terms(playbook: &Playbook, item: &Json) -> Vec<Input> {
-    let mut terms = basics(playbook, item);
-    terms.retain(|input| ["value", "prior", "order"].contains(&input.path[0].as_str()));
-    terms
+/// The fields that a publisher sets when approving a partner's offer.
+pub(super) fn publisher_inputs(playbook: &Playbook, item: &Json) -> Vec<Input> {
+    let mut fields = basics(playbook, item);
+    fields.retain(|input| ["value", "prior", "order"].contains(&input.path[0].as_str()));
+    fields
 }
 
-fn is_channel(place: &str) -> bool {
-    place != ANY_CHANNEL && !place.contains(':')
+fn is_channel(placement: &str) -> bool {
+    placement != ANY_CHANNEL && !placement.contains(':')
 }
 
-/// The channels that the offer names, or else all.
-fn offered_in(playbook: &Playbook, item: &Json) -> Vec<String> {
-    match item["channels"].as_array().filter(|named| !named.is_empty()) {
-        Some(named) => named.iter().map(plain_text).collect(),
-        None => places(playbook, item).into_iter().filter(|place| is_channel(place)).collect(),
+/// The channels that the offer lists, or all channels if it lists none.
+fn offer_channels(playbook: &Playbook, item: &Json) -> Vec<String> {
+    match item["channels"].as_array().filter(|explicit_channels| !explicit_channels.is_empty()) {
+        Some(explicit_channels) => explicit_channels.iter().map(plain_text).collect(),
+        None => placements(playbook, item).into_iter().filter(|placement| is_channel(placement)).collect(),
     }
 }
 
-/// All that an offer can have a text for, those channels first that send.
-fn places(playbook: &Playbook, item: &Json) -> Vec<String> {
+/// Every channel or placement that the offer can have a text for, outbound channels first.
+fn placements(playbook: &Playbook, item: &Json) -> Vec<String> {
     let declared =
         playbook.channels.iter().filter(|(_, channel)| !channel.orders_only).map(|(name, _)| &**name);
-    let usual = USUAL_CHANNELS.into_iter().filter(|_| playbook.channels.is_empty());
-    let named = item["channels"].as_array().into_iter().flatten().filter_map(Json::as_str);
+    let defaults = DEFAULT_CHANNELS.into_iter().filter(|_| playbook.channels.is_empty());
+    let explicit_channels = item["channels"].as_array().into_iter().flatten().filter_map(Json::as_str);
     let owners = item["variants"].as_array().into_iter().flatten().chain([item]);
-    let written =
-        owners.filter_map(|owner| owner["content"].as_object()).flat_map(|it| it.keys().map(String::as_str));
-    let mut places = Vec::from_iter(declared.chain(usual).chain(named).chain(written));
-    places.sort_by_key(|place| {
-        (!is_channel(place), !playbook.is_sms(place), playbook.adapter(place).is_none(), *place)
+    let with_content = owners
+        .filter_map(|owner| owner["content"].as_object())
+        .flat_map(|content| content.keys().map(String::as_str));
+    let mut keys = Vec::from_iter(declared.chain(defaults).chain(explicit_channels).chain(with_content));
+    keys.sort_by_key(|placement| {
+        (
+            !is_channel(placement),
+            !playbook.is_sms(placement),
+            playbook.adapter(placement).is_none(),
+            *placement,
+        )
     });
-    places.dedup();
-    places.into_iter().map(str::to_owned).collect()
+    keys.dedup();
+    keys.into_iter().map(str::to_owned).collect()
 }

@@ -8,7 +8,7 @@ use serde_json::Value as Json;
 /// A dotted path, its label and its hint. `*` stands for each entry that the offer has.
 type Setting = (&'static str, &'static str, &'static str);
 
-const IDS: &str = "Offer IDs, separated by commas.";
+const IDS_HINT: &str = "Offer IDs, separated by commas.";
 
 /// Each group's title, purpose and settings.
 #[rustfmt::skip]
@@ -26,10 +26,10 @@ const GROUPS: [(&str, &str, &[Setting]); 7] = [
         ("value.*", "", ""), ("prior.*", "", ""), ("affinity.*.*", "", ""),
     ]),
     ("Product", "Its size, and how it relates to what the customer owns", &[
-        ("requires", "Customer owns all of", IDS),
-        ("follows", "Customer owns or accepted one of", IDS),
-        ("excludes", "Customer owns none of", IDS),
-        ("components", "Parts of this bundle", IDS),
+        ("requires", "Customer owns all of", IDS_HINT),
+        ("follows", "Customer owns or accepted one of", IDS_HINT),
+        ("excludes", "Customer owns none of", IDS_HINT),
+        ("components", "Parts of this bundle", IDS_HINT),
         ("volume", "Volume", "Such as its data allowance, to compare with the customer's usage."),
         ("price_plan", "Personal price plan", "Its ID. It computes a volume and a price for each customer."),
     ]),
@@ -63,21 +63,21 @@ const GROUPS: [(&str, &str, &[Setting]); 7] = [
 
 pub(super) struct Group {
     pub title: &'static str,
-    pub about: &'static str,
+    pub description: &'static str,
     pub inputs: Vec<Input>,
 }
 
-/// Leaves out what the form shows elsewhere.
-pub(super) fn groups(playbook: &Playbook, item: &Json, shown: &[Input]) -> Vec<Group> {
-    let group = |(title, about, settings): (&'static str, &'static str, &[Setting])| {
+/// Builds the groups, omitting `existing` inputs that the form already shows elsewhere.
+pub(super) fn groups(playbook: &Playbook, item: &Json, existing: &[Input]) -> Vec<Group> {
+    let group = |(title, description, settings): (&'static str, &'static str, &[Setting])| {
         let paths = settings
             .iter()
             .flat_map(|(path, _, hint)| expand(item, path).into_iter().map(move |path| (path, *hint)));
         let inputs = paths.filter_map(|(path, hint)| input(playbook, item, &path, hint));
         Group {
             title,
-            about,
-            inputs: inputs.filter(|input| !shown.iter().any(|own| own.name == input.name)).collect(),
+            description,
+            inputs: inputs.filter(|input| !existing.iter().any(|other| other.name == input.name)).collect(),
         }
     };
     GROUPS.map(group).into()
@@ -88,15 +88,15 @@ pub(super) fn label(path: &str) -> Option<&'static str> {
     GROUPS.iter().flat_map(|group| group.2).find(|setting| setting.0 == path).map(|setting| setting.1)
 }
 
-/// `None`: the offer has a map there.
+/// The input for a setting, or `None` if its value is a map.
 pub(super) fn input(playbook: &Playbook, item: &Json, name: &str, hint: &str) -> Option<Input> {
     let path = Vec::from_iter(name.split('.'));
     let kind = match (&path[..], inputs::value_at(item, &path)) {
         (_, Json::Object(_)) => return None,
         (["kind"], _) => choice(["offer", "service", "retention", "info", "survey", "nothing"]),
         (["purpose"], _) => purposes(playbook),
-        (["owner"], _) => choice(playbook.partners.iter().map(|one| format!("partner:{}", one.id))),
-        (["use_case"], _) => choice(playbook.use_cases.iter().map(|one| &one.id)),
+        (["owner"], _) => choice(playbook.partners.iter().map(|partner| format!("partner:{}", partner.id))),
+        (["use_case"], _) => choice(playbook.use_cases.iter().map(|use_case| &use_case.id)),
         (["order"] | [_, "on_reversal"], _) => choice(playbook.orders.keys()),
         ([_, "event" | "reversed_by"], _) => choice(playbook.events.keys()),
         (["trigger", "at"], _) => {
@@ -138,11 +138,11 @@ fn choice(ids: impl IntoIterator<Item = impl ToString>) -> Kind {
 }
 
 fn expand(item: &Json, path: &str) -> Vec<String> {
-    let Some((start, rest)) = path.split_once(".*") else { return vec![path.to_owned()] };
-    let keys: Vec<String> = match inputs::value_at(item, &Vec::from_iter(start.split('.'))) {
+    let Some((prefix, rest)) = path.split_once(".*") else { return vec![path.to_owned()] };
+    let keys: Vec<String> = match inputs::value_at(item, &Vec::from_iter(prefix.split('.'))) {
         Json::Object(fields) => fields.keys().filter(|key| !key.contains(['.', '*'])).cloned().collect(),
-        Json::Array(entries) => (0..entries.len()).map(|at| at.to_string()).collect(),
+        Json::Array(entries) => (0..entries.len()).map(|index| index.to_string()).collect(),
         _ => Vec::new(),
     };
-    keys.iter().flat_map(|key| expand(item, &format!("{start}.{key}{rest}"))).collect()
+    keys.iter().flat_map(|key| expand(item, &format!("{prefix}.{key}{rest}"))).collect()
 }

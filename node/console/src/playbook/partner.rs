@@ -24,17 +24,17 @@ use node_web::error::Problem;
 use node_web::page_session::CONSOLE_PREFIX;
 use serde_json::Value as Json;
 
-fn api_path(visit: &Visit, rest: &str) -> String {
-    format!("/v1/proposals/{}{rest}", encode(visit.caller.partner().map_or("", |name| name)))
+fn api_path(context: &Visit, rest: &str) -> String {
+    format!("/v1/proposals/{}{rest}", encode(context.caller.partner().map_or("", |name| name)))
 }
 
-pub(super) async fn offers(visit: &Visit) -> Result<Vec<PartnerOffer>, ApiError> {
-    Ok(visit.api.get::<PartnerOffersAnswer>(&api_path(visit, "/offers")).await?.offers)
+pub(super) async fn offers(context: &Visit) -> Result<Vec<PartnerOffer>, ApiError> {
+    Ok(context.api.get::<PartnerOffersAnswer>(&api_path(context, "/offers")).await?.offers)
 }
 
 pub(super) fn find<'a>(offers: &'a [PartnerOffer], id: &str) -> Result<&'a PartnerOffer, ApiError> {
-    let found = offers.iter().find(|one| one.id == id);
-    found.ok_or_else(|| Problem::not_found("unknown_offer", "there is no such offer of this partner").into())
+    let offer = offers.iter().find(|offer| offer.id == id);
+    offer.ok_or_else(|| Problem::not_found("unknown_offer", "there is no such offer of this partner").into())
 }
 
 pub(super) fn title(offer: &PartnerOffer) -> &str {
@@ -49,177 +49,179 @@ fn status(state: ProposalState) -> (&'static str, Tone) {
     }
 }
 
-fn leads(answer: &PartnerLeadsAnswer, offer: &PartnerOffer) -> (f64, String) {
-    match answer.leads.get(&offer.id) {
+fn leads(response: &PartnerLeadsAnswer, offer: &PartnerOffer) -> (f64, String) {
+    match response.leads.get(&offer.id) {
         Some(count) => (*count as f64, format!("{}+", format_count(*count))),
-        None if offer.is_published => (0.0, format!("Under {}", answer.step)),
+        None if offer.is_published => (0.0, format!("Under {}", response.step)),
         None => (0.0, "–".to_owned()),
     }
 }
 
 /// `GET /console/offers`
-pub(super) async fn list(visit: &Visit) -> Result<HttpResponse, ApiError> {
+pub(super) async fn list(context: &Visit) -> Result<HttpResponse, ApiError> {
     let header =
         Header::new("Offers").about("Your offers. Customers see a proposal only after it is approved.");
-    let offers = match offers(visit).await {
+    let offers = match offers(context).await {
         Ok(offers) => offers,
-        Err(why) => {
-            return Ok(visit.page(
+        Err(error) => {
+            return Ok(context.page(
                 "Offers",
                 MenuItem::Offers,
-                &html! { (header) (error_notice("Your offers", &why)) },
+                &html! { (header) (error_notice("Your offers", &error)) },
             ));
         }
     };
-    let counted: PartnerLeadsAnswer = visit.api.get(&api_path(visit, "/leads")).await?;
-    let mut files = visit.api.get::<ProposalsAnswer>("/v1/proposals").await?.proposals;
-    files.retain(|one| one.state != ProposalState::InForce);
-    let new = ui::link_button(&format!("{CONSOLE_PREFIX}/offers/new"), "Propose an offer", "primary");
+    let lead_counts: PartnerLeadsAnswer = context.api.get(&api_path(context, "/leads")).await?;
+    let mut file_proposals = context.api.get::<ProposalsAnswer>("/v1/proposals").await?.proposals;
+    file_proposals.retain(|proposal| proposal.state != ProposalState::InForce);
+    let new_button = ui::link_button(&format!("{CONSOLE_PREFIX}/offers/new"), "Propose an offer", "primary");
     let table = Table::new("offers", &offers)
         .search("Search offers")
-        .column("Offer", |one| Cell::link(title(one), offer_path(&one.id)))
-        .status("Status", |one| status(one.state))
-        .column("Fee per lead", |one| Cell::money(&visit.formatter, one.item["partner_pays"].as_f64()))
-        .column("Leads (30 days)", |one| {
-            let (count, shown) = leads(&counted, one);
-            Cell::number(count, shown)
+        .column("Offer", |offer| Cell::link(title(offer), offer_path(&offer.id)))
+        .status("Status", |offer| status(offer.state))
+        .column("Fee per lead", |offer| Cell::money(&context.formatter, offer.item["partner_pays"].as_f64()))
+        .column("Leads (30 days)", |offer| {
+            let (count, label) = leads(&lead_counts, offer);
+            Cell::number(count, label)
         })
         .empty(ui::empty(
             "No offers yet",
             "Describe an offer and who it is for. A publisher then reviews it.",
-            &new,
+            &new_button,
         ));
     let body = html! {
-        (header.actions(&new))
-        (table.show(visit))
-        @for one in &files {
-            (ui::card_with("Proposed as files", ui::badge(status(one.state).0, status(one.state).1), html! {
-                p { (pluralize(one.offers.len() as u64, "offer")) ": " bdi { (one.offers.join(", ")) } }
-                @if let Some(reason) = &one.reason { blockquote { (reason) } }
-                (visit.button(&format!("{CONSOLE_PREFIX}/offers/withdraw"), "Withdraw proposal", "danger", &[]))
+        (header.actions(&new_button))
+        (table.show(context))
+        @for proposal in &file_proposals {
+            (ui::card_with("Proposed as files", ui::badge(status(proposal.state).0, status(proposal.state).1), html! {
+                p { (pluralize(proposal.offers.len() as u64, "offer")) ": " bdi { (proposal.offers.join(", ")) } }
+                @if let Some(reason) = &proposal.reason { blockquote { (reason) } }
+                (context.button(&format!("{CONSOLE_PREFIX}/offers/withdraw"), "Withdraw proposal", "danger", &[]))
             }))
         }
     };
-    Ok(visit.page("Offers", MenuItem::Offers, &body))
+    Ok(context.page("Offers", MenuItem::Offers, &body))
 }
 
 /// `GET /console/offers/id/{id}`
-pub(super) async fn show(visit: &Visit, id: &str) -> Result<HttpResponse, ApiError> {
-    let offers = offers(visit).await?;
+pub(super) async fn show(context: &Visit, id: &str) -> Result<HttpResponse, ApiError> {
+    let offers = offers(context).await?;
     let (offer, path) = (find(&offers, id)?, offer_path(id));
     let (item, (label, tone)) = (&offer.item, status(offer.state));
-    let counted: PartnerLeadsAnswer = visit.api.get(&api_path(visit, "/leads")).await?;
-    let rule = rule_of(item);
+    let lead_counts: PartnerLeadsAnswer = context.api.get(&api_path(context, "/leads")).await?;
+    let rule = combined_rule(item);
     let size = if offer.has_locked_rules {
         html! {}
     } else {
-        audience(visit, rule.as_deref()).await
+        audience(context, rule.as_deref()).await
     };
     let actions = html! {
-        @if offer.proposed_at.is_some() { (visit.button(&format!("{path}/withdraw"), "Withdraw proposal", "danger", &[])) }
+        @if offer.proposed_at.is_some() { (context.button(&format!("{path}/withdraw"), "Withdraw proposal", "danger", &[])) }
         (ui::link_button(&format!("{path}/edit"), "Edit", "primary"))
     };
-    let about = html! {
+    let description = html! {
         @if offer.proposed_at.is_some() {
-            "Proposed " (visit.formatter.timestamp(offer.proposed_at)) "."
+            "Proposed " (context.formatter.timestamp(offer.proposed_at)) "."
             @if offer.is_published { " Customers still get the published version." }
         }
     };
-    let money = |key: &str| html! { (item[key].as_f64().map_or_else(|| "None".to_owned(), |it| visit.formatter.money(it))) };
+    let money = |key: &str| html! { (item[key].as_f64().map_or_else(|| "None".to_owned(), |amount| context.formatter.money(amount))) };
     let day = |key: &str| html! { (item["valid"][key].as_str().unwrap_or("Open")) };
-    let facts = [("Price", money("price")), ("First day", day("from")), ("Last day", day("to"))];
+    let properties = [("Price", money("price")), ("First day", day("from")), ("Last day", day("to"))];
     let header = Header::new(title(offer))
         .back("Offers", &format!("{CONSOLE_PREFIX}/offers"))
         .badge(ui::badge(label, tone));
     let body = html! {
-        (header.about(about).actions(actions))
+        (header.about(description).actions(actions))
         @if let Some(reason) = &offer.reason { (ui::notice(Tone::Bad, html! { "Rejected: " bdi { (reason) } })) }
         div.figures {
             (size)
-            (ui::figure("Leads", leads(&counted, offer).1, format!("Last 30 days, in steps of {}", counted.step)))
+            (ui::figure("Leads", leads(&lead_counts, offer).1, format!("Last 30 days, in steps of {}", lead_counts.step)))
             (ui::figure("Fee per lead", money("partner_pays"), "For each acceptance"))
         }
         div.columns {
-            (ui::card("Messages", messages(visit, item)))
+            (ui::card("Messages", messages(context, item)))
             div {
-                (ui::card("Details", ui::facts(&facts)))
+                (ui::card("Details", ui::facts(&properties)))
                 (ui::card("Who can get it", html! {
                     @if offer.has_locked_rules { p { "Set by the operator" } }
-                    @else { p { bdi { (rules::sentence(visit, &rule.unwrap_or_default())) } } }
+                    @else { p { bdi { (rules::sentence(context, &rule.unwrap_or_default())) } } }
                 }))
             }
         }
     };
-    Ok(visit.page(title(offer), MenuItem::Offers, &body))
+    Ok(context.page(title(offer), MenuItem::Offers, &body))
 }
 
-/// All rules of an offer as one.
-pub(super) fn rule_of(item: &Json) -> Option<String> {
+/// The conjunction of all rules of an offer.
+pub(super) fn combined_rule(item: &Json) -> Option<String> {
     let rules = item["rules"].as_object().into_iter().flat_map(|rules| rules.values());
-    rules.map(plain_text).reduce(|all, rule| format!("({all}) && ({rule})"))
+    rules.map(plain_text).reduce(|combined, rule| format!("({combined}) && ({rule})"))
 }
 
-/// How many customers a rule matches, as far as the partner may know.
-pub(crate) async fn audience(visit: &Visit, rule: Option<&str>) -> Markup {
+/// The number of customers that a rule matches, at the precision that the partner is allowed to see.
+pub(crate) async fn audience(context: &Visit, rule: Option<&str>) -> Markup {
     let query = AudienceQuery { matches: rule.unwrap_or("true").to_owned() };
-    let (size, note) = match visit.api.query::<AudienceAnswer>(&api_path(visit, "/audience"), &query).await {
-        Ok(AudienceAnswer { customers: Some(count), .. }) => {
-            (format!("About {}", format_count(count)), "Customers who match".to_owned())
-        }
-        Ok(answer) => {
-            (format!("Under {}", format_count(answer.smallest)), "Smaller counts are not shown".to_owned())
-        }
-        Err(why) => ("Unknown".to_owned(), why.detail().to_owned()),
-    };
+    let (size, note) =
+        match context.api.query::<AudienceAnswer>(&api_path(context, "/audience"), &query).await {
+            Ok(AudienceAnswer { customers: Some(count), .. }) => {
+                (format!("About {}", format_count(count)), "Customers who match".to_owned())
+            }
+            Ok(response) => (
+                format!("Under {}", format_count(response.smallest)),
+                "Smaller counts are not shown".to_owned(),
+            ),
+            Err(error) => ("Unknown".to_owned(), error.detail().to_owned()),
+        };
     ui::figure("Audience size", size, note)
 }
 
-/// An offer's texts as they are written.
-pub(super) fn messages(visit: &Visit, item: &Json) -> Markup {
+/// An offer's texts, with their placeholders unfilled.
+pub(super) fn messages(context: &Visit, item: &Json) -> Markup {
     html! {
         div.previews {
             @for owner in std::iter::once(item).chain(item["variants"].as_array().into_iter().flatten()) {
-                @for (place, content) in owner["content"].as_object().into_iter().flatten() {
-                    (message::entry(place, owner["language"].as_str(), &device::show_source(visit, place, content)))
+                @for (placement, content) in owner["content"].as_object().into_iter().flatten() {
+                    (message::entry(placement, owner["language"].as_str(), &device::show_source(context, placement, content)))
                 }
             }
         }
     }
 }
 
-/// Sends the editor's offer. `None`: the form has errors now.
+/// Submits the edited offer as a proposal. Returns `None` after recording errors in the form.
 pub(super) async fn propose(
-    visit: &Visit,
+    context: &Visit,
     form: &Form,
     edit: ItemEdit,
 ) -> Result<Option<HttpResponse>, ApiError> {
     let ItemEdit { id, mut item, .. } = edit;
     item.iter_mut().for_each(|item| super::inputs::set(item, &["id"], Json::Null));
-    let path = api_path(visit, &format!("/offers/{}", encode(&id)));
-    match visit.api.send(Method::PUT, &path, &OfferProposalBody { item }).await {
-        Ok(()) => return Ok(Some(visit.done(&offer_path(&id), "Your proposal was sent for approval."))),
-        Err(why) if why.status.is_client_error() && !why.is_forbidden() => {
-            Rejected(why).report(form, &format!("offers.{id}"));
+    let path = api_path(context, &format!("/offers/{}", encode(&id)));
+    match context.api.send(Method::PUT, &path, &OfferProposalBody { item }).await {
+        Ok(()) => return Ok(Some(context.done(&offer_path(&id), "Your proposal was sent for approval."))),
+        Err(error) if error.status.is_client_error() && !error.is_forbidden() => {
+            Rejected(error).report(form, &format!("offers.{id}"));
         }
-        Err(why) => return Err(why),
+        Err(error) => return Err(error),
     }
     Ok(None)
 }
 
 /// `POST /console/offers/id/{id}/withdraw`, and `POST /console/offers/withdraw` for proposed files.
 pub(super) async fn withdraw(
-    visit: Visit,
+    context: Visit,
     request: HttpRequest,
     payload: web::Payload,
 ) -> Result<HttpResponse, ApiError> {
-    let (form, list) = (visit.read_form(payload).await?, format!("{CONSOLE_PREFIX}/offers"));
+    let (form, list) = (context.read_form(payload).await?, format!("{CONSOLE_PREFIX}/offers"));
     if !form.is_confirmed() {
         let body =
             html! { p { "What you have proposed is deleted. Offers that are published stay as they are." } };
-        let step = Confirm::danger("Withdraw this proposal?", body, "Withdraw", &list);
-        return Ok(visit.confirm(&form, MenuItem::Offers, &step));
+        let confirmation = Confirm::danger("Withdraw this proposal?", body, "Withdraw", &list);
+        return Ok(context.confirm(&form, MenuItem::Offers, &confirmation));
     }
     let offer = request.match_info().load::<IdPath>().map(|IdPath { id }| format!("/offers/{}", encode(&id)));
-    visit.api.send(Method::DELETE, &api_path(&visit, &offer.unwrap_or_default()), &()).await?;
-    Ok(visit.done(&list, "The proposal was withdrawn."))
+    context.api.send(Method::DELETE, &api_path(&context, &offer.unwrap_or_default()), &()).await?;
+    Ok(context.done(&list, "The proposal was withdrawn."))
 }

@@ -22,148 +22,152 @@ use node_web::access::rights::Right;
 use node_web::page_session::CONSOLE_PREFIX;
 use serde::Deserialize;
 
-/// Which proposal; without an offer, the partner's files.
+/// Identifies a proposal. Without `offer`, it is the partner's proposed files.
 #[derive(Deserialize)]
 pub(super) struct Target {
     partner: String,
     offer: Option<String>,
 }
 
-/// The same below `/console/approvals/proposals` and `/v1/proposals`.
+/// A proposal's path below both `/console/approvals/proposals` and `/v1/proposals`.
 pub(super) fn subpath(partner: &str, offer: Option<&str>) -> String {
     encode(partner) + &offer.map(|id| format!("/offers/{}", encode(id))).unwrap_or_default()
 }
 
-/// The id of the draft that approving makes.
-pub(super) fn draft_id(partner: &str, at: Time) -> String {
-    format!("proposal-{partner}-{}", at.0.ms())
+/// The id of the draft that an approval creates.
+pub(super) fn draft_id(partner: &str, proposed_at: Time) -> String {
+    format!("proposal-{partner}-{}", proposed_at.0.ms())
 }
 
 struct Proposal {
     title: String,
-    at: Time,
+    proposed_at: Time,
     edits: Vec<ItemEdit>,
 }
 
-/// `None` unless it is waiting.
-async fn load(visit: &Visit, target: &Target) -> Result<Option<Proposal>, ApiError> {
-    visit.require(Right::Draft)?;
+/// Loads the proposal, if it is awaiting approval.
+async fn load(context: &Visit, target: &Target) -> Result<Option<Proposal>, ApiError> {
+    context.require(Right::Draft)?;
     let Some(id) = &target.offer else {
-        let all = visit.api.get::<ProposalsAnswer>("/v1/proposals").await?.proposals;
-        let found = all
-            .into_iter()
-            .find(|one| *one.partner == *target.partner && one.state == ProposalState::Waiting);
-        return Ok(found.map(|one| Proposal {
-            title: format!("All offers of {}", one.partner),
-            at: one.at,
-            edits: one.edits,
+        let proposals = context.api.get::<ProposalsAnswer>("/v1/proposals").await?.proposals;
+        let pending = proposals.into_iter().find(|proposal| {
+            *proposal.partner == *target.partner && proposal.state == ProposalState::Waiting
+        });
+        return Ok(pending.map(|proposal| Proposal {
+            title: format!("All offers of {}", proposal.partner),
+            proposed_at: proposal.at,
+            edits: proposal.edits,
         }));
     };
-    let all: PartnerOffersAnswer =
-        visit.api.get(&format!("/v1/proposals/{}/offers", encode(&target.partner))).await?;
-    let found = all.offers.into_iter().find(|one| one.id == *id && one.state == ProposalState::Waiting);
-    Ok(found.and_then(|one| {
+    let response: PartnerOffersAnswer =
+        context.api.get(&format!("/v1/proposals/{}/offers", encode(&target.partner))).await?;
+    let pending =
+        response.offers.into_iter().find(|offer| offer.id == *id && offer.state == ProposalState::Waiting);
+    Ok(pending.and_then(|offer| {
         Some(Proposal {
-            title: partner::title(&one).to_owned(),
-            at: one.proposed_at?,
-            edits: vec![one.edit?],
+            title: partner::title(&offer).to_owned(),
+            proposed_at: offer.proposed_at?,
+            edits: vec![offer.edit?],
         })
     }))
 }
 
 /// `GET /console/approvals/proposals/{partner}` and `…/offers/{offer}`
-pub(super) async fn show(visit: Visit, target: web::Path<Target>) -> Result<HttpResponse, ApiError> {
-    Box::pin(respond(&visit, &target, Form::default())).await
+pub(super) async fn show(context: Visit, target: web::Path<Target>) -> Result<HttpResponse, ApiError> {
+    Box::pin(respond(&context, &target, Form::default())).await
 }
 
 /// `POST` to the same addresses.
 pub(super) async fn decide(
-    visit: Visit,
+    context: Visit,
     target: web::Path<Target>,
     payload: web::Payload,
 ) -> Result<HttpResponse, ApiError> {
-    visit.require(Right::Publish)?;
-    let form = visit.read_form(payload).await?;
-    Box::pin(respond(&visit, &target, form)).await
+    context.require(Right::Publish)?;
+    let form = context.read_form(payload).await?;
+    Box::pin(respond(&context, &target, form)).await
 }
 
-async fn respond(visit: &Visit, target: &Target, mut form: Form) -> Result<HttpResponse, ApiError> {
+async fn respond(context: &Visit, target: &Target, mut form: Form) -> Result<HttpResponse, ApiError> {
     let inbox = format!("{CONSOLE_PREFIX}/approvals");
-    let Some(proposal) = load(visit, target).await? else {
-        return Ok(visit.done(&inbox, "This proposal has already been decided or withdrawn."));
+    let Some(proposal) = load(context, target).await? else {
+        return Ok(context.done(&inbox, "This proposal has already been decided or withdrawn."));
     };
-    let (playbook, id) = (active_playbook(visit)?, draft_id(&target.partner, proposal.at));
-    let single = proposal.edits.first().filter(|_| target.offer.is_some());
-    let terms = single
+    let (playbook, id) = (active_playbook(context)?, draft_id(&target.partner, proposal.proposed_at));
+    let offer_edit = proposal.edits.first().filter(|_| target.offer.is_some());
+    let publisher_inputs = offer_edit
         .and_then(|edit| edit.item.as_ref())
-        .map_or_else(Vec::new, |item| offer_editor::terms(playbook, item));
-    terms.iter().for_each(|input| input.prefill(&mut form));
+        .map_or_else(Vec::new, |item| offer_editor::publisher_inputs(playbook, item));
+    publisher_inputs.iter().for_each(|input| input.prefill(&mut form));
     if form.has("do") && form.text("seen") != id {
         form.fail("", "The partner has changed this proposal. Review it again.");
     }
-    let decided = match form.text("do") {
+    let outcome = match form.text("do") {
         _ if !form.is_valid() => Ok(None),
         "reject" => {
             let path = format!("/v1/proposals/{}/refusal", subpath(&target.partner, target.offer.as_deref()));
-            let sent = visit
+            let result = context
                 .api
                 .send(Method::POST, &path, &RefusalBody { reason: form.text("reason").into() })
                 .await;
-            sent.map(|()| Some(visit.done(&inbox, "The proposal was rejected.")))
+            result.map(|()| Some(context.done(&inbox, "The proposal was rejected.")))
         }
         "approve" => {
-            if single.is_some_and(|edit| edit.action == EditAction::Create) {
+            if offer_edit.is_some_and(|edit| edit.action == EditAction::Create) {
                 form.required(&format!("value.{}", playbook.kpi));
             }
-            approve(visit, &form, &id, &proposal, &terms).await
+            approve(context, &form, &id, &proposal, &publisher_inputs).await
         }
         _ => Ok(None),
     };
-    match decided {
+    match outcome {
         Ok(Some(response)) => return Ok(response),
-        Err(why) if why.status.is_client_error() => form.add_api_error(&why, &[("reason", "reason")]),
+        Err(error) if error.status.is_client_error() => form.add_api_error(&error, &[("reason", "reason")]),
         other => drop(other?),
     }
     let edit = PlaybookEdit { edits: proposal.edits.clone(), ..PlaybookEdit::default() };
-    let checked = visit.api.post::<EditAnswer>("/v1/playbooks/edits/check", &edit).await;
-    let items = checked.as_ref().map_or(&[][..], |answer| &answer.items);
-    let audience = match single.and_then(|edit| edit.item.as_ref()) {
+    let check_result = context.api.post::<EditAnswer>("/v1/playbooks/edits/check", &edit).await;
+    let items = check_result.as_ref().map_or(&[][..], |response| &response.items);
+    let audience = match offer_edit.and_then(|edit| edit.item.as_ref()) {
         Some(item) => Some(
             reach::section(
-                visit,
-                &ReachBody { segment: partner::rule_of(item), ..reach::default_request(visit) },
+                context,
+                &ReachBody { segment: partner::combined_rule(item), ..reach::default_request(context) },
             )
             .await,
         ),
         None => None,
     };
-    let minimum =
-        playbook.partners.iter().find(|one| *one.id == *target.partner).map_or(0, |one| one.audience_min);
-    let fields = html! { (visit.form_fields()) input type="hidden" name="seen" value=(id); };
-    let about = html! { "Proposed by the partner " bdi { (target.partner) } ", " (visit.formatter.timestamp(proposal.at)) };
+    let minimum = playbook
+        .partners
+        .iter()
+        .find(|partner| *partner.id == *target.partner)
+        .map_or(0, |partner| partner.audience_min);
+    let fields = html! { (context.form_fields()) input type="hidden" name="seen" value=(id); };
+    let description = html! { "Proposed by the partner " bdi { (target.partner) } ", " (context.formatter.timestamp(proposal.proposed_at)) };
     let decision = html! {
-        form method="post" action=(visit.request.path()) {
+        form method="post" action=(context.request.path()) {
             (fields)
-            @if !terms.is_empty() { p.quiet { "The partner does not see these settings." } }
-            @for input in &terms { (input.render(&form)) }
+            @if !publisher_inputs.is_empty() { p.quiet { "The partner does not see these settings." } }
+            @for input in &publisher_inputs { (input.render(&form)) }
             (review::acknowledgement(items))
             button.primary name="do" value="approve" { (if playbook.approvals > 0 { "Approve" } else { "Approve and publish" }) }
         }
         hr;
-        form method="post" action=(visit.request.path()) {
+        form method="post" action=(context.request.path()) {
             (fields) (form.field("reason", "Reason for rejecting").hint("The partner reads it.").required().text())
             button.danger name="do" value="reject" { "Reject" }
         }
     };
     let body = html! {
-        (Header::new(&proposal.title).back("Approvals", &inbox).badge(ui::badge("Waiting", Tone::Info)).about(about))
+        (Header::new(&proposal.title).back("Approvals", &inbox).badge(ui::badge("Waiting", Tone::Info)).about(description))
         (form.errors())
-        @if let Ok(answer) = &checked { (used_by::breaks(&answer.playbook.breaks)) }
-        (review::warnings(visit, items, ""))
+        @if let Ok(response) = &check_result { (used_by::breaks(&response.playbook.breaks)) }
+        (review::warnings(context, items, ""))
         div.columns {
             div {
-                @if let Err(why) = &checked { (error_notice("The changes", why)) }
-                (review::changes(visit, items))
+                @if let Err(error) = &check_result { (error_notice("The changes", error)) }
+                (review::changes(context, items))
                 @if let Some(audience) = audience {
                     (ui::card("Audience", html! {
                         @if minimum > 0 { p.quiet { "This partner's offers have to reach at least " (minimum) " customers." } }
@@ -171,22 +175,22 @@ async fn respond(visit: &Visit, target: &Target, mut form: Form) -> Result<HttpR
                     }))
                 }
             }
-            @if visit.may(Right::Publish) { (ui::card("Decision", decision)) }
+            @if context.may(Right::Publish) { (ui::card("Decision", decision)) }
         }
     };
-    Ok(visit.form_page(&proposal.title, MenuItem::Approvals, &body, &form))
+    Ok(context.form_page(&proposal.title, MenuItem::Approvals, &body, &form))
 }
 
 async fn approve(
-    visit: &Visit,
+    context: &Visit,
     form: &Form,
     id: &str,
     proposal: &Proposal,
-    terms: &[Input],
+    publisher_inputs: &[Input],
 ) -> Result<Option<HttpResponse>, ApiError> {
     let mut edits = proposal.edits.clone();
     for item in edits.iter_mut().filter_map(|edit| edit.item.as_mut()) {
-        terms.iter().for_each(|input| input.apply(form, item));
+        publisher_inputs.iter().for_each(|input| input.apply(form, item));
     }
     if !form.is_valid() {
         return Ok(None);
@@ -194,19 +198,19 @@ async fn approve(
     let mut name = format!("Partner proposal: {}", proposal.title).replace(char::is_control, " ");
     name.truncate(name.floor_char_boundary(SUMMARY_BYTES_MAX));
     let edit = DraftEdit { name: Some(name), edits, began_from: None };
-    let draft: DraftAnswer = visit.api.post(&drafts::api_path(id, "/edits"), &edit).await?;
+    let draft: DraftAnswer = context.api.post(&drafts::api_path(id, "/edits"), &edit).await?;
     let is_final = draft.approvals_missing == 0;
-    visit
+    context
         .api
         .send(Method::POST, &drafts::api_path(id, if is_final { "/publish" } else { "/submit" }), &())
         .await?;
     Ok(Some(match is_final {
-        true => visit.done(
+        true => context.done(
             &format!("{CONSOLE_PREFIX}/approvals"),
             &format!("Approved and published: {}", proposal.title),
         ),
         false => {
-            visit.done(&drafts::path(id), "Approved. It is published when somebody else approves it too.")
+            context.done(&drafts::path(id), "Approved. It is published when somebody else approves it too.")
         }
     }))
 }

@@ -15,18 +15,18 @@ use node_api::value::plain_text;
 use serde_json::Value as Json;
 use std::collections::BTreeSet;
 
-/// A longer patch is only downloaded.
+/// A longer patch is not shown inline, but can be downloaded.
 const PATCH_BYTES_MAX: usize = 100_000;
-/// Fields in the order in which people look for them. Others follow.
-const FIRST: [&str; 7] = ["title", "price", "valid", "rules", "channels", "content", "variants"];
+/// Fields that are listed first, in this order.
+const FIELD_ORDER: [&str; 7] = ["title", "price", "valid", "rules", "channels", "content", "variants"];
 
-/// What one item of a section is called.
+/// The singular noun for an item of a section.
 pub(super) fn noun(section: &str) -> String {
     match section {
         "segments" => "report segment".to_owned(),
         "kpi" | "learning" | "context_weights" => "strategy".to_owned(),
-        _ => Setting::of(section)
-            .map_or_else(|| humanize(section.trim_end_matches('s')), |one| one.noun.to_owned()),
+        _ => Setting::from_section(section)
+            .map_or_else(|| humanize(section.trim_end_matches('s')), |setting| setting.noun.to_owned()),
     }
 }
 
@@ -49,31 +49,34 @@ fn name(section: &str, id: &str, item: &Json) -> String {
 }
 
 /// A change in one line: `Change frequency cap: SMS week (At most: 3)`. A side is null if the item does not exist there.
-pub(super) fn summary(visit: &Visit, section: &str, id: &str, both: [&Json; 2]) -> String {
-    let (verb, side): (&str, usize) = match both.map(Json::is_null) {
+pub(super) fn summary(context: &Visit, section: &str, id: &str, before_after: [&Json; 2]) -> String {
+    let (verb, side): (&str, usize) = match before_after.map(Json::is_null) {
         [true, _] => ("Create", 1),
         [_, true] => ("Remove", 0),
         _ => ("Change", 1),
     };
     // An address or a header may hold a credential, and summaries are kept in the audit log.
     let has_values = section != "channels";
-    let words = |(label, values): Row| match values[side].as_str() {
+    let describe = |(label, values): Row| match values[side].as_str() {
         _ if !has_values => label,
         "" => format!("{label}: not set"),
         value => format!("{label}: {value}"),
     };
-    let fields = rows(visit, section, both).into_iter().map(words).reduce(|all, one| format!("{all}; {one}"));
-    let fields = fields.filter(|_| has_values || verb == "Change").map(|all| format!(" ({all})"));
-    format!("{verb} {}{}", subject(section, id, both[side]), fields.unwrap_or_default())
+    let fields = rows(context, section, before_after)
+        .into_iter()
+        .map(describe)
+        .reduce(|joined, field| format!("{joined}; {field}"));
+    let fields = fields.filter(|_| has_values || verb == "Change").map(|joined| format!(" ({joined})"));
+    format!("{verb} {}{}", subject(section, id, before_after[side]), fields.unwrap_or_default())
 }
 
-/// What a field is called that no form of a setting has.
-pub(super) fn field_label(visit: &Visit, item: &Json, path: &[&str]) -> String {
-    let ["arms", at, rest @ ..] = path else { return label(item, path) };
-    let arm = inputs::member(&item["arms"], at);
-    let field = match rest.iter().position(|key| *key == "content").map(|at| rest.split_at(at + 1)) {
+/// The label of a field that is not part of any settings form.
+pub(super) fn field_label(context: &Visit, item: &Json, path: &[&str]) -> String {
+    let ["arms", index, rest @ ..] = path else { return label(item, path) };
+    let arm = inputs::member(&item["arms"], index);
+    let field = match rest.iter().position(|key| *key == "content").map(|index| rest.split_at(index + 1)) {
         Some((before, [offer, after @ ..])) => {
-            format!("{} of {}", label(arm, &[before, after].concat()), visit.formatter.offer(offer))
+            format!("{} of {}", label(arm, &[before, after].concat()), context.formatter.offer(offer))
         }
         _ => label(arm, rest),
     };
@@ -82,24 +85,24 @@ pub(super) fn field_label(visit: &Visit, item: &Json, path: &[&str]) -> String {
 
 /// The paths of all values below a key.
 pub(super) fn leaves(item: &Json, key: &str) -> Vec<Vec<String>> {
-    let mut found = Vec::new();
-    differences(&mut vec![key.to_owned()], [&Json::Null, &item[key]], &mut found);
-    found.into_iter().map(|(path, _)| path).collect()
+    let mut diffs = Vec::new();
+    collect_differences(&mut vec![key.to_owned()], [&Json::Null, &item[key]], &mut diffs);
+    diffs.into_iter().map(|(path, _)| path).collect()
 }
 
 fn price(item: Option<&Json>) -> f64 {
     item.and_then(|item| item["price"].as_f64()).unwrap_or_default()
 }
 
-/// `fix` stands below the texts that name an old price.
-pub(super) fn warnings(visit: &Visit, items: &[ItemChange], fix: impl maud::Render) -> Markup {
+/// Renders the price warnings. `fix` appears below the list of texts that still contain an old price.
+pub(super) fn warnings(context: &Visit, items: &[ItemChange], fix: impl maud::Render) -> Markup {
     html! {
         @for change in items {
             @let [old, new] = [&change.before, &change.after].map(|item| price(item.as_ref()));
             @if change.is_large_price_change {
                 (ui::notice(Tone::Warn, html! {
                     strong { "Large price change. " } bdi { (name(&change.section, &change.id, sides(change)[1])) }
-                    " goes from " (visit.formatter.money(old)) " to " (visit.formatter.money(new))
+                    " goes from " (context.formatter.money(old)) " to " (context.formatter.money(new))
                     @if old > 0.0 {
                         ", " (percent((new / old - 1.0).abs())) (if new < old { " less" } else { " more" })
                     } "."
@@ -107,9 +110,9 @@ pub(super) fn warnings(visit: &Visit, items: &[ItemChange], fix: impl maud::Rend
             }
             @if let Some(item) = change.after.as_ref().filter(|_| !change.old_price_in.is_empty()) {
                 (ui::notice(Tone::Warn, html! {
-                    strong { "The old price, " (visit.formatter.money(old)) ", still appears in:" }
-                    @let places = change.old_price_in.iter().map(|path| label(item, &Vec::from_iter(path.split('.'))));
-                    p { (Vec::from_iter(places).join(", ")) }
+                    strong { "The old price, " (context.formatter.money(old)) ", still appears in:" }
+                    @let labels = change.old_price_in.iter().map(|path| label(item, &Vec::from_iter(path.split('.'))));
+                    p { (Vec::from_iter(labels).join(", ")) }
                     (fix)
                 }))
             }
@@ -127,35 +130,41 @@ pub(super) fn acknowledgement(items: &[ItemChange]) -> Markup {
     }
 }
 
-pub(super) fn changes(visit: &Visit, items: &[ItemChange]) -> Markup {
+pub(super) fn changes(context: &Visit, items: &[ItemChange]) -> Markup {
     let mut items = Vec::from_iter(items);
-    // These come with an offer or an audience.
+    // Holdouts and segments go last, because they only accompany an offer or an audience.
     items.sort_by_key(|change| ["holdouts", "segments"].contains(&change.section.as_str()));
-    let parts =
-        items.into_iter().flat_map(|change| parts(change).into_iter().map(move |part| (change, part)));
-    html! { @for (at, (change, (id, both))) in parts.enumerate() { (table(visit, at, &change.section, id, both)) } }
+    let entries = items
+        .into_iter()
+        .flat_map(|change| split_entries(change).into_iter().map(move |entry| (change, entry)));
+    html! { @for (index, (change, (id, before_after))) in entries.enumerate() { (table(context, index, &change.section, id, before_after)) } }
 }
 
 fn sides(change: &ItemChange) -> [&Json; 2] {
     [&change.before, &change.after].map(|item| item.as_ref().unwrap_or(&Json::Null))
 }
 
-/// What a change is about, by id. The API has all channels as one item, and likewise all quiet hours and suppression rules.
-fn parts(change: &ItemChange) -> Vec<(&str, [&Json; 2])> {
-    let both = sides(change);
+/// Splits a change into its entries, by id. The API treats all channels as one item, and likewise all quiet hours and suppression rules.
+fn split_entries(change: &ItemChange) -> Vec<(&str, [&Json; 2])> {
+    let before_after = sides(change);
     match change.section.as_str() {
         "channels" => {
-            let ids = BTreeSet::from_iter(both.into_iter().flat_map(view::pairs).map(|(id, _)| id.as_str()));
-            let channels = ids.into_iter().map(|id| (id, both.map(|side| &side[id])));
+            let ids = BTreeSet::from_iter(
+                before_after.into_iter().flat_map(view::pairs).map(|(id, _)| id.as_str()),
+            );
+            let channels = ids.into_iter().map(|id| (id, before_after.map(|side| &side[id])));
             channels.filter(|(id, [old, new])| *id != "id" && old != new).collect()
         }
         "quiet_hours" | "suppress" => {
-            let [mut old, mut new] = both.map(|side| Vec::from_iter(view::entries(&side["entries"])));
-            old.retain(|entry| new.iter().position(|own| own == entry).map(|at| new.remove(at)).is_none());
-            let pair = |at: usize| [&old, &new].map(|side| side.get(at).copied().unwrap_or(&Json::Null));
-            (0..old.len().max(new.len())).map(|at| ("", pair(at))).collect()
+            let [mut old, mut new] = before_after.map(|side| Vec::from_iter(view::entries(&side["entries"])));
+            old.retain(|entry| {
+                new.iter().position(|other| other == entry).map(|index| new.remove(index)).is_none()
+            });
+            let pair =
+                |index: usize| [&old, &new].map(|side| side.get(index).copied().unwrap_or(&Json::Null));
+            (0..old.len().max(new.len())).map(|index| ("", pair(index))).collect()
         }
-        _ => vec![(change.id.as_str(), both)],
+        _ => vec![(change.id.as_str(), before_after)],
     }
 }
 
@@ -171,107 +180,115 @@ pub(super) fn patch(patch: &str) -> Markup {
 type Row = (String, [String; 2]);
 type Difference<'a> = (Vec<String>, [&'a Json; 2]);
 
-/// The fields that differ, in the order and the words of their form.
-fn rows(visit: &Visit, section: &str, both: [&Json; 2]) -> Vec<Row> {
-    let (views, mut found) = (both.map(|item| view::of(section, item)), Vec::new());
-    differences(&mut Vec::new(), views.each_ref(), &mut found);
-    if both.iter().any(|item| item.is_null()) {
-        found
+/// The fields that differ, with the order and labels of their form.
+fn rows(context: &Visit, section: &str, before_after: [&Json; 2]) -> Vec<Row> {
+    let (views, mut diffs) = (before_after.map(|item| view::of(section, item)), Vec::new());
+    collect_differences(&mut Vec::new(), views.each_ref(), &mut diffs);
+    if before_after.iter().any(|item| item.is_null()) {
+        diffs
             .retain(|(path, _)| path.last().is_some_and(|key| !["id", "language", "salt"].contains(&&**key)));
     }
     let row = |(path, values): Difference<'_>| {
         let path = Vec::from_iter(path.iter().map(String::as_str));
-        let described = views.each_ref().map(|view| Setting::of(section)?.describe(visit, view, &path));
-        let words = [0, 1].map(|side: usize| {
-            described[side].as_ref().map_or_else(|| value(visit, &path, values[side]), |own| own.2.clone())
+        let descriptions =
+            views.each_ref().map(|view| Setting::from_section(section)?.describe(context, view, &path));
+        let texts = [0, 1].map(|side: usize| {
+            descriptions[side].as_ref().map_or_else(
+                || format_value(context, &path, values[side]),
+                |description| description.2.clone(),
+            )
         });
-        if let Some((at, label, _)) = described.into_iter().flatten().next_back() {
-            return (at, (label, words));
+        if let Some((index, label, _)) = descriptions.into_iter().flatten().next_back() {
+            return (index, (label, texts));
         }
-        let at = FIRST.iter().position(|key| path.first() == Some(key)).unwrap_or(usize::MAX);
-        (at, (field_label(visit, &views[usize::from(!values[1].is_null())], &path), words))
+        let index = FIELD_ORDER.iter().position(|key| path.first() == Some(key)).unwrap_or(usize::MAX);
+        (index, (field_label(context, &views[usize::from(!values[1].is_null())], &path), texts))
     };
-    let mut rows = Vec::from_iter(found.into_iter().map(row));
-    rows.sort_by_key(|(at, _)| *at);
+    let mut rows = Vec::from_iter(diffs.into_iter().map(row));
+    rows.sort_by_key(|(index, _)| *index);
     rows.into_iter().map(|(_, row)| row).collect()
 }
 
-fn table(visit: &Visit, at: usize, section: &str, id: &str, both: [&Json; 2]) -> Markup {
-    let rows = rows(visit, section, both);
-    let (verb, sides): (_, &[(&str, usize)]) = match both.map(Json::is_null) {
+fn table(context: &Visit, index: usize, section: &str, id: &str, before_after: [&Json; 2]) -> Markup {
+    let rows = rows(context, section, before_after);
+    let (verb, sides): (_, &[(&str, usize)]) = match before_after.map(Json::is_null) {
         [true, _] => ("New", &[("Value", 1)]),
         [_, true] => ("Removed", &[("Value", 0)]),
         _ => ("Changed", &[("Before", 0), ("After", 1)]),
     };
-    let item = if both[1].is_null() { both[0] } else { both[1] };
-    let mut table = Table::new(&format!("change-{at}"), &rows)
+    let item = if before_after[1].is_null() { before_after[0] } else { before_after[1] };
+    let mut table = Table::new(&format!("change-{index}"), &rows)
         .title(&format!("{verb} {}", subject(section, id, item)))
         .empty(ui::empty("Default settings", "", ""))
         .column("Field", |(label, _)| Cell::text(label));
     for (title, side) in sides {
         table = table.column(title, move |(_, values)| Cell::text(&values[*side]));
     }
-    html! { div.change-review { (table.show(visit)) } (super::device::changed_mails(visit, both[0], both[1])) }
+    html! { div.change-review { (table.show(context)) } (super::device::changed_mails(context, before_after[0], before_after[1])) }
 }
 
 /// Collects the scalars, and lists of them, that differ.
-fn differences<'a>(path: &mut Vec<String>, both: [&'a Json; 2], rows: &mut Vec<Difference<'a>>) {
+fn collect_differences<'a>(
+    path: &mut Vec<String>,
+    before_after: [&'a Json; 2],
+    diffs: &mut Vec<Difference<'a>>,
+) {
     // Steps are matched by id, so that adding one does not show all later ones as changed.
     if *path == ["steps"] {
-        let lists = both.map(|side| side.as_array().map_or(&[][..], Vec::as_slice));
+        let lists = before_after.map(|side| side.as_array().map_or(&[][..], Vec::as_slice));
         let find =
             |steps: &'a [Json], id: &Json| steps.iter().find(|step| step["id"] == *id).unwrap_or(&Json::Null);
         let removed = lists[0].iter().filter(|step| find(lists[1], &step["id"]).is_null());
         for id in lists[1].iter().chain(removed).map(|step| &step["id"]) {
             path.push(plain_text(id));
-            differences(path, lists.map(|steps| find(steps, id)), rows);
-            rows.retain(|(own, _)| own.strip_prefix(&path[..]).is_none_or(|rest| rest != ["id"]));
+            collect_differences(path, lists.map(|steps| find(steps, id)), diffs);
+            diffs.retain(|(row_path, _)| row_path.strip_prefix(&path[..]).is_none_or(|rest| rest != ["id"]));
             path.pop();
         }
         return;
     }
     let mut keys: Vec<String> = Vec::new();
-    for side in both {
+    for side in before_after {
         match side {
             Json::Object(fields) => keys.extend(fields.keys().cloned()),
             Json::Array(items) if items.iter().any(Json::is_object) => {
-                keys.extend((0..items.len()).map(|at| at.to_string()));
+                keys.extend((0..items.len()).map(|index| index.to_string()));
             }
             _ => {}
         }
     }
     keys.sort_by_key(|key| (key.parse::<usize>().ok(), key.clone()));
     keys.dedup();
-    if keys.is_empty() && plain_text(both[0]) != plain_text(both[1]) {
-        rows.push((path.clone(), both));
+    if keys.is_empty() && plain_text(before_after[0]) != plain_text(before_after[1]) {
+        diffs.push((path.clone(), before_after));
     }
     for key in keys {
-        let inner = both.map(|side| inputs::member(side, &key));
+        let inner = before_after.map(|side| inputs::member(side, &key));
         path.push(key);
-        differences(path, inner, rows);
+        collect_differences(path, inner, diffs);
         path.pop();
     }
 }
 
-fn value(visit: &Visit, path: &[&str], value: &Json) -> String {
+fn format_value(context: &Visit, path: &[&str], value: &Json) -> String {
     match (path, value, value.as_f64()) {
         (_, Json::Null, _) => String::new(),
-        (["price" | "cost" | "partner_pays"], _, Some(amount)) => visit.formatter.money(amount),
+        (["price" | "cost" | "partner_pays"], _, Some(amount)) => context.formatter.money(amount),
         (["prior", _] | [.., "share"], _, Some(share)) => percent(share),
         (["rules", _] | [.., "match" | "when" | "while" | "segment"], Json::String(rule), _) => {
-            rules::sentence(visit, rule)
+            rules::sentence(context, rule)
         }
         (["steps", .., "then" | "else" | "on_accept" | "on_reject"], Json::String(id), _) => {
             capitalize(&humanize(id))
         }
-        (["steps", _, "offer"], Json::String(id), _) => visit.formatter.offer(id),
+        (["steps", _, "offer"], Json::String(id), _) => context.formatter.offer(id),
         (["steps", .., "channel" | "send"], Json::String(id), _) => capitalize(&channel(id)),
         ([.., "after" | "for" | "timeout" | "within" | "answer_within"], ..) => duration::humanize(value),
-        (["channels"], Json::Array(all), _) => {
-            capitalize(&Vec::from_iter(all.iter().map(|one| channel(&plain_text(one)))).join(", "))
+        (["channels"], Json::Array(channels), _) => {
+            capitalize(&Vec::from_iter(channels.iter().map(|id| channel(&plain_text(id)))).join(", "))
         }
-        (_, Json::Array(all), _) => Vec::from_iter(all.iter().map(plain_text)).join(", "),
-        (_, Json::Bool(is), _) => (if *is { "Yes" } else { "No" }).to_owned(),
+        (_, Json::Array(elements), _) => Vec::from_iter(elements.iter().map(plain_text)).join(", "),
+        (_, Json::Bool(flag), _) => (if *flag { "Yes" } else { "No" }).to_owned(),
         _ => plain_text(value),
     }
 }

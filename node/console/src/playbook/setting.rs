@@ -1,6 +1,6 @@
 //! The playbook's settings as forms: the contact policy, attributes, events, outcomes, partners and channels.
 //!
-//! One table ([`forms`]) has the words of both the [`editor`] and the review. Keys that a form does not have are left as they are.
+//! One table ([`forms`]) provides the labels of both the [`editor`] and the review. Keys that a form does not have are left unchanged.
 
 mod forms;
 pub(super) mod view;
@@ -18,16 +18,16 @@ use playbook::{Playbook, Tag, TagKind};
 use serde_json::Value as Json;
 use std::collections::BTreeSet;
 
-/// With more options, a choice is typed as its id.
+/// With more options than this, a text field for the id replaces the drop-down list.
 const OPTIONS_MAX: usize = 1_000;
 
 pub(super) struct Setting {
     section: &'static str,
     pub(super) noun: &'static str,
-    /// The title and the path of the page that lists them.
+    /// The title and path of the page that lists the items.
     list: (&'static str, &'static str),
     required: &'static [&'static str],
-    /// What a new item starts from, as JSON. Empty: another page creates them.
+    /// The initial JSON of a new item. Empty if items are created on another page.
     template: &'static str,
     groups: &'static [Group],
 }
@@ -52,9 +52,9 @@ enum Control {
     /// A rule in the builder.
     Customers,
     /// The first option is the default.
-    One(Options),
+    Select(Options),
     Optional(Options),
-    Many(Options),
+    MultiSelect(Options),
 }
 
 #[derive(Clone, Copy)]
@@ -73,7 +73,7 @@ enum Options {
 }
 
 impl Setting {
-    pub(super) fn of(section: &str) -> Option<&'static Setting> {
+    pub(super) fn from_section(section: &str) -> Option<&'static Setting> {
         SETTINGS.iter().find(|setting| setting.section == section)
     }
 
@@ -81,10 +81,10 @@ impl Setting {
         CHANNEL_KINDS.iter().find(|kind| item["kind"] == kind.0).map_or(self.groups, |kind| kind.2)
     }
 
-    /// A field of a view as the form has it: its position, its label and its value.
+    /// The sort position, label and formatted value of a view's field, as the form shows it.
     pub(super) fn describe(
         &self,
-        visit: &Visit,
+        context: &Visit,
         view: &Json,
         path: &[&str],
     ) -> Option<(usize, String, String)> {
@@ -93,11 +93,11 @@ impl Setting {
         }
         let (row, key) = (path.iter().find_map(|key| key.parse::<usize>().ok()).unwrap_or(0), path.join("."));
         let mut fields = self.groups(view).iter().flat_map(|group| group.1).enumerate();
-        let (at, (_, label, control, hint)) = fields.find(|(_, field)| numbered(field.0, row) == key)?;
-        let words = control.words(visit, super::inputs::value_at(view, path))?;
-        let unticked = hint.strip_prefix("None ticked: ").filter(|_| words.is_empty());
-        let words = unticked.map_or(words, |meaning| capitalize(meaning.trim_end_matches('.')));
-        Some((1 + at + 100 * row, numbered(label, row + 1), words))
+        let (index, (_, label, control, hint)) = fields.find(|(_, field)| numbered(field.0, row) == key)?;
+        let text = control.format_value(context, super::inputs::value_at(view, path))?;
+        let unticked = hint.strip_prefix("None ticked: ").filter(|_| text.is_empty());
+        let text = unticked.map_or(text, |meaning| capitalize(meaning.trim_end_matches('.')));
+        Some((1 + index + 100 * row, numbered(label, row + 1), text))
     }
 }
 
@@ -106,7 +106,7 @@ fn numbered(text: &str, number: usize) -> String {
 }
 
 fn kind_label(kind: &str) -> &str {
-    CHANNEL_KINDS.iter().find(|own| own.0 == kind).map_or(kind, |own| own.1)
+    CHANNEL_KINDS.iter().find(|definition| definition.0 == kind).map_or(kind, |definition| definition.1)
 }
 
 impl Control {
@@ -120,29 +120,32 @@ impl Control {
             Control::Percent => Kind::Percent,
             Control::Formula => Kind::Formula,
             Control::Duration => Kind::Duration,
-            Control::One(options) => Kind::Select(options.list(playbook)),
-            Control::Many(options) => Kind::Checks(options.list(playbook)),
+            Control::Select(options) => Kind::Select(options.list(playbook)),
+            Control::MultiSelect(options) => Kind::Checks(options.list(playbook)),
             Control::Optional(options) => Some(options.list(playbook))
-                .filter(|all| all.len() <= OPTIONS_MAX)
+                .filter(|choices| choices.len() <= OPTIONS_MAX)
                 .map_or(Kind::Text, Kind::Choice),
         }
     }
 
-    fn words(self, visit: &Visit, value: &Json) -> Option<String> {
+    fn format_value(self, context: &Visit, value: &Json) -> Option<String> {
         let options = match self {
-            Control::One(own) | Control::Optional(own) | Control::Many(own) => {
-                own.list(visit.formatter.playbook()?)
+            Control::Select(source) | Control::Optional(source) | Control::MultiSelect(source) => {
+                source.list(context.formatter.playbook()?)
             }
             _ => Vec::new(),
         };
-        let label = |id: String| options.iter().find(|own| own.0 == id).map_or(id, |own| own.1.clone());
+        let label =
+            |id: String| options.iter().find(|option| option.0 == id).map_or(id, |option| option.1.clone());
         Some(match (self, value) {
-            (Control::One(_), Json::Null) => options.first()?.1.clone(),
+            (Control::Select(_), Json::Null) => options.first()?.1.clone(),
             (_, Json::Null) => String::new(),
             (Control::Percent, _) => percent(value.as_f64()?),
             (Control::Duration, _) => duration::humanize(value),
-            (Control::Condition | Control::Customers, _) => rules::sentence(visit, &plain_text(value)),
-            (_, Json::Array(all)) => Vec::from_iter(all.iter().map(plain_text).map(label)).join(", "),
+            (Control::Condition | Control::Customers, _) => rules::sentence(context, &plain_text(value)),
+            (_, Json::Array(elements)) => {
+                Vec::from_iter(elements.iter().map(plain_text).map(label)).join(", ")
+            }
             _ => label(plain_text(value)),
         })
     }
@@ -152,7 +155,7 @@ impl Options {
     /// Values and labels: the fixed ones, and then those of the playbook in alphabetical order.
     fn list(self, playbook: &Playbook) -> Vec<(String, String)> {
         let fixed: &[(&str, &str)] = match self {
-            Options::Fixed(all) => all,
+            Options::Fixed(options) => options,
             Options::Metrics => &[("accepted", "Accepted"), ("clicked", "Clicked")],
             Options::Subjects => &[
                 ("customer", "Each customer"),
@@ -164,25 +167,28 @@ impl Options {
             }
             _ => &[],
         };
-        let named = |id: &str| (capitalize(&humanize(id)), id.to_owned());
-        let texts = |before: &str| {
-            let option = |tag: &Tag| (format!("{before} {}", tag.text), format!("t.{}", tag.id));
+        let to_option = |id: &str| (capitalize(&humanize(id)), id.to_owned());
+        let text_attributes = |prefix: &str| {
+            let option = |tag: &Tag| (format!("{prefix} {}", tag.text), format!("t.{}", tag.id));
             BTreeSet::from_iter(playbook.tags.values().filter(|tag| tag.kind == TagKind::Text).map(option))
         };
-        let (words, offers) = (&playbook.vocabulary, playbook.offers.iter());
+        let (vocabulary, offers) = (&playbook.vocabulary, playbook.offers.iter());
         let by_label: BTreeSet<(String, String)> = match self {
             Options::Fixed(_) => BTreeSet::new(),
             Options::Channels => {
-                words.channels.iter().map(|id| (capitalize(&channel(id)), id.to_owned())).collect()
+                vocabulary.channels.iter().map(|id| (capitalize(&channel(id)), id.to_owned())).collect()
             }
-            Options::Purposes => words.purposes.iter().filter(|id| *id != "profiling").map(named).collect(),
-            Options::Offers => {
-                offers.take(OPTIONS_MAX + 1).map(|one| (one.title.to_string(), one.id.to_string())).collect()
+            Options::Purposes => {
+                vocabulary.purposes.iter().filter(|id| *id != "profiling").map(to_option).collect()
             }
-            Options::Families => BTreeSet::from_iter(offers.map(|one| &*one.family))
+            Options::Offers => offers
+                .take(OPTIONS_MAX + 1)
+                .map(|offer| (offer.title.to_string(), offer.id.to_string()))
+                .collect(),
+            Options::Families => BTreeSet::from_iter(offers.map(|offer| &*offer.family))
                 .into_iter()
                 .take(OPTIONS_MAX + 2)
-                .map(named)
+                .map(to_option)
                 .collect(),
             Options::Attributes => {
                 playbook.tags.values().map(|tag| (capitalize(&tag.text), tag.id.to_string())).collect()
@@ -194,9 +200,11 @@ impl Options {
                     fields.filter(|(_, field)| matches!(field.kind, TagKind::Int | TagKind::Number));
                 numbers.map(|(id, _)| (id.to_string(), format!("data.{id}"))).collect()
             }
-            Options::Metrics => playbook.results.outcomes.iter().map(|one| named(&one.id)).collect(),
-            Options::Subjects => texts("Customers with the same"),
-            Options::Addresses => texts("The attribute"),
+            Options::Metrics => {
+                playbook.results.outcomes.iter().map(|outcome| to_option(&outcome.id)).collect()
+            }
+            Options::Subjects => text_attributes("Customers with the same"),
+            Options::Addresses => text_attributes("The attribute"),
         };
         let declared = by_label.into_iter().filter(|(_, id)| !id.is_empty()).map(|(label, id)| (id, label));
         fixed.iter().map(|(id, label)| ((*id).to_owned(), (*label).to_owned())).chain(declared).collect()

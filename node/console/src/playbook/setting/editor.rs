@@ -80,7 +80,7 @@ impl<'a> Editor<'a> {
         visit.require(Right::Draft)?;
         let missing = || Problem::not_found("not_found", "the playbook has no such setting");
         let (section, id) = (target.section.as_str(), target.id.as_deref());
-        let setting = Setting::of(section).ok_or_else(missing)?;
+        let setting = Setting::from_section(section).ok_or_else(missing)?;
         let whole = match section {
             "channels" | "quiet_hours" | "suppress" => {
                 match change::item(visit, Some(form), section, section).await {

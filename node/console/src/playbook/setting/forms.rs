@@ -1,7 +1,8 @@
 //! The form of each kind of setting. Keys are those of an item's [view](super::view); `#` stands for a row of a list.
 
 use super::Control::{
-    Condition, Customers, Date, Duration, Formula, Lines, List, Many, Number, One, Optional, Percent, Text,
+    Condition, Customers, Date, Duration, Formula, Lines, List, MultiSelect, Number, Optional, Percent,
+    Select, Text,
 };
 use super::Options::{self, Fixed};
 use super::{Field, Group, Setting};
@@ -18,12 +19,12 @@ pub(super) const SETTINGS: &[Setting] = &[
         groups: &[
             ("Limit", &[
                 ("limit", "At most", Number, ""),
-                ("counts", "Counting", One(Fixed(&[
+                ("counts", "Counting", Select(Fixed(&[
                     ("reserved", "Messages sent"), ("shown", "Messages and impressions"), ("accepted", "Acceptances"),
                 ])), ""),
                 ("window.rolling", "Within", Duration, "Any period of this length, such as 7 days."),
                 ("window.calendar", "Or per calendar", Optional(Fixed(PERIODS)), ""),
-                ("subject", "Counted for", One(Options::Subjects), ""),
+                ("subject", "Counted for", Select(Options::Subjects), ""),
             ]),
             ("Applies to", &[CHANNELS, PURPOSES]),
             (MORE, &[OFFER, FAMILY, CONDITION, ("reserve", "Keep the last contact for a priority of", Number, "")]),
@@ -36,10 +37,10 @@ pub(super) const SETTINGS: &[Setting] = &[
             ("Send nothing", &[
                 ("from", "From", Text, "In the customer's local time, such as 21:00."),
                 ("until", "Until", Text, ""),
-                ("on_hit", "Messages that are due", One(Fixed(&[
+                ("on_hit", "Messages that are due", Select(Fixed(&[
                     ("defer", "Wait until the end"), ("drop", "Are not sent"), ("switch_channel", "Try the next channel"),
                 ])), ""),
-                ("days", "Starting on", Many(Fixed(&[
+                ("days", "Starting on", MultiSelect(Fixed(&[
                     ("mon", "Monday"), ("tue", "Tuesday"), ("wed", "Wednesday"), ("thu", "Thursday"),
                     ("fri", "Friday"), ("sat", "Saturday"), ("sun", "Sunday"),
                 ])), "None ticked: every day."),
@@ -58,20 +59,20 @@ pub(super) const SETTINGS: &[Setting] = &[
         template: r#"{"on": "rejected", "count": 1, "scope": "offer", "then": "30d"}"#,
         groups: &[
             ("After", &[
-                ("on", "Response", One(Fixed(&[
+                ("on", "Response", Select(Fixed(&[
                     ("rejected", "Rejected"), ("ignored", "Ignored"), ("clicked", "Clicked"), ("accepted", "Accepted"),
                 ])), ""),
                 ("count", "Number of times", Number, "Empty: once."),
                 ("within", "Within", Duration, "Such as 90 days. Empty: ever."),
-                ("by", "Given by", One(Fixed(&[("", "Anybody"), ("customer", "The customer"), ("agent", "An agent")])), ""),
+                ("by", "Given by", Select(Fixed(&[("", "Anybody"), ("customer", "The customer"), ("agent", "An agent")])), ""),
             ]),
             ("Then", &[
-                ("scope", "Suppress", One(Fixed(&[
+                ("scope", "Suppress", Select(Fixed(&[
                     ("offer", "The offer"), ("family", "The offer's family"), ("group", "The offer's group"),
                     ("partner", "The partner's offers"), ("all", "All offers"),
                 ])), ""),
                 ("then", "Duration", Duration, "Such as 30 days, or forever."),
-                ("channels", "Channels", Many(Options::Channels), "None ticked: all."),
+                ("channels", "Channels", MultiSelect(Options::Channels), "None ticked: all."),
             ]),
         ],
     },
@@ -87,7 +88,7 @@ pub(super) const SETTINGS: &[Setting] = &[
         groups: &[("Period", &[
             ("from", "First day", Date, ""),
             ("to", "Last day", Date, ""),
-            ("exclusive", "Other marketing waits", One(NO_YES), ""),
+            ("exclusive", "Other marketing waits", Select(NO_YES), ""),
             ("segment", "Customers", Customers, ""),
         ])],
     },
@@ -97,13 +98,13 @@ pub(super) const SETTINGS: &[Setting] = &[
             ("Measurement", &[
                 ("hypothesis", "Hypothesis", Lines, ""),
                 ("kpi", "Success metric", Optional(Options::Metrics), ""),
-                ("measure", "Measured as", One(Fixed(&[("rate", "Share of customers"), ("amount", "Amount per customer")])), ""),
+                ("measure", "Measured as", Select(Fixed(&[("rate", "Share of customers"), ("amount", "Amount per customer")])), ""),
                 ("margin", "Smallest relevant difference", Percent, ""),
-                ("guardrails", "Guardrails", Many(Options::Metrics), "These must not get worse."),
+                ("guardrails", "Guardrails", MultiSelect(Options::Metrics), "These must not get worse."),
             ]),
             ("End", &[
-                ("enabled", "Running", One(YES_NO), ""),
-                ("stop", "Stop automatically", One(Fixed(&[
+                ("enabled", "Running", Select(YES_NO), ""),
+                ("stop", "Stop automatically", Select(Fixed(&[
                     ("never", "Never"), ("harmful", "If a variant is worse"), ("decided", "When it is decided"),
                 ])), ""),
                 ("until", "Last day", Date, ""),
@@ -118,21 +119,21 @@ pub(super) const SETTINGS: &[Setting] = &[
         template: r#"{"type": "string"}"#,
         groups: &[
             ("Values", &[
-                ("type", "Type", One(Fixed(TYPES)), "Changing it later hides the stored values."),
+                ("type", "Type", Select(Fixed(TYPES)), "Changing it later hides the stored values."),
                 ("values", "Choices", List, "For a choice, such as bronze, silver, gold."),
-                ("private", "Private", One(NO_YES), "Rules may use a private attribute, but no text or agent sees it."),
+                ("private", "Private", Select(NO_YES), "Rules may use a private attribute, but no text or agent sees it."),
             ]),
             (MORE, &[
                 ("text", "Display name", Text, ""),
                 ("min", "Smallest number", Number, "Give both limits, or neither."),
                 ("max", "Largest number", Number, ""),
-                ("money", "Is an amount of money", One(NO_YES), ""),
+                ("money", "Is an amount of money", Select(NO_YES), ""),
                 ("max_age", "Outdated after", Duration, "An older value counts as unknown."),
-                ("learn", "Models may use it", One(YES_NO), ""),
+                ("learn", "Models may use it", Select(YES_NO), ""),
                 ("group", "Listed under", Text, ""),
                 ("owner_team", "Owning team", Text, ""),
                 ("reason", "Reason for agents", Text, "Such as `you use {{ value }} MB`."),
-                ("purposes", "Only for the purposes", Many(Options::Purposes), "None ticked: all."),
+                ("purposes", "Only for the purposes", MultiSelect(Options::Purposes), "None ticked: all."),
             ]),
         ],
     },
@@ -161,7 +162,7 @@ pub(super) const SETTINGS: &[Setting] = &[
             ("What counts", &[
                 ("on", "Event", Optional(Options::Events), ""),
                 ("within", "Within", Duration, "After the contact. Empty: 30 days."),
-                ("better", "Aim", One(Fixed(&[("more", "More of them"), ("less", "Fewer of them")])), ""),
+                ("better", "Aim", Select(Fixed(&[("more", "More of them"), ("less", "Fewer of them")])), ""),
                 ("amount", "Amount", Optional(Options::Amounts), "The event's field with its size."),
                 ("worth", "Worth", Formula, "What one gains or loses in money, such as 25 or `data.amount * 0.3`."),
             ]),
@@ -175,7 +176,7 @@ pub(super) const SETTINGS: &[Setting] = &[
         section: "partners", noun: "partner", list: ("Partners", "settings/partners"), required: &[], template: "{}",
         groups: &[("Access", &[
             ("audience_min", "Smallest audience", Number, "None of its offers may target fewer customers."),
-            ("tags", "Attributes that it may use", Many(Options::Attributes), ""),
+            ("tags", "Attributes that it may use", MultiSelect(Options::Attributes), ""),
         ])],
     },
     Setting {
@@ -201,24 +202,24 @@ pub(super) const CHANNEL_KINDS: &[(&str, &str, &[Group])] = &[
         ("Connection", &[
             ("host", "Host", Text, ""),
             ("port", "Port", Number, "Empty: 2775, or 3550 with TLS."),
-            ("tls", "TLS", One(NO_YES), ""),
+            ("tls", "TLS", Select(NO_YES), ""),
             ("system_id", "System ID", Text, "The account's name."),
             ("sender", "Sender", Text, "A name of up to 11 characters, or a number."),
         ]),
         SENDING,
         (MORE, &[
             ("system_type", "System type", Text, ""),
-            ("bind", "Bind as", One(Fixed(&[("transceiver", "Transceiver"), ("separate", "Transmitter and receiver")])), ""),
+            ("bind", "Bind as", Select(Fixed(&[("transceiver", "Transceiver"), ("separate", "Transmitter and receiver")])), ""),
             ("binds", "Number of binds", Number, "Empty: 1."),
             ("failover_host", "Failover host", Text, ""),
-            ("alphabet", "Alphabet", One(Fixed(&[("gsm", "GSM"), ("latin1", "Latin-1"), ("ascii", "ASCII")])), ""),
+            ("alphabet", "Alphabet", Select(Fixed(&[("gsm", "GSM"), ("latin1", "Latin-1"), ("ascii", "ASCII")])), ""),
         ]),
     ]),
     ("smtp", "Mail relay (SMTP)", &[
         ("Connection", &[
             ("host", "Host", Text, ""),
             ("port", "Port", Number, "Empty: 587, 465 or 25, by the encryption."),
-            ("tls", "Encryption", One(Fixed(&[("starttls", "STARTTLS"), ("implicit", "TLS"), ("none", "None")])), ""),
+            ("tls", "Encryption", Select(Fixed(&[("starttls", "STARTTLS"), ("implicit", "TLS"), ("none", "None")])), ""),
             ("from", "Sender", Text, "Such as `Telco <news@telco.example>`."),
             ("user", "User", Text, "Empty: the sender's address."),
         ]),
@@ -229,7 +230,7 @@ pub(super) const CHANNEL_KINDS: &[(&str, &str, &[Group])] = &[
     ("http", "HTTP API", &[
         ("Request", &[
             ("url", "URL", Text, "It may have placeholders, such as `{{ to }}`."),
-            ("method", "Method", One(Fixed(&[("POST", "POST"), ("GET", "GET"), ("PUT", "PUT"), ("PATCH", "PATCH")])), ""),
+            ("method", "Method", Select(Fixed(&[("POST", "POST"), ("GET", "GET"), ("PUT", "PUT"), ("PATCH", "PATCH")])), ""),
             ("success.body_contains", "Success text", Text, "The response must contain it. Empty: any 2xx status."),
             ("headers", "Headers", Lines, "One on each line, such as `x-api-key: {{ secret }}`."),
             ("body", "Body", Lines, "Empty: the message as JSON."),
@@ -249,7 +250,7 @@ pub(super) const CHANNEL_KINDS: &[(&str, &str, &[Group])] = &[
         ("Connection", &[
             ("brokers", "Brokers", Text, "Such as `kafka-1:9092, kafka-2:9092`."),
             ("topic", "Topic", Text, ""),
-            ("tls", "TLS", One(NO_YES), ""),
+            ("tls", "TLS", Select(NO_YES), ""),
             ("user", "User", Text, ""),
             ("mechanism", "SASL mechanism", Text, "PLAIN, SCRAM-SHA-256 or SCRAM-SHA-512."),
         ]),
@@ -260,7 +261,7 @@ pub(super) const CHANNEL_KINDS: &[(&str, &str, &[Group])] = &[
 
 #[rustfmt::skip]
 pub(super) const SENDING: Group = ("Sending", &[
-    ("to", "Recipient's address", One(Options::Addresses), ""),
+    ("to", "Recipient's address", Select(Options::Addresses), ""),
     ("cost", "Cost per message", Number, "In your currency; for SMS, per part."),
     ("rate", "Messages per second", Number, "Empty: no limit."),
     ("delivery", "If delivery is in doubt", Optional(Fixed(&[("at_least_once", "Send again"), ("at_most_once", "Never repeat")])),
@@ -284,8 +285,8 @@ const PERIODS: &[(&str, &str)] =
     &[("day", "Day"), ("week", "Week"), ("month", "Month"), ("quarter", "Quarter")];
 const NO_YES: Options = Fixed(&[("false", "No"), ("true", "Yes")]);
 const YES_NO: Options = Fixed(&[("true", "Yes"), ("false", "No")]);
-const CHANNELS: Field = ("match.channel", "Channels", Many(Options::Channels), "None ticked: all.");
-const PURPOSES: Field = ("match.purpose", "Purposes", Many(Options::Purposes), "None ticked: all.");
+const CHANNELS: Field = ("match.channel", "Channels", MultiSelect(Options::Channels), "None ticked: all.");
+const PURPOSES: Field = ("match.purpose", "Purposes", MultiSelect(Options::Purposes), "None ticked: all.");
 const OFFER: Field = ("match.offer", "Only the offer", Optional(Options::Offers), "");
 const FAMILY: Field = ("match.family", "Only the offer family", Optional(Options::Families), "");
 const CONDITION: Field = ("match.rest", "Further condition", Condition, "In the rule language.");
