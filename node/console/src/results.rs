@@ -1,10 +1,10 @@
-//! What the programme earned: Home, the reports and the experiments; and the strategy, with what a change of it would earn.
+//! Results pages: Home, reports, experiments, and the strategy with its what-if simulation.
 
 pub mod recent;
 mod activity;
 mod experiments;
 mod home;
-mod learned;
+mod learning;
 mod lift;
 mod lists;
 mod new_experiment;
@@ -38,7 +38,7 @@ pub fn configure(pages: &mut web::ServiceConfig) {
         .route("/reports/campaigns", web::get().to(lists::campaigns))
         .route("/reports/journeys", web::get().to(lists::journeys))
         .route("/reports/{kind:segments|audiences}", web::get().to(lists::segments))
-        .route("/reports/learning", web::get().to(learned::show))
+        .route("/reports/learning", web::get().to(learning::show))
         .route("/reports/{kind:offer|campaign|journey|use-case}s/id/{id:[^/]*}", web::get().to(report::show))
         .route("/experiments", web::get().to(experiments::list))
         .route("/experiments/new", web::get().to(new_experiment::show))
@@ -52,17 +52,17 @@ pub fn configure(pages: &mut web::ServiceConfig) {
         .route("/settings/strategy/what-if/{id}", web::post().to(what_if::cancel));
 }
 
-/// The page of a report, by the API's word for its kind.
-pub fn address(kind: &str, id: &str) -> String {
+/// The path of a report's page. `kind` is the API's name for the kind of report.
+pub fn report_path(kind: &str, id: &str) -> String {
     match kind {
         "experiment" => format!("{CONSOLE_PREFIX}/experiments/id/{}", encode(id)),
         _ => format!("{CONSOLE_PREFIX}/reports/{}s/id/{}", encode(&kind.replace('_', "-")), encode(id)),
     }
 }
 
-/// The top of each page of reports. The tabs keep the period.
-fn reports_header(visit: &Visit, tab: &str) -> Markup {
-    let query = Period::query(visit);
+/// The header shared by the report pages. Tab links preserve the selected period.
+fn reports_header(context: &Visit, tab: &str) -> Markup {
+    let query = Period::query(context);
     let links = TABS.map(|label| match label {
         "Programme" => format!("{CONSOLE_PREFIX}/reports{query}"),
         _ => format!("{CONSOLE_PREFIX}/reports/{}{query}", label.to_lowercase()),
@@ -71,41 +71,46 @@ fn reports_header(visit: &Visit, tab: &str) -> Markup {
     html! { (Header::new("Reports")) (ui::tabs(&tabs, tab)) }
 }
 
-async fn kpis(visit: &Visit, period: &Period, by: &str) -> Result<KpisAnswer, ApiError> {
-    let query = KpisQuery { from: period.from.clone(), to: period.to.clone(), by: Some(by.to_owned()) };
-    visit.api.query("/v1/kpis", &query).await
+async fn load_kpis(context: &Visit, period: &Period, group_by: &str) -> Result<KpisAnswer, ApiError> {
+    let query = KpisQuery { from: period.from.clone(), to: period.to.clone(), by: Some(group_by.to_owned()) };
+    context.api.query("/v1/kpis", &query).await
 }
 
-async fn report_of(visit: &Visit, kind: &str, id: &str, period: &Period) -> Result<ResultsAnswer, ApiError> {
+async fn load_report(
+    context: &Visit,
+    kind: &str,
+    id: &str,
+    period: &Period,
+) -> Result<ResultsAnswer, ApiError> {
     let query = ResultsQuery {
         from: period.from.clone(),
         to: period.to.clone(),
         phase: period.phase,
         ..ResultsQuery::default()
     };
-    visit.api.query(&format!("/v1/reports/{kind}/{}", encode(id)), &query).await
+    context.api.query(&format!("/v1/reports/{kind}/{}", encode(id)), &query).await
 }
 
 fn label(id: &str) -> String {
     capitalize(&humanize(id))
 }
 
-/// An estimate in the tenant's currency: without cents from 10 on.
-fn money(visit: &Visit, amount: f64) -> String {
-    let currency = visit.formatter.playbook().map_or("", |playbook| &playbook.tenant.currency);
+/// Formats an estimate in the tenant's currency. Amounts of 10 or more have no decimals.
+fn money(context: &Visit, amount: f64) -> String {
+    let currency = context.formatter.playbook().map_or("", |playbook| &playbook.tenant.currency);
     format!(
         "{currency}\u{a0}{}",
         format_decimal(amount, if (0.005..10.0).contains(&amount.abs()) { 2 } else { 0 })
     )
 }
 
-/// A share with one decimal, so that a difference of two can be followed.
+/// Formats a share as a percentage with one decimal, so that readers can check the difference between two rates.
 fn rate(share: f64) -> String {
     format!("{}\u{a0}%", format_decimal(share * 100.0, 1))
 }
 
 /// A difference with its sign.
 fn signed(number: f64, places: usize) -> String {
-    let shown = format_decimal(number, places);
-    if number > 0.0 && shown != format_decimal(0.0, places) { format!("+{shown}") } else { shown }
+    let formatted = format_decimal(number, places);
+    if number > 0.0 && formatted != format_decimal(0.0, places) { format!("+{formatted}") } else { formatted }
 }

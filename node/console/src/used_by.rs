@@ -68,7 +68,7 @@ fn link(kind: &str, id: &str, title: &str) -> Markup {
         "journey" => journey_path(id),
         "offer" => offer_path(id),
         "audience" => audience::path(id),
-        "experiment" => results::address(kind, id),
+        "experiment" => results::report_path(kind, id),
         _ => return html! { bdi { (title) } },
     };
     html! { a href=(path) { bdi { (title) } } }

@@ -246,7 +246,7 @@ async fn page(context: &Visit, id: &str, form: &Form) -> Result<HttpResponse, Ap
         false => (MenuItem::Settings, "Versions", "settings/versions"),
     };
     let description = html! {
-        "Version " (versions::short(id)) ", submitted "
+        "Version " (versions::short_id(id)) ", submitted "
         (context.formatter.timestamp(entry.submitted_at.unwrap_or(entry.stored_at)))
         @if let Some(author) = &entry.handed_in_by { " by " bdi { (author) } }
         @for approval in &entry.approved_by { ", approved by " bdi { (approval.who) } }

@@ -184,7 +184,7 @@ async fn send(context: &Visit, form: &Form, change: Change) -> Result<HttpRespon
         context.api.post(&with_query("/v1/playbooks/edits/check", &query), &edit).await?;
     checked.items.retain(|item| working_draft::touches(&edit.edits, &item.section, &item.id));
     if action == "patch" {
-        return Ok(versions::file("playbook-change", &checked.patch));
+        return Ok(versions::patch_response("playbook-change", &checked.patch));
     }
     if checked.items.is_empty() {
         return Err(Problem::bad_request("bad_request", "nothing has been changed yet").into());

@@ -1,4 +1,4 @@
-//! The versions of the playbook: which is active, which are scheduled, and which came before.
+//! The playbook's versions: active, scheduled and earlier.
 
 use super::findings;
 use crate::api_client::ApiError;
@@ -16,14 +16,14 @@ use node_api::url::encode;
 use node_web::page_session::CONSOLE_PREFIX;
 use std::collections::HashMap;
 
-/// Where a version stands.
+/// The lifecycle state of a version.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum State {
     Active,
     Earlier,
     Scheduled,
     Rejected,
-    /// It was made from a version that is no longer active.
+    /// Based on a version that is no longer active.
     Outdated,
     Waiting,
     Approved,
@@ -43,7 +43,7 @@ impl State {
     }
 }
 
-/// A stored version, and what became of it.
+/// A stored version with its state and schedule.
 pub(super) struct Version {
     pub(super) entry: PlaybookEntry,
     pub(super) state: State,
@@ -53,35 +53,35 @@ pub(super) struct Version {
 
 impl Version {
     pub(super) fn title(&self) -> String {
-        self.entry.summary.clone().unwrap_or_else(|| format!("Uploaded files {}", short(&self.entry.id)))
+        self.entry.summary.clone().unwrap_or_else(|| format!("Uploaded files {}", short_id(&self.entry.id)))
     }
 
-    /// Why it is scheduled in vain, if it is.
-    pub(super) fn schedule_notice(&self, visit: &Visit) -> Markup {
+    /// A notice of the scheduled activation, if any, with the reason if it can't take place.
+    pub(super) fn schedule_notice(&self, context: &Visit) -> Markup {
         let Some(schedule) = &self.schedule else { return html! {} };
-        let is_sound = schedule.error.is_none() && schedule.overwrites.is_empty();
+        let can_activate = schedule.error.is_none() && schedule.overwrites.is_empty();
         let text = html! {
-            bdi { (self.title()) } " is scheduled for " (visit.formatter.timestamp(schedule.at))
+            bdi { (self.title()) } " is scheduled for " (context.formatter.timestamp(schedule.at))
             @if schedule.approvals_missing > 0 { ", if it is approved by then" } "."
             @if let Some(error) = &schedule.error { " It could not be activated: " (error) }
-            @else if !is_sound {
+            @else if !can_activate {
                 " It lacks later changes (" (schedule.overwrites.join("; "))
                 "), so it will not be activated unless it is scheduled again."
             }
         };
-        ui::notice(if is_sound { Tone::Info } else { Tone::Warn }, text)
+        ui::notice(if can_activate { Tone::Info } else { Tone::Warn }, text)
     }
 }
 
 /// All versions, the latest first.
-pub(super) async fn load(visit: &Visit) -> Result<Vec<Version>, ApiError> {
+pub(super) async fn load(context: &Visit) -> Result<Vec<Version>, ApiError> {
     let (stored, scheduled): (PlaybooksAnswer, ScheduledAnswer) =
-        try_join(visit.api.get("/v1/playbooks"), visit.api.get("/v1/playbooks/scheduled")).await?;
+        try_join(context.api.get("/v1/playbooks"), context.api.get("/v1/playbooks/scheduled")).await?;
     let published: HashMap<&str, Time> =
-        stored.activations.iter().map(|one| (one.id.as_str(), one.at)).collect();
+        stored.activations.iter().map(|activation| (activation.id.as_str(), activation.at)).collect();
     let version = |entry: PlaybookEntry| {
         let published_at = published.get(entry.id.as_str()).copied();
-        let schedule = scheduled.scheduled.iter().find(|one| one.id == entry.id).cloned();
+        let schedule = scheduled.scheduled.iter().find(|schedule| schedule.id == entry.id).cloned();
         // A change that undoes another one is an earlier version, submitted again.
         let is_resubmitted = entry.submitted_at > published_at
             && entry.draft.is_none()
@@ -100,56 +100,59 @@ pub(super) async fn load(visit: &Visit) -> Result<Vec<Version>, ApiError> {
     };
     let mut versions = Vec::from_iter(stored.playbooks.into_iter().rev().map(version));
     // Drafts have pages of their own.
-    versions.retain(|one| one.entry.draft.is_none() || one.published_at.is_some());
-    versions.sort_by_key(|one| {
-        (!one.entry.active, std::cmp::Reverse(one.published_at.unwrap_or(one.entry.stored_at)))
+    versions.retain(|version| version.entry.draft.is_none() || version.published_at.is_some());
+    versions.sort_by_key(|version| {
+        (!version.entry.active, std::cmp::Reverse(version.published_at.unwrap_or(version.entry.stored_at)))
     });
     Ok(versions)
 }
 
 /// `GET /console/settings/versions`
-pub(super) async fn list(visit: Visit) -> Result<HttpResponse, ApiError> {
-    let versions = load(&visit).await?;
+pub(super) async fn list(context: Visit) -> Result<HttpResponse, ApiError> {
+    let versions = load(&context).await?;
     let findings =
-        findings::section(&visit, visit.formatter.playbook().map_or("", |playbook| &playbook.id)).await;
+        findings::section(&context, context.formatter.playbook().map_or("", |playbook| &playbook.id)).await;
     let table = Table::new("versions", &versions)
-        .column("Change", |one| {
-            Cell::link(one.title(), format!("{CONSOLE_PREFIX}/settings/versions/id/{}", one.entry.id))
+        .column("Change", |version| {
+            Cell::link(version.title(), format!("{CONSOLE_PREFIX}/settings/versions/id/{}", version.entry.id))
         })
-        .status("Status", |one| one.state.badge())
-        .column("Author", |one| Cell::text(one.entry.handed_in_by.as_deref().unwrap_or_default()))
-        .column("Submitted", |one| {
-            Cell::time(&visit.formatter, one.entry.submitted_at.unwrap_or(one.entry.stored_at))
+        .status("Status", |version| version.state.badge())
+        .column("Author", |version| Cell::text(version.entry.handed_in_by.as_deref().unwrap_or_default()))
+        .column("Submitted", |version| {
+            Cell::time(&context.formatter, version.entry.submitted_at.unwrap_or(version.entry.stored_at))
         })
         .search("Search versions")
-        .column("Published", |one| Cell::time(&visit.formatter, one.published_at))
-        .column("Version", |one| Cell::text(short(&one.entry.id)))
+        .column("Published", |version| Cell::time(&context.formatter, version.published_at))
+        .column("Version", |version| Cell::text(short_id(&version.entry.id)))
         .empty(ui::empty("No playbook yet", "Publish the first one with “rapport playbook apply DIR”.", ""));
     let header = Header::new("Versions").back("Settings", &format!("{CONSOLE_PREFIX}/settings"));
     let body = html! {
         (header.about("Every change makes a new version of the playbook. Open an earlier one to roll back to it."))
-        @for version in &versions { (version.schedule_notice(&visit)) }
-        (table.show(&visit))
+        @for version in &versions { (version.schedule_notice(&context)) }
+        (table.show(&context))
         (findings)
     };
-    Ok(visit.page("Versions", MenuItem::Settings, &body))
+    Ok(context.page("Versions", MenuItem::Settings, &body))
 }
 
 /// The first digits of a version's id, which is a hash.
-pub(super) fn short(id: &str) -> String {
+pub(super) fn short_id(id: &str) -> String {
     id.chars().take(8).collect()
 }
 
 /// `GET /console/settings/versions/id/{id}/patch`
-pub(super) async fn download(visit: Visit, id: web::Path<String>) -> Result<HttpResponse, ApiError> {
-    let query = visit.request.query_string();
+pub(super) async fn download(context: Visit, id: web::Path<String>) -> Result<HttpResponse, ApiError> {
+    let query = context.request.query_string();
     let changes: ChangesAnswer =
-        visit.api.get(&format!("/v1/playbooks/{}/changes?{query}", encode(&id))).await?;
-    Ok(file(&format!("playbook-{}", short(&changes.id)), changes.patch.as_deref().unwrap_or_default()))
+        context.api.get(&format!("/v1/playbooks/{}/changes?{query}", encode(&id))).await?;
+    Ok(patch_response(
+        &format!("playbook-{}", short_id(&changes.id)),
+        changes.patch.as_deref().unwrap_or_default(),
+    ))
 }
 
 /// A patch as a download. `name` is made of letters, digits and dashes.
-pub(super) fn file(name: &str, patch: &str) -> HttpResponse {
+pub(super) fn patch_response(name: &str, patch: &str) -> HttpResponse {
     HttpResponse::Ok()
         .insert_header((CONTENT_TYPE, "text/x-patch; charset=utf-8"))
         .insert_header((CONTENT_DISPOSITION, format!("attachment; filename=\"{name}.patch\"")))

@@ -23,15 +23,15 @@ const COOKIE: &str = "rapport_draft";
 /// The draft's version, for the pick lists of editors.
 struct EditedPlaybook(Arc<Playbook>);
 
-/// Loads the draft for a request. One that is gone is ignored.
+/// Loads the draft for a request. A draft that no longer exists is ignored.
 pub(crate) async fn load(request: &ServiceRequest) -> Option<()> {
     let id = request::percent_decoded(cookie(request.headers(), COOKIE)?)?;
     let path = request.path();
     let may_draft = request.extensions().get::<Caller>()?.has_right(Right::Draft);
     let core = request.app_data::<web::Data<Core>>().filter(|_| may_draft && !path.contains("/assets/"))?;
     let draft = core.state::<Playbooks>().draft(&id).await.ok()?;
-    let is_editor = path.split('/').any(|part| ["new", "edit", "rules", "strategy"].contains(&part));
-    // A campaign runs on what is published.
+    let is_editor = path.split('/').any(|segment| ["new", "edit", "rules", "strategy"].contains(&segment));
+    // Campaigns always run on the published playbook.
     if is_editor && !path.contains("/campaigns") {
         let playbook = core.state::<Playbooks>().with_catalogue(&draft.version).await.ok()?;
         request.extensions_mut().insert(EditedPlaybook(playbook));
@@ -45,34 +45,34 @@ pub(crate) fn playbook(request: &HttpRequest) -> Option<Arc<Playbook>> {
     Some(Arc::clone(&request.extensions().get::<EditedPlaybook>()?.0))
 }
 
-pub(super) fn get(visit: &Visit) -> Option<Rc<Draft>> {
-    visit.request.extensions().get().cloned()
+pub(super) fn get(context: &Visit) -> Option<Rc<Draft>> {
+    context.request.extensions().get().cloned()
 }
 
-/// An empty id leaves the draft.
-pub(super) fn set(visit: &Visit, id: &str, response: HttpResponse) -> HttpResponse {
-    visit.with_cookie(COOKIE, &encode(id), response)
+/// Sets the cookie that selects the working draft. An empty id clears it.
+pub(super) fn set(context: &Visit, id: &str, response: HttpResponse) -> HttpResponse {
+    context.with_cookie(COOKIE, &encode(id), response)
 }
 
-/// Edits together with the draft's edits of other items, on which they may depend.
-pub(crate) fn with_edits(visit: &Visit, own: &[ItemEdit]) -> Vec<ItemEdit> {
-    let draft = get(visit);
+/// Combines `edits` with the draft's edits of other items, on which they may depend.
+pub(crate) fn with_edits(context: &Visit, edits: &[ItemEdit]) -> Vec<ItemEdit> {
+    let draft = get(context);
     let others =
-        draft.iter().flat_map(|draft| &draft.edits).filter(|edit| !touches(own, &edit.section, &edit.id));
-    others.chain(own).cloned().collect()
+        draft.iter().flat_map(|draft| &draft.edits).filter(|edit| !touches(edits, &edit.section, &edit.id));
+    others.chain(edits).cloned().collect()
 }
 
 pub(super) fn touches(edits: &[ItemEdit], section: &str, id: &str) -> bool {
     edits.iter().any(|edit| edit.section == section && edit.id == id)
 }
 
-pub(crate) fn banner(visit: &Visit) -> Markup {
-    let Some(draft) = get(visit) else { return html! {} };
+pub(crate) fn banner(context: &Visit) -> Markup {
+    let Some(draft) = get(context) else { return html! {} };
     let path = drafts::path(&draft.id);
     let text = html! {
         div.row {
             span { "Your edits go into the draft " a href=(path) { bdi { (draft.name) } } ". Lists show what is published." }
-            (visit.button(&path, "Leave draft", "small", &[("do", "leave")]))
+            (context.button(&path, "Leave draft", "small", &[("do", "leave")]))
         }
     };
     ui::notice(Tone::Info, text)

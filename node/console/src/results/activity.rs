@@ -1,7 +1,7 @@
 //! Activity across all customers in a period: trends, and tables by day, offer, channel or outcome.
 
 use super::period::day_name;
-use super::{address, label, rate};
+use super::{label, rate, report_path};
 use crate::chart::{self, Point};
 use crate::formatting::{capitalize, channel, format_decimal, format_number, percent};
 use crate::page_context::Visit;
@@ -18,9 +18,9 @@ pub(super) fn buckets(days: &[KpiAnswer], [from, to]: [&str; 2], step: i32) -> V
     let starts = first.series(step.days()).take_while(|start| start.to_string().as_str() <= to);
     let bucket = |start: Date| {
         let range = start.to_string()..start.saturating_add(step.days()).to_string();
-        let within = days.iter().filter(|day| range.contains(&day.id));
-        let sums =
-            within.fold([0, 0], |[accepted, offered], day| [accepted + day.accepted, offered + day.offered]);
+        let in_range = days.iter().filter(|day| range.contains(&day.id));
+        let sums = in_range
+            .fold([0, 0], |[accepted, offered], day| [accepted + day.accepted, offered + day.offered]);
         (day_name(&range.start, "%-d %b"), sums)
     };
     starts.map(bucket).collect()
@@ -34,61 +34,64 @@ pub(super) fn trend(days: &[KpiAnswer], span: [&str; 2]) -> Markup {
     ui::card(TITLE, chart::columns(TITLE, &points, &format_number))
 }
 
-pub(super) fn offer_cell(visit: &Visit, offer: &KpiAnswer, query: &str) -> Cell {
-    Cell::link(visit.formatter.offer(&offer.id), address("offer", &offer.id) + query)
+pub(super) fn offer_cell(context: &Visit, offer: &KpiAnswer, query: &str) -> Cell {
+    Cell::link(context.formatter.offer(&offer.id), report_path("offer", &offer.id) + query)
 }
 
 /// The acceptance rate with its interval.
-pub(super) fn rate_cell(one: &KpiAnswer) -> Cell {
-    let share = one.acceptance_rate;
-    match one.offered {
+pub(super) fn rate_cell(row: &KpiAnswer) -> Cell {
+    let share = row.acceptance_rate;
+    match row.offered {
         0 => Cell::none(),
         _ => Cell::percent(share.rate).note(format!("{} to {}", percent(share.low), percent(share.high))),
     }
 }
 
-/// The figures of each row, behind the columns that name it.
-pub(super) fn columns<'a>(table: Table<'a, KpiAnswer>, visit: &'a Visit) -> Table<'a, KpiAnswer> {
+/// Appends the KPI columns to a table that already has its identifying columns.
+pub(super) fn columns<'a>(table: Table<'a, KpiAnswer>, context: &'a Visit) -> Table<'a, KpiAnswer> {
     table
-        .column("Impressions", |one| Cell::count(one.offered))
-        .column("Sent", |one| Cell::count(one.sent))
-        .column("Clicked", |one| Cell::count(one.clicked))
-        .column("Accepted", |one| Cell::count(one.accepted))
-        .column("Declined", |one| Cell::count(one.rejected))
+        .column("Impressions", |row| Cell::count(row.offered))
+        .column("Sent", |row| Cell::count(row.sent))
+        .column("Clicked", |row| Cell::count(row.clicked))
+        .column("Accepted", |row| Cell::count(row.accepted))
+        .column("Declined", |row| Cell::count(row.rejected))
         .column("Acceptance rate", rate_cell)
-        .column("Cost", |one| Cell::money(&visit.formatter, one.cost))
+        .column("Cost", |row| Cell::money(&context.formatter, row.cost))
 }
 
-pub(super) fn by_day(visit: &Visit, days: &[KpiAnswer]) -> Markup {
+pub(super) fn by_day(context: &Visit, days: &[KpiAnswer]) -> Markup {
     let table = Table::new("days", days)
         .title("By day")
         .column("Day", |day| Cell::markup(&day.id, html! { (day_name(&day.id, "%a %-d %b")) }))
         .column("Decisions", |day| Cell::count(day.decisions));
-    columns(table, visit).column("Opt-outs", |day| Cell::count(day.opt_outs)).empty(nothing()).show(visit)
+    columns(table, context)
+        .column("Opt-outs", |day| Cell::count(day.opt_outs))
+        .empty(empty_state())
+        .show(context)
 }
 
-pub(super) fn by_channel(visit: &Visit, mut channels: Vec<KpiAnswer>) -> Markup {
+pub(super) fn by_channel(context: &Visit, mut channels: Vec<KpiAnswer>) -> Markup {
     channels.retain(is_active);
-    let name = |one: &KpiAnswer| Cell::text(capitalize(&channel(&one.id)));
+    let name = |row: &KpiAnswer| Cell::text(capitalize(&channel(&row.id)));
     let table = Table::new("channels", &channels).title("By channel").column("Channel", name);
-    columns(table, visit).empty(nothing()).show(visit)
+    columns(table, context).empty(empty_state()).show(context)
 }
 
 /// False for the row of decisions without an offer.
-pub(super) fn is_active(one: &KpiAnswer) -> bool {
-    one.offered + one.sent + one.clicked + one.accepted + one.rejected > 0
+pub(super) fn is_active(row: &KpiAnswer) -> bool {
+    row.offered + row.sent + row.clicked + row.accepted + row.rejected > 0
 }
 
-pub(super) fn nothing() -> Markup {
+pub(super) fn empty_state() -> Markup {
     ui::empty("Nothing in this period", "Figures appear a few seconds after the first decision.", "")
 }
 
 /// The outcomes of all customers, the control group included. A survey has a score and no total.
-pub(super) fn outcomes(visit: &Visit, total: &KpiAnswer) -> Markup {
+pub(super) fn outcomes(context: &Visit, total: &KpiAnswer) -> Markup {
     if total.outcomes.is_empty() {
         return html! {};
     }
-    let is_survey = |one: &KpiOutcomeAnswer| matches!(one.unit.as_deref(), Some("nps" | "csat"));
+    let is_survey = |outcome: &KpiOutcomeAnswer| matches!(outcome.unit.as_deref(), Some("nps" | "csat"));
     let number = |value: Option<f64>, places| {
         value.map_or_else(Cell::none, |value| Cell::number(value, format_decimal(value, places)))
     };
@@ -96,24 +99,24 @@ pub(super) fn outcomes(visit: &Visit, total: &KpiAnswer) -> Markup {
     Table::new("outcomes", &rows)
         .title("Outcomes, with or without marketing")
         .column("Outcome", |(id, _)| Cell::text(label(id)))
-        .column("Events", |(_, one)| Cell::count(one.events))
-        .column("Total amount", |(_, one)| {
-            number((!is_survey(one) && one.amount != 0.0).then_some(one.amount), 2)
+        .column("Events", |(_, outcome)| Cell::count(outcome.events))
+        .column("Total amount", |(_, outcome)| {
+            number((!is_survey(outcome) && outcome.amount != 0.0).then_some(outcome.amount), 2)
         })
-        .column("Worth", |(_, one)| Cell::money(&visit.formatter, one.worth))
-        .column("Survey score", |(_, one)| number(is_survey(one).then_some(one.mean), 0))
-        .show(visit)
+        .column("Worth", |(_, outcome)| Cell::money(&context.formatter, outcome.worth))
+        .column("Survey score", |(_, outcome)| number(is_survey(outcome).then_some(outcome.mean), 0))
+        .show(context)
 }
 
-pub(super) fn drifts(visit: &Visit, kpis: &KpisAnswer) -> Markup {
+pub(super) fn drifts(context: &Visit, kpis: &KpisAnswer) -> Markup {
     let list = html! {
         strong { "Rates that changed in the last week" }
         ul.plain {
-            @for one in &kpis.drifts {
-                @let name = if one.by == "offer" { visit.formatter.offer(&one.id) } else { capitalize(&channel(&one.id)) };
+            @for drift in &kpis.drifts {
+                @let name = if drift.by == "offer" { context.formatter.offer(&drift.id) } else { capitalize(&channel(&drift.id)) };
                 li {
-                    bdi { (name) } ": " (label(&one.rate).to_lowercase()) " " (rate(one.now.rate)) ", after "
-                    (rate(one.before.rate)) " in the four weeks before."
+                    bdi { (name) } ": " (label(&drift.rate).to_lowercase()) " " (rate(drift.now.rate)) ", after "
+                    (rate(drift.before.rate)) " in the four weeks before."
                 }
             }
         }

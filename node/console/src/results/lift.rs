@@ -2,7 +2,7 @@
 
 use super::period::Period;
 use super::recent::{events, treated};
-use super::{address, label, money, rate, report_of, signed};
+use super::{label, load_report, money, rate, report_path, signed};
 use crate::chart;
 use crate::formatting::format_decimal;
 use crate::layout::error_notice;
@@ -155,10 +155,10 @@ pub async fn lift_card(visit: &Visit, kind: &str, id: &str) -> Markup {
     if !visit.may(Right::Report) {
         return html! {};
     }
-    match report_of(visit, kind, id, &Period::default()).await {
+    match load_report(visit, kind, id, &Period::default()).await {
         Err(why) if why.status != 404 => error_notice(TITLE, &why),
         Ok(report) if !report.groups.is_empty() => {
-            let link = ui::link_button(&address(kind, id), "Full report", "small");
+            let link = ui::link_button(&report_path(kind, id), "Full report", "small");
             html! {
                 (ui::card_with(TITLE, link, effect(visit, &report, &report.groups)))
                 (table(visit, &Lift::all(&report, &report.groups), None))
@@ -170,7 +170,7 @@ pub async fn lift_card(visit: &Visit, kind: &str, id: &str) -> Markup {
 
 /// A run's net value and its verdict, in one line.
 pub async fn net_value(visit: &Visit, run: &str) -> Markup {
-    let report = match report_of(visit, "campaign", run, &Period::default()).await {
+    let report = match load_report(visit, "campaign", run, &Period::default()).await {
         Err(why) if why.status != 404 => return error_notice("The net value", &why),
         report => report.ok().filter(|report| !report.covers_all_marketing),
     };

@@ -4,7 +4,7 @@ use super::lift::net_columns;
 use super::period::{CALENDAR, Period, RECENT};
 use super::recent::{Figures, REPORTS_MAX, reports};
 use super::report::{is_audience, programme_days, programme_report, segment_name};
-use super::{activity, address, kpis, label, reports_header};
+use super::{activity, label, load_kpis, report_path, reports_header};
 use crate::api_client::ApiError;
 use crate::layout::{MenuItem, error_notice};
 use crate::page_context::Visit;
@@ -35,7 +35,7 @@ fn page(visit: &Visit, tab: &str, choices: &[&'static str], body: Body) -> Resul
 /// `GET /console/reports/offers`
 pub(super) async fn offers(visit: Visit) -> Result<HttpResponse, ApiError> {
     let body = async {
-        let mut offers = kpis(&visit, &Period::read(&visit, RECENT), "offer").await?.items;
+        let mut offers = load_kpis(&visit, &Period::read(&visit, RECENT), "offer").await?.items;
         offers.retain(activity::is_active);
         offers.sort_by_key(|one| Reverse(one.offered));
         let query = Period::query(&visit);
@@ -45,7 +45,7 @@ pub(super) async fn offers(visit: Visit) -> Result<HttpResponse, ApiError> {
                 _ => activity::offer_cell(&visit, one, &query),
             };
         let table = Table::new("offers", &offers).search("Search offers").column("Offer", name);
-        let table = activity::columns(table, &visit).empty(activity::nothing()).show(&visit);
+        let table = activity::columns(table, &visit).empty(activity::empty_state()).show(&visit);
         let use_cases = visit.formatter.playbook().into_iter().flat_map(|playbook| &playbook.use_cases);
         let use_cases = Vec::from_iter(use_cases.map(|one| (&*one.id, label(&one.id))));
         Ok(html! { (table) @if !use_cases.is_empty() { (compared(&visit, "use_case", &use_cases).await?) } })
@@ -100,14 +100,15 @@ async fn compared(visit: &Visit, kind: &str, items: &[(&str, String)]) -> Body {
                     report.legacy.then_some("Legacy counts"),
                 ]
             });
-            Cell::link(row.1, address(kind, row.0) + &query).note(Vec::from_iter(notes.flatten()).join(" · "))
+            Cell::link(row.1, report_path(kind, row.0) + &query)
+                .note(Vec::from_iter(notes.flatten()).join(" · "))
         })
         .column("Customers", |row| count(&row.2, |figures| figures.reached))
         .column("Sent", |row| count(&row.2, |figures| figures.sent))
         .column("Accepted", |row| count(&row.2, |figures| figures.accepted))
         .column("Cost", |row| Cell::money(&visit.formatter, row.2.as_ref().map(|figures| figures.cost)));
     Ok(html! {
-        (net_columns(table, visit, |row| row.3.as_ref()).empty(activity::nothing()).show(visit))
+        (net_columns(table, visit, |row| row.3.as_ref()).empty(activity::empty_state()).show(visit))
         p.quiet.small {
             "Customers first reached in this period, and what came of them since. A comparison with the universal "
             "control group includes all other marketing, so the net values of rows must not be added up."
@@ -122,7 +123,7 @@ pub(super) async fn segments(visit: Visit, kind: web::Path<String>) -> Result<Ht
     let body = async {
         let period = Period::read(&visit, CALENDAR);
         let (activity, report) =
-            (kpis(&visit, &period, "segment").await?, programme_report(&visit, &period).await?);
+            (load_kpis(&visit, &period, "segment").await?, programme_report(&visit, &period).await?);
         let declared = visit.formatter.playbook().into_iter().flat_map(|playbook| &playbook.results.segments);
         let ids = declared.map(|one| &*one.id).filter(|id| is_audience(&visit, id) == of_audiences);
         let rows = Vec::from_iter(ids.map(|id| {

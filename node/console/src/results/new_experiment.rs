@@ -1,9 +1,9 @@
 //! A new A/B test: variants of an offer's text in one channel, or of a journey's message, against the current text.
 
-use super::experiments::{all, is_running};
+use super::experiments::{is_running, load_all};
 use super::strategy::active;
 use super::tested_text::{self, by_language, translation};
-use super::{address, label};
+use super::{label, report_path};
 use crate::api_client::ApiError;
 use crate::form::{self, Field, Form};
 use crate::formatting::{capitalize, channel};
@@ -175,7 +175,7 @@ pub(super) async fn submit(visit: Visit, payload: web::Payload) -> Result<HttpRe
         match change::submit(
             &visit,
             &form,
-            Change { summary, edits, success_path: address("experiment", id) },
+            Change { summary, edits, success_path: report_path("experiment", id) },
         )
         .await?
         {
@@ -263,7 +263,7 @@ fn choice_page(visit: &Visit, playbook: &Playbook, form: &Form) -> HttpResponse 
 async fn page(visit: &Visit, form: &Form, tested: &Tested) -> Result<HttpResponse, ApiError> {
     let outcomes = active(visit)?.results.outcomes.iter().map(|one| &*one.id);
     let metrics = ["accepted", "clicked"].into_iter().chain(outcomes).map(|id| (id, label(id)));
-    let mut running = all(visit).await?;
+    let mut running = load_all(visit).await?;
     running.retain(|(one, report)| is_running(visit, one, report.as_ref()));
     let takes_all = running.iter().any(|(one, _)| one.ramp_buckets >= BUCKETS && one.segment.is_none());
     let names = Vec::from_iter(running.iter().map(|(one, _)| label(&one.id))).join(", ");

@@ -1,7 +1,7 @@
 //! The figures that lists show beside each item: of a campaign since its start, and of anything else in the last 30 days.
 
 use super::period::Period;
-use super::{kpis, report_of};
+use super::{load_kpis, load_report};
 use crate::api_client::ApiError;
 use crate::page_context::Visit;
 use engine::customer::results::{OPTIMISED, UNCOMPARED};
@@ -72,7 +72,7 @@ pub async fn figures(visit: &Visit, listed: Listed, ids: &[&str]) -> BTreeMap<St
         let reports = reports(visit, word, ids, &period).await.unwrap_or_default();
         return reports.into_iter().map(|(id, report)| (id, Figures::of_report(&report))).collect();
     }
-    let items = kpis(visit, &period, word).await.map(|kpis| kpis.items).unwrap_or_default();
+    let items = load_kpis(visit, &period, word).await.map(|kpis| kpis.items).unwrap_or_default();
     let of = |one: KpiAnswer| {
         let rate = (one.offered > 0).then_some(one.acceptance_rate.rate);
         (
@@ -96,7 +96,7 @@ pub(super) async fn reports(
     ids: &[&str],
     period: &Period,
 ) -> Result<BTreeMap<String, ResultsAnswer>, ApiError> {
-    let calls = ids.iter().take(REPORTS_MAX).map(|id| report_of(visit, kind, id, period));
+    let calls = ids.iter().take(REPORTS_MAX).map(|id| load_report(visit, kind, id, period));
     let answers: Vec<_> = stream::iter(calls).buffer_unordered(REPORTS_AT_ONCE).collect().await;
     let is_known = |answer: &Result<ResultsAnswer, ApiError>| match answer {
         Ok(report) => !report.groups.is_empty(),

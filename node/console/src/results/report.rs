@@ -2,7 +2,7 @@
 
 use super::lift::{self, Lift};
 use super::period::{CALENDAR, LIFETIME, Period, days_name};
-use super::{activity, kpis, label, report_of, reports_header};
+use super::{activity, label, load_kpis, load_report, reports_header};
 use crate::api_client::ApiError;
 use crate::audience;
 use crate::formatting::{format_number, humanize};
@@ -26,9 +26,12 @@ pub(super) async fn programme(visit: Visit) -> Result<HttpResponse, ApiError> {
     let (query, period) = (visit.query(), Period::read(&visit, CALENDAR));
     let segment = Some(query.text("segment")).filter(|id| !id.is_empty());
     let by = if segment.is_some() { "segment" } else { "channel" };
-    let (report, days, parts) =
-        join3(programme_report(&visit, &period), kpis(&visit, &period, "day"), kpis(&visit, &period, by))
-            .await;
+    let (report, days, parts) = join3(
+        programme_report(&visit, &period),
+        load_kpis(&visit, &period, "day"),
+        load_kpis(&visit, &period, by),
+    )
+    .await;
     let declared = visit.formatter.playbook().into_iter().flat_map(|playbook| &playbook.results.segments);
     let mut choices = vec![(String::new(), "All customers".to_owned())];
     choices.extend(declared.map(|one| (one.id.to_string(), segment_name(&visit, &one.id))));
@@ -52,7 +55,7 @@ pub(super) async fn programme(visit: Visit) -> Result<HttpResponse, ApiError> {
                     @let rows = Vec::from_iter(parts.items.into_iter().filter(|one| one.id == segment));
                     @let name = segment_name(&visit, segment);
                     @let table = Table::new("activity", &rows).column("Activity", |_| Cell::text(&name));
-                    (activity::columns(table, &visit).empty(activity::nothing()).show(&visit))
+                    (activity::columns(table, &visit).empty(activity::empty_state()).show(&visit))
                     @for row in &rows { (activity::outcomes(&visit, row)) }
                 } @else {
                     (activity::drifts(&visit, &days))
@@ -74,7 +77,7 @@ pub(super) async fn programme_report(
 ) -> Result<Option<ResultsAnswer>, ApiError> {
     let mut holdouts = visit.formatter.playbook().into_iter().flat_map(|playbook| &playbook.holdouts);
     let Some(holdout) = holdouts.find(|holdout| holdout.matches.is_none()) else { return Ok(None) };
-    report_of(visit, "experiment", &holdout.id, period).await.map(Some)
+    load_report(visit, "experiment", &holdout.id, period).await.map(Some)
 }
 
 /// The days of the programme's report: a whole calendar period, whichever days were requested.
@@ -121,7 +124,7 @@ pub(super) async fn show(visit: Visit, path: web::Path<ReportPath>) -> Result<Ht
         "journey" => (label(id), "journeys"),
         _ => (label(id), "offers"),
     };
-    let report = match report_of(&visit, &kind, id, &period).await {
+    let report = match load_report(&visit, &kind, id, &period).await {
         // A run has no report until it reaches somebody.
         Err(why) if why.status == 404 && (kind == "campaign" || period.key != "all-time") => None,
         Err(why) if why.status != 400 => return Err(why),
@@ -145,7 +148,7 @@ pub(super) async fn show(visit: Visit, path: web::Path<ReportPath>) -> Result<Ht
                 (by_segment(&visit, report))
                 p.quiet.small { "Counted until " (visit.formatter.timestamp(report.counted_until)) "." }
             }
-            _ => { (ui::card("", activity::nothing())) }
+            _ => { (ui::card("", activity::empty_state())) }
         }
     };
     Ok(visit.page(&title, MenuItem::Reports, &body))

@@ -1,7 +1,7 @@
 //! Ends an A/B test of texts by making one variant's texts those of the offers and journeys.
 
 use super::strategy::active;
-use super::{address, label, tested_text};
+use super::{label, report_path, tested_text};
 use crate::api_client::ApiError;
 use crate::page_context::Visit;
 use crate::playbook::change::{self, Change};
@@ -61,8 +61,12 @@ pub(super) async fn adopt(
     experiment["enabled"] = false.into();
     edits.push(ItemEdit::replace("experiments", &id, experiment));
     let summary = format!("Use {} and stop the experiment {}", label(form.text("variant")), label(&id));
-    change::submit_or_fail(&visit, &form, Change { summary, edits, success_path: address("experiment", &id) })
-        .await
+    change::submit_or_fail(
+        &visit,
+        &form,
+        Change { summary, edits, success_path: report_path("experiment", &id) },
+    )
+    .await
 }
 
 fn set_text(offer: &mut Json, channel: &str, text: &Json) {

@@ -25,77 +25,79 @@ use node_web::page_session::CONSOLE_PREFIX;
 use serde::Deserialize;
 use serde_json::{Value as Json, json};
 
-/// The fields of the query that the form carries on: the item to copy, the kind of channel, and whether the checklist led here.
-const CONTEXT: [(&str, &str); 3] = [("from", "copy_of"), ("kind", "kind"), ("setup", "setup")];
+/// Query parameters and the hidden fields that carry them: the item to copy, the kind of channel, and whether the user came from the setup
+/// checklist.
+const CARRIED_PARAMS: [(&str, &str); 3] = [("from", "copy_of"), ("kind", "kind"), ("setup", "setup")];
 
-/// Which item; without an id, a new one. Quiet hours and suppression rules have their position as their id.
+/// Identifies the item; without an id, a new one is created. The id of quiet hours and suppression rules is their position.
 #[derive(Deserialize)]
 pub(crate) struct Target {
     section: String,
     id: Option<String>,
 }
 
-pub(crate) async fn show(visit: Visit, target: web::Path<Target>) -> Result<HttpResponse, ApiError> {
-    let query = visit.query();
-    let mut form = Form::from_pairs(&CONTEXT.map(|(parameter, field)| (field, query.text(parameter))));
-    Ok(Editor::open(&visit, &target, &mut form).await?.page(&form, &html! {}))
+pub(crate) async fn show(context: Visit, target: web::Path<Target>) -> Result<HttpResponse, ApiError> {
+    let query = context.query();
+    let mut form = Form::from_pairs(&CARRIED_PARAMS.map(|(parameter, field)| (field, query.text(parameter))));
+    Ok(Editor::open(&context, &target, &mut form).await?.page(&form, &html! {}))
 }
 
 pub(crate) async fn save(
-    visit: Visit,
+    context: Visit,
     target: web::Path<Target>,
     payload: web::Payload,
 ) -> Result<HttpResponse, ApiError> {
-    let mut form = visit.read_form(payload).await?;
-    let editor = Editor::open(&visit, &target, &mut form).await?;
+    let mut form = context.read_form(payload).await?;
+    let editor = Editor::open(&context, &target, &mut form).await?;
     let mut result = html! {};
     if form.text("do") == "test" {
         result = editor.test_connection(&form).await;
     } else if (change::is_submitted(&form) || form.has("remove") && !form.has("do"))
         && let Some(change) = editor.change(&form)
     {
-        match change::submit(&visit, &form, change).await? {
+        match change::submit(&context, &form, change).await? {
             Ok(response) => return Ok(response),
-            Err(rejected) => editor.report(&form, rejected.error()),
+            Err(rejection) => editor.report_errors(&form, rejection.error()),
         }
     }
     Ok(editor.page(&form, &result))
 }
 
 struct Editor<'a> {
-    visit: &'a Visit,
+    context: &'a Visit,
     setting: &'static Setting,
     id: Option<&'a str>,
-    /// For a section that the API edits as one item: that item.
-    whole: Json,
-    /// Before the form's changes.
+    /// The whole section, if the API edits it as one item. Otherwise null.
+    section_item: Json,
+    /// The item before the form's changes.
     item: Json,
     view: Json,
     cards: Vec<(String, Vec<Input>)>,
-    customers: Option<RuleField>,
+    segment_rule: Option<RuleField>,
 }
 
 impl<'a> Editor<'a> {
-    async fn open(visit: &'a Visit, target: &'a Target, form: &mut Form) -> Result<Self, ApiError> {
-        visit.require(Right::Draft)?;
+    async fn open(context: &'a Visit, target: &'a Target, form: &mut Form) -> Result<Self, ApiError> {
+        context.require(Right::Draft)?;
         let missing = || Problem::not_found("not_found", "the playbook has no such setting");
         let (section, id) = (target.section.as_str(), target.id.as_deref());
         let setting = Setting::from_section(section).ok_or_else(missing)?;
-        let whole = match section {
+        let section_item = match section {
             "channels" | "quiet_hours" | "suppress" => {
-                match change::item(visit, Some(form), section, section).await {
-                    Err(why) if why.problem.code == "not_found" => json!({}),
-                    found => found?,
+                match change::item(context, Some(form), section, section).await {
+                    Err(error) if error.problem.code == "not_found" => json!({}),
+                    result => result?,
                 }
             }
             _ => Json::Null,
         };
         let item = match id.or(Some(form.text("copy_of")).filter(|id| !id.is_empty())) {
-            Some(id) if whole.is_null() => change::item(visit, Some(form), section, id).await?,
-            Some(id) => inputs::member(whole.get("entries").unwrap_or(&whole), id).clone(),
+            Some(id) if section_item.is_null() => change::item(context, Some(form), section, id).await?,
+            Some(id) => inputs::member(section_item.get("entries").unwrap_or(&section_item), id).clone(),
             None => serde_json::from_str(setting.template).unwrap_or_default(),
         };
-        let mut view = Some(view::of(section, &item)).filter(|_| item.is_object()).ok_or_else(missing)?;
+        let mut view =
+            Some(view::from_item(section, &item)).filter(|_| item.is_object()).ok_or_else(missing)?;
         match (section, form.text("kind")) {
             ("channels", kind) if !kind.is_empty() && view["kind"] != kind => {
                 let shared = SENDING.1.iter().filter(|_| kind != "inbound");
@@ -108,14 +110,15 @@ impl<'a> Editor<'a> {
             _ if id.is_none() => inputs::set(&mut view, &["salt"], Json::Null),
             _ => {}
         }
-        let mut editor = Editor { visit, setting, id, whole, item, view, cards: Vec::new(), customers: None };
+        let mut editor =
+            Editor { context, setting, id, section_item, item, view, cards: Vec::new(), segment_rule: None };
         editor.add_cards(form)?;
         editor.inputs().for_each(|input| input.prefill(form));
         Ok(editor)
     }
 
     fn add_cards(&mut self, form: &Form) -> Result<(), ApiError> {
-        let (playbook, view) = (active_playbook(self.visit)?, &self.view);
+        let (playbook, view) = (active_playbook(self.context)?, &self.view);
         let input = |path: &[&str], label: String, hint: &str, kind: Kind| {
             let mut input = Input::new(view, path, kind);
             (input.label, input.hint) = (label, hint.to_owned());
@@ -130,7 +133,7 @@ impl<'a> Editor<'a> {
                 (_, Json::Array(_)) => Kind::List,
                 _ => Kind::Lines,
             };
-            Some(input(&path, review::field_label(self.visit, view, &path), "", kind))
+            Some(input(&path, review::field_label(self.context, view, &path), "", kind))
         });
         let variants = Vec::from_iter(variants);
         self.cards.extend((!variants.is_empty()).then(|| ("Variants".to_owned(), variants)));
@@ -143,7 +146,7 @@ impl<'a> Editor<'a> {
                     let kind = control.kind(playbook, inputs::value_at(view, &path));
                     match control {
                         Control::Customers => {
-                            self.customers = Some(rule_field(self.visit, &path, form, view));
+                            self.segment_rule = Some(rule_field(self.context, &path, form, view));
                         }
                         _ => card.push(input(&path, numbered(label, row + 1), hint, kind)),
                     }
@@ -174,11 +177,11 @@ impl<'a> Editor<'a> {
     }
 
     /// The item that the form describes. Errors are recorded in the form.
-    fn edited(&self, form: &Form) -> Json {
+    fn edited_item(&self, form: &Form) -> Json {
         let mut view = self.view.clone();
         if self.id.is_none() && self.is_named() {
             let name = form.required("name");
-            if !name.contains(|letter: char| letter.is_ascii_alphabetic()) && form.has("name") {
+            if !name.contains(|ch: char| ch.is_ascii_alphabetic()) && form.has("name") {
                 form.fail("name", "Use Latin letters: the name becomes an ID.");
             }
             match self.setting.section {
@@ -193,7 +196,7 @@ impl<'a> Editor<'a> {
             }
             input.apply(form, &mut view);
         }
-        if let Some(rule) = &self.customers {
+        if let Some(rule) = &self.segment_rule {
             apply_rule(rule, &["segment"], form, &mut view);
         }
         view::to_item(self.setting.section, &view, &self.item)
@@ -201,22 +204,24 @@ impl<'a> Editor<'a> {
 
     /// `None` if the form has errors.
     fn change(&self, form: &Form) -> Option<Change> {
-        let (section, id, mut whole) = (self.setting.section, self.item_id(form), self.whole.clone());
-        let item = (!form.has("remove") || self.id.is_none()).then(|| self.edited(form));
-        let both = [self.id.map(|_| &self.item), item.as_ref()].map(|side| side.unwrap_or(&Json::Null));
-        let summary = review::summary(self.visit, section, &id, both);
+        let (section, id, mut section_item) =
+            (self.setting.section, self.item_id(form), self.section_item.clone());
+        let item = (!form.has("remove") || self.id.is_none()).then(|| self.edited_item(form));
+        let before_after =
+            [self.id.map(|_| &self.item), item.as_ref()].map(|side| side.unwrap_or(&Json::Null));
+        let summary = review::summary(self.context, section, &id, before_after);
         let edit = match item {
             _ if section == "channels" => {
-                if self.id.is_none() && (whole.get(&id).is_some() || id == "id" || id == "entries") {
+                if self.id.is_none() && (section_item.get(&id).is_some() || id == "id" || id == "entries") {
                     form.fail("name", "This name is taken.");
                 }
-                inputs::set(&mut whole, &[id.as_str()], item.into());
-                ItemEdit::replace(section, section, whole)
+                inputs::set(&mut section_item, &[id.as_str()], item.into());
+                ItemEdit::replace(section, section, section_item)
             }
             _ if !self.is_named() => {
-                let mut entries = Vec::from_iter(view::entries(&whole["entries"]).cloned());
+                let mut entries = Vec::from_iter(view::entries(&section_item["entries"]).cloned());
                 match self.id.and_then(|id| id.parse::<usize>().ok()) {
-                    Some(at) => drop(entries.splice(at..=at, item)),
+                    Some(index) => drop(entries.splice(index..=index, item)),
                     None => entries.extend(item),
                 }
                 ItemEdit::replace(section, section, json!({"entries": entries}))
@@ -225,34 +230,37 @@ impl<'a> Editor<'a> {
             Some(item) if self.id.is_none() => ItemEdit::create(section, &id, item),
             Some(item) => ItemEdit::replace(section, &id, item),
         };
-        form.is_valid().then(|| Change { summary, edits: vec![edit], success_path: self.list(form).1 })
+        form.is_valid().then(|| Change { summary, edits: vec![edit], success_path: self.back_link(form).1 })
     }
 
     /// Records each of the compiler's errors at the field that it names.
-    fn report(&self, form: &Form, refusal: &ApiError) {
-        if refusal.problem.code == "item_exists" {
+    fn report_errors(&self, form: &Form, error: &ApiError) {
+        if error.problem.code == "item_exists" {
             return form.fail("name", "This name is taken.");
         }
-        let named = self.inputs().filter(|input| input.name.len() > 2 && !form.has("remove"));
-        let words = Vec::from_iter(named.map(|input| (format!(" {}", input.name), input.name.as_str())));
+        let candidates = self.inputs().filter(|input| input.name.len() > 2 && !form.has("remove"));
+        let keywords =
+            Vec::from_iter(candidates.map(|input| (format!(" {}", input.name), input.name.as_str())));
         form.add_api_error(
-            refusal,
-            &Vec::from_iter(words.iter().map(|(word, field)| (word.as_str(), *field))),
+            error,
+            &Vec::from_iter(keywords.iter().map(|(keyword, field)| (keyword.as_str(), *field))),
         );
     }
 
     async fn test_connection(&self, form: &Form) -> Markup {
         let Some(change) = self.change(form) else { return html! {} };
-        let edits = working_draft::with_edits(self.visit, &change.edits);
+        let edits = working_draft::with_edits(self.context, &change.edits);
         let test = ChannelTest { channel: self.item_id(form).into(), edits };
-        let answer = self.visit.api.post::<ChannelTestAnswer>("/v1/channel-tests", &test).await;
-        let Ok(answer) = answer.inspect_err(|why| self.report(form, why)) else { return html! {} };
-        let (tone, verdict) = if answer.ok { (Tone::Good, "works") } else { (Tone::Bad, "failed") };
-        ui::notice(tone, html! { strong { "The connection " (verdict) ". " } bdi { (answer.detail) } "." })
+        let response = self.context.api.post::<ChannelTestAnswer>("/v1/channel-tests", &test).await;
+        let Ok(response) = response.inspect_err(|error| self.report_errors(form, error)) else {
+            return html! {};
+        };
+        let (tone, verdict) = if response.ok { (Tone::Good, "works") } else { (Tone::Bad, "failed") };
+        ui::notice(tone, html! { strong { "The connection " (verdict) ". " } bdi { (response.detail) } "." })
     }
 
     /// The title and the path of the page that led here.
-    fn list(&self, form: &Form) -> (&'static str, String) {
+    fn back_link(&self, form: &Form) -> (&'static str, String) {
         let (title, path) = self.setting.list;
         if form.has("setup") {
             ("Setup", first_run::PATH.to_owned())
@@ -262,12 +270,12 @@ impl<'a> Editor<'a> {
     }
 
     fn page(&self, form: &Form, result: &Markup) -> HttpResponse {
-        let (visit, Setting { section, noun, .. }) = (self.visit, self.setting);
+        let (context, Setting { section, noun, .. }) = (self.context, self.setting);
         let title = match self.id {
             Some(id) => format!("Edit {}", review::subject(section, id, &self.item)),
             None => format!("New {noun}"),
         };
-        let (list, list_path) = self.list(form);
+        let (list_title, list_path) = self.back_link(form);
         let review = html! { button.primary name="do" value="review" { "Review" } };
         let kind = self.view["kind"].as_str().unwrap_or_default();
         let name_hint = match *section {
@@ -277,32 +285,32 @@ impl<'a> Editor<'a> {
             _ => "It can't be changed later.",
         };
         let body = html! {
-            form.narrow method="post" action=(visit.request.path()) {
-                (Header::new(&title).back(list, &list_path).actions(&review))
-                (visit.form_fields()) (change::base_field(visit, Some(form))) (form.errors()) (result)
-                @for (_, field) in CONTEXT { input type="hidden" name=(field) value=(form.text(field)); }
-                @if !kind.is_empty() { (kinds(form, kind)) }
+            form.narrow method="post" action=(context.request.path()) {
+                (Header::new(&title).back(list_title, &list_path).actions(&review))
+                (context.form_fields()) (change::base_field(context, Some(form))) (form.errors()) (result)
+                @for (_, field) in CARRIED_PARAMS { input type="hidden" name=(field) value=(form.text(field)); }
+                @if !kind.is_empty() { (channel_kind_tabs(form, kind)) }
                 @if self.id.is_none() && self.is_named() {
                     (ui::card("", form.field("name", "Name").hint(name_hint).required().text()))
                 }
                 @for (title, inputs) in &self.cards { (card(form, title, inputs)) }
-                @if let Some(rule) = &self.customers { (ui::card("", rule.show(visit, "Customers"))) }
+                @if let Some(rule) = &self.segment_rule { (ui::card("", rule.show(context, "Customers"))) }
                 @if kind == "inbound" { p.quiet { "It requests offers through the API, and sends no messages." } }
-                @else if !matches!(kind, "" | "file") { (self.secret(form)) }
+                @else if !matches!(kind, "" | "file") { (self.secret_card(form)) }
                 div.actions {
                     (review)
-                    @if !matches!(kind, "" | "inbound") && visit.may(Right::Publish) {
+                    @if !matches!(kind, "" | "inbound") && context.may(Right::Publish) {
                         button name="do" value="test" { "Test connection" }
                     }
                     @if self.id.is_some() { button.danger name="remove" value="true" formnovalidate { "Remove" } }
                 }
             }
         };
-        let place = if *section == "experiments" { MenuItem::Experiments } else { MenuItem::Settings };
-        visit.form_page(&title, place, &body, form)
+        let menu_item = if *section == "experiments" { MenuItem::Experiments } else { MenuItem::Settings };
+        context.form_page(&title, menu_item, &body, form)
     }
 
-    fn secret(&self, form: &Form) -> Markup {
+    fn secret_card(&self, form: &Form) -> Markup {
         let name = if self.id.is_some() || form.has("name") { self.item_id(form) } else { "NAME".to_owned() };
         let text = html! {
             p { "Passwords and keys stay in the configuration of each node, where an operator enters them." }
@@ -312,7 +320,7 @@ impl<'a> Editor<'a> {
     }
 }
 
-fn kinds(form: &Form, current: &str) -> Markup {
+fn channel_kind_tabs(form: &Form, current: &str) -> Markup {
     let link = |kind: &str| format!("?kind={kind}&setup={}", encode(form.text("setup")));
     let links = Vec::from_iter(CHANNEL_KINDS.iter().map(|kind| (kind.1, link(kind.0))));
     ui::tabs(
@@ -324,11 +332,13 @@ fn kinds(form: &Form, current: &str) -> Markup {
 fn card(form: &Form, title: &str, inputs: &[Input]) -> Markup {
     let fields = html! { div.fields { @for input in inputs { (input.render(form)) } } };
     // A condition that narrows the setting must not be overlooked.
-    let matters = |input: &Input| {
+    let needs_attention = |input: &Input| {
         form.error(&input.name).is_some() || input.path[0] == "match" && form.has(&input.name)
     };
     match title {
-        MORE => html! { details.card open[inputs.iter().any(matters)] { summary { (title) } (fields) } },
+        MORE => {
+            html! { details.card open[inputs.iter().any(needs_attention)] { summary { (title) } (fields) } }
+        }
         _ => ui::card(title, fields),
     }
 }

@@ -7,7 +7,7 @@ use super::Control::{
 use super::Options::{self, Fixed};
 use super::{Field, Group, Setting};
 
-/// The title of the group that is folded.
+/// The title of the collapsed group.
 pub(super) const MORE: &str = "More settings";
 pub(super) const POLICY: (&str, &str) = ("Contact policy", "settings/contact-policy");
 

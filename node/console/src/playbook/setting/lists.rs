@@ -20,24 +20,26 @@ use node_web::page_session::CONSOLE_PREFIX;
 use playbook::Playbook;
 
 /// `GET /console/settings/{attributes|events|outcomes|partners|layouts|channels}`
-pub(crate) async fn show(visit: Visit, list: web::Path<String>) -> Result<HttpResponse, ApiError> {
-    let playbook = active_playbook(&visit)?;
-    let setting =
-        SETTINGS.iter().find(|one| one.list.1.ends_with(list.as_str())).expect("the route names a list");
+pub(crate) async fn show(context: Visit, list: web::Path<String>) -> Result<HttpResponse, ApiError> {
+    let playbook = active_playbook(&context)?;
+    let setting = SETTINGS
+        .iter()
+        .find(|setting| setting.list.1.ends_with(list.as_str()))
+        .expect("the route names a list");
     let table = match setting.section {
-        "tags" => attributes(&visit, playbook),
-        "events" => events(&visit, playbook),
-        "outcomes" => outcomes(&visit, playbook),
-        "partners" => partners(&visit, playbook),
-        "layouts" => layouts(&visit, playbook),
-        _ => channels(&visit, playbook, &used_by::load(&visit, UsedSection::Channels, None).await?),
+        "tags" => attributes(&context, playbook),
+        "events" => events(&context, playbook),
+        "outcomes" => outcomes(&context, playbook),
+        "partners" => partners(&context, playbook),
+        "layouts" => layouts(&context, playbook),
+        _ => channels(&context, playbook, &used_by::load(&context, UsedSection::Channels, None).await?),
     };
     let header = Header::new(setting.list.0).back("Settings", &format!("{CONSOLE_PREFIX}/settings"));
-    let body = html! { (header.actions(edit::new_link(&visit, setting.section, "primary"))) (table) };
-    Ok(visit.page(setting.list.0, MenuItem::Settings, &body))
+    let body = html! { (header.actions(edit::new_link(&context, setting.section, "primary"))) (table) };
+    Ok(context.page(setting.list.0, MenuItem::Settings, &body))
 }
 
-fn attributes(visit: &Visit, playbook: &Playbook) -> Markup {
+fn attributes(context: &Visit, playbook: &Playbook) -> Markup {
     let mut tags = Vec::from_iter(playbook.tags.values());
     tags.sort_by_cached_key(|tag| tag.text.to_lowercase());
     Table::new("attributes", &tags)
@@ -46,64 +48,68 @@ fn attributes(visit: &Visit, playbook: &Playbook) -> Markup {
         })
         .column("ID in files and the API", |tag| Cell::text(&tag.id))
         .column("Type", |tag| {
-            Cell::text(TYPES.iter().find(|own| own.0 == tag.kind.as_str()).map_or("", |own| own.1))
+            Cell::text(
+                TYPES.iter().find(|option| option.0 == tag.kind.as_str()).map_or("", |option| option.1),
+            )
         })
-        .actions(|tag| edit::link(visit, "tags", &tag.id))
+        .actions(|tag| edit::link(context, "tags", &tag.id))
         .search("Search attributes")
-        .show(visit)
+        .show(context)
 }
 
-fn events(visit: &Visit, playbook: &Playbook) -> Markup {
+fn events(context: &Visit, playbook: &Playbook) -> Markup {
     let mut events = Vec::from_iter(&playbook.events);
     events.sort_by_key(|(id, _)| *id);
     Table::new("events", &events)
         .column("Event", |(id, _)| Cell::text(id))
-        .column("Fields", |(_, one)| Cell::text(Vec::from_iter(one.data.keys().map(|id| &**id)).join(", ")))
-        .column("Attribute changes", |(_, one)| Cell::count(one.updates.len() as u64))
-        .actions(|(id, _)| edit::link(visit, "events", id))
+        .column("Fields", |(_, event)| {
+            Cell::text(Vec::from_iter(event.data.keys().map(|id| &**id)).join(", "))
+        })
+        .column("Attribute changes", |(_, event)| Cell::count(event.updates.len() as u64))
+        .actions(|(id, _)| edit::link(context, "events", id))
         .search("Search events")
         .empty(ui::empty("No events", "Events update attributes, start journeys and count as outcomes.", ""))
-        .show(visit)
+        .show(context)
 }
 
-fn outcomes(visit: &Visit, playbook: &Playbook) -> Markup {
+fn outcomes(context: &Visit, playbook: &Playbook) -> Markup {
     Table::new("outcomes", &playbook.results.outcomes)
-        .column("Outcome", |one| Cell::text(capitalize(&humanize(&one.id))))
-        .column("Event", |one| Cell::text(&one.on))
-        .column("Within", |one| Cell::text(format_duration(one.within_ms / 1_000)))
-        .actions(|one| edit::link(visit, "outcomes", &one.id))
+        .column("Outcome", |outcome| Cell::text(capitalize(&humanize(&outcome.id))))
+        .column("Event", |outcome| Cell::text(&outcome.on))
+        .column("Within", |outcome| Cell::text(format_duration(outcome.within_ms / 1_000)))
+        .actions(|outcome| edit::link(context, "outcomes", &outcome.id))
         .empty(ui::empty("No outcomes", "Without one, reports count only responses.", ""))
-        .show(visit)
+        .show(context)
 }
 
-fn partners(visit: &Visit, playbook: &Playbook) -> Markup {
+fn partners(context: &Visit, playbook: &Playbook) -> Markup {
     Table::new("partners", &playbook.partners)
-        .column("Partner", |one| Cell::text(capitalize(&humanize(&one.id))))
-        .column("Attributes", |one| Cell::count(one.tags.len() as u64))
-        .column("Smallest audience", |one| Cell::count(one.audience_min))
-        .actions(|one| {
-            let token = format!("{}/new?role=partner:{}", tokens::PATH, encode(&one.id));
-            html! { (edit::link(visit, "partners", &one.id)) @if visit.may(Right::Access) { " " a href=(token) { "Create token" } } }
+        .column("Partner", |partner| Cell::text(capitalize(&humanize(&partner.id))))
+        .column("Attributes", |partner| Cell::count(partner.tags.len() as u64))
+        .column("Smallest audience", |partner| Cell::count(partner.audience_min))
+        .actions(|partner| {
+            let token = format!("{}/new?role=partner:{}", tokens::PATH, encode(&partner.id));
+            html! { (edit::link(context, "partners", &partner.id)) @if context.may(Right::Access) { " " a href=(token) { "Create token" } } }
         })
         .empty(ui::empty("No partners", "Partners propose their own offers, which you approve.", ""))
-        .show(visit)
+        .show(context)
 }
 
-fn layouts(visit: &Visit, playbook: &Playbook) -> Markup {
+fn layouts(context: &Visit, playbook: &Playbook) -> Markup {
     Table::new("layouts", &playbook.layouts)
         .column("Layout", |id| Cell::text(capitalize(&humanize(id))))
-        .actions(|id| edit::link(visit, "layouts", id))
+        .actions(|id| edit::link(context, "layouts", id))
         .empty(ui::empty("No layouts", "E-mails use the built-in one, without your logo.", ""))
-        .show(visit)
+        .show(context)
 }
 
-fn channels(visit: &Visit, playbook: &Playbook, uses: &UsesAnswer) -> Markup {
+fn channels(context: &Visit, playbook: &Playbook, uses: &UsesAnswer) -> Markup {
     let channels: Vec<_> = playbook.channels.iter().collect();
     Table::new("channels", &channels)
         .column("Channel", |(id, _)| Cell::text(capitalize(&channel(id))))
-        .column("Use", |(_, one)| {
-            let destination = one.adapter.as_ref().and_then(|adapter| adapter.destination.as_ref());
-            Cell::text(match (one.inbound_only, one.orders_only) {
+        .column("Use", |(_, config)| {
+            let destination = config.adapter.as_ref().and_then(|adapter| adapter.destination.as_ref());
+            Cell::text(match (config.inbound_only, config.orders_only) {
                 (true, _) => "Shows offers on request",
                 (false, true) => "Fulfils orders",
                 (false, false) => "Sends messages",
@@ -120,6 +126,6 @@ fn channels(visit: &Visit, playbook: &Playbook, uses: &UsesAnswer) -> Markup {
             let rate = playbook.adapter(id).and_then(|adapter| adapter.rate);
             rate.map_or_else(Cell::none, |rate| Cell::count(rate.into()))
         })
-        .actions(|(id, _)| edit::link(visit, "channels", id))
-        .show(visit)
+        .actions(|(id, _)| edit::link(context, "channels", id))
+        .show(context)
 }

@@ -1,4 +1,5 @@
-//! An item in the shape of its form, and back. In the view, `c.channel == 'sms' && c.purpose == 'marketing'` is two lists of ticks.
+//! Converts an item to the shape of its form (its view), and back. In the view, `c.channel == 'sms' && c.purpose == 'marketing'` is two
+//! lists of check boxes.
 
 use super::forms::OPERATIONS;
 use crate::playbook::inputs::{number, set};
@@ -6,10 +7,10 @@ use node_api::value::plain_text;
 use playbook::rules::parse::{RuleTree, parse};
 use serde_json::{Value as Json, json};
 
-/// The fields of a contact that a form asks for, and whether several values can be chosen.
+/// The contact fields that have a form control, and whether each allows several values.
 const FACETS: [(&str, bool); 4] = [("channel", true), ("purpose", true), ("offer", false), ("family", false)];
 
-pub(crate) fn of(section: &str, item: &Json) -> Json {
+pub(crate) fn from_item(section: &str, item: &Json) -> Json {
     let mut view = item.clone();
     let mut put = |key: &str, value: Json| set(&mut view, &[key], value);
     if matches!(section, "caps" | "quiet_hours" | "holdouts") && !item["match"].is_null() {
@@ -38,8 +39,9 @@ pub(crate) fn of(section: &str, item: &Json) -> Json {
             let mut fields = Json::Null;
             for (name, kind) in pairs(&item["data"]) {
                 let kind = plain_text(kind);
-                let (kind, mark) = kind.split_at(kind.trim_end_matches('?').len());
-                fields[kind] = list(entries(&fields[kind]).cloned().chain([format!("{name}{mark}").into()]));
+                let (kind, optional_suffix) = kind.split_at(kind.trim_end_matches('?').len());
+                fields[kind] =
+                    list(entries(&fields[kind]).cloned().chain([format!("{name}{optional_suffix}").into()]));
             }
             put("fields", fields);
             put("data", Json::Null);
@@ -48,7 +50,7 @@ pub(crate) fn of(section: &str, item: &Json) -> Json {
         "channels" => {
             let headers =
                 pairs(&item["headers"]).map(|(name, value)| format!("{name}: {}", plain_text(value)));
-            put("headers", headers.reduce(|all, one| format!("{all}\n{one}")).into());
+            put("headers", headers.reduce(|joined, header| format!("{joined}\n{header}")).into());
             put("to", item["to"].get("alias").unwrap_or(&item["to"]).clone());
         }
         _ => {}
@@ -56,7 +58,7 @@ pub(crate) fn of(section: &str, item: &Json) -> Json {
     view
 }
 
-/// The item that an edited view of `before` stands for.
+/// Converts an edited view back to an item. `before` is the item that the view was made from.
 pub(super) fn to_item(section: &str, view: &Json, before: &Json) -> Json {
     let mut item = view.clone();
     for key in ["fields", "min", "max"] {
@@ -64,7 +66,7 @@ pub(super) fn to_item(section: &str, view: &Json, before: &Json) -> Json {
     }
     let mut put = |key: &str, value: Json| set(&mut item, &Vec::from_iter(key.split('.')), value);
     let text = |key: &str| view[key].as_str().unwrap_or_default();
-    match view["match"] == of(section, before)["match"] {
+    match view["match"] == from_item(section, before)["match"] {
         true => put("match", before["match"].clone()),
         false => put(
             "match",
@@ -76,7 +78,7 @@ pub(super) fn to_item(section: &str, view: &Json, before: &Json) -> Json {
             if text("subject").starts_with("t.") {
                 put("subject", json!({"tag": view["subject"]}));
             }
-            // Of two kinds of window, the new one is meant.
+            // If both kinds of window are set, keep the newly added one.
             if let Some((old, _)) =
                 pairs(&before["window"]).next().filter(|_| pairs(&view["window"]).count() > 1)
             {
@@ -96,8 +98,8 @@ pub(super) fn to_item(section: &str, view: &Json, before: &Json) -> Json {
             let mut data = Json::Null;
             for (kind, names) in pairs(&view["fields"]) {
                 for name in entries(names).map(plain_text) {
-                    let (name, mark) = name.split_at(name.trim_end_matches('?').len());
-                    data[name] = format!("{kind}{mark}").into();
+                    let (name, optional_suffix) = name.split_at(name.trim_end_matches('?').len());
+                    data[name] = format!("{kind}{optional_suffix}").into();
                 }
             }
             put("data", data);
@@ -116,7 +118,7 @@ pub(super) fn to_item(section: &str, view: &Json, before: &Json) -> Json {
     item
 }
 
-/// The facets of a rule, and under `rest` its other conditions.
+/// Splits a rule into its facets, with all other conditions under `rest`.
 fn split_rule(rule: &str) -> Json {
     let texts = Vec::from_iter(rule.split("&&").map(str::trim));
     let trees: Option<Vec<_>> = texts.iter().map(|text| parse(text).ok()).collect();
@@ -136,7 +138,7 @@ fn split_rule(rule: &str) -> Json {
 fn facet(condition: &str) -> Option<(&'static str, Json)> {
     let (field, values) = match parse(condition).ok()? {
         RuleTree::Compare(comparison, field, value) if comparison.as_str() == "==" => (field, vec![*value]),
-        RuleTree::In(field, all) => match *all {
+        RuleTree::In(field, operand) => match *operand {
             RuleTree::List(values) => (field, values),
             _ => return None,
         },
@@ -146,8 +148,8 @@ fn facet(condition: &str) -> Option<(&'static str, Json)> {
     let (name, is_list) = FACETS.into_iter().find(|(name, _)| path == ["c", *name])?;
     let text = |value| if let RuleTree::Text(text) = value { Some(text) } else { None };
     match (&values.into_iter().map(text).collect::<Option<Vec<_>>>()?[..], is_list) {
-        (all @ [_, ..], true) => Some((name, json!(all))),
-        ([one], false) => Some((name, json!(one))),
+        (texts @ [_, ..], true) => Some((name, json!(texts))),
+        ([single], false) => Some((name, json!(single))),
         _ => None,
     }
 }
@@ -156,10 +158,10 @@ fn join_rule(facets: &Json) -> Option<String> {
     let quoted = |value: &Json| format!("'{}'", plain_text(value).replace('\\', "\\\\").replace('\'', "\\'"));
     let mut parts = Vec::from_iter(FACETS.iter().filter_map(|(name, _)| {
         Some(match facets.get(name)? {
-            Json::Array(all) if all.len() > 1 => {
-                format!("c.{name} in [{}]", Vec::from_iter(all.iter().map(quoted)).join(", "))
+            Json::Array(values) if values.len() > 1 => {
+                format!("c.{name} in [{}]", Vec::from_iter(values.iter().map(quoted)).join(", "))
             }
-            one => format!("c.{name} == {}", quoted(one.get(0).unwrap_or(one))),
+            single => format!("c.{name} == {}", quoted(single.get(0).unwrap_or(single))),
         })
     }));
     parts.extend(facets["rest"].as_str().map(|rest| match parse(rest) {
@@ -201,9 +203,9 @@ pub(crate) fn pairs(map: &Json) -> impl Iterator<Item = (&String, &Json)> {
     map.as_object().into_iter().flatten()
 }
 
-/// Null if it is empty.
+/// Collects the values into an array, or null if there are none.
 fn list(values: impl Iterator<Item = Json>) -> Json {
-    Some(Vec::from_iter(values)).filter(|all| !all.is_empty()).into()
+    Some(Vec::from_iter(values)).filter(|elements| !elements.is_empty()).into()
 }
 
 #[cfg(test)]
@@ -211,7 +213,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn an_unchanged_view_gives_its_item_back() {
+    fn an_unchanged_view_round_trips() {
         let updates =
             json!([{"tag": "a", "count": true}, {"tag": "b", "set": true}, {"tag": "c", "ewma": "data.mb"}]);
         let items = json!({
@@ -223,7 +225,7 @@ mod tests {
             "channels": {"to": {"alias": "phone"}, "from": "a@b.example", "headers": {"a": "b: c", "d": "e"}},
         });
         for (section, item) in pairs(&items) {
-            assert_eq!(to_item(section, &of(section, item), item), *item);
+            assert_eq!(to_item(section, &from_item(section, item), item), *item);
         }
     }
 

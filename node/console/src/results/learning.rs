@@ -2,7 +2,7 @@
 
 use super::activity::buckets;
 use super::period::Period;
-use super::{kpis, rate, reports_header, signed};
+use super::{load_kpis, rate, reports_header, signed};
 use crate::api_client::ApiError;
 use crate::chart::{self, Point};
 use crate::formatting::{
@@ -40,7 +40,7 @@ pub(super) async fn show(visit: Visit) -> Result<HttpResponse, ApiError> {
     models.models.sort_by_key(|card| !card.decides);
     let mut items: Vec<&LearnedPriorAnswer> = learning.items.iter().collect();
     items.sort_by_key(|one| std::cmp::Reverse(one.shown));
-    let days = kpis(&visit, &Period::of("last-91-days", visit.formatter.now().date()), "day").await?;
+    let days = load_kpis(&visit, &Period::of("last-91-days", visit.formatter.now().date()), "day").await?;
     let priors = Table::new("learned", &items)
         .title("Acceptance rate by offer and channel")
         .search("Search offers")
