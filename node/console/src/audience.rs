@@ -11,7 +11,7 @@ use crate::api_client::ApiError;
 use crate::form::Form;
 use crate::layout::MenuItem;
 use crate::page_context::Visit;
-use crate::results::recent::{self, Listed};
+use crate::results::recent::{self, ListKind};
 use crate::table::{Cell, Table};
 use crate::ui::{self, Header, Tone};
 use crate::{rules, used_by};
@@ -96,7 +96,7 @@ async fn find(context: &Visit, id: &str) -> Result<AudienceAnswer, ApiError> {
 async fn list(context: Visit) -> Result<HttpResponse, ApiError> {
     let mut audiences = load_all(&context).await?;
     audiences.sort_by_cached_key(|audience| title(&context, &audience.id).to_lowercase());
-    let figures = recent::figures(&context, Listed::Audiences, &[]).await;
+    let figures = recent::figures(&context, ListKind::Audiences, &[]).await;
     let uses = used_by::load(&context, UsedSection::Audiences, None).await?;
     let use_count = |audience: &AudienceAnswer| uses.get(&audience.id).map_or(0, |uses| uses.count);
     let new = html! {

@@ -54,7 +54,7 @@ pub fn title(run: &CampaignAnswer) -> String {
 
 async fn list(context: Visit) -> Result<HttpResponse, ApiError> {
     let runs = all_runs(&context).await?;
-    let figures = recent::of_runs(&context, &runs).await;
+    let figures = recent::run_figures(&context, &runs).await;
     let recent = |run: &CampaignAnswer, cell: &dyn Fn(&Figures) -> Cell| {
         figures.get(&run.run).map_or_else(Cell::none, cell)
     };

@@ -43,7 +43,7 @@ type Column = Vec<(&'static str, Markup)>;
 
 async fn column(context: &Visit, run: &CampaignAnswer) -> Column {
     let figures =
-        recent::of_runs(context, std::slice::from_ref(run)).await.remove(&run.run).unwrap_or_default();
+        recent::run_figures(context, std::slice::from_ref(run)).await.remove(&run.run).unwrap_or_default();
     let text = |text: Option<String>| html! { (text.as_deref().unwrap_or("–")) };
     let cost_per_acceptance = (figures.accepted > 0).then(|| figures.cost / figures.accepted as f64);
     let (state, tone) = status(run);

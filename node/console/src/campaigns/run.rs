@@ -31,7 +31,7 @@ pub(super) async fn show(context: Visit, id: web::Path<String>) -> Result<HttpRe
     let run = load(&context, &id).await?;
     let open_drafts = if is_editable(&run) { drafts::load(&context).await? } else { Vec::new() };
     let (mut totals, lift) = join(
-        recent::of_runs(&context, std::slice::from_ref(&run)),
+        recent::run_figures(&context, std::slice::from_ref(&run)),
         results::lift_card(&context, "campaign", &id),
     )
     .await;

@@ -16,7 +16,7 @@ use crate::formatting::{capitalize, humanize, pluralize};
 use crate::layout::{MenuItem, error_notice};
 use crate::operations::pauses;
 use crate::page_context::Visit;
-use crate::results::recent::{self, Listed};
+use crate::results::recent::{self, ListKind};
 use crate::sample::scan;
 use crate::table::{Cell, Table};
 use crate::ui::{self, Header, Tone};
@@ -62,9 +62,12 @@ async fn list(context: Visit) -> Result<HttpResponse, ApiError> {
     context.require(Right::SeePlaybooks)?;
     let playbook = context.formatter.playbook();
     let rows = Vec::from_iter(playbook.iter().flat_map(|playbook| playbook.journeys.iter()));
-    let figures =
-        recent::figures(&context, Listed::Journeys, &Vec::from_iter(rows.iter().map(|journey| &*journey.id)))
-            .await;
+    let figures = recent::figures(
+        &context,
+        ListKind::Journeys,
+        &Vec::from_iter(rows.iter().map(|journey| &*journey.id)),
+    )
+    .await;
     let may_edit = context.may(Right::Draft) && playbook.is_some();
     let new_button = html! { @if may_edit { (ui::link_button(&format!("{CONSOLE_PREFIX}/journeys/new"), "New journey", "primary")) } };
     let count = |id: &str, pick: fn(&recent::Figures) -> u64| {

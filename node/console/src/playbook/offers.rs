@@ -8,7 +8,7 @@ use crate::form::Form;
 use crate::formatting::{capitalize, format_count, humanize, percent};
 use crate::layout::MenuItem;
 use crate::page_context::Visit;
-use crate::results::recent::{self, Figures, Listed};
+use crate::results::recent::{self, Figures, ListKind};
 use crate::table::{Cell, Table};
 use crate::ui::{self, Header, Tone};
 use crate::{results, rules, used_by};
@@ -33,7 +33,7 @@ pub(super) async fn list(context: Visit) -> Result<HttpResponse, ApiError> {
         return Box::pin(partner::list(&context)).await;
     }
     context.require(Right::SeePlaybooks)?;
-    let figures = recent::figures(&context, Listed::Offers, &[]).await;
+    let figures = recent::figures(&context, ListKind::Offers, &[]).await;
     let playbook = context.formatter.playbook();
     let rows = playbook.map_or_else(Vec::new, |playbook| best_first(playbook, &figures));
     let now_ms = context.formatter.now().timestamp().as_millisecond();
@@ -130,7 +130,7 @@ async fn page(context: &Visit, id: &str, form: Option<&Form>) -> Result<HttpResp
         .offer(id)
         .ok_or_else(|| Problem::not_found("unknown_offer", "the active playbook has no such offer"))?;
     let state = status(offer, context.formatter.now().timestamp().as_millisecond());
-    let figures = recent::figures(context, Listed::Offers, &[]).await.remove(id);
+    let figures = recent::figures(context, ListKind::Offers, &[]).await.remove(id);
     let lift = Box::pin(results::lift_card(context, "offer", id)).await;
     let used_by_card = Box::pin(used_by::card(context, UsedSection::Offers, id)).await;
     let messages = match offer.kind {

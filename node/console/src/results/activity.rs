@@ -1,6 +1,6 @@
 //! Activity across all customers in a period: trends, and tables by day, offer, channel or outcome.
 
-use super::period::day_name;
+use super::period::format_day;
 use super::{label, rate, report_path};
 use crate::chart::{self, Point};
 use crate::formatting::{capitalize, channel, format_decimal, format_number, percent};
@@ -21,7 +21,7 @@ pub(super) fn buckets(days: &[KpiAnswer], [from, to]: [&str; 2], step: i32) -> V
         let in_range = days.iter().filter(|day| range.contains(&day.id));
         let sums = in_range
             .fold([0, 0], |[accepted, offered], day| [accepted + day.accepted, offered + day.offered]);
-        (day_name(&range.start, "%-d %b"), sums)
+        (format_day(&range.start, "%-d %b"), sums)
     };
     starts.map(bucket).collect()
 }
@@ -62,7 +62,7 @@ pub(super) fn columns<'a>(table: Table<'a, KpiAnswer>, context: &'a Visit) -> Ta
 pub(super) fn by_day(context: &Visit, days: &[KpiAnswer]) -> Markup {
     let table = Table::new("days", days)
         .title("By day")
-        .column("Day", |day| Cell::markup(&day.id, html! { (day_name(&day.id, "%a %-d %b")) }))
+        .column("Day", |day| Cell::markup(&day.id, html! { (format_day(&day.id, "%a %-d %b")) }))
         .column("Decisions", |day| Cell::count(day.decisions));
     columns(table, context)
         .column("Opt-outs", |day| Cell::count(day.opt_outs))

@@ -1,6 +1,6 @@
 //! The list of experiments, and each experiment's result on its success metric.
 
-use super::lift::{self, Lift, WRONG_SIZES};
+use super::lift::{self, Lift, SAMPLE_RATIO_WARNING};
 use super::new_experiment::STOP_RULES;
 use super::period::{LIFETIME, Period};
 use super::recent::reports;
@@ -115,7 +115,7 @@ fn breaches(report: &ResultsAnswer) -> Vec<Lift<'_>> {
     let is_guardrail = |comparison: &Lift<'_>| report.guardrails.iter().any(|id| **id == *comparison.metric);
     let lifts = Lift::all(report, &report.groups).into_iter();
     lifts
-        .filter(|comparison| comparison.verdict.word == ResultWord::Worse && is_guardrail(comparison))
+        .filter(|comparison| comparison.verdict.kind == ResultWord::Worse && is_guardrail(comparison))
         .collect()
 }
 
@@ -123,7 +123,7 @@ fn breaches(report: &ResultsAnswer) -> Vec<Lift<'_>> {
 fn conclusion(report: &ResultsAnswer, is_running: bool) -> (String, Tone, Option<&str>) {
     let (lifts, breaches) = (success_metric_lifts(report, &report.groups), breaches(report));
     let with_verdict =
-        |verdict: ResultWord| lifts.iter().filter(move |comparison| comparison.verdict.word == verdict);
+        |verdict: ResultWord| lifts.iter().filter(move |comparison| comparison.verdict.kind == verdict);
     let all_variants_are =
         |verdict: ResultWord| !lifts.is_empty() && with_verdict(verdict).count() + 1 == report.groups.len();
     let better = with_verdict(ResultWord::Better)
@@ -146,8 +146,10 @@ fn conclusion(report: &ResultsAnswer, is_running: bool) -> (String, Tone, Option
 
 /// `GET /console/experiments/id/{id}`
 pub(super) async fn show(context: Visit, id: web::Path<String>) -> Result<HttpResponse, ApiError> {
-    let period =
-        Period { phase: context.query().text("phase").parse().ok(), ..Period::read(&context, LIFETIME) };
+    let period = Period {
+        phase: context.query().text("phase").parse().ok(),
+        ..Period::from_query(&context, LIFETIME)
+    };
     let report = load_report(&context, "experiment", &id, &period).await?;
     let mut experiments = context.formatter.playbook().into_iter().flat_map(|playbook| &playbook.experiments);
     let has_ended =
@@ -225,7 +227,7 @@ fn adopt_button(
 /// The value and note of the "Days still needed" figure.
 fn days_needed(lifts: &[Lift<'_>], is_running: bool, has_winner: bool) -> (String, &'static str) {
     let undecided =
-        Vec::from_iter(lifts.iter().filter(|comparison| comparison.verdict.word == ResultWord::TooEarly));
+        Vec::from_iter(lifts.iter().filter(|comparison| comparison.verdict.kind == ResultWord::TooEarly));
     match undecided.iter().filter_map(|comparison| comparison.days_needed).min() {
         _ if has_winner || undecided.is_empty() && !lifts.is_empty() => ("None".to_owned(), "It is decided"),
         _ if !is_running => ("–".to_owned(), "It no longer runs"),
@@ -240,7 +242,7 @@ fn result_card(context: &Visit, experiment: &Experiment, report: &ResultsAnswer)
     let ((headline, _, winner), breaches) = (conclusion(report, is_running), breaches(report));
     let (lifts, baseline) =
         (success_metric_lifts(report, &report.groups), label(report.against.as_deref().unwrap_or_default()));
-    let bar = |name: String, comparison: &Lift<'_>, value: f64| (name, value, comparison.level(value));
+    let bar = |name: String, comparison: &Lift<'_>, value: f64| (name, value, comparison.format_value(value));
     let first =
         lifts.first().map(|comparison| bar(baseline.clone(), comparison, comparison.value - comparison.lift));
     let bars =
@@ -253,11 +255,11 @@ fn result_card(context: &Visit, experiment: &Experiment, report: &ResultsAnswer)
         (adopt_button(context, experiment, report, winner, ["Use the winner", "primary"]))
     } };
     let body = html! {
-        @if report.groups.iter().any(|group| group.fair == Some(false)) { (ui::notice(Tone::Warn, WRONG_SIZES)) }
+        @if report.groups.iter().any(|group| group.fair == Some(false)) { (ui::notice(Tone::Warn, SAMPLE_RATIO_WARNING)) }
         p.total { strong { (headline) } }
-        @for comparison in lifts.iter().filter(|comparison| comparison.verdict.word != ResultWord::TooEarly) {
+        @for comparison in lifts.iter().filter(|comparison| comparison.verdict.kind != ResultWord::TooEarly) {
             p {
-                (comparison.verdict.badge()) " " (comparison.title) ": " strong { (comparison.difference(comparison.lift)) } " in " bdi { (label(comparison.group)) }
+                (comparison.verdict.badge()) " " (comparison.title) ": " strong { (comparison.format_difference(comparison.lift)) } " in " bdi { (label(comparison.group)) }
                 " against " bdi { (baseline) } "."
             }
         }
@@ -272,7 +274,7 @@ fn result_card(context: &Visit, experiment: &Experiment, report: &ResultsAnswer)
             @if metric_breaches.peek().is_none() { p { (ui::badge("No harm seen", Tone::Good)) " " (label(id)) } }
             @for breach in metric_breaches {
                 p {
-                    (ui::badge("Harmed", Tone::Bad)) " " (breach.title) ": " strong { (breach.difference(breach.lift)) }
+                    (ui::badge("Harmed", Tone::Bad)) " " (breach.title) ": " strong { (breach.format_difference(breach.lift)) }
                     " in " bdi { (label(breach.group)) } "."
                 }
             }
@@ -302,7 +304,7 @@ fn setup_card(context: &Visit, experiment: &Experiment, report: &ResultsAnswer) 
         (ui::facts(&properties))
         @for arm in &experiment.arms {
             h3 { bdi { (label(&arm.id)) } span.quiet { " " (percent(experiment.share_of(&arm.id).unwrap_or(0.0))) } }
-            @for text in tested_text::of_arm(arm).iter().filter(|_| context.may(Right::SeePlaybooks)) {
+            @for text in tested_text::arm_texts(arm).iter().filter(|_| context.may(Right::SeePlaybooks)) {
                 @let channel_id = tested_text::channel(context, text.key, text.channel);
                 (message::entry(channel_id, text.language, &device::show_source(context, channel_id, &to_json(&text.content))))
                 p.small { (tested_text::link(context, text.key)) }

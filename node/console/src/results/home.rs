@@ -1,7 +1,7 @@
 //! Home: the programme's earnings in a calendar period, compared with the previous period.
 
-use super::lift::{self, Verdict, WRONG_SIZES};
-use super::period::{CALENDAR, Period, day_name, days_name, period_name};
+use super::lift::{self, SAMPLE_RATIO_WARNING, Verdict};
+use super::period::{CALENDAR, Period, format_day, format_day_range, period_name};
 use super::{activity, label, money, rate, signed};
 use crate::api_client::ApiError;
 use crate::chart::{self, Point};
@@ -31,11 +31,11 @@ pub(super) async fn show(context: Visit) -> Result<HttpResponse, ApiError> {
     context.require(Right::Report)?;
     let (query, today) = (context.query(), context.formatter.now().date());
     let requested_period = CALENDAR.iter().copied().find(|key| *key == query.text("period"));
-    let mut period = Period::of(requested_period.unwrap_or("this-month"), today);
+    let mut period = Period::from_key(requested_period.unwrap_or("this-month"), today);
     let mut overview = load(&context, &period).await;
     let has_last_month = overview.as_ref().is_ok_and(|overview| has_data(&overview.previous));
     if requested_period.is_none() && today.day() <= LAST_MONTH_DEFAULT_UNTIL_DAY && has_last_month {
-        period = Period::of("last-month", today);
+        period = Period::from_key("last-month", today);
         overview = load(&context, &period).await;
     }
     let is_idle = |overview: &OverviewAnswer| {
@@ -74,7 +74,7 @@ fn has_data(period: &PeriodAnswer) -> bool {
 }
 
 fn period_label(overview: &OverviewAnswer, period: &PeriodAnswer) -> String {
-    if overview.is_running { days_name(&period.from, &period.to) } else { period_name(&period.period) }
+    if overview.is_running { format_day_range(&period.from, &period.to) } else { period_name(&period.period) }
 }
 
 fn net_value(period: &PeriodAnswer) -> Option<&NetValueAnswer> {
@@ -113,7 +113,7 @@ fn dashboard(context: &Visit, overview: &OverviewAnswer, period_key: &str) -> Ma
         div.halves { (activity::trend(&overview.days, [&current.from, &current.to])) (ui::card("Funnel", funnel)) }
         (best_and_worst(context, &overview.offers, period_key))
         @if !overview.months.is_empty() {
-            (lift::folded(context, "months", "Months, with intervals", &months(context, &overview.months)))
+            (lift::collapsible(context, "months", "Months, with intervals", &months(context, &overview.months)))
         }
         p.quiet.small {
             @if overview.counted_until.is_some() { "Counted until " (context.formatter.timestamp(overview.counted_until)) ". " }
@@ -148,12 +148,12 @@ fn headline(context: &Visit, overview: &OverviewAnswer) -> Markup {
                 "It takes a universal control group: customers who get no marketing. The playbook has none."
             }
             (_, None) => "No customers were counted both in and outside the control group in this period.",
-            _ => lift::why_no_net_value(context),
+            _ => lift::no_net_value_reason(context),
         };
         return html! { h2 { "Net incremental value" } p.quiet { (reason) } };
     };
     let point = |month: &ProgrammeAnswer| {
-        let (net, label) = (month.net_value.as_ref()?, day_name(&format!("{}-01", month.period), "%b %Y"));
+        let (net, label) = (month.net_value.as_ref()?, format_day(&format!("{}-01", month.period), "%b %Y"));
         Some(Point { label, value: net.total, interval: Some([net.low, net.high]) })
     };
     let points = Vec::from_iter(overview.months.iter().filter_map(point));
@@ -161,7 +161,7 @@ fn headline(context: &Visit, overview: &OverviewAnswer) -> Markup {
         format!("By month in {}, with 95 % intervals", overview.currency.as_deref().unwrap_or_default());
     let totals = [Some(net.total), net_value(&overview.previous).map(|net| net.total)];
     html! {
-        @if programme.fair == Some(false) { (ui::notice(Tone::Warn, WRONG_SIZES)) }
+        @if programme.fair == Some(false) { (ui::notice(Tone::Warn, SAMPLE_RATIO_WARNING)) }
         h2.unseen { "Against the control group" }
         div.headline {
             div {
@@ -211,7 +211,7 @@ fn tiles(context: &Visit, overview: &OverviewAnswer) -> Markup {
     let customers = |count: f64| format_decimal(count, 0);
     let churn_note = html! { @match (churn, &overview.churn_outcome) {
         (Some(churn), Some(outcome)) => {
-            @let verdict = Verdict { word: churn.verdict, interval: [churn.low, churn.high] };
+            @let verdict = Verdict { kind: churn.verdict, interval: [churn.low, churn.high] };
             div { (label(outcome)) ": " (verdict.status().0.to_lowercase()) }
             div { (compare_with_previous(overview, churned, &customers)) }
             details { summary { "95 % interval" } (customers(churn.low)) " to " (customers(churn.high)) }
@@ -302,7 +302,9 @@ fn summary(context: &Visit, overview: &OverviewAnswer) -> Markup {
     let rows = Vec::from_iter(row(&overview.current).into_iter().zip(row(&overview.previous)));
     let cell = |values: &Option<Vec<f64>>, index: usize| {
         let value = values.as_ref().and_then(|values| values.get(index));
-        value.map_or_else(Cell::none, |value| Cell::number(lift::cents(*value), format_number(*value)))
+        value.map_or_else(Cell::none, |value| {
+            Cell::number(lift::round_to_cents(*value), format_number(*value))
+        })
     };
     let table = Table::new("summary", &rows)
         .title("Summary")

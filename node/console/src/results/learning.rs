@@ -18,9 +18,9 @@ use node_api::learning::{LearnedPriorAnswer, LearningAnswer};
 use node_api::model::{LeftOutTags, ModelCard, ModelGate, ModelsAnswer};
 use node_api::report::{KpisAnswer, ShareAnswer};
 
-/// Bars in the chart of attributes, and attributes that a list names.
+/// The maximum number of bars in the chart of attribute importance.
 const BARS_MAX: usize = 6;
-const NAMED_MAX: usize = 50;
+const LISTED_ATTRIBUTES_MAX: usize = 50;
 
 /// The built-in models: id, title, and what each does.
 #[rustfmt::skip]
@@ -34,35 +34,36 @@ const MODELS: [(&str, &str, &str); 6] = [
 ];
 
 /// `GET /console/reports/learning`
-pub(super) async fn show(visit: Visit) -> Result<HttpResponse, ApiError> {
-    let learning: LearningAnswer = visit.api.get("/v1/learning").await?;
-    let mut models: ModelsAnswer = visit.api.get("/v1/learning/models").await?;
+pub(super) async fn show(context: Visit) -> Result<HttpResponse, ApiError> {
+    let learning: LearningAnswer = context.api.get("/v1/learning").await?;
+    let mut models: ModelsAnswer = context.api.get("/v1/learning/models").await?;
     models.models.sort_by_key(|card| !card.decides);
     let mut items: Vec<&LearnedPriorAnswer> = learning.items.iter().collect();
-    items.sort_by_key(|one| std::cmp::Reverse(one.shown));
-    let days = load_kpis(&visit, &Period::of("last-91-days", visit.formatter.now().date()), "day").await?;
+    items.sort_by_key(|row| std::cmp::Reverse(row.shown));
+    let days =
+        load_kpis(&context, &Period::from_key("last-91-days", context.formatter.now().date()), "day").await?;
     let priors = Table::new("learned", &items)
         .title("Acceptance rate by offer and channel")
         .search("Search offers")
-        .column("Offer", |one| Cell::text(visit.formatter.offer(&one.offer)))
-        .column("Channel", |one| Cell::text(capitalize(&channel(&one.channel))))
-        .column("Impressions", |one| Cell::count(one.shown))
-        .column("Accepted", |one| Cell::count(one.accepted))
-        .column("Expected at first", |one| Cell::percent(one.prior))
-        .column("Learned", |one| Cell::percent(one.learned))
+        .column("Offer", |row| Cell::text(context.formatter.offer(&row.offer)))
+        .column("Channel", |row| Cell::text(capitalize(&channel(&row.channel))))
+        .column("Impressions", |row| Cell::count(row.shown))
+        .column("Accepted", |row| Cell::count(row.accepted))
+        .column("Expected at first", |row| Cell::percent(row.prior))
+        .column("Learned", |row| Cell::percent(row.learned))
         .empty(ui::empty("Nothing learned yet", "Rates are learned from impressions and responses.", ""))
-        .show(&visit);
-    let text = html! {
-        (reports_header(&visit, "Learning"))
-        div.halves { (overview(&visit, &learning)) (curve(&days)) }
-        @for card in &models.models { (model_card(&visit, card)) }
+        .show(&context);
+    let body = html! {
+        (reports_header(&context, "Learning"))
+        div.halves { (overview(&context, &learning)) (weekly_rate_chart(&days)) }
+        @for card in &models.models { (model_card(&context, card)) }
         (priors)
     };
-    Ok(visit.page("Reports: Learning", MenuItem::Reports, &text))
+    Ok(context.page("Reports: Learning", MenuItem::Reports, &body))
 }
 
 /// The acceptance rate of each week that had impressions.
-fn curve(kpis: &KpisAnswer) -> Markup {
+fn weekly_rate_chart(kpis: &KpisAnswer) -> Markup {
     const TITLE: &str = "Acceptance rate by week";
     let point = |(label, [accepted, offered]): (String, [u64; 2])| {
         let share = ShareAnswer::from_counts(accepted, offered)?;
@@ -81,31 +82,31 @@ fn curve(kpis: &KpisAnswer) -> Markup {
     html! { @if !points.is_empty() { (ui::card(TITLE, body)) } }
 }
 
-/// Which model scores offers, and what that has earned.
-fn overview(visit: &Visit, learning: &LearningAnswer) -> Markup {
+/// Shows which model scores offers, and the value that it achieves.
+fn overview(context: &Visit, learning: &LearningAnswer) -> Markup {
     let model = &learning.model;
-    let mut facts = vec![
-        ("Offers are scored by", html! { strong { (title_of(&model.decides)) } }),
+    let mut properties = vec![
+        ("Offers are scored by", html! { strong { (model_title(&model.decides)) } }),
         (
             "Learned from",
             html! { (pluralize(learning.impressions, "impression")) ", " (format_count(learning.accepted)) " accepted" },
         ),
     ];
     if let Some((offer, reward)) = model.best_for_all.as_ref().zip(model.best_for_all_reward) {
-        facts.push(("Value per top offer", html! {
-            (format_decimal(model.reward, 2)) ", against " (format_decimal(reward, 2)) " if everybody got " bdi { (visit.formatter.offer(offer)) }
+        properties.push(("Value per top offer", html! {
+            (format_decimal(model.reward, 2)) ", against " (format_decimal(reward, 2)) " if everybody got " bdi { (context.formatter.offer(offer)) }
         }));
     }
-    let why = model
+    let reason = model
         .why
         .replace("priors and affinities", "the base rates")
         .replace("`interactions`", "the personalised model");
-    facts.insert(1, ("Why", html! { (capitalize(&why)) }));
+    properties.insert(1, ("Why", html! { (capitalize(&reason)) }));
     ui::card(
         "How offers are ranked",
         html! {
             @if !learning.enabled { (ui::notice(Tone::Info, "Learning is off in the playbook.")) }
-            (ui::facts(&facts))
+            (ui::facts(&properties))
             p.quiet.small {
                 "Learned models are tested on responses that they have not seen. One that does worse than a simpler model is taken out of use. "
                 "They never read private attributes, nor those of customers without consent to profiling."
@@ -114,17 +115,19 @@ fn overview(visit: &Visit, learning: &LearningAnswer) -> Markup {
     )
 }
 
-fn title_of(id: &str) -> &str {
+fn model_title(id: &str) -> &str {
     MODELS.iter().find(|model| model.0 == id).map_or(id, |model| model.1)
 }
 
-/// A model that is not in use is folded.
-fn model_card(visit: &Visit, card: &ModelCard) -> Markup {
-    let own = MODELS.iter().find(|model| !card.imported && *model.0 == *card.id);
-    let title = own.map_or_else(|| capitalize(&visit.formatter.tag(&card.id)), |model| model.1.to_owned());
-    // The other sentences of the API are about the model's present state.
-    let does = own.map(|model| model.2).filter(|does| !does.is_empty()).unwrap_or(&card.does);
-    let (status, tone) = match (card.decides, own) {
+/// The card of a model, collapsed if the model is not in use.
+fn model_card(context: &Visit, card: &ModelCard) -> Markup {
+    let built_in = MODELS.iter().find(|model| !card.imported && *model.0 == *card.id);
+    let title =
+        built_in.map_or_else(|| capitalize(&context.formatter.tag(&card.id)), |model| model.1.to_owned());
+    // Without a fixed description, use the API's, which describes the model's current state.
+    let description =
+        built_in.map(|model| model.2).filter(|description| !description.is_empty()).unwrap_or(&card.does);
+    let (status, tone) = match (card.decides, built_in) {
         (true, _) => ("In use", Tone::Good),
         (_, Some(("bayes", ..))) => ("Underlies the others", Tone::Info),
         _ => ("Not in use", Tone::Neutral),
@@ -132,58 +135,58 @@ fn model_card(visit: &Visit, card: &ModelCard) -> Markup {
     html! {
         details.card.model open[card.decides] {
             summary { h2 { bdi { (title) } } " " (ui::badge(status, tone)) }
-            p { (does) }
+            p { (description) }
             p.quiet.small {
                 @if let Some(count) = card.learned_from { "Learned from " (pluralize(count, "example")) ". " }
-                @if card.since.is_some() { "In this form since " (visit.formatter.timestamp(card.since)) ". " }
+                @if card.since.is_some() { "In this form since " (context.formatter.timestamp(card.since)) ". " }
                 @if card.changed_at.is_some() {
-                    "Customers began to respond differently on " (visit.formatter.timestamp(card.changed_at)) ", so older examples count less."
+                    "Customers began to respond differently on " (context.formatter.timestamp(card.changed_at)) ", so older examples count less."
                 }
             }
             div.model-parts {
-                @if let Some(gate) = &card.gate { div { (comparison(gate)) (ranking(card, gate)) } }
-                @if !card.importance.is_empty() { div { (importance(visit, card)) } }
+                @if let Some(check) = &card.gate { div { (comparison(check)) (ranking(card, check)) } }
+                @if !card.importance.is_empty() { div { (importance(context, card)) } }
                 @if !card.calibration.is_empty() { div { (calibration(card)) } }
             }
-            (attributes(visit, card))
+            (attributes(context, card))
         }
     }
 }
 
-fn rival(gate: &ModelGate) -> String {
-    match title_of(&gate.against) {
-        title if *title == *gate.against => title.to_owned(),
+fn champion_name(check: &ModelGate) -> String {
+    match model_title(&check.against) {
+        title if *title == *check.against => title.to_owned(),
         title => format!("the {}", title.to_lowercase()),
     }
 }
 
-fn comparison(gate: &ModelGate) -> Markup {
-    let rival = rival(gate);
-    let (verdict, class) = match &*gate.verdict {
-        "better" => (format!("Better than {rival}"), "good"),
-        "worse" => (format!("Worse than {rival}"), "bad"),
-        _ => (format!("No clear difference from {rival}"), ""),
+fn comparison(check: &ModelGate) -> Markup {
+    let champion = champion_name(check);
+    let (verdict, class) = match &*check.verdict {
+        "better" => (format!("Better than {champion}"), "good"),
+        "worse" => (format!("Worse than {champion}"), "bad"),
+        _ => (format!("No clear difference from {champion}"), ""),
     };
     html! {
         h3 { "Does it help?" }
-        @if let Some([low, high]) = gate.interval {
-            p { strong class=(class) { (verdict) } ", in a test on " (pluralize(gate.judged, "unseen example")) "." }
-            div.scale title=(gate.summary) { "Worse" (chart::interval(gate.gain, [low, high], class)) "Better" }
+        @if let Some([low, high]) = check.interval {
+            p { strong class=(class) { (verdict) } ", in a test on " (pluralize(check.judged, "unseen example")) "." }
+            div.scale title=(check.summary) { "Worse" (chart::interval(check.gain, [low, high], class)) "Better" }
             p.quiet.small {
                 // Log-likelihood means nothing to a marketer; money does.
-                @if gate.unit.starts_with("nats") { "The bar is the 95 % confidence interval." } @else {
-                    (signed(gate.gain, 2)) " " (gate.unit) " (95 % interval: " (signed(low, 2)) " to " (signed(high, 2)) ")."
+                @if check.unit.starts_with("nats") { "The bar is the 95 % confidence interval." } @else {
+                    (signed(check.gain, 2)) " " (check.unit) " (95 % interval: " (signed(low, 2)) " to " (signed(high, 2)) ")."
                 }
             }
-        } @else { p { "Too few responses yet to compare it with " (rival) "." } }
+        } @else { p { "Too few responses yet to compare it with " (champion) "." } }
     }
 }
 
 /// The area under the ROC curve.
-fn ranking(card: &ModelCard, gate: &ModelGate) -> Markup {
+fn ranking(card: &ModelCard, check: &ModelGate) -> Markup {
     let bars = [
         ("This model".to_owned(), card.auc),
-        (capitalize(&rival(gate)), gate.auc_against),
+        (capitalize(&champion_name(check)), check.auc_against),
         ("Guessing".to_owned(), Some(0.5)),
     ];
     let bars = Vec::from_iter(bars.into_iter().filter_map(|(label, auc)| Some((label, auc?, percent(auc?)))));
@@ -196,11 +199,12 @@ fn ranking(card: &ModelCard, gate: &ModelGate) -> Markup {
     }
 }
 
-fn importance(visit: &Visit, card: &ModelCard) -> Markup {
+fn importance(context: &Visit, card: &ModelCard) -> Markup {
     let (first, rest) = card.importance.split_at(BARS_MAX.min(card.importance.len()));
-    let first = first.iter().map(|one| (capitalize(&visit.formatter.tag(&one.tag)), one.share));
+    let first =
+        first.iter().map(|attribute| (capitalize(&context.formatter.tag(&attribute.tag)), attribute.share));
     let rest = (!rest.is_empty())
-        .then(|| (pluralize(rest.len() as u64, "other"), rest.iter().map(|one| one.share).sum()));
+        .then(|| (pluralize(rest.len() as u64, "other"), rest.iter().map(|attribute| attribute.share).sum()));
     html! {
         h3 { "What matters most?" }
         p.quiet.small { "Each attribute's share of the differences that the model finds between customers." }
@@ -228,14 +232,15 @@ fn calibration(card: &ModelCard) -> Markup {
     }
 }
 
-fn attributes(visit: &Visit, card: &ModelCard) -> Markup {
+fn attributes(context: &Visit, card: &ModelCard) -> Markup {
     let names = |tags: &[playbook::Name]| {
         let names =
-            Vec::from_iter(tags.iter().take(NAMED_MAX).map(|tag| visit.formatter.tag(tag))).join(", ");
-        html! { bdi { (names) } @if tags.len() > NAMED_MAX { ", …" } }
+            Vec::from_iter(tags.iter().take(LISTED_ATTRIBUTES_MAX).map(|tag| context.formatter.tag(tag)))
+                .join(", ");
+        html! { bdi { (names) } @if tags.len() > LISTED_ATTRIBUTES_MAX { ", …" } }
     };
     let unused = |group: &LeftOutTags| {
-        let why = match &*group.reason {
+        let label = match &*group.reason {
             "private" => "Not used: private",
             "learn_false" => "Not used: excluded in the playbook",
             "purposes" => "Not used: limited to other purposes",
@@ -244,7 +249,7 @@ fn attributes(visit: &Visit, card: &ModelCard) -> Markup {
             _ => "Not used: explain too little",
         };
         (
-            why,
+            label,
             if group.tags.is_empty() {
                 html! { (pluralize(group.count, "attribute")) }
             } else {
@@ -253,8 +258,8 @@ fn attributes(visit: &Visit, card: &ModelCard) -> Markup {
         )
     };
     let used = (!card.reads.is_empty()).then(|| ("Used", names(&card.reads)));
-    let facts = Vec::from_iter(used.into_iter().chain(card.left_out.iter().map(unused)));
+    let properties = Vec::from_iter(used.into_iter().chain(card.left_out.iter().map(unused)));
     html! {
-        @if !facts.is_empty() { details { summary { "It uses " (pluralize(card.reads.len() as u64, "attribute")) } (ui::facts(&facts)) } }
+        @if !properties.is_empty() { details { summary { "It uses " (pluralize(card.reads.len() as u64, "attribute")) } (ui::facts(&properties)) } }
     }
 }

@@ -22,56 +22,59 @@ use std::cmp::Reverse;
 
 type Body = Result<Markup, ApiError>;
 
-fn page(visit: &Visit, tab: &str, choices: &[&'static str], body: Body) -> Result<HttpResponse, ApiError> {
+fn page(context: &Visit, tab: &str, choices: &[&'static str], body: Body) -> Result<HttpResponse, ApiError> {
     let body = match body {
-        Err(why) if why.is_forbidden() => return Err(why),
-        body => body.unwrap_or_else(|why| error_notice("The report", &why)),
+        Err(error) if error.is_forbidden() => return Err(error),
+        body => body.unwrap_or_else(|error| error_notice("The report", &error)),
     };
-    let picker = Period::read(visit, choices).picker(visit, choices);
-    let body = html! { (reports_header(visit, tab)) (picker) (body) };
-    Ok(visit.page(&format!("Reports: {tab}"), MenuItem::Reports, &body))
+    let picker = Period::from_query(context, choices).picker(context, choices);
+    let body = html! { (reports_header(context, tab)) (picker) (body) };
+    Ok(context.page(&format!("Reports: {tab}"), MenuItem::Reports, &body))
 }
 
 /// `GET /console/reports/offers`
-pub(super) async fn offers(visit: Visit) -> Result<HttpResponse, ApiError> {
+pub(super) async fn offers(context: Visit) -> Result<HttpResponse, ApiError> {
     let body = async {
-        let mut offers = load_kpis(&visit, &Period::read(&visit, RECENT), "offer").await?.items;
+        let mut offers = load_kpis(&context, &Period::from_query(&context, RECENT), "offer").await?.items;
         offers.retain(activity::is_active);
-        offers.sort_by_key(|one| Reverse(one.offered));
-        let query = Period::query(&visit);
+        offers.sort_by_key(|row| Reverse(row.offered));
+        let query = Period::query(&context);
         let name =
-            |one: &KpiAnswer| match visit.formatter.playbook().and_then(|playbook| playbook.offer(&one.id)) {
-                None if one.offered == 0 => Cell::text(label(&one.id)).note("Messages without an offer"),
-                _ => activity::offer_cell(&visit, one, &query),
+            |row: &KpiAnswer| match context.formatter.playbook().and_then(|playbook| playbook.offer(&row.id))
+            {
+                None if row.offered == 0 => Cell::text(label(&row.id)).note("Messages without an offer"),
+                _ => activity::offer_cell(&context, row, &query),
             };
         let table = Table::new("offers", &offers).search("Search offers").column("Offer", name);
-        let table = activity::columns(table, &visit).empty(activity::empty_state()).show(&visit);
-        let use_cases = visit.formatter.playbook().into_iter().flat_map(|playbook| &playbook.use_cases);
-        let use_cases = Vec::from_iter(use_cases.map(|one| (&*one.id, label(&one.id))));
-        Ok(html! { (table) @if !use_cases.is_empty() { (compared(&visit, "use_case", &use_cases).await?) } })
+        let table = activity::columns(table, &context).empty(activity::empty_state()).show(&context);
+        let use_cases = context.formatter.playbook().into_iter().flat_map(|playbook| &playbook.use_cases);
+        let use_cases = Vec::from_iter(use_cases.map(|use_case| (&*use_case.id, label(&use_case.id))));
+        Ok(
+            html! { (table) @if !use_cases.is_empty() { (comparison_table(&context, "use_case", &use_cases).await?) } },
+        )
     };
-    page(&visit, "Offers", RECENT, body.await)
+    page(&context, "Offers", RECENT, body.await)
 }
 
 /// `GET /console/reports/campaigns`: the runs, newest first, and the entries of the calendar.
-pub(super) async fn campaigns(visit: Visit) -> Result<HttpResponse, ApiError> {
+pub(super) async fn campaigns(context: Visit) -> Result<HttpResponse, ApiError> {
     let body = async {
-        let runs: CampaignsAnswer = visit.api.get("/v1/campaigns").await?;
-        let calendar = visit.formatter.playbook().into_iter().flat_map(|playbook| &playbook.calendar);
-        let mut all =
+        let runs: CampaignsAnswer = context.api.get("/v1/campaigns").await?;
+        let calendar = context.formatter.playbook().into_iter().flat_map(|playbook| &playbook.calendar);
+        let mut items =
             Vec::from_iter(runs.campaigns.iter().map(|run| (&*run.run, crate::campaigns::title(run))));
-        all.extend(calendar.map(|entry| (&*entry.id, label(&entry.id))));
-        compared(&visit, "campaign", &all).await
+        items.extend(calendar.map(|entry| (&*entry.id, label(&entry.id))));
+        comparison_table(&context, "campaign", &items).await
     };
-    page(&visit, "Campaigns", RECENT, body.await)
+    page(&context, "Campaigns", RECENT, body.await)
 }
 
 /// `GET /console/reports/journeys`
-pub(super) async fn journeys(visit: Visit) -> Result<HttpResponse, ApiError> {
-    visit.require(Right::Report)?;
-    let journeys = visit.formatter.playbook().into_iter().flat_map(|playbook| playbook.journeys.iter());
-    let all = Vec::from_iter(journeys.map(|one| (&*one.id, label(&one.id))));
-    page(&visit, "Journeys", RECENT, compared(&visit, "journey", &all).await)
+pub(super) async fn journeys(context: Visit) -> Result<HttpResponse, ApiError> {
+    context.require(Right::Report)?;
+    let journeys = context.formatter.playbook().into_iter().flat_map(|playbook| playbook.journeys.iter());
+    let items = Vec::from_iter(journeys.map(|journey| (&*journey.id, label(&journey.id))));
+    page(&context, "Journeys", RECENT, comparison_table(&context, "journey", &items).await)
 }
 
 fn treated_net(groups: &[GroupAnswer]) -> Option<NetValueAnswer> {
@@ -79,17 +82,17 @@ fn treated_net(groups: &[GroupAnswer]) -> Option<NetValueAnswer> {
 }
 
 /// A table of items, given by id and title, that each have a report against a control group.
-async fn compared(visit: &Visit, kind: &str, items: &[(&str, String)]) -> Body {
+async fn comparison_table(context: &Visit, kind: &str, items: &[(&str, String)]) -> Body {
     let ids = Vec::from_iter(items.iter().map(|(id, _)| *id));
-    let reports = reports(visit, kind, &ids, &Period::read(visit, RECENT)).await?;
-    let (query, noun) = (Period::query(visit), label(kind));
+    let reports = reports(context, kind, &ids, &Period::from_query(context, RECENT)).await?;
+    let (query, noun) = (Period::query(context), label(kind));
     let mut rows = Vec::from_iter(items.iter().map(|(id, title)| {
         let report = reports.get(*id);
-        (*id, title, report.map(Figures::of_report), report.and_then(|report| treated_net(&report.groups)))
+        (*id, title, report.map(Figures::from_report), report.and_then(|report| treated_net(&report.groups)))
     }));
     rows.sort_by_key(|row| row.2.is_none());
-    let count = |figures: &Option<Figures>, of: fn(&Figures) -> u64| {
-        figures.as_ref().map(of).map_or_else(Cell::none, Cell::count)
+    let count = |figures: &Option<Figures>, select: fn(&Figures) -> u64| {
+        figures.as_ref().map(select).map_or_else(Cell::none, Cell::count)
     };
     let table = Table::new(kind, &rows)
         .search(&format!("Search {}s", noun.to_lowercase()))
@@ -106,9 +109,9 @@ async fn compared(visit: &Visit, kind: &str, items: &[(&str, String)]) -> Body {
         .column("Customers", |row| count(&row.2, |figures| figures.reached))
         .column("Sent", |row| count(&row.2, |figures| figures.sent))
         .column("Accepted", |row| count(&row.2, |figures| figures.accepted))
-        .column("Cost", |row| Cell::money(&visit.formatter, row.2.as_ref().map(|figures| figures.cost)));
+        .column("Cost", |row| Cell::money(&context.formatter, row.2.as_ref().map(|figures| figures.cost)));
     Ok(html! {
-        (net_columns(table, visit, |row| row.3.as_ref()).empty(activity::empty_state()).show(visit))
+        (net_columns(table, context, |row| row.3.as_ref()).empty(activity::empty_state()).show(context))
         p.quiet.small {
             "Customers first reached in this period, and what came of them since. A comparison with the universal "
             "control group includes all other marketing, so the net values of rows must not be added up."
@@ -118,37 +121,39 @@ async fn compared(visit: &Visit, kind: &str, items: &[(&str, String)]) -> Body {
 }
 
 /// `GET /console/reports/segments` and `/audiences`. An audience is counted by the segment of the same id.
-pub(super) async fn segments(visit: Visit, kind: web::Path<String>) -> Result<HttpResponse, ApiError> {
-    let (tab, of_audiences) = (label(&kind), *kind == "audiences");
+pub(super) async fn segments(context: Visit, kind: web::Path<String>) -> Result<HttpResponse, ApiError> {
+    let (tab, is_audiences_tab) = (label(&kind), *kind == "audiences");
     let body = async {
-        let period = Period::read(&visit, CALENDAR);
+        let period = Period::from_query(&context, CALENDAR);
         let (activity, report) =
-            (load_kpis(&visit, &period, "segment").await?, programme_report(&visit, &period).await?);
-        let declared = visit.formatter.playbook().into_iter().flat_map(|playbook| &playbook.results.segments);
-        let ids = declared.map(|one| &*one.id).filter(|id| is_audience(&visit, id) == of_audiences);
+            (load_kpis(&context, &period, "segment").await?, programme_report(&context, &period).await?);
+        let declared =
+            context.formatter.playbook().into_iter().flat_map(|playbook| &playbook.results.segments);
+        let ids =
+            declared.map(|segment| &*segment.id).filter(|id| is_audience(&context, id) == is_audiences_tab);
         let rows = Vec::from_iter(ids.map(|id| {
-            let figures = activity.items.iter().find(|one| one.id == id).cloned().unwrap_or_default();
+            let figures = activity.items.iter().find(|row| row.id == id).cloned().unwrap_or_default();
             (id, figures, report.as_ref().and_then(|report| treated_net(report.segments.get(id)?)))
         }));
-        let query = Period::query(&visit).replacen('?', "&", 1);
+        let query = Period::query(&context).replacen('?', "&", 1);
         let link = |id: &str| format!("{CONSOLE_PREFIX}/reports?segment={}{query}", encode(id));
-        let hint = match of_audiences {
+        let hint = match is_audiences_tab {
             true => "Open an audience and choose “Track in reports”. It is counted from then on.",
             false => "Segments are declared in the playbook, and counted from then on.",
         };
         let table = Table::new(&kind, &rows)
-            .column(tab.trim_end_matches('s'), |row| Cell::link(segment_name(&visit, row.0), link(row.0)))
+            .column(tab.trim_end_matches('s'), |row| Cell::link(segment_name(&context, row.0), link(row.0)))
             .column("Impressions", |row| Cell::count(row.1.offered))
             .column("Accepted", |row| Cell::count(row.1.accepted))
             .column("Acceptance rate", |row| activity::rate_cell(&row.1))
             .empty(ui::empty(&format!("No {kind} in reports"), hint, ""));
         Ok(html! {
-            (net_columns(table, &visit, |row| row.2.as_ref()).show(&visit))
+            (net_columns(table, &context, |row| row.2.as_ref()).show(&context))
             @if let Some(report) = report.as_ref().filter(|_| !rows.is_empty()) {
                 p.quiet.small { "Net values cover " (programme_days(report)) ". Rows may overlap. " (hint) }
             }
         })
     };
     let body = body.await;
-    page(&visit, &tab, CALENDAR, body)
+    page(&context, &tab, CALENDAR, body)
 }

@@ -1,7 +1,7 @@
 //! A new A/B test: variants of an offer's text in one channel, or of a journey's message, against the current text.
 
 use super::experiments::{is_running, load_all};
-use super::strategy::active;
+use super::strategy::active_playbook;
 use super::tested_text::{self, by_language, translation};
 use super::{label, report_path};
 use crate::api_client::ApiError;
@@ -26,9 +26,9 @@ use playbook::contents::ANY_CHANNEL;
 use playbook::experiments::{Experiment, StopRule};
 use serde_json::{Value as Json, json};
 
-/// With more offers than this, the offer's id is typed.
+/// With more offers than this, a text field for the id replaces the drop-down list.
 const CHOICES_MAX: usize = 1_000;
-/// Beside the current text.
+/// The maximum number of variants, not counting the current text.
 const VARIANTS_MAX: usize = 7;
 pub(super) const STOP_RULES: [(StopRule, &str, &str); 3] = [
     (StopRule::Harmful, "harmful", "When a variant does harm"),
@@ -36,7 +36,7 @@ pub(super) const STOP_RULES: [(StopRule, &str, &str); 3] = [
     (StopRule::Never, "never", "Never"),
 ];
 
-/// The choice of one offer.
+/// A field for choosing one offer.
 pub(super) fn offer_field(playbook: &Playbook, field: Field<'_>) -> Markup {
     if playbook.offers.len() > CHOICES_MAX {
         return field.placeholder("The offer's ID").text();
@@ -46,47 +46,52 @@ pub(super) fn offer_field(playbook: &Playbook, field: Field<'_>) -> Markup {
     field.select([("", "Choose an offer")].into_iter().chain(titles))
 }
 
-/// The text under test, as [`tested_text::editable`] gives it, and the composers of its variants.
-struct Tested {
+/// The text under test, as returned by [`tested_text::editable`], and the composers of its variants.
+struct TextTest {
     current: Json,
-    /// By the number in the names of their fields, which stays when another variant is removed.
+    /// Keyed by the number in their field names, which does not change when another variant is removed.
     variants: Vec<(u32, TranslatedMessage)>,
 }
 
-impl Tested {
-    /// `copied`: the arms whose texts the variants start with.
-    async fn open(visit: &Visit, form: &mut Form, copied: &[Json]) -> Result<Option<Tested>, ApiError> {
-        let playbook = active(visit)?;
-        let Some(current) = tested_text::editable(visit, playbook, form).await? else { return Ok(None) };
-        let [key, named] = ["offer", "channel"].map(|name| form.text(name).to_owned());
-        let kept = form.all("variant").into_iter().filter(|number| *number != form.text("remove"));
-        let mut numbers = Vec::from_iter(kept.filter_map(|number| number.parse::<u32>().ok()));
-        numbers.extend((1..).take(copied.len()));
+impl TextTest {
+    /// The variants are initialised with the texts of `source_arms`.
+    async fn open(
+        context: &Visit,
+        form: &mut Form,
+        source_arms: &[Json],
+    ) -> Result<Option<TextTest>, ApiError> {
+        let playbook = active_playbook(context)?;
+        let Some(current) = tested_text::editable(context, playbook, form).await? else { return Ok(None) };
+        let [key, content_channel] = ["offer", "channel"].map(|name| form.text(name).to_owned());
+        let remaining = form.all("variant").into_iter().filter(|number| *number != form.text("remove"));
+        let mut numbers = Vec::from_iter(remaining.filter_map(|number| number.parse::<u32>().ok()));
+        numbers.extend((1..).take(source_arms.len()));
         if form.text("do") == "add" || numbers.is_empty() {
             numbers.push(numbers.last().map_or(1, |last| last.saturating_add(1)));
         }
         let mut variants = Vec::new();
-        for (at, number) in numbers.into_iter().take(VARIANTS_MAX).enumerate() {
-            let mut start = current.clone();
-            for (language, content) in copied.get(at).into_iter().flat_map(by_language) {
-                if let Some(text) = content[&key].get(&named) {
-                    translation(&mut start, language)["content"] = text.clone();
+        for (index, number) in numbers.into_iter().take(VARIANTS_MAX).enumerate() {
+            let mut initial = current.clone();
+            for (language, content) in source_arms.get(index).into_iter().flat_map(by_language) {
+                if let Some(text) = content[&key].get(&content_channel) {
+                    translation(&mut initial, language)["content"] = text.clone();
                 }
             }
-            let (channel, name) = (tested_text::channel(visit, &key, &named), format!("v{number}."));
+            let (channel, name) =
+                (tested_text::channel(context, &key, &content_channel), format!("v{number}."));
             variants.push((
                 number,
-                TranslatedMessage::new(playbook, &start, channel, Location::Single(&name), form),
+                TranslatedMessage::new(playbook, &initial, channel, Location::Single(&name), form),
             ));
         }
-        Ok(Some(Tested { current, variants }))
+        Ok(Some(TextTest { current, variants }))
     }
 
     /// An arm with those texts of a variant that differ from the current ones.
     fn arm(&self, form: &Form, texts: &TranslatedMessage) -> Json {
-        let (mut own, mut arm) = (self.current.clone(), json!({}));
-        texts.apply(form, &mut own);
-        for ((language, content), (_, current)) in by_language(&own).zip(by_language(&self.current)) {
+        let (mut edited, mut arm) = (self.current.clone(), json!({}));
+        texts.apply(form, &mut edited);
+        for ((language, content), (_, current)) in by_language(&edited).zip(by_language(&self.current)) {
             if content != current && !content.is_null() {
                 translation(&mut arm, language)["content"] =
                     json!({form.text("offer"): {form.text("channel"): content}});
@@ -95,129 +100,131 @@ impl Tested {
         arm
     }
 
-    async fn preview(&self, visit: &Visit, form: &Form) -> Markup {
-        let chosen = self.variants.iter().find(|(number, _)| number.to_string() == form.text("previewed"));
-        let mut arm = self.arm(form, &chosen.unwrap_or(&self.variants[0]).1);
+    async fn preview(&self, context: &Visit, form: &Form) -> Markup {
+        let selected = self.variants.iter().find(|(number, _)| number.to_string() == form.text("previewed"));
+        let mut arm = self.arm(form, &selected.unwrap_or(&self.variants[0]).1);
         (arm["id"], arm["share"]) = (json!("variant"), json!(0.5));
         let experiment = json!({"salt": "preview", "arms": [{"id": "current", "share": 0.5}, arm]});
-        let question = MessagePreview {
+        let request = MessagePreview {
             offer: form.text("offer").into(),
             channel: Some(form.text("channel"))
-                .filter(|by| *by != ANY_CHANNEL && !by.contains(':'))
+                .filter(|channel_id| *channel_id != ANY_CHANNEL && !channel_id.contains(':'))
                 .map(Into::into),
             arm: Some("preview/variant".into()),
             edits: working_draft::with_edits(
-                visit,
+                context,
                 &[ItemEdit::replace("experiments", "preview", experiment)],
             ),
             ..MessagePreview::default()
         };
-        let messages = Box::pin(message::panel(visit, Some(form), question)).await;
+        let messages = Box::pin(message::panel(context, Some(form), request)).await;
         html! { div #preview-panel { (messages) } }
     }
 }
 
 /// `GET /console/experiments/new`: the choice of a text, the form for `offer` and `channel`, or a copy of `from`.
-pub(super) async fn show(visit: Visit) -> Result<HttpResponse, ApiError> {
-    visit.require(Right::Draft)?;
-    let (playbook, query) = (active(&visit)?, visit.query());
+pub(super) async fn show(context: Visit) -> Result<HttpResponse, ApiError> {
+    context.require(Right::Draft)?;
+    let (playbook, query) = (active_playbook(&context)?, context.query());
     let mut form = Form::from_pairs(&[("kpi", "accepted"), ("share", "100"), ("stop", "harmful")]);
     ["offer", "channel"].into_iter().for_each(|name| form.set(name, query.text(name)));
     let mut arms = Vec::new();
-    if let Some(source) = playbook.experiments.iter().find(|one| *one.id == *query.text("from")) {
-        copy(source, &mut form);
-        let item = change::item(&visit, None, "experiments", &source.id).await?;
+    if let Some(source) = playbook.experiments.iter().find(|experiment| *experiment.id == *query.text("from"))
+    {
+        prefill_from(source, &mut form);
+        let item = change::item(&context, None, "experiments", &source.id).await?;
         let has_texts =
             |arm: &&Json| by_language(arm).any(|(_, content)| !content[form.text("offer")].is_null());
         arms.extend(item["arms"].as_array().into_iter().flatten().filter(has_texts).cloned());
     }
-    match Tested::open(&visit, &mut form, &arms).await? {
-        Some(tested) => page(&visit, &form, &tested).await,
-        None => Ok(choice_page(&visit, playbook, &form)),
+    match TextTest::open(&context, &mut form, &arms).await? {
+        Some(text_test) => page(&context, &form, &text_test).await,
+        None => Ok(choice_page(&context, playbook, &form)),
     }
 }
 
 /// Fills in the form from an experiment and the first text that it tests.
-fn copy(source: &Experiment, form: &mut Form) {
+fn prefill_from(source: &Experiment, form: &mut Form) {
     form.set("name", format!("{} copy", label(&source.id)));
     form.set("hypothesis", source.hypothesis.as_deref().unwrap_or_default());
     form.set("kpi", source.kpi.as_deref().unwrap_or("accepted"));
     source.guardrails.iter().for_each(|id| form.add("guardrails", id));
-    if let Some(text) = source.arms.iter().flat_map(tested_text::of_arm).next() {
+    if let Some(text) = source.arms.iter().flat_map(tested_text::arm_texts).next() {
         form.set("offer", text.key);
         form.set("channel", text.channel);
     }
 }
 
 /// `POST /console/experiments/new`
-pub(super) async fn submit(visit: Visit, payload: web::Payload) -> Result<HttpResponse, ApiError> {
-    visit.require(Right::Draft)?;
-    let (playbook, mut form) = (active(&visit)?, visit.read_form(payload).await?);
-    let Some(tested) = Tested::open(&visit, &mut form, &[]).await? else {
-        return Ok(choice_page(&visit, playbook, &form));
+pub(super) async fn submit(context: Visit, payload: web::Payload) -> Result<HttpResponse, ApiError> {
+    context.require(Right::Draft)?;
+    let (playbook, mut form) = (active_playbook(&context)?, context.read_form(payload).await?);
+    let Some(text_test) = TextTest::open(&context, &mut form, &[]).await? else {
+        return Ok(choice_page(&context, playbook, &form));
     };
     if form.has("fragment") {
-        return Ok(visit.answer(&tested.preview(&visit, &form).await));
+        return Ok(context.answer(&text_test.preview(&context, &form).await));
     }
     if !change::is_submitted(&form) {
-        return page(&visit, &form, &tested).await;
+        return page(&context, &form, &text_test).await;
     }
     if !form.has("new_id") {
         // Holdouts are reported as experiments, so they share the ids.
-        let taken = playbook.experiments.iter().map(|one| &*one.id);
-        let taken = Vec::from_iter(taken.chain(playbook.holdouts.iter().map(|one| &*one.id)));
+        let taken = playbook.experiments.iter().map(|experiment| &*experiment.id);
+        let taken = Vec::from_iter(taken.chain(playbook.holdouts.iter().map(|holdout| &*holdout.id)));
         // The review page sends the id back, so that a second click on Publish starts no second experiment.
         form.set("new_id", form::unique_slug(form.text("name"), |id| taken.contains(&id)));
     }
     let (id, summary) = (form.text("new_id"), format!("Start the experiment {}", form.required("name")));
-    let edits = vec![ItemEdit::create("experiments", id, item(&form, &tested, id))];
+    let edits = vec![ItemEdit::create("experiments", id, build_item(&form, &text_test, id))];
     if form.is_valid() {
         match change::submit(
-            &visit,
+            &context,
             &form,
             Change { summary, edits, success_path: report_path("experiment", id) },
         )
         .await?
         {
             Ok(response) => return Ok(response),
-            Err(rejected) => {
-                let variants = tested
+            Err(rejection) => {
+                let variants = text_test
                     .variants
                     .iter()
                     .zip(1..)
-                    .map(|((_, texts), at)| (format!("arms.{at}"), texts.original().main_field()));
+                    .map(|((_, texts), index)| (format!("arms.{index}"), texts.original().main_field()));
                 for (path, field) in variants.chain([("until".to_owned(), "until")]) {
-                    rejected
+                    rejection
                         .error_at(&format!("experiments.{id}.{path}"))
                         .into_iter()
-                        .for_each(|it| form.fail(field, it));
+                        .for_each(|message| form.fail(field, message));
                 }
                 if form.is_valid() {
-                    form.add_api_error(rejected.error(), &[]);
+                    form.add_api_error(rejection.error(), &[]);
                 }
             }
         }
     }
-    page(&visit, &form, &tested).await
+    page(&context, &form, &text_test).await
 }
 
-/// The experiment as the form has it. Records the errors of fields.
-fn item(form: &Form, tested: &Tested, id: &str) -> Json {
-    let (count, share) = (tested.variants.len(), form.number("share").unwrap_or(100.0));
+/// Builds the experiment from the form's values. Records field errors in the form.
+fn build_item(form: &Form, text_test: &TextTest, id: &str) -> Json {
+    let (count, share) = (text_test.variants.len(), form.number("share").unwrap_or(100.0));
     if share <= 0.0 || share > 100.0 {
         form.fail("share", "Enter a share above 0 and up to 100.");
     }
-    let each = BUCKETS / (count as u64 + 1);
-    let part = |buckets: u64| buckets as f64 / BUCKETS as f64;
-    let mut arms = vec![json!({"id": "current-text", "share": part(BUCKETS - each * count as u64)})];
+    let buckets_per_arm = BUCKETS / (count as u64 + 1);
+    let to_share = |buckets: u64| buckets as f64 / BUCKETS as f64;
+    let mut arms =
+        vec![json!({"id": "current-text", "share": to_share(BUCKETS - buckets_per_arm * count as u64)})];
     let mut seen = vec![json!({})];
-    for ((_, texts), at) in tested.variants.iter().zip(1..) {
-        let mut arm = tested.arm(form, texts);
+    for ((_, texts), index) in text_test.variants.iter().zip(1..) {
+        let mut arm = text_test.arm(form, texts);
         if seen.contains(&arm) {
             form.fail(texts.original().main_field(), "Change this variant: it is the same as a text above.");
         }
         seen.push(arm.clone());
-        (arm["id"], arm["share"]) = (json!(format!("variant-{at}")), json!(part(each)));
+        (arm["id"], arm["share"]) = (json!(format!("variant-{index}")), json!(to_share(buckets_per_arm)));
         arms.push(arm);
     }
     let mut item = json!({"salt": id, "share": share / 100.0, "kpi": form.text("kpi"), "arms": arms});
@@ -234,13 +241,13 @@ fn header() -> Header {
     Header::new("New experiment").back("Experiments", &format!("{CONSOLE_PREFIX}/experiments"))
 }
 
-fn choice_page(visit: &Visit, playbook: &Playbook, form: &Form) -> HttpResponse {
+fn choice_page(context: &Visit, playbook: &Playbook, form: &Form) -> HttpResponse {
     if form.has("offer") && playbook.offer(form.text("offer")).is_none() {
         form.fail("offer", "There is no offer with this ID. Copy it from the offer's page.");
     } else if form.has("offer") && form.has("channel") {
         form.fail("channel", "The offer has no text for this channel. Choose another channel.");
     }
-    let channels = playbook.channels.iter().filter(|(_, one)| !one.orders_only).map(|(id, _)| &**id);
+    let channels = playbook.channels.iter().filter(|(_, config)| !config.orders_only).map(|(id, _)| &**id);
     let channels =
         channels.map(|id| (id, capitalize(&channel(id)))).chain([(ANY_CHANNEL, "Other channels".to_owned())]);
     let fields = html! {
@@ -257,30 +264,32 @@ fn choice_page(visit: &Visit, playbook: &Playbook, form: &Form) -> HttpResponse 
             div.actions { button.primary { "Continue" } }
         }
     };
-    visit.form_page("New experiment", MenuItem::Experiments, &body, form)
+    context.form_page("New experiment", MenuItem::Experiments, &body, form)
 }
 
-async fn page(visit: &Visit, form: &Form, tested: &Tested) -> Result<HttpResponse, ApiError> {
-    let outcomes = active(visit)?.results.outcomes.iter().map(|one| &*one.id);
+async fn page(context: &Visit, form: &Form, text_test: &TextTest) -> Result<HttpResponse, ApiError> {
+    let outcomes = active_playbook(context)?.results.outcomes.iter().map(|outcome| &*outcome.id);
     let metrics = ["accepted", "clicked"].into_iter().chain(outcomes).map(|id| (id, label(id)));
-    let mut running = load_all(visit).await?;
-    running.retain(|(one, report)| is_running(visit, one, report.as_ref()));
-    let takes_all = running.iter().any(|(one, _)| one.ramp_buckets >= BUCKETS && one.segment.is_none());
-    let names = Vec::from_iter(running.iter().map(|(one, _)| label(&one.id))).join(", ");
-    let others = html! {
+    let mut running = load_all(context).await?;
+    running.retain(|(experiment, report)| is_running(context, experiment, report.as_ref()));
+    let enrols_all_customers = running
+        .iter()
+        .any(|(experiment, _)| experiment.ramp_buckets >= BUCKETS && experiment.segment.is_none());
+    let names = Vec::from_iter(running.iter().map(|(experiment, _)| label(&experiment.id))).join(", ");
+    let running_notice = html! {
         "A customer takes part in one experiment at a time, and running ones come first: " bdi { (names) } ". "
-        @if takes_all { strong { "They take all customers, so this one gets nobody until you stop them." } }
+        @if enrols_all_customers { strong { "They take all customers, so this one gets nobody until you stop them." } }
     };
-    let count = tested.variants.len();
-    let by = tested_text::channel(visit, form.text("offer"), form.text("channel"));
+    let count = text_test.variants.len();
+    let channel_id = tested_text::channel(context, form.text("offer"), form.text("channel"));
     let variants = html! {
-        details { summary { "Current text" } (device::show_source(visit, by, &tested.current["content"])) }
-        @for ((number, texts), at) in tested.variants.iter().zip(1_usize..) {
+        details { summary { "Current text" } (device::show_source(context, channel_id, &text_test.current["content"])) }
+        @for ((number, texts), ordinal) in text_test.variants.iter().zip(1_usize..) {
             fieldset.variant data-variant=(number) {
-                legend { "Variant " (at) }
+                legend { "Variant " (ordinal) }
                 input type="hidden" name="variant" value=(number);
                 (texts.show(form))
-                @if count > 1 { button.small name="remove" value=(number) formnovalidate { "Remove variant " (at) } }
+                @if count > 1 { button.small name="remove" value=(number) formnovalidate { "Remove variant " (ordinal) } }
             }
         }
         @if count < VARIANTS_MAX { p { button name="do" value="add" formnovalidate { "Add variant" } } }
@@ -292,29 +301,33 @@ async fn page(visit: &Visit, form: &Form, tested: &Tested) -> Result<HttpRespons
         (form.field("kpi", "Success metric").select(metrics.clone()))
         (form.field("guardrails", "Guardrails").hint("A variant that makes one of these worse can't win.").checkboxes(metrics))
         (form.field("stop", "Stop automatically").hint("Harm is a worse success metric or guardrail.")
-            .select(STOP_RULES.map(|(_, word, title)| (word, title))))
+            .select(STOP_RULES.map(|(_, key, title)| (key, title))))
         div.fields {
             (form.field("share", "Customers taking part").unit("%").number())
             (form.field("until", "Last day").input("date"))
         }
     };
-    let about = html! { (tested_text::link(visit, form.text("offer"))) ", " (channel(by)) };
-    let messages = tested.preview(visit, form).await;
-    let choices = tested.variants.iter().zip(1..).map(|((number, _), at)| (number, format!("Variant {at}")));
+    let description = html! { (tested_text::link(context, form.text("offer"))) ", " (channel(channel_id)) };
+    let messages = text_test.preview(context, form).await;
+    let choices = text_test
+        .variants
+        .iter()
+        .zip(1..)
+        .map(|((number, _), ordinal)| (number, format!("Variant {ordinal}")));
     let preview = html! { @if count > 1 { (form.field("previewed", "Show").select(choices)) } (messages) };
-    let own = if active(visit)?.offer(form.text("offer")).is_some() {
+    let extra_placeholders = if active_playbook(context)?.offer(form.text("offer")).is_some() {
         &placeholders::OFFER_PLACEHOLDERS[..]
     } else {
         &[]
     };
-    let picker = placeholders::picker(visit, active(visit)?, own);
+    let picker = placeholders::picker(context, active_playbook(context)?, extra_placeholders);
     let review = html! { button.primary name="do" value="review" { "Review" } };
     let body = html! {
         form method="post" action={ (CONSOLE_PREFIX) "/experiments/new" } {
-            (header().about(about).actions(&review))
-            (visit.form_fields()) (change::base_field(visit, Some(form))) (form.errors())
+            (header().about(description).actions(&review))
+            (context.form_fields()) (change::base_field(context, Some(form))) (form.errors())
             @for name in ["offer", "channel"] { input type="hidden" name=(name) value=(form.text(name)); }
-            @if !running.is_empty() { (ui::notice(if takes_all { Tone::Warn } else { Tone::Info }, others)) }
+            @if !running.is_empty() { (ui::notice(if enrols_all_customers { Tone::Warn } else { Tone::Info }, running_notice)) }
             div.columns {
                 div { (ui::card("Texts", variants)) (ui::card("What to find out", measure)) }
                 div.sticky { (ui::card("Preview", preview)) }
@@ -323,5 +336,5 @@ async fn page(visit: &Visit, form: &Form, tested: &Tested) -> Result<HttpRespons
         }
         (picker)
     };
-    Ok(visit.form_page("New experiment", MenuItem::Experiments, &body, form))
+    Ok(context.form_page("New experiment", MenuItem::Experiments, &body, form))
 }

@@ -6,7 +6,7 @@ use jiff::civil::{Date, date};
 use maud::{Markup, html};
 use node_api::url::encode;
 
-/// The whole programme is counted by these alone.
+/// Calendar periods, the only ones for which the whole programme is counted.
 pub(super) const CALENDAR: &[&str] =
     &["this-month", "last-month", "this-quarter", "last-quarter", "this-year"];
 pub(super) const RECENT: &[&str] =
@@ -27,24 +27,24 @@ pub(super) struct Period {
 }
 
 impl Period {
-    /// What the reader has chosen, or else the first choice.
-    pub fn read(visit: &Visit, choices: &[&'static str]) -> Period {
-        let query = visit.query();
+    /// The period in the query string, or else the first of `choices`.
+    pub fn from_query(context: &Visit, choices: &[&'static str]) -> Period {
+        let query = context.query();
         let [from, to] = ["from", "to"].map(|name| query.has(name).then(|| query.text(name).to_owned()));
         if from.is_some() || to.is_some() {
             return Period { from, to, ..Period::default() };
         }
         let key = choices.iter().copied().find(|key| *key == query.text("period"));
-        Period::of(key.unwrap_or(choices[0]), visit.formatter.now().date())
+        Period::from_key(key.unwrap_or(choices[0]), context.formatter.now().date())
     }
 
-    pub fn of(key: &'static str, today: Date) -> Period {
-        let words: Vec<&str> = key.split('-').collect();
-        let (first, last, calendar) = match words[..] {
+    pub fn from_key(key: &'static str, today: Date) -> Period {
+        let parts: Vec<&str> = key.split('-').collect();
+        let (first, last, calendar) = match parts[..] {
             [_, days, "days"] => {
                 (today.saturating_sub((days.parse().unwrap_or(1_i32) - 1).days()), today, None)
             }
-            [which, unit @ ("month" | "quarter" | "year")] => {
+            [qualifier, unit @ ("month" | "quarter" | "year")] => {
                 let months: i8 = if unit == "month" {
                     1
                 } else if unit == "quarter" {
@@ -52,10 +52,12 @@ impl Period {
                 } else {
                     12
                 };
-                let begun = date(today.year(), (today.month() - 1) / months * months + 1, 1);
-                let (first, last) = match which {
-                    "last" => (begun.saturating_sub(months.months()), begun.saturating_sub(1.day())),
-                    _ => (begun, today),
+                let current_start = date(today.year(), (today.month() - 1) / months * months + 1, 1);
+                let (first, last) = match qualifier {
+                    "last" => {
+                        (current_start.saturating_sub(months.months()), current_start.saturating_sub(1.day()))
+                    }
+                    _ => (current_start, today),
                 };
                 let name = match months {
                     1 => first.strftime("%Y-%m").to_string(),
@@ -69,17 +71,18 @@ impl Period {
         Period { key, from: Some(first.to_string()), to: Some(last.to_string()), calendar, phase: None }
     }
 
-    /// The reader's choice as a query, for links to other reports.
-    pub fn query(visit: &Visit) -> String {
-        let query = visit.query();
-        let chosen = ["period", "from", "to"].into_iter().filter(|name| query.has(name));
-        let pairs = Vec::from_iter(chosen.map(|name| format!("{name}={}", encode(query.text(name)))));
+    /// The selected period as a query string, for links to other reports.
+    pub fn query(context: &Visit) -> String {
+        let query = context.query();
+        let selected_params = ["period", "from", "to"].into_iter().filter(|name| query.has(name));
+        let pairs =
+            Vec::from_iter(selected_params.map(|name| format!("{name}={}", encode(query.text(name)))));
         if pairs.is_empty() { String::new() } else { format!("?{}", pairs.join("&")) }
     }
 
-    /// A link for each choice, followed by `more`.
-    pub fn links(&self, visit: &Visit, choices: &[&str], more: &Markup) -> Markup {
-        let query = visit.query();
+    /// A link for each choice, followed by `trailing`.
+    pub fn links(&self, context: &Visit, choices: &[&str], trailing: &Markup) -> Markup {
+        let query = context.query();
         html! {
             nav.periods aria-label="Period" {
                 @for key in choices {
@@ -87,14 +90,14 @@ impl Period {
                     a href={ "?period=" (key) (segment.unwrap_or_default()) @if let Some(phase) = self.phase { "&phase=" (phase) } }
                         aria-current=[(*key == self.key).then_some("true")] { (super::label(key)) }
                 }
-                (more)
+                (trailing)
             }
         }
     }
 
     /// The links, and a form for custom dates.
-    pub fn picker(&self, visit: &Visit, choices: &[&str]) -> Markup {
-        let query = visit.query();
+    pub fn picker(&self, context: &Visit, choices: &[&str]) -> Markup {
+        let query = context.query();
         let custom = html! {
             details open[self.key.is_empty()] {
                 summary { "Custom dates" }
@@ -107,33 +110,35 @@ impl Period {
                 }
             }
         };
-        self.links(visit, choices, &custom)
+        self.links(context, choices, &custom)
     }
 }
 
-/// `March 2026`, `Q1 2026` or `2026`, of the API's name.
+/// Formats the API's name of a period as `March 2026`, `Q1 2026` or `2026`.
 pub(super) fn period_name(period: &str) -> String {
     match period.split_once("-Q") {
         Some((year, quarter)) => format!("Q{quarter} {year}"),
-        None => format!("{period}-01").parse().map_or_else(|_| period.to_owned(), |day| show(day, "%B %Y")),
+        None => {
+            format!("{period}-01").parse().map_or_else(|_| period.to_owned(), |day| format_date(day, "%B %Y"))
+        }
     }
 }
 
 /// `1 Mar to 27 Mar 2026`
-pub(super) fn days_name(from: &str, to: &str) -> String {
+pub(super) fn format_day_range(from: &str, to: &str) -> String {
     if from == to {
-        return day_name(to, "%-d %b %Y");
+        return format_day(to, "%-d %b %Y");
     }
-    let first = if from.get(..4) == to.get(..4) { "%-d %b" } else { "%-d %b %Y" };
-    format!("{} to {}", day_name(from, first), day_name(to, "%-d %b %Y"))
+    let from_format = if from.get(..4) == to.get(..4) { "%-d %b" } else { "%-d %b %Y" };
+    format!("{} to {}", format_day(from, from_format), format_day(to, "%-d %b %Y"))
 }
 
-/// A day of the API in another format.
-pub(super) fn day_name(day: &str, format: &str) -> String {
-    day.parse().map_or_else(|_| day.to_owned(), |day| show(day, format))
+/// Reformats an ISO date from the API.
+pub(super) fn format_day(day: &str, format: &str) -> String {
+    day.parse().map_or_else(|_| day.to_owned(), |day| format_date(day, format))
 }
 
-fn show(day: Date, format: &str) -> String {
+fn format_date(day: Date, format: &str) -> String {
     day.strftime(format).to_string()
 }
 
@@ -151,7 +156,7 @@ mod tests {
             ("last-30-days", "2025-12-11 2026-01-09 "),
             ("all-time", "  "),
         ] {
-            let Period { from, to, calendar, .. } = Period::of(key, date(2026, 1, 9));
+            let Period { from, to, calendar, .. } = Period::from_key(key, date(2026, 1, 9));
             assert_eq!([from, to, calendar].map(Option::unwrap_or_default).join(" "), expected, "{key}");
         }
         assert_eq!(["2026-03", "2026-Q1", "2026"].map(period_name), ["March 2026", "Q1 2026", "2026"]);

@@ -1,4 +1,4 @@
-//! The figures that lists show beside each item: of a campaign since its start, and of anything else in the last 30 days.
+//! The figures that lists show beside each item. They cover a campaign's whole lifetime, and the last 30 days for anything else.
 
 use super::period::Period;
 use super::{load_kpis, load_report};
@@ -10,12 +10,12 @@ use node_api::campaign::CampaignAnswer;
 use node_api::report::{GroupAnswer, KpiAnswer, ResultsAnswer};
 use std::collections::BTreeMap;
 
-/// Reports that one page reads, at most, and at once.
+/// The maximum number of reports that one page loads.
 pub(super) const REPORTS_MAX: usize = 100;
-const REPORTS_AT_ONCE: usize = 16;
+const REPORT_CONCURRENCY: usize = 16;
 
 #[derive(Clone, Copy, Debug)]
-pub enum Listed {
+pub enum ListKind {
     Offers,
     Journeys,
     Audiences,
@@ -33,88 +33,89 @@ pub struct Figures {
 }
 
 impl Figures {
-    pub(super) fn of_report(report: &ResultsAnswer) -> Self {
+    pub(super) fn from_report(report: &ResultsAnswer) -> Self {
         Figures {
-            reached: treated(report).map(|group| group.customers).sum(),
-            sent: events(report, "sent"),
-            accepted: events(report, "accepted"),
+            reached: treated_groups(report).map(|group| group.customers).sum(),
+            sent: event_count(report, "sent"),
+            accepted: event_count(report, "accepted"),
             rate: None,
             cost: report.groups.iter().fold(0.0, |cost, group| cost + group.cost),
         }
     }
 }
 
-/// The figures of each run that has evaluated somebody. Only its report has those of a legacy run.
-pub async fn of_runs(visit: &Visit, runs: &[CampaignAnswer]) -> BTreeMap<String, Figures> {
+/// The figures of each run that has evaluated a customer. A legacy run's figures exist only in its report.
+pub async fn run_figures(context: &Visit, runs: &[CampaignAnswer]) -> BTreeMap<String, Figures> {
     let legacy = Vec::from_iter(runs.iter().filter(|run| run.legacy).map(|run| &*run.run));
-    let reports = reports(visit, "campaign", &legacy, &Period::default()).await.unwrap_or_default();
-    let own = |CampaignAnswer { counts, messages, .. }: &CampaignAnswer| Figures {
+    let reports = reports(context, "campaign", &legacy, &Period::default()).await.unwrap_or_default();
+    let from_counts = |CampaignAnswer { counts, messages, .. }: &CampaignAnswer| Figures {
         reached: counts.delivered + counts.deferred + counts.entered,
         sent: messages.sent,
         accepted: messages.accepted,
         rate: messages.acceptance_rate().map(|share| share.rate),
         cost: messages.cost,
     };
-    let figures = |run: &CampaignAnswer| reports.get(&run.run).map_or_else(|| own(run), Figures::of_report);
+    let figures =
+        |run: &CampaignAnswer| reports.get(&run.run).map_or_else(|| from_counts(run), Figures::from_report);
     runs.iter().filter(|run| run.counts.asked > 0).map(|run| (run.run.clone(), figures(run))).collect()
 }
 
-/// The figures by id. An id is missing if nothing is known of it, or if the reader may not read reports. Journeys
-/// are read one by one, so only the first hundred `ids`; the other lists need none.
-pub async fn figures(visit: &Visit, listed: Listed, ids: &[&str]) -> BTreeMap<String, Figures> {
-    let period = Period::of("last-30-days", visit.formatter.now().date());
-    let word = match listed {
-        Listed::Offers => "offer",
-        Listed::Audiences => "segment",
-        Listed::Journeys => "journey",
+/// The figures by id. An id is missing if it has no data, or if the user may not read reports. Journeys are loaded one by one, so only the
+/// first hundred `ids` are; the other lists ignore `ids`.
+pub async fn figures(context: &Visit, list_kind: ListKind, ids: &[&str]) -> BTreeMap<String, Figures> {
+    let period = Period::from_key("last-30-days", context.formatter.now().date());
+    let kind = match list_kind {
+        ListKind::Offers => "offer",
+        ListKind::Audiences => "segment",
+        ListKind::Journeys => "journey",
     };
-    if matches!(listed, Listed::Journeys) {
-        let reports = reports(visit, word, ids, &period).await.unwrap_or_default();
-        return reports.into_iter().map(|(id, report)| (id, Figures::of_report(&report))).collect();
+    if matches!(list_kind, ListKind::Journeys) {
+        let reports = reports(context, kind, ids, &period).await.unwrap_or_default();
+        return reports.into_iter().map(|(id, report)| (id, Figures::from_report(&report))).collect();
     }
-    let items = load_kpis(visit, &period, word).await.map(|kpis| kpis.items).unwrap_or_default();
-    let of = |one: KpiAnswer| {
-        let rate = (one.offered > 0).then_some(one.acceptance_rate.rate);
+    let items = load_kpis(context, &period, kind).await.map(|kpis| kpis.items).unwrap_or_default();
+    let to_figures = |row: KpiAnswer| {
+        let rate = (row.offered > 0).then_some(row.acceptance_rate.rate);
         (
-            one.id,
+            row.id,
             Figures {
-                reached: one.offered,
-                sent: one.sent,
-                accepted: one.accepted,
+                reached: row.offered,
+                sent: row.sent,
+                accepted: row.accepted,
                 rate,
-                cost: one.cost.unwrap_or(0.0),
+                cost: row.cost.unwrap_or(0.0),
             },
         )
     };
-    items.into_iter().map(of).collect()
+    items.into_iter().map(to_figures).collect()
 }
 
-/// The reports of the first ids, without those of which nothing was counted.
+/// Loads the reports of the first `REPORTS_MAX` ids, omitting empty ones.
 pub(super) async fn reports(
-    visit: &Visit,
+    context: &Visit,
     kind: &str,
     ids: &[&str],
     period: &Period,
 ) -> Result<BTreeMap<String, ResultsAnswer>, ApiError> {
-    let calls = ids.iter().take(REPORTS_MAX).map(|id| load_report(visit, kind, id, period));
-    let answers: Vec<_> = stream::iter(calls).buffer_unordered(REPORTS_AT_ONCE).collect().await;
-    let is_known = |answer: &Result<ResultsAnswer, ApiError>| match answer {
+    let calls = ids.iter().take(REPORTS_MAX).map(|id| load_report(context, kind, id, period));
+    let responses: Vec<_> = stream::iter(calls).buffer_unordered(REPORT_CONCURRENCY).collect().await;
+    let should_keep = |response: &Result<ResultsAnswer, ApiError>| match response {
         Ok(report) => !report.groups.is_empty(),
-        Err(refusal) => refusal.status != 404,
+        Err(error) => error.status != 404,
     };
-    answers
+    responses
         .into_iter()
-        .filter(is_known)
-        .map(|answer| answer.map(|report| (report.id.clone(), report)))
+        .filter(should_keep)
+        .map(|response| response.map(|report| (report.id.clone(), report)))
         .collect()
 }
 
 /// How often a stage or a response occurred. A merge can move a customer's messages into a control group, so all groups count.
-pub(super) fn events(report: &ResultsAnswer, what: &str) -> u64 {
-    report.groups.iter().filter_map(|group| group.responses.get(what)).map(|one| one.events).sum()
+pub(super) fn event_count(report: &ResultsAnswer, status: &str) -> u64 {
+    report.groups.iter().filter_map(|group| group.responses.get(status)).map(|outcome| outcome.events).sum()
 }
 
-/// The groups that are no control group.
-pub(super) fn treated(report: &ResultsAnswer) -> impl Iterator<Item = &GroupAnswer> {
+/// All groups except control groups.
+pub(super) fn treated_groups(report: &ResultsAnswer) -> impl Iterator<Item = &GroupAnswer> {
     report.groups.iter().filter(|group| group.id == OPTIMISED || UNCOMPARED.contains(&group.id.as_str()))
 }

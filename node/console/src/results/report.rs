@@ -1,7 +1,7 @@
 //! The report of the whole programme, and that of one offer, campaign, journey or use case.
 
 use super::lift::{self, Lift};
-use super::period::{CALENDAR, LIFETIME, Period, days_name};
+use super::period::{CALENDAR, LIFETIME, Period, format_day_range};
 use super::{activity, label, load_kpis, load_report, reports_header};
 use crate::api_client::ApiError;
 use crate::audience;
@@ -21,23 +21,23 @@ use node_web::access::rights::Right;
 use node_web::page_session::CONSOLE_PREFIX;
 
 /// `GET /console/reports`
-pub(super) async fn programme(visit: Visit) -> Result<HttpResponse, ApiError> {
-    visit.require(Right::Report)?;
-    let (query, period) = (visit.query(), Period::read(&visit, CALENDAR));
+pub(super) async fn programme(context: Visit) -> Result<HttpResponse, ApiError> {
+    context.require(Right::Report)?;
+    let (query, period) = (context.query(), Period::from_query(&context, CALENDAR));
     let segment = Some(query.text("segment")).filter(|id| !id.is_empty());
-    let by = if segment.is_some() { "segment" } else { "channel" };
-    let (report, days, parts) = join3(
-        programme_report(&visit, &period),
-        load_kpis(&visit, &period, "day"),
-        load_kpis(&visit, &period, by),
+    let group_by = if segment.is_some() { "segment" } else { "channel" };
+    let (report, days, breakdown) = join3(
+        programme_report(&context, &period),
+        load_kpis(&context, &period, "day"),
+        load_kpis(&context, &period, group_by),
     )
     .await;
-    let declared = visit.formatter.playbook().into_iter().flat_map(|playbook| &playbook.results.segments);
+    let declared = context.formatter.playbook().into_iter().flat_map(|playbook| &playbook.results.segments);
     let mut choices = vec![(String::new(), "All customers".to_owned())];
-    choices.extend(declared.map(|one| (one.id.to_string(), segment_name(&visit, &one.id))));
+    choices.extend(declared.map(|segment| (segment.id.to_string(), segment_name(&context, &segment.id))));
     let body = html! {
-        (reports_header(&visit, "Programme"))
-        (period.picker(&visit, CALENDAR))
+        (reports_header(&context, "Programme"))
+        (period.picker(&context, CALENDAR))
         @if choices.len() > 1 {
             form.report-filters data-auto {
                 @for name in ["period", "from", "to"] {
@@ -47,63 +47,63 @@ pub(super) async fn programme(visit: Visit) -> Result<HttpResponse, ApiError> {
                 button.no-js { "Show" }
             }
         }
-        @match (report, days, parts) {
-            (Err(why), ..) | (_, Err(why), _) | (.., Err(why)) => { (error_notice("The report", &why)) }
-            (Ok(report), Ok(days), Ok(parts)) => {
-                @if let Some(report) = &report { (programme_effect(&visit, report, segment)) }
+        @match (report, days, breakdown) {
+            (Err(error), ..) | (_, Err(error), _) | (.., Err(error)) => { (error_notice("The report", &error)) }
+            (Ok(report), Ok(days), Ok(breakdown)) => {
+                @if let Some(report) = &report { (programme_effect(&context, report, segment)) }
                 @if let Some(segment) = segment {
-                    @let rows = Vec::from_iter(parts.items.into_iter().filter(|one| one.id == segment));
-                    @let name = segment_name(&visit, segment);
+                    @let rows = Vec::from_iter(breakdown.items.into_iter().filter(|row| row.id == segment));
+                    @let name = segment_name(&context, segment);
                     @let table = Table::new("activity", &rows).column("Activity", |_| Cell::text(&name));
-                    (activity::columns(table, &visit).empty(activity::empty_state()).show(&visit))
-                    @for row in &rows { (activity::outcomes(&visit, row)) }
+                    (activity::columns(table, &context).empty(activity::empty_state()).show(&context))
+                    @for row in &rows { (activity::outcomes(&context, row)) }
                 } @else {
-                    (activity::drifts(&visit, &days))
-                    (activity::outcomes(&visit, &days.total))
-                    (activity::by_channel(&visit, parts.items))
+                    (activity::drifts(&context, &days))
+                    (activity::outcomes(&context, &days.total))
+                    (activity::by_channel(&context, breakdown.items))
                     @if !days.items.is_empty() { (activity::trend(&days.items, [&days.from, &days.to])) }
-                    (activity::by_day(&visit, &days.items))
+                    (activity::by_day(&context, &days.items))
                 }
             }
         }
     };
-    Ok(visit.page("Reports", MenuItem::Reports, &body))
+    Ok(context.page("Reports", MenuItem::Reports, &body))
 }
 
 /// The report of the universal holdout, if there is one.
 pub(super) async fn programme_report(
-    visit: &Visit,
+    context: &Visit,
     period: &Period,
 ) -> Result<Option<ResultsAnswer>, ApiError> {
-    let mut holdouts = visit.formatter.playbook().into_iter().flat_map(|playbook| &playbook.holdouts);
+    let mut holdouts = context.formatter.playbook().into_iter().flat_map(|playbook| &playbook.holdouts);
     let Some(holdout) = holdouts.find(|holdout| holdout.matches.is_none()) else { return Ok(None) };
-    load_report(visit, "experiment", &holdout.id, period).await.map(Some)
+    load_report(context, "experiment", &holdout.id, period).await.map(Some)
 }
 
 /// The days of the programme's report: a whole calendar period, whichever days were requested.
 pub(super) fn programme_days(report: &ResultsAnswer) -> String {
     let days = report.from.as_deref().zip(report.to.as_deref());
-    days.map_or_else(|| "all time".to_owned(), |(from, to)| days_name(from, to))
+    days.map_or_else(|| "all time".to_owned(), |(from, to)| format_day_range(from, to))
 }
 
-fn programme_effect(visit: &Visit, report: &ResultsAnswer, segment: Option<&str>) -> Markup {
+fn programme_effect(context: &Visit, report: &ResultsAnswer, segment: Option<&str>) -> Markup {
     let groups =
         segment.map_or(&report.groups[..], |id| report.segments.get(id).map_or(&[][..], |groups| groups));
-    let who = segment.map_or_else(|| "All customers".to_owned(), |id| segment_name(visit, id));
-    let title = format!("{who} against the control group, {}", programme_days(report));
+    let subject = segment.map_or_else(|| "All customers".to_owned(), |id| segment_name(context, id));
+    let title = format!("{subject} against the control group, {}", programme_days(report));
     html! {
         (caveats(report))
-        (ui::card(&title, lift::effect(visit, report, groups)))
-        (lift::table(visit, &Lift::all(report, groups), None))
+        (ui::card(&title, lift::effect(context, report, groups)))
+        (lift::table(context, &Lift::all(report, groups), None))
     }
 }
 
-pub(super) fn segment_name(visit: &Visit, id: &str) -> String {
-    if is_audience(visit, id) { audience::title(visit, id) } else { label(id) }
+pub(super) fn segment_name(context: &Visit, id: &str) -> String {
+    if is_audience(context, id) { audience::title(context, id) } else { label(id) }
 }
 
-pub(super) fn is_audience(visit: &Visit, id: &str) -> bool {
-    visit.formatter.playbook().is_some_and(|playbook| playbook.audiences.contains_key(id))
+pub(super) fn is_audience(context: &Visit, id: &str) -> bool {
+    context.formatter.playbook().is_some_and(|playbook| playbook.audiences.contains_key(id))
 }
 
 #[derive(serde::Deserialize)]
@@ -113,55 +113,55 @@ pub(super) struct ReportPath {
 }
 
 /// `GET /console/reports/{kind}s/id/{id}`
-pub(super) async fn show(visit: Visit, path: web::Path<ReportPath>) -> Result<HttpResponse, ApiError> {
-    let (kind, id, period) = (path.kind.replace('-', "_"), &path.id, Period::read(&visit, LIFETIME));
+pub(super) async fn show(context: Visit, path: web::Path<ReportPath>) -> Result<HttpResponse, ApiError> {
+    let (kind, id, period) = (path.kind.replace('-', "_"), &path.id, Period::from_query(&context, LIFETIME));
     let (title, tab) = match kind.as_str() {
-        "offer" => (visit.formatter.offer(id), "offers"),
+        "offer" => (context.formatter.offer(id), "offers"),
         "campaign" => {
-            let run = visit.api.get::<CampaignAnswer>(&format!("/v1/campaigns/{}", encode(id))).await;
+            let run = context.api.get::<CampaignAnswer>(&format!("/v1/campaigns/{}", encode(id))).await;
             (run.map_or_else(|_| label(id), |run| crate::campaigns::title(&run)), "campaigns")
         }
         "journey" => (label(id), "journeys"),
         _ => (label(id), "offers"),
     };
-    let report = match load_report(&visit, &kind, id, &period).await {
+    let report = match load_report(&context, &kind, id, &period).await {
         // A run has no report until it reaches somebody.
-        Err(why) if why.status == 404 && (kind == "campaign" || period.key != "all-time") => None,
-        Err(why) if why.status != 400 => return Err(why),
+        Err(error) if error.status == 404 && (kind == "campaign" || period.key != "all-time") => None,
+        Err(error) if error.status != 400 => return Err(error),
         report => Some(report),
     };
-    let about = format!(
+    let description = format!(
         "Report of the {}. Customers count on the day on which it first reached them.",
         humanize(&kind)
     );
     let body = html! {
-        (Header::new(&title).back("Reports", &format!("{CONSOLE_PREFIX}/reports/{tab}")).about(about))
-        (period.picker(&visit, LIFETIME))
+        (Header::new(&title).back("Reports", &format!("{CONSOLE_PREFIX}/reports/{tab}")).about(description))
+        (period.picker(&context, LIFETIME))
         @match &report {
-            Some(Err(why)) => { (error_notice("The report", why)) }
+            Some(Err(error)) => { (error_notice("The report", error)) }
             Some(Ok(report)) if !report.groups.is_empty() => {
                 (caveats(report))
-                (ui::card("Against the control group", lift::effect(&visit, report, &report.groups)))
-                (lift::table(&visit, &Lift::all(report, &report.groups), None))
-                (ui::card("Funnel", lift::funnel_of(report)))
-                (groups(&visit, report, "Group"))
-                (by_segment(&visit, report))
-                p.quiet.small { "Counted until " (visit.formatter.timestamp(report.counted_until)) "." }
+                (ui::card("Against the control group", lift::effect(&context, report, &report.groups)))
+                (lift::table(&context, &Lift::all(report, &report.groups), None))
+                (ui::card("Funnel", lift::funnel(report)))
+                (groups(&context, report, "Group"))
+                (by_segment(&context, report))
+                p.quiet.small { "Counted until " (context.formatter.timestamp(report.counted_until)) "." }
             }
             _ => { (ui::card("", activity::empty_state())) }
         }
     };
-    Ok(visit.page(&title, MenuItem::Reports, &body))
+    Ok(context.page(&title, MenuItem::Reports, &body))
 }
 
-/// What limits the whole report.
+/// Warnings that apply to the whole report.
 pub(super) fn caveats(report: &ResultsAnswer) -> Markup {
-    let is_caveat = |text: &&String| ["Some ", "It leads "].iter().any(|start| text.starts_with(start));
+    let is_caveat = |text: &&String| ["Some ", "It leads "].iter().any(|prefix| text.starts_with(prefix));
     html! { @for text in report.told.iter().filter(is_caveat) { (ui::notice(Tone::Warn, text)) } }
 }
 
 /// The groups of a report, or the variants of an experiment.
-pub(super) fn groups(visit: &Visit, report: &ResultsAnswer, noun: &str) -> Markup {
+pub(super) fn groups(context: &Visit, report: &ResultsAnswer, noun: &str) -> Markup {
     let name = |group: &GroupAnswer| match group.id.as_str() {
         id if report.measure.is_some() => Cell::text(label(id)),
         OPTIMISED => Cell::text("With marketing").note("Compared with the control group"),
@@ -179,23 +179,23 @@ pub(super) fn groups(visit: &Visit, report: &ResultsAnswer, noun: &str) -> Marku
         .column("Clicked", |group| Cell::count(group.clicked))
         .column("Accepted", |group| Cell::count(group.accepted))
         .column(&value, |group| Cell::number(group.value, format_number(group.value)))
-        .column("Cost", |group| Cell::money(&visit.formatter, group.cost))
-        .show(visit)
+        .column("Cost", |group| Cell::money(&context.formatter, group.cost))
+        .show(context)
 }
 
-fn by_segment(visit: &Visit, report: &ResultsAnswer) -> Markup {
+fn by_segment(context: &Visit, report: &ResultsAnswer) -> Markup {
     let segments = report.segments.iter();
     let rows = Vec::from_iter(
-        segments.filter_map(|(id, groups)| Some((id, groups.iter().find(|one| one.id == OPTIMISED)?))),
+        segments.filter_map(|(id, groups)| Some((id, groups.iter().find(|group| group.id == OPTIMISED)?))),
     );
     if rows.is_empty() {
         return html! {};
     }
     let table = Table::new("segments", &rows)
         .title("By segment and audience")
-        .column("Segment", |(id, _)| Cell::text(segment_name(visit, id)))
+        .column("Segment", |(id, _)| Cell::text(segment_name(context, id)))
         .column("Customers", |(_, group)| Cell::count(group.customers))
         .column("Accepted", |(_, group)| Cell::count(group.accepted));
-    let table = lift::net_columns(table, visit, |(_, group)| group.net_value.as_ref()).show(visit);
-    lift::folded(visit, "segments", "Segments and audiences, with intervals", &table)
+    let table = lift::net_columns(table, context, |(_, group)| group.net_value.as_ref()).show(context);
+    lift::collapsible(context, "segments", "Segments and audiences, with intervals", &table)
 }

@@ -25,13 +25,13 @@ use std::cmp::Reverse;
 use std::collections::BTreeMap;
 
 pub(super) const PATH: &str = "/console/settings/strategy";
-/// Groups, and offers, whose levers are listed.
+/// The maximum number of groups, and of offers, whose levers are listed.
 const LEVERS_MAX: usize = 24;
 const OBJECTIVES: [(&str, &str); 2] =
     [("acceptance", "Expected value"), ("incremental", "Incremental value")];
 
-/// What one field of the form changes.
-pub(super) enum Setting<'a> {
+/// The change that one field of the form makes.
+pub(super) enum StrategyChange<'a> {
     Kpi(&'a str),
     Objective(&'a str),
     /// A group or an offer, and its lever before and after.
@@ -39,26 +39,28 @@ pub(super) enum Setting<'a> {
     Offer(&'a str, [f64; 2]),
 }
 
-impl Setting<'_> {
-    pub fn describe(&self, visit: &Visit) -> String {
-        let lever = |name: String, both: &[f64; 2]| {
-            let [old, new] = both.map(|it| signed(it, usize::from(it.fract() != 0.0)));
+impl StrategyChange<'_> {
+    pub fn describe(&self, context: &Visit) -> String {
+        let lever = |name: String, before_after: &[f64; 2]| {
+            let [old, new] = before_after.map(|percent| signed(percent, usize::from(percent.fract() != 0.0)));
             format!("Lever of {name} from {old}\u{a0}% to {new}\u{a0}%")
         };
         match self {
-            Setting::Kpi(kpi) => format!("Switch the KPI to {}", label(kpi)),
-            Setting::Objective("incremental") => "Rank by incremental value".to_owned(),
-            Setting::Objective(_) => "Rank by expected value".to_owned(),
-            Setting::Group(group, both) => lever(format!("the group {}", label(group)), both),
-            Setting::Offer(offer, both) => lever(visit.formatter.offer(offer), both),
+            StrategyChange::Kpi(kpi) => format!("Switch the KPI to {}", label(kpi)),
+            StrategyChange::Objective("incremental") => "Rank by incremental value".to_owned(),
+            StrategyChange::Objective(_) => "Rank by expected value".to_owned(),
+            StrategyChange::Group(group, before_after) => {
+                lever(format!("the group {}", label(group)), before_after)
+            }
+            StrategyChange::Offer(offer, before_after) => lever(context.formatter.offer(offer), before_after),
         }
     }
 }
 
-pub(super) fn active(visit: &Visit) -> Result<&Playbook, ApiError> {
-    visit.require(Right::SeePlaybooks)?;
+pub(super) fn active_playbook(context: &Visit) -> Result<&Playbook, ApiError> {
+    context.require(Right::SeePlaybooks)?;
     let detail = "no playbook is active yet, so there is no strategy to show";
-    visit.formatter.playbook().ok_or_else(|| Problem::not_found("no_playbook", detail).into())
+    context.formatter.playbook().ok_or_else(|| Problem::not_found("no_playbook", detail).into())
 }
 
 fn objective(playbook: &Playbook) -> &'static str {
@@ -77,7 +79,7 @@ fn group_levers(playbook: &Playbook) -> BTreeMap<&str, f64> {
 }
 
 /// The fields that differ from the active playbook. Records their errors.
-pub(super) fn changes<'a>(playbook: &Playbook, form: &'a Form) -> Vec<(&'a str, Setting<'a>)> {
+pub(super) fn changes<'a>(playbook: &Playbook, form: &'a Form) -> Vec<(&'a str, StrategyChange<'a>)> {
     let groups = group_levers(playbook);
     let lever = |name: &str, old: f64| {
         let new = form.number(name).unwrap_or_default();
@@ -88,10 +90,12 @@ pub(super) fn changes<'a>(playbook: &Playbook, form: &'a Form) -> Vec<(&'a str, 
     };
     let read = |(name, value): &'a (String, String)| {
         let setting = match name.split_once('.').unwrap_or((name, "")) {
-            ("kpi", "") if *value != *playbook.kpi => Setting::Kpi(value),
-            ("objective", "") if value != objective(playbook) => Setting::Objective(value),
-            ("group", id) => Setting::Group(id, lever(name, groups.get(id).copied().unwrap_or_default())?),
-            ("offer", id) => Setting::Offer(id, lever(name, playbook.offer(id)?.lever)?),
+            ("kpi", "") if *value != *playbook.kpi => StrategyChange::Kpi(value),
+            ("objective", "") if value != objective(playbook) => StrategyChange::Objective(value),
+            ("group", id) => {
+                StrategyChange::Group(id, lever(name, groups.get(id).copied().unwrap_or_default())?)
+            }
+            ("offer", id) => StrategyChange::Offer(id, lever(name, playbook.offer(id)?.lever)?),
             _ => return None,
         };
         Some((name.as_str(), setting))
@@ -100,30 +104,30 @@ pub(super) fn changes<'a>(playbook: &Playbook, form: &'a Form) -> Vec<(&'a str, 
 }
 
 async fn edits(
-    visit: &Visit,
+    context: &Visit,
     form: &Form,
-    changes: &[(&str, Setting<'_>)],
+    changes: &[(&str, StrategyChange<'_>)],
 ) -> Result<Vec<ItemEdit>, ApiError> {
     let mut items = BTreeMap::<(&str, &str), Json>::new();
     for (_, setting) in changes.iter().take(LEVERS_MAX * 3) {
         let key @ (section, id) = match setting {
-            Setting::Kpi(_) => ("kpi", "kpi"),
-            Setting::Objective(_) => ("learning", "learning"),
-            Setting::Group(..) => ("context_weights", "context_weights"),
-            Setting::Offer(id, _) => ("offers", *id),
+            StrategyChange::Kpi(_) => ("kpi", "kpi"),
+            StrategyChange::Objective(_) => ("learning", "learning"),
+            StrategyChange::Group(..) => ("context_weights", "context_weights"),
+            StrategyChange::Offer(id, _) => ("offers", *id),
         };
         let mut item = match items.remove(&key) {
             Some(item) => item,
-            None => match change::item(visit, Some(form), section, id).await {
-                Err(why) if &*why.problem.code == "not_found" && section != "offers" => json!({}),
-                found => found?,
+            None => match change::item(context, Some(form), section, id).await {
+                Err(error) if &*error.problem.code == "not_found" && section != "offers" => json!({}),
+                result => result?,
             },
         };
         match setting {
-            Setting::Kpi(kpi) => item["active"] = json!(kpi),
-            Setting::Objective(objective) => item["objective"] = json!(objective),
-            Setting::Offer(_, [_, lever]) => item["lever"] = json!(lever),
-            Setting::Group(group, [old, new]) => {
+            StrategyChange::Kpi(kpi) => item["active"] = json!(kpi),
+            StrategyChange::Objective(objective) => item["objective"] = json!(objective),
+            StrategyChange::Offer(_, [_, lever]) => item["lever"] = json!(lever),
+            StrategyChange::Group(group, [old, new]) => {
                 item["entries"] = add_weight(&item["entries"], group, new - old);
             }
         }
@@ -132,69 +136,72 @@ async fn edits(
     Ok(items.into_iter().map(|((section, id), item)| ItemEdit::replace(section, id, item)).collect())
 }
 
-/// Weights add up and may stand in several files, so the difference is applied to one of them.
-fn add_weight(weights: &Json, group: &str, more: f64) -> Json {
+/// Weights add up and may be spread over several files, so `delta` is applied to just one of them.
+fn add_weight(weights: &Json, group: &str, delta: f64) -> Json {
     let mut weights = weights.as_array().cloned().unwrap_or_default();
-    let is_lever = |it: &Json| {
-        it["group"] == group
-            && plain_text(&it["when"]) == "true"
-            && it["family"].is_null()
-            && it["offer"].is_null()
+    let is_lever = |weight: &Json| {
+        weight["group"] == group
+            && plain_text(&weight["when"]) == "true"
+            && weight["family"].is_null()
+            && weight["offer"].is_null()
     };
-    let at = weights.iter().position(is_lever).unwrap_or_else(|| {
+    let index = weights.iter().position(is_lever).unwrap_or_else(|| {
         weights.push(json!({"when": true, "group": group}));
         weights.len() - 1
     });
-    let weight = ((weights[at]["weight"].as_f64().unwrap_or_default() + more) * 1e6).round() / 1e6;
-    weights[at]["weight"] = weight.into();
+    let weight = ((weights[index]["weight"].as_f64().unwrap_or_default() + delta) * 1e6).round() / 1e6;
+    weights[index]["weight"] = weight.into();
     if weight == 0.0 {
-        weights.remove(at);
+        weights.remove(index);
     }
     weights.into()
 }
 
 /// `GET /console/settings/strategy`. The query holds the changes of a what-if.
-pub(super) async fn show(visit: Visit) -> Result<HttpResponse, ApiError> {
-    page(&visit, visit.query())
+pub(super) async fn show(context: Visit) -> Result<HttpResponse, ApiError> {
+    page(&context, context.query())
 }
 
 /// `POST /console/settings/strategy`
-pub(super) async fn submit(visit: Visit, payload: web::Payload) -> Result<HttpResponse, ApiError> {
-    visit.require(Right::Draft)?;
-    let (playbook, mut form) = (active(&visit)?, visit.read_form(payload).await?);
+pub(super) async fn submit(context: Visit, payload: web::Payload) -> Result<HttpResponse, ApiError> {
+    context.require(Right::Draft)?;
+    let (playbook, mut form) = (active_playbook(&context)?, context.read_form(payload).await?);
     add_lever(playbook, &mut form);
     let (changes, is_what_if) = (changes(playbook, &form), form.text("do") == "what-if");
     if changes.is_empty() && form.is_valid() && form.text("do") == "publish" {
-        // A second click.
+        // Publish was clicked twice, and the change is already active.
         return Ok(redirect_to(PATH));
     }
     if !form.is_valid() || !is_what_if && !change::is_submitted(&form) {
-        return page(&visit, form);
+        return page(&context, form);
     }
-    let edits = edits(&visit, &form, &changes).await?;
+    let edits = edits(&context, &form, &changes).await?;
     let fields = [("objective", "objective"), ("KPI", "kpi")];
     if edits.is_empty() {
         form.fail("", "Change the KPI, the objective or a lever first.");
     } else if is_what_if {
-        let edits = working_draft::with_edits(&visit, &edits);
-        match visit.api.post::<WhatIfAnswer>("/v1/what-ifs", &WhatIfRequest { edits }).await {
-            Ok(begun) => {
+        let edits = working_draft::with_edits(&context, &edits);
+        match context.api.post::<WhatIfAnswer>("/v1/what-ifs", &WhatIfRequest { edits }).await {
+            Ok(started) => {
                 let query = Vec::from_iter(changes.iter().map(|(name, _)| (*name, form.text(name))));
-                return Ok(redirect_to(&with_query(&format!("{PATH}/what-if/{}", begun.what_if), &query)));
+                return Ok(redirect_to(&with_query(&format!("{PATH}/what-if/{}", started.what_if), &query)));
             }
-            Err(why) => form.add_api_error(&why, &fields),
+            Err(error) => form.add_api_error(&error, &fields),
         }
     } else {
-        let summary = Vec::from_iter(changes.iter().map(|(_, one)| one.describe(&visit))).join("; ");
-        match change::submit(&visit, &form, Change { summary, edits, success_path: PATH.to_owned() }).await? {
+        let summary =
+            Vec::from_iter(changes.iter().map(|(_, setting)| setting.describe(&context))).join("; ");
+        match change::submit(&context, &form, Change { summary, edits, success_path: PATH.to_owned() })
+            .await?
+        {
             Ok(response) => return Ok(response),
-            Err(rejected) => form.add_api_error(rejected.error(), &fields),
+            Err(rejection) => form.add_api_error(rejection.error(), &fields),
         }
     }
-    page(&visit, form)
+    page(&context, form)
 }
 
-/// Turns the row for another offer into a field of that offer.
+/// Turns the "Another offer" row into a lever field for the chosen offer.
 fn add_lever(playbook: &Playbook, form: &mut Form) {
     let (id, lever) = (form.text("new_offer").to_owned(), form.text("new_lever").to_owned());
     if id.is_empty() && lever.is_empty() {
@@ -210,8 +217,8 @@ fn add_lever(playbook: &Playbook, form: &mut Form) {
     }
 }
 
-fn page(visit: &Visit, mut form: Form) -> Result<HttpResponse, ApiError> {
-    let playbook = active(visit)?;
+fn page(context: &Visit, mut form: Form) -> Result<HttpResponse, ApiError> {
+    let playbook = active_playbook(context)?;
     let (levers, mut sizes) = (group_levers(playbook), BTreeMap::<&str, u64>::new());
     for offer in playbook.offers.iter().filter(|offer| !offer.group.is_empty()) {
         *sizes.entry(&offer.group).or_default() += 1;
@@ -229,7 +236,10 @@ fn page(visit: &Visit, mut form: Form) -> Result<HttpResponse, ApiError> {
     ];
     current.extend(groups.iter().map(|(id, _)| (format!("group.{id}"), number(levers.get(id)))));
     current.extend(
-        offers.clone().take(LEVERS_MAX).map(|it| (format!("offer.{}", it.id), number(Some(&it.lever)))),
+        offers
+            .clone()
+            .take(LEVERS_MAX)
+            .map(|offer| (format!("offer.{}", offer.id), number(Some(&offer.lever)))),
     );
     for (name, value) in current {
         if form.raw(&name).is_none() {
@@ -239,7 +249,9 @@ fn page(visit: &Visit, mut form: Form) -> Result<HttpResponse, ApiError> {
     let unlisted = offers.count().saturating_sub(LEVERS_MAX) as u64;
     let kpis = playbook.kpis.iter().map(|(id, count)| match playbook.offers.len().saturating_sub(*count) {
         0 => (id, label(id)),
-        without => (id, format!("{} (no value for {})", label(id), pluralize(without as u64, "offer"))),
+        missing_count => {
+            (id, format!("{} (no value for {})", label(id), pluralize(missing_count as u64, "offer")))
+        }
     });
     let goal = html! {
         (form.field("kpi", "KPI").hint("Offers are ranked by their value in this KPI.").radios(kpis))
@@ -247,7 +259,7 @@ fn page(visit: &Visit, mut form: Form) -> Result<HttpResponse, ApiError> {
             "Expected value is propensity times value. Incremental value is what a contact adds to the outcomes, \
              less its cost; it takes effect once its model has enough data.",
         ).radios(OBJECTIVES))
-        @if visit.may(Right::Report) { p { a href="/console/reports/learning" { "See what the models have learned" } } }
+        @if context.may(Right::Report) { p { a href="/console/reports/learning" { "See what the models have learned" } } }
     };
     let levers = html! {
         p.hint { "A lever raises or lowers the priority: 20 makes an offer count 1.2 times, and -50 half." }
@@ -259,7 +271,7 @@ fn page(visit: &Visit, mut form: Form) -> Result<HttpResponse, ApiError> {
         }
         h3 { "Offers" }
         div.fields.levers { @for (name, _) in form.pairs() { @if let Some(id) = name.strip_prefix("offer.") {
-            (form.field(name, &visit.formatter.offer(id)).unit("%").placeholder("0").number())
+            (form.field(name, &context.formatter.offer(id)).unit("%").placeholder("0").number())
         } } }
         @if unlisted > 0 { p.hint { (format_count(unlisted)) " more have a lever. Choose one below to change it." } }
         div.with-button {
@@ -268,7 +280,7 @@ fn page(visit: &Visit, mut form: Form) -> Result<HttpResponse, ApiError> {
             button name="do" value="edit" { "Add lever" }
         }
     };
-    let may_edit = visit.may(Right::Draft);
+    let may_edit = context.may(Right::Draft);
     let actions = html! { @if may_edit {
         button.primary name="do" value="what-if" { "See what would change" }
         button name="do" value="review" { "Review" }
@@ -277,12 +289,12 @@ fn page(visit: &Visit, mut form: Form) -> Result<HttpResponse, ApiError> {
     let body = html! {
         form method="post" action=(PATH) {
             (header.about("What decides which eligible offer comes first.").actions(&actions))
-            (visit.form_fields()) (change::base_field(visit, Some(&form))) (form.errors())
+            (context.form_fields()) (change::base_field(context, Some(&form))) (form.errors())
             fieldset.strategy disabled[!may_edit] { (ui::card("Goal", goal)) (ui::card("Levers", levers)) }
             div.actions { (actions) }
         }
     };
-    Ok(visit.form_page("Strategy", MenuItem::Settings, &body, &form))
+    Ok(context.form_page("Strategy", MenuItem::Settings, &body, &form))
 }
 
 #[cfg(test)]

@@ -21,18 +21,22 @@ pub(super) struct ArmText<'a> {
     pub content: Value,
 }
 
-pub(super) fn of_arm(arm: &ExperimentArm) -> Vec<ArmText<'_>> {
+pub(super) fn arm_texts(arm: &ExperimentArm) -> Vec<ArmText<'_>> {
     let mut texts = Vec::new();
-    for (key, own) in &arm.content {
-        let translated =
-            arm.variants.get(key).into_iter().flatten().map(|it| (it.language.as_deref(), &it.content));
-        for (language, contents) in [(None, own)].into_iter().chain(translated) {
+    for (key, original) in &arm.content {
+        let translated = arm
+            .variants
+            .get(key)
+            .into_iter()
+            .flatten()
+            .map(|variant| (variant.language.as_deref(), &variant.content));
+        for (language, contents) in [(None, original)].into_iter().chain(translated) {
             for channel in contents.keys() {
-                texts.extend(contents.get(channel).map(|it| ArmText {
+                texts.extend(contents.get(channel).map(|content| ArmText {
                     key,
                     language,
                     channel,
-                    content: it.value(),
+                    content: content.value(),
                 }));
             }
         }
@@ -40,48 +44,52 @@ pub(super) fn of_arm(arm: &ExperimentArm) -> Vec<ArmText<'_>> {
     texts
 }
 
-/// What customers get without an experiment, by language, the original first.
-pub(super) fn current<'a>(
+/// The texts that customers get without an experiment, by language, the original first.
+pub(super) fn current_texts<'a>(
     playbook: &'a Playbook,
     key: &str,
     channel: &str,
 ) -> Option<Vec<(Option<&'a str>, Value)>> {
-    let pick =
-        |all: &playbook::contents::Contents| Some(all.get(channel).or_else(|| all.get(ANY_CHANNEL))?.value());
+    let pick = |contents: &playbook::contents::Contents| {
+        Some(contents.get(channel).or_else(|| contents.get(ANY_CHANNEL))?.value())
+    };
     let (original, variants) = match playbook.offer(key) {
         Some(offer) => {
             (pick(&offer.content)?, offer.extras.as_ref().map_or(&[][..], |extras| &extras.variants[..]))
         }
         None => playbook.message_step(key).map(|(.., step)| (step.content.clone(), &step.variants[..]))?,
     };
-    let translated = variants.iter().filter(|it| it.tone.is_none());
-    let translated = translated.filter_map(|it| Some((it.language.as_deref(), pick(&it.content)?)));
+    let translated = variants.iter().filter(|variant| variant.tone.is_none());
+    let translated =
+        translated.filter_map(|variant| Some((variant.language.as_deref(), pick(&variant.content)?)));
     Some([(None, original)].into_iter().chain(translated).collect())
 }
 
-/// The same for the form's `offer` and `channel`, as `content` and `variants`. A mail has its blocks, which only its source knows.
+/// The current texts for the form's `offer` and `channel`, as `content` and `variants`. An e-mail is taken from its source, because only
+/// that has its blocks.
 pub(super) async fn editable(
-    visit: &Visit,
+    context: &Visit,
     playbook: &Playbook,
     form: &Form,
 ) -> Result<Option<Json>, ApiError> {
     let (key, channel) = (form.text("offer"), form.text("channel"));
-    let Some(texts) = current(playbook, key, channel) else { return Ok(None) };
+    let Some(texts) = current_texts(playbook, key, channel) else { return Ok(None) };
     let (section, id, step) = locate(playbook, key);
-    let is_written = step.is_some() || playbook.declares_offer(id);
-    let mut item = if is_written { change::item(visit, Some(form), section, id).await? } else { json!({}) };
+    let has_source = step.is_some() || playbook.declares_offer(id);
+    let mut item = if has_source { change::item(context, Some(form), section, id).await? } else { json!({}) };
     let mut editable = json!({});
     for (language, compiled) in texts {
-        let written =
-            owner(&mut item, step, language).map(|owner| owner["content"].clone()).unwrap_or_default();
-        let written = written.get(channel).or(written.get(ANY_CHANNEL)).unwrap_or(&written);
+        let source = content_parent_mut(&mut item, step, language)
+            .map(|parent| parent["content"].clone())
+            .unwrap_or_default();
+        let source = source.get(channel).or(source.get(ANY_CHANNEL)).unwrap_or(&source);
         translation(&mut editable, language)["content"] =
-            if written["layout"].is_null() { to_json(&compiled) } else { written.clone() };
+            if source["layout"].is_null() { to_json(&compiled) } else { source.clone() };
     }
     Ok(Some(editable))
 }
 
-/// The section and the id of the item that has a text, and the step if that is a journey.
+/// The section and id of the item that contains a text, and the step id if the item is a journey.
 pub(super) fn locate<'a>(playbook: &'a Playbook, key: &'a str) -> (&'static str, &'a str, Option<&'a str>) {
     match playbook.message_step(key) {
         Some((journey, step, _)) => ("journeys", &*journey.id, Some(&**step)),
@@ -89,44 +97,47 @@ pub(super) fn locate<'a>(playbook: &'a Playbook, key: &'a str) -> (&'static str,
     }
 }
 
-/// The part of an item whose `content` has the text.
-pub(super) fn owner<'a>(
+/// The JSON object within an item whose `content` holds the text.
+pub(super) fn content_parent_mut<'a>(
     item: &'a mut Json,
     step: Option<&str>,
     language: Option<&str>,
 ) -> Option<&'a mut Json> {
     let Some(step) = step else { return Some(translation(item, language)) };
-    let found =
-        item.get_mut("steps")?.as_array_mut()?.iter_mut().find(|own| plain_text(&own["id"]) == step)?;
-    Some(translation(found.get_mut("message")?, language))
+    let matching_step = item
+        .get_mut("steps")?
+        .as_array_mut()?
+        .iter_mut()
+        .find(|candidate| plain_text(&candidate["id"]) == step)?;
+    Some(translation(matching_step.get_mut("message")?, language))
 }
 
-/// The owner itself for the original. A missing translation is added.
-pub(super) fn translation<'a>(owner: &'a mut Json, language: Option<&str>) -> &'a mut Json {
-    let Some(language) = language else { return owner };
-    let at = languages::insert(owner, language);
-    &mut owner["variants"][at]
+/// The variant of `parent` for a language, added if it is missing. Without a language, `parent` itself.
+pub(super) fn translation<'a>(parent: &'a mut Json, language: Option<&str>) -> &'a mut Json {
+    let Some(language) = language else { return parent };
+    let index = languages::insert(parent, language);
+    &mut parent["variants"][index]
 }
 
 /// The original and each translation, with their languages.
-pub(super) fn by_language(owner: &Json) -> impl Iterator<Item = (Option<&str>, &Json)> {
-    [owner]
+pub(super) fn by_language(parent: &Json) -> impl Iterator<Item = (Option<&str>, &Json)> {
+    [parent]
         .into_iter()
-        .chain(languages::variants(owner))
-        .map(|one| (one["language"].as_str(), &one["content"]))
+        .chain(languages::variants(parent))
+        .map(|variant| (variant["language"].as_str(), &variant["content"]))
 }
 
-/// A step has a channel of its own.
-pub(super) fn channel<'a>(visit: &'a Visit, key: &str, named: &'a str) -> &'a str {
-    let step = visit.formatter.playbook().and_then(|playbook| playbook.message_step(key));
-    step.map_or(named, |(.., step)| step.channel.as_deref().unwrap_or("preferred"))
+/// The channel of a text: the step's channel if `key` is a message step, otherwise `fallback`.
+pub(super) fn channel<'a>(context: &'a Visit, key: &str, fallback: &'a str) -> &'a str {
+    let step = context.formatter.playbook().and_then(|playbook| playbook.message_step(key));
+    step.map_or(fallback, |(.., step)| step.channel.as_deref().unwrap_or("preferred"))
 }
 
-pub(super) fn link(visit: &Visit, key: &str) -> Markup {
-    match visit.formatter.playbook().map(|playbook| locate(playbook, key)) {
+pub(super) fn link(context: &Visit, key: &str) -> Markup {
+    match context.formatter.playbook().map(|playbook| locate(playbook, key)) {
         Some((_, id, Some(step))) => {
             html! { a href=(journey_path(id)) { bdi { (label(id)) ": " (label(step)) } } }
         }
-        _ => html! { a href=(offer_path(key)) { bdi { (visit.formatter.offer(key)) } } },
+        _ => html! { a href=(offer_path(key)) { bdi { (context.formatter.offer(key)) } } },
     }
 }

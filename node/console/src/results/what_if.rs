@@ -1,6 +1,6 @@
-//! What a change of the strategy would do: the offer mix, the expected value, underserved customers, and a backtest.
+//! The what-if page for a change of the strategy: the offer mix, the expected value, underserved customers, and a backtest.
 
-use super::strategy::{PATH, Setting, active, changes};
+use super::strategy::{PATH, StrategyChange, active_playbook, changes};
 use super::{label, rate, signed};
 use crate::api_client::ApiError;
 use crate::chart;
@@ -29,128 +29,130 @@ const NOW: &str = "Now";
 const CHANGED: &str = "With the change";
 
 /// `GET /console/settings/strategy/what-if/{id}`. The query holds the changed fields of the strategy.
-pub(super) async fn show(visit: Visit, id: web::Path<String>) -> Result<HttpResponse, ApiError> {
-    let (playbook, query) = (active(&visit)?, visit.query());
-    let answer = match visit.api.get::<WhatIfAnswer>(&format!("/v1/what-ifs/{}", encode(&id))).await {
-        Err(why) if why.status == 404 => None,
-        answer => Some(answer?),
+pub(super) async fn show(context: Visit, id: web::Path<String>) -> Result<HttpResponse, ApiError> {
+    let (playbook, query) = (active_playbook(&context)?, context.query());
+    let response = match context.api.get::<WhatIfAnswer>(&format!("/v1/what-ifs/{}", encode(&id))).await {
+        Err(error) if error.status == 404 => None,
+        response => Some(response?),
     };
     let (changes, mut fields) = (changes(playbook, &query), Form::default());
     changes.iter().for_each(|(name, _)| fields.set(name, query.text(name)));
-    let is_running = answer.as_ref().is_some_and(|it| it.state == WhatIfState::Running);
-    let published = visit.core.node.require_playbook().map_err(node_web::error::Problem::from)?.playbook;
+    let is_running = response.as_ref().is_some_and(|what_if| what_if.state == WhatIfState::Running);
+    let published = context.core.node.require_playbook().map_err(node_web::error::Problem::from)?.playbook;
     let is_current =
-        answer.as_ref().is_some_and(|it| authored_id(&it.baseline) == authored_id(&published.id));
-    let problem = match &answer {
+        response.as_ref().is_some_and(|what_if| authored_id(&what_if.baseline) == authored_id(&published.id));
+    let problem = match &response {
         None => Some("These results are no longer available."),
         Some(_) if !is_current => Some("The playbook has changed since this what-if was run."),
-        Some(it) if it.state == WhatIfState::Stopped => Some("This what-if was cancelled."),
-        Some(it) => it.detail.as_deref(),
+        Some(what_if) if what_if.state == WhatIfState::Stopped => Some("This what-if was cancelled."),
+        Some(what_if) => what_if.detail.as_deref(),
     };
-    let own = visit.request.uri().to_string();
+    let page_url = context.request.uri().to_string();
     let actions = html! {
-        @if is_running { (visit.button(&own, "Cancel", "", &[])) }
+        @if is_running { (context.button(&page_url, "Cancel", "", &[])) }
         form.actions method="post" action=(PATH) {
-            (visit.form_fields()) (change::base_field(&visit, None)) (fields.hidden(&[]))
+            (context.form_fields()) (change::base_field(&context, None)) (fields.hidden(&[]))
             button name="do" value="edit" { "Adjust" }
-            @if !changes.is_empty() && visit.may(Right::Draft) {
+            @if !changes.is_empty() && context.may(Right::Draft) {
                 @if problem.is_some() { button name="do" value="what-if" { "Run again" } }
                 button.primary name="do" value="review" { "Review" }
             }
         }
     };
-    let about = html! { @for (_, one) in &changes { bdi { (one.describe(&visit)) } ". " } "A what-if publishes nothing." };
+    let description = html! { @for (_, setting) in &changes { bdi { (setting.describe(&context)) } ". " } "A what-if publishes nothing." };
     let body = html! {
         div #what-if data-refresh=[is_running.then_some(1)] {
-            (Header::new("What would change").back("Strategy", PATH).about(about).actions(actions))
+            (Header::new("What would change").back("Strategy", PATH).about(description).actions(actions))
             @if let Some(problem) = problem { (ui::notice(Tone::Warn, capitalize(problem))) }
-            @if changes.iter().any(|(_, one)| matches!(one, Setting::Objective("incremental"))) {
+            @if changes.iter().any(|(_, setting)| matches!(setting, StrategyChange::Objective("incremental"))) {
                 (ui::notice(Tone::Info, "The incremental model learns from trials after the objective is published. \
                                          Until it is ready, offers rank by expected value, as they do here."))
             }
-            @if let Some(answer) = &answer {
+            @if let Some(response) = &response {
                 @if is_running {
                     (ui::notice(Tone::Info, html! {
-                        (if answer.sample.is_none() { "Deciding for a sample of customers… " } else { "Replaying logged decisions… " })
-                        a.no-js href=(own) { "Refresh" }
+                        (if response.sample.is_none() { "Deciding for a sample of customers… " } else { "Replaying logged decisions… " })
+                        a.no-js href=(page_url) { "Refresh" }
                     }))
                 }
-                @match &answer.sample {
-                    Some(sample) if sample.customers > 0 => { (results(&visit, answer, sample)) }
+                @match &response.sample {
+                    Some(sample) if sample.customers > 0 => { (results(&context, response, sample)) }
                     Some(_) => { (ui::card("", ui::empty("No customers yet", "A what-if needs customers to decide for.", ""))) }
                     None => {}
                 }
             }
         }
     };
-    Ok(visit.page("What would change", MenuItem::Settings, &body))
+    Ok(context.page("What would change", MenuItem::Settings, &body))
 }
 
 /// `POST` to the same address cancels it.
 pub(super) async fn cancel(
-    visit: Visit,
+    context: Visit,
     id: web::Path<String>,
     payload: web::Payload,
 ) -> Result<HttpResponse, ApiError> {
-    visit.read_form(payload).await?;
-    match visit.api.send(Method::DELETE, &format!("/v1/what-ifs/{}", encode(&id)), &()).await {
-        Err(why) if why.status != 404 => Err(why),
-        _ => Ok(redirect_to(&visit.request.uri().to_string())),
+    context.read_form(payload).await?;
+    match context.api.send(Method::DELETE, &format!("/v1/what-ifs/{}", encode(&id)), &()).await {
+        Err(error) if error.status != 404 => Err(error),
+        _ => Ok(redirect_to(&context.request.uri().to_string())),
     }
 }
 
-fn results(visit: &Visit, answer: &WhatIfAnswer, sample: &WhatIfSample) -> Markup {
+fn results(context: &Visit, response: &WhatIfAnswer, sample: &WhatIfSample) -> Markup {
     let share = |count: u64| count as f64 / sample.decisions.max(1) as f64;
     let underserved =
-        sample.underserved.iter().fold([0, 0], |[old, new], one| [old + one.before, new + one.after]);
-    let name = |one: &OfferShift| {
-        one.offer.as_ref().map_or_else(|| "No offer".to_owned(), |id| visit.formatter.offer(id))
+        sample.underserved.iter().fold([0, 0], |[old, new], shift| [old + shift.before, new + shift.after]);
+    let name = |shift: &OfferShift| {
+        shift.offer.as_ref().map_or_else(|| "No offer".to_owned(), |id| context.formatter.offer(id))
     };
     let percent = |count: u64| Cell::number(share(count) * 100.0, rate(share(count)));
     let offers = Table::new("offer-mix", &sample.offers)
         .title("Top offer, in % of decisions")
-        .column("Offer", |one| Cell::text(name(one)))
-        .column(NOW, |one| percent(one.before))
-        .column(CHANGED, |one| percent(one.after))
-        .column("Difference", |one| {
-            let points = (share(one.after) - share(one.before)) * 100.0;
+        .column("Offer", |shift| Cell::text(name(shift)))
+        .column(NOW, |shift| percent(shift.before))
+        .column(CHANGED, |shift| percent(shift.after))
+        .column("Difference", |shift| {
+            let points = (share(shift.after) - share(shift.before)) * 100.0;
             Cell::number(points, format!("{}\u{a0}pp", signed(points, 1)))
         });
     let reasons = Table::new("underserved", &sample.underserved)
         .title("Underserved customers")
-        .column("Why they get no offer", |one| Cell::text(capitalize(&reason(&one.code))))
-        .column(NOW, |one| Cell::count(one.before))
-        .column(CHANGED, |one| Cell::count(one.after))
+        .column("Why they get no offer", |shift| Cell::text(capitalize(&reason(&shift.code))))
+        .column(NOW, |shift| Cell::count(shift.before))
+        .column(CHANGED, |shift| Cell::count(shift.after))
         .empty(ui::empty(
             "Nobody is underserved",
             "Each customer gets an offer in at least one channel.",
             "",
         ));
-    // Offers without a group stand for themselves.
+    // An offer without a group counts as its own group.
     let mut groups = BTreeMap::<String, [u64; 2]>::new();
-    for one in sample.offers.iter().filter(|one| one.offer.is_some()) {
-        let offer = one.offer.as_ref().and_then(|id| visit.formatter.playbook()?.offer(id));
-        let group = offer.filter(|it| !it.group.is_empty()).map_or_else(|| name(one), |it| label(&it.group));
+    for shift in sample.offers.iter().filter(|shift| shift.offer.is_some()) {
+        let offer = shift.offer.as_ref().and_then(|id| context.formatter.playbook()?.offer(id));
+        let group = offer
+            .filter(|offer| !offer.group.is_empty())
+            .map_or_else(|| name(shift), |offer| label(&offer.group));
         let [before, after] = groups.entry(group).or_default();
-        (*before, *after) = (*before + one.before, *after + one.after);
+        (*before, *after) = (*before + shift.before, *after + shift.after);
     }
     let mut groups = Vec::from_iter(groups);
     groups.sort_by_key(|(_, [before, after])| Reverse(*before.max(after)));
     let largest = groups.first().map_or(0, |(_, [before, after])| *before.max(after)) as f64;
     let mix = html! {
         p.hint { "How often an offer of each group comes first: now (grey), and with the change." }
-        ul.bars.paired { @for (group, both) in groups.iter().take(BARS_MAX) {
+        ul.bars.paired { @for (group, before_after) in groups.iter().take(BARS_MAX) {
             li {
-                span { bdi { (group) } } strong { (both.map(|count| rate(share(count))).join(" → ")) }
-                @for (side, count) in [NOW, CHANGED].into_iter().zip(both) { (ui::progress(side, *count as f64, largest)) }
+                span { bdi { (group) } } strong { (before_after.map(|count| rate(share(count))).join(" → ")) }
+                @for (side, count) in [NOW, CHANGED].into_iter().zip(before_after) { (ui::progress(side, *count as f64, largest)) }
             }
         } }
     };
     html! {
         div.figures {
             (ui::figure("Top offer changes", rate(share(sample.changed)), format!("Of {}", pluralize(sample.decisions, "decision"))))
-            @for one in &sample.values {
-                (figure(&format!("{} per 1,000 decisions", label(&one.kpi)), [one.before, one.after], &per_thousand, 1.0))
+            @for shift in &sample.values {
+                (figure(&format!("{} per 1,000 decisions", label(&shift.kpi)), [shift.before, shift.after], &per_thousand, 1.0))
             }
             (figure("Expected acceptance", [sample.acceptance.before, sample.acceptance.after], &rate, 1.0))
             (figure("Underserved customers", underserved.map(|count| count as f64), &|count| format_decimal(count, 0), -1.0))
@@ -160,9 +162,9 @@ fn results(visit: &Visit, answer: &WhatIfAnswer, sample: &WhatIfSample) -> Marku
             (pluralize(sample.customers, "customer")) " with one decision in each channel."
             @if sample.rounded { " Figures are rounded, because offers use private attributes." }
         }
-        div.halves { (ui::card("Offer mix", mix)) (ui::card("Backtest", backtest(answer))) }
-        (offers.show(visit))
-        (reasons.show(visit))
+        div.halves { (ui::card("Offer mix", mix)) (ui::card("Backtest", backtest(response))) }
+        (offers.show(context))
+        (reasons.show(context))
     }
 }
 
@@ -170,7 +172,7 @@ fn per_thousand(value: f64) -> String {
     format_decimal(value * 1e3, usize::from(value.abs() < 0.1))
 }
 
-/// A figure with the change, beside today's. `direction` is -1 if less is better.
+/// A figure after the change, compared with its current value. `direction` is -1 if less is better.
 fn figure(title: &str, [before, after]: [f64; 2], format: &dyn Fn(f64) -> String, direction: f64) -> Markup {
     let tone = if (after - before) * direction > 0.0 { Tone::Good } else { Tone::Bad };
     let note = html! {
@@ -184,9 +186,9 @@ fn figure(title: &str, [before, after]: [f64; 2], format: &dyn Fn(f64) -> String
     ui::figure(title, format(after), note)
 }
 
-fn backtest(answer: &WhatIfAnswer) -> Markup {
-    let Some((report, hours)) = answer.backtest.as_ref().zip(answer.backtest_hours) else {
-        return html! { p.quiet { @match answer.state {
+fn backtest(response: &WhatIfAnswer) -> Markup {
+    let Some((report, hours)) = response.backtest.as_ref().zip(response.backtest_hours) else {
+        return html! { p.quiet { @match response.state {
             WhatIfState::Running => "In progress…",
             WhatIfState::Done => { "The decision log is too large to replay here. Use " code { "rapport backtest" } "." }
             _ => "It did not finish.",
@@ -201,7 +203,7 @@ fn backtest(answer: &WhatIfAnswer) -> Markup {
     html! {
         p { (pluralize(*decisions, "logged decision")) " of the last " (period) " replayed: " strong { (format_count(*changed)) } " get another top offer." }
         @if report.inputs_expired > 0 { p.quiet { (pluralize(report.inputs_expired, "decision")) " skipped: too old to replay." } }
-        @if let Some(acceptance) = acceptance.as_ref().filter(|it| it.enough) {
+        @if let Some(acceptance) = acceptance.as_ref().filter(|estimate| estimate.enough) {
             (gain("Acceptance rate", acceptance, &|gain| format!("{}\u{a0}pp", signed(gain * 100.0, 1))))
             @match value {
                 Some(value) => { (gain(&format!("{kpi} per 1,000 decisions"), value, &|gain| signed(gain * 1e3, usize::from(gain.abs() < 0.1)))) }

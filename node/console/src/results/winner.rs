@@ -1,6 +1,6 @@
 //! Ends an A/B test of texts by making one variant's texts those of the offers and journeys.
 
-use super::strategy::active;
+use super::strategy::active_playbook;
 use super::{label, report_path, tested_text};
 use crate::api_client::ApiError;
 use crate::page_context::Visit;
@@ -15,11 +15,11 @@ use std::collections::btree_map::{BTreeMap, Entry};
 
 /// Whether customers outside the experiment already get the variant's texts.
 pub(super) fn is_in_use(visit: &Visit, arm: &ExperimentArm) -> bool {
-    tested_text::of_arm(arm).into_iter().all(|text| {
+    tested_text::arm_texts(arm).into_iter().all(|text| {
         let current = visit
             .formatter
             .playbook()
-            .and_then(|playbook| tested_text::current(playbook, text.key, text.channel));
+            .and_then(|playbook| tested_text::current_texts(playbook, text.key, text.channel));
         current.is_some_and(|all| all.contains(&(text.language, text.content)))
     })
 }
@@ -40,12 +40,12 @@ pub(super) async fn adopt(
     let mut items = BTreeMap::new();
     for (language, content) in tested_text::by_language(arm) {
         for (key, texts) in content.as_object().into_iter().flatten() {
-            let (section, id, step) = tested_text::locate(active(&visit)?, key);
+            let (section, id, step) = tested_text::locate(active_playbook(&visit)?, key);
             let item = match items.entry((section, id.to_owned())) {
                 Entry::Occupied(entry) => entry.into_mut(),
                 Entry::Vacant(entry) => entry.insert(change::item(&visit, Some(&form), section, id).await?),
             };
-            let owner = tested_text::owner(item, step, language).ok_or_else(|| {
+            let owner = tested_text::content_parent_mut(item, step, language).ok_or_else(|| {
                 Problem::bad_request("bad_request", "the journey has changed; reload the experiment's page")
             })?;
             for (channel, text) in texts.as_object().into_iter().flatten() {
