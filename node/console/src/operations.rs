@@ -58,7 +58,7 @@ async fn show(context: Visit) -> Result<HttpResponse, ApiError> {
         read(&context, Right::Audit, "/v1/audit?changes=true&limit=10"),
     )
     .await;
-    let is_empty = first_run::is_empty(&context);
+    let is_empty = first_run::needs_setup(&context);
     let body = html! {
         div #live data-refresh=(REFRESH_S) {
             @if is_empty { (first_run::no_playbook(&context)) } @else { (section("The cluster", &cluster, health)) }

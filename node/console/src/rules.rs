@@ -1,10 +1,11 @@
 //! The rule builder that forms embed, and rules as sentences.
 //!
-//! The builder keeps its state in the form's fields, so it works without script. With script, the same markup is fetched in parts.
-//! Reading order: rows and their code ([`rows`]), sentences ([`words`]), markup ([`view`]).
+//! The builder keeps its state in the form's fields, so it works without JavaScript. With JavaScript, the same markup is fetched as
+//! fragments.
+//! Reading order: rows and their code ([`rows`]), rules in English ([`sentences`]), markup ([`view`]).
 
 mod rows;
-mod words;
+mod sentences;
 mod view;
 
 use crate::api_client::ApiError;
@@ -18,29 +19,30 @@ use node_api::campaign::ReachBody;
 use node_web::access::rights::Right;
 use playbook::Rule;
 use playbook::rules::parse::parse;
-use rows::{RowErrors, Rows, Terms};
+use rows::{RowErrors, Rows, RuleVocabulary};
 
-/// Registers the parts that the script fetches.
+/// Registers the page fragments that the script fetches.
 pub fn configure(pages: &mut web::ServiceConfig) {
-    pages.route("/rules/{part:builder|summary|reach}", web::post().to(part));
+    pages.route("/rules/{part:builder|summary|reach}", web::post().to(fragment));
 }
 
-/// A rule in plain words. Text that is no rule is returned as it is.
-pub fn sentence(visit: &Visit, rule: &str) -> String {
-    Terms::of(visit).map_or_else(|| rule.to_owned(), |terms| terms.sentence(rule))
+/// A rule as an English sentence. Text that does not parse is returned unchanged.
+pub fn sentence(context: &Visit, rule: &str) -> String {
+    RuleVocabulary::from_context(context)
+        .map_or_else(|| rule.to_owned(), |vocabulary| vocabulary.sentence(rule))
 }
 
-/// The sentence, with the code folded below it.
-pub fn describe(visit: &Visit, rule: &str) -> Markup {
+/// The rule as a sentence, with its code collapsed below.
+pub fn describe(context: &Visit, rule: &str) -> Markup {
     html! {
-        bdi { (sentence(visit, rule)) }
+        bdi { (sentence(context, rule)) }
         @if is_rule(rule) {
             details.rule-code { summary { "Show code" } code dir="ltr" { (rule) } }
         }
     }
 }
 
-/// False for the text that the API returns in the place of a rule over a private tag.
+/// False for the placeholder text that the API returns instead of a rule that reads a private tag.
 pub fn is_rule(text: &str) -> bool {
     parse(text).is_ok()
 }
@@ -56,8 +58,8 @@ pub struct RuleField {
     row_errors: RowErrors,
     /// The builder's button that was pressed.
     action: String,
-    /// The rest of the form's say in who is reached.
-    question: ReachBody,
+    /// The parameters of the reach estimate that come from the rest of the form.
+    reach_request: ReachBody,
 }
 
 enum Input {
@@ -66,44 +68,46 @@ enum Input {
 }
 
 impl RuleField {
-    /// A stored rule, or none.
-    pub fn new(visit: &Visit, name: &str, rule: &str) -> RuleField {
+    /// Creates the field from a stored rule, which may be empty.
+    pub fn new(context: &Visit, name: &str, rule: &str) -> RuleField {
         let rule = rule.trim();
         let mut field = RuleField {
             name: name.to_owned(),
             original: rule.to_owned(),
-            input: Input::of(visit, rule),
+            input: Input::from_rule(context, rule),
             rule: Ok(String::new()),
             row_errors: RowErrors::new(),
             action: String::new(),
-            question: reach::default_request(visit),
+            reach_request: reach::default_request(context),
         };
-        field.check(visit);
+        field.validate(context);
         field
     }
 
     /// The rule of a submitted form, after the builder's own button has been applied.
-    pub fn read(visit: &Visit, name: &str, form: &Form) -> RuleField {
-        let own = |key: &str| form.text(&format!("{name}.{key}")).to_owned();
-        let mode = own("mode");
-        let original = if mode.is_empty() { form.text(name).to_owned() } else { own("original") };
-        let mut field = RuleField { action: own("do"), ..RuleField::new(visit, name, &original) };
-        match (mode.as_str(), Terms::of(visit)) {
-            ("rows", Some(terms)) => field.input = Input::Rows(Rows::read(&terms, name, form, &field.action)),
-            ("code", _) => field.input = Input::Code(own("code")),
+    pub fn from_form(context: &Visit, name: &str, form: &Form) -> RuleField {
+        let subfield = |key: &str| form.text(&format!("{name}.{key}")).to_owned();
+        let mode = subfield("mode");
+        let original = if mode.is_empty() { form.text(name).to_owned() } else { subfield("original") };
+        let mut field = RuleField { action: subfield("do"), ..RuleField::new(context, name, &original) };
+        match (mode.as_str(), RuleVocabulary::from_context(context)) {
+            ("rows", Some(vocabulary)) => {
+                field.input = Input::Rows(Rows::from_form(&vocabulary, name, form, &field.action))
+            }
+            ("code", _) => field.input = Input::Code(subfield("code")),
             _ => {}
         }
-        field.check(visit);
+        field.validate(context);
         match (field.action.as_str(), &field.rule) {
             ("code", Ok(rule)) => field.input = Input::Code(rule.clone()),
-            ("rows", Ok(rule)) => field.input = Input::of(visit, rule),
+            ("rows", Ok(rule)) => field.input = Input::from_rule(context, rule),
             _ => {}
         }
-        let chosen = |key: &str| Some(form.text(key)).filter(|id| !id.is_empty()).map(playbook::Name::from);
-        let question = &mut field.question;
-        question.channel = chosen("channel").unwrap_or_else(|| question.channel.clone());
-        (question.audience, question.offers) = (chosen("audience"), chosen("offer").map(|id| vec![id]));
-        question.use_case = chosen("use_case").filter(|_| !form.has("offer"));
+        let selected = |key: &str| Some(form.text(key)).filter(|id| !id.is_empty()).map(playbook::Name::from);
+        let request = &mut field.reach_request;
+        request.channel = selected("channel").unwrap_or_else(|| request.channel.clone());
+        (request.audience, request.offers) = (selected("audience"), selected("offer").map(|id| vec![id]));
+        request.use_case = selected("use_case").filter(|_| !form.has("offer"));
         field
     }
 
@@ -121,58 +125,59 @@ impl RuleField {
     }
 
     /// The builder and the rule's sentence.
-    pub fn show(&self, visit: &Visit, legend: &str) -> Markup {
-        self.with_summary(visit, legend, "summary", &self.summary(visit))
+    pub fn show(&self, context: &Visit, legend: &str) -> Markup {
+        self.with_summary(context, legend, "summary", &self.summary(context))
     }
 
-    /// The same with live reach. The script loads that later, so only the button "Update" waits for the sample.
-    pub async fn show_with_reach(&self, visit: &Visit, legend: &str) -> Markup {
-        if !visit.may(Right::Count) && !visit.may(Right::Propose) {
-            return self.show(visit, legend);
+    /// The builder with a live reach estimate. The script loads the estimate later, so only the "Update" button waits for the sample.
+    pub async fn show_with_reach(&self, context: &Visit, legend: &str) -> Markup {
+        if !context.may(Right::Count) && !context.may(Right::Propose) {
+            return self.show(context, legend);
         }
-        let summary = if self.action == "update" { self.reach(visit).await } else { self.summary(visit) };
-        self.with_summary(visit, legend, "reach", &summary)
+        let summary = if self.action == "update" { self.reach(context).await } else { self.summary(context) };
+        self.with_summary(context, legend, "reach", &summary)
     }
 
-    fn with_summary(&self, visit: &Visit, legend: &str, part: &str, summary: &Markup) -> Markup {
+    fn with_summary(&self, context: &Visit, legend: &str, fragment_name: &str, summary: &Markup) -> Markup {
         html! {
             div.rule data-rule=(self.name) {
-                (view::builder(visit, self, legend))
-                div.rule-summary data-part=(part) aria-live="polite" { (summary) }
+                (view::builder(context, self, legend))
+                div.rule-summary data-fragment_name=(fragment_name) aria-live="polite" { (summary) }
             }
         }
     }
 
-    fn summary(&self, visit: &Visit) -> Markup {
+    fn summary(&self, context: &Visit) -> Markup {
         html! {
             @match &self.rule {
-                Ok(rule) => p.rule-sentence { bdi { (sentence(visit, rule)) } },
+                Ok(rule) => p.rule-sentence { bdi { (sentence(context, rule)) } },
                 Err(error) => p.rule-sentence.warn { (error) },
             }
         }
     }
 
-    async fn reach(&self, visit: &Visit) -> Markup {
-        let Ok(segment) = self.rule() else { return self.summary(visit) };
-        let found = match visit.caller.partner() {
-            Some(_) => partner::audience(visit, segment.as_deref()).await,
-            None => reach::section(visit, &ReachBody { segment, ..self.question.clone() }).await,
+    async fn reach(&self, context: &Visit) -> Markup {
+        let Ok(segment) = self.rule() else { return self.summary(context) };
+        let estimate = match context.caller.partner() {
+            Some(_) => partner::audience(context, segment.as_deref()).await,
+            None => reach::section(context, &ReachBody { segment, ..self.reach_request.clone() }).await,
         };
-        html! { (self.summary(visit)) (found) }
+        html! { (self.summary(context)) (estimate) }
     }
 
-    fn check(&mut self, visit: &Visit) {
+    fn validate(&mut self, context: &Visit) {
         self.row_errors.clear();
-        let Some(terms) = Terms::of(visit) else {
+        let Some(vocabulary) = RuleVocabulary::from_context(context) else {
             self.rule = Err("Publish a playbook first: it declares the attributes of customers.".to_owned());
             return;
         };
         let code = match &self.input {
-            Input::Code(code) => on_one_line(code),
+            Input::Code(code) => to_single_line(code),
             Input::Rows(rows) => {
-                let before = Rows::parse(&terms, &self.original).and_then(|rows| rows.code(&terms).ok());
-                match rows.code(&terms) {
-                    Ok(code) if Some(&code) == before.as_ref() => on_one_line(&self.original).or(Ok(code)),
+                let before =
+                    Rows::parse(&vocabulary, &self.original).and_then(|rows| rows.to_code(&vocabulary).ok());
+                match rows.to_code(&vocabulary) {
+                    Ok(code) if Some(&code) == before.as_ref() => to_single_line(&self.original).or(Ok(code)),
                     Ok(code) => Ok(code),
                     Err(errors) => {
                         self.row_errors = errors;
@@ -181,9 +186,11 @@ impl RuleField {
                 }
             }
         };
-        self.rule = code.and_then(|code| match Rule::compile(&code, &terms.scope()) {
-            Err(faults) if !code.is_empty() => {
-                let messages = faults.iter().map(|fault| format!("{}; {}", fault.message, fault.fix));
+        self.rule = code.and_then(|code| match Rule::compile(&code, &vocabulary.scope()) {
+            Err(diagnostics) if !code.is_empty() => {
+                let messages = diagnostics
+                    .iter()
+                    .map(|diagnostic| format!("{}; {}", diagnostic.message, diagnostic.fix));
                 Err(format!("The rule is not valid: {}", messages.collect::<Vec<_>>().join(". ")))
             }
             _ => Ok(code),
@@ -192,14 +199,15 @@ impl RuleField {
 }
 
 impl Input {
-    fn of(visit: &Visit, rule: &str) -> Input {
-        let rows = Terms::of(visit).and_then(|terms| Rows::parse(&terms, rule));
+    fn from_rule(context: &Visit, rule: &str) -> Input {
+        let rows =
+            RuleVocabulary::from_context(context).and_then(|vocabulary| Rows::parse(&vocabulary, rule));
         rows.map_or_else(|| Input::Code(rule.to_owned()), Input::Rows)
     }
 }
 
-/// The API takes no line breaks in a rule. Without them, a comment would swallow the lines after it.
-fn on_one_line(code: &str) -> Result<String, String> {
+/// Joins the lines of a rule, because the API rejects line breaks. Fails if a `//` comment would swallow the lines after it.
+fn to_single_line(code: &str) -> Result<String, String> {
     let line = code.lines().map(str::trim).collect::<Vec<_>>().join(" ").replace('\t', " ");
     match parse(code) {
         Ok(tree) if parse(&line).as_ref() != Ok(&tree) => {
@@ -210,20 +218,20 @@ fn on_one_line(code: &str) -> Result<String, String> {
 }
 
 /// `POST /console/rules/{part}`, with the fields of the form that embeds the builder.
-async fn part(
-    visit: Visit,
-    part: web::Path<String>,
+async fn fragment(
+    context: Visit,
+    fragment_name: web::Path<String>,
     payload: web::Payload,
 ) -> Result<HttpResponse, ApiError> {
-    visit.require(Right::Propose).or_else(|_| visit.require(Right::SeePlaybooks))?;
-    let form = visit.read_form(payload).await?;
-    let field = RuleField::read(&visit, form.text("rule_name"), &form);
-    let markup = match part.as_str() {
-        "builder" => view::builder(&visit, &field, form.text("rule_legend")),
-        "reach" => field.reach(&visit).await,
-        _ => field.summary(&visit),
+    context.require(Right::Propose).or_else(|_| context.require(Right::SeePlaybooks))?;
+    let form = context.read_form(payload).await?;
+    let field = RuleField::from_form(&context, form.text("rule_name"), &form);
+    let markup = match fragment_name.as_str() {
+        "builder" => view::builder(&context, &field, form.text("rule_legend")),
+        "reach" => field.reach(&context).await,
+        _ => field.summary(&context),
     };
-    Ok(visit.answer(&markup))
+    Ok(context.answer(&markup))
 }
 
 #[cfg(test)]

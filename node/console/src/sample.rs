@@ -8,47 +8,47 @@ use node_web::sample::should_continue;
 use std::time::Duration;
 use tokio::time::Instant;
 
-/// How far a look has come.
+/// The part of the customer base that a sample covers.
 #[derive(Clone, Copy, Debug, Default, PartialEq)]
-pub struct Looked {
-    /// Customers looked at.
-    pub walked: u64,
+pub struct SampleCoverage {
+    /// The number of customers scanned.
+    pub scanned: u64,
     /// The sampled fraction of all customers, if the store reports it.
     pub share: Option<f64>,
 }
 
-impl Looked {
-    /// Whether nobody is left.
-    pub fn is_all(self) -> bool {
+impl SampleCoverage {
+    /// Whether all customers were scanned.
+    pub fn is_complete(self) -> bool {
         self.share == Some(1.0)
     }
 
-    /// How many people there are of whom so many were seen.
-    pub fn people(self, seen: u64) -> String {
+    /// Extrapolates a count in the sample to all customers, as text: `about 1,200 people`.
+    pub fn format_estimate(self, sample_count: u64) -> String {
         let people = |count: u64| {
             if count == 1 { "1 person".to_owned() } else { format!("{} people", format_count(count)) }
         };
-        match self.share.filter(|share| *share > 0.0 && !self.is_all()) {
-            Some(share) => format!("about {}", people((seen as f64 / share).round() as u64)),
-            None => people(seen),
+        match self.share.filter(|share| *share > 0.0 && !self.is_complete()) {
+            Some(share) => format!("about {}", people((sample_count as f64 / share).round() as u64)),
+            None => people(sample_count),
         }
     }
 }
 
-/// Reads pages from `cursor` on until the last one, or until `patience` is over and the end is far. `read_page` returns how many customers a page
-/// scanned, and its next cursor. The cursor in the result continues an unfinished scan.
+/// Reads pages from `cursor` to the last one, or until `time_budget` is spent and the scan is not nearly done. `read_page` returns the
+/// number of customers that a page scanned, and its next cursor. The returned cursor resumes an unfinished scan.
 pub async fn scan(
-    patience: Duration,
+    time_budget: Duration,
     mut cursor: Option<String>,
     mut read_page: impl AsyncFnMut(Option<String>) -> Result<(usize, Option<String>), ApiError>,
-) -> Result<(Looked, Option<String>), ApiError> {
-    let (mut walked, begun) = (0, Instant::now());
+) -> Result<(SampleCoverage, Option<String>), ApiError> {
+    let (mut scanned, started) = (0, Instant::now());
     loop {
-        let (scanned, next) = read_page(cursor).await?;
-        (walked, cursor) = (walked + scanned as u64, next);
+        let (page_scanned, next) = read_page(cursor).await?;
+        (scanned, cursor) = (scanned + page_scanned as u64, next);
         let share = cursor.as_deref().map_or(Some(1.0), |cursor| parse_store_cursor(cursor).ok()?.share());
-        if cursor.is_none() || !should_continue(begun.elapsed(), patience, share) {
-            return Ok((Looked { walked, share }, cursor));
+        if cursor.is_none() || !should_continue(started.elapsed(), time_budget, share) {
+            return Ok((SampleCoverage { scanned, share }, cursor));
         }
     }
 }

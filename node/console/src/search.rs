@@ -15,9 +15,9 @@ use node_web::access::rights::Right;
 use node_web::page_session::CONSOLE_PREFIX;
 use playbook::base::customer_id::CustomerId;
 
-/// Results that are listed of each kind.
+/// The maximum number of results listed for each kind.
 const LISTED_MAX: usize = 20;
-/// Words of a query that are compared with every name.
+/// Words of a query beyond this number are ignored.
 const WORDS_MAX: usize = 12;
 
 struct Hit {
@@ -27,9 +27,9 @@ struct Hit {
 }
 
 /// The search box of the menu.
-pub fn field(visit: &Visit) -> Markup {
+pub fn field(context: &Visit) -> Markup {
     html! {
-        @if visit.may(Right::SeePlaybooks) {
+        @if context.may(Right::SeePlaybooks) {
             form.search action={ (CONSOLE_PREFIX) "/search" } role="search" aria-label="Whole console" {
                 input type="search" name="q" placeholder="Search" aria-label="Search everything" dir="auto";
             }
@@ -38,12 +38,12 @@ pub fn field(visit: &Visit) -> Markup {
 }
 
 /// `GET /console/search?q=WORDS`
-pub async fn page(visit: Visit) -> Result<HttpResponse, ApiError> {
-    visit.require(Right::SeePlaybooks)?;
-    let form = visit.query();
-    let mut groups = if form.has("q") { find(&visit, form.text("q")).await } else { Vec::new() };
+pub async fn page(context: Visit) -> Result<HttpResponse, ApiError> {
+    context.require(Right::SeePlaybooks)?;
+    let form = context.query();
+    let mut groups = if form.has("q") { find(&context, form.text("q")).await } else { Vec::new() };
     groups.retain(|(_, hits)| !hits.as_ref().is_ok_and(Vec::is_empty));
-    let hint = match visit.may(Right::SeeCustomer) {
+    let hint = match context.may(Right::SeeCustomer) {
         true => "Part of a name, or a customer's whole ID, phone number or e-mail address.",
         false => "Part of the name of an offer, a campaign, a journey or an audience.",
     };
@@ -60,34 +60,34 @@ pub async fn page(visit: Visit) -> Result<HttpResponse, ApiError> {
             @for (kind, hits) in &groups {
                 @match hits {
                     Ok(hits) => { (ui::card(kind, list(hits))) }
-                    Err(why) => { (error_notice(kind, why)) }
+                    Err(error) => { (error_notice(kind, error)) }
                 }
             }
         }
     };
-    Ok(visit.page("Search", MenuItem::NoItem, &body))
+    Ok(context.page("Search", MenuItem::NoItem, &body))
 }
 
-async fn find(visit: &Visit, query: &str) -> Vec<(&'static str, Result<Vec<Hit>, ApiError>)> {
-    let Some(playbook) = visit.formatter.playbook() else { return Vec::new() };
+async fn find(context: &Visit, query: &str) -> Vec<(&'static str, Result<Vec<Hit>, ApiError>)> {
+    let Some(playbook) = context.formatter.playbook() else { return Vec::new() };
     let mut groups = Vec::new();
-    if visit.may(Right::SeeCustomer) && CustomerId::new(query).is_some() {
-        let found = visit.api.get::<MatchesAnswer>(&customer_path(query, "/matches")).await;
+    if context.may(Right::SeeCustomer) && CustomerId::new(query).is_some() {
+        let matches = context.api.get::<MatchesAnswer>(&customer_path(query, "/matches")).await;
         let hit = |id: String| Hit {
             title: id.clone(),
             path: format!("{CONSOLE_PREFIX}/customers/{}", encode(&id)),
             id,
         };
-        groups.push(("Customers", found.map(|found| found.customers.into_iter().map(hit).collect())));
+        groups.push(("Customers", matches.map(|matches| matches.customers.into_iter().map(hit).collect())));
     }
     let offers = playbook.offers.iter().map(|offer| (&*offer.id, offer.title.to_string()));
     groups.push(("Offers", Ok(matching(query, offers, offer_path))));
-    if visit.may(Right::Report) {
-        let hits = campaigns::all_runs(visit).await.map(|runs| {
+    if context.may(Right::Report) {
+        let hits = campaigns::all_runs(context).await.map(|runs| {
             matching(query, runs.iter().map(|run| (&*run.run, campaigns::title(run))), campaigns::path)
         });
         groups.push(("Campaigns", hits));
-        let hits = campaigns::drafts::load(visit).await.map(|drafts| {
+        let hits = campaigns::drafts::load(context).await.map(|drafts| {
             let items = drafts.iter().map(|draft| (&*draft.id, campaigns::drafts::title(draft).to_owned()));
             matching(query, items, |id| campaigns::drafts::step_path(id, 0))
         });
@@ -95,8 +95,8 @@ async fn find(visit: &Visit, query: &str) -> Vec<(&'static str, Result<Vec<Hit>,
     }
     let journeys = playbook.journeys.iter().map(|journey| (&*journey.id, capitalize(&humanize(&journey.id))));
     groups.push(("Journeys", Ok(matching(query, journeys, journey_path))));
-    if visit.may(Right::Count) {
-        let audiences = playbook.audiences.keys().map(|id| (&**id, audience::title(visit, id)));
+    if context.may(Right::Count) {
+        let audiences = playbook.audiences.keys().map(|id| (&**id, audience::title(context, id)));
         groups.push(("Audiences", Ok(matching(query, audiences, audience::path))));
     }
     groups
@@ -109,11 +109,12 @@ fn matching<'a>(
     path: fn(&str) -> String,
 ) -> Vec<Hit> {
     let words = Vec::from_iter(query.split_whitespace().take(WORDS_MAX).map(str::to_lowercase));
-    let found = items.filter(|(id, title)| {
+    let matches = items.filter(|(id, title)| {
         let text = format!("{title} {id}").to_lowercase();
         words.iter().all(|word| text.contains(word))
     });
-    let mut hits = Vec::from_iter(found.map(|(id, title)| Hit { title, id: id.to_owned(), path: path(id) }));
+    let mut hits =
+        Vec::from_iter(matches.map(|(id, title)| Hit { title, id: id.to_owned(), path: path(id) }));
     hits.sort_by_key(|hit| hit.title.len());
     hits
 }

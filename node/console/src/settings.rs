@@ -1,4 +1,4 @@
-//! Settings: the way to each of their pages.
+//! The index page of the settings.
 
 pub mod first_run;
 pub mod test_recipients;
@@ -15,7 +15,7 @@ use node_web::page_session::CONSOLE_PREFIX;
 use playbook::Playbook;
 
 /// Path below `/settings`, title and description.
-const PARTS: &[(&str, &str, &str)] = &[
+const SECTIONS: &[(&str, &str, &str)] = &[
     ("strategy", "Strategy", "The KPI, the learning objective and levers. See what a change would do first."),
     ("contact-policy", "Contact policy", "Frequency caps, quiet hours and suppression after a rejection."),
     ("attributes", "Attributes", "What is known about each customer."),
@@ -37,32 +37,32 @@ pub fn configure(pages: &mut web::ServiceConfig) {
         .configure(tokens::configure);
 }
 
-async fn show(visit: Visit) -> Result<HttpResponse, ApiError> {
-    visit.require(Right::SeePlaybooks)?;
-    let actions = html! { @if visit.formatter.playbook().is_some() {
-        @if visit.may(Right::Report) { (ui::link_button(first_run::PATH, "Setup checklist", "")) }
+async fn show(context: Visit) -> Result<HttpResponse, ApiError> {
+    context.require(Right::SeePlaybooks)?;
+    let actions = html! { @if context.formatter.playbook().is_some() {
+        @if context.may(Right::Report) { (ui::link_button(first_run::PATH, "Setup checklist", "")) }
     } };
     let body = html! {
         (Header::new("Settings").about("The rules that apply to every offer, campaign and journey.").actions(actions))
         div.halves {
-            @for (path, title, about) in PARTS.iter().filter(|part| visit.may(right_for(part.0))) {
-                a.card href={ (CONSOLE_PREFIX) "/settings/" (path) } { strong { (title) } p.quiet { (about) } }
+            @for (path, title, description) in SECTIONS.iter().filter(|section| context.may(required_right(section.0))) {
+                a.card href={ (CONSOLE_PREFIX) "/settings/" (path) } { strong { (title) } p.quiet { (description) } }
             }
         }
-        @match visit.formatter.playbook() {
+        @match context.formatter.playbook() {
             Some(playbook) => (general(playbook)),
-            None => (first_run::no_playbook(&visit)),
+            None => (first_run::no_playbook(&context)),
         }
         details.card {
             summary { "What your role may do" }
-            ul { @for right in Right::ALL { @if visit.may(*right) { li { (right.description().replace('`', "")) } } } }
+            ul { @for right in Right::ALL { @if context.may(*right) { li { (right.description().replace('`', "")) } } } }
         }
     };
-    Ok(visit.page("Settings", MenuItem::Settings, &body))
+    Ok(context.page("Settings", MenuItem::Settings, &body))
 }
 
-fn right_for(part: &str) -> Right {
-    match part {
+fn required_right(section: &str) -> Right {
+    match section {
         "tokens" => Right::Access,
         "test-recipients" => Right::Draft,
         _ => Right::SeePlaybooks,
@@ -70,11 +70,11 @@ fn right_for(part: &str) -> Right {
 }
 
 fn general(playbook: &Playbook) -> Markup {
-    let facts = [
+    let properties = [
         ("Time zone", html! { (playbook.tenant.zone.iana_name().unwrap_or("UTC")) }),
         ("Currency", html! { (playbook.tenant.currency) }),
         ("Offers are ranked by the KPI", html! { code { (playbook.kpi) } }),
         ("Approvals needed to publish", html! { (playbook.approvals) }),
     ];
-    ui::card("General", ui::facts(&facts))
+    ui::card("General", ui::facts(&properties))
 }

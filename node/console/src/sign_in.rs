@@ -1,4 +1,4 @@
-//! Signing in with a token or at the provider of single sign-on, and out again.
+//! Sign-in with a token or through single sign-on, and sign-out.
 
 use crate::api_client::ApiError;
 use crate::layout;
@@ -19,30 +19,30 @@ use node_web::request::percent_decoded;
 use serde::Deserialize;
 
 /// The cookie that binds a sign-on attempt to the browser that started it.
-const UNDER_WAY: &str = "rapport_sign_on";
+const SIGN_ON_COOKIE: &str = "rapport_sign_on";
 
-/// What the provider says through the browser.
+/// The query of the identity provider's redirect to the callback URL.
 #[derive(Debug, Deserialize)]
-pub struct BackQuery {
+pub struct CallbackQuery {
     code: Option<String>,
     state: Option<String>,
     error: Option<String>,
     error_description: Option<String>,
 }
 
-/// Where to go afterwards.
+/// `to` is the page to return to after signing in.
 #[derive(Debug, Deserialize)]
 pub struct SignInQuery {
     to: Option<String>,
 }
 
 /// `GET /console/sign-in`
-pub async fn ask(request: HttpRequest, query: web::Query<SignInQuery>) -> Result<HttpResponse, ApiError> {
-    let visit = Visit::of_anybody(&request)?;
-    let error = visit.notice().filter(|_| visit.query().has("failed"));
-    let mut page = visit.answer(&form(&visit, query.to.as_deref().unwrap_or_default(), error.as_deref()));
+pub async fn show(request: HttpRequest, query: web::Query<SignInQuery>) -> Result<HttpResponse, ApiError> {
+    let context = Visit::of_anybody(&request)?;
+    let error = context.notice().filter(|_| context.query().has("failed"));
+    let mut page = context.answer(&form(&context, query.to.as_deref().unwrap_or_default(), error.as_deref()));
     if error.is_some() {
-        page = visit.with_notice("", page);
+        page = context.with_notice("", page);
         *page.status_mut() = StatusCode::UNAUTHORIZED;
     }
     Ok(page)
@@ -50,78 +50,92 @@ pub async fn ask(request: HttpRequest, query: web::Query<SignInQuery>) -> Result
 
 /// `POST /console/sign-in`
 pub async fn sign_in(request: HttpRequest, payload: web::Payload) -> Result<HttpResponse, ApiError> {
-    let visit = Visit::of_anybody(&request)?;
-    let form_sent = visit.read_form(payload).await?;
-    let (token, to) = (form_sent.text("token"), form_sent.text("to"));
-    let why = match token.len() {
+    let context = Visit::of_anybody(&request)?;
+    let submitted = context.read_form(payload).await?;
+    let (token, return_path) = (submitted.text("token"), submitted.text("to"));
+    let message = match token.len() {
         0 => "Paste your token first.",
         TOKEN_BYTES_MAX.. => {
             "This token is too long for a browser to keep. Ask an admin for one of the node's own."
         }
-        _ => match identify(&visit.core, token).await {
+        _ => match identify(&context.core, token).await {
             Ok(_) => {
-                return Ok(signed_in(&visit, Session { token: token.to_owned(), ..Session::default() }, to));
+                return Ok(start_session(
+                    &context,
+                    Session { token: token.to_owned(), ..Session::default() },
+                    return_path,
+                ));
             }
-            Err(why @ (TokenError::Refused(_) | TokenError::Unavailable(_))) => {
-                refuse_token(&why).await;
-                return Ok(failed(&visit, to, why));
+            Err(error @ (TokenError::Refused(_) | TokenError::Unavailable(_))) => {
+                refuse_token(&error).await;
+                return Ok(failure_response(&context, return_path, error));
             }
-            Err(why) => {
-                refuse_token(&why).await;
+            Err(error) => {
+                refuse_token(&error).await;
                 "This token is unknown or has expired. Ask an administrator for a new one."
             }
         },
     };
-    Ok(ask_again(&visit, to, why))
+    Ok(redirect_with_error(&context, return_path, message))
 }
 
-/// The error travels in a cookie, because nothing is stored for somebody who has not signed in.
-fn ask_again(visit: &Visit, to: &str, error: &str) -> HttpResponse {
-    visit.done(&format!("{CONSOLE_PREFIX}/sign-in?failed=true&to={}", encode(to)), error)
+/// Redirects to the sign-in page. The error travels in a cookie, because nothing is stored for a user who has not signed in.
+fn redirect_with_error(context: &Visit, return_path: &str, error: &str) -> HttpResponse {
+    context.done(&format!("{CONSOLE_PREFIX}/sign-in?failed=true&to={}", encode(return_path)), error)
 }
 
 /// `POST /console/sign-out`
 pub async fn sign_out(request: HttpRequest, payload: web::Payload) -> Result<HttpResponse, ApiError> {
-    let visit = Visit::of_anybody(&request)?;
-    visit.read_form(payload).await?;
-    if let Some((sign_on, session)) = visit.core.sign_on.as_ref().zip(page_session::refreshable(&request)) {
+    let context = Visit::of_anybody(&request)?;
+    context.read_form(payload).await?;
+    if let Some((sign_on, session)) = context.core.sign_on.as_ref().zip(page_session::refreshable(&request)) {
         sign_on.revoke(&session.refresh_token).await;
     }
     page_session::replace(&request, Session::default());
     Ok(layout::redirect_to(&format!("{CONSOLE_PREFIX}/sign-in")))
 }
 
-/// `GET /console/sign-in/provider`: sends the browser to the provider of single sign-on.
-pub async fn depart(request: HttpRequest, query: web::Query<SignInQuery>) -> Result<HttpResponse, ApiError> {
-    let visit = Visit::of_anybody(&request)?;
-    let to = query.to.as_deref().unwrap_or_default();
-    let Some(sign_on) = &visit.core.sign_on else {
+/// `GET /console/sign-in/provider`: redirects to the identity provider.
+pub async fn start_login(
+    request: HttpRequest,
+    query: web::Query<SignInQuery>,
+) -> Result<HttpResponse, ApiError> {
+    let context = Visit::of_anybody(&request)?;
+    let return_path = query.to.as_deref().unwrap_or_default();
+    let Some(sign_on) = &context.core.sign_on else {
         return Ok(layout::redirect_to(&format!("{CONSOLE_PREFIX}/sign-in")));
     };
-    let secret = || new_secret().map_err(|why| ApiError::internal(&why));
-    let (state, proof) = (secret()?, secret()?);
-    let response = match sign_on.sign_in_url(&back_to(&visit), &state, &proof).await {
+    let secret = || new_secret().map_err(|error| ApiError::internal(&error));
+    let (state, code_verifier) = (secret()?, secret()?);
+    let response = match sign_on.sign_in_url(&redirect_uri(&context), &state, &code_verifier).await {
         Ok(url) => layout::redirect_to(&url),
-        Err(why) => return Ok(failed(&visit, to, TokenError::Unavailable(why))),
+        Err(error) => return Ok(failure_response(&context, return_path, TokenError::Unavailable(error))),
     };
-    Ok(visit.with_cookie(UNDER_WAY, &format!("{state}.{proof}.{}", encode(to)), response))
+    Ok(context.with_cookie(
+        SIGN_ON_COOKIE,
+        &format!("{state}.{code_verifier}.{}", encode(return_path)),
+        response,
+    ))
 }
 
-/// `GET /console/sign-in/back`: the browser comes from the provider.
-pub async fn arrive(request: HttpRequest, query: web::Query<BackQuery>) -> Result<HttpResponse, ApiError> {
-    let visit = Visit::of_anybody(&request)?;
-    let under_way = cookie(request.headers(), UNDER_WAY).unwrap_or_default().to_owned();
-    let mut parts = under_way.splitn(3, '.');
-    let (state, proof) = (parts.next().unwrap_or_default(), parts.next().unwrap_or_default());
-    let to = parts.next().and_then(percent_decoded).unwrap_or_default();
-    let BackQuery { code, state: brought, error, error_description } = query.into_inner();
-    let session = match (code, &visit.core.sign_on, error) {
-        (Some(code), Some(sign_on), _) if !state.is_empty() && brought.as_deref() == Some(state) => {
+/// `GET /console/sign-in/back`: the identity provider's callback.
+pub async fn handle_callback(
+    request: HttpRequest,
+    query: web::Query<CallbackQuery>,
+) -> Result<HttpResponse, ApiError> {
+    let context = Visit::of_anybody(&request)?;
+    let login_cookie = cookie(request.headers(), SIGN_ON_COOKIE).unwrap_or_default().to_owned();
+    let mut parts = login_cookie.splitn(3, '.');
+    let (state, code_verifier) = (parts.next().unwrap_or_default(), parts.next().unwrap_or_default());
+    let return_path = parts.next().and_then(percent_decoded).unwrap_or_default();
+    let CallbackQuery { code, state: returned_state, error, error_description } = query.into_inner();
+    let session = match (code, &context.core.sign_on, error) {
+        (Some(code), Some(sign_on), _) if !state.is_empty() && returned_state.as_deref() == Some(state) => {
             sign_on
                 .exchange_code(&AuthorizationCode {
                     code,
-                    verifier: proof.to_owned(),
-                    redirect_uri: back_to(&visit),
+                    verifier: code_verifier.to_owned(),
+                    redirect_uri: redirect_uri(&context),
                 })
                 .await
         }
@@ -129,69 +143,74 @@ pub async fn arrive(request: HttpRequest, query: web::Query<BackQuery>) -> Resul
         _ => Err(TokenError::Refused("it was begun in another browser, or too long ago".to_owned())),
     };
     Ok(match session {
-        Ok(session) => visit.with_cookie(UNDER_WAY, "", signed_in(&visit, session, &to)),
-        Err(why) => failed(&visit, &to, why),
+        Ok(session) => {
+            context.with_cookie(SIGN_ON_COOKIE, "", start_session(&context, session, &return_path))
+        }
+        Err(error) => failure_response(&context, &return_path, error),
     })
 }
 
 /// The sign-in page with the reason why single sign-on failed.
-fn failed(visit: &Visit, to: &str, why: TokenError) -> HttpResponse {
-    let (status, text) = match why {
-        TokenError::Unavailable(why) => (StatusCode::SERVICE_UNAVAILABLE, outage_text(&why)),
-        TokenError::Refused(why) => (StatusCode::UNAUTHORIZED, format!("Single sign-on failed: {why}.")),
+fn failure_response(context: &Visit, return_path: &str, error: TokenError) -> HttpResponse {
+    let (status, text) = match error {
+        TokenError::Unavailable(reason) => (StatusCode::SERVICE_UNAVAILABLE, outage_text(&reason)),
+        TokenError::Refused(reason) => {
+            (StatusCode::UNAUTHORIZED, format!("Single sign-on failed: {reason}."))
+        }
         TokenError::Unknown | TokenError::Expired(_) => {
             (StatusCode::UNAUTHORIZED, "Single sign-on failed.".to_owned())
         }
     };
-    if visit.request.method() == Method::POST {
-        return ask_again(visit, to, &text);
+    if context.request.method() == Method::POST {
+        return redirect_with_error(context, return_path, &text);
     }
-    let mut response = visit.answer(&form(visit, to, Some(&elide_middle(text))));
+    let mut response = context.answer(&form(context, return_path, Some(&elide_middle(text))));
     *response.status_mut() = status;
     response
 }
 
-/// What a page says while the provider is down.
-pub(crate) fn outage_text(why: &str) -> String {
-    format!("The provider of single sign-on is unavailable: {why}. Try again in a moment.")
+/// The message shown while the identity provider is down.
+pub(crate) fn outage_text(reason: &str) -> String {
+    format!("The provider of single sign-on is unavailable: {reason}. Try again in a moment.")
 }
 
-/// Where the provider sends browsers, as they know this node.
-fn back_to(visit: &Visit) -> String {
-    let scheme = if visit.is_encrypted() { "https" } else { "http" };
-    format!("{scheme}://{}{CONSOLE_PREFIX}/sign-in/back", visit.request.connection_info().host())
+/// The OAuth redirect URI, with the host name that the browser used.
+fn redirect_uri(context: &Visit) -> String {
+    let scheme = if context.is_encrypted() { "https" } else { "http" };
+    format!("{scheme}://{}{CONSOLE_PREFIX}/sign-in/back", context.request.connection_info().host())
 }
 
-fn signed_in(visit: &Visit, session: Session, to: &str) -> HttpResponse {
-    // Never to another site.
-    let to = if is_page(to.split('?').next().unwrap_or_default()) { to } else { CONSOLE_PREFIX };
-    page_session::replace(&visit.request, session);
-    layout::redirect_to(to)
+fn start_session(context: &Visit, session: Session, return_path: &str) -> HttpResponse {
+    // Prevent an open redirect to another site.
+    let return_path =
+        if is_page(return_path.split('?').next().unwrap_or_default()) { return_path } else { CONSOLE_PREFIX };
+    page_session::replace(&context.request, session);
+    layout::redirect_to(return_path)
 }
 
-fn form(visit: &Visit, to: &str, error: Option<&str>) -> Markup {
+fn form(context: &Visit, return_path: &str, error: Option<&str>) -> Markup {
     let body = html! {
         div.sign-in {
             (layout::brand())
             section.card {
                 h1 { "Sign in" }
                 @if let Some(error) = error { (ui::notice(Tone::Bad, error)) }
-                @if let Some(sign_on) = &visit.core.sign_on {
-                    a.button.primary href={ (CONSOLE_PREFIX) "/sign-in/provider?to=" (encode(to)) } { "Sign in with " (sign_on.host()) }
+                @if let Some(sign_on) = &context.core.sign_on {
+                    a.button.primary href={ (CONSOLE_PREFIX) "/sign-in/provider?to=" (encode(return_path)) } { "Sign in with " (sign_on.host()) }
                     p.quiet { "Or use an access token." }
                 }
                 form method="post" action={ (CONSOLE_PREFIX) "/sign-in" } data-transient {
-                    (visit.form_fields())
-                    input type="hidden" name="to" value=(to);
+                    (context.form_fields())
+                    input type="hidden" name="to" value=(return_path);
                     div.field {
                         label for="token" { "Your token" }
                         input #token type="password" name="token" required autocomplete="current-password" autofocus;
                         p.hint { "An administrator creates it for you. Its role decides what you can see and do." }
                     }
-                    button.primary[visit.core.sign_on.is_none()] { "Sign in" }
+                    button.primary[context.core.sign_on.is_none()] { "Sign in" }
                 }
             }
         }
     };
-    layout::page(visit, "Sign in", MenuItem::NoItem, &body)
+    layout::page(context, "Sign in", MenuItem::NoItem, &body)
 }

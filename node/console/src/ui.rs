@@ -59,7 +59,7 @@ impl Render for Header {
     }
 }
 
-/// The question before an action that can't be undone. See [`Visit::confirm`](crate::visit::Visit::confirm).
+/// The question before an action that can't be undone. See [`Visit::confirm`](crate::page_context::Visit::confirm).
 pub struct Confirm<'a> {
     pub title: &'a str,
     /// What will happen.

@@ -37,7 +37,7 @@ pub(super) async fn open(context: Visit) -> Result<HttpResponse, ApiError> {
         form.set("title", title(&context, &source) + if id.is_some() { "" } else { " (copy)" });
     }
     form.set("track", "yes");
-    let rule = RuleField::read(&context, "rule", &form);
+    let rule = RuleField::from_form(&context, "rule", &form);
     Ok(page(&context, id, &form, &rule, change::base_field(&context, None)).await)
 }
 
@@ -45,7 +45,7 @@ pub(super) async fn open(context: Visit) -> Result<HttpResponse, ApiError> {
 pub(super) async fn save(context: Visit, payload: web::Payload) -> Result<HttpResponse, ApiError> {
     context.require(Right::Count)?;
     let (id, form) = (context.request.match_info().get("id"), context.read_form(payload).await?);
-    let rule = RuleField::read(&context, "rule", &form);
+    let rule = RuleField::from_form(&context, "rule", &form);
     if let ("lookalikes", Ok(Some(rule))) = (form.text("do"), rule.rule()) {
         return Ok(redirect_to(&lookalikes::path(&rule)));
     }

@@ -5,7 +5,7 @@ use crate::formatting::{capitalize, percent, pluralize};
 use crate::layout::MenuItem;
 use crate::page_context::Visit;
 use crate::rules;
-use crate::sample::Looked;
+use crate::sample::SampleCoverage;
 use crate::ui::{self, Header};
 use actix_web::HttpResponse;
 use learning::lookalike::SEEDS_MIN;
@@ -23,15 +23,16 @@ pub(super) async fn show(context: Visit) -> Result<HttpResponse, ApiError> {
     let rule = context.query().text("rule").to_owned();
     let request = AlikeQuestion { segment: Some(rule.clone()), customers: None };
     let result: AlikeAnswer = context.api.post("/v1/learning/alike", &request).await?;
-    let (coverage, seed_count) = (Looked { walked: result.walked, share: result.share }, result.these);
+    let (coverage, seed_count) =
+        (SampleCoverage { scanned: result.walked, share: result.share }, result.these);
     let builder = |rule: &str| format!("{CONSOLE_PREFIX}/audiences/new?rule={}", encode(rule));
     let description = html! { "Customers who resemble these: " bdi { (rules::sentence(&context, &rule)) } };
     let body = html! {
         (Header::new("Lookalikes").back("Change the conditions", &builder(&rule)).about(description))
         @if let Some(lookalike_rule) = result.rule.as_deref() {
             div.figures {
-                (ui::figure("Lookalikes", coverage.people(result.size), ""))
-                (ui::figure("New", coverage.people(result.others), "Not in your audience"))
+                (ui::figure("Lookalikes", coverage.format_estimate(result.size), ""))
+                (ui::figure("New", coverage.format_estimate(result.others), "Not in your audience"))
                 (ui::figure("Overlap", percent(result.overlap as f64 / seed_count as f64), "Of your audience are lookalikes"))
             }
             (ui::card("What they have in common", html! {
@@ -47,7 +48,7 @@ pub(super) async fn show(context: Visit) -> Result<HttpResponse, ApiError> {
             (ui::card("", ui::empty("Nothing sets them apart", "In all other attributes they are like everybody else.", "")))
         }
         p.quiet.small {
-            "From " (pluralize(coverage.walked, "customer")) ". Private attributes, those of your own conditions, and customers "
+            "From " (pluralize(coverage.scanned, "customer")) ". Private attributes, those of your own conditions, and customers "
             "without consent to profiling are not compared."
         }
     };

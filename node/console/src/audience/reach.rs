@@ -5,7 +5,7 @@ use crate::api_client::ApiError;
 use crate::campaigns::plan::channels;
 use crate::formatting::{capitalize, format_count, percent, pluralize};
 use crate::page_context::Visit;
-use crate::sample::{Looked, scan};
+use crate::sample::{SampleCoverage, scan};
 use crate::ui::{self, Tone};
 use maud::{Markup, html};
 use node_api::audience::AudienceSizeAnswer;
@@ -32,7 +32,7 @@ const EXAMPLES_MAX: usize = 10;
 pub struct Sample {
     /// The sum of all pages.
     pub totals: ReachPage,
-    coverage: Looked,
+    coverage: SampleCoverage,
     rule: Option<String>,
     /// The exact size of the audience, if it is a list and the sample is partial.
     list_size: Option<u64>,
@@ -41,7 +41,7 @@ pub struct Sample {
 impl Sample {
     /// Whether every customer was evaluated.
     pub fn is_complete(&self) -> bool {
-        self.coverage.is_all()
+        self.coverage.is_complete()
     }
 
     /// Whether the counts can be extrapolated: the sampled share is known, and the sample has at least one member of a non-empty list.
@@ -76,7 +76,7 @@ impl Sample {
             _ if self.is_complete() => format_count(observed),
             Some(share) => format!("about {}", format_count(extrapolate(observed, share))),
             None => {
-                format!("{} of all", percent(Share { count: observed, total: self.coverage.walked }.rate()))
+                format!("{} of all", percent(Share { count: observed, total: self.coverage.scanned }.rate()))
             }
         }
     }
@@ -105,7 +105,7 @@ pub async fn estimate(context: &Visit, request: &ReachBody) -> Result<Sample, Ap
     })
     .await?;
     let list_size =
-        match request.audience.as_deref().filter(|_| request.segment.is_none() && !coverage.is_all()) {
+        match request.audience.as_deref().filter(|_| request.segment.is_none() && !coverage.is_complete()) {
             Some(id) => {
                 size_of_list(context, id).await?.filter(|list| !list.counting).and_then(|list| list.size)
             }
@@ -178,16 +178,16 @@ pub fn panel(context: &Visit, sample: &Sample) -> Markup {
         div.reach {
             div.figures {
                 @if list_size.is_some() { (ui::figure("Customers on the list", sample.format_audience_size(), "")) }
-                @else { (figure("Matching customers", totals.customers, coverage.walked, "all")) }
+                @else { (figure("Matching customers", totals.customers, coverage.scanned, "all")) }
                 (figure("Reachable now", totals.gets_now, totals.customers, "those matching"))
             }
             @if !reasons.is_empty() { div { p { strong { "Why the others get no message now" } } (ui::bars(&reasons)) } }
             p.quiet.small {
-                @if sample.is_complete() { "From the whole base of " (pluralize(coverage.walked, "customer")) "." }
-                @else { "From a sample of " (pluralize(coverage.walked, "customer")) ", with 95 % confidence intervals." }
+                @if sample.is_complete() { "From the whole base of " (pluralize(coverage.scanned, "customer")) "." }
+                @else { "From a sample of " (pluralize(coverage.scanned, "customer")) ", with 95 % confidence intervals." }
                 @if totals.rounded { " The counts depend on a private attribute, so they are rounded, and small ones show as 0." }
                 @if totals.not_looked_at > 0 {
-                    " " (percent(totals.not_looked_at as f64 / coverage.walked as f64))
+                    " " (percent(totals.not_looked_at as f64 / coverage.scanned as f64))
                     " have not consented to profiling and can't match."
                 }
             }
@@ -217,7 +217,8 @@ mod tests {
 
     #[test]
     fn the_bounds_of_an_estimate_are_rounded_outwards() {
-        let sample = |share| Sample { coverage: Looked { walked: 1_000, share }, ..Sample::default() };
+        let sample =
+            |share| Sample { coverage: SampleCoverage { scanned: 1_000, share }, ..Sample::default() };
         // The intervals are 830.5 to 1,204.0, and 0 to 34.6.
         assert_eq!(sample(Some(0.1)).format_estimate(100), "about 1,000 (830 to 1,300)");
         assert_eq!(sample(Some(0.1)).format_estimate(0), "about 0 (0 to 35)");
@@ -227,14 +228,17 @@ mod tests {
 
     #[test]
     fn the_bounds_allow_for_the_unknown_size_of_the_base() {
-        let sample = Sample { coverage: Looked { walked: 1_000, share: Some(0.316) }, ..Sample::default() };
+        let sample =
+            Sample { coverage: SampleCoverage { scanned: 1_000, share: Some(0.316) }, ..Sample::default() };
         assert_eq!(sample.format_estimate(1_000), "about 3,200 (3,000 to 3,400)");
     }
 
     #[test]
     fn a_list_shows_its_exact_size_and_no_estimate_exceeds_it() {
-        let (totals, coverage) =
-            (ReachPage { customers: 2, ..ReachPage::default() }, Looked { walked: 300, share: Some(0.1) });
+        let (totals, coverage) = (
+            ReachPage { customers: 2, ..ReachPage::default() },
+            SampleCoverage { scanned: 300, share: Some(0.1) },
+        );
         let sample = Sample { totals, coverage, rule: None, list_size: Some(4) };
         assert_eq!([sample.format_audience_size(), sample.format_estimate(1)], ["4", "about 2 (1 to 4)"]);
     }

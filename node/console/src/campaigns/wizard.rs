@@ -151,7 +151,7 @@ impl<'a> Wizard<'a> {
 
     async fn save_step(&mut self, mut form: Form) -> HttpResponse {
         if self.step == 0 {
-            let rule = RuleField::read(self.context, "rule", &form);
+            let rule = RuleField::from_form(self.context, "rule", &form);
             match rule.rule() {
                 Ok(text) if !rule.is_editing() => form.set("rule", text.unwrap_or_default()),
                 _ => return self.step_page(&form).await,
@@ -182,7 +182,7 @@ impl<'a> Wizard<'a> {
     async fn step_page(&self, form: &Form) -> HttpResponse {
         let (context, playbook) = (self.context, self.playbook);
         let fields = match self.step {
-            0 => steps::audience_step(context, form, &RuleField::read(context, "rule", form)).await,
+            0 => steps::audience_step(context, form, &RuleField::from_form(context, "rule", form)).await,
             1 => steps::content_step(context, form, playbook),
             SCHEDULE => steps::schedule_step(form, playbook, &self.plan),
             _ => steps::control_step(context, form, playbook, &self.plan),

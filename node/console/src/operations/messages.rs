@@ -57,7 +57,7 @@ pub async fn show(context: Visit) -> Result<HttpResponse, ApiError> {
         (reasons.show(&context))
         @if !queued.is_empty() { (messages.show(&context)) }
         @if next_cursor.is_some() {
-            p.quiet { "From a sample of " (pluralize(coverage.walked, "customer")) ". " code { "rapport message waiting" } " lists all." }
+            p.quiet { "From a sample of " (pluralize(coverage.scanned, "customer")) ". " code { "rapport message waiting" } " lists all." }
         }
     };
     Ok(super::page(&context, "Queued messages", &body))

@@ -89,7 +89,7 @@ pub(super) fn apply_rule(field: &RuleField, path: &[&str], form: &Form, item: &m
 pub(super) fn rule_field(context: &Visit, path: &[&str], form: &Form, item: &Json) -> RuleField {
     let name = path.join("-");
     match form.has(form::TOKEN_FIELD) {
-        true => RuleField::read(context, &name, form),
+        true => RuleField::from_form(context, &name, form),
         false => RuleField::new(context, &name, &rule_at(item, path)),
     }
 }

@@ -3,7 +3,7 @@
 use super::journeys::describe_step;
 use crate::formatting::{capitalize, humanize, pluralize};
 use crate::page_context::Visit;
-use crate::sample::Looked;
+use crate::sample::SampleCoverage;
 use crate::ui;
 use maud::{Markup, html};
 use node_api::impact::ImpactAnswer;
@@ -13,7 +13,7 @@ pub(super) fn section(context: &Visit, impact: &ImpactAnswer) -> Markup {
 }
 
 fn describe(context: &Visit, impact: &ImpactAnswer) -> Markup {
-    let coverage = Looked { walked: impact.walked, share: impact.share };
+    let coverage = SampleCoverage { scanned: impact.walked, share: impact.share };
     let (offers, steps) = (&impact.offers, &impact.steps);
     let active = context.core.node.playbook();
     let is_new = |id: &str| active.as_ref().is_none_or(|active| active.playbook.offer(id).is_none());
@@ -26,13 +26,13 @@ fn describe(context: &Visit, impact: &ImpactAnswer) -> Markup {
                     strong {
                         bdi { (context.formatter.offer(&offer.offer)) }
                     } ": "
-                    @if is_new(&offer.offer) { "new, with an audience of " (coverage.people(offer.gains)) }
+                    @if is_new(&offer.offer) { "new, with an audience of " (coverage.format_estimate(offer.gains)) }
                     @else { (describe_eligibility_change(offer.gains, offer.loses, coverage)) }
                 }
             }
             @for step in steps {
                 li {
-                    strong { (coverage.people(step.people)) } " in the journey " (humanize(&step.journey)) ", at the step: "
+                    strong { (coverage.format_estimate(step.people)) } " in the journey " (humanize(&step.journey)) ", at the step: "
                     (describe_step(context, &step.journey, &step.step).unwrap_or_else(|| capitalize(&humanize(&step.step))))
                 }
             }
@@ -43,22 +43,22 @@ fn describe(context: &Visit, impact: &ImpactAnswer) -> Markup {
                 "An operator can move them to the new version."
             }
         }
-        @if coverage.walked > 0 && !coverage.is_all() {
-            p.quiet { "From a sample of " (pluralize(coverage.walked, "customer")) "." }
+        @if coverage.scanned > 0 && !coverage.is_complete() {
+            p.quiet { "From a sample of " (pluralize(coverage.scanned, "customer")) "." }
         }
     }
 }
 
-fn describe_eligibility_change(gains: u64, losses: u64, coverage: Looked) -> String {
+fn describe_eligibility_change(gains: u64, losses: u64, coverage: SampleCoverage) -> String {
     match (gains, losses) {
         (0, 0) => "the same customers are eligible".to_owned(),
-        (gains, 0) => format!("{} become eligible", coverage.people(gains)),
-        (0, losses) => format!("{} are no longer eligible", coverage.people(losses)),
+        (gains, 0) => format!("{} become eligible", coverage.format_estimate(gains)),
+        (0, losses) => format!("{} are no longer eligible", coverage.format_estimate(losses)),
         (gains, losses) => {
             format!(
                 "{} become eligible, and {} no longer are",
-                coverage.people(gains),
-                coverage.people(losses)
+                coverage.format_estimate(gains),
+                coverage.format_estimate(losses)
             )
         }
     }

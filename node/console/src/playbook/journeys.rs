@@ -239,15 +239,19 @@ async fn show_step_counts(context: Visit, id: web::Path<String>) -> Result<HttpR
                 .filter(|step| ["wait", "offer", "order"].iter().any(|key| step.get(key).is_some()));
             let counts = waits.map(|step| (steps::text(&step["id"]), 0)).chain(step_counts);
             let abbreviate = |count| {
-                coverage.people(count).replace("about ", "≈").replace(" people", "").replace(" person", "")
+                coverage
+                    .format_estimate(count)
+                    .replace("about ", "≈")
+                    .replace(" people", "")
+                    .replace(" person", "")
             };
             diagram.counts = counts.map(|(step, count)| (step, abbreviate(count))).collect();
             html! {
                 p.note {
                     "The number beside a step's name is the customers who are there now. "
-                    @if coverage.is_all() {
-                        "All " (pluralize(coverage.walked, "customer")) " were counted."
-                    } @else { "They are estimated from " (pluralize(coverage.walked, "customer")) "." }
+                    @if coverage.is_complete() {
+                        "All " (pluralize(coverage.scanned, "customer")) " were counted."
+                    } @else { "They are estimated from " (pluralize(coverage.scanned, "customer")) "." }
                 }
             }
         }

@@ -22,7 +22,7 @@ const CAMPAIGN_OFFERS_MAX: usize = 3;
 /// The preview and its controls. Sends the test message if that button was pressed.
 pub(crate) async fn panel(context: &Visit, form: Option<&Form>, mut request: MessagePreview) -> Markup {
     let form = form.cloned().unwrap_or_default();
-    let (recipient_picker, recipient_form) = Box::pin(test_recipients::choose(context, &form)).await;
+    let (recipient_picker, recipient_form) = Box::pin(test_recipients::picker(context, &form)).await;
     request.customer = Some(recipient_form.text("preview_customer").to_owned())
         .filter(|id| !id.is_empty())
         .or(request.customer);

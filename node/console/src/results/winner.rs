@@ -1,4 +1,4 @@
-//! Ends an A/B test of texts by making one variant's texts those of the offers and journeys.
+//! Ends an A/B test of texts by copying one variant's texts to the offers and journeys.
 
 use super::strategy::active_playbook;
 use super::{label, report_path, tested_text};
@@ -14,24 +14,24 @@ use serde_json::Value as Json;
 use std::collections::btree_map::{BTreeMap, Entry};
 
 /// Whether customers outside the experiment already get the variant's texts.
-pub(super) fn is_in_use(visit: &Visit, arm: &ExperimentArm) -> bool {
+pub(super) fn is_in_use(context: &Visit, arm: &ExperimentArm) -> bool {
     tested_text::arm_texts(arm).into_iter().all(|text| {
-        let current = visit
+        let current = context
             .formatter
             .playbook()
             .and_then(|playbook| tested_text::current_texts(playbook, text.key, text.channel));
-        current.is_some_and(|all| all.contains(&(text.language, text.content)))
+        current.is_some_and(|texts| texts.contains(&(text.language, text.content)))
     })
 }
 
 /// `POST /console/experiments/id/{id}/winner`
 pub(super) async fn adopt(
-    visit: Visit,
+    context: Visit,
     id: web::Path<String>,
     payload: web::Payload,
 ) -> Result<HttpResponse, ApiError> {
-    let form = visit.read_form(payload).await?;
-    let mut experiment = change::item(&visit, Some(&form), "experiments", &id).await?;
+    let form = context.read_form(payload).await?;
+    let mut experiment = change::item(&context, Some(&form), "experiments", &id).await?;
     let mut arms = experiment["arms"].as_array().into_iter().flatten();
     let arm = arms.find(|arm| node_api::value::plain_text(&arm["id"]) == form.text("variant"));
     let arm = arm.ok_or_else(|| {
@@ -40,18 +40,18 @@ pub(super) async fn adopt(
     let mut items = BTreeMap::new();
     for (language, content) in tested_text::by_language(arm) {
         for (key, texts) in content.as_object().into_iter().flatten() {
-            let (section, id, step) = tested_text::locate(active_playbook(&visit)?, key);
+            let (section, id, step) = tested_text::locate(active_playbook(&context)?, key);
             let item = match items.entry((section, id.to_owned())) {
                 Entry::Occupied(entry) => entry.into_mut(),
-                Entry::Vacant(entry) => entry.insert(change::item(&visit, Some(&form), section, id).await?),
+                Entry::Vacant(entry) => entry.insert(change::item(&context, Some(&form), section, id).await?),
             };
-            let owner = tested_text::content_parent_mut(item, step, language).ok_or_else(|| {
+            let parent = tested_text::content_parent_mut(item, step, language).ok_or_else(|| {
                 Problem::bad_request("bad_request", "the journey has changed; reload the experiment's page")
             })?;
             for (channel, text) in texts.as_object().into_iter().flatten() {
                 match step {
-                    Some(_) => owner["content"] = text.clone(),
-                    None => set_text(owner, channel, text),
+                    Some(_) => parent["content"] = text.clone(),
+                    None => set_text(parent, channel, text),
                 }
             }
         }
@@ -62,7 +62,7 @@ pub(super) async fn adopt(
     edits.push(ItemEdit::replace("experiments", &id, experiment));
     let summary = format!("Use {} and stop the experiment {}", label(form.text("variant")), label(&id));
     change::submit_or_fail(
-        &visit,
+        &context,
         &form,
         Change { summary, edits, success_path: report_path("experiment", &id) },
     )
@@ -70,7 +70,7 @@ pub(super) async fn adopt(
 }
 
 fn set_text(offer: &mut Json, channel: &str, text: &Json) {
-    // A channel's own text comes before a translation for all channels, which must not get lost.
+    // A channel-specific text takes precedence over a translation for all channels, so copy that translation to the channel first.
     if offer["content"][channel].is_null() {
         for variant in offer.get_mut("variants").and_then(Json::as_array_mut).into_iter().flatten() {
             let translation = variant["content"][ANY_CHANNEL].clone();

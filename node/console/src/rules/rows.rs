@@ -21,7 +21,7 @@ pub const RESPONSE: &str = "responded";
 /// Operators by key and label. Each list begins with its default.
 pub type Operators = &'static [(&'static str, &'static str)];
 
-const NUMBER: Operators = &[
+const NUMBER_OPERATORS: Operators = &[
     ("==", "is"),
     ("!=", "is not"),
     ("in", "is one of"),
@@ -34,7 +34,7 @@ const NUMBER: Operators = &[
     (">=", "is at least"),
     ("between", "is between"),
 ];
-const TIME: Operators = &[
+const TIME_OPERATORS: Operators = &[
     ("last", "is within the last"),
     ("next", "is within the next"),
     ("<", "is less than"),
@@ -45,7 +45,7 @@ const TIME: Operators = &[
     ("has", "is known"),
     ("!has", "is unknown"),
 ];
-const RESPONSES: Operators = &[
+const RESPONSE_OPERATORS: Operators = &[
     ("accepted", "accepted"),
     ("!accepted", "did not accept"),
     ("rejected", "declined"),
@@ -56,11 +56,11 @@ const RESPONSES: Operators = &[
     ("!ignored", "did not ignore"),
 ];
 
-/// What a reader's rules may name.
-pub struct Terms<'a> {
+/// The attributes, audiences and offers that the current user's rules may refer to.
+pub struct RuleVocabulary<'a> {
     pub playbook: &'a Playbook,
     pub mask: TagMask,
-    /// A partner names attributes only: no audiences, products or responses.
+    /// A partner may refer only to attributes, not to audiences, products or responses.
     pub is_partner: bool,
 }
 
@@ -70,7 +70,7 @@ pub struct Row {
     pub depth: usize,
     /// `t.ID`, one of the constants above, or empty.
     pub subject: String,
-    /// A key of [`Terms::operators`].
+    /// A key of [`RuleVocabulary::operators`].
     pub operator: String,
     pub values: Vec<String>,
     /// The end of a range, or the days in which a response counts.
@@ -80,7 +80,7 @@ pub struct Row {
 /// A whole rule. The first row is its outermost group.
 pub struct Rows(pub Vec<Row>);
 
-/// Messages by the index of their row.
+/// Error messages by row index.
 pub type RowErrors = BTreeMap<usize, String>;
 
 impl Row {
@@ -95,43 +95,43 @@ impl Row {
 
 impl Rows {
     /// `None` if the builder can't show the rule.
-    pub fn parse(terms: &Terms<'_>, rule: &str) -> Option<Rows> {
+    pub fn parse(vocabulary: &RuleVocabulary<'_>, rule: &str) -> Option<Rows> {
         if rule.is_empty() {
             return Some(Rows(vec![Row::new(GROUP, "all", Vec::new()), Row { depth: 1, ..Row::default() }]));
         }
         let mut rows = Rows(Vec::new());
-        rows.push_group(terms, &parse(rule).ok()?, 0)?;
-        (rows.0.len() <= ROWS_MAX && rows.code(terms).is_ok()).then_some(rows)
+        rows.push_group(vocabulary, &parse(rule).ok()?, 0)?;
+        (rows.0.len() <= ROWS_MAX && rows.to_code(vocabulary).is_ok()).then_some(rows)
     }
 
-    fn push_group(&mut self, terms: &Terms<'_>, tree: &RuleTree, depth: usize) -> Option<()> {
+    fn push_group(&mut self, vocabulary: &RuleVocabulary<'_>, tree: &RuleTree, depth: usize) -> Option<()> {
         let (is_negated, tree) = match tree {
-            RuleTree::Not(inner) if terms.row(tree).is_none() => (true, &**inner),
+            RuleTree::Not(inner) if vocabulary.row(tree).is_none() => (true, &**inner),
             _ => (false, tree),
         };
-        let (operator, parts) = match tree {
-            RuleTree::All(parts) => (if is_negated { "!all" } else { "all" }, &parts[..]),
-            RuleTree::Any(parts) => (if is_negated { "!any" } else { "any" }, &parts[..]),
+        let (operator, operands) = match tree {
+            RuleTree::All(operands) => (if is_negated { "!all" } else { "all" }, &operands[..]),
+            RuleTree::Any(operands) => (if is_negated { "!any" } else { "any" }, &operands[..]),
             _ => {
-                terms.row(tree)?;
+                vocabulary.row(tree)?;
                 (if is_negated { "!any" } else { "all" }, std::slice::from_ref(tree))
             }
         };
         self.0.push(Row { depth, ..Row::new(GROUP, operator, Vec::new()) });
-        for part in terms.split(parts, operator.ends_with("all")) {
-            match part {
+        for operand in vocabulary.operands_to_rows(operands, operator.ends_with("all")) {
+            match operand {
                 Ok(row) => self.0.push(Row { depth: depth + 1, ..row }),
-                Err(tree) => self.push_group(terms, tree, depth + 1)?,
+                Err(tree) => self.push_group(vocabulary, tree, depth + 1)?,
             }
         }
         Some(())
     }
 
     /// The rows of a form, after `action`: `add:N`, `group:N` or `remove:N`.
-    pub fn read(terms: &Terms<'_>, name: &str, form: &Form, action: &str) -> Rows {
+    pub fn from_form(vocabulary: &RuleVocabulary<'_>, name: &str, form: &Form, action: &str) -> Rows {
         let mut rows: Vec<Row> = Vec::new();
         for index in 0..ROWS_MAX {
-            let key = |part: &str| format!("{name}.{index}.{part}");
+            let key = |suffix: &str| format!("{name}.{index}.{suffix}");
             let depth = match (rows.last(), form.text(&key("depth")).parse::<usize>()) {
                 (None, _) => 0,
                 (Some(last), Ok(depth)) => depth.clamp(1, last.depth + usize::from(last.subject == GROUP)),
@@ -139,7 +139,7 @@ impl Rows {
             };
             let subject = if index == 0 { GROUP } else { form.text(&key("subject")) };
             let operator = Some(form.text(&key("operator"))).filter(|operator| !operator.is_empty());
-            let operator = operator.unwrap_or(terms.operators(subject)[0].0);
+            let operator = operator.unwrap_or(vocabulary.operators(subject)[0].0);
             let values = form.all(&key("value")).into_iter().map(|value| value.trim().to_owned());
             let values = values.filter(|value| !value.is_empty()).collect();
             let mut row = Row {
@@ -183,27 +183,27 @@ impl Rows {
             .unwrap_or(self.0.len())
     }
 
-    /// The indexes of a group's own members.
+    /// The indexes of a group's direct members.
     pub fn members(&self, group: usize) -> impl Iterator<Item = usize> {
         (group + 1..self.end(group)).filter(move |index| self.0[*index].depth == self.0[group].depth + 1)
     }
 
-    /// The rule. Empty rows and groups are left out.
-    pub fn code(&self, terms: &Terms<'_>) -> Result<String, RowErrors> {
+    /// Translates the rows to the rule language, skipping empty rows and groups.
+    pub fn to_code(&self, vocabulary: &RuleVocabulary<'_>) -> Result<String, RowErrors> {
         let mut errors = RowErrors::new();
-        let code = self.code_of(terms, 0, &mut errors);
+        let code = self.row_code(vocabulary, 0, &mut errors);
         if errors.is_empty() { Ok(code) } else { Err(errors) }
     }
 
-    fn code_of(&self, terms: &Terms<'_>, index: usize, errors: &mut RowErrors) -> String {
+    fn row_code(&self, vocabulary: &RuleVocabulary<'_>, index: usize, errors: &mut RowErrors) -> String {
         let row = &self.0[index];
         if row.subject != GROUP {
-            return terms.code(row).unwrap_or_else(|error| {
+            return vocabulary.code(row).unwrap_or_else(|error| {
                 errors.insert(index, error);
                 String::new()
             });
         }
-        let parts = self.members(index).map(|member| self.code_of(terms, member, errors));
+        let parts = self.members(index).map(|member| self.row_code(vocabulary, member, errors));
         let parts: Vec<String> = parts.filter(|part| !part.is_empty()).collect();
         let joined = parts.join(if row.operator.ends_with("any") { " || " } else { " && " });
         match parts.len() {
@@ -214,17 +214,17 @@ impl Rows {
     }
 }
 
-impl<'a> Terms<'a> {
-    /// `None` before the first playbook.
-    pub fn of(visit: &'a Visit) -> Option<Terms<'a>> {
-        Some(Terms {
-            playbook: visit.formatter.playbook()?,
-            mask: TagMask::from_request(&visit.request, &visit.core),
-            is_partner: visit.caller.partner().is_some(),
+impl<'a> RuleVocabulary<'a> {
+    /// `None` until a playbook is active.
+    pub fn from_context(context: &'a Visit) -> Option<RuleVocabulary<'a>> {
+        Some(RuleVocabulary {
+            playbook: context.formatter.playbook()?,
+            mask: TagMask::from_request(&context.request, &context.core),
+            is_partner: context.caller.partner().is_some(),
         })
     }
 
-    /// What rules are compiled against. Its errors suggest names, so a partner's has only those that it may know.
+    /// The scope in which rules are compiled. Compile errors suggest names, so a partner's scope has only the tags that it may see.
     pub fn scope(&self) -> Scope<'a> {
         let visible = self.playbook.tags.values().filter(|tag| !self.mask.hides(tag));
         if self.is_partner {
@@ -234,7 +234,7 @@ impl<'a> Terms<'a> {
         }
     }
 
-    /// The tag that `t.ID` names, unless it is hidden from the reader.
+    /// The tag that `t.ID` refers to, unless it is hidden from the user.
     pub fn tag(&self, subject: &str) -> Option<&'a Tag> {
         self.playbook.tag(subject.strip_prefix("t.")?).filter(|tag| !self.mask.hides(tag))
     }
@@ -242,25 +242,30 @@ impl<'a> Terms<'a> {
     pub fn operators(&self, subject: &str) -> Operators {
         match (subject, self.tag(subject).map(|tag| tag.kind)) {
             (GROUP, _) => &[("all", "all"), ("any", "any"), ("!any", "none"), ("!all", "not all")],
-            (AUDIENCE, _) => &NUMBER[..2],
+            (AUDIENCE, _) => &NUMBER_OPERATORS[..2],
             (PRODUCT, _) => &[("==", "owned"), ("!=", "not owned")],
-            (RESPONSE, _) => RESPONSES,
+            (RESPONSE, _) => RESPONSE_OPERATORS,
             (_, Some(TagKind::Bool)) => &[("==", "is"), ("has", "is known"), ("!has", "is unknown")],
-            (_, Some(TagKind::Enum | TagKind::Text)) => &NUMBER[..6],
-            (_, Some(TagKind::Time)) => TIME,
-            _ => NUMBER,
+            (_, Some(TagKind::Enum | TagKind::Text)) => &NUMBER_OPERATORS[..6],
+            (_, Some(TagKind::Time)) => TIME_OPERATORS,
+            _ => NUMBER_OPERATORS,
         }
     }
 
-    /// The parts of a group as rows, where they are single conditions. In a conjunction two bounds become one range.
-    pub fn split<'t>(&self, parts: &'t [RuleTree], is_conjunction: bool) -> Vec<Result<Row, &'t RuleTree>> {
-        let (mut split, mut rest) = (Vec::new(), parts);
-        while let Some(part) = rest.first() {
+    /// Converts a group's operands to rows; one that is not a single condition is returned as `Err`. In a conjunction, two bounds become
+    /// one range.
+    pub fn operands_to_rows<'t>(
+        &self,
+        operands: &'t [RuleTree],
+        is_conjunction: bool,
+    ) -> Vec<Result<Row, &'t RuleTree>> {
+        let (mut rows, mut rest) = (Vec::new(), operands);
+        while let Some(operand) = rest.first() {
             let range = rest.get(..2).filter(|_| is_conjunction).and_then(|pair| self.range(pair));
             rest = &rest[if range.is_some() { 2 } else { 1 }..];
-            split.push(range.or_else(|| self.row(part)).ok_or(part));
+            rows.push(range.or_else(|| self.row(operand)).ok_or(operand));
         }
-        split
+        rows
     }
 
     fn range(&self, pair: &[RuleTree]) -> Option<Row> {
@@ -332,62 +337,62 @@ impl<'a> Terms<'a> {
         self.operators(&row.subject).iter().find(|(key, _)| *key == row.operator).map(|(_, label)| *label)
     }
 
-    /// A row in the rule language, or a message for the row.
+    /// Translates a row to the rule language, or returns its error message.
     fn code(&self, row: &Row) -> Result<String, String> {
         let (subject, operator) = (row.subject.as_str(), row.operator.as_str());
-        let not = if operator.starts_with('!') { "!" } else { "" };
-        let chosen =
-            |what: &str| row.values.first().map(|id| quoted(id)).ok_or_else(|| format!("Choose {what}."));
+        let negation = if operator.starts_with('!') { "!" } else { "" };
+        let selected_id =
+            |noun: &str| row.values.first().map(|id| quoted(id)).ok_or_else(|| format!("Choose {noun}."));
         match subject {
             "" if row.values.is_empty() => Ok(String::new()),
             _ if self.label(row).is_none() => Err("Choose an operator.".to_owned()),
-            AUDIENCE => Ok(format!("{not}{AUDIENCE}({})", chosen("an audience")?)),
-            PRODUCT => Ok(format!("{not}{PRODUCT}({})", chosen("a product")?)),
+            AUDIENCE => Ok(format!("{negation}{AUDIENCE}({})", selected_id("an audience")?)),
+            PRODUCT => Ok(format!("{negation}{PRODUCT}({})", selected_id("a product")?)),
             RESPONSE => {
                 let offer = quoted(row.values.first().map_or(ANY_OFFER, String::as_str));
                 let (kind, days) = (operator.trim_start_matches('!'), numbers::parse_whole(&row.limit)?);
-                Ok(format!("{not}{RESPONSE}('{kind}', {offer}, {days})"))
+                Ok(format!("{negation}{RESPONSE}('{kind}', {offer}, {days})"))
             }
             _ => {
                 let tag = self.tag(subject).ok_or("Choose an attribute.")?;
-                tag_code(tag, row, not).map_err(|error| format!("{}: {error}", capitalize(&tag.text)))
+                tag_code(tag, row, negation).map_err(|error| format!("{}: {error}", capitalize(&tag.text)))
             }
         }
     }
 }
 
-fn tag_code(tag: &Tag, row: &Row, not: &str) -> Result<String, String> {
+fn tag_code(tag: &Tag, row: &Row, negation: &str) -> Result<String, String> {
     let (subject, value) = (&row.subject, row.value());
-    let read = if tag.kind == TagKind::Time { format!("days_since({subject})") } else { subject.clone() };
-    let write = |text: &str| match tag.kind {
+    let operand = if tag.kind == TagKind::Time { format!("days_since({subject})") } else { subject.clone() };
+    let to_literal = |text: &str| match tag.kind {
         TagKind::Int => numbers::parse_whole(text).map(|number| number.to_string()),
         TagKind::Number | TagKind::Time => numbers::parse(text).map(|number| number.to_string()),
         _ if text.is_empty() => Err("A value is missing.".to_owned()),
         _ => Ok(quoted(text)),
     };
     let range = |from: &str, to: &str| match from.parse::<f64>().ok() <= to.parse().ok() {
-        true => Ok(format!("{read} >= {from} && {read} <= {to}")),
+        true => Ok(format!("{operand} >= {from} && {operand} <= {to}")),
         false => Err("The range ends before it begins. Put the smaller number first.".to_owned()),
     };
     match row.operator.trim_start_matches('!') {
-        "has" => Ok(format!("{not}has({subject})")),
+        "has" => Ok(format!("{negation}has({subject})")),
         _ if tag.kind == TagKind::Bool => match value {
-            "true" => Ok(read.clone()),
-            "false" => Ok(format!("!{read}")),
+            "true" => Ok(operand.clone()),
+            "false" => Ok(format!("!{operand}")),
             _ => Err("Choose yes or no.".to_owned()),
         },
-        "between" => range(&write(value)?, &write(&row.limit)?),
-        "last" => range("0", &write(value)?),
+        "between" => range(&to_literal(value)?, &to_literal(&row.limit)?),
+        "last" => range("0", &to_literal(value)?),
         "next" => range(&(-numbers::parse(value)?).to_string(), "0"),
         "in" => {
-            let items = items(tag, row).into_iter().map(write).collect::<Result<Vec<_>, _>>()?;
-            match (items.join(", "), not) {
+            let items = items(tag, row).into_iter().map(to_literal).collect::<Result<Vec<_>, _>>()?;
+            match (items.join(", "), negation) {
                 (list, _) if list.is_empty() => Err("Give at least one value.".to_owned()),
-                (list, "") => Ok(format!("{read} in [{list}]")),
-                (list, _) => Ok(format!("!({read} in [{list}])")),
+                (list, "") => Ok(format!("{operand} in [{list}]")),
+                (list, _) => Ok(format!("!({operand} in [{list}])")),
             }
         }
-        _ => Ok(format!("{read} {} {}", row.operator, write(value)?)),
+        _ => Ok(format!("{operand} {} {}", row.operator, to_literal(value)?)),
     }
 }
 
@@ -395,10 +400,10 @@ fn tag_code(tag: &Tag, row: &Row, not: &str) -> Result<String, String> {
 pub fn items<'r>(tag: &Tag, row: &'r Row) -> Vec<&'r str> {
     let values = row.values.iter().map(String::as_str);
     let comma = if tag.kind == TagKind::Text { "," } else { ", " };
-    let typed = values.clone().flat_map(|value| value.split(';')).flat_map(|part| part.split(comma));
+    let entered = values.clone().flat_map(|value| value.split(';')).flat_map(|part| part.split(comma));
     match tag.kind {
         TagKind::Enum => values.collect(),
-        _ => typed.map(str::trim).filter(|item| !item.is_empty()).collect(),
+        _ => entered.map(str::trim).filter(|item| !item.is_empty()).collect(),
     }
 }
 

@@ -1,5 +1,5 @@
-use super::on_one_line;
-use super::rows::{Rows, Terms};
+use super::rows::{Rows, RuleVocabulary};
+use super::to_single_line;
 use crate::form::Form;
 use compiler::compile::compile;
 use node_web::access::caller::Caller;
@@ -20,10 +20,10 @@ audiences: [{id: vip, list: true, title: Top customers}]
 offers: [{id: m, title: Data M, value: {clv: 1}}]
 ";
 
-fn with_terms(test: impl Fn(&Terms<'_>)) {
+fn with_terms(test: impl Fn(&RuleVocabulary<'_>)) {
     let files = [("all.yaml".to_owned(), PLAYBOOK.to_owned())];
     let playbook = Arc::new(compile(&files, &Dictionary::default()).expect("a valid playbook").playbook);
-    test(&Terms {
+    test(&RuleVocabulary {
         is_partner: false,
         playbook: &playbook,
         mask: TagMask::new(Caller::Unauthenticated, Some(Arc::clone(&playbook))),
@@ -35,7 +35,7 @@ fn a_rule_opens_as_rows_that_give_the_same_rule_and_reads_as_a_sentence() {
     with_terms(|terms| {
         let check = |rule: &str, sentence: &str| {
             assert!(Rule::compile(rule, &terms.playbook.scope()).is_ok(), "{rule}");
-            assert_eq!(Rows::parse(terms, rule).expect(rule).code(terms).as_deref(), Ok(rule));
+            assert_eq!(Rows::parse(terms, rule).expect(rule).to_code(terms).as_deref(), Ok(rule));
             assert_eq!(terms.sentence(rule), sentence);
         };
         check("t.contract == 'post_paid' && t.age < 30", "Contract is post paid and age is less than 30");
@@ -93,8 +93,8 @@ fn a_typed_number_means_what_was_typed_or_is_refused() {
                 ("r.1.value", value),
                 ("r.1.depth", "9"),
             ];
-            Rows::read(terms, "r", &Form::from_pairs(&row), "add:0")
-                .code(terms)
+            Rows::from_form(terms, "r", &Form::from_pairs(&row), "add:0")
+                .to_code(terms)
                 .map_err(|errors| errors[&1].clone())
         };
         assert_eq!(code("t.bill", ">", "19,90").as_deref(), Ok("t.bill > 19.9"));
@@ -108,6 +108,6 @@ fn a_typed_number_means_what_was_typed_or_is_refused() {
 
 #[test]
 fn joining_lines_never_changes_a_rule() {
-    assert_eq!(on_one_line("t.a &&\r\n  t.b").as_deref(), Ok("t.a && t.b"));
-    assert!(on_one_line("t.a // first\n && t.b").is_err());
+    assert_eq!(to_single_line("t.a &&\r\n  t.b").as_deref(), Ok("t.a && t.b"));
+    assert!(to_single_line("t.a // first\n && t.b").is_err());
 }

@@ -1,6 +1,6 @@
 //! The markup of the rule builder.
 
-use super::rows::{AUDIENCE, GROUP, PRODUCT, RESPONSE, ROWS_MAX, Row, Rows, Terms};
+use super::rows::{AUDIENCE, GROUP, PRODUCT, RESPONSE, ROWS_MAX, Row, Rows, RuleVocabulary};
 use super::{Input, RuleField};
 use crate::audience;
 use crate::formatting::{capitalize, humanize};
@@ -10,15 +10,15 @@ use playbook::rules::expr::ANY_OFFER;
 use playbook::{Tag, TagKind};
 use std::collections::BTreeMap;
 
-/// Options of a list of offers. With more offers than this, the id is typed.
+/// With more offers than this, a text field for the id replaces the drop-down list.
 const OFFERS_MAX: usize = 500;
 /// Levels of groups that can be added; deeper ones don't fit a phone.
 const DEPTH_MAX: usize = 3;
 
 type Options = Vec<(String, String)>;
 
-pub fn builder(visit: &Visit, field: &RuleField, legend: &str) -> Markup {
-    let (name, terms) = (&field.name, Terms::of(visit));
+pub fn builder(context: &Visit, field: &RuleField, legend: &str) -> Markup {
+    let (name, vocabulary) = (&field.name, RuleVocabulary::from_context(context));
     let button = |action: &str, class: &str, label: &str| {
         html! { button class=(class) name={ (name) ".do" } value=(action) formnovalidate { (label) } }
     };
@@ -31,7 +31,7 @@ pub fn builder(visit: &Visit, field: &RuleField, legend: &str) -> Markup {
             @match &field.input {
                 Input::Rows(rows) => {
                     input type="hidden" name={ (name) ".mode" } value="rows";
-                    @if let Some(terms) = terms { (View { visit, field, terms, rows }.group(0)) }
+                    @if let Some(vocabulary) = vocabulary { (View { context, field, vocabulary, rows }.group(0)) }
                 }
                 Input::Code(code) => {
                     input type="hidden" name={ (name) ".mode" } value="code";
@@ -59,9 +59,9 @@ pub fn builder(visit: &Visit, field: &RuleField, legend: &str) -> Markup {
 }
 
 struct View<'a> {
-    visit: &'a Visit,
+    context: &'a Visit,
     field: &'a RuleField,
-    terms: Terms<'a>,
+    vocabulary: RuleVocabulary<'a>,
     rows: &'a Rows,
 }
 
@@ -76,10 +76,10 @@ impl View<'_> {
                     input type="hidden" name=(self.name(index, "subject")) value=(GROUP);
                     label { span { "Match" } (self.operator(index)) }
                     span { "of these conditions" }
-                    @if index > 0 { (self.remove(index, "Remove group")) }
+                    @if index > 0 { (self.remove_button(index, "Remove group")) }
                 }
-                @for (place, member) in self.rows.members(index).enumerate() {
-                    @if place > 0 { span.rule-joiner { (joiner) } }
+                @for (position, member) in self.rows.members(index).enumerate() {
+                    @if position > 0 { span.rule-joiner { (joiner) } }
                     @if self.rows.0[member].subject == GROUP { (self.group(member)) } @else { (self.condition(member)) }
                 }
                 @if self.rows.0.len() + 2 <= ROWS_MAX {
@@ -94,16 +94,16 @@ impl View<'_> {
 
     fn condition(&self, index: usize) -> Markup {
         let row = &self.rows.0[index];
-        // A row that is still being filled in is not wrong yet.
-        let is_due = !row.values.is_empty() || matches!(self.field.action.as_str(), "" | "code");
-        let error = self.field.row_errors.get(&index).filter(|_| is_due);
+        // Show no error for a row that is still being filled in.
+        let shows_error = !row.values.is_empty() || matches!(self.field.action.as_str(), "" | "code");
+        let error = self.field.row_errors.get(&index).filter(|_| shows_error);
         html! {
             div.rule-row.wrong[error.is_some()] {
                 input type="hidden" name=(self.name(index, "depth")) value=(row.depth);
                 label.rule-subject { (self.caption(index, "Attribute")) (self.subjects(index)) }
                 label.rule-operator { (self.caption(index, "Operator")) (self.operator(index)) }
                 div.rule-values { (self.values(index, row)) }
-                (self.remove(index, &format!("Remove condition {}", self.number(index))))
+                (self.remove_button(index, &format!("Remove condition {}", self.number(index))))
                 @if let Some(error) = error { p.rule-error role="alert" { (error) } }
             }
         }
@@ -112,24 +112,24 @@ impl View<'_> {
     fn subjects(&self, index: usize) -> Markup {
         let behaviour = [(AUDIENCE, "Audience"), (PRODUCT, "Product"), (RESPONSE, "Response")];
         let mut groups: BTreeMap<String, Options> = BTreeMap::new();
-        for tag in self.terms.playbook.tags.values().filter(|tag| !self.terms.mask.hides(tag)) {
+        for tag in self.vocabulary.playbook.tags.values().filter(|tag| !self.vocabulary.mask.hides(tag)) {
             let group = tag.governance.as_ref().and_then(|governance| governance.group.as_deref());
             let options = groups.entry(capitalize(&humanize(group.unwrap_or("attributes")))).or_default();
             options.push((format!("t.{}", tag.id), capitalize(&tag.text)));
         }
         groups.values_mut().for_each(|options| options.sort_by(|a, b| a.1.cmp(&b.1)));
-        let chosen = &self.rows.0[index].subject;
+        let selected = &self.rows.0[index].subject;
         html! {
             select name=(self.name(index, "subject")) {
                 option value="" { "Choose…" }
-                @if !self.terms.is_partner {
+                @if !self.vocabulary.is_partner {
                     optgroup label="Behaviour" {
-                        @for (key, label) in behaviour { option value=(key) selected[key == chosen] { (label) } }
+                        @for (key, label) in behaviour { option value=(key) selected[key == selected] { (label) } }
                     }
                 }
                 @for (group, options) in &groups {
                     optgroup label=(group) {
-                        @for (key, label) in options { option value=(key) selected[key == chosen] { (label) } }
+                        @for (key, label) in options { option value=(key) selected[key == selected] { (label) } }
                     }
                 }
             }
@@ -140,7 +140,7 @@ impl View<'_> {
         let row = &self.rows.0[index];
         html! {
             select name=(self.name(index, "operator")) {
-                @for (key, label) in self.terms.operators(&row.subject) {
+                @for (key, label) in self.vocabulary.operators(&row.subject) {
                     option value=(key) selected[*key == row.operator] { (label) }
                 }
             }
@@ -148,22 +148,22 @@ impl View<'_> {
     }
 
     fn values(&self, index: usize, row: &Row) -> Markup {
-        let tag = self.terms.tag(&row.subject);
+        let tag = self.vocabulary.tag(&row.subject);
         let offers = |first: (&str, &str)| {
-            let offers = &self.terms.playbook.offers;
+            let offers = &self.vocabulary.playbook.offers;
             if offers.len() > OFFERS_MAX {
                 return self.input(index, "value", "Value", "the offer's id");
             }
             let mut options: Options =
-                offers.iter().map(|one| (one.id.to_string(), one.title.to_string())).collect();
+                offers.iter().map(|offer| (offer.id.to_string(), offer.title.to_string())).collect();
             options.sort_by(|a, b| a.1.cmp(&b.1));
             self.select(index, first, options)
         };
         let choose = ("", "Choose…");
         html! {
             @match (row.subject.as_str(), tag.map(|tag| tag.kind), row.operator.trim_start_matches('!')) {
-                (AUDIENCE | PRODUCT | RESPONSE, ..) if self.terms.is_partner => {}
-                (AUDIENCE, ..) => (self.select(index, choose, audience::choices(self.visit))),
+                (AUDIENCE | PRODUCT | RESPONSE, ..) if self.vocabulary.is_partner => {}
+                (AUDIENCE, ..) => (self.select(index, choose, audience::choices(self.context))),
                 (PRODUCT, ..) => (offers(choose)),
                 (RESPONSE, ..) => {
                     (offers((ANY_OFFER, "Any offer")))
@@ -177,7 +177,7 @@ impl View<'_> {
                 (_, Some(TagKind::Enum), "in") => {
                     fieldset.rule-checks {
                         legend { (self.caption(index, "Values")) }
-                        @for (key, label) in with_chosen(self.enum_values(tag), row) {
+                        @for (key, label) in with_selected(self.enum_values(tag), row) {
                             label {
                                 input type="checkbox" name=(self.name(index, "value")) value=(key)
                                     checked[row.values.contains(&key)];
@@ -194,7 +194,7 @@ impl View<'_> {
                     @if kind == Some(TagKind::Time) {
                         span.rule-unit { "days" @if !matches!(operator, "last" | "next") { " ago" } }
                     } @else if tag.is_some_and(|tag| tag.money) {
-                        span.rule-unit { (self.terms.playbook.tenant.currency) }
+                        span.rule-unit { (self.vocabulary.playbook.tenant.currency) }
                     }
                 }
             }
@@ -202,7 +202,8 @@ impl View<'_> {
     }
 
     fn enum_values(&self, tag: Option<&Tag>) -> Options {
-        let values = tag.into_iter().flat_map(|tag| self.terms.playbook.dictionary.enum_values(tag.number));
+        let values =
+            tag.into_iter().flat_map(|tag| self.vocabulary.playbook.dictionary.enum_values(tag.number));
         values.map(|value| (value.to_string(), capitalize(&humanize(value)))).collect()
     }
 
@@ -213,7 +214,7 @@ impl View<'_> {
             label {
                 (self.caption(index, "Value"))
                 select name=(self.name(index, "value")) {
-                    @for (key, label) in with_chosen(options, row) {
+                    @for (key, label) in with_selected(options, row) {
                         option value=(key) selected[key == row.value()] { (label) }
                     }
                 }
@@ -221,13 +222,13 @@ impl View<'_> {
         }
     }
 
-    fn input(&self, index: usize, part: &str, label: &str, placeholder: &str) -> Markup {
+    fn input(&self, index: usize, suffix: &str, label: &str, placeholder: &str) -> Markup {
         let row = &self.rows.0[index];
-        let value = if part == "limit" { &row.limit } else { row.value() };
+        let value = if suffix == "limit" { &row.limit } else { row.value() };
         html! {
             label {
                 (self.caption(index, label))
-                input type="text" name=(self.name(index, part)) value=(value) placeholder=(placeholder)
+                input type="text" name=(self.name(index, suffix)) value=(value) placeholder=(placeholder)
                     autocomplete="off" dir="auto";
             }
         }
@@ -237,7 +238,7 @@ impl View<'_> {
         html! { button.small name={ (self.field.name) ".do" } value={ (verb) ":" (index) } formnovalidate { (label) } }
     }
 
-    fn remove(&self, index: usize, label: &str) -> Markup {
+    fn remove_button(&self, index: usize, label: &str) -> Markup {
         html! {
             button.quiet.rule-remove name={ (self.field.name) ".do" } value={ "remove:" (index) } formnovalidate
                 aria-label=(label) title=(label) { "×" }
@@ -253,13 +254,13 @@ impl View<'_> {
         self.rows.0[..=index].iter().filter(|row| row.subject != GROUP).count()
     }
 
-    fn name(&self, index: usize, part: &str) -> String {
-        format!("{}.{index}.{part}", self.field.name)
+    fn name(&self, index: usize, suffix: &str) -> String {
+        format!("{}.{index}.{suffix}", self.field.name)
     }
 }
 
 /// Keeps a value that is not listed, such as an archived audience, so that saving does not drop it.
-fn with_chosen(mut options: Options, row: &Row) -> Options {
+fn with_selected(mut options: Options, row: &Row) -> Options {
     let unlisted = row.values.iter().filter(|value| options.iter().all(|(key, _)| key != *value));
     let unlisted: Options = unlisted.map(|value| (value.clone(), value.clone())).collect();
     options.extend(unlisted);

@@ -23,11 +23,11 @@ use node_web::access::rights::Right;
 pub const PATH: &str = "/console/setup";
 
 struct Step {
-    /// Below [`PATH`].
+    /// Relative to [`PATH`].
     path: &'static str,
     title: &'static str,
-    about: &'static str,
-    /// Its page needs one of these.
+    description: &'static str,
+    /// The step's page requires any one of these rights.
     rights: &'static [Right],
 }
 
@@ -35,25 +35,25 @@ const STEPS: [Step; 4] = [
     Step {
         path: "playbook",
         title: "Start with a playbook",
-        about: "The playbook holds your offers, customer attributes and contact policy.",
+        description: "The playbook holds your offers, customer attributes and contact policy.",
         rights: &[Right::Publish],
     },
     Step {
         path: "channel",
         title: "Add a channel",
-        about: "An app or website that shows offers, or a gateway that sends messages.",
+        description: "An app or website that shows offers, or a gateway that sends messages.",
         rights: &[Right::Draft],
     },
     Step {
         path: "customers",
         title: "Add customers",
-        about: "Enter a test customer, or upload attributes and consents.",
+        description: "Enter a test customer, or upload attributes and consents.",
         rights: &[Right::Ingest, Right::LoadConsents],
     },
     Step {
         path: "decision",
         title: "Make the first decision",
-        about: "See which offer a customer gets, and the request that your channel sends for it.",
+        description: "See which offer a customer gets, and the request that your channel sends for it.",
         rights: &[Right::Decide],
     },
 ];
@@ -73,52 +73,53 @@ pub fn configure(pages: &mut web::ServiceConfig) {
         .route("/setup/decision", web::post().to(decision::decide));
 }
 
-/// Whether no playbook has been activated yet. A node that is still loading its own is not empty.
-pub fn is_empty(visit: &Visit) -> bool {
-    visit.formatter.playbook().is_none() && visit.core.node.check_loaded().is_ok()
+/// Whether no playbook has been activated yet. False while the node is still loading its playbook.
+pub fn needs_setup(context: &Visit) -> bool {
+    context.formatter.playbook().is_none() && context.core.node.check_loaded().is_ok()
 }
 
-/// On an empty node, answers for every page that needs a playbook with the way to one.
-pub async fn guide(
+/// Middleware that, on an empty node, replaces every page that needs a playbook with a link to the setup.
+pub async fn setup_middleware(
     request: ServiceRequest,
     next: Next<impl MessageBody + 'static>,
 ) -> Result<ServiceResponse<BoxBody>, actix_web::Error> {
     if request.method() == Method::GET
         && request.app_data::<web::Data<Core>>().is_some_and(|core| core.node.playbook().is_none())
-        && let Some(page) = Box::pin(empty_page(Visit::of_anybody(request.request())?)).await
+        && let Some(page) = Box::pin(placeholder_page(Visit::of_anybody(request.request())?)).await
     {
         return Ok(request.into_response(page));
     }
     Ok(next.call(request).await?.map_into_boxed_body())
 }
 
-async fn empty_page(visit: Visit) -> Option<HttpResponse> {
-    let (place, path) = (layout::current_menu_item(&visit)?, visit.request.path());
-    if place != MenuItem::Operations && visit.core.node.check_loaded().is_err() {
+async fn placeholder_page(context: Visit) -> Option<HttpResponse> {
+    let (menu_item, path) = (layout::current_menu_item(&context)?, context.request.path());
+    if menu_item != MenuItem::Operations && context.core.node.check_loaded().is_err() {
         let body = html! { (Header::new("Starting")) p { "This node is loading its playbook. Try again in a moment." } };
-        let mut page = visit.page("Starting", place, &body);
+        let mut page = context.page("Starting", menu_item, &body);
         *page.status_mut() = StatusCode::SERVICE_UNAVAILABLE;
         return Some(page);
     }
-    // The first playbook may be waiting there as a stored version.
-    let works = place == MenuItem::Approvals
+    // Approvals and Versions stay available, because the first playbook may be waiting there.
+    let works_without_playbook = menu_item == MenuItem::Approvals
         || ["/console/settings", "/console/operations", "/console/operations/pause"].contains(&path)
         || path.starts_with("/console/settings/versions")
         || path.starts_with(super::tokens::PATH);
-    if works || !is_empty(&visit) {
+    if works_without_playbook || !needs_setup(&context) {
         return None;
     }
-    let title = format!("{place:?}");
+    let title = format!("{menu_item:?}");
     let body = html! {
         (Header::new(&title))
-        @if place == MenuItem::Home { (checklist(&visit).await) } @else { (no_playbook(&visit)) }
+        @if menu_item == MenuItem::Home { (checklist(&context).await) } @else { (no_playbook(&context)) }
     };
-    Some(visit.page(&title, place, &body))
+    Some(context.page(&title, menu_item, &body))
 }
 
-/// Stands in for whatever needs a playbook.
-pub fn no_playbook(visit: &Visit) -> Markup {
-    let start = html! { @if visit.may(Right::Report) { (ui::link_button(PATH, "Get started", "primary")) } };
+/// The placeholder for content that needs a playbook.
+pub fn no_playbook(context: &Visit) -> Markup {
+    let start =
+        html! { @if context.may(Right::Report) { (ui::link_button(PATH, "Get started", "primary")) } };
     ui::card(
         "",
         ui::empty(
@@ -129,20 +130,21 @@ pub fn no_playbook(visit: &Visit) -> Markup {
     )
 }
 
-async fn show(visit: Visit) -> Result<HttpResponse, ApiError> {
-    visit.require(Right::Report)?;
-    Ok(visit.page("Setup", MenuItem::Home, &html! { (Header::new("Setup")) (checklist(&visit).await) }))
+async fn show(context: Visit) -> Result<HttpResponse, ApiError> {
+    context.require(Right::Report)?;
+    Ok(context.page("Setup", MenuItem::Home, &html! { (Header::new("Setup")) (checklist(&context).await) }))
 }
 
-/// Each step is ticked by the state of the node, however it came about.
-pub async fn checklist(visit: &Visit) -> Markup {
-    let done = match visit.formatter.playbook() {
+/// The setup checklist. A step's completion is derived from the node's state, so work done outside the console counts too.
+pub async fn checklist(context: &Visit) -> Markup {
+    let done = match context.formatter.playbook() {
         None => [false; 4],
         Some(playbook) => {
             let has_decided = |kpis: KpisAnswer| kpis.total.decisions > 0;
-            let has_decided = visit.api.get("/v1/kpis").await.is_ok_and(has_decided);
-            let has_channel = playbook.channels.iter().any(|(id, one)| &**id != "desk" && !one.orders_only);
-            [true, has_channel, has_decided || has_customers(visit).await, has_decided]
+            let has_decided = context.api.get("/v1/kpis").await.is_ok_and(has_decided);
+            let has_channel =
+                playbook.channels.iter().any(|(id, channel)| &**id != "desk" && !channel.orders_only);
+            [true, has_channel, has_decided || has_customers(context).await, has_decided]
         }
     };
     let (next, count) = (done.iter().position(|done| !done), done.iter().filter(|done| **done).count());
@@ -151,20 +153,20 @@ pub async fn checklist(visit: &Visit) -> Markup {
             div.card-head { h2 { "Get started" } span.quiet { (count) " of " (STEPS.len()) " steps done" } }
             (ui::progress("Steps done", count as f64, STEPS.len() as f64))
             ol.plain.checklist {
-                @for (at, step) in STEPS.iter().enumerate() {
-                    @let may = step.rights.iter().any(|right| visit.may(*right));
-                    // Only the first step is possible without a playbook, and only then.
-                    @let is_open = may && (at == 0) != done[0];
-                    li.done[done[at]] {
+                @for (index, step) in STEPS.iter().enumerate() {
+                    @let is_permitted = step.rights.iter().any(|right| context.may(*right));
+                    // The first step is available only without a playbook; the others only with one.
+                    @let is_available = is_permitted && (index == 0) != done[0];
+                    li.done[done[index]] {
                         div {
-                            @if is_open { a href={ (PATH) "/" (step.path) } { (step.title) } } @else { strong { (step.title) } }
+                            @if is_available { a href={ (PATH) "/" (step.path) } { (step.title) } } @else { strong { (step.title) } }
                             p.quiet {
-                                (step.about)
-                                @if !may && !done[at] { " It needs one of the roles " (step.rights[0].allowed_roles()) "." }
+                                (step.description)
+                                @if !is_permitted && !done[index] { " It needs one of the roles " (step.rights[0].allowed_roles()) "." }
                             }
                         }
-                        @if done[at] { (ui::badge("Done", Tone::Good)) }
-                        @else if is_open && next == Some(at) {
+                        @if done[index] { (ui::badge("Done", Tone::Good)) }
+                        @else if is_available && next == Some(index) {
                             (ui::link_button(&format!("{PATH}/{}", step.path), "Start", "primary"))
                         }
                     }
@@ -174,18 +176,18 @@ pub async fn checklist(visit: &Visit) -> Markup {
     }
 }
 
-async fn has_customers(visit: &Visit) -> bool {
+async fn has_customers(context: &Visit) -> bool {
     let has_any = |page: SegmentPage| page.walked > 0;
-    visit.may(Right::Count) && visit.api.get("/v1/customers?limit=1").await.is_ok_and(has_any)
+    context.may(Right::Count) && context.api.get("/v1/customers?limit=1").await.is_ok_and(has_any)
 }
 
-/// The page of a step, by its place in the checklist.
-fn step_page(visit: &Visit, at: usize, form: &Form, body: &Markup) -> HttpResponse {
-    let Step { title, about, .. } = STEPS[at];
-    let is_possible = at == 0 || visit.formatter.playbook().is_some();
+/// The page of a step, by its index in the checklist.
+fn step_page(context: &Visit, index: usize, form: &Form, body: &Markup) -> HttpResponse {
+    let Step { title, description, .. } = STEPS[index];
+    let is_possible = index == 0 || context.formatter.playbook().is_some();
     let body = html! {
-        (Header::new(title).back("Setup", PATH).about(about))
-        div.narrow { @if is_possible { (form.errors()) (body) } @else { (no_playbook(visit)) } }
+        (Header::new(title).back("Setup", PATH).about(description))
+        div.narrow { @if is_possible { (form.errors()) (body) } @else { (no_playbook(context)) } }
     };
-    visit.form_page(title, MenuItem::Home, &body, form)
+    context.form_page(title, MenuItem::Home, &body, form)
 }

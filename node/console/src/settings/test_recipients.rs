@@ -1,4 +1,4 @@
-//! The list of test recipients, and the choice of one beside a preview.
+//! The list of test recipients, and the recipient picker shown beside a preview.
 
 use crate::api_client::ApiError;
 use crate::form::Form;
@@ -22,47 +22,52 @@ pub fn configure(pages: &mut web::ServiceConfig) {
         .route("/settings/test-recipients", web::post().to(change));
 }
 
-/// The field that chooses a test recipient. The choice fills `preview_customer` and `test_to` of the returned form, unless they are typed.
-pub async fn choose(visit: &Visit, form: &Form) -> (Markup, Form) {
+/// The field that selects a test recipient. The selection fills `preview_customer` and `test_to` of the returned form, unless the user has
+/// entered them.
+pub async fn picker(context: &Visit, form: &Form) -> (Markup, Form) {
     let mut filled = form.clone();
-    if !visit.may(Right::Draft) {
+    if !context.may(Right::Draft) {
         return (html! {}, filled);
     }
-    let recipients = match visit.api.get::<TestRecipients>(API).await {
-        Ok(answer) => answer.recipients,
-        Err(why) => return (error_notice("The test recipients", &why), filled),
+    let recipients = match context.api.get::<TestRecipients>(API).await {
+        Ok(response) => response.recipients,
+        Err(error) => return (error_notice("The test recipients", &error), filled),
     };
-    if let Some(chosen) = recipients.get(form.text("test_recipient")) {
-        for (name, value) in [("preview_customer", chosen.customer.as_ref()), ("test_to", Some(&chosen.to))] {
+    if let Some(selected) = recipients.get(form.text("test_recipient")) {
+        for (name, value) in
+            [("preview_customer", selected.customer.as_ref()), ("test_to", Some(&selected.to))]
+        {
             if let Some(value) = value.filter(|_| !form.has(name)) {
                 filled.set(name, value);
             }
         }
     }
     let mut options = Vec::from_iter(
-        recipients.iter().map(|(id, one)| (id.as_str(), format!("{} ({})", one.name, one.to))),
+        recipients
+            .iter()
+            .map(|(id, recipient)| (id.as_str(), format!("{} ({})", recipient.name, recipient.to))),
     );
-    options.sort_by(|one, other| one.1.cmp(&other.1));
+    options.sort_by(|left, right| left.1.cmp(&right.1));
     options.insert(0, ("", "None".to_owned()));
     let field = html! {
         @if !recipients.is_empty() {
             div data-transient { (form.field("test_recipient", "Test recipient").select(options)) }
-        } @else if !visit.may(Right::Publish) {
+        } @else if !context.may(Right::Publish) {
             p.note { "To send tests, ask an administrator to add " a href=(PATH) { "test recipients" } "." }
         }
     };
     (field, filled)
 }
 
-async fn show(visit: Visit) -> Result<HttpResponse, ApiError> {
-    page(&visit, &Form::default()).await
+async fn show(context: Visit) -> Result<HttpResponse, ApiError> {
+    page(&context, &Form::default()).await
 }
 
-async fn change(visit: Visit, payload: web::Payload) -> Result<HttpResponse, ApiError> {
-    let form = visit.read_form(payload).await?;
+async fn change(context: Visit, payload: web::Payload) -> Result<HttpResponse, ApiError> {
+    let form = context.read_form(payload).await?;
     if form.has("remove") {
-        visit.api.send(Method::DELETE, &format!("{API}/{}", encode(form.text("remove"))), &()).await?;
-        return Ok(visit.done(PATH, "The test recipient is removed."));
+        context.api.send(Method::DELETE, &format!("{API}/{}", encode(form.text("remove"))), &()).await?;
+        return Ok(context.done(PATH, "The test recipient is removed."));
     }
     let recipient = TestRecipient {
         name: form.required("name").to_owned(),
@@ -70,35 +75,35 @@ async fn change(visit: Visit, payload: web::Payload) -> Result<HttpResponse, Api
         customer: form.has("customer").then(|| form.text("customer").to_owned()),
     };
     if form.is_valid() {
-        match visit.api.send(Method::POST, API, &recipient).await {
-            Ok(()) => return Ok(visit.done(PATH, "The test recipient is added.")),
-            Err(why) => {
-                form.add_api_error(&why, &[("customer", "customer"), ("number", "to"), ("name", "name")])
+        match context.api.send(Method::POST, API, &recipient).await {
+            Ok(()) => return Ok(context.done(PATH, "The test recipient is added.")),
+            Err(error) => {
+                form.add_api_error(&error, &[("customer", "customer"), ("number", "to"), ("name", "name")])
             }
         }
     }
-    page(&visit, &form).await
+    page(&context, &form).await
 }
 
-async fn page(visit: &Visit, form: &Form) -> Result<HttpResponse, ApiError> {
-    let mut rows = Vec::from_iter(visit.api.get::<TestRecipients>(API).await?.recipients);
-    rows.sort_by(|one, other| one.1.name.cmp(&other.1.name));
+async fn page(context: &Visit, form: &Form) -> Result<HttpResponse, ApiError> {
+    let mut rows = Vec::from_iter(context.api.get::<TestRecipients>(API).await?.recipients);
+    rows.sort_by(|left, right| left.1.name.cmp(&right.1.name));
     let mut table = Table::new("recipients", &rows)
-        .column("Name", |(_, one)| Cell::text(&one.name))
-        .column("Number or address", |(_, one)| Cell::text(&one.to))
-        .column("Customer", |(_, one)| one.customer.as_ref().map_or_else(Cell::none, Cell::text))
+        .column("Name", |(_, recipient)| Cell::text(&recipient.name))
+        .column("Number or address", |(_, recipient)| Cell::text(&recipient.to))
+        .column("Customer", |(_, recipient)| recipient.customer.as_ref().map_or_else(Cell::none, Cell::text))
         .empty(ui::empty("No test recipients yet", "An administrator adds them.", ""));
-    if visit.may(Right::Access) {
-        table = table.actions(|(id, _)| visit.button(PATH, "Remove", "", &[("remove", id.as_str())]));
+    if context.may(Right::Access) {
+        table = table.actions(|(id, _)| context.button(PATH, "Remove", "", &[("remove", id.as_str())]));
     }
     let hint = "Optional. This customer's attributes fill the texts, so every marketer can read them.";
     let body = html! {
         (Header::new("Test recipients").back("Settings", "/console/settings").about("Marketers can send test messages only to these people."))
-        (table.show(visit))
-        @if visit.may(Right::Access) {
+        (table.show(context))
+        @if context.may(Right::Access) {
             form.card.narrow method="post" action=(PATH) {
                 h2 { "Add a test recipient" }
-                (visit.form_fields()) (form.errors())
+                (context.form_fields()) (form.errors())
                 (form.field("name", "Name").required().text())
                 (form.field("to", "Number or address").required().text())
                 (form.field("customer", "Customer ID").hint(hint).text())
@@ -106,5 +111,5 @@ async fn page(visit: &Visit, form: &Form) -> Result<HttpResponse, ApiError> {
             }
         }
     };
-    Ok(visit.form_page("Test recipients", MenuItem::Settings, &body, form))
+    Ok(context.form_page("Test recipients", MenuItem::Settings, &body, form))
 }

@@ -315,7 +315,7 @@ impl<'a> Panel<'a> {
             return;
         }
         let builder = match form.has(&format!("{name}.mode")) {
-            true => RuleField::read(self.context, &name, form),
+            true => RuleField::from_form(self.context, &name, form),
             false => RuleField::new(self.context, &name, &rule),
         };
         self.add(Control::Rule { builder: Box::new(builder), path, legend: legend.to_owned() });

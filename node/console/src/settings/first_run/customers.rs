@@ -16,56 +16,56 @@ use node_web::access::rights::Right;
 use playbook::{Tag, TagKind};
 use serde_json::{Map, json};
 
-/// Attributes that the form of a test customer asks for.
+/// The maximum number of attributes in the form of a test customer.
 const TAGS_MAX: usize = 8;
 
-pub(super) async fn show(visit: Visit) -> Result<HttpResponse, ApiError> {
-    import::require(&visit)?;
-    Ok(page(&visit, &Form::default()))
+pub(super) async fn show(context: Visit) -> Result<HttpResponse, ApiError> {
+    import::require(&context)?;
+    Ok(page(&context, &Form::default()))
 }
 
-pub(super) async fn add(visit: Visit, payload: web::Payload) -> Result<HttpResponse, ApiError> {
-    let form = visit.read_form(payload).await?;
+pub(super) async fn add(context: Visit, payload: web::Payload) -> Result<HttpResponse, ApiError> {
+    let form = context.read_form(payload).await?;
     let id = form.required("id");
     if form.is_valid()
-        && let Err(why) = create(&visit, &form, id).await
+        && let Err(error) = create(&context, &form, id).await
     {
-        form.add_api_error(&why, &[]);
+        form.add_api_error(&error, &[]);
     }
     Ok(match form.is_valid() {
         true => {
-            visit.done(&format!("{PATH}/decision?id={}", encode(id)), &format!("Customer {id} is added."))
+            context.done(&format!("{PATH}/decision?id={}", encode(id)), &format!("Customer {id} is added."))
         }
-        false => page(&visit, &form),
+        false => page(&context, &form),
     })
 }
 
-fn tags(visit: &Visit) -> Vec<&Tag> {
-    let all = visit.formatter.playbook().into_iter().flat_map(|playbook| playbook.tags.values());
+fn tags(context: &Visit) -> Vec<&Tag> {
+    let declared = context.formatter.playbook().into_iter().flat_map(|playbook| playbook.tags.values());
     let mut tags =
-        Vec::from_iter(all.filter(|tag| !tag.private && tag.derived.is_none() && tag.basis.is_none()));
+        Vec::from_iter(declared.filter(|tag| !tag.private && tag.derived.is_none() && tag.basis.is_none()));
     tags.sort_unstable_by_key(|tag| tag.number);
     tags.truncate(TAGS_MAX);
     tags
 }
 
-async fn create(visit: &Visit, form: &Form, id: &str) -> Result<(), ApiError> {
+async fn create(context: &Visit, form: &Form, id: &str) -> Result<(), ApiError> {
     // Test data must not replace a real customer's attributes or consent.
-    if exists(visit, id).await? {
+    if exists(context, id).await? {
         form.fail("id", "This customer exists already. Choose another ID.");
         return Ok(());
     }
     let (mut cells, mut aliases) = (Map::new(), Vec::new());
-    for tag in tags(visit) {
+    for tag in tags(context) {
         let name = format!("tag-{}", tag.id);
         let text = match tag.kind {
             TagKind::Int | TagKind::Number => form.number(&name).map(|number| number.to_string()),
             _ => form.has(&name).then(|| form.text(&name).to_owned()),
         };
-        let address = import::normalize_address(visit, form.text(&name))
+        let address = import::normalize_address(context, form.text(&name))
             .filter(|address| tag.kind == TagKind::Text && address != id);
         if let Some(address) = address {
-            if exists(visit, &address).await? {
+            if exists(context, &address).await? {
                 form.fail(&name, "Another customer has this address. Enter a different one.");
             }
             aliases.push(address);
@@ -74,8 +74,8 @@ async fn create(visit: &Visit, form: &Form, id: &str) -> Result<(), ApiError> {
     }
     if form.is_valid() && !cells.is_empty() {
         let line = json!({"customer": id, "source": "console", "cells": cells});
-        let answer: ImportAnswer = visit.api.post("/v1/imports/tags", &line).await?;
-        answer.rejected.iter().for_each(|line| form.fail("", capitalize(&line.detail)));
+        let response: ImportAnswer = context.api.post("/v1/imports/tags", &line).await?;
+        response.rejected.iter().for_each(|line| form.fail("", capitalize(&line.detail)));
     }
     if cells.is_empty() && !form.has("consent") {
         form.fail("consent", "Enter an attribute, or record the consent.");
@@ -83,14 +83,14 @@ async fn create(visit: &Visit, form: &Form, id: &str) -> Result<(), ApiError> {
     if form.is_valid() && form.has("consent") {
         let grant =
             |purpose| json!({"purpose": purpose, "channel": "any", "state": "granted", "source": "console"});
-        visit
+        context
             .api
             .send(Method::PUT, &customer_path(id, "/consents"), &["marketing", "profiling"].map(grant))
             .await?;
     }
-    // The search finds ids, not attributes.
+    // Add the addresses as aliases, because the search matches ids, not attributes.
     for alias in aliases.iter().filter(|_| form.is_valid()) {
-        visit
+        context
             .api
             .send(Method::PUT, &customer_path(id, &format!("/aliases/{}", encode(alias))), &json!({}))
             .await?;
@@ -98,15 +98,18 @@ async fn create(visit: &Visit, form: &Form, id: &str) -> Result<(), ApiError> {
     Ok(())
 }
 
-async fn exists(visit: &Visit, id: &str) -> Result<bool, ApiError> {
-    Ok(!visit.api.get::<MatchesAnswer>(&customer_path(id, "/matches")).await?.customers.is_empty())
+async fn exists(context: &Visit, id: &str) -> Result<bool, ApiError> {
+    Ok(!context.api.get::<MatchesAnswer>(&customer_path(id, "/matches")).await?.customers.is_empty())
 }
 
-fn page(visit: &Visit, form: &Form) -> HttpResponse {
-    let tags = tags(visit);
+fn page(context: &Visit, form: &Form) -> HttpResponse {
+    let tags = tags(context);
     let field = |tag: &Tag| {
-        let (name, label) = (format!("tag-{}", tag.id), capitalize(&visit.formatter.tag(&tag.id)));
-        let values = visit.formatter.playbook().map_or(&[][..], |it| it.dictionary.enum_values(tag.number));
+        let (name, label) = (format!("tag-{}", tag.id), capitalize(&context.formatter.tag(&tag.id)));
+        let values = context
+            .formatter
+            .playbook()
+            .map_or(&[][..], |playbook| playbook.dictionary.enum_values(tag.number));
         let choices = values.iter().map(|value| (&**value, capitalize(&humanize(value))));
         let field = form.field(&name, &label);
         match tag.kind {
@@ -116,17 +119,17 @@ fn page(visit: &Visit, form: &Form) -> HttpResponse {
         }
     };
     let body = html! {
-        @if visit.may(Right::Ingest) && visit.may(Right::SeeCustomer) {
+        @if context.may(Right::Ingest) && context.may(Right::SeeCustomer) {
             form.card method="post" {
                 h2 { "A test customer" }
-                (visit.form_fields())
+                (context.form_fields())
                 div.fields { (form.field("id", "Customer ID").required().text()) @for tag in &tags { (field(tag)) } }
                 (form.field("consent", "Has consented to marketing and profiling")
                     .hint("Without consent a customer gets no offers.").checkbox())
                 div.actions { button.primary { "Add customer" } }
             }
         }
-        (import::file_card(visit, form))
+        (import::file_card(context, form))
     };
-    step_page(visit, 2, form, &body)
+    step_page(context, 2, form, &body)
 }

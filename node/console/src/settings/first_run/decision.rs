@@ -1,4 +1,4 @@
-//! Takes one real decision for a known customer, in a channel that sends nothing.
+//! Makes one real decision for an existing customer, in a channel that sends nothing.
 
 use super::step_page;
 use crate::api_client::ApiError;
@@ -16,26 +16,26 @@ use node_web::access::rights::Right;
 use node_web::page_session::CONSOLE_PREFIX;
 use serde_json::json;
 
-pub(super) async fn show(visit: Visit) -> Result<HttpResponse, ApiError> {
-    visit.require(Right::Decide)?;
-    Ok(page(&visit, &visit.query(), &html! {}))
+pub(super) async fn show(context: Visit) -> Result<HttpResponse, ApiError> {
+    context.require(Right::Decide)?;
+    Ok(page(&context, &context.query(), &html! {}))
 }
 
-pub(super) async fn decide(visit: Visit, payload: web::Payload) -> Result<HttpResponse, ApiError> {
-    visit.require(Right::Decide)?;
-    let form = visit.read_form(payload).await?;
-    let result = request(&visit, &form).await.unwrap_or_else(|why| {
-        form.add_api_error(&why, &[("channel", "channel")]);
+pub(super) async fn decide(context: Visit, payload: web::Payload) -> Result<HttpResponse, ApiError> {
+    context.require(Right::Decide)?;
+    let form = context.read_form(payload).await?;
+    let result = request_decision(&context, &form).await.unwrap_or_else(|error| {
+        form.add_api_error(&error, &[("channel", "channel")]);
         html! {}
     });
-    Ok(page(&visit, &form, &result))
+    Ok(page(&context, &form, &result))
 }
 
-async fn request(visit: &Visit, form: &Form) -> Result<Markup, ApiError> {
+async fn request_decision(context: &Visit, form: &Form) -> Result<Markup, ApiError> {
     let mut id = form.required("id").to_owned();
-    // A decision creates its customer, so a mistyped id must not get one.
-    if form.is_valid() && visit.may(Right::SeeCustomer) {
-        match &visit.api.get::<MatchesAnswer>(&customer_path(&id, "/matches")).await?.customers[..] {
+    // A decision creates its customer, so reject a mistyped id first.
+    if form.is_valid() && context.may(Right::SeeCustomer) {
+        match &context.api.get::<MatchesAnswer>(&customer_path(&id, "/matches")).await?.customers[..] {
             [only] => id.clone_from(only),
             _ => form.fail("id", "No customer has this ID. Check the spelling, or add the customer first."),
         }
@@ -47,23 +47,23 @@ async fn request(visit: &Visit, form: &Form) -> Result<Markup, ApiError> {
         (customer_path(&id, "/decisions"), json!({"channel": form.text("channel"), "limit": 1}));
     let call = format!("POST {path}\ncontent-type: application/json\n\n{body}");
     body["request_id"] = form.idempotency_key().into();
-    let decision: DecisionAnswer = visit.api.post(&path, &body).await?;
+    let decision: DecisionAnswer = context.api.post(&path, &body).await?;
     Ok(ui::card(
         "The decision",
         html! {
             @if let Some(item) = decision.items.first() {
-                h3 { bdi { (visit.formatter.offer_title(&item.offer, item.title.as_deref())) } }
+                h3 { bdi { (context.formatter.offer_title(&item.offer, item.title.as_deref())) } }
                 @if let Some(text) = item.content["text"].as_str() { blockquote dir="auto" { (text) } }
                 p { "Estimated chance of acceptance: " (percent(item.propensity)) "." }
             } @else { p { strong { "No offer for this customer." } } }
             @if !decision.withheld.is_empty() {
-                ul { @for one in &decision.withheld { li { (pluralize(one.offers as u64, "offer")) " excluded: " (reason(&one.code)) } } }
+                ul { @for exclusion in &decision.withheld { li { (pluralize(exclusion.offers as u64, "offer")) " excluded: " (reason(&exclusion.code)) } } }
             }
             p.quiet { "Your channel gets the same with this request:" }
             pre { (call) }
             div.actions {
                 (ui::link_button(&format!("{CONSOLE_PREFIX}/offers"), "Edit the offers", "primary"))
-                @if visit.may(Right::SeeCustomer) {
+                @if context.may(Right::SeeCustomer) {
                     (ui::link_button(&format!("{CONSOLE_PREFIX}/customers/{}", encode(&id)), "Open the customer", ""))
                 }
             }
@@ -71,16 +71,17 @@ async fn request(visit: &Visit, form: &Form) -> Result<Markup, ApiError> {
     ))
 }
 
-fn page(visit: &Visit, form: &Form, result: &Markup) -> HttpResponse {
-    let all = visit.formatter.playbook().into_iter().flat_map(|playbook| &playbook.channels);
-    let mut channels = Vec::from_iter(all.filter(|(_, one)| one.inbound_only).map(|(id, _)| &**id));
+fn page(context: &Visit, form: &Form, result: &Markup) -> HttpResponse {
+    let declared = context.formatter.playbook().into_iter().flat_map(|playbook| &playbook.channels);
+    let mut channels =
+        Vec::from_iter(declared.filter(|(_, config)| config.inbound_only).map(|(id, _)| &**id));
     if channels.is_empty() {
         channels.push("desk");
     }
     let body = html! {
         (result)
         form.card method="post" {
-            (visit.form_fields())
+            (context.form_fields())
             div.fields {
                 (form.field("id", "Customer ID").required().text())
                 (form.field("channel", "Channel").select(channels.iter().map(|id| (id, capitalize(&channel(id))))))
@@ -89,5 +90,5 @@ fn page(visit: &Visit, form: &Form, result: &Markup) -> HttpResponse {
             div.actions { button.primary[result.0.is_empty()] { "Decide" } }
         }
     };
-    step_page(visit, 3, form, &body)
+    step_page(context, 3, form, &body)
 }

@@ -1,6 +1,6 @@
 //! Publishes `playbooks/starter` on an empty node.
 
-use super::{PATH, is_empty, step_page};
+use super::{PATH, needs_setup, step_page};
 use crate::api_client::ApiError;
 use crate::form::Form;
 use crate::page_context::Visit;
@@ -14,18 +14,18 @@ use serde_json::json;
 const STARTER: &str = include_str!("../../../../../playbooks/starter/playbook.yaml");
 const TENANT: &str = "{zone: UTC, currency: EUR}";
 
-pub(super) async fn show(visit: Visit) -> Result<HttpResponse, ApiError> {
-    visit.require(Right::Publish)?;
-    Ok(page(&visit, &Form::from_pairs(&[("zone", "UTC"), ("currency", "EUR")])))
+pub(super) async fn show(context: Visit) -> Result<HttpResponse, ApiError> {
+    context.require(Right::Publish)?;
+    Ok(page(&context, &Form::from_pairs(&[("zone", "UTC"), ("currency", "EUR")])))
 }
 
-pub(super) async fn publish(visit: Visit, payload: web::Payload) -> Result<HttpResponse, ApiError> {
-    visit.require(Right::Publish)?;
-    let form = visit.read_form(payload).await?;
-    if visit.formatter.playbook().is_some() {
-        return Ok(visit.done(PATH, "A playbook is already active, and stays as it is."));
+pub(super) async fn publish(context: Visit, payload: web::Payload) -> Result<HttpResponse, ApiError> {
+    context.require(Right::Publish)?;
+    let form = context.read_form(payload).await?;
+    if context.formatter.playbook().is_some() {
+        return Ok(context.done(PATH, "A playbook is already active, and stays as it is."));
     }
-    if !is_empty(&visit) {
+    if !needs_setup(&context) {
         form.fail("", "This node is not ready. Operations shows why.");
     }
     let (zone, currency) = (TimeZone::get(form.text("zone")).ok(), form.text("currency").to_uppercase());
@@ -33,22 +33,25 @@ pub(super) async fn publish(visit: Visit, payload: web::Payload) -> Result<HttpR
     if zone.is_none() {
         form.fail("zone", "Enter a time zone such as Europe/Berlin.");
     }
-    if currency.len() != 3 || !currency.bytes().all(|letter| letter.is_ascii_uppercase()) {
+    if currency.len() != 3 || !currency.bytes().all(|byte| byte.is_ascii_uppercase()) {
         form.fail("currency", "Enter a three-letter code such as EUR.");
     }
     if form.is_valid() {
         let tenant = format!("{{zone: {}, currency: {currency}}}", zone.unwrap_or_default());
         let file = json!({"name": "playbook.yaml", "text": STARTER.replacen(TENANT, &tenant, 1)});
-        match visit.api.send(Method::POST, "/v1/playbooks", &json!({"files": [file], "activate": true})).await
+        match context
+            .api
+            .send(Method::POST, "/v1/playbooks", &json!({"files": [file], "activate": true}))
+            .await
         {
-            Ok(()) => return Ok(visit.done(PATH, "The starter playbook is published.")),
-            Err(why) => form.add_api_error(&why, &[("zone", "zone"), ("currency", "currency")]),
+            Ok(()) => return Ok(context.done(PATH, "The starter playbook is published.")),
+            Err(error) => form.add_api_error(&error, &[("zone", "zone"), ("currency", "currency")]),
         }
     }
-    Ok(page(&visit, &form))
+    Ok(page(&context, &form))
 }
 
-fn page(visit: &Visit, form: &Form) -> HttpResponse {
+fn page(context: &Visit, form: &Form) -> HttpResponse {
     let body = html! {
         form.card method="post" {
             h2 { "Starter playbook" }
@@ -58,7 +61,7 @@ fn page(visit: &Visit, form: &Form) -> HttpResponse {
                 li { "At most two marketing messages a week, and none at night" }
             }
             p { "Nothing is sent until you add a channel and launch a campaign." }
-            (visit.form_fields())
+            (context.form_fields())
             div.fields {
                 (form.field("zone", "Time zone").hint("Such as Europe/Berlin. Quiet hours and reports use it.").required().text())
                 (form.field("currency", "Currency").hint("Of all prices, such as EUR.").required().text())
@@ -68,5 +71,5 @@ fn page(visit: &Visit, form: &Form) -> HttpResponse {
         details.card { summary { "Show its file" } pre { (STARTER) } }
         p.quiet { "If you have a playbook of your own, publish it with " code { "rapport playbook apply DIR" } "." }
     };
-    step_page(visit, 0, form, &body)
+    step_page(context, 0, form, &body)
 }

@@ -1,13 +1,13 @@
-//! Any rule as a sentence, also one that the builder can't show.
+//! Renders any rule as an English sentence, even one that the builder can't show.
 
-use super::rows::{AUDIENCE, PRODUCT, RESPONSE, Row, Terms, items};
+use super::rows::{AUDIENCE, PRODUCT, RESPONSE, Row, RuleVocabulary, items};
 use crate::formatting::{capitalize, format_decimal, humanize, pluralize};
 use crate::{audience, numbers};
 use playbook::rules::expr::ANY_OFFER;
 use playbook::rules::parse::{RuleTree, parse};
 use playbook::{Tag, TagKind};
 
-impl Terms<'_> {
+impl RuleVocabulary<'_> {
     pub fn sentence(&self, rule: &str) -> String {
         match parse(rule) {
             Ok(tree) => capitalize(&self.condition(&tree)),
@@ -17,18 +17,21 @@ impl Terms<'_> {
     }
 
     fn condition(&self, tree: &RuleTree) -> String {
-        let list = |parts: &[RuleTree], word: &str| {
-            let parts = self.split(parts, word == " and ").into_iter().map(|part| match part {
-                Ok(row) => self.words(&row),
-                Err(group @ (RuleTree::All(_) | RuleTree::Any(_))) => format!("({})", self.condition(group)),
-                Err(other) => self.condition(other),
-            });
-            parts.collect::<Vec<_>>().join(word)
+        let list = |children: &[RuleTree], separator: &str| {
+            let children =
+                self.operands_to_rows(children, separator == " and ").into_iter().map(|child| match child {
+                    Ok(row) => self.describe_row(&row),
+                    Err(group @ (RuleTree::All(_) | RuleTree::Any(_))) => {
+                        format!("({})", self.condition(group))
+                    }
+                    Err(other) => self.condition(other),
+                });
+            children.collect::<Vec<_>>().join(separator)
         };
         match (self.row(tree), tree) {
-            (Some(row), _) => self.words(&row),
-            (_, RuleTree::All(parts)) => list(parts, " and "),
-            (_, RuleTree::Any(parts)) => list(parts, " or "),
+            (Some(row), _) => self.describe_row(&row),
+            (_, RuleTree::All(children)) => list(children, " and "),
+            (_, RuleTree::Any(children)) => list(children, " or "),
             (_, RuleTree::Not(inner)) if matches!(**inner, RuleTree::All(_) | RuleTree::Any(_)) => {
                 format!("not ({})", self.condition(inner))
             }
@@ -38,12 +41,12 @@ impl Terms<'_> {
 
     /// `None` if it reads a hidden tag.
     fn expression(&self, tree: &RuleTree) -> Option<String> {
-        let list = |parts: &[RuleTree]| {
-            Some(parts.iter().map(|part| self.expression(part)).collect::<Option<Vec<_>>>()?.join(", "))
+        let list = |children: &[RuleTree]| {
+            Some(children.iter().map(|child| self.expression(child)).collect::<Option<Vec<_>>>()?.join(", "))
         };
-        let operand = |part: &RuleTree| match part {
-            RuleTree::Arithmetic(..) => Some(format!("({})", self.expression(part)?)),
-            _ => self.expression(part),
+        let operand = |child: &RuleTree| match child {
+            RuleTree::Arithmetic(..) => Some(format!("({})", self.expression(child)?)),
+            _ => self.expression(child),
         };
         Some(match tree {
             RuleTree::Bool(value) => value.to_string(),
@@ -52,8 +55,10 @@ impl Terms<'_> {
             RuleTree::Text(text) => format!("“{text}”"),
             RuleTree::Path(path) => self.name(path)?,
             RuleTree::Has(path) => format!("{} is known", self.name(path)?),
-            RuleTree::List(parts) => list(parts)?,
-            RuleTree::Call(name, parts) => format!("{} {}", humanize(name), list(parts)?).trim().to_owned(),
+            RuleTree::List(children) => list(children)?,
+            RuleTree::Call(name, children) => {
+                format!("{} {}", humanize(name), list(children)?).trim().to_owned()
+            }
             RuleTree::Negate(inner) => format!("−{}", operand(inner)?),
             RuleTree::Not(inner) => format!("not ({})", self.expression(inner)?),
             RuleTree::In(left, right) => format!("{} is one of {}", operand(left)?, operand(right)?),
@@ -79,7 +84,7 @@ impl Terms<'_> {
         }
     }
 
-    fn words(&self, row: &Row) -> String {
+    fn describe_row(&self, row: &Row) -> String {
         let (label, value) = (self.label(row).unwrap_or_default(), row.value());
         let offer = || match self.playbook.offer(value) {
             _ if value == ANY_OFFER => "any offer".to_owned(),
@@ -94,23 +99,25 @@ impl Terms<'_> {
                 format!("{} {}", if row.operator == "==" { "owns" } else { "does not own" }, offer())
             }
             (RESPONSE, _) => format!("{label} {} in the last {}", offer(), days(&row.limit)),
-            (_, Some(tag)) => tag_words(tag, row, label),
+            (_, Some(tag)) => describe_tag_row(tag, row, label),
             _ => String::new(),
         }
     }
 }
 
-fn tag_words(tag: &Tag, row: &Row, label: &str) -> String {
+fn describe_tag_row(tag: &Tag, row: &Row, label: &str) -> String {
     let (name, value) = (&tag.text, row.value());
-    let show = |text: &str| match (tag.kind, numbers::parse(text)) {
+    let format_value = |text: &str| match (tag.kind, numbers::parse(text)) {
         (TagKind::Enum, _) => humanize(text),
-        (TagKind::Int | TagKind::Number, Ok(read)) if tag.money && (read * 100.0).round() / 100.0 == read => {
-            format_decimal(read, 2)
+        (TagKind::Int | TagKind::Number, Ok(parsed))
+            if tag.money && (parsed * 100.0).round() / 100.0 == parsed =>
+        {
+            format_decimal(parsed, 2)
         }
-        (TagKind::Int | TagKind::Number, Ok(read)) => number(read),
+        (TagKind::Int | TagKind::Number, Ok(parsed)) => number(parsed),
         _ => format!("“{text}”"),
     };
-    let moment = |text: &str| match text.strip_prefix('-') {
+    let relative_time = |text: &str| match text.strip_prefix('-') {
         Some(ahead) => format!("{} ahead", days(ahead)),
         None => format!("{} ago", days(text)),
     };
@@ -120,23 +127,28 @@ fn tag_words(tag: &Tag, row: &Row, label: &str) -> String {
         (TagKind::Bool, _) => format!("“{name}” does not apply"),
         (_, "has") => format!("{name} {label}"),
         (TagKind::Time, "last" | "next") => format!("{name} {label} {}", days(value)),
-        (TagKind::Time, "between") => format!("{name} {label} {} and {}", moment(value), moment(&row.limit)),
+        (TagKind::Time, "between") => {
+            format!("{name} {label} {} and {}", relative_time(value), relative_time(&row.limit))
+        }
         // A negative number of days since is a time ahead, which turns the comparison around.
-        (TagKind::Time, sign) if value.starts_with('-') => {
-            let label = match sign {
+        (TagKind::Time, operator) if value.starts_with('-') => {
+            let label = match operator {
                 "<" => "is more than",
                 "<=" => "is at least",
                 ">" => "is past or less than",
                 _ => "is past or at most",
             };
-            format!("{name} {label} {}", moment(value))
+            format!("{name} {label} {}", relative_time(value))
         }
-        (TagKind::Time, _) => format!("{name} {label} {}", moment(value)),
-        (_, "between") => format!("{name} {label} {} and {}", show(value), show(&row.limit)),
+        (TagKind::Time, _) => format!("{name} {label} {}", relative_time(value)),
+        (_, "between") => format!("{name} {label} {} and {}", format_value(value), format_value(&row.limit)),
         (_, "in") => {
-            format!("{name} {label} {}", items(tag, row).into_iter().map(show).collect::<Vec<_>>().join(", "))
+            format!(
+                "{name} {label} {}",
+                items(tag, row).into_iter().map(format_value).collect::<Vec<_>>().join(", ")
+            )
         }
-        _ => format!("{name} {label} {}", show(value)),
+        _ => format!("{name} {label} {}", format_value(value)),
     }
 }
 
@@ -144,7 +156,7 @@ fn days(text: &str) -> String {
     text.parse().map_or_else(|_| format!("{text} days"), |count| pluralize(count, "day"))
 }
 
-/// With all its decimals: a rounded threshold would misstate the rule.
+/// Formats a number with all its decimals, because a rounded threshold would misstate the rule.
 fn number(value: f64) -> String {
     format_decimal(value, value.to_string().split_once('.').map_or(0, |(_, fraction)| fraction.len()))
 }
