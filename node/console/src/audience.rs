@@ -10,7 +10,7 @@ mod lookalikes;
 use crate::api_client::ApiError;
 use crate::form::Form;
 use crate::layout::MenuItem;
-use crate::page_context::Visit;
+use crate::page_context::PageContext;
 use crate::results::recent::{self, ListKind};
 use crate::table::{Cell, Table};
 use crate::ui::{self, Header, Tone};
@@ -45,7 +45,7 @@ pub fn configure(pages: &mut web::ServiceConfig) {
 }
 
 /// The ids and titles of the audiences that are not archived, by title.
-pub fn choices(context: &Visit) -> Vec<(String, String)> {
+pub fn choices(context: &PageContext) -> Vec<(String, String)> {
     let labels = context.formatter.playbook().into_iter().flat_map(|playbook| &playbook.audience_labels);
     let active = labels.filter(|(_, label)| !label.archived);
     let mut choices: Vec<_> = active.map(|(id, _)| (id.to_string(), title(context, id))).collect();
@@ -54,7 +54,7 @@ pub fn choices(context: &Visit) -> Vec<(String, String)> {
 }
 
 /// An audience's title, or else its id.
-pub fn title(context: &Visit, id: &str) -> String {
+pub fn title(context: &PageContext, id: &str) -> String {
     context.formatter.playbook().map_or_else(|| id.to_owned(), |playbook| title_in(playbook, id))
 }
 
@@ -73,13 +73,13 @@ fn membership_rule(id: &str) -> String {
 }
 
 /// Reports count an audience through a segment of the same id.
-fn is_tracked(context: &Visit, id: &str) -> bool {
+fn is_tracked(context: &PageContext, id: &str) -> bool {
     let mut segments =
         context.formatter.playbook().into_iter().flat_map(|playbook| &playbook.results.segments);
     segments.any(|segment| *segment.id == *id && segment.matches.text() == membership_rule(id))
 }
 
-async fn load_all(context: &Visit) -> Result<Vec<AudienceAnswer>, ApiError> {
+async fn load_all(context: &PageContext) -> Result<Vec<AudienceAnswer>, ApiError> {
     context.require(Right::Count)?;
     if context.formatter.playbook().is_none() {
         return Ok(Vec::new());
@@ -87,13 +87,13 @@ async fn load_all(context: &Visit) -> Result<Vec<AudienceAnswer>, ApiError> {
     Ok(context.api.get::<AudiencesAnswer>("/v1/audiences").await?.audiences)
 }
 
-async fn find(context: &Visit, id: &str) -> Result<AudienceAnswer, ApiError> {
+async fn find(context: &PageContext, id: &str) -> Result<AudienceAnswer, ApiError> {
     let audience = load_all(context).await?.into_iter().find(|audience| *audience.id == *id);
     let detail = format!("there is no audience {id}; choose one from the list of audiences");
     audience.ok_or_else(|| Problem::not_found("unknown_audience", detail).into())
 }
 
-async fn list(context: Visit) -> Result<HttpResponse, ApiError> {
+async fn list(context: PageContext) -> Result<HttpResponse, ApiError> {
     let mut audiences = load_all(&context).await?;
     audiences.sort_by_cached_key(|audience| title(&context, &audience.id).to_lowercase());
     let figures = recent::figures(&context, ListKind::Audiences, &[]).await;
@@ -133,7 +133,8 @@ async fn list(context: Visit) -> Result<HttpResponse, ApiError> {
             "",
         ));
     let description = "Named groups of customers, for offers, campaigns and reports.";
-    let body = html! { (Header::new("Audiences").about(description).actions(new)) (table.show(&context)) };
+    let body =
+        html! { (Header::new("Audiences").description(description).actions(new)) (table.render(&context)) };
     Ok(context.page("Audiences", MenuItem::Audiences, &body))
 }
 
@@ -145,7 +146,7 @@ fn status(audience: &AudienceAnswer, is_used: bool) -> (&'static str, Tone) {
     }
 }
 
-fn actions(context: &Visit, audience: &AudienceAnswer) -> Markup {
+fn actions(context: &PageContext, audience: &AudienceAnswer) -> Markup {
     let (id, path) = (&audience.id, path(&audience.id));
     let (verb, label) = if audience.archived { ("restore", "Restore") } else { ("archive", "Archive") };
     let rule = audience
@@ -163,12 +164,17 @@ fn actions(context: &Visit, audience: &AudienceAnswer) -> Markup {
     }
 }
 
-async fn show(context: Visit, id: web::Path<String>) -> Result<HttpResponse, ApiError> {
+async fn show(context: PageContext, id: web::Path<String>) -> Result<HttpResponse, ApiError> {
     page(&context, &id, &Form::default(), &html! {}).await
 }
 
 /// Renders an audience's page. `form` and `outcome` are the upload form and its result.
-async fn page(context: &Visit, id: &str, form: &Form, outcome: &Markup) -> Result<HttpResponse, ApiError> {
+async fn page(
+    context: &PageContext,
+    id: &str,
+    form: &Form,
+    outcome: &Markup,
+) -> Result<HttpResponse, ApiError> {
     let audience = find(context, id).await?;
     let (title, path) = (title(context, id), path(id));
     let uses = used_by::load(context, UsedSection::Audiences, Some(id)).await?;
@@ -219,7 +225,7 @@ async fn page(context: &Visit, id: &str, form: &Form, outcome: &Markup) -> Resul
     Ok(context.form_page(&title, MenuItem::Audiences, &body, form))
 }
 
-async fn reach_section(context: &Visit, id: &str) -> Markup {
+async fn reach_section(context: &PageContext, id: &str) -> Markup {
     reach::section(context, &ReachBody { audience: Some(id.into()), ..reach::default_request(context) }).await
 }
 
@@ -229,11 +235,11 @@ pub(super) struct FragmentPath {
     part: String,
 }
 
-async fn fragment(context: Visit, path: web::Path<FragmentPath>) -> Result<HttpResponse, ApiError> {
+async fn fragment(context: PageContext, path: web::Path<FragmentPath>) -> Result<HttpResponse, ApiError> {
     let FragmentPath { id, part } = path.into_inner();
     let markup = match part.as_str() {
         "size" => html! { (reach::size(&context, &id).await?) },
         _ => reach_section(&context, &id).await,
     };
-    Ok(context.answer(&markup))
+    Ok(context.response_label(&markup))
 }

@@ -13,7 +13,7 @@ mod calendar;
 use crate::api_client::ApiError;
 use crate::formatting::{capitalize, channel};
 use crate::layout::MenuItem;
-use crate::page_context::Visit;
+use crate::page_context::PageContext;
 use crate::results::recent::{self, Figures};
 use crate::table::{Cell, Table};
 use crate::ui::{self, Header, Tone};
@@ -52,7 +52,7 @@ pub fn title(run: &CampaignAnswer) -> String {
     run.title.clone().unwrap_or_else(|| run.run.clone())
 }
 
-async fn list(context: Visit) -> Result<HttpResponse, ApiError> {
+async fn list(context: PageContext) -> Result<HttpResponse, ApiError> {
     let runs = all_runs(&context).await?;
     let figures = recent::run_figures(&context, &runs).await;
     let recent = |run: &CampaignAnswer, cell: &dyn Fn(&Figures) -> Cell| {
@@ -80,7 +80,7 @@ async fn list(context: Visit) -> Result<HttpResponse, ApiError> {
         .actions(|run| html! { a href=(path(&run.run)) { "Open" } (run::list_actions(&context, run)) })
         .search("Search campaigns")
         .empty(empty)
-        .show(&context);
+        .render(&context);
     let unlaunched = drafts::load(&context).await?;
     let body = html! {
         (header(&context, "List", "Figures are since each campaign's start."))
@@ -90,12 +90,12 @@ async fn list(context: Visit) -> Result<HttpResponse, ApiError> {
     Ok(context.page("Campaigns", MenuItem::Campaigns, &body))
 }
 
-async fn load(context: &Visit, run: &str) -> Result<CampaignAnswer, ApiError> {
+async fn load(context: &PageContext, run: &str) -> Result<CampaignAnswer, ApiError> {
     context.api.get(&format!("/v1/campaigns/{}", encode(run))).await
 }
 
 /// The newest first. A node without a playbook has none.
-pub async fn all_runs(context: &Visit) -> Result<Vec<CampaignAnswer>, ApiError> {
+pub async fn all_runs(context: &PageContext) -> Result<Vec<CampaignAnswer>, ApiError> {
     context.require(Right::Report)?;
     if context.formatter.playbook().is_none() {
         return Ok(Vec::new());
@@ -103,10 +103,10 @@ pub async fn all_runs(context: &Visit) -> Result<Vec<CampaignAnswer>, ApiError> 
     Ok(context.api.get::<CampaignsAnswer>("/v1/campaigns").await?.campaigns)
 }
 
-fn header(context: &Visit, tab: &str, description: &str) -> Markup {
+fn header(context: &PageContext, tab: &str, description: &str) -> Markup {
     let new = html! { @if context.may(Right::Draft) { (ui::link_button(NEW, "New campaign", "primary")) } };
     html! {
-        (Header::new("Campaigns").about(description).actions(new))
+        (Header::new("Campaigns").description(description).actions(new))
         (ui::tabs(&[("List", LIST), ("Calendar", CALENDAR), ("Compare", COMPARE)], tab))
     }
 }

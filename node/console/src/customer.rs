@@ -14,7 +14,7 @@ mod actions;
 use crate::api_client::ApiError;
 use crate::formatting::{capitalize, humanize};
 use crate::layout::{MenuItem, error_notice};
-use crate::page_context::Visit;
+use crate::page_context::PageContext;
 use crate::ui::{self, Header, Tone};
 use actix_web::http::header::{CONTENT_SECURITY_POLICY, HeaderValue};
 use actix_web::{HttpResponse, web};
@@ -40,7 +40,7 @@ pub fn configure(pages: &mut web::ServiceConfig) {
     }
 }
 
-async fn show(context: Visit) -> Result<HttpResponse, ApiError> {
+async fn show(context: PageContext) -> Result<HttpResponse, ApiError> {
     let response = match search::resolve(&context).await? {
         Ok(customer) => render(&context, &customer, None).await?,
         Err(other_page) => other_page,
@@ -48,7 +48,7 @@ async fn show(context: Visit) -> Result<HttpResponse, ApiError> {
     Ok(allow_framing(&context, response))
 }
 
-async fn response_label(context: Visit, payload: web::Payload) -> Result<HttpResponse, ApiError> {
+async fn response_label(context: PageContext, payload: web::Payload) -> Result<HttpResponse, ApiError> {
     let form = context.read_form(payload).await?;
     let response = match search::resolve(&context).await? {
         Err(other_page) => other_page,
@@ -61,12 +61,12 @@ async fn response_label(context: Visit, payload: web::Payload) -> Result<HttpRes
 }
 
 /// The customer's API path. It uses the id in the page's URL, because an alias also identifies the line that the call is about.
-fn api_path(context: &Visit, rest: &str) -> Result<String, ApiError> {
+fn api_path(context: &PageContext, rest: &str) -> Result<String, ApiError> {
     Ok(customer_path(context.customer_id()?.as_str(), rest))
 }
 
 async fn render(
-    context: &Visit,
+    context: &PageContext,
     customer: &CustomerAnswer,
     failure: Option<&ApiError>,
 ) -> Result<HttpResponse, ApiError> {
@@ -114,12 +114,12 @@ async fn render(
     Ok(response)
 }
 
-fn is_framed(context: &Visit) -> bool {
+fn is_framed(context: &PageContext) -> bool {
     context.request.path().starts_with(&format!("{CONSOLE_PREFIX}/frame/"))
 }
 
 /// Allows the sites in `web_origins` to embed the page in a frame.
-fn allow_framing(context: &Visit, mut response: HttpResponse) -> HttpResponse {
+fn allow_framing(context: &PageContext, mut response: HttpResponse) -> HttpResponse {
     let sites = context.core.options.web_origins.replace(',', " ");
     let policy =
         super::DEFAULT_CSP.replace("frame-ancestors 'none'", &format!("frame-ancestors 'self' {sites}"));
@@ -137,7 +137,7 @@ fn display_name(customer: &CustomerAnswer) -> String {
     if name.trim().is_empty() { customer.customer.clone() } else { name }
 }
 
-fn header(context: &Visit, customer: &CustomerAnswer, title: &str) -> Header {
+fn header(context: &PageContext, customer: &CustomerAnswer, title: &str) -> Header {
     let stage = customer.tags.get("life_stage").and_then(|tag| tag.value.as_str());
     let badge = |stage: &str| {
         let is_at_risk = ["at_risk", "leaving", "left"].contains(&stage);
@@ -146,7 +146,7 @@ fn header(context: &Visit, customer: &CustomerAnswer, title: &str) -> Header {
     let ids: Markup = html! {
         "ID " bdi { (customer.customer) } @for alias in &customer.aliases { " · " bdi { (alias) } }
     };
-    let header = Header::new(title).badge(stage.map(badge).unwrap_or_default()).about(ids);
+    let header = Header::new(title).badge(stage.map(badge).unwrap_or_default()).description(ids);
     if is_framed(context) {
         header
     } else {

@@ -3,7 +3,7 @@
 use crate::api_client::ApiError;
 use crate::formatting::{capitalize, format_count, humanize};
 use crate::layout::error_notice;
-use crate::page_context::Visit;
+use crate::page_context::PageContext;
 use crate::table::{Cell, Table};
 use crate::ui;
 use maud::{Markup, html};
@@ -21,7 +21,7 @@ pub fn unsent_card(messages: &MessageTotals) -> Markup {
 }
 
 /// Looks up what a run did with one customer.
-pub async fn customer_lookup(context: &Visit, run: &str) -> Markup {
+pub async fn customer_lookup(context: &PageContext, run: &str) -> Markup {
     if !context.may(Right::SeeCustomer) {
         return html! {};
     }
@@ -48,7 +48,7 @@ pub async fn customer_lookup(context: &Visit, run: &str) -> Markup {
 
 /// The counts of a journey's steps; `None` for a role that may not read reports.
 pub async fn load_journey_messages(
-    context: &Visit,
+    context: &PageContext,
     journey: &str,
 ) -> Option<Result<JourneyMessages, ApiError>> {
     let path = format!("/v1/journeys/{}/messages", encode(journey));
@@ -56,7 +56,7 @@ pub async fn load_journey_messages(
 }
 
 /// The messages of each step of a journey.
-pub fn steps_table(context: &Visit, result: &Result<JourneyMessages, ApiError>) -> Markup {
+pub fn steps_table(context: &PageContext, result: &Result<JourneyMessages, ApiError>) -> Markup {
     let steps = match result {
         Ok(response) => &response.steps,
         Err(error) => return error_notice("The number of messages", error),
@@ -73,5 +73,5 @@ pub fn steps_table(context: &Visit, result: &Result<JourneyMessages, ApiError>) 
         .column("Not sent", |step| Cell::count(step.messages.not_sent.values().sum()))
         .column("Sent", |step| Cell::count(step.messages.sent))
         .column("Delivered", |step| Cell::count(step.messages.delivered))
-        .show(context)
+        .render(context)
 }

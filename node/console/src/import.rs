@@ -6,10 +6,10 @@ use crate::api_client::ApiError;
 use crate::form::Form;
 use crate::formatting::{format_count, pluralize};
 use crate::layout::{MenuItem, error_notice};
-use crate::page_context::Visit;
+use crate::page_context::PageContext;
 use crate::playbook::change::{self, Change};
 use crate::ui::{self, Header, Tone};
-use crate::upload::{Upload, off_thread};
+use crate::upload::{Upload, run_blocking};
 use actix_web::{HttpResponse, web};
 use columns::{Columns, NewAttribute};
 use maud::{Markup, html};
@@ -33,12 +33,12 @@ const KINDS: [(&str, &str, Right); 2] =
     [("tags", "Attributes", Right::Ingest), ("consents", "Consents", Right::LoadConsents)];
 
 /// The link to the page, for those who may use it.
-pub fn link(context: &Visit) -> Markup {
+pub fn link(context: &PageContext) -> Markup {
     html! { @if require(context).is_ok() { (ui::link_button(PATH, "Upload customers", "")) } }
 }
 
 /// The file upload form, which is the first step.
-pub fn file_card(context: &Visit, form: &Form) -> Markup {
+pub fn file_card(context: &PageContext, form: &Form) -> Markup {
     let kinds = KINDS.into_iter().filter(|kind| context.may(kind.2)).map(|kind| (kind.0, kind.1));
     html! {
         form.card.narrow method="post" action=(PATH) enctype="multipart/form-data" {
@@ -55,13 +55,13 @@ pub fn file_card(context: &Visit, form: &Form) -> Markup {
 }
 
 /// `GET /console/import`
-pub async fn show(context: Visit) -> Result<HttpResponse, ApiError> {
+pub async fn show(context: PageContext) -> Result<HttpResponse, ApiError> {
     require(&context)?;
     Ok(page(&context, &Form::default(), &file_card(&context, &Form::default())))
 }
 
 /// `POST /console/import`
-pub async fn submit(context: Visit, payload: web::Payload) -> Result<HttpResponse, ApiError> {
+pub async fn submit(context: PageContext, payload: web::Payload) -> Result<HttpResponse, ApiError> {
     require(&context)?;
     let mut form = context.read_form(payload).await?;
     context.require(KINDS[usize::from(is_consents(&form))].2)?;
@@ -92,7 +92,7 @@ pub async fn submit(context: Visit, payload: web::Payload) -> Result<HttpRespons
 }
 
 /// Normalises a phone number or an e-mail address as the customer search does.
-pub fn normalize_address(context: &Visit, text: &str) -> Option<String> {
+pub fn normalize_address(context: &PageContext, text: &str) -> Option<String> {
     normalized(context.formatter.playbook()?, text)
 }
 
@@ -102,7 +102,7 @@ fn normalized(playbook: &Playbook, text: &str) -> Option<String> {
 }
 
 /// Refuses a user who may import neither attributes nor consents.
-pub fn require(context: &Visit) -> Result<(), ApiError> {
+pub fn require(context: &PageContext) -> Result<(), ApiError> {
     context.require(Right::LoadConsents).or_else(|_| context.require(Right::Ingest))
 }
 
@@ -111,7 +111,7 @@ fn is_consents(form: &Form) -> bool {
 }
 
 /// Reads the playbook again, because this request may have published attributes.
-fn subject(context: &Visit, form: &Form, created: &[NewAttribute]) -> TableSubject {
+fn subject(context: &PageContext, form: &Form, created: &[NewAttribute]) -> TableSubject {
     if is_consents(form) {
         return TableSubject::plain(RowKind::Consents);
     }
@@ -129,12 +129,16 @@ fn subject(context: &Visit, form: &Form, created: &[NewAttribute]) -> TableSubje
 }
 
 /// `None` if the form has errors.
-async fn apply(context: &Visit, upload: &Upload, form: &mut Form) -> Result<Option<HttpResponse>, ApiError> {
+async fn apply(
+    context: &PageContext,
+    upload: &Upload,
+    form: &mut Form,
+) -> Result<Option<HttpResponse>, ApiError> {
     let Columns { mapping, aliases, created } = columns::read(upload, &subject(context, form, &[]), form);
     let (file, parsed, subject) =
         (upload.clone(), Mapping::parse(&mapping), subject(context, form, &created));
     let check = move || file.table(&parsed.map_err(TableError::Unclear)?, &subject);
-    if !form.is_valid() || off_thread(form, "", check).await.is_none() {
+    if !form.is_valid() || run_blocking(form, "", check).await.is_none() {
         return Ok(None);
     }
     if !created.is_empty() {
@@ -171,7 +175,7 @@ async fn apply(context: &Visit, upload: &Upload, form: &mut Form) -> Result<Opti
 
 /// The addresses in one column as a table of aliases, without the rows that are listed as rejected.
 async fn alias_table(
-    context: &Visit,
+    context: &PageContext,
     upload: &Upload,
     form: &Form,
     (id_column, alias_column): (usize, usize),
@@ -179,7 +183,7 @@ async fn alias_table(
 ) -> Option<String> {
     let (upload, playbook) = (upload.clone(), context.core.node.playbook()?.playbook);
     let rejected: HashSet<String> = imported.rejected.iter().filter_map(|row| row.customer.clone()).collect();
-    off_thread(form, "", move || {
+    run_blocking(form, "", move || {
         let (mut records, mut table) = (upload.records(), "customer,alias\n".to_owned());
         while let Some(record) = records.next_record()? {
             let TableRecord::Cells { cells, .. } = record else { continue };
@@ -210,7 +214,7 @@ fn result(name: &str, report: &ImportAnswer) -> Markup {
     ui::notice(if is_clean { Tone::Good } else { Tone::Warn }, text)
 }
 
-fn page(context: &Visit, form: &Form, body: &Markup) -> HttpResponse {
+fn page(context: &PageContext, form: &Form, body: &Markup) -> HttpResponse {
     let header = Header::new("Upload customers").back("Setup", "/console/setup");
     context.form_page(
         "Upload customers",

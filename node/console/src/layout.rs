@@ -2,7 +2,7 @@
 
 use crate::api_client::ApiError;
 use crate::formatting::{capitalize, with_code_spans};
-use crate::page_context::Visit;
+use crate::page_context::PageContext;
 use crate::playbook::working_draft;
 use crate::ui::{self, Tone};
 use crate::{assets, search};
@@ -55,19 +55,19 @@ impl MenuItem {
     }
 }
 
-fn menu(context: &Visit) -> impl Iterator<Item = (MenuItem, &'static str)> {
+fn menu(context: &PageContext) -> impl Iterator<Item = (MenuItem, &'static str)> {
     let usable = MENU.into_iter().filter(|(_, rights, _)| rights.iter().any(|right| context.may(*right)));
     usable.map(|(item, _, icon)| (item, icon))
 }
 
 /// The item in the user's menu that contains the requested page.
-pub fn current_menu_item(context: &Visit) -> Option<MenuItem> {
+pub fn current_menu_item(context: &PageContext) -> Option<MenuItem> {
     let path = format!("{}/", context.request.path());
     menu(context).map(|(item, _)| item).find(|item| path.starts_with(&format!("{}/", item.path())))
 }
 
 /// The user's start page; `None` if the role can use no page.
-pub fn start_path(context: &Visit) -> Option<String> {
+pub fn start_path(context: &PageContext) -> Option<String> {
     let item = match (context.may(Right::Count), context.may(Right::Operate), context.may(Right::SeeCustomer))
     {
         (false, true, _) => MenuItem::Operations,
@@ -78,7 +78,7 @@ pub fn start_path(context: &Visit) -> Option<String> {
 }
 
 /// Renders a whole page. The menu is omitted in embedded pages and for users who have not signed in.
-pub fn page(context: &Visit, title: &str, current: MenuItem, body: &Markup) -> Markup {
+pub fn page(context: &PageContext, title: &str, current: MenuItem, body: &Markup) -> Markup {
     let is_embedded = context.request.path().starts_with("/console/frame/");
     let is_signing_in = context.request.path().starts_with("/console/sign-in");
     let banner = html! {
@@ -153,7 +153,7 @@ pub fn error_notice(subject: &str, error: &ApiError) -> Markup {
 }
 
 /// The page for a request that failed as a whole.
-pub fn error_page(context: &Visit, status: StatusCode, detail: &str) -> HttpResponse {
+pub fn error_page(context: &PageContext, status: StatusCode, detail: &str) -> HttpResponse {
     let title = match status {
         StatusCode::FORBIDDEN => "Not permitted",
         StatusCode::NOT_FOUND => "Not found",

@@ -44,7 +44,7 @@ use actix_web::{HttpResponse, web};
 use api_client::LocalApi;
 use node_web::feature::Feature;
 use node_web::page_session::CONSOLE_PREFIX;
-use page_context::Visit;
+use page_context::PageContext;
 use std::rc::Rc;
 
 /// The content security policy: no external resources, no inline scripts, and forms post only to this node.
@@ -95,7 +95,7 @@ async fn show_errors(
     let mut response = next.call(request).await?.map_into_boxed_body();
     let error = response.response().error().filter(|_| !response.status().is_redirection());
     if let Some(detail) = error.map(ToString::to_string)
-        && let Ok(context) = Visit::of_anybody(response.request())
+        && let Ok(context) = PageContext::new(response.request())
     {
         let page = layout::error_page(&context, response.status(), &detail);
         response = response.into_response(page);
@@ -122,7 +122,7 @@ async fn add_security_headers(
     Ok(response)
 }
 
-async fn start_page(context: Visit) -> HttpResponse {
+async fn start_page(context: PageContext) -> HttpResponse {
     let detail = "Your role can use no page of the console. Sign in with a token of a person's role.";
     match layout::start_path(&context) {
         Some(path) => layout::redirect_to(&path),
@@ -130,7 +130,7 @@ async fn start_page(context: Visit) -> HttpResponse {
     }
 }
 
-async fn no_such_page(context: Visit) -> HttpResponse {
+async fn no_such_page(context: PageContext) -> HttpResponse {
     layout::error_page(
         &context,
         StatusCode::NOT_FOUND,

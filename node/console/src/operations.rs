@@ -9,7 +9,7 @@ pub mod pauses;
 use crate::api_client::ApiError;
 use crate::formatting::capitalize;
 use crate::layout::{MenuItem, error_notice};
-use crate::page_context::Visit;
+use crate::page_context::PageContext;
 use crate::settings::first_run;
 use crate::ui::{self, Header, Tone};
 use actix_web::{HttpResponse, web};
@@ -33,7 +33,7 @@ pub fn configure(pages: &mut web::ServiceConfig) {
 }
 
 /// Renders an operations page with its tabs.
-fn page(context: &Visit, tab: &str, body: &Markup) -> HttpResponse {
+fn page(context: &PageContext, tab: &str, body: &Markup) -> HttpResponse {
     let mut tabs = vec![("Overview", PATH)];
     tabs.extend(context.may(Right::Metrics).then_some(("Live events", "/console/operations/events")));
     tabs.extend(
@@ -42,14 +42,14 @@ fn page(context: &Visit, tab: &str, body: &Markup) -> HttpResponse {
     let pause =
         html! { @if context.may(Right::Hold) { (ui::link_button(pauses::PATH, "Pause sending", "danger")) } };
     let body = html! {
-        (Header::new("Operations").about("What is being sent and received right now.").actions(pause))
+        (Header::new("Operations").description("What is being sent and received right now.").actions(pause))
         @if tabs.len() > 1 { (ui::tabs(&tabs, tab)) }
         (body)
     };
     context.page("Operations", MenuItem::Operations, &body)
 }
 
-async fn show(context: Visit) -> Result<HttpResponse, ApiError> {
+async fn show(context: PageContext) -> Result<HttpResponse, ApiError> {
     context.require(Right::Metrics).or_else(|_| context.require(Right::Hold))?;
     let (cluster, holds, campaigns, audit) = join4(
         read::<ClusterAnswer>(&context, Right::Operate, "/v1/cluster"),
@@ -72,7 +72,11 @@ async fn show(context: Visit) -> Result<HttpResponse, ApiError> {
 }
 
 /// Calls the API. Returns `None` if the user lacks `right`.
-async fn read<T: DeserializeOwned>(context: &Visit, right: Right, path: &str) -> Option<Result<T, ApiError>> {
+async fn read<T: DeserializeOwned>(
+    context: &PageContext,
+    right: Right,
+    path: &str,
+) -> Option<Result<T, ApiError>> {
     if context.may(right) { Some(context.api.get(path).await) } else { None }
 }
 

@@ -30,25 +30,23 @@ use std::future::{Ready, ready};
 use std::rc::Rc;
 use subtle::ConstantTimeEq;
 
-/// The cookie whose value every form of this browser carries. Pages of other sites can't read it, so they can't make such a form.
-const FORM: &str = "rapport_form";
+/// The cookie with the CSRF token, which every form repeats. Other sites can't read it, so they can't forge a form.
+const CSRF_COOKIE: &str = "rapport_form";
 /// The cookie that carries a message across a redirect. Unlike a query, another site can't write it.
-pub const NOTICE: &str = "rapport_notice";
-/// Percent-encoded, so many still fit into a cookie.
+pub const NOTICE_COOKIE: &str = "rapport_notice";
+/// A message of this length still fits into a cookie after percent-encoding.
 const NOTICE_CHARS_MAX: usize = 300;
 
-/// Somebody who reads a page.
-pub struct Visit {
-    /// The request for the page.
+/// The request, user and services that a page handler works with.
+pub struct PageContext {
     pub request: HttpRequest,
     pub core: web::Data<Core>,
-    /// Who reads.
     pub caller: Caller,
-    /// Asks the API for the reader.
+    /// Calls the API on behalf of the user.
     pub api: PageClient,
     pub formatter: Formatter,
-    form: String,
-    is_new: bool,
+    csrf_token: String,
+    is_new_csrf_token: bool,
     csv: Cell<Option<(String, String)>>,
 }
 
@@ -58,40 +56,41 @@ pub struct IdPath {
     pub id: String,
 }
 
-impl Visit {
-    /// Also for somebody who has not signed in.
-    pub fn of_anybody(request: &HttpRequest) -> Result<Visit, ApiError> {
+impl PageContext {
+    /// Unlike the extractor, this also accepts a user who has not signed in.
+    pub fn new(request: &HttpRequest) -> Result<PageContext, ApiError> {
         let core = request.app_data::<web::Data<Core>>().expect("a node that answers has them").clone();
         let api = Rc::clone(request.app_data::<Rc<LocalApi>>().expect("pages are registered with it"));
         let caller = request.extensions().get::<Caller>().cloned().unwrap_or(Caller::Unauthenticated);
-        let known = cookie(request.headers(), FORM).map(str::to_owned);
-        let is_new = known.is_none();
-        let form = known.map_or_else(|| new_secret().map_err(|why| ApiError::internal(&why)), Ok)?;
+        let existing_token = cookie(request.headers(), CSRF_COOKIE).map(str::to_owned);
+        let is_new_csrf_token = existing_token.is_none();
+        let csrf_token =
+            existing_token.map_or_else(|| new_secret().map_err(|error| ApiError::internal(&error)), Ok)?;
         let playbook = working_draft::playbook(request).or_else(|| Some(core.node.playbook()?.playbook));
-        Ok(Visit {
+        Ok(PageContext {
             api: PageClient::new(api, core.clone(), caller.clone(), request.clone()),
             formatter: Formatter::new((core.clock)().ms(), playbook),
             request: request.clone(),
             core,
             caller,
-            form,
-            is_new,
+            csrf_token,
+            is_new_csrf_token,
             csv: Cell::default(),
         })
     }
 
-    /// Whether the reader has a right.
+    /// Whether the user has a right.
     pub fn may(&self, right: Right) -> bool {
         self.caller.has_right(right)
     }
 
-    /// Refuses a reader who lacks a right, as the API would: for pages that show what the node knows without asking it.
+    /// Rejects a user who lacks a right, as the API would. For pages that read the node's state without calling the API.
     pub fn require(&self, right: Right) -> Result<(), ApiError> {
         Ok(require(&self.caller, right)?)
     }
 
-    /// A page within the frame, below the message that [`Visit::done`] has left.
-    pub fn page(&self, title: &str, place: MenuItem, body: &Markup) -> HttpResponse {
+    /// Renders `body` in the page layout, below any message left by [`Self::redirect_with_notice`].
+    pub fn page(&self, title: &str, menu_item: MenuItem, body: &Markup) -> HttpResponse {
         let message = self.notice();
         let body = html! {
             @if let Some(message) = &message { (ui::notice(Tone::Good, message)) }
@@ -100,52 +99,52 @@ impl Visit {
             }
             (body)
         };
-        let response = self.answer(&layout::page(self, title, place, &body));
+        let response = self.response_label(&layout::page(self, title, menu_item, &body));
         if message.is_some() { self.with_notice("", response) } else { response }
     }
 
-    /// The same with the status 422 if the form has errors.
-    pub fn form_page(&self, title: &str, place: MenuItem, body: &Markup, form: &Form) -> HttpResponse {
-        let mut response = self.page(title, place, body);
+    /// Like [`Self::page`], but with status 422 if the form has errors.
+    pub fn form_page(&self, title: &str, menu_item: MenuItem, body: &Markup, form: &Form) -> HttpResponse {
+        let mut response = self.page(title, menu_item, body);
         if !form.is_valid() {
             *response.status_mut() = StatusCode::UNPROCESSABLE_ENTITY;
         }
         response
     }
 
-    /// Asks before an action. The answer posts the same form to the same address, and then [`Form::is_confirmed`].
-    pub fn confirm(&self, form: &Form, place: MenuItem, step: &Confirm<'_>) -> HttpResponse {
+    /// Renders a confirmation page. Its button posts the same form to the same URL, with [`Form::is_confirmed`] true.
+    pub fn confirm(&self, form: &Form, menu_item: MenuItem, prompt: &Confirm<'_>) -> HttpResponse {
         let body = html! {
-            form.card.dialog method="post" action=(self.request.uri().path_and_query().map_or("", |own| own.as_str())) {
-                h1 { (step.title) }
-                (step.body)
+            form.card.dialog method="post" action=(self.request.uri().path_and_query().map_or("", |target| target.as_str())) {
+                h1 { (prompt.title) }
+                (prompt.body)
                 @if form.has(IDEMPOTENCY_FIELD) { input type="hidden" name=(IDEMPOTENCY_FIELD) value=(form.idempotency_key()); }
                 (self.form_fields())
                 (form.hidden(&[]))
                 input type="hidden" name=(CONFIRMED_FIELD) value="true";
                 div.actions {
-                    button.primary.danger[step.tone == Tone::Bad] { (step.button) }
-                    (ui::link_button(step.back, "Go back", ""))
+                    button.primary.danger[prompt.tone == Tone::Bad] { (prompt.button) }
+                    (ui::link_button(prompt.back, "Go back", ""))
                 }
             }
         };
-        self.page(step.title, place, &body)
+        self.page(prompt.title, menu_item, &body)
     }
 
     /// Redirects after a change. The next page shows the message, once.
-    pub fn done(&self, path: &str, message: &str) -> HttpResponse {
+    pub fn redirect_with_notice(&self, path: &str, message: &str) -> HttpResponse {
         self.with_notice(message, layout::redirect_to(path))
     }
 
     /// Leaves a message for the next page. An empty one removes it.
     pub fn with_notice(&self, message: &str, response: HttpResponse) -> HttpResponse {
         let message: String = message.chars().take(NOTICE_CHARS_MAX).collect();
-        self.with_cookie(NOTICE, &encode(&message), response)
+        self.with_cookie(NOTICE_COOKIE, &encode(&message), response)
     }
 
     /// The message that the previous request has left.
     pub fn notice(&self) -> Option<String> {
-        cookie(self.request.headers(), NOTICE).and_then(request::percent_decoded)
+        cookie(self.request.headers(), NOTICE_COOKIE).and_then(request::percent_decoded)
     }
 
     pub fn is_signed_in(&self) -> bool {
@@ -154,11 +153,11 @@ impl Visit {
 
     /// Whether the next request will come from the same user with the same anti-forgery token.
     pub fn has_session(&self) -> bool {
-        self.is_signed_in() && !self.is_new && !self.request.path().starts_with("/console/sign-")
+        self.is_signed_in() && !self.is_new_csrf_token && !self.request.path().starts_with("/console/sign-")
     }
 
-    /// The user comes back to this page afterwards.
-    pub fn lead_to_sign_in(&self) -> HttpResponse {
+    /// Redirects to the sign-in page, which returns to this page afterwards.
+    pub fn redirect_to_sign_in(&self) -> HttpResponse {
         layout::redirect_to(&format!(
             "{CONSOLE_PREFIX}/sign-in?to={}",
             encode(&self.request.uri().to_string())
@@ -167,7 +166,8 @@ impl Visit {
 
     /// A signature that can be computed only for this user in this browser.
     pub fn sign<'a>(&'a self, parts: impl IntoIterator<Item = &'a [u8]>) -> hmac::Tag {
-        let mut context = hmac::Context::with_key(&hmac::Key::new(hmac::HMAC_SHA256, self.form.as_bytes()));
+        let mut context =
+            hmac::Context::with_key(&hmac::Key::new(hmac::HMAC_SHA256, self.csrf_token.as_bytes()));
         for part in [self.caller.name(), self.caller.role()].map(str::as_bytes).into_iter().chain(parts) {
             context.update(&(part.len() as u64).to_le_bytes());
             context.update(part);
@@ -175,8 +175,8 @@ impl Visit {
         context.sign()
     }
 
-    /// A page or a part of one as it is, unless the reader has asked for one of its tables as a file.
-    pub fn answer(&self, page: &Markup) -> HttpResponse {
+    /// Responds with a page or fragment, or with a CSV file if the user requested a table's download.
+    pub fn response_label(&self, page: &Markup) -> HttpResponse {
         if let Some((name, csv)) = self.csv.take() {
             return HttpResponse::Ok()
                 .content_type("text/csv; charset=utf-8")
@@ -187,10 +187,14 @@ impl Visit {
                 .body(csv);
         }
         let response = layout::response(page);
-        if self.is_new { self.with_cookie(FORM, &self.form, response) } else { response }
+        if self.is_new_csrf_token {
+            self.with_cookie(CSRF_COOKIE, &self.csrf_token, response)
+        } else {
+            response
+        }
     }
 
-    /// Has [`Visit::answer`] send this file.
+    /// Makes [`Self::respond`] send this file.
     pub fn attach_csv(&self, name: &str, csv: String) {
         self.csv.set(Some((name.to_owned(), csv)));
     }
@@ -210,7 +214,7 @@ impl Visit {
         query
     }
 
-    /// The customer whose page this is.
+    /// The customer id in the page's path.
     pub fn customer_id(&self) -> Result<CustomerId, Problem> {
         request::customer_id(&self.request, "/console/customers/{id}")
     }
@@ -226,31 +230,33 @@ impl Visit {
         }
     }
 
-    /// Whether the reader's browser speaks TLS.
+    /// Whether the browser's connection uses TLS.
     pub fn is_encrypted(&self) -> bool {
         is_encrypted(self.request.head(), self.core.options.http_tls_certificate.is_some())
     }
 
-    /// What every form of ours holds beside its own fields.
+    /// The hidden fields that every form needs: the CSRF token and an idempotency key.
     pub fn form_fields(&self) -> Markup {
-        let once = new_secret().unwrap_or_default();
+        let idempotency_key = new_secret().unwrap_or_default();
         html! {
-            input type="hidden" name=(TOKEN_FIELD) value=(self.form);
-            input type="hidden" name=(IDEMPOTENCY_FIELD) value=(once.trim_start_matches("rapport_"));
+            input type="hidden" name=(TOKEN_FIELD) value=(self.csrf_token);
+            input type="hidden" name=(IDEMPOTENCY_FIELD) value=(idempotency_key.trim_start_matches("rapport_"));
         }
     }
 
-    /// Reads a form that one of our pages made.
+    /// Reads a submitted form and verifies its CSRF token.
     ///
     /// # Errors
-    /// It comes from elsewhere, can't be read, or repeats an earlier submission.
+    /// The token does not match, the body can't be read, or the form repeats an earlier submission.
     pub async fn read_form(&self, payload: web::Payload) -> Result<Form, ApiError> {
-        // The limits of pages are enforced already.
+        // The body size limit for pages has already been enforced.
         let body = request::read_body(&self.request, &self.core, payload, usize::MAX).await?;
-        let kind = self.request.headers().get(CONTENT_TYPE).and_then(|kind| kind.to_str().ok());
-        let form = Form::from_body(kind.unwrap_or_default(), &body);
-        let is_ours: bool = form.text(TOKEN_FIELD).as_bytes().ct_eq(self.form.as_bytes()).into();
-        if is_ours && !self.is_new {
+        let content_type =
+            self.request.headers().get(CONTENT_TYPE).and_then(|content_type| content_type.to_str().ok());
+        let form = Form::from_body(content_type.unwrap_or_default(), &body);
+        let has_valid_token: bool =
+            form.text(TOKEN_FIELD).as_bytes().ct_eq(self.csrf_token.as_bytes()).into();
+        if has_valid_token && !self.is_new_csrf_token {
             Box::pin(submission::claim(self, &form)).await?;
             return Ok(form);
         }
@@ -259,22 +265,22 @@ impl Visit {
     }
 }
 
-/// Who has not signed in is asked to, and comes back to the page.
-impl FromRequest for Visit {
+/// Redirects a user who has not signed in to the sign-in page.
+impl FromRequest for PageContext {
     type Error = actix_web::Error;
-    type Future = Ready<Result<Visit, actix_web::Error>>;
+    type Future = Ready<Result<PageContext, actix_web::Error>>;
 
     fn from_request(request: &HttpRequest, _: &mut Payload) -> Self::Future {
-        ready(match Visit::of_anybody(request) {
-            Ok(visit) if !visit.is_signed_in() => {
-                if let Some(ProviderOutage(why)) = request.extensions().get() {
+        ready(match PageContext::new(request) {
+            Ok(context) if !context.is_signed_in() => {
+                if let Some(ProviderOutage(reason)) = request.extensions().get() {
                     let outage =
-                        Problem::new(StatusCode::SERVICE_UNAVAILABLE, "unavailable", outage_text(why));
+                        Problem::new(StatusCode::SERVICE_UNAVAILABLE, "unavailable", outage_text(reason));
                     return ready(Err(ApiError::from(outage).into()));
                 }
-                Err(InternalError::from_response("not signed in", visit.lead_to_sign_in()).into())
+                Err(InternalError::from_response("not signed in", context.redirect_to_sign_in()).into())
             }
-            visit => visit.map_err(Into::into),
+            context => context.map_err(Into::into),
         })
     }
 }

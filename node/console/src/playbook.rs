@@ -26,7 +26,7 @@ mod proposal;
 mod findings;
 
 use crate::api_client::ApiError;
-use crate::page_context::Visit;
+use crate::page_context::PageContext;
 use actix_web::web;
 use node_api::url::encode;
 use node_web::access::rights::Right;
@@ -84,7 +84,7 @@ pub(crate) fn journey_path(id: &str) -> String {
 }
 
 /// The active playbook, if the user may see it.
-pub(crate) fn active_playbook(context: &Visit) -> Result<&Playbook, ApiError> {
+pub(crate) fn active_playbook(context: &PageContext) -> Result<&Playbook, ApiError> {
     context.require(Right::SeePlaybooks)?;
     let detail = "no playbook is active yet; publish one with `rapport playbook apply DIR`";
     context.formatter.playbook().ok_or_else(|| Problem::not_found("no_playbook", detail).into())

@@ -1,6 +1,6 @@
 //! Redirects from the addresses of earlier releases.
 
-use crate::page_context::Visit;
+use crate::page_context::PageContext;
 use actix_web::http::header::LOCATION;
 use actix_web::{HttpResponse, web};
 use node_web::page_session::CONSOLE_PREFIX;
@@ -38,11 +38,11 @@ const MOVED: &[(&str, &str)] = &[
 
 pub fn configure(pages: &mut web::ServiceConfig) {
     for &(old, new) in MOVED {
-        pages.route(old, web::get().to(move |context: Visit| redirect(context, old, new)));
+        pages.route(old, web::get().to(move |context: PageContext| redirect(context, old, new)));
     }
 }
 
-async fn redirect(context: Visit, old: &str, new: &str) -> HttpResponse {
+async fn redirect(context: PageContext, old: &str, new: &str) -> HttpResponse {
     // The segments keep their original percent-encoding.
     let segments = old.rsplit('/').zip(context.request.path().rsplit('/'));
     let parameters = segments.filter(|(name, _)| name.starts_with('{'));

@@ -19,7 +19,7 @@ pub use lift::{lift_card, net_value};
 
 use crate::api_client::ApiError;
 use crate::formatting::{capitalize, format_decimal, humanize};
-use crate::page_context::Visit;
+use crate::page_context::PageContext;
 use crate::ui::{self, Header};
 use actix_web::web;
 use maud::{Markup, html};
@@ -61,7 +61,7 @@ pub fn report_path(kind: &str, id: &str) -> String {
 }
 
 /// The header shared by the report pages. Tab links preserve the selected period.
-fn reports_header(context: &Visit, tab: &str) -> Markup {
+fn reports_header(context: &PageContext, tab: &str) -> Markup {
     let query = Period::query(context);
     let links = TABS.map(|label| match label {
         "Programme" => format!("{CONSOLE_PREFIX}/reports{query}"),
@@ -71,13 +71,13 @@ fn reports_header(context: &Visit, tab: &str) -> Markup {
     html! { (Header::new("Reports")) (ui::tabs(&tabs, tab)) }
 }
 
-async fn load_kpis(context: &Visit, period: &Period, group_by: &str) -> Result<KpisAnswer, ApiError> {
+async fn load_kpis(context: &PageContext, period: &Period, group_by: &str) -> Result<KpisAnswer, ApiError> {
     let query = KpisQuery { from: period.from.clone(), to: period.to.clone(), by: Some(group_by.to_owned()) };
     context.api.query("/v1/kpis", &query).await
 }
 
 async fn load_report(
-    context: &Visit,
+    context: &PageContext,
     kind: &str,
     id: &str,
     period: &Period,
@@ -96,7 +96,7 @@ fn label(id: &str) -> String {
 }
 
 /// Formats an estimate in the tenant's currency. Amounts of 10 or more have no decimals.
-fn money(context: &Visit, amount: f64) -> String {
+fn money(context: &PageContext, amount: f64) -> String {
     let currency = context.formatter.playbook().map_or("", |playbook| &playbook.tenant.currency);
     format!(
         "{currency}\u{a0}{}",

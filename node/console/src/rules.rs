@@ -11,7 +11,7 @@ mod view;
 use crate::api_client::ApiError;
 use crate::audience::reach;
 use crate::form::Form;
-use crate::page_context::Visit;
+use crate::page_context::PageContext;
 use crate::playbook::partner;
 use actix_web::{HttpResponse, web};
 use maud::{Markup, html};
@@ -27,13 +27,13 @@ pub fn configure(pages: &mut web::ServiceConfig) {
 }
 
 /// A rule as an English sentence. Text that does not parse is returned unchanged.
-pub fn sentence(context: &Visit, rule: &str) -> String {
+pub fn sentence(context: &PageContext, rule: &str) -> String {
     RuleVocabulary::from_context(context)
         .map_or_else(|| rule.to_owned(), |vocabulary| vocabulary.sentence(rule))
 }
 
 /// The rule as a sentence, with its code collapsed below.
-pub fn describe(context: &Visit, rule: &str) -> Markup {
+pub fn describe(context: &PageContext, rule: &str) -> Markup {
     html! {
         bdi { (sentence(context, rule)) }
         @if is_rule(rule) {
@@ -69,7 +69,7 @@ enum Input {
 
 impl RuleField {
     /// Creates the field from a stored rule, which may be empty.
-    pub fn new(context: &Visit, name: &str, rule: &str) -> RuleField {
+    pub fn new(context: &PageContext, name: &str, rule: &str) -> RuleField {
         let rule = rule.trim();
         let mut field = RuleField {
             name: name.to_owned(),
@@ -85,7 +85,7 @@ impl RuleField {
     }
 
     /// The rule of a submitted form, after the builder's own button has been applied.
-    pub fn from_form(context: &Visit, name: &str, form: &Form) -> RuleField {
+    pub fn from_form(context: &PageContext, name: &str, form: &Form) -> RuleField {
         let subfield = |key: &str| form.text(&format!("{name}.{key}")).to_owned();
         let mode = subfield("mode");
         let original = if mode.is_empty() { form.text(name).to_owned() } else { subfield("original") };
@@ -125,12 +125,12 @@ impl RuleField {
     }
 
     /// The builder and the rule's sentence.
-    pub fn show(&self, context: &Visit, legend: &str) -> Markup {
+    pub fn show(&self, context: &PageContext, legend: &str) -> Markup {
         self.with_summary(context, legend, "summary", &self.summary(context))
     }
 
     /// The builder with a live reach estimate. The script loads the estimate later, so only the "Update" button waits for the sample.
-    pub async fn show_with_reach(&self, context: &Visit, legend: &str) -> Markup {
+    pub async fn show_with_reach(&self, context: &PageContext, legend: &str) -> Markup {
         if !context.may(Right::Count) && !context.may(Right::Propose) {
             return self.show(context, legend);
         }
@@ -138,7 +138,13 @@ impl RuleField {
         self.with_summary(context, legend, "reach", &summary)
     }
 
-    fn with_summary(&self, context: &Visit, legend: &str, fragment_name: &str, summary: &Markup) -> Markup {
+    fn with_summary(
+        &self,
+        context: &PageContext,
+        legend: &str,
+        fragment_name: &str,
+        summary: &Markup,
+    ) -> Markup {
         html! {
             div.rule data-rule=(self.name) {
                 (view::builder(context, self, legend))
@@ -147,7 +153,7 @@ impl RuleField {
         }
     }
 
-    fn summary(&self, context: &Visit) -> Markup {
+    fn summary(&self, context: &PageContext) -> Markup {
         html! {
             @match &self.rule {
                 Ok(rule) => p.rule-sentence { bdi { (sentence(context, rule)) } },
@@ -156,7 +162,7 @@ impl RuleField {
         }
     }
 
-    async fn reach(&self, context: &Visit) -> Markup {
+    async fn reach(&self, context: &PageContext) -> Markup {
         let Ok(segment) = self.rule() else { return self.summary(context) };
         let estimate = match context.caller.partner() {
             Some(_) => partner::audience(context, segment.as_deref()).await,
@@ -165,7 +171,7 @@ impl RuleField {
         html! { (self.summary(context)) (estimate) }
     }
 
-    fn validate(&mut self, context: &Visit) {
+    fn validate(&mut self, context: &PageContext) {
         self.row_errors.clear();
         let Some(vocabulary) = RuleVocabulary::from_context(context) else {
             self.rule = Err("Publish a playbook first: it declares the attributes of customers.".to_owned());
@@ -199,7 +205,7 @@ impl RuleField {
 }
 
 impl Input {
-    fn from_rule(context: &Visit, rule: &str) -> Input {
+    fn from_rule(context: &PageContext, rule: &str) -> Input {
         let rows =
             RuleVocabulary::from_context(context).and_then(|vocabulary| Rows::parse(&vocabulary, rule));
         rows.map_or_else(|| Input::Code(rule.to_owned()), Input::Rows)
@@ -219,7 +225,7 @@ fn to_single_line(code: &str) -> Result<String, String> {
 
 /// `POST /console/rules/{part}`, with the fields of the form that embeds the builder.
 async fn fragment(
-    context: Visit,
+    context: PageContext,
     fragment_name: web::Path<String>,
     payload: web::Payload,
 ) -> Result<HttpResponse, ApiError> {
@@ -231,7 +237,7 @@ async fn fragment(
         "reach" => field.reach(&context).await,
         _ => field.summary(&context),
     };
-    Ok(context.answer(&markup))
+    Ok(context.response_label(&markup))
 }
 
 #[cfg(test)]

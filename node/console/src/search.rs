@@ -3,7 +3,7 @@
 use crate::api_client::ApiError;
 use crate::formatting::{capitalize, format_count, humanize};
 use crate::layout::{MenuItem, error_notice};
-use crate::page_context::Visit;
+use crate::page_context::PageContext;
 use crate::playbook::{journey_path, offer_path};
 use crate::ui::{self, Header};
 use crate::{audience, campaigns};
@@ -27,7 +27,7 @@ struct Hit {
 }
 
 /// The search box of the menu.
-pub fn field(context: &Visit) -> Markup {
+pub fn field(context: &PageContext) -> Markup {
     html! {
         @if context.may(Right::SeePlaybooks) {
             form.search action={ (CONSOLE_PREFIX) "/search" } role="search" aria-label="Whole console" {
@@ -38,7 +38,7 @@ pub fn field(context: &Visit) -> Markup {
 }
 
 /// `GET /console/search?q=WORDS`
-pub async fn page(context: Visit) -> Result<HttpResponse, ApiError> {
+pub async fn page(context: PageContext) -> Result<HttpResponse, ApiError> {
     context.require(Right::SeePlaybooks)?;
     let form = context.query();
     let mut groups = if form.has("q") { find(&context, form.text("q")).await } else { Vec::new() };
@@ -68,7 +68,7 @@ pub async fn page(context: Visit) -> Result<HttpResponse, ApiError> {
     Ok(context.page("Search", MenuItem::NoItem, &body))
 }
 
-async fn find(context: &Visit, query: &str) -> Vec<(&'static str, Result<Vec<Hit>, ApiError>)> {
+async fn find(context: &PageContext, query: &str) -> Vec<(&'static str, Result<Vec<Hit>, ApiError>)> {
     let Some(playbook) = context.formatter.playbook() else { return Vec::new() };
     let mut groups = Vec::new();
     if context.may(Right::SeeCustomer) && CustomerId::new(query).is_some() {

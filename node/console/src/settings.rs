@@ -6,7 +6,7 @@ pub mod tokens;
 
 use crate::api_client::ApiError;
 use crate::layout::MenuItem;
-use crate::page_context::Visit;
+use crate::page_context::PageContext;
 use crate::ui::{self, Header};
 use actix_web::{HttpResponse, web};
 use maud::{Markup, html};
@@ -37,13 +37,13 @@ pub fn configure(pages: &mut web::ServiceConfig) {
         .configure(tokens::configure);
 }
 
-async fn show(context: Visit) -> Result<HttpResponse, ApiError> {
+async fn show(context: PageContext) -> Result<HttpResponse, ApiError> {
     context.require(Right::SeePlaybooks)?;
     let actions = html! { @if context.formatter.playbook().is_some() {
         @if context.may(Right::Report) { (ui::link_button(first_run::PATH, "Setup checklist", "")) }
     } };
     let body = html! {
-        (Header::new("Settings").about("The rules that apply to every offer, campaign and journey.").actions(actions))
+        (Header::new("Settings").description("The rules that apply to every offer, campaign and journey.").actions(actions))
         div.halves {
             @for (path, title, description) in SECTIONS.iter().filter(|section| context.may(required_right(section.0))) {
                 a.card href={ (CONSOLE_PREFIX) "/settings/" (path) } { strong { (title) } p.quiet { (description) } }
@@ -76,5 +76,5 @@ fn general(playbook: &Playbook) -> Markup {
         ("Offers are ranked by the KPI", html! { code { (playbook.kpi) } }),
         ("Approvals needed to publish", html! { (playbook.approvals) }),
     ];
-    ui::card("General", ui::facts(&properties))
+    ui::card("General", ui::properties(&properties))
 }

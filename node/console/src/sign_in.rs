@@ -3,7 +3,7 @@
 use crate::api_client::ApiError;
 use crate::layout;
 use crate::layout::MenuItem;
-use crate::page_context::Visit;
+use crate::page_context::PageContext;
 use crate::ui::{self, Tone};
 use actix_web::http::{Method, StatusCode};
 use actix_web::{HttpRequest, HttpResponse, web};
@@ -38,9 +38,10 @@ pub struct SignInQuery {
 
 /// `GET /console/sign-in`
 pub async fn show(request: HttpRequest, query: web::Query<SignInQuery>) -> Result<HttpResponse, ApiError> {
-    let context = Visit::of_anybody(&request)?;
+    let context = PageContext::new(&request)?;
     let error = context.notice().filter(|_| context.query().has("failed"));
-    let mut page = context.answer(&form(&context, query.to.as_deref().unwrap_or_default(), error.as_deref()));
+    let mut page =
+        context.response_label(&form(&context, query.to.as_deref().unwrap_or_default(), error.as_deref()));
     if error.is_some() {
         page = context.with_notice("", page);
         *page.status_mut() = StatusCode::UNAUTHORIZED;
@@ -50,7 +51,7 @@ pub async fn show(request: HttpRequest, query: web::Query<SignInQuery>) -> Resul
 
 /// `POST /console/sign-in`
 pub async fn sign_in(request: HttpRequest, payload: web::Payload) -> Result<HttpResponse, ApiError> {
-    let context = Visit::of_anybody(&request)?;
+    let context = PageContext::new(&request)?;
     let submitted = context.read_form(payload).await?;
     let (token, return_path) = (submitted.text("token"), submitted.text("to"));
     let message = match token.len() {
@@ -80,13 +81,16 @@ pub async fn sign_in(request: HttpRequest, payload: web::Payload) -> Result<Http
 }
 
 /// Redirects to the sign-in page. The error travels in a cookie, because nothing is stored for a user who has not signed in.
-fn redirect_with_error(context: &Visit, return_path: &str, error: &str) -> HttpResponse {
-    context.done(&format!("{CONSOLE_PREFIX}/sign-in?failed=true&to={}", encode(return_path)), error)
+fn redirect_with_error(context: &PageContext, return_path: &str, error: &str) -> HttpResponse {
+    context.redirect_with_notice(
+        &format!("{CONSOLE_PREFIX}/sign-in?failed=true&to={}", encode(return_path)),
+        error,
+    )
 }
 
 /// `POST /console/sign-out`
 pub async fn sign_out(request: HttpRequest, payload: web::Payload) -> Result<HttpResponse, ApiError> {
-    let context = Visit::of_anybody(&request)?;
+    let context = PageContext::new(&request)?;
     context.read_form(payload).await?;
     if let Some((sign_on, session)) = context.core.sign_on.as_ref().zip(page_session::refreshable(&request)) {
         sign_on.revoke(&session.refresh_token).await;
@@ -100,7 +104,7 @@ pub async fn start_login(
     request: HttpRequest,
     query: web::Query<SignInQuery>,
 ) -> Result<HttpResponse, ApiError> {
-    let context = Visit::of_anybody(&request)?;
+    let context = PageContext::new(&request)?;
     let return_path = query.to.as_deref().unwrap_or_default();
     let Some(sign_on) = &context.core.sign_on else {
         return Ok(layout::redirect_to(&format!("{CONSOLE_PREFIX}/sign-in")));
@@ -123,7 +127,7 @@ pub async fn handle_callback(
     request: HttpRequest,
     query: web::Query<CallbackQuery>,
 ) -> Result<HttpResponse, ApiError> {
-    let context = Visit::of_anybody(&request)?;
+    let context = PageContext::new(&request)?;
     let login_cookie = cookie(request.headers(), SIGN_ON_COOKIE).unwrap_or_default().to_owned();
     let mut parts = login_cookie.splitn(3, '.');
     let (state, code_verifier) = (parts.next().unwrap_or_default(), parts.next().unwrap_or_default());
@@ -151,7 +155,7 @@ pub async fn handle_callback(
 }
 
 /// The sign-in page with the reason why single sign-on failed.
-fn failure_response(context: &Visit, return_path: &str, error: TokenError) -> HttpResponse {
+fn failure_response(context: &PageContext, return_path: &str, error: TokenError) -> HttpResponse {
     let (status, text) = match error {
         TokenError::Unavailable(reason) => (StatusCode::SERVICE_UNAVAILABLE, outage_text(&reason)),
         TokenError::Refused(reason) => {
@@ -164,7 +168,7 @@ fn failure_response(context: &Visit, return_path: &str, error: TokenError) -> Ht
     if context.request.method() == Method::POST {
         return redirect_with_error(context, return_path, &text);
     }
-    let mut response = context.answer(&form(context, return_path, Some(&elide_middle(text))));
+    let mut response = context.response_label(&form(context, return_path, Some(&elide_middle(text))));
     *response.status_mut() = status;
     response
 }
@@ -175,12 +179,12 @@ pub(crate) fn outage_text(reason: &str) -> String {
 }
 
 /// The OAuth redirect URI, with the host name that the browser used.
-fn redirect_uri(context: &Visit) -> String {
+fn redirect_uri(context: &PageContext) -> String {
     let scheme = if context.is_encrypted() { "https" } else { "http" };
     format!("{scheme}://{}{CONSOLE_PREFIX}/sign-in/back", context.request.connection_info().host())
 }
 
-fn start_session(context: &Visit, session: Session, return_path: &str) -> HttpResponse {
+fn start_session(context: &PageContext, session: Session, return_path: &str) -> HttpResponse {
     // Prevent an open redirect to another site.
     let return_path =
         if is_page(return_path.split('?').next().unwrap_or_default()) { return_path } else { CONSOLE_PREFIX };
@@ -188,7 +192,7 @@ fn start_session(context: &Visit, session: Session, return_path: &str) -> HttpRe
     layout::redirect_to(return_path)
 }
 
-fn form(context: &Visit, return_path: &str, error: Option<&str>) -> Markup {
+fn form(context: &PageContext, return_path: &str, error: Option<&str>) -> Markup {
     let body = html! {
         div.sign-in {
             (layout::brand())

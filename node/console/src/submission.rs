@@ -2,12 +2,12 @@
 //!
 //! The response to a `POST` is stored where all nodes can read it, and the browser is redirected to the stored copy. A copy may show
 //! a customer or a new token, so it is encrypted with a key that only the browser has. While the store is unavailable, forms are
-//! answered directly: an operator may need them most then.
+//! answered directly, because operators need the console most during an outage.
 
 use crate::api_client::ApiError;
 use crate::form::Form;
 use crate::layout;
-use crate::page_context::{NOTICE, Visit};
+use crate::page_context::{NOTICE_COOKIE, PageContext};
 use actix_web::body::{BoxBody, MessageBody};
 use actix_web::dev::{ServiceRequest, ServiceResponse};
 use actix_web::error::ErrorInternalServerError;
@@ -28,27 +28,27 @@ use tokio::time::{sleep, timeout};
 
 /// The query parameter that names a stored response.
 pub const PARAMETER: &str = "submitted";
-/// A working day.
-const KEPT_MS: i64 = 12 * 3_600_000;
-/// As much as a form may send. CQL servers refuse much larger rows.
+/// How long claims and responses are stored: a working day.
+const RETENTION_MS: i64 = 12 * 3_600_000;
+/// The same limit as for a form's body. CQL servers reject much larger rows.
 const PAGE_BYTES_MAX: usize = 8 << 20;
 const STORE_TIMEOUT: Duration = Duration::from_secs(5);
-/// A second click waits for the result of the first for 20 seconds.
+/// A duplicate submission waits up to 20 seconds for the result of the first.
 const POLLS_MAX: u32 = 80;
 const POLL_INTERVAL: Duration = Duration::from_millis(250);
-/// Follows the message of the first submission.
-const REPEATED: &str = " (This form was already submitted, and was not applied again.)";
+/// Appended to the first submission's message when a form is submitted again.
+const REPEATED_SUFFIX: &str = " (This form was already submitted, and was not applied again.)";
 const ROW_KEY: &str = "response";
 
 /// The latest submission of one rendered form.
 #[derive(Clone, Default, PartialEq, Serialize, Deserialize)]
 struct Claim {
-    /// Of the submitted values.
+    /// A keyed hash of the submitted values.
     digest: String,
     response_id: String,
 }
 
-/// What [`claim`] leaves in the request for [`redirect`].
+/// The request extension that [`claim`] sets for [`redirect`].
 enum Submission {
     First { key: String, response_id: String },
     Repeated { response_id: String },
@@ -69,39 +69,39 @@ pub async fn redirect(
     if request.method() == Method::GET
         && let Some(id) = Form::from_query(request.query_string()).raw(PARAMETER)
     {
-        let response = Box::pin(show(Visit::of_anybody(request.request())?, &id)).await;
+        let response = Box::pin(serve_stored(PageContext::new(request.request())?, &id)).await;
         return Ok(request.into_response(response));
     }
     let (request, mut response) = next.call(request).await?.map_into_boxed_body().into_parts();
     if request.method() == Method::POST {
-        response = Box::pin(finish(Visit::of_anybody(&request)?, response)).await?;
+        response = Box::pin(finish(PageContext::new(&request)?, response)).await?;
     }
     Ok(ServiceResponse::new(request, response))
 }
 
 /// Fails if this form has been submitted with the same values before, which [`redirect`] turns into the first result.
-pub async fn claim(visit: &Visit, form: &Form) -> Result<(), ApiError> {
-    if form.idempotency_key().is_empty() || !visit.has_session() {
+pub async fn claim(context: &PageContext, form: &Form) -> Result<(), ApiError> {
+    if form.idempotency_key().is_empty() || !context.has_session() {
         return Ok(());
     }
     // A confirmation carries the idempotency key of the form that it confirms.
-    let name = format!("{} {} {}", visit.request.path(), form.idempotency_key(), form.is_confirmed());
-    let key = format!("console-form:{}", hex::encode(visit.sign([name.as_bytes()])));
-    let own = Claim { digest: hex::encode(visit.sign(form.contents())), response_id: new_id()? };
+    let name = format!("{} {} {}", context.request.path(), form.idempotency_key(), form.is_confirmed());
+    let key = format!("console-form:{}", hex::encode(context.sign([name.as_bytes()])));
+    let new_claim = Claim { digest: hex::encode(context.sign(form.contents())), response_id: new_id()? };
     for _ in 0..POLLS_MAX {
-        let update = claim_record(visit, &key).update(|latest| {
-            if latest.digest != own.digest {
-                latest.clone_from(&own);
+        let update = claim_record(context, &key).update(|latest| {
+            if latest.digest != new_claim.digest {
+                latest.clone_from(&new_claim);
             }
             latest.response_id.clone()
         });
         let Ok(Ok(response_id)) = timeout(STORE_TIMEOUT, update).await else { return Ok(()) };
-        if response_id == own.response_id {
-            visit.request.extensions_mut().insert(Submission::First { key, response_id });
+        if response_id == new_claim.response_id {
+            context.request.extensions_mut().insert(Submission::First { key, response_id });
             return Ok(());
         }
-        if load(visit, &response_id).await.map_err(Problem::from)?.is_some() {
-            visit.request.extensions_mut().insert(Submission::Repeated { response_id });
+        if load(context, &response_id).await.map_err(Problem::from)?.is_some() {
+            context.request.extensions_mut().insert(Submission::Repeated { response_id });
             break;
         }
         sleep(POLL_INTERVAL).await;
@@ -110,82 +110,84 @@ pub async fn claim(visit: &Visit, form: &Form) -> Result<(), ApiError> {
     Err(Problem::new(StatusCode::SERVICE_UNAVAILABLE, "unavailable", detail).into())
 }
 
-async fn finish(visit: Visit, response: HttpResponse) -> Result<HttpResponse, actix_web::Error> {
-    let submission = visit.request.extensions_mut().remove::<Submission>();
+async fn finish(context: PageContext, response: HttpResponse) -> Result<HttpResponse, actix_web::Error> {
+    let submission = context.request.extensions_mut().remove::<Submission>();
     let (key, id) = match submission {
-        Some(Submission::Repeated { response_id }) => return Ok(lead_to_stored(&visit, &response_id)),
+        Some(Submission::Repeated { response_id }) => return Ok(redirect_to_stored(&context, &response_id)),
         Some(Submission::First { key, response_id }) => (Some(key), response_id),
-        None if visit.has_session() && !response.status().is_redirection() => (None, new_id()?),
+        None if context.has_session() && !response.status().is_redirection() => (None, new_id()?),
         None => return Ok(response),
     };
     let (head, body) = response.into_parts();
     let body = actix_web::body::to_bytes(body).await.map_err(ErrorInternalServerError)?;
     let is_page = body.starts_with(maud::DOCTYPE.0.as_bytes()) && body.len() <= PAGE_BYTES_MAX;
-    let is_stored = (is_page || head.status().is_redirection()) && store(&visit, &id, &head, &body).await;
+    let is_stored = (is_page || head.status().is_redirection()) && store(&context, &id, &head, &body).await;
     if let Some(key) = key.filter(|_| !is_stored || head.status().as_u16() >= 400) {
-        // What has failed may be tried again. If this fails too, the claim expires.
-        let _ = timeout(STORE_TIMEOUT, claim_record(&visit, &key).delete()).await;
+        // Release the claim so that a failed submission can be retried. If the release fails too, the claim expires.
+        let _ = timeout(STORE_TIMEOUT, claim_record(&context, &key).delete()).await;
     }
     if !is_page || !is_stored {
         return Ok(head.set_body(BoxBody::new(body)));
     }
-    let mut redirect = lead_to_stored(&visit, &id);
+    let mut redirect = redirect_to_stored(&context, &id);
     for cookie in head.headers().get_all(SET_COOKIE) {
         redirect.headers_mut().append(SET_COOKIE, cookie.clone());
     }
     Ok(redirect)
 }
 
-async fn show(visit: Visit, id: &str) -> HttpResponse {
-    if !visit.is_signed_in() {
-        return visit.lead_to_sign_in();
+async fn serve_stored(context: PageContext, id: &str) -> HttpResponse {
+    if !context.is_signed_in() {
+        return context.redirect_to_sign_in();
     }
-    let stored = match load(&visit, id).await {
+    let stored = match load(&context, id).await {
         Ok(Some(stored)) => stored,
         Ok(None) => {
             let detail = "The result of a form is kept for 12 hours, for the browser that sent it. Nothing was sent again.";
-            return layout::error_page(&visit, StatusCode::GONE, detail);
+            return layout::error_page(&context, StatusCode::GONE, detail);
         }
-        Err(why) => return layout::error_page(&visit, StatusCode::SERVICE_UNAVAILABLE, &why.to_string()),
+        Err(error) => {
+            return layout::error_page(&context, StatusCode::SERVICE_UNAVAILABLE, &error.to_string());
+        }
     };
     let status = StatusCode::from_u16(stored.status).unwrap_or_default();
     let mut response = HttpResponse::build(status);
     for (name, mut value) in stored.headers {
-        // A browser drops the response to the first click of two, and with it the cookies.
+        // Only redirects replay their cookies: on a double click, the browser drops the first response and its cookies.
         if name == "set-cookie" && !status.is_redirection() {
             continue;
         }
-        if value.starts_with(NOTICE) {
-            value = value.replacen(';', &format!("{};", encode(REPEATED)), 1);
+        if value.starts_with(NOTICE_COOKIE) {
+            value = value.replacen(';', &format!("{};", encode(REPEATED_SUFFIX)), 1);
         }
         response.append_header((name, value));
     }
     response.body(stored.body)
 }
 
-fn lead_to_stored(visit: &Visit, id: &str) -> HttpResponse {
-    let own = format!("{PARAMETER}={id}");
-    let others = visit.request.query_string().split('&');
+fn redirect_to_stored(context: &PageContext, id: &str) -> HttpResponse {
+    let parameter = format!("{PARAMETER}={id}");
+    let others = context.request.query_string().split('&');
     let others = others.filter(|pair| !pair.is_empty() && pair.split('=').next() != Some(PARAMETER));
     layout::redirect_to(&format!(
         "{}?{}",
-        visit.request.path(),
-        Vec::from_iter(others.chain([&*own])).join("&")
+        context.request.path(),
+        Vec::from_iter(others.chain([&*parameter])).join("&")
     ))
 }
 
 /// Returns whether the response was stored.
-async fn store(visit: &Visit, id: &str, head: &HttpResponse<()>, body: &[u8]) -> bool {
+async fn store(context: &PageContext, id: &str, head: &HttpResponse<()>, body: &[u8]) -> bool {
     let text = |bytes: &[u8]| String::from_utf8_lossy(bytes).into_owned();
     let headers = head.headers().iter().map(|(name, value)| (name.to_string(), text(value.as_bytes())));
     let response =
         StoredResponse { status: head.status().as_u16(), headers: headers.collect(), body: text(body) };
     let mut value = serde_json::to_vec(&response).expect("texts can be serialised");
-    let (key, nonce) = cipher(visit, id);
+    let (key, nonce) = cipher(context, id);
     key.seal_in_place_append_tag(nonce, Aad::empty(), &mut value)
         .expect("a page is within the cipher's limit");
-    let now_ms = (visit.core.clock)().ms();
-    let expires_at_ms = Some(now_ms + KEPT_MS);
+    let now_ms = (context.core.clock)().ms();
+    let expires_at_ms = Some(now_ms + RETENTION_MS);
     let row = Row {
         partition: partition(id),
         key: ROW_KEY.to_owned(),
@@ -193,22 +195,22 @@ async fn store(visit: &Visit, id: &str, head: &HttpResponse<()>, body: &[u8]) ->
         value,
         expires_at_ms,
     };
-    matches!(timeout(STORE_TIMEOUT, visit.core.store.write_rows(vec![row], now_ms)).await, Ok(Ok(())))
+    matches!(timeout(STORE_TIMEOUT, context.core.store.write_rows(vec![row], now_ms)).await, Ok(Ok(())))
 }
 
-/// `None`: it has expired, or belongs to another browser or user.
-async fn load(visit: &Visit, id: &str) -> Result<Option<StoredResponse>, StoreError> {
+/// Returns `None` if the response has expired, or belongs to another browser or user.
+async fn load(context: &PageContext, id: &str) -> Result<Option<StoredResponse>, StoreError> {
     let partition = partition(id);
     let mut rows =
-        visit.core.store.rows(RowRange::one(&partition, ROW_KEY), (visit.core.clock)().ms()).await?;
-    let (key, nonce) = cipher(visit, id);
+        context.core.store.rows(RowRange::one(&partition, ROW_KEY), (context.core.clock)().ms()).await?;
+    let (key, nonce) = cipher(context, id);
     let text = rows.first_mut().and_then(|row| key.open_in_place(nonce, Aad::empty(), &mut row.value).ok());
     Ok(text.and_then(|text| serde_json::from_slice(text).ok()))
 }
 
 /// Each key encrypts one response, so the nonce can be constant.
-fn cipher(visit: &Visit, id: &str) -> (LessSafeKey, Nonce) {
-    let key = UnboundKey::new(&CHACHA20_POLY1305, visit.sign([partition(id).as_bytes()]).as_ref());
+fn cipher(context: &PageContext, id: &str) -> (LessSafeKey, Nonce) {
+    let key = UnboundKey::new(&CHACHA20_POLY1305, context.sign([partition(id).as_bytes()]).as_ref());
     (LessSafeKey::new(key.expect("a signature has 32 bytes")), Nonce::assume_unique_for_key([0; 12]))
 }
 
@@ -216,11 +218,11 @@ fn partition(id: &str) -> String {
     format!("console/{id}")
 }
 
-fn claim_record<'a>(visit: &'a Visit, key: &str) -> Document<'a, Claim> {
-    let ttl = Ttl { now_ms: (visit.core.clock)().ms(), duration_ms: KEPT_MS };
-    Document::new(&*visit.core.store, key).with_ttl(ttl)
+fn claim_record<'a>(context: &'a PageContext, key: &str) -> Document<'a, Claim> {
+    let ttl = Ttl { now_ms: (context.core.clock)().ms(), duration_ms: RETENTION_MS };
+    Document::new(&*context.core.store, key).with_ttl(ttl)
 }
 
 fn new_id() -> Result<String, ApiError> {
-    Ok(new_secret().map_err(|why| ApiError::internal(&why))?.replacen("rapport_", "", 1))
+    Ok(new_secret().map_err(|error| ApiError::internal(&error))?.replacen("rapport_", "", 1))
 }

@@ -1,13 +1,13 @@
 //! The table behind every list: search, status filter, sorting, paging, row actions and CSV download.
 //!
 //! Its state is in the page's query (`ID.q`, `ID.status`, `ID.sort`, `ID.page`), so it needs no script and no route of its own. With
-//! `csv=ID` the page's handler runs as ever, and [`Visit::answer`] sends the file instead of the page.
+//! `csv=ID` the page's handler runs as usual, and [`PageContext::respond`] sends the file instead of the page.
 
 mod cell;
 
 use crate::form::Form;
 use crate::formatting::format_count;
-use crate::page_context::Visit;
+use crate::page_context::PageContext;
 use crate::ui::{self, Tone};
 use actix_web::http::Method;
 pub use cell::Cell;
@@ -19,32 +19,32 @@ use std::cmp::Ordering;
 use std::rc::Rc;
 
 const PAGE_ROWS: usize = 25;
-/// Rows in the answer to a `POST`, which links can't page through.
+/// The row limit in the response to a `POST`, which links can't page through.
 const UNPAGED_ROWS_MAX: usize = 500;
 /// On a phone, a longer cell gets a line of its own.
 const SHORT_CELL_BYTES: usize = 36;
-/// Rows of this status are listed only when the reader asks for them.
+/// Rows with this status are listed only when the user filters for them.
 const ARCHIVED: &str = "Archived";
 
-type OfRow<'a, T> = Box<dyn Fn(usize) -> T + 'a>;
+type RowFn<'a, T> = Box<dyn Fn(usize) -> T + 'a>;
 
-/// A table that is being described.
+/// A builder for a table.
 #[must_use]
 pub struct Table<'a, T> {
     rows: &'a [T],
     grid: Grid<'a>,
 }
 
-/// A table without the type of its rows, which it knows by their index.
+/// A type-erased table, which accesses rows by index.
 #[derive(Default)]
 struct Grid<'a> {
     id: String,
     row_count: usize,
-    columns: Vec<(String, OfRow<'a, Cell>)>,
-    status: Option<OfRow<'a, &'static str>>,
-    actions: Option<OfRow<'a, Markup>>,
+    columns: Vec<(String, RowFn<'a, Cell>)>,
+    status: Option<RowFn<'a, &'static str>>,
+    actions: Option<RowFn<'a, Markup>>,
     search: Option<String>,
-    key: Option<OfRow<'a, String>>,
+    key: Option<RowFn<'a, String>>,
     title: Option<String>,
     empty: Option<Markup>,
 }
@@ -57,15 +57,15 @@ impl<'a, T> Table<'a, T> {
 
     pub fn column(mut self, title: &str, cell: impl Fn(&T) -> Cell + 'a) -> Self {
         let rows = self.rows;
-        self.grid.columns.push((title.to_owned(), Box::new(move |at| cell(&rows[at]))));
+        self.grid.columns.push((title.to_owned(), Box::new(move |index| cell(&rows[index]))));
         self
     }
 
     /// A column of badges, and a filter by them.
     pub fn status(mut self, title: &str, status: impl Fn(&T) -> (&'static str, Tone) + 'a) -> Self {
         let (rows, status) = (self.rows, Rc::new(status));
-        let of_filter = Rc::clone(&status);
-        self.grid.status = Some(Box::new(move |at| of_filter(&rows[at]).0));
+        let filter_status = Rc::clone(&status);
+        self.grid.status = Some(Box::new(move |index| filter_status(&rows[index]).0));
         self.column(title, move |row| {
             let (text, tone) = status(row);
             Cell::markup(text, ui::badge(text, tone))
@@ -75,7 +75,7 @@ impl<'a, T> Table<'a, T> {
     /// Links and buttons for a row's menu.
     pub fn actions(mut self, actions: impl Fn(&T) -> Markup + 'a) -> Self {
         let rows = self.rows;
-        self.grid.actions = Some(Box::new(move |at| actions(&rows[at])));
+        self.grid.actions = Some(Box::new(move |index| actions(&rows[index])));
         self
     }
 
@@ -88,7 +88,7 @@ impl<'a, T> Table<'a, T> {
     /// The text that is searched and sorted instead of the first column's cells: much cheaper for very many rows.
     pub fn key(mut self, key: impl Fn(&T) -> String + 'a) -> Self {
         let rows = self.rows;
-        self.grid.key = Some(Box::new(move |at| key(&rows[at])));
+        self.grid.key = Some(Box::new(move |index| key(&rows[index])));
         self
     }
 
@@ -97,19 +97,19 @@ impl<'a, T> Table<'a, T> {
         self
     }
 
-    /// What is shown if there are no rows at all.
+    /// Sets the placeholder for a table without any rows.
     pub fn empty(mut self, empty: Markup) -> Self {
         self.grid.empty = Some(empty);
         self
     }
 
-    /// The table as a card.
-    pub fn show(self, visit: &Visit) -> Markup {
-        self.grid.show(visit)
+    /// Renders the table as a card.
+    pub fn render(self, context: &PageContext) -> Markup {
+        self.grid.render(context)
     }
 }
 
-/// What the reader has asked of one table.
+/// The search, filter, sort order and page that the query selects for one table.
 struct View<'a> {
     id: &'a str,
     query: Form,
@@ -126,34 +126,34 @@ impl View<'_> {
         self.query.text(&self.key(name))
     }
 
-    /// The column, and whether it descends.
+    /// The sort column, and whether the order is descending.
     fn sort(&self) -> Option<(usize, bool)> {
         let sort = self.get("sort");
         Some((sort.trim_start_matches('-').parse().ok()?, sort.starts_with('-')))
     }
 
-    /// This page with one parameter changed, on the table's first page unless that is the parameter.
+    /// A link to this page with one parameter changed. Any parameter but the page number resets the table to its first page.
     fn link(&self, key: &str, value: &str) -> Option<String> {
         let page = self.key("page");
-        let others = self.query.pairs().iter().filter(|(own, _)| own != key && *own != page);
+        let others = self.query.pairs().iter().filter(|(name, _)| name != key && *name != page);
         let pairs = others.map(|(key, value)| (key.as_str(), value.as_str())).chain([(key, value)]);
         Some(format!("{}#t-{}", with_query(self.path?, &pairs.collect::<Vec<_>>()), encode(self.id)))
     }
 
-    fn with(&self, name: &str, value: &str) -> Option<String> {
+    fn link_with(&self, name: &str, value: &str) -> Option<String> {
         self.link(&self.key(name), value)
     }
 }
 
 impl Grid<'_> {
-    fn show(&self, visit: &Visit) -> Markup {
-        let path = (visit.request.method() == Method::GET).then(|| visit.request.path());
-        let view = View { id: &self.id, query: visit.query(), path };
+    fn render(&self, context: &PageContext) -> Markup {
+        let path = (context.request.method() == Method::GET).then(|| context.request.path());
+        let view = View { id: &self.id, query: context.query(), path };
         let (mut rows, statuses) = self.filter(view.get("q"), view.get("status"));
         let count = rows.len();
         if view.query.text("csv") == self.id {
             self.sort(&mut rows, view.sort(), count);
-            visit.attach_csv(&self.id, self.csv(&rows));
+            context.attach_csv(&self.id, self.csv(&rows));
             return html! {};
         }
         let page_rows = if path.is_some() { PAGE_ROWS } else { UNPAGED_ROWS_MAX };
@@ -162,7 +162,7 @@ impl Grid<'_> {
         self.sort(&mut rows, view.sort(), end);
         html! {
             section.card.table id={ "t-" (self.id) } {
-                (self.bar(&view, &statuses))
+                (self.toolbar(&view, &statuses))
                 @if self.row_count == 0 {
                     (self.empty.clone().unwrap_or_else(|| ui::empty("Nothing here yet", "", "")))
                 } @else if count == 0 {
@@ -173,8 +173,8 @@ impl Grid<'_> {
                 @if count > page_rows {
                     div.pager {
                         span { (format_count(start as u64 + 1)) "–" (format_count(end as u64)) " of " (format_count(count as u64)) }
-                        @for (label, to, is_there) in [("Previous", page - 1, page > 1), ("Next", page + 1, end < count)] {
-                            @if let Some(href) = view.with("page", &to.to_string()).filter(|_| is_there) {
+                        @for (label, target_page, exists) in [("Previous", page - 1, page > 1), ("Next", page + 1, end < count)] {
+                            @if let Some(href) = view.link_with("page", &target_page.to_string()).filter(|_| exists) {
                                 a.button.small href=(href) data-table { (label) }
                             }
                         }
@@ -185,25 +185,25 @@ impl Grid<'_> {
     }
 
     /// The rows to list, and how many of those that match the search have each status.
-    fn filter(&self, search: &str, wanted: &str) -> (Vec<usize>, Vec<(&'static str, u64)>) {
+    fn filter(&self, search: &str, status_filter: &str) -> (Vec<usize>, Vec<(&'static str, u64)>) {
         let search = search.to_lowercase();
         let words: Vec<&str> = search.split(' ').collect();
         let (mut rows, mut statuses) = (Vec::new(), Vec::<(&'static str, u64)>::new());
-        for at in 0..self.row_count {
+        for index in 0..self.row_count {
             if !search.is_empty() && !self.columns.is_empty() {
-                let cell = self.compared(0, at);
+                let cell = self.key_cell(0, index);
                 let text = (cell.text + " " + &cell.note).to_lowercase();
                 if !words.iter().all(|word| text.contains(word)) {
                     continue;
                 }
             }
-            let status = self.status.as_ref().map_or("", |status| status(at));
-            match statuses.iter().position(|(own, _)| *own == status) {
-                Some(place) => statuses[place].1 += 1,
+            let status = self.status.as_ref().map_or("", |status| status(index));
+            match statuses.iter().position(|(other, _)| *other == status) {
+                Some(position) => statuses[position].1 += 1,
                 None => statuses.push((status, 1)),
             }
-            if status == wanted || (wanted.is_empty() && status != ARCHIVED) {
-                rows.push(at);
+            if status == status_filter || (status_filter.is_empty() && status != ARCHIVED) {
+                rows.push(index);
             }
         }
         statuses.sort_unstable_by_key(|(status, _)| (*status == ARCHIVED, *status));
@@ -211,21 +211,27 @@ impl Grid<'_> {
     }
 
     /// Keeps the first `count` rows in the order of a column. Empty cells come last in both directions.
-    fn sort(&self, rows: &mut Vec<usize>, by: Option<(usize, bool)>, count: usize) {
-        let Some((column, descends)) = by.filter(|by| by.0 < self.columns.len()) else { return };
-        let key = |at: &usize| {
-            let cell = self.compared(column, *at);
-            (cell.number.is_none() && cell.text.is_empty(), cell.number, cell.text.to_lowercase(), *at)
+    fn sort(&self, rows: &mut Vec<usize>, sort_order: Option<(usize, bool)>, count: usize) {
+        let Some((column, is_descending)) = sort_order.filter(|sort_order| sort_order.0 < self.columns.len())
+        else {
+            return;
+        };
+        let key = |index: &usize| {
+            let cell = self.key_cell(column, *index);
+            (cell.number.is_none() && cell.text.is_empty(), cell.number, cell.text.to_lowercase(), *index)
         };
         type Key = (bool, Option<f64>, String, usize);
-        let compare = |one: &Key, other: &Key| {
-            let order = match (one.1, other.1) {
-                (Some(one), Some(other)) => one.total_cmp(&other),
-                (None, None) => one.2.cmp(&other.2),
+        let compare = |left: &Key, right: &Key| {
+            let order = match (left.1, right.1) {
+                (Some(left), Some(right)) => left.total_cmp(&right),
+                (None, None) => left.2.cmp(&right.2),
                 (Some(_), None) => return Ordering::Less,
                 (None, Some(_)) => return Ordering::Greater,
             };
-            one.0.cmp(&other.0).then(if descends { order.reverse() } else { order }).then(one.3.cmp(&other.3))
+            left.0
+                .cmp(&right.0)
+                .then(if is_descending { order.reverse() } else { order })
+                .then(left.3.cmp(&right.3))
         };
         let mut keys: Vec<Key> = rows.iter().map(key).collect();
         if count < keys.len() {
@@ -237,17 +243,21 @@ impl Grid<'_> {
     }
 
     /// A cell as it is searched and sorted.
-    fn compared(&self, column: usize, at: usize) -> Cell {
+    fn key_cell(&self, column: usize, index: usize) -> Cell {
         match &self.key {
-            Some(key) if column == 0 => Cell::text(key(at)),
-            _ => self.columns[column].1(at),
+            Some(key) if column == 0 => Cell::text(key(index)),
+            _ => self.columns[column].1(index),
         }
     }
 
-    fn bar(&self, view: &View<'_>, statuses: &[(&str, u64)]) -> Markup {
-        let (chosen, path) = (view.get("status"), view.path.filter(|_| self.row_count > 0));
-        let listed: u64 = statuses.iter().filter(|one| one.0 != ARCHIVED).map(|one| one.1).sum();
-        let has_filter = !chosen.is_empty() || statuses.len() > 1 || listed == 0;
+    fn toolbar(&self, view: &View<'_>, statuses: &[(&str, u64)]) -> Markup {
+        let (selected, path) = (view.get("status"), view.path.filter(|_| self.row_count > 0));
+        let unarchived_count: u64 = statuses
+            .iter()
+            .filter(|status_count| status_count.0 != ARCHIVED)
+            .map(|status_count| status_count.1)
+            .sum();
+        let has_filter = !selected.is_empty() || statuses.len() > 1 || unarchived_count == 0;
         html! {
             div.table-bar {
                 @if let Some(title) = &self.title { h2 { (title) } }
@@ -262,8 +272,8 @@ impl Grid<'_> {
                     }
                     @if has_filter && self.status.is_some() {
                         div.filter {
-                            @for (status, count) in [("", listed)].iter().chain(statuses) {
-                                a href=[view.with("status", status)] data-table aria-current=[(*status == chosen).then_some("true")] {
+                            @for (status, count) in [("", unarchived_count)].iter().chain(statuses) {
+                                a href=[view.link_with("status", status)] data-table aria-current=[(*status == selected).then_some("true")] {
                                     (if status.is_empty() { "All" } else { *status }) " " span { (format_count(*count)) }
                                 }
                             }
@@ -276,10 +286,10 @@ impl Grid<'_> {
     }
 
     fn body(&self, view: &View<'_>, rows: &[usize]) -> Markup {
-        let cells: Vec<Vec<Cell>> = rows.iter().map(|at| self.cells(*at)).collect();
-        // A column without values is most often one of figures.
-        let is_numeric = |at: usize| {
-            cells.iter().any(|row| row[at].is_numeric()) || cells.iter().all(|row| row[at].is_blank())
+        let cells: Vec<Vec<Cell>> = rows.iter().map(|index| self.cells(*index)).collect();
+        // An empty column is most often a numeric one.
+        let is_numeric = |column: usize| {
+            cells.iter().any(|row| row[column].is_numeric()) || cells.iter().all(|row| row[column].is_blank())
         };
         let is_numeric: Vec<bool> = (0..self.columns.len()).map(is_numeric).collect();
         html! {
@@ -287,23 +297,23 @@ impl Grid<'_> {
                 table {
                     thead { tr {
                         @for (column, (title, _)) in self.columns.iter().enumerate() {
-                            @let descends = view.sort().filter(|sort| sort.0 == column).map(|sort| sort.1);
-                            @let sign = if descends.map_or(is_numeric[column], |descends| !descends) { "-" } else { "" };
+                            @let is_descending = view.sort().filter(|sort| sort.0 == column).map(|sort| sort.1);
+                            @let sign = if is_descending.map_or(is_numeric[column], |is_descending| !is_descending) { "-" } else { "" };
                             th.number[is_numeric[column]] scope="col"
-                                aria-sort=[descends.map(|descends| if descends { "descending" } else { "ascending" })] {
-                                @if !title.is_empty() { a href=[view.with("sort", &format!("{sign}{column}"))] data-table { (title) } }
+                                aria-sort=[is_descending.map(|is_descending| if is_descending { "descending" } else { "ascending" })] {
+                                @if !title.is_empty() { a href=[view.link_with("sort", &format!("{sign}{column}"))] data-table { (title) } }
                             }
                         }
                         @if self.actions.is_some() { th.row-actions scope="col" { span.unseen { "Actions" } } }
                     } }
                     tbody {
-                        @for (at, row) in rows.iter().zip(&cells) {
+                        @for (index, row) in rows.iter().zip(&cells) {
                             tr {
                                 @for (column, cell) in row.iter().enumerate() {
                                     td.number[is_numeric[column]].long[cell.text.len() + cell.note.len() > SHORT_CELL_BYTES]
                                         .blank[cell.is_blank()] data-label=(self.columns[column].0) { (cell) }
                                 }
-                                @if let Some(actions) = self.actions.as_ref().map(|actions| actions(*at)) {
+                                @if let Some(actions) = self.actions.as_ref().map(|actions| actions(*index)) {
                                     td.row-actions {
                                         @if !actions.0.is_empty() {
                                             details.menu { summary aria-label="Actions" { "⋯" } div.items { (actions) } }
@@ -318,25 +328,25 @@ impl Grid<'_> {
         }
     }
 
-    fn cells(&self, at: usize) -> Vec<Cell> {
-        self.columns.iter().map(|(_, cell)| cell(at)).collect()
+    fn cells(&self, index: usize) -> Vec<Cell> {
+        self.columns.iter().map(|(_, cell)| cell(index)).collect()
     }
 
-    /// The second lines of a column become a column of their own.
+    /// Exports the rows as CSV. The notes of a column's cells become a separate column.
     fn csv(&self, rows: &[usize]) -> String {
         let mut lines = vec![Vec::<Json>::new(); rows.len() + 1];
         for (title, cell) in &self.columns {
-            let cells: Vec<Cell> = rows.iter().map(|at| cell(*at)).collect();
+            let cells: Vec<Cell> = rows.iter().map(|index| cell(*index)).collect();
             let has_notes = cells.iter().any(|cell| !cell.note.is_empty());
             let unit = cells.iter().find_map(Cell::unit);
             lines[0].push(unit.map_or_else(|| title.clone(), |unit| format!("{title} ({unit})")).into());
             lines[0].extend(has_notes.then(|| format!("{title} (detail)").into()));
             for (line, cell) in lines[1..].iter_mut().zip(cells) {
-                line.push(cell.exported());
+                line.push(cell.export_value());
                 line.extend(has_notes.then(|| cell.note.into()));
             }
         }
-        // Without the byte order mark Excel does not take the file for UTF-8.
+        // Without the byte order mark, Excel does not recognise the file as UTF-8.
         lines.into_iter().fold("\u{feff}".to_owned(), |file, line| file + &csv_line(&line.into()) + "\r\n")
     }
 }

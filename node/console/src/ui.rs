@@ -3,7 +3,7 @@
 use maud::{Markup, Render, html};
 
 playbook::word_enum! {
-    /// What a colour says. The text beside it always says it too.
+    /// The semantic colour of a component. The accompanying text always conveys the same meaning.
     #[derive(Clone, Copy, Debug, PartialEq, Eq)]
     pub enum Tone {
         Neutral = "neutral",
@@ -20,7 +20,7 @@ pub struct Header {
     title: Markup,
     back: Markup,
     badge: Markup,
-    about: Markup,
+    description: Markup,
     actions: Markup,
 }
 
@@ -39,8 +39,8 @@ impl Header {
     }
 
     /// A line below the title.
-    pub fn about(self, about: impl Render) -> Header {
-        Header { about: html! { div.about { (about) } }, ..self }
+    pub fn description(self, description: impl Render) -> Header {
+        Header { description: html! { div.about { (description) } }, ..self }
     }
 
     pub fn actions(self, actions: impl Render) -> Header {
@@ -52,22 +52,22 @@ impl Render for Header {
     fn render(&self) -> Markup {
         html! {
             header.page-header {
-                div { (self.back) div.title { h1 { bdi { (self.title) } } (self.badge) } (self.about) }
+                div { (self.back) div.title { h1 { bdi { (self.title) } } (self.badge) } (self.description) }
                 (self.actions)
             }
         }
     }
 }
 
-/// The question before an action that can't be undone. See [`Visit::confirm`](crate::page_context::Visit::confirm).
+/// The confirmation prompt for an action that can't be undone. See [`PageContext::confirm`](crate::page_context::PageContext::confirm).
 pub struct Confirm<'a> {
     pub title: &'a str,
-    /// What will happen.
+    /// Describes the consequences.
     pub body: Markup,
     pub button: &'a str,
     /// [`Tone::Bad`] makes the button red.
     pub tone: Tone,
-    /// Where the reader goes instead.
+    /// The target of the "Go back" link.
     pub back: &'a str,
 }
 
@@ -97,7 +97,6 @@ pub fn change(text: &str, tone: Tone) -> Markup {
     html! { span.change.(tone.as_str()) { (text) } }
 }
 
-/// A status.
 pub fn badge(text: &str, tone: Tone) -> Markup {
     html! { span.badge.(tone.as_str()) { (text) } }
 }
@@ -106,7 +105,7 @@ pub fn notice(tone: Tone, body: impl Render) -> Markup {
     html! { div.notice.(tone.as_str()) role=(if tone == Tone::Bad { "alert" } else { "status" }) { (body) } }
 }
 
-/// What stands in the place of a list without items.
+/// The placeholder for an empty list.
 pub fn empty(title: &str, text: &str, action: impl Render) -> Markup {
     html! { div.empty { strong { (title) } p { (text) } (action) } }
 }
@@ -115,7 +114,7 @@ pub fn link_button(href: &str, label: &str, class: &str) -> Markup {
     html! { a.button.(class) href=(href) { (label) } }
 }
 
-/// Links to the parts of a subject, each as its label and address.
+/// Navigation tabs, each given as label and URL.
 pub fn tabs(items: &[(&str, &str)], current: &str) -> Markup {
     html! {
         nav.tabs aria-label="Sections" {
@@ -130,14 +129,14 @@ pub fn tabs(items: &[(&str, &str)], current: &str) -> Markup {
 pub fn stepper(labels: &[&str], current: usize) -> Markup {
     html! {
         ol.stepper {
-            @for (at, label) in labels.iter().enumerate() {
-                li.done[at < current] aria-current=[(at == current).then_some("step")] { span { (label) } }
+            @for (index, label) in labels.iter().enumerate() {
+                li.done[index < current] aria-current=[(index == current).then_some("step")] { span { (label) } }
             }
         }
     }
 }
 
-/// A bar. Only screen readers get the label.
+/// A progress bar. The label is only for screen readers.
 pub fn progress(label: &str, done: f64, total: f64) -> Markup {
     let share = if total > 0.0 { (done / total).clamp(0.0, 1.0) } else { 0.0 };
     html! { progress max="1" value=(format!("{share:.4}")) aria-label=(label) {} }
@@ -148,15 +147,15 @@ pub fn bars(rows: &[(String, f64, String)]) -> Markup {
     let largest = rows.iter().map(|row| row.1).fold(0.0, f64::max);
     html! {
         ul.bars {
-            @for (label, value, shown) in rows {
-                li { span { (label) } strong { (shown) } (progress(label, *value, largest)) }
+            @for (label, value, formatted) in rows {
+                li { span { (label) } strong { (formatted) } (progress(label, *value, largest)) }
             }
         }
     }
 }
 
 /// Labelled values.
-pub fn facts(rows: &[(&str, Markup)]) -> Markup {
+pub fn properties(rows: &[(&str, Markup)]) -> Markup {
     html! { dl.facts { @for (label, value) in rows { div { dt { (label) } dd { (value) } } } } }
 }
 

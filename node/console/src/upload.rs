@@ -1,4 +1,4 @@
-//! An uploaded table with its first rows. It travels from step to step in a hidden field, so it is chosen only once.
+//! An uploaded table with its first rows. A hidden field carries the file between steps, so the user selects it only once.
 
 use crate::form::Form;
 use crate::formatting::capitalize;
@@ -21,7 +21,7 @@ use std::io::{self, Cursor, Read};
 pub const COLUMNS_MAX: usize = 100;
 const CONTENTS_FIELD: &str = "contents";
 const FILE_BYTES_MAX: u64 = 8 << 20;
-/// In Base64, this leaves room for the other fields of a form.
+/// The limit of the compressed file. After Base64 encoding, it leaves room for the form's other fields.
 const PACKED_BYTES_MAX: usize = 5 << 20;
 /// Bytes that a compressed file may unpack to.
 const UNPACKED_BYTES_MAX: u64 = 64 << 20;
@@ -33,16 +33,16 @@ pub struct Upload {
     pub bytes: Bytes,
     pub first_rows: Vec<Vec<String>>,
     packed: String,
-    text: TextForm,
-    form: TableForm,
+    text_format: TextForm,
+    layout: TableForm,
 }
 
 impl Upload {
-    /// The file that was just chosen, or that the form carries. `None`: the field `file` now has an error.
+    /// Reads the newly uploaded file, or the one that the form carries. Returns `None` after recording an error on the field `file`.
     pub async fn read(form: &Form, subject: TableSubject) -> Option<Upload> {
         let (name, packed) = (form.text("file").to_owned(), form.text(CONTENTS_FIELD).to_owned());
-        let chosen = form.file("file").map(|(_, bytes)| Bytes::copy_from_slice(bytes));
-        off_thread(form, "file", move || match chosen {
+        let uploaded = form.file("file").map(|(_, bytes)| Bytes::copy_from_slice(bytes));
+        run_blocking(form, "file", move || match uploaded {
             Some(bytes) => Upload::open(name, pack(&bytes)?, bytes, &subject),
             None if packed.is_empty() => Err(TableError::Unclear("choose a file".to_owned())),
             None => Upload::open(name, packed.clone(), unpack(&packed)?, &subject),
@@ -51,12 +51,12 @@ impl Upload {
     }
 
     pub fn columns(&self) -> &[String] {
-        &self.form.columns
+        &self.layout.columns
     }
 
     /// Checks the whole file against a mapping.
     pub fn table(&self, mapping: &Mapping, subject: &TableSubject) -> Result<Table, TableError> {
-        Table::find(&|| Ok(self.reader()), self.text.clone(), mapping, subject)
+        Table::find(&|| Ok(self.reader()), self.text_format.clone(), mapping, subject)
     }
 
     pub fn reader(&self) -> Box<dyn Read + Send> {
@@ -64,7 +64,7 @@ impl Upload {
     }
 
     pub fn records(&self) -> TableReader {
-        self.form.records(self.text.lines(self.reader()))
+        self.layout.records(self.text_format.lines(self.reader()))
     }
 
     /// The first rows, and the hidden fields that carry the file.
@@ -92,10 +92,11 @@ impl Upload {
     ) -> Result<Upload, TableError> {
         let reopen = || -> io::Result<Box<dyn Read + Send>> { Ok(Box::new(Cursor::new(bytes.clone()))) };
         check_unpacked(&reopen, UNPACKED_BYTES_MAX)?;
-        let text = TextForm::find(&reopen, None)?;
+        let text_format = TextForm::find(&reopen, None)?;
         let is_known = |name: &str| subject.field(name).is_some();
-        let form = TableForm::of_rows(text.lines(reopen()?), &Mapping::default(), subject.kind, &is_known)?;
-        let mut upload = Upload { name, bytes, first_rows: Vec::new(), packed, text, form };
+        let layout =
+            TableForm::of_rows(text_format.lines(reopen()?), &Mapping::default(), subject.kind, &is_known)?;
+        let mut upload = Upload { name, bytes, first_rows: Vec::new(), packed, text_format, layout };
         let mut records = upload.records();
         while upload.first_rows.len() < PREVIEW_ROWS
             && let Some(record) = records.next_record()?
@@ -112,7 +113,7 @@ impl Upload {
 }
 
 /// Reads a file without holding up other requests. A failure becomes an error of `field`.
-pub async fn off_thread<T: Send + 'static>(
+pub async fn run_blocking<T: Send + 'static>(
     form: &Form,
     field: &str,
     read: impl FnOnce() -> Result<T, TableError> + Send + 'static,
@@ -125,8 +126,9 @@ fn pack(bytes: &[u8]) -> Result<String, TableError> {
     let mut packed = Vec::new();
     ZlibEncoder::new(bytes, Compression::new(3)).read_to_end(&mut packed)?;
     if packed.len() > PACKED_BYTES_MAX {
-        let why = "the file has over 5 MB even when compressed. Split it, or load it with `rapport import`";
-        return Err(TableError::Unclear(why.to_owned()));
+        let message =
+            "the file has over 5 MB even when compressed. Split it, or load it with `rapport import`";
+        return Err(TableError::Unclear(message.to_owned()));
     }
     Ok(BASE64_URL_SAFE_NO_PAD.encode(packed))
 }
@@ -143,7 +145,7 @@ fn unpack(packed: &str) -> Result<Bytes, TableError> {
 
 #[cfg(test)]
 impl Upload {
-    pub fn of(text: &'static str, subject: &TableSubject) -> Result<Upload, TableError> {
+    pub fn from_text(text: &'static str, subject: &TableSubject) -> Result<Upload, TableError> {
         Upload::open(String::new(), String::new(), text.into(), subject)
     }
 }
@@ -153,7 +155,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_carried_file_is_whole_or_refused() {
+    fn a_carried_file_is_restored_completely_or_rejected() {
         let file = b"customer;name\r\nc-1;J\xfcrgen\r\n";
         let packed = pack(file).unwrap();
         assert_eq!(unpack(&packed).unwrap(), &file[..]);

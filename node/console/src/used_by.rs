@@ -1,34 +1,34 @@
-//! What uses an item of the playbook, and what a change would break.
+//! Lists the references to a playbook item, and the items that a change would break.
 
 use crate::api_client::ApiError;
 use crate::formatting::{capitalize, humanize, pluralize};
 use crate::layout::error_notice;
-use crate::page_context::Visit;
+use crate::page_context::PageContext;
 use crate::playbook::{journey_path, offer_path};
 use crate::ui::{self, Tone};
 use crate::{audience, campaigns, results};
 use maud::{Markup, html};
 use node_api::uses::{Breakage, ItemUses, NEW_PHASE, UsedSection, UsesAnswer, UsesQuery};
 
-/// Users that a page lists for one item.
+/// The maximum number of references listed for one item.
 const SHOWN_MAX: usize = 20;
 
 /// The uses of one item, or of all in a section.
 pub(crate) async fn load(
-    visit: &Visit,
+    context: &PageContext,
     section: UsedSection,
     id: Option<&str>,
 ) -> Result<UsesAnswer, ApiError> {
-    if visit.formatter.playbook().is_none() {
+    if context.formatter.playbook().is_none() {
         return Ok(UsesAnswer::default());
     }
     let query = UsesQuery { section: Some(section), id: id.map(str::to_owned) };
-    visit.api.query("/v1/playbooks/active/uses", &query).await
+    context.api.query("/v1/playbooks/active/uses", &query).await
 }
 
-pub(crate) async fn card(visit: &Visit, section: UsedSection, id: &str) -> Markup {
-    let uses = load(visit, section, Some(id)).await;
-    ui::card("Used by", uses.map_or_else(|why| error_notice("The list", &why), |uses| list(uses.get(id))))
+pub(crate) async fn card(context: &PageContext, section: UsedSection, id: &str) -> Markup {
+    let uses = load(context, section, Some(id)).await;
+    ui::card("Used by", uses.map_or_else(|error| error_notice("The list", &error), |uses| list(uses.get(id))))
 }
 
 pub(crate) fn list(uses: Option<&ItemUses>) -> Markup {
@@ -36,26 +36,27 @@ pub(crate) fn list(uses: Option<&ItemUses>) -> Markup {
     let others = uses.count.saturating_sub(SHOWN_MAX as u64);
     html! {
         ul.plain {
-            @for user in uses.used_by.iter().take(SHOWN_MAX) {
-                li.row { (link(&user.kind, &user.id, &user.title)) (ui::badge(&capitalize(&humanize(&user.kind)), Tone::Neutral)) }
+            @for referrer in uses.used_by.iter().take(SHOWN_MAX) {
+                li.row { (link(&referrer.kind, &referrer.id, &referrer.title)) (ui::badge(&capitalize(&humanize(&referrer.kind)), Tone::Neutral)) }
             }
         }
         @if others > 0 { p.quiet { "And " (pluralize(others, "other")) "." } }
     }
 }
 
-/// The warning at the top of a review.
-pub(crate) fn breaks(breaks: &[Breakage]) -> Markup {
-    let (phases, breaks): (Vec<_>, Vec<_>) = breaks.iter().partition(|one| *one.code == *NEW_PHASE);
+/// Warnings about the items that a change would break, shown at the top of a review.
+pub(crate) fn breakage_warnings(breakages: &[Breakage]) -> Markup {
+    let (new_phases, breakages): (Vec<_>, Vec<_>) =
+        breakages.iter().partition(|breakage| *breakage.code == *NEW_PHASE);
     html! {
-        @for one in phases {
-            (ui::notice(Tone::Warn, html! { "Experiment " (link(&one.kind, &one.id, &one.title)) ": " (one.text) "." }))
+        @for breakage in new_phases {
+            (ui::notice(Tone::Warn, html! { "Experiment " (link(&breakage.kind, &breakage.id, &breakage.title)) ": " (breakage.text) "." }))
         }
-        @if !breaks.is_empty() {
+        @if !breakages.is_empty() {
             (ui::notice(Tone::Warn, html! {
                 strong { "This change would break:" }
-                ul { @for one in breaks {
-                    li { (capitalize(&one.kind)) " " (link(&one.kind, &one.id, &one.title)) ". " (capitalize(&one.text)) "." }
+                ul { @for breakage in breakages {
+                    li { (capitalize(&breakage.kind)) " " (link(&breakage.kind, &breakage.id, &breakage.title)) ". " (capitalize(&breakage.text)) "." }
                 } }
             }))
         }

@@ -6,7 +6,7 @@ use crate::campaigns::plan;
 use crate::form::{self, Form};
 use crate::formatting::{capitalize, channel, humanize};
 use crate::layout::{MenuItem, redirect_to};
-use crate::page_context::Visit;
+use crate::page_context::PageContext;
 use crate::playbook::change::{self, Change};
 use crate::rules::RuleField;
 use crate::ui::{self, Header, Tone};
@@ -24,7 +24,7 @@ const SECTION: &str = "audiences";
 const OFFERS_MAX: usize = 500;
 
 /// `GET /console/audiences/new[?from=ID|?rule=RULE|?kind=list]`, `GET /console/audiences/id/{id}/edit`
-pub(super) async fn open(context: Visit) -> Result<HttpResponse, ApiError> {
+pub(super) async fn open(context: PageContext) -> Result<HttpResponse, ApiError> {
     context.require(Right::Count)?;
     let (id, mut form) = (context.request.match_info().get("id"), context.query());
     if let Some(source) = id.or(Some(form.text("from")).filter(|from| !from.is_empty())).map(str::to_owned) {
@@ -42,7 +42,7 @@ pub(super) async fn open(context: Visit) -> Result<HttpResponse, ApiError> {
 }
 
 /// `POST /console/audiences/new`, `POST /console/audiences/id/{id}/edit`
-pub(super) async fn save(context: Visit, payload: web::Payload) -> Result<HttpResponse, ApiError> {
+pub(super) async fn save(context: PageContext, payload: web::Payload) -> Result<HttpResponse, ApiError> {
     context.require(Right::Count)?;
     let (id, form) = (context.request.match_info().get("id"), context.read_form(payload).await?);
     let rule = RuleField::from_form(&context, "rule", &form);
@@ -60,7 +60,7 @@ pub(super) async fn save(context: Visit, payload: web::Payload) -> Result<HttpRe
 
 /// `None` if the form has errors.
 async fn submit(
-    context: &Visit,
+    context: &PageContext,
     edited: Option<&str>,
     form: &Form,
     rule: &RuleField,
@@ -121,7 +121,7 @@ pub(super) struct ActionPath {
 
 /// `POST /console/audiences/id/{id}/{archive|restore|track}`
 pub(super) async fn apply_action(
-    context: Visit,
+    context: PageContext,
     route: web::Path<ActionPath>,
     payload: web::Payload,
 ) -> Result<HttpResponse, ApiError> {
@@ -142,7 +142,7 @@ pub(super) async fn apply_action(
 }
 
 /// Whether reports have room for a segment with this id.
-pub(super) fn can_track(context: &Visit, id: &str) -> bool {
+pub(super) fn can_track(context: &PageContext, id: &str) -> bool {
     let segments = context.formatter.playbook().map_or(&[][..], |playbook| &playbook.results.segments);
     segments.len() < SEGMENTS_MAX && segments.iter().all(|segment| *segment.id != *id)
 }
@@ -152,7 +152,7 @@ fn tracking_edit(id: &str) -> ItemEdit {
 }
 
 async fn page(
-    context: &Visit,
+    context: &PageContext,
     id: Option<&str>,
     form: &Form,
     rule: &RuleField,

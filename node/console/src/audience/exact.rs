@@ -2,7 +2,7 @@
 
 use crate::api_client::ApiError;
 use crate::formatting::{format_count, percent, pluralize};
-use crate::page_context::Visit;
+use crate::page_context::PageContext;
 use actix_web::{HttpResponse, web};
 use maud::html;
 use node_api::count::{CountAnswer, CountBody};
@@ -24,7 +24,10 @@ pub(super) struct ExactQuery {
 }
 
 /// `GET /console/audiences/count`
-pub(super) async fn show(context: Visit, query: web::Query<ExactQuery>) -> Result<HttpResponse, ApiError> {
+pub(super) async fn show(
+    context: PageContext,
+    query: web::Query<ExactQuery>,
+) -> Result<HttpResponse, ApiError> {
     let ExactQuery { rule, count } = query.into_inner();
     let path = |id: &str| format!("/v1/counts/{}", encode(id));
     let body = CountBody { segment: Some(rule.clone()), channel: None };
@@ -56,5 +59,5 @@ pub(super) async fn show(context: Visit, query: web::Query<ExactQuery>) -> Resul
             }
         }
     };
-    Ok(context.answer(&text))
+    Ok(context.response_label(&text))
 }

@@ -3,7 +3,7 @@
 use crate::api_client::ApiError;
 use crate::formatting::{capitalize, percent, pluralize};
 use crate::layout::MenuItem;
-use crate::page_context::Visit;
+use crate::page_context::PageContext;
 use crate::rules;
 use crate::sample::SampleCoverage;
 use crate::ui::{self, Header};
@@ -19,7 +19,7 @@ pub(super) fn path(rule: &str) -> String {
 }
 
 /// `GET /console/audiences/lookalikes?rule=RULE`
-pub(super) async fn show(context: Visit) -> Result<HttpResponse, ApiError> {
+pub(super) async fn show(context: PageContext) -> Result<HttpResponse, ApiError> {
     let rule = context.query().text("rule").to_owned();
     let request = AlikeQuestion { segment: Some(rule.clone()), customers: None };
     let result: AlikeAnswer = context.api.post("/v1/learning/alike", &request).await?;
@@ -28,7 +28,7 @@ pub(super) async fn show(context: Visit) -> Result<HttpResponse, ApiError> {
     let builder = |rule: &str| format!("{CONSOLE_PREFIX}/audiences/new?rule={}", encode(rule));
     let description = html! { "Customers who resemble these: " bdi { (rules::sentence(&context, &rule)) } };
     let body = html! {
-        (Header::new("Lookalikes").back("Change the conditions", &builder(&rule)).about(description))
+        (Header::new("Lookalikes").back("Change the conditions", &builder(&rule)).description(description))
         @if let Some(lookalike_rule) = result.rule.as_deref() {
             div.figures {
                 (ui::figure("Lookalikes", coverage.format_estimate(result.size), ""))

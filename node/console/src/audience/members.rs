@@ -3,7 +3,7 @@
 use super::{path, title};
 use crate::api_client::ApiError;
 use crate::layout::MenuItem;
-use crate::page_context::Visit;
+use crate::page_context::PageContext;
 use crate::ui::{self, Header};
 use actix_web::http::header::CONTENT_DISPOSITION;
 use actix_web::{HttpResponse, web};
@@ -25,7 +25,7 @@ const ENOUGH_MEMBERS: usize = 100;
 const SCAN_MAX: Duration = Duration::from_secs(2);
 
 /// `GET /console/audiences/id/{id}/members[?cursor=CURSOR]`
-pub(super) async fn show(context: Visit, id: web::Path<String>) -> Result<HttpResponse, ApiError> {
+pub(super) async fn show(context: PageContext, id: web::Path<String>) -> Result<HttpResponse, ApiError> {
     let (started, mut cursor, mut members) = (Instant::now(), context.query().raw("cursor"), Vec::new());
     loop {
         let page = read(&context, &id, cursor).await?;
@@ -50,7 +50,7 @@ pub(super) async fn show(context: Visit, id: web::Path<String>) -> Result<HttpRe
 }
 
 /// `GET /console/audiences/id/{id}/members.csv`. A page that fails aborts the download, so a saved file is complete.
-pub(super) async fn download(context: Visit, id: web::Path<String>) -> Result<HttpResponse, ApiError> {
+pub(super) async fn download(context: PageContext, id: web::Path<String>) -> Result<HttpResponse, ApiError> {
     let first = read(&context, &id, None).await?;
     let disposition = format!("attachment; filename=\"{}.csv\"", encode(&id));
     let start = Bytes::from("customer\r\n".to_owned() + &lines(&first));
@@ -67,7 +67,11 @@ pub(super) async fn download(context: Visit, id: web::Path<String>) -> Result<Ht
         .streaming(stream::iter([Ok(start)]).chain(rest)))
 }
 
-async fn read(context: &Visit, id: &str, cursor: Option<String>) -> Result<AudienceMembersPage, ApiError> {
+async fn read(
+    context: &PageContext,
+    id: &str,
+    cursor: Option<String>,
+) -> Result<AudienceMembersPage, ApiError> {
     let query = EngagedQuery { limit: Some(1_000), cursor };
     context.api.query(&format!("/v1/audiences/{}/members", encode(id)), &query).await
 }

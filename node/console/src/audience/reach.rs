@@ -4,7 +4,7 @@
 use crate::api_client::ApiError;
 use crate::campaigns::plan::channels;
 use crate::formatting::{capitalize, format_count, percent, pluralize};
-use crate::page_context::Visit;
+use crate::page_context::PageContext;
 use crate::sample::{SampleCoverage, scan};
 use crate::ui::{self, Tone};
 use maud::{Markup, html};
@@ -89,13 +89,13 @@ impl Sample {
 }
 
 /// A request for the reach of the best offer among all customers, by the preferred channel if there is one.
-pub fn default_request(context: &Visit) -> ReachBody {
+pub fn default_request(context: &PageContext) -> ReachBody {
     let channel = context.formatter.playbook().and_then(|playbook| channels(playbook).pop());
     ReachBody { channel: channel.unwrap_or(PREFERRED).into(), ..ReachBody::default() }
 }
 
 /// Samples `/v1/reach`.
-pub async fn estimate(context: &Visit, request: &ReachBody) -> Result<Sample, ApiError> {
+pub async fn estimate(context: &PageContext, request: &ReachBody) -> Result<Sample, ApiError> {
     let mut totals = ReachPage::default();
     let (coverage, _) = scan(REACH_SAMPLE_TIME, None, async |cursor| {
         let body = ReachBody { limit: Some(PAGE_SIZE), cursor, ..request.clone() };
@@ -120,7 +120,7 @@ pub async fn estimate(context: &Visit, request: &ReachBody) -> Result<Sample, Ap
 }
 
 /// `None` for an audience that is defined by a rule.
-async fn size_of_list(context: &Visit, id: &str) -> Result<Option<AudienceSizeAnswer>, ApiError> {
+async fn size_of_list(context: &PageContext, id: &str) -> Result<Option<AudienceSizeAnswer>, ApiError> {
     match context.formatter.playbook().and_then(|playbook| playbook.audiences.get(id)?.list_tag()) {
         Some(_) => context.api.get(&format!("/v1/audiences/{}/size", encode(id))).await.map(Some),
         None => Ok(None),
@@ -128,7 +128,7 @@ async fn size_of_list(context: &Visit, id: &str) -> Result<Option<AudienceSizeAn
 }
 
 /// The size of an audience, without evaluating offers for its members.
-pub(super) async fn size(context: &Visit, id: &str) -> Result<String, ApiError> {
+pub(super) async fn size(context: &PageContext, id: &str) -> Result<String, ApiError> {
     if let Some(list) = size_of_list(context, id).await? {
         return Ok(match list.size.map(format_count) {
             Some(size) if list.counting => format!("{size}, being recounted"),
@@ -152,7 +152,7 @@ pub(super) async fn size(context: &Visit, id: &str) -> Result<String, ApiError> 
 }
 
 /// The [`panel`] of a new sample, or an error notice.
-pub async fn section(context: &Visit, request: &ReachBody) -> Markup {
+pub async fn section(context: &PageContext, request: &ReachBody) -> Markup {
     match estimate(context, request).await {
         Ok(sample) => panel(context, &sample),
         Err(error) => ui::notice(Tone::Warn, format!("Reach can't be estimated: {}.", error.detail())),
@@ -160,7 +160,7 @@ pub async fn section(context: &Visit, request: &ReachBody) -> Markup {
 }
 
 /// Renders the matching and reachable counts, and the reasons for exclusion.
-pub fn panel(context: &Visit, sample: &Sample) -> Markup {
+pub fn panel(context: &PageContext, sample: &Sample) -> Markup {
     let Sample { totals, coverage, rule, list_size } = sample;
     let figure = |label: &str, observed: u64, total: u64, base_label: &str| {
         let share = (total > 0)

@@ -5,9 +5,9 @@ use crate::api_client::ApiError;
 use crate::form::Form;
 use crate::formatting::{format_count, percent, pluralize};
 use crate::layout::MenuItem;
-use crate::page_context::Visit;
+use crate::page_context::PageContext;
 use crate::ui::{self, Header, Tone};
-use crate::upload::{COLUMNS_MAX, Upload, off_thread};
+use crate::upload::{COLUMNS_MAX, Upload, run_blocking};
 use actix_web::{HttpResponse, web};
 use maud::{Markup, html};
 use node_api::audience::{AudienceChange, AudienceChangeAnswer, AudienceLoadAnswer};
@@ -37,7 +37,7 @@ struct IdFile {
     unreadable: Vec<(u64, String)>,
 }
 
-pub(super) fn card(context: &Visit, id: &str, form: &Form) -> Markup {
+pub(super) fn card(context: &PageContext, id: &str, form: &Form) -> Markup {
     if !context.may(Right::LoadAudiences) {
         return ui::card(
             "Members",
@@ -59,7 +59,7 @@ pub(super) fn card(context: &Visit, id: &str, form: &Form) -> Markup {
 
 /// `POST /console/audiences/id/{id}/upload`
 pub(super) async fn submit(
-    context: Visit,
+    context: PageContext,
     id: web::Path<String>,
     payload: web::Payload,
 ) -> Result<HttpResponse, ApiError> {
@@ -73,13 +73,13 @@ pub(super) async fn submit(
         if let Ok(Ok(table)) = web::block(move || file.table(&Mapping::default(), &subject)).await {
             form.set("column", table.id_column());
         }
-    } else if let Some(file) = off_thread(&form, "column", move || parse(&file, &column)).await {
+    } else if let Some(file) = run_blocking(&form, "column", move || parse(&file, &column)).await {
         return load(&context, &id, &form, &file).await;
     }
     Ok(preview(&context, &id, &form, &upload))
 }
 
-fn preview(context: &Visit, id: &str, form: &Form, upload: &Upload) -> HttpResponse {
+fn preview(context: &PageContext, id: &str, form: &Form, upload: &Upload) -> HttpResponse {
     let modes =
         [("add", "Add them to the members"), ("replace", "Replace the members"), ("remove", "Remove them")];
     let names = upload.columns().iter().take(COLUMNS_MAX).filter(|name| !name.is_empty());
@@ -123,7 +123,7 @@ fn parse(upload: &Upload, column: &str) -> Result<IdFile, TableError> {
 }
 
 /// Applies a file as the form's `mode` says, and shows the audience's page with the result.
-async fn load(context: &Visit, id: &str, form: &Form, file: &IdFile) -> Result<HttpResponse, ApiError> {
+async fn load(context: &PageContext, id: &str, form: &Form, file: &IdFile) -> Result<HttpResponse, ApiError> {
     let outcome = Box::pin(apply(context, id, form.text("mode"), file)).await.unwrap_or_else(|error| {
         let fix = "Some rows may have been applied. Upload the file again: repeating it is safe.";
         ui::notice(Tone::Bad, format!("The upload stopped: {}. {fix}", error.detail()))
@@ -131,7 +131,7 @@ async fn load(context: &Visit, id: &str, form: &Form, file: &IdFile) -> Result<H
     Box::pin(page(context, id, form, &outcome)).await
 }
 
-async fn apply(context: &Visit, id: &str, mode: &str, file: &IdFile) -> Result<Markup, ApiError> {
+async fn apply(context: &PageContext, id: &str, mode: &str, file: &IdFile) -> Result<Markup, ApiError> {
     let route = format!("/v1/audiences/{}", encode(id));
     let load = match mode {
         "replace" => {
@@ -199,7 +199,7 @@ mod tests {
     #[test]
     fn the_id_column_is_detected_or_must_be_chosen() {
         let read = |text: &'static str, column: &str| {
-            let upload = Upload::of(text, &TableSubject::plain(RowKind::Customers));
+            let upload = Upload::from_text(text, &TableSubject::plain(RowKind::Customers));
             let file = upload.and_then(|upload| parse(&upload, column)).map_err(|error| error.to_string())?;
             let ids: Vec<String> = file.ids.into_iter().map(|(_, id)| id).collect();
             Ok::<_, String>((ids.join("|"), file.unreadable.len()))

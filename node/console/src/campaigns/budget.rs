@@ -5,7 +5,7 @@ use crate::api_client::ApiError;
 use crate::form::Form;
 use crate::formatting::{format_number, pluralize};
 use crate::layout::MenuItem;
-use crate::page_context::Visit;
+use crate::page_context::PageContext;
 use crate::playbook::active_playbook;
 use crate::ui::{self, Header};
 use actix_web::{HttpResponse, web};
@@ -53,7 +53,7 @@ pub(super) fn price(playbook: &Playbook, body: &CampaignBody) -> Option<f64> {
 }
 
 /// `GET /console/campaigns/id/{run}/budget`
-pub(super) async fn show(context: Visit, id: web::Path<String>) -> Result<HttpResponse, ApiError> {
+pub(super) async fn show(context: PageContext, id: web::Path<String>) -> Result<HttpResponse, ApiError> {
     context.require(Right::Publish)?;
     let run = load(&context, &id).await?;
     page(&context, &run, &plan::to_form(&plan::to_body(&run), active_playbook(&context)?))
@@ -61,7 +61,7 @@ pub(super) async fn show(context: Visit, id: web::Path<String>) -> Result<HttpRe
 
 /// `POST /console/campaigns/id/{run}/budget`
 pub(super) async fn change(
-    context: Visit,
+    context: PageContext,
     id: web::Path<String>,
     payload: web::Payload,
 ) -> Result<HttpResponse, ApiError> {
@@ -84,7 +84,7 @@ pub(super) async fn change(
     }
     if form.is_valid() {
         match context.api.post::<CampaignAnswer>("/v1/campaigns", &body).await {
-            Ok(_) => return Ok(context.done(&path(&id), "The budget is saved.")),
+            Ok(_) => return Ok(context.redirect_with_notice(&path(&id), "The budget is saved.")),
             Err(error) if run.resumable && error.problem.code == "run_over" => {
                 form.fail("", "Enter more than the budget that is spent.");
             }
@@ -94,7 +94,7 @@ pub(super) async fn change(
     page(&context, &run, &form)
 }
 
-fn page(context: &Visit, run: &CampaignAnswer, form: &Form) -> Result<HttpResponse, ApiError> {
+fn page(context: &PageContext, run: &CampaignAnswer, form: &Form) -> Result<HttpResponse, ApiError> {
     let (fields, back) = (fields(form, active_playbook(context)?, &plan::to_body(run)), path(&run.run));
     let body = html! {
         (Header::new("Change budget").back(&title(run), &back))

@@ -4,7 +4,7 @@ use super::{CALENDAR, all_runs, header, path, status, title};
 use crate::api_client::ApiError;
 use crate::formatting::{capitalize, humanize, pluralize};
 use crate::layout::MenuItem;
-use crate::page_context::Visit;
+use crate::page_context::PageContext;
 use crate::playbook::edit;
 use crate::rules;
 use crate::table::{Cell, Table};
@@ -22,7 +22,7 @@ use playbook::contact_rules::CalendarEntry;
 const ROUNDS_MAX: usize = 3_660;
 
 /// `GET /console/campaigns/calendar?month=2027-01`
-pub(super) async fn show(context: Visit) -> Result<HttpResponse, ApiError> {
+pub(super) async fn show(context: PageContext) -> Result<HttpResponse, ApiError> {
     let (today, zone) = (context.formatter.now().date(), context.formatter.now().time_zone());
     let requested = format!("{}-01", context.query().text("month")).parse::<Date>();
     let first = requested.unwrap_or_else(|_| today.first_of_month());
@@ -101,7 +101,7 @@ fn round_days(run: &CampaignAnswer, zone: &TimeZone, first: Date, last: Date) ->
     starts.map(|at| at.date()).filter(|day| *day >= first.max(date(run.created_at.0, zone))).collect()
 }
 
-fn table(context: &Visit, periods: &[CalendarEntry]) -> Markup {
+fn table(context: &PageContext, periods: &[CalendarEntry]) -> Markup {
     let zone = context.formatter.now().time_zone();
     let day = |day: &Date| Cell::markup(day, html! { (day.strftime("%-d %b %Y").to_string()) });
     let overlaps = |period: &CalendarEntry| {
@@ -126,5 +126,5 @@ fn table(context: &Visit, periods: &[CalendarEntry]) -> Markup {
         .column("Audience", audience)
         .column("Overlaps with", overlaps)
         .actions(|period| edit::link(context, "calendar", &period.id))
-        .show(context)
+        .render(context)
 }

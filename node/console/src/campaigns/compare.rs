@@ -5,7 +5,7 @@ use super::{all_runs, header, path, plan, status, title};
 use crate::api_client::ApiError;
 use crate::formatting::{format_count, percent};
 use crate::layout::MenuItem;
-use crate::page_context::Visit;
+use crate::page_context::PageContext;
 use crate::results::{self, recent};
 use crate::ui;
 use actix_web::HttpResponse;
@@ -13,7 +13,7 @@ use maud::{Markup, html};
 use node_api::campaign::CampaignAnswer;
 
 /// `GET /console/campaigns/compare?first=RUN&second=RUN`
-pub(super) async fn show(context: Visit) -> Result<HttpResponse, ApiError> {
+pub(super) async fn show(context: PageContext) -> Result<HttpResponse, ApiError> {
     let (runs, query) = (all_runs(&context).await?, context.query());
     let comparison = match ["first", "second"].map(|name| runs.iter().find(|run| run.run == query.text(name)))
     {
@@ -41,7 +41,7 @@ pub(super) async fn show(context: Visit) -> Result<HttpResponse, ApiError> {
 
 type Column = Vec<(&'static str, Markup)>;
 
-async fn column(context: &Visit, run: &CampaignAnswer) -> Column {
+async fn column(context: &PageContext, run: &CampaignAnswer) -> Column {
     let figures =
         recent::run_figures(context, std::slice::from_ref(run)).await.remove(&run.run).unwrap_or_default();
     let text = |text: Option<String>| html! { (text.as_deref().unwrap_or("–")) };

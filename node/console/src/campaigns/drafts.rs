@@ -4,7 +4,7 @@ use super::wizard::REVIEW;
 use super::{LIST, NEW, plan};
 use crate::api_client::ApiError;
 use crate::layout::MenuItem;
-use crate::page_context::Visit;
+use crate::page_context::PageContext;
 use crate::table::{Cell, Table};
 use crate::ui::{Confirm, Tone};
 use actix_web::http::Method;
@@ -15,7 +15,7 @@ use node_api::url::encode;
 use node_web::access::rights::Right;
 
 /// Loads all drafts; empty for a role that may not see them.
-pub async fn load(context: &Visit) -> Result<Vec<CampaignDraft>, ApiError> {
+pub async fn load(context: &PageContext) -> Result<Vec<CampaignDraft>, ApiError> {
     if !context.may(Right::Draft) {
         return Ok(Vec::new());
     }
@@ -47,7 +47,7 @@ pub(super) fn api_path(id: &str) -> String {
     format!("/v1/campaign-drafts/{}", encode(id))
 }
 
-pub(super) fn table(context: &Visit, drafts: &[CampaignDraft]) -> Markup {
+pub(super) fn table(context: &PageContext, drafts: &[CampaignDraft]) -> Markup {
     Table::new("drafts", drafts)
         .title("Drafts")
         .column("Draft", |draft| {
@@ -57,11 +57,11 @@ pub(super) fn table(context: &Visit, drafts: &[CampaignDraft]) -> Markup {
         .column("By", |draft| Cell::text(&draft.author))
         .column("Saved", |draft| Cell::time(&context.formatter, draft.updated_at))
         .actions(|draft| context.button(LIST, "Discard", "", &[("draft", draft.id.as_str())]))
-        .show(context)
+        .render(context)
 }
 
 /// `POST /console/campaigns`
-pub(super) async fn discard(context: Visit, payload: web::Payload) -> Result<HttpResponse, ApiError> {
+pub(super) async fn discard(context: PageContext, payload: web::Payload) -> Result<HttpResponse, ApiError> {
     let form = context.read_form(payload).await?;
     if !form.is_confirmed() {
         let body =
@@ -70,5 +70,5 @@ pub(super) async fn discard(context: Visit, payload: web::Payload) -> Result<Htt
         return Ok(context.confirm(&form, MenuItem::Campaigns, &step));
     }
     context.api.send(Method::DELETE, &api_path(form.text("draft")), &()).await?;
-    Ok(context.done(LIST, "The draft is discarded."))
+    Ok(context.redirect_with_notice(LIST, "The draft is discarded."))
 }

@@ -4,7 +4,7 @@ use super::budget;
 use crate::audience;
 use crate::form::{Form, unique_slug};
 use crate::formatting::{capitalize, channel, format_count, humanize, percent, pluralize};
-use crate::page_context::Visit;
+use crate::page_context::PageContext;
 use crate::{numbers, rules};
 use compiler::compile::span_minutes;
 use engine::decision::holdout::MarketingAction;
@@ -269,7 +269,7 @@ pub fn to_form(body: &CampaignBody, playbook: &Playbook) -> Form {
 }
 
 /// Describes the offers or journey that a campaign sends.
-pub fn describe_content(context: &Visit, body: &CampaignBody) -> String {
+pub fn describe_content(context: &PageContext, body: &CampaignBody) -> String {
     match (&body.offers, &body.use_case, &body.journey) {
         (Some(ids), ..) => ids.iter().map(|id| context.formatter.offer(id)).collect::<Vec<_>>().join(", "),
         (_, Some(id), _) => format!("Best offer of the use case “{}”", humanize(id)),
@@ -279,7 +279,7 @@ pub fn describe_content(context: &Visit, body: &CampaignBody) -> String {
 }
 
 /// Describes a request as labelled rows. The review shows exactly the request that it then sends.
-pub fn settings(context: &Visit, body: &CampaignBody) -> Vec<(&'static str, Markup)> {
+pub fn settings(context: &PageContext, body: &CampaignBody) -> Vec<(&'static str, Markup)> {
     let zone = context.formatter.now().time_zone();
     let time = |text: &String| {
         let at = Timestamp::parse_in(text, zone)?.to_jiff().to_zoned(zone.clone());

@@ -11,7 +11,7 @@ use crate::audience::reach::{self, Sample};
 use crate::form::Form;
 use crate::formatting::{capitalize, format_count};
 use crate::layout::error_notice;
-use crate::page_context::Visit;
+use crate::page_context::PageContext;
 use crate::playbook::message;
 use crate::ui::{self, Tone};
 use actix_web::HttpResponse;
@@ -31,7 +31,7 @@ use serde_json::json;
 pub(super) async fn respond(wizard: &Wizard<'_>, form: &Form) -> Result<HttpResponse, ApiError> {
     let (context, playbook, plan) = (wizard.context, wizard.playbook, &wizard.plan);
     let body = &plan.body;
-    let summary = ui::facts(&plan::settings(context, body));
+    let summary = ui::properties(&plan::settings(context, body));
     let channel = body.channel.clone().filter(|channel_id| **channel_id != *PREFERRED);
     let preview = |offer| MessagePreview { offer, channel: channel.clone(), ..MessagePreview::default() };
     let mut texts: Vec<MessagePreviewAnswer> = Vec::new();
@@ -77,7 +77,7 @@ pub(super) async fn respond(wizard: &Wizard<'_>, form: &Form) -> Result<HttpResp
         div.halves.review {
             div {
                 (ui::card("Summary", &summary))
-                @if let Some(run) = current { (ui::card("Settings until now", ui::facts(&plan::settings(context, &plan::to_body(run))))) }
+                @if let Some(run) = current { (ui::card("Settings until now", ui::properties(&plan::settings(context, &plan::to_body(run))))) }
                 @if let (Ok(sample), None) = (&sample, &body.journey) { (ui::card("Reach", reach::panel(context, sample))) }
             }
             form method="post" action=(action) {
@@ -147,31 +147,34 @@ async fn handle_action(
                 Ok(()) if plan.body.start.is_some() => "The campaign is scheduled.",
                 Ok(()) => "The campaign is launched.",
             };
-            Some(context.done(&path(&plan.body.run), message))
+            Some(context.redirect_with_notice(&path(&plan.body.run), message))
         }
         "submit" => {
             wizard.save().await?;
             context.api.send(Method::POST, &format!("{draft}/submit"), &()).await?;
-            Some(context.done(LIST, "The campaign is submitted. A publisher finds it under Approvals."))
+            Some(context.redirect_with_notice(
+                LIST,
+                "The campaign is submitted. A publisher finds it under Approvals.",
+            ))
         }
         "reject" => {
             let body = RefusalBody { reason: form.text("reason").into() };
             context.api.send(Method::POST, &format!("{draft}/reject"), &body).await?;
-            Some(context.done(LIST, "The campaign is sent back to its author."))
+            Some(context.redirect_with_notice(LIST, "The campaign is sent back to its author."))
         }
         _ => None,
     })
 }
 
 async fn post_campaign(
-    context: &Visit,
+    context: &PageContext,
     plan: &Plan,
     query: CampaignQuery,
 ) -> Result<CampaignAnswer, ApiError> {
     context.api.post(&with_query("/v1/campaigns", &query), &plan.body).await
 }
 
-async fn warnings(context: &Visit, plan: &Plan) -> Markup {
+async fn warnings(context: &PageContext, plan: &Plan) -> Markup {
     if !context.may(Right::Publish) {
         return html! {};
     }
@@ -199,7 +202,7 @@ async fn warnings(context: &Visit, plan: &Plan) -> Markup {
 
 /// Messages, parts and cost of one round, if it ran now.
 fn forecast(
-    context: &Visit,
+    context: &PageContext,
     playbook: &Playbook,
     plan: &Plan,
     sample: &Sample,

@@ -7,7 +7,7 @@ use crate::chart;
 use crate::deliveries;
 use crate::formatting::{capitalize, format_count, percent, pluralize};
 use crate::layout::MenuItem;
-use crate::page_context::Visit;
+use crate::page_context::PageContext;
 use crate::results;
 use crate::results::recent::{self, Figures};
 use crate::ui::{self, Confirm, Header, Tone};
@@ -27,7 +27,7 @@ const LEGACY: &str = "Legacy counts: this campaign began before messages recorde
                       campaigns with the same offer, and count a long SMS as one part.";
 
 /// `GET /console/campaigns/id/{run}`
-pub(super) async fn show(context: Visit, id: web::Path<String>) -> Result<HttpResponse, ApiError> {
+pub(super) async fn show(context: PageContext, id: web::Path<String>) -> Result<HttpResponse, ApiError> {
     let run = load(&context, &id).await?;
     let open_drafts = if is_editable(&run) { drafts::load(&context).await? } else { Vec::new() };
     let (mut totals, lift) = join(
@@ -81,7 +81,7 @@ pub(super) async fn show(context: Visit, id: web::Path<String>) -> Result<HttpRe
                         (ui::card("Why customers were excluded or deferred", reasons))
                     }
                 }
-                div { (messages) (ui::card("Settings", ui::facts(&settings))) }
+                div { (messages) (ui::card("Settings", ui::properties(&settings))) }
             }
         }
         (lookup)
@@ -100,7 +100,7 @@ fn funnel(run: &CampaignAnswer) -> Markup {
     ])
 }
 
-fn figures(context: &Visit, run: &CampaignAnswer, totals: &Figures) -> Markup {
+fn figures(context: &PageContext, run: &CampaignAnswer, totals: &Figures) -> Markup {
     let (counts, done) = (&run.counts, run.progress.unwrap_or(0.0));
     let progress = html! {
         (ui::progress("Progress", done, 1.0))
@@ -131,7 +131,7 @@ fn figures(context: &Visit, run: &CampaignAnswer, totals: &Figures) -> Markup {
     }
 }
 
-fn button(context: &Visit, run: &CampaignAnswer, verb: &str, label: &str, class: &str) -> Markup {
+fn button(context: &PageContext, run: &CampaignAnswer, verb: &str, label: &str, class: &str) -> Markup {
     html! { @if context.may(Right::Publish) { (context.button(&path(&run.run), label, class, &[("do", verb)])) } }
 }
 
@@ -139,7 +139,7 @@ fn is_editable(run: &CampaignAnswer) -> bool {
     run.state != "ended" && run.job.is_none() && run.round == 1 && run.counts.walked == 0
 }
 
-fn actions(context: &Visit, run: &CampaignAnswer) -> Markup {
+fn actions(context: &PageContext, run: &CampaignAnswer) -> Markup {
     let is_open = run.state != "ended";
     let may_have_unsent = run.counts.deferred > 0 || run.waiting > 0;
     html! {
@@ -159,7 +159,7 @@ fn actions(context: &Visit, run: &CampaignAnswer) -> Markup {
     }
 }
 
-pub(super) fn list_actions(context: &Visit, run: &CampaignAnswer) -> Markup {
+pub(super) fn list_actions(context: &PageContext, run: &CampaignAnswer) -> Markup {
     html! {
         @if context.may(Right::Draft) { (ui::link_button(&format!("{NEW}?from={}", encode(&run.run)), "Duplicate", "")) }
         @if run.counts.asked > 0 { (ui::link_button(&format!("{COMPARE}?first={}", encode(&run.run)), "Compare", "")) }
@@ -170,7 +170,7 @@ pub(super) fn list_actions(context: &Visit, run: &CampaignAnswer) -> Markup {
 
 /// `POST /console/campaigns/id/{run}`
 pub(super) async fn change(
-    context: Visit,
+    context: PageContext,
     id: web::Path<String>,
     payload: web::Payload,
 ) -> Result<HttpResponse, ApiError> {
@@ -198,5 +198,5 @@ pub(super) async fn change(
         }
     };
     context.api.post::<CampaignAnswer>(&format!("/v1/campaigns/{}/{verb}", encode(&id)), &()).await?;
-    Ok(context.done(next, message))
+    Ok(context.redirect_with_notice(next, message))
 }

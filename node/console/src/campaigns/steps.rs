@@ -5,7 +5,7 @@ use super::plan::{self, Plan};
 use crate::audience;
 use crate::form::Form;
 use crate::formatting::{capitalize, channel, format_number, humanize};
-use crate::page_context::Visit;
+use crate::page_context::PageContext;
 use crate::rules::RuleField;
 use crate::ui;
 use compiler::compile::DAYS;
@@ -29,7 +29,7 @@ pub(super) fn options(
     choices
 }
 
-pub(super) async fn audience_step(context: &Visit, form: &Form, rule: &RuleField) -> Markup {
+pub(super) async fn audience_step(context: &PageContext, form: &Form, rule: &RuleField) -> Markup {
     let audiences = options("All customers", form.text("audience"), audience::choices(context).into_iter());
     let conditions = rule.show_with_reach(context, "Further conditions").await;
     let fields = html! {
@@ -44,7 +44,7 @@ pub(super) async fn audience_step(context: &Visit, form: &Form, rule: &RuleField
     ui::card("Who is it for?", fields)
 }
 
-pub(super) fn content_step(context: &Visit, form: &Form, playbook: &Playbook) -> Markup {
+pub(super) fn content_step(context: &PageContext, form: &Form, playbook: &Playbook) -> Markup {
     let (channels, now) = (plan::channels(playbook), (context.core.clock)());
     let can_be_sent = |offer: &&Offer| {
         let has_channel = offer.channels.is_empty()
@@ -111,7 +111,7 @@ pub(super) fn schedule_step(form: &Form, playbook: &Playbook, plan: &Plan) -> Ma
     }
 }
 
-pub(super) fn control_step(context: &Visit, form: &Form, playbook: &Playbook, plan: &Plan) -> Markup {
+pub(super) fn control_step(context: &PageContext, form: &Form, playbook: &Playbook, plan: &Plan) -> Markup {
     let now = (context.core.clock)();
     let mut shares = vec![0.0, 0.05, 0.1, 0.2, plan.body.control_share.unwrap_or(0.0)];
     shares.sort_by(f64::total_cmp);
@@ -123,7 +123,7 @@ pub(super) fn control_step(context: &Visit, form: &Form, playbook: &Playbook, pl
     let hint = "They get nothing from this campaign, in any round. Other marketing still reaches them.";
     let fields = html! {
         p.quiet { "A control group is a random share of customers who are left out. Comparing with it shows what the campaign adds." }
-        (ui::facts(&[("Existing control groups", plan::describe_holdouts(&plan::holdouts(&plan.body, playbook, now), None))]))
+        (ui::properties(&[("Existing control groups", plan::describe_holdouts(&plan::holdouts(&plan.body, playbook, now), None))]))
         @if plan.is_service(playbook) { p.quiet { "Service messages reach everybody." } }
         @else { (form.field("control", "Control group of this campaign").hint(hint).radios(sizes)) }
     };

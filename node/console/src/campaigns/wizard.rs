@@ -5,7 +5,7 @@ use super::{LIST, NEW, all_runs, drafts, load, review, steps, title};
 use crate::api_client::ApiError;
 use crate::form::Form;
 use crate::layout::{MenuItem, redirect_to};
-use crate::page_context::Visit;
+use crate::page_context::PageContext;
 use crate::rules::RuleField;
 use crate::ui::{self, Header, Tone};
 use actix_web::http::Method;
@@ -30,7 +30,7 @@ const CONTROL_SHARE: f64 = 0.1;
 
 /// A campaign that is being edited.
 pub(super) struct Wizard<'a> {
-    pub context: &'a Visit,
+    pub context: &'a PageContext,
     pub playbook: &'a Playbook,
     pub id: String,
     /// `None` until a step is saved.
@@ -41,7 +41,7 @@ pub(super) struct Wizard<'a> {
 }
 
 /// `GET /console/campaigns/new?draft=ID&step=N`. A draft starts as the run `ID`, as a duplicate of the run `from`, or with only an `audience`.
-pub(super) async fn open(context: Visit) -> Result<HttpResponse, ApiError> {
+pub(super) async fn open(context: PageContext) -> Result<HttpResponse, ApiError> {
     context.require(Right::Draft)?;
     if !context.query().has("draft") {
         // With the id in the address, the browser's Back button returns to this draft instead of starting another.
@@ -55,7 +55,7 @@ pub(super) async fn open(context: Visit) -> Result<HttpResponse, ApiError> {
 }
 
 /// `POST /console/campaigns/new`
-pub(super) async fn submit(context: Visit, payload: web::Payload) -> Result<HttpResponse, ApiError> {
+pub(super) async fn submit(context: PageContext, payload: web::Payload) -> Result<HttpResponse, ApiError> {
     context.require(Right::Draft)?;
     let form = context.read_form(payload).await?;
     let mut wizard = Box::pin(Wizard::load(&context)).await?;
@@ -71,7 +71,7 @@ impl<'a> Wizard<'a> {
         let title = if self.plan.is_change { "Edit campaign" } else { "New campaign" };
         let mut header = Header::new(title).back("Campaigns", LIST);
         if let Some(name) = &self.plan.body.title {
-            header = header.about(html! { bdi { (name) } });
+            header = header.description(html! { bdi { (name) } });
         }
         if let Some((status, tone)) = self.draft.as_ref().map(drafts::status) {
             header = header.badge(ui::badge(status, tone));
@@ -92,7 +92,7 @@ impl<'a> Wizard<'a> {
         self.context.api.send(Method::PUT, &drafts::api_path(&self.id), &self.plan.body).await
     }
 
-    async fn load(context: &'a Visit) -> Result<Self, ApiError> {
+    async fn load(context: &'a PageContext) -> Result<Self, ApiError> {
         let missing = || Problem::conflict("no_playbook", "publish a playbook with an offer first");
         let (playbook, query) = (context.formatter.playbook().ok_or_else(missing)?, context.query());
         let (id, runs) = (query.text("draft").to_owned(), all_runs(context).await?);
@@ -160,7 +160,7 @@ impl<'a> Wizard<'a> {
         if self.read(self.step, &form) {
             match (self.save().await, form.text("go")) {
                 (Err(error), _) => form.add_api_error(&error, &[]),
-                (_, "close") => return self.context.done(LIST, "The draft is saved."),
+                (_, "close") => return self.context.redirect_with_notice(LIST, "The draft is saved."),
                 (_, "back") => return redirect_to(&drafts::step_path(&self.id, self.step.saturating_sub(1))),
                 _ => return redirect_to(&drafts::step_path(&self.id, self.step + 1)),
             }

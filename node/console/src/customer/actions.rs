@@ -7,7 +7,7 @@ use crate::api_client::ApiError;
 use crate::form::Form;
 use crate::formatting::{capitalize, humanize};
 use crate::layout::MenuItem;
-use crate::page_context::Visit;
+use crate::page_context::PageContext;
 use crate::ui::{self, Confirm, Tone};
 use actix_web::HttpResponse;
 use actix_web::http::Method;
@@ -29,7 +29,7 @@ const REASONS: [&str; 5] = ["too expensive", "not needed", "has it elsewhere", "
 
 /// Performs the form's action, or shows its confirmation step first.
 pub(super) async fn perform(
-    context: &Visit,
+    context: &PageContext,
     form: &Form,
     customer: &CustomerAnswer,
 ) -> Result<HttpResponse, ApiError> {
@@ -84,7 +84,10 @@ pub(super) async fn perform(
         }
         "erase" => {
             context.api.send(Method::DELETE, &path, &()).await?;
-            return Ok(context.done(&format!("{CONSOLE_PREFIX}/customers"), "The customer has been erased."));
+            return Ok(context.redirect_with_notice(
+                &format!("{CONSOLE_PREFIX}/customers"),
+                "The customer has been erased.",
+            ));
         }
         _ => {
             return Err(
@@ -92,11 +95,11 @@ pub(super) async fn perform(
             );
         }
     };
-    result.map(|()| context.done(context.request.path(), message))
+    result.map(|()| context.redirect_with_notice(context.request.path(), message))
 }
 
 /// The confirmation step for an irreversible action; `None` once it is confirmed, and for other actions.
-fn confirmation<'a>(context: &'a Visit, form: &Form, customer: &CustomerAnswer) -> Option<Confirm<'a>> {
+fn confirmation<'a>(context: &'a PageContext, form: &Form, customer: &CustomerAnswer) -> Option<Confirm<'a>> {
     let (action, id) = (form.text("do"), form.text("offer"));
     if form.is_confirmed() {
         if action != "rejected" || form.has("reason") {
@@ -142,7 +145,7 @@ fn confirmation<'a>(context: &'a Visit, form: &Form, customer: &CustomerAnswer) 
     };
     let reasons = REASONS.map(|reason| (reason, capitalize(reason)));
     let body = html! {
-        (ui::facts(&details))
+        (ui::properties(&details))
         @if action == "rejected" { (form.field("reason", "Reason").radios(reasons)) }
         p.quiet { (text) }
     };
@@ -156,7 +159,7 @@ fn price(form: &Form) -> Option<f64> {
 
 /// Records the customer's response. The page showed only a dry run, so a real decision is made now. It is limited to this offer, so that
 /// the others count neither against caps nor as impressions.
-async fn respond(context: &Visit, form: &Form, response: ResponseWord) -> Result<(), ApiError> {
+async fn respond(context: &PageContext, form: &Form, response: ResponseWord) -> Result<(), ApiError> {
     let (offer, idempotency_key) = (form.text("offer"), form.idempotency_key().to_owned());
     let request = DecisionQuestion {
         channel: DESK.into(),
@@ -190,7 +193,7 @@ async fn respond(context: &Visit, form: &Form, response: ResponseWord) -> Result
 
 /// A button that posts `action` and these fields to the customer's page.
 pub(super) fn button(
-    context: &Visit,
+    context: &PageContext,
     action: &str,
     label: &str,
     class: &str,

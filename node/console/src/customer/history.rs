@@ -2,7 +2,7 @@
 
 use crate::formatting::{capitalize, channel, humanize};
 use crate::layout::error_notice;
-use crate::page_context::Visit;
+use crate::page_context::PageContext;
 use engine::customer::trace::summarize_content;
 use maud::{Markup, html};
 use node_api::code_labels::response_label;
@@ -18,7 +18,7 @@ const SHOWN_MAX: usize = 12;
 
 /// The latest messages and responses, newest first.
 pub(super) async fn section(
-    context: &Visit,
+    context: &PageContext,
     customer: &CustomerAnswer,
     decisions: &[DecisionAnswer],
 ) -> Markup {
@@ -78,7 +78,7 @@ pub(super) async fn section(
     }
 }
 
-fn entry(context: &Visit, at: Time, channel_id: Option<&Name>, result: &str, body: &Markup) -> Markup {
+fn entry(context: &PageContext, at: Time, channel_id: Option<&Name>, result: &str, body: &Markup) -> Markup {
     html! {
         li {
             span.quiet { (context.formatter.timestamp(at)) }
@@ -91,7 +91,7 @@ fn entry(context: &Visit, at: Time, channel_id: Option<&Name>, result: &str, bod
 }
 
 /// A contact's title, and the journey's own text or else the offer's content at decision time.
-fn contact_content(context: &Visit, contact: &ContactAnswer, decisions: &[DecisionAnswer]) -> Markup {
+fn contact_content(context: &PageContext, contact: &ContactAnswer, decisions: &[DecisionAnswer]) -> Markup {
     let item = decisions
         .iter()
         .flat_map(|decision| &decision.items)

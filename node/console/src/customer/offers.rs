@@ -2,7 +2,7 @@
 
 use super::actions::button;
 use crate::formatting::{capitalize, channel, percent};
-use crate::page_context::Visit;
+use crate::page_context::PageContext;
 use crate::ui;
 use maud::{Markup, html};
 use node_api::code_labels::reason;
@@ -14,7 +14,11 @@ use node_web::access::rights::Right;
 const ALTERNATIVES_MAX: usize = 5;
 
 /// Renders the best offer and its alternatives.
-pub(super) fn section(context: &Visit, preview: &ExplanationAnswer, customer: &CustomerAnswer) -> Markup {
+pub(super) fn section(
+    context: &PageContext,
+    preview: &ExplanationAnswer,
+    customer: &CustomerAnswer,
+) -> Markup {
     let items = &preview.decision.items;
     html! {
         section.card.best-offer {
@@ -38,7 +42,7 @@ pub(super) fn section(context: &Visit, preview: &ExplanationAnswer, customer: &C
     }
 }
 
-fn no_offer(context: &Visit, preview: &ExplanationAnswer) -> Markup {
+fn no_offer(context: &PageContext, preview: &ExplanationAnswer) -> Markup {
     let main_reason = preview.decision.withheld.iter().max_by_key(|withheld| withheld.offers);
     html! {
         p { strong { "Nothing to offer now." } @if let Some(main_reason) = main_reason { " Main reason: " (reason(&main_reason.code)) "." } }
@@ -48,12 +52,12 @@ fn no_offer(context: &Visit, preview: &ExplanationAnswer) -> Markup {
     }
 }
 
-fn price(context: &Visit, item: &ItemAnswer) -> Markup {
+fn price(context: &PageContext, item: &ItemAnswer) -> Markup {
     html! { @if let Some(price) = item.price.filter(|price| *price != 0.0) { span.price { (context.formatter.money(price)) } } }
 }
 
 fn offer(
-    context: &Visit,
+    context: &PageContext,
     preview: &ExplanationAnswer,
     customer: &CustomerAnswer,
     item: &ItemAnswer,
@@ -85,7 +89,7 @@ fn offer(
 
 /// The reasons for an offer, and where it was presented before.
 fn reasons(
-    context: &Visit,
+    context: &PageContext,
     preview: &ExplanationAnswer,
     customer: &CustomerAnswer,
     item: &ItemAnswer,

@@ -5,7 +5,7 @@ use super::{api_path, search};
 use crate::api_client::ApiError;
 use crate::formatting::{capitalize, channel, humanize};
 use crate::layout::error_notice;
-use crate::page_context::Visit;
+use crate::page_context::PageContext;
 use crate::table::{Cell, Table};
 use crate::ui::{self, Tone};
 use actix_web::HttpResponse;
@@ -22,7 +22,7 @@ use playbook::base::consent::ANY_CHANNEL;
 use serde_json::value::RawValue;
 
 /// Renders a row per purpose. Marketing, and any purpose whose channels differ, also gets a row per channel.
-pub(super) async fn consents(context: &Visit, customer: &CustomerAnswer) -> Markup {
+pub(super) async fn consents(context: &PageContext, customer: &CustomerAnswer) -> Markup {
     let response =
         match context.api.get::<ConsentsAnswer>(&customer_path(&customer.customer, "/consents")).await {
             Ok(response) => response,
@@ -49,7 +49,7 @@ pub(super) async fn consents(context: &Visit, customer: &CustomerAnswer) -> Mark
 
 /// Renders one row. `is_permitted` is `None` if only some channels are permitted.
 fn consent(
-    context: &Visit,
+    context: &PageContext,
     records: &[ConsentAnswer],
     purpose: &str,
     channel_id: &str,
@@ -89,7 +89,7 @@ fn consent(
 }
 
 /// The card for data access and erasure requests.
-pub(super) async fn personal_data(context: &Visit, customer: &CustomerAnswer) -> Markup {
+pub(super) async fn personal_data(context: &PageContext, customer: &CustomerAnswer) -> Markup {
     let id = &customer.customer;
     let open = context.api.get::<ErasureRequestsAnswer>(&customer_path(id, "/erasure-request")).await;
     let request = open.as_ref().ok().and_then(|open| open.requests.first());
@@ -117,7 +117,7 @@ pub(super) async fn personal_data(context: &Visit, customer: &CustomerAnswer) ->
 }
 
 /// `GET /console/customers/{id}/data[?as=text]`
-pub(super) async fn download(context: Visit) -> Result<HttpResponse, ApiError> {
+pub(super) async fn download(context: PageContext) -> Result<HttpResponse, ApiError> {
     let export: Box<RawValue> = context.api.get(&api_path(&context, "/export")?).await?;
     let (extension, content_type, body) = match context.query().text("as") {
         "text" => {
@@ -130,7 +130,7 @@ pub(super) async fn download(context: Visit) -> Result<HttpResponse, ApiError> {
 }
 
 /// The open erasure requests, for users who may erase.
-pub(super) async fn requests(context: &Visit) -> Markup {
+pub(super) async fn requests(context: &PageContext) -> Markup {
     if !context.may(Right::Erase) {
         return html! {};
     }
@@ -149,6 +149,6 @@ pub(super) async fn requests(context: &Visit) -> Markup {
             )
             .column("Recorded by", |request| Cell::text(&request.by))
             .empty(ui::empty("No open erasure requests", "Requests that agents record appear here.", ""))
-            .show(context),
+            .render(context),
     }
 }

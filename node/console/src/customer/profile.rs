@@ -1,7 +1,7 @@
 //! The customer's key figures, products, orders and attributes.
 
 use crate::formatting::{capitalize, humanize};
-use crate::page_context::Visit;
+use crate::page_context::PageContext;
 use crate::ui::{self, Tone};
 use maud::{Markup, html};
 use node_api::customer::{CustomerAnswer, TagAnswer};
@@ -13,7 +13,7 @@ use std::collections::BTreeMap;
 const UNGROUPED: &str = "everything else";
 
 /// The key figures for an agent. Each comes from the first of a few conventional tags that the customer has.
-pub(super) fn summary(context: &Visit, customer: &CustomerAnswer) -> Markup {
+pub(super) fn summary(context: &PageContext, customer: &CustomerAnswer) -> Markup {
     let formatter = &context.formatter;
     let tag = |ids: &[&'static str]| {
         let fresh_value =
@@ -58,7 +58,7 @@ pub(super) fn summary(context: &Visit, customer: &CustomerAnswer) -> Markup {
 }
 
 /// The customer's products and orders.
-pub(super) fn products_and_orders(context: &Visit, customer: &CustomerAnswer) -> Markup {
+pub(super) fn products_and_orders(context: &PageContext, customer: &CustomerAnswer) -> Markup {
     let (products, orders) = (&customer.products, &customer.orders);
     html! {
         section.card {
@@ -88,7 +88,7 @@ fn order_state(state: &str) -> &str {
 }
 
 /// Every tag with its value, under its group.
-pub(super) fn tags(context: &Visit, customer: &CustomerAnswer) -> Markup {
+pub(super) fn tags(context: &PageContext, customer: &CustomerAnswer) -> Markup {
     let Some(tags) = Some(&customer.tags).filter(|tags| !tags.is_empty()) else { return html! {} };
     let mut groups: BTreeMap<String, Vec<(String, &TagAnswer)>> = BTreeMap::new();
     for (id, tag) in tags {
@@ -110,7 +110,7 @@ pub(super) fn tags(context: &Visit, customer: &CustomerAnswer) -> Markup {
     }
 }
 
-fn value(context: &Visit, tag: &TagAnswer) -> Markup {
+fn value(context: &PageContext, tag: &TagAnswer) -> Markup {
     html! {
         @if tag.hidden == Some(true) { span.quiet { "private" } } @else { (context.formatter.value(&tag.value)) }
         @if tag.stale { span.quiet { " (out of date)" } }

@@ -5,7 +5,7 @@ use crate::api_client::ApiError;
 use crate::form::Form;
 use crate::import;
 use crate::layout::{MenuItem, redirect_to};
-use crate::page_context::Visit;
+use crate::page_context::PageContext;
 use crate::ui::{self, Header, Tone};
 use actix_web::HttpResponse;
 use actix_web::http::StatusCode;
@@ -19,7 +19,7 @@ use node_web::page_session::CONSOLE_PREFIX;
 use playbook::base::customer_id::CustomerId;
 
 /// `GET /console/customers`
-pub(super) async fn page(context: Visit) -> Result<HttpResponse, ApiError> {
+pub(super) async fn page(context: PageContext) -> Result<HttpResponse, ApiError> {
     context.require(Right::SeeCustomer)?;
     let form = context.query();
     if let Some(id) = CustomerId::new(form.text("id")) {
@@ -33,7 +33,7 @@ pub(super) async fn page(context: Visit) -> Result<HttpResponse, ApiError> {
 }
 
 /// Resolves the id in the URL to a customer. Otherwise returns a redirect, a list of matches, or the search page.
-pub(super) async fn resolve(context: &Visit) -> Result<Result<CustomerAnswer, HttpResponse>, ApiError> {
+pub(super) async fn resolve(context: &PageContext) -> Result<Result<CustomerAnswer, HttpResponse>, ApiError> {
     let (path, matches) = (api_path(context, "")?, api_path(context, "/matches")?);
     let (customer, MatchesAnswer { customers }) =
         try_join(context.api.get::<CustomerAnswer>(&path), context.api.get::<MatchesAnswer>(&matches))
@@ -67,14 +67,14 @@ pub(super) async fn resolve(context: &Visit) -> Result<Result<CustomerAnswer, Ht
 }
 
 /// The URL of a customer's page, in its embedded form if the current page is embedded.
-pub(super) fn page_url(context: &Visit, id: &str) -> String {
+pub(super) fn page_url(context: &PageContext, id: &str) -> String {
     format!("{CONSOLE_PREFIX}/{}/{}", if is_framed(context) { "frame" } else { "customers" }, encode(id))
 }
 
-fn search(context: &Visit, form: &Form) -> Markup {
+fn search(context: &PageContext, form: &Form) -> Markup {
     let field = form.field("id", "Phone number, e-mail address or customer ID");
     html! {
-        (Header::new("Customers").about("Find a caller to see their best offer, history and consent.").actions(import::link(context)))
+        (Header::new("Customers").description("Find a caller to see their best offer, history and consent.").actions(import::link(context)))
         form.card.narrow action={ (CONSOLE_PREFIX) "/customers" } role="search" {
             (field.hint("Spaces, dashes and capital letters do not matter.").required().input("search"))
             div.actions { button.primary { "Search" } }

@@ -2,7 +2,7 @@
 
 use super::actions::button;
 use crate::formatting::{Formatter, capitalize, channel, humanize, pluralize};
-use crate::page_context::Visit;
+use crate::page_context::PageContext;
 use crate::ui;
 use maud::{Markup, html};
 use node_api::code_labels::response_label;
@@ -15,7 +15,7 @@ use playbook::contact_rules::{CalendarUnit, CapWindow};
 
 /// Active journeys, queued and deferred messages, and the time when more offers become available.
 pub(super) fn upcoming(
-    context: &Visit,
+    context: &PageContext,
     customer: &CustomerAnswer,
     preview: Option<&ExplanationAnswer>,
 ) -> Markup {
@@ -53,7 +53,7 @@ pub(super) fn upcoming(
 }
 
 /// Pins, blocks, and the suppressions that follow from the customer's responses.
-pub(super) fn overrides(context: &Visit, customer: &CustomerAnswer) -> Markup {
+pub(super) fn overrides(context: &PageContext, customer: &CustomerAnswer) -> Markup {
     let (formatter, overrides, refusals) = (&context.formatter, &customer.overrides, &customer.refusals);
     if overrides.is_empty() && refusals.is_empty() {
         return html! {};

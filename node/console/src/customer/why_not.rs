@@ -4,7 +4,7 @@ use super::DESK;
 use super::actions::button;
 use crate::formatting::{capitalize, channel};
 use crate::layout::error_notice;
-use crate::page_context::Visit;
+use crate::page_context::PageContext;
 use crate::rules;
 use maud::{Markup, html};
 use node_api::code_labels::reason;
@@ -18,7 +18,7 @@ use playbook::{Name, Playbook};
 const SUGGESTIONS_MAX: usize = 500;
 
 /// Renders the form, and the explanation for the offer entered.
-pub(super) async fn section(context: &Visit, dry_run_path: &str) -> Markup {
+pub(super) async fn section(context: &PageContext, dry_run_path: &str) -> Markup {
     let Some(playbook) = context.formatter.playbook() else { return html! {} };
     let query = context.query();
     let search = query.text("why_not");
@@ -73,7 +73,7 @@ fn find(playbook: &Playbook, search: &str) -> Option<Name> {
     exact.or_else(partial).map(|offer| Name::clone(&offer.id))
 }
 
-fn response_label(context: &Visit, candidate: &CandidateAnswer, preview: &ExplanationAnswer) -> Markup {
+fn response_label(context: &PageContext, candidate: &CandidateAnswer, preview: &ExplanationAnswer) -> Markup {
     let lacks_profiling = candidate.code == "missing_tag" && preview.decision.basis == "context_only";
     html! {
         div role="status" {
@@ -93,7 +93,7 @@ fn response_label(context: &Visit, candidate: &CandidateAnswer, preview: &Explan
 }
 
 /// Describes the unmet requirement without rule syntax.
-fn condition(context: &Visit, candidate: &CandidateAnswer) -> Option<String> {
+fn condition(context: &PageContext, candidate: &CandidateAnswer) -> Option<String> {
     let (needed, actual) = (candidate.needed.as_deref()?, candidate.actual.as_deref().unwrap_or_default());
     let describe = |text: &str| {
         let describe_token = |token: &str| match token.split_once('.') {

@@ -2,7 +2,7 @@
 
 use crate::form::{Form, unique_slug};
 use crate::formatting::{capitalize, humanize};
-use crate::page_context::Visit;
+use crate::page_context::PageContext;
 use crate::ui;
 use crate::upload::{COLUMNS_MAX, Upload};
 use maud::{Markup, html};
@@ -40,7 +40,7 @@ pub(super) struct NewAttribute {
 }
 
 /// Preselects each column's target from its name. Unrecognised columns are left to the user.
-pub(super) fn prefill(context: &Visit, upload: &Upload, subject: &TableSubject, form: &mut Form) {
+pub(super) fn prefill(context: &PageContext, upload: &Upload, subject: &TableSubject, form: &mut Form) {
     let has_id = upload.columns().iter().any(|name| subject.field(name) == Some(CUSTOMER));
     for (index, name) in mappable(upload) {
         let target = subject.field(name).or((index == 0 && !has_id).then_some(CUSTOMER));
@@ -100,7 +100,7 @@ pub(super) fn read(upload: &Upload, subject: &TableSubject, form: &Form) -> Colu
     Columns { mapping: mapping.to_string(), aliases: customer.zip(alias), created }
 }
 
-pub(super) fn fields(context: &Visit, upload: &Upload, subject: &TableSubject, form: &Form) -> Markup {
+pub(super) fn fields(context: &PageContext, upload: &Upload, subject: &TableSubject, form: &Form) -> Markup {
     let is_tags = subject.kind == RowKind::Tags;
     let mut fixed = vec![("", "Choose…"), (CUSTOMER, "Customer ID"), (SKIP, "Skip this column")];
     if is_tags && context.may(Right::Draft) {
@@ -159,7 +159,8 @@ mod tests {
     fn choices_become_a_mapping_with_unused_attribute_ids() {
         let declared_fields = [("age".to_owned(), FieldKind::Int)].into_iter().collect();
         let subject = TableSubject { free_fields: declared_fields, ..TableSubject::plain(RowKind::Tags) };
-        let upload = Upload::of("Kunde;Alter;Age;5G ready;Note: x\nc-1;40;old;yes;-\n", &subject).unwrap();
+        let upload =
+            Upload::from_text("Kunde;Alter;Age;5G ready;Note: x\nc-1;40;old;yes;-\n", &subject).unwrap();
         let form =
             Form::from_query("column-0=customer&column-1=age&column-2=%2Bstring&column-3=%2Bbool&column-4=-");
         let columns = read(&upload, &subject, &form);

@@ -1,7 +1,7 @@
 //! Recent changes, from the audit log.
 
 use crate::formatting::capitalize;
-use crate::page_context::Visit;
+use crate::page_context::PageContext;
 use crate::table::{Cell, Table};
 use crate::ui::{self, Tone};
 use maud::Markup;
@@ -37,7 +37,7 @@ const OPERATION_LABELS: &[(&str, &str)] = &[
     ("revokeToken", "Revoked a token"),
 ];
 
-pub fn table(context: &Visit, audit: &AuditPage) -> Markup {
+pub fn table(context: &PageContext, audit: &AuditPage) -> Markup {
     Table::new("changes", &audit.entries)
         .title("Recent changes")
         .column("Change", describe)
@@ -48,7 +48,7 @@ pub fn table(context: &Visit, audit: &AuditPage) -> Markup {
             |entry| if entry.code.is_some() { ("Refused", Tone::Bad) } else { ("Done", Tone::Good) },
         )
         .empty(ui::empty("No changes yet", "Publishing, launching and pausing are listed here.", ""))
-        .show(context)
+        .render(context)
 }
 
 fn describe(entry: &AuditEntry) -> Cell {

@@ -3,7 +3,7 @@
 use crate::api_client::ApiError;
 use crate::formatting::with_code_spans;
 use crate::layout::error_notice;
-use crate::page_context::Visit;
+use crate::page_context::PageContext;
 use crate::table::{Cell, Table};
 use crate::ui::{self, Tone};
 use actix_web::HttpResponse;
@@ -14,7 +14,7 @@ use node_web::access::rights::Right;
 
 const REFRESH_S: u32 = 3;
 
-pub async fn show(context: Visit) -> Result<HttpResponse, ApiError> {
+pub async fn show(context: PageContext) -> Result<HttpResponse, ApiError> {
     context.require(Right::Metrics)?;
     let form = context.query();
     let filled = |name: &str| form.has(name).then(|| form.text(name).to_owned());
@@ -39,7 +39,7 @@ pub async fn show(context: Visit) -> Result<HttpResponse, ApiError> {
     Ok(super::page(&context, "Live events", &body))
 }
 
-fn tables(context: &Visit, response: &RecentEventsAnswer) -> Markup {
+fn tables(context: &PageContext, response: &RecentEventsAnswer) -> Markup {
     let mut codes: Vec<(&str, u64)> =
         response.refused.iter().map(|(code, count)| (&**code, *count)).collect();
     codes.sort_by_key(|(_, count)| std::cmp::Reverse(*count));
@@ -63,7 +63,7 @@ fn tables(context: &Visit, response: &RecentEventsAnswer) -> Markup {
         })
         .column("Node", |event| Cell::text(&event.node))
         .empty(ui::empty("No events in the last hour", "Under load, accepted events are sampled.", ""));
-    html! { @if !codes.is_empty() { (rejections.show(context)) } (events.show(context)) }
+    html! { @if !codes.is_empty() { (rejections.render(context)) } (events.render(context)) }
 }
 
 fn remedy(code: &str) -> &'static str {

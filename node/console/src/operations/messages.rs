@@ -2,7 +2,7 @@
 
 use crate::api_client::ApiError;
 use crate::formatting::{capitalize, channel, humanize, pluralize};
-use crate::page_context::Visit;
+use crate::page_context::PageContext;
 use crate::sample::scan;
 use crate::table::{Cell, Table};
 use crate::ui;
@@ -21,7 +21,7 @@ use std::time::Duration;
 const SCAN_TIME_MAX: Duration = Duration::from_millis(1_500);
 const SCAN_PAGE_ROWS: i64 = 1_000;
 
-pub async fn show(context: Visit) -> Result<HttpResponse, ApiError> {
+pub async fn show(context: PageContext) -> Result<HttpResponse, ApiError> {
     let mut queued: Vec<WaitingDispatch> = Vec::new();
     let (coverage, next_cursor) = scan(SCAN_TIME_MAX, None, async |cursor| {
         let query = WaitingQuery { channel: None, limit: Some(SCAN_PAGE_ROWS), cursor };
@@ -54,8 +54,8 @@ pub async fn show(context: Visit) -> Result<HttpResponse, ApiError> {
         .column("Reason", |message| Cell::text(capitalize(&waiting(&message.reason))))
         .column("Next attempt", |message| Cell::time(&context.formatter, message.next_at));
     let body = html! {
-        (reasons.show(&context))
-        @if !queued.is_empty() { (messages.show(&context)) }
+        (reasons.render(&context))
+        @if !queued.is_empty() { (messages.render(&context)) }
         @if next_cursor.is_some() {
             p.quiet { "From a sample of " (pluralize(coverage.scanned, "customer")) ". " code { "rapport message waiting" } " lists all." }
         }
@@ -63,7 +63,7 @@ pub async fn show(context: Visit) -> Result<HttpResponse, ApiError> {
     Ok(super::page(&context, "Queued messages", &body))
 }
 
-pub fn campaigns(context: &Visit, campaigns: &CampaignsAnswer) -> Markup {
+pub fn campaigns(context: &PageContext, campaigns: &CampaignsAnswer) -> Markup {
     let active: Vec<_> = campaigns.campaigns.iter().filter(|run| run.state != "ended").collect();
     Table::new("campaigns", &active)
         .title("Active campaigns")
@@ -78,5 +78,5 @@ pub fn campaigns(context: &Visit, campaigns: &CampaignsAnswer) -> Markup {
         .column("Evaluated", |run| Cell::count(run.counts.asked))
         .column("Sent", |run| Cell::count(run.counts.delivered))
         .empty(ui::empty("No active campaigns", "Running and scheduled campaigns are listed here.", ""))
-        .show(context)
+        .render(context)
 }

@@ -1,13 +1,13 @@
 //! The cluster's key figures, its gateways and its nodes.
 
 use crate::formatting::{capitalize, channel, format_count, humanize};
-use crate::page_context::Visit;
+use crate::page_context::PageContext;
 use crate::table::{Cell, Table};
 use crate::ui::{self, Tone};
 use maud::{Markup, html};
 use node_api::node_status::ClusterAnswer;
 
-pub fn show(context: &Visit, cluster: &ClusterAnswer) -> Markup {
+pub fn show(context: &PageContext, cluster: &ClusterAnswer) -> Markup {
     let (members, gateways) = (&cluster.agreed.members, &cluster.gateways);
     let nodes_up = format!("{} of {}", members.iter().filter(|member| !member.down).count(), members.len());
     let gateways_up =
@@ -51,7 +51,7 @@ pub fn show(context: &Visit, cluster: &ClusterAnswer) -> Markup {
             (ui::figure("Queued at gateways", queued, &node_label))
             (ui::figure("Customers in memory", format_count(cluster.residency.customers), &node_label))
         }
-        (gateway_table.show(context))
-        (node_table.show(context))
+        (gateway_table.render(context))
+        (node_table.render(context))
     }
 }

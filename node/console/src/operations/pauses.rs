@@ -4,7 +4,7 @@ use crate::api_client::ApiError;
 use crate::form::Form;
 use crate::formatting::{channel, humanize};
 use crate::layout::MenuItem;
-use crate::page_context::Visit;
+use crate::page_context::PageContext;
 use crate::playbook::journey_path;
 use crate::ui::{self, Header, Tone};
 use actix_web::http::Method;
@@ -17,12 +17,12 @@ use playbook::base::hold::{Hold, HoldScope};
 
 pub const PATH: &str = "/console/operations/pause";
 
-pub async fn show_form(context: Visit) -> Result<HttpResponse, ApiError> {
+pub async fn show_form(context: PageContext) -> Result<HttpResponse, ApiError> {
     context.require(Right::Hold)?;
     Ok(page(&context, &context.query()))
 }
 
-pub async fn pause(context: Visit, payload: web::Payload) -> Result<HttpResponse, ApiError> {
+pub async fn pause(context: PageContext, payload: web::Payload) -> Result<HttpResponse, ApiError> {
     let form = context.read_form(payload).await?;
     let (scope, id) = form.text("what").split_once(':').unwrap_or((form.text("what"), ""));
     let reason = form.required("reason").into();
@@ -30,7 +30,9 @@ pub async fn pause(context: Visit, payload: web::Payload) -> Result<HttpResponse
         Ok(scope) if form.is_valid() => {
             let (id, by) = ((!id.is_empty()).then(|| id.into()), Some(context.caller.name().into()));
             match context.api.send(Method::POST, "/v1/holds", &HoldBody { scope, id, reason, by }).await {
-                Ok(()) => return Ok(context.done(&return_path(&form), "The pause is in effect.")),
+                Ok(()) => {
+                    return Ok(context.redirect_with_notice(&return_path(&form), "The pause is in effect."));
+                }
                 Err(error) => form.add_api_error(&error, &[("reason", "reason")]),
             }
         }
@@ -40,20 +42,20 @@ pub async fn pause(context: Visit, payload: web::Payload) -> Result<HttpResponse
     Ok(page(&context, &form))
 }
 
-pub async fn resume(context: Visit, payload: web::Payload) -> Result<HttpResponse, ApiError> {
+pub async fn resume(context: PageContext, payload: web::Payload) -> Result<HttpResponse, ApiError> {
     let form = context.read_form(payload).await?;
     context.api.send(Method::DELETE, &format!("/v1/holds/{}", encode(form.text("hold"))), &()).await?;
-    Ok(context.done(&return_path(&form), "Sending has resumed."))
+    Ok(context.redirect_with_notice(&return_path(&form), "Sending has resumed."))
 }
 
 /// The hold on this particular journey, if any.
-pub fn journey_hold(context: &Visit, id: &str) -> Option<Hold> {
+pub fn journey_hold(context: &PageContext, id: &str) -> Option<Hold> {
     let holds = context.core.node.holds();
     holds.iter().find(|hold| hold.scope == HoldScope::Journey && *hold.subject == *id).cloned()
 }
 
 /// A button that pauses or resumes a journey, and then returns to its page.
-pub fn journey_button(context: &Visit, id: &str) -> Markup {
+pub fn journey_button(context: &PageContext, id: &str) -> Markup {
     match journey_hold(context, id) {
         Some(hold) if context.may(Right::Release) => context.button(
             "/console/operations/resume",
@@ -69,7 +71,7 @@ pub fn journey_button(context: &Visit, id: &str) -> Markup {
 }
 
 /// The pauses in effect.
-pub fn list(context: &Visit, holds: &HoldsAnswer) -> Markup {
+pub fn list(context: &PageContext, holds: &HoldsAnswer) -> Markup {
     html! {
         @if holds.holds.is_empty() && !context.may(Right::Operate) { (ui::notice(Tone::Good, "Sending is not paused.")) }
         @for hold in &holds.holds {
@@ -87,7 +89,7 @@ pub fn list(context: &Visit, holds: &HoldsAnswer) -> Markup {
     }
 }
 
-fn page(context: &Visit, form: &Form) -> HttpResponse {
+fn page(context: &PageContext, form: &Form) -> HttpResponse {
     let mut scopes = vec![("all", "")];
     if let Some(playbook) = context.formatter.playbook() {
         scopes.extend(playbook.adapters().map(|(id, _)| ("channel", id)));
@@ -97,7 +99,7 @@ fn page(context: &Visit, form: &Form) -> HttpResponse {
     let options = scopes.iter().map(|(scope, id)| (format!("{scope}:{id}"), describe_scope(scope, id)));
     let description = "Takes effect at once. Messages that a gateway already has can't be recalled.";
     let body = html! {
-        (Header::new("Pause sending").back("Operations", super::PATH).about(description))
+        (Header::new("Pause sending").back("Operations", super::PATH).description(description))
         form.card.narrow method="post" action=(PATH) {
             (context.form_fields()) (form.errors())
             input type="hidden" name="journey" value=(form.text("journey"));

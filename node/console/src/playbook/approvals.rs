@@ -8,7 +8,7 @@ use crate::campaigns;
 use crate::form::Form;
 use crate::formatting::{capitalize, humanize};
 use crate::layout::{MenuItem, error_notice};
-use crate::page_context::Visit;
+use crate::page_context::PageContext;
 use crate::table::{Cell, Table};
 use crate::ui::{self, Header, Tone};
 use crate::used_by;
@@ -40,7 +40,7 @@ struct Entry {
 }
 
 /// `GET /console/approvals`
-pub(super) async fn list(context: Visit) -> Result<HttpResponse, ApiError> {
+pub(super) async fn list(context: PageContext) -> Result<HttpResponse, ApiError> {
     context.require(Right::Draft)?;
     let (rejected, waiting): (Vec<_>, Vec<_>) =
         entries(&context).await?.into_iter().partition(|entry| entry.rejection.is_some());
@@ -62,15 +62,15 @@ pub(super) async fn list(context: Visit) -> Result<HttpResponse, ApiError> {
         .title("Rejected")
         .column("Reason", |entry| Cell::text(entry.rejection.as_deref().unwrap_or_default()));
     let body = html! {
-        (Header::new("Approvals").about("Changes that customers see only after a publisher has agreed."))
-        (inbox.show(&context))
-        @if !rejected.is_empty() { (rejected_table.show(&context)) }
+        (Header::new("Approvals").description("Changes that customers see only after a publisher has agreed."))
+        (inbox.render(&context))
+        @if !rejected.is_empty() { (rejected_table.render(&context)) }
     };
     Ok(context.page("Approvals", MenuItem::Approvals, &body))
 }
 
 /// The inbox entries, newest first.
-async fn entries(context: &Visit) -> Result<Vec<Entry>, ApiError> {
+async fn entries(context: &PageContext) -> Result<Vec<Entry>, ApiError> {
     let (drafts, mut entries) = (drafts::load(context).await?, Vec::new());
     if context.formatter.playbook().is_some() {
         let ProposalsAnswer { proposals, offers } = context.api.get("/v1/proposals").await?;
@@ -147,19 +147,19 @@ async fn entries(context: &Visit) -> Result<Vec<Entry>, ApiError> {
     Ok(entries)
 }
 
-async fn find(context: &Visit, id: &str) -> Result<Version, ApiError> {
+async fn find(context: &PageContext, id: &str) -> Result<Version, ApiError> {
     let version = versions::load(context).await?.into_iter().find(|version| version.entry.id == id);
     version.ok_or_else(|| Problem::not_found("unknown_playbook", "there is no such version").into())
 }
 
 /// `GET /console/approvals/id/{id}`, `GET /console/settings/versions/id/{id}`
-pub(super) async fn show(context: Visit, id: web::Path<String>) -> Result<HttpResponse, ApiError> {
+pub(super) async fn show(context: PageContext, id: web::Path<String>) -> Result<HttpResponse, ApiError> {
     Box::pin(page(&context, &id, &Form::default())).await
 }
 
 /// `POST /console/approvals/id/{id}`, `POST /console/settings/versions/id/{id}`
 pub(super) async fn decide(
-    context: Visit,
+    context: PageContext,
     id: web::Path<String>,
     payload: web::Payload,
 ) -> Result<HttpResponse, ApiError> {
@@ -181,7 +181,7 @@ pub(super) async fn decide(
         }
     }
     if form.is_valid() {
-        Ok(context.done(context.request.path(), message))
+        Ok(context.redirect_with_notice(context.request.path(), message))
     } else {
         Box::pin(page(&context, &id, &form)).await
     }
@@ -189,7 +189,7 @@ pub(super) async fn decide(
 
 /// `POST /console/approvals/id/{id}/update`: reapplies an outdated version's edits to the active one.
 pub(super) async fn update(
-    context: Visit,
+    context: PageContext,
     id: web::Path<String>,
     payload: web::Payload,
 ) -> Result<HttpResponse, ApiError> {
@@ -215,7 +215,7 @@ pub(super) async fn update(
     Ok(response)
 }
 
-async fn page(context: &Visit, id: &str, form: &Form) -> Result<HttpResponse, ApiError> {
+async fn page(context: &PageContext, id: &str, form: &Form) -> Result<HttpResponse, ApiError> {
     let version = find(context, id).await?;
     let (entry, state, path) = (&version.entry, version.state, context.request.path());
     let active = context
@@ -254,7 +254,7 @@ async fn page(context: &Visit, id: &str, form: &Form) -> Result<HttpResponse, Ap
     };
     let badge = ui::badge(state.badge().0, state.badge().1);
     let body = html! {
-        (Header::new(version.title()).back(list, &format!("{CONSOLE_PREFIX}/{list_path}")).badge(badge).about(description))
+        (Header::new(version.title()).back(list, &format!("{CONSOLE_PREFIX}/{list_path}")).badge(badge).description(description))
         (form.errors())
         (version.schedule_notice(context))
         @if let Some(rejection) = entry.rejection.as_ref().filter(|_| state == State::Rejected) {
@@ -270,7 +270,7 @@ async fn page(context: &Visit, id: &str, form: &Form) -> Result<HttpResponse, Ap
                 }
             }))
         }
-        @if let Some(Ok(response)) = &breaks { (used_by::breaks(&response.breaks)) }
+        @if let Some(Ok(response)) = &breaks { (used_by::breakage_warnings(&response.breaks)) }
         @if let Some(Err(error)) = &breaks { (error_notice("The effect on campaigns and journeys", error)) }
         @if is_candidate { (review::warnings(context, items, "")) }
         h2 { (heading) }
@@ -304,13 +304,13 @@ async fn page(context: &Visit, id: &str, form: &Form) -> Result<HttpResponse, Ap
     Ok(context.form_page(&version.title(), menu_item, &body, form))
 }
 
-pub(super) async fn estimate_impact(context: &Visit, id: &str) -> Result<ImpactAnswer, ApiError> {
+pub(super) async fn estimate_impact(context: &PageContext, id: &str) -> Result<ImpactAnswer, ApiError> {
     let stored: PlaybookFilesAnswer = context.api.get(&format!("/v1/playbooks/{}/files", encode(id))).await?;
     let files = stored.files.into_iter().map(PlaybookFile::from).collect();
     context.api.post("/v1/playbooks/impact", &ImpactQuestion { files }).await
 }
 
-fn decision(context: &Visit, version: &Version, form: &Form, acknowledgement: &Markup) -> Markup {
+fn decision(context: &PageContext, version: &Version, form: &Form, acknowledgement: &Markup) -> Markup {
     let (entry, user) = (&version.entry, context.caller.name());
     let has_agreed = entry.handed_in_by.as_deref() == Some(user)
         || entry.approved_by.iter().any(|approval| *approval.who == *user);

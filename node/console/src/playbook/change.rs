@@ -8,7 +8,7 @@ use crate::api_client::ApiError;
 use crate::form::Form;
 use crate::formatting::capitalize;
 use crate::layout::{MenuItem, redirect_to};
-use crate::page_context::Visit;
+use crate::page_context::PageContext;
 use crate::ui::{self, Header, Tone};
 use crate::used_by;
 use actix_web::HttpResponse;
@@ -84,7 +84,7 @@ fn describe(diagnostic: &MistakeAnswer) -> String {
     format!("{}. {}", capitalize(&diagnostic.what), capitalize(&diagnostic.fix))
 }
 
-pub(super) fn active_id(context: &Visit) -> String {
+pub(super) fn active_id(context: &PageContext) -> String {
     context
         .core
         .node
@@ -92,14 +92,14 @@ pub(super) fn active_id(context: &Visit) -> String {
         .map_or_else(|| "active".to_owned(), |active| authored_id(&active.playbook.id).to_owned())
 }
 
-fn base(context: &Visit, form: Option<&Form>) -> String {
+fn base(context: &PageContext, form: Option<&Form>) -> String {
     form.map(|form| form.text(BASE))
         .filter(|id| !id.is_empty())
         .map_or_else(|| version_to_edit(context), str::to_owned)
 }
 
 /// The version that a new form shows. A draft that is behind the active playbook has outdated copies of the items that it does not edit.
-fn version_to_edit(context: &Visit) -> String {
+fn version_to_edit(context: &PageContext) -> String {
     let (active, copied) = (active_id(context), context.query().text("from").to_owned());
     let id = context.request.match_info().get("id").and_then(percent_decoded).unwrap_or(copied);
     let section = context.request.match_info().get("section").unwrap_or_default();
@@ -113,13 +113,13 @@ fn version_to_edit(context: &Visit) -> String {
 }
 
 /// A hidden field with the base version. Every form that changes the playbook needs it, so that it can't overwrite concurrent changes.
-pub(crate) fn base_field(context: &Visit, form: Option<&Form>) -> Markup {
+pub(crate) fn base_field(context: &PageContext, form: Option<&Form>) -> Markup {
     html! { input type="hidden" name=(BASE) value=(base(context, form)); }
 }
 
 /// Loads an item's source from the form's base version.
 pub(crate) async fn item(
-    context: &Visit,
+    context: &PageContext,
     form: Option<&Form>,
     section: &str,
     id: &str,
@@ -135,7 +135,7 @@ pub(crate) fn is_submitted(form: &Form) -> bool {
 
 /// Reviews, submits or publishes a change, depending on the pressed button.
 pub(crate) async fn submit(
-    context: &Visit,
+    context: &PageContext,
     form: &Form,
     change: Change,
 ) -> Result<Result<HttpResponse, Rejected>, ApiError> {
@@ -147,7 +147,7 @@ pub(crate) async fn submit(
     }
 }
 
-async fn send(context: &Visit, form: &Form, change: Change) -> Result<HttpResponse, ApiError> {
+async fn send(context: &PageContext, form: &Form, change: Change) -> Result<HttpResponse, ApiError> {
     let (action, Change { summary, edits, success_path }) = (form.text("do"), change);
     let base_id = Some(base(context, Some(form)));
     if matches!(action, "draft" | "submit") {
@@ -160,14 +160,16 @@ async fn send(context: &Visit, form: &Form, change: Change) -> Result<HttpRespon
         let edit = DraftEdit { name: (!form.has("draft_id")).then_some(name), edits, began_from: base_id };
         context.api.send(Method::POST, &drafts::api_path(&id, "/edits"), &edit).await?;
         if action == "draft" {
-            return Ok(
-                context.done(&drafts::path(&id), "Saved. Nothing changes until the draft is published.")
-            );
+            return Ok(context.redirect_with_notice(
+                &drafts::path(&id),
+                "Saved. Nothing changes until the draft is published.",
+            ));
         }
         context.api.send(Method::POST, &drafts::api_path(&id, "/submit"), &()).await?;
-        return Ok(
-            context.done(&drafts::path(&id), "Submitted for review. Nothing changes until it is published.")
-        );
+        return Ok(context.redirect_with_notice(
+            &drafts::path(&id),
+            "Submitted for review. Nothing changes until it is published.",
+        ));
     }
     let edit = PlaybookEdit {
         edits,
@@ -177,7 +179,7 @@ async fn send(context: &Visit, form: &Form, change: Change) -> Result<HttpRespon
     };
     if edit.activate {
         context.api.send(Method::POST, "/v1/playbooks/edits", &edit).await?;
-        return Ok(context.done(&success_path, &format!("Published: {summary}")));
+        return Ok(context.redirect_with_notice(&success_path, &format!("Published: {summary}")));
     }
     let query = CheckQuery { draft: working_draft::get(context).map(|draft| draft.id.clone()) };
     let mut checked: EditAnswer =
@@ -203,7 +205,7 @@ async fn send(context: &Visit, form: &Form, change: Change) -> Result<HttpRespon
 
 /// Like [`submit`], but turns a rejection into an error page. For buttons without a form to return to.
 pub(crate) async fn submit_or_fail(
-    context: &Visit,
+    context: &PageContext,
     form: &Form,
     change: Change,
 ) -> Result<HttpResponse, ApiError> {
@@ -220,7 +222,7 @@ pub(crate) async fn submit_or_fail(
 }
 
 fn review_page(
-    context: &Visit,
+    context: &PageContext,
     form: &Form,
     summary: &str,
     checked: &EditAnswer,
@@ -235,14 +237,14 @@ fn review_page(
     let can_fix =
         form.has("price") && checked.items.iter().flat_map(|item| &item.old_price_in).any(is_stale_text);
     let body = html! {
-        (Header::new("Review").about(html! { bdi { (summary) } ". Nothing has changed yet." }))
+        (Header::new("Review").description(html! { bdi { (summary) } ". Nothing has changed yet." }))
         form method="post" action=(context.request.uri().path_and_query().map_or("", |target| target.as_str())) {
             (context.form_fields())
             // The Enter key presses the first button, which must not publish.
             button hidden name="do" value="draft" { "Keep" }
             (form.hidden(&["do", "checked", "draft_id", "draft_name", BASE]))
             (base_field(context, Some(form)))
-            (used_by::breaks(&checked.playbook.breaks))
+            (used_by::breakage_warnings(&checked.playbook.breaks))
             (review::warnings(context, &checked.items, html! {
                 @if can_fix {
                     button.small name="do" value="placeholder" formnovalidate {

@@ -4,7 +4,7 @@
 
 use crate::formatting::{capitalize, humanize};
 use crate::layout;
-use crate::page_context::Visit;
+use crate::page_context::PageContext;
 use actix_web::http::header::{CONTENT_SECURITY_POLICY, HeaderValue};
 use actix_web::{HttpResponse, web};
 use compiler::compile::with_builtin_layout;
@@ -66,7 +66,7 @@ pub(super) async fn empty_frame(images: web::Path<String>) -> HttpResponse {
 }
 
 /// Renders a message preview. Fields that the device does not display are listed below it.
-pub(crate) fn show(context: &Visit, channel: &str, content: &Json, images: RemoteImages) -> Markup {
+pub(crate) fn show(context: &PageContext, channel: &str, content: &Json, images: RemoteImages) -> Markup {
     let Some(playbook) = context.formatter.playbook() else { return html! {} };
     let sender = match playbook.adapter(channel).and_then(|adapter| adapter.destination.as_ref()) {
         Some(Destination::Smpp(smpp)) => &*smpp.sender,
@@ -132,14 +132,14 @@ pub(crate) fn show(context: &Visit, channel: &str, content: &Json, images: Remot
 }
 
 /// Like [`show`], for an unrendered template. A mail's layout is not available here, so the built-in one is used.
-pub(crate) fn show_source(context: &Visit, channel: &str, content: &Json) -> Markup {
+pub(crate) fn show_source(context: &PageContext, channel: &str, content: &Json) -> Markup {
     let mail =
         content.get("layout").and_then(|_| with_builtin_layout(&node_api::strict::value(content).ok()?));
     show(context, channel, mail.as_ref().map(to_json).as_ref().unwrap_or(content), RemoteImages::Loaded)
 }
 
 /// The HTML mails of an item that are new or changed, for reviewers.
-pub(super) fn changed_mails(context: &Visit, before: &Json, after: &Json) -> Markup {
+pub(super) fn changed_mails(context: &PageContext, before: &Json, after: &Json) -> Markup {
     if before == after {
         return html! {};
     }

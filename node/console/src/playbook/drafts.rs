@@ -5,7 +5,7 @@ use crate::api_client::ApiError;
 use crate::form::Form;
 use crate::formatting::{capitalize, pluralize};
 use crate::layout::{MenuItem, redirect_to};
-use crate::page_context::Visit;
+use crate::page_context::PageContext;
 use crate::table::{Cell, Table};
 use crate::ui::{self, Confirm, Header, Tone};
 use crate::used_by;
@@ -28,7 +28,7 @@ pub(super) fn api_path(id: &str, rest: &str) -> String {
     format!("/v1/drafts/{}{rest}", encode(id))
 }
 
-pub(super) async fn load(context: &Visit) -> Result<Vec<DraftAnswer>, ApiError> {
+pub(super) async fn load(context: &PageContext) -> Result<Vec<DraftAnswer>, ApiError> {
     Ok(context.api.get::<DraftsAnswer>("/v1/drafts").await?.drafts)
 }
 
@@ -48,7 +48,7 @@ pub(super) fn status(draft: &DraftAnswer) -> (&'static str, Tone) {
 }
 
 /// `GET /console/drafts`
-pub(super) async fn list(context: Visit) -> Result<HttpResponse, ApiError> {
+pub(super) async fn list(context: PageContext) -> Result<HttpResponse, ApiError> {
     let drafts = load(&context).await?;
     let table = Table::new("drafts", &drafts)
         .search("Search drafts")
@@ -65,18 +65,18 @@ pub(super) async fn list(context: Visit) -> Result<HttpResponse, ApiError> {
             "",
         ));
     let header =
-        Header::new("Drafts").about("Changes that are collected under a name and published together.");
-    Ok(context.page("Drafts", MenuItem::Drafts, &html! { (header) (table.show(&context)) }))
+        Header::new("Drafts").description("Changes that are collected under a name and published together.");
+    Ok(context.page("Drafts", MenuItem::Drafts, &html! { (header) (table.render(&context)) }))
 }
 
 /// `GET /console/drafts/id/{id}`
-pub(super) async fn show(context: Visit, id: web::Path<String>) -> Result<HttpResponse, ApiError> {
+pub(super) async fn show(context: PageContext, id: web::Path<String>) -> Result<HttpResponse, ApiError> {
     Box::pin(page(&context, &id, &Form::default())).await
 }
 
 /// `POST /console/drafts/id/{id}`
 pub(super) async fn handle_action(
-    context: Visit,
+    context: PageContext,
     id: web::Path<String>,
     payload: web::Payload,
 ) -> Result<HttpResponse, ApiError> {
@@ -135,7 +135,8 @@ pub(super) async fn handle_action(
     for (method, call) in calls.into_iter().chain(call).take_while(|_| form.is_valid()) {
         match context.api.send(method, &call, &reason).await {
             Err(error) if error.problem.code == "unknown_draft" => {
-                return Ok(context.done(&list, "This draft has already been published or discarded."));
+                return Ok(context
+                    .redirect_with_notice(&list, "This draft has already been published or discarded."));
             }
             Err(error) if error.status.is_client_error() && !error.is_forbidden() => {
                 form.add_api_error(&error, &[("reason", "reason")]);
@@ -145,8 +146,8 @@ pub(super) async fn handle_action(
     }
     Ok(match action {
         _ if !form.is_valid() => Box::pin(page(&context, &id, &form)).await?,
-        "publish" | "discard" => context.done(&list, message),
-        _ => context.done(&draft_path, message),
+        "publish" | "discard" => context.redirect_with_notice(&list, message),
+        _ => context.redirect_with_notice(&draft_path, message),
     })
 }
 
@@ -161,7 +162,7 @@ fn editor_path(section: &str, id: &str) -> Option<String> {
     }
 }
 
-async fn page(context: &Visit, id: &str, form: &Form) -> Result<HttpResponse, ApiError> {
+async fn page(context: &PageContext, id: &str, form: &Form) -> Result<HttpResponse, ApiError> {
     let draft: DraftAnswer = context.api.get(&api_path(id, "")).await?;
     let changes = format!("/v1/playbooks/{}/changes?from={}", draft.version, draft.began_from);
     let ChangesAnswer { items, patch, .. } = context.api.get(&changes).await?;
@@ -194,10 +195,10 @@ async fn page(context: &Visit, id: &str, form: &Form) -> Result<HttpResponse, Ap
         .back("Drafts", &format!("{CONSOLE_PREFIX}/drafts"))
         .badge(ui::badge(label, tone));
     let body = html! {
-        (header.about(description).actions(actions))
+        (header.description(description).actions(actions))
         (form.errors())
         (notices(context, &draft))
-        (used_by::breaks(&draft.breaks))
+        (used_by::breakage_warnings(&draft.breaks))
         (review::warnings(context, &items, ""))
         div.columns {
             div {
@@ -217,7 +218,7 @@ async fn page(context: &Visit, id: &str, form: &Form) -> Result<HttpResponse, Ap
     Ok(context.form_page(&draft.name, MenuItem::Drafts, &body, form))
 }
 
-fn notices(context: &Visit, draft: &DraftAnswer) -> Markup {
+fn notices(context: &PageContext, draft: &DraftAnswer) -> Markup {
     html! {
         @if !draft.conflicts.is_empty() {
             (ui::notice(Tone::Warn, html! {
@@ -240,7 +241,7 @@ fn notices(context: &Visit, draft: &DraftAnswer) -> Markup {
     }
 }
 
-fn entry(context: &Visit, draft: &DraftAnswer, edit: &ItemEdit, may_edit: bool) -> Markup {
+fn entry(context: &PageContext, draft: &DraftAnswer, edit: &ItemEdit, may_edit: bool) -> Markup {
     let ItemEdit { section, id, item, .. } = edit;
     let button = |label: &str, action: &str| {
         context.button(
@@ -268,7 +269,7 @@ fn entry(context: &Visit, draft: &DraftAnswer, edit: &ItemEdit, may_edit: bool) 
     }
 }
 
-fn decision(context: &Visit, draft: &DraftAnswer, form: &Form, items: &[ItemChange]) -> Markup {
+fn decision(context: &PageContext, draft: &DraftAnswer, form: &Form, items: &[ItemChange]) -> Markup {
     let has_agreed =
         draft.authors.iter().chain(&draft.approved_by).any(|name| **name == *context.caller.name());
     let approves = draft.approvals_missing > 0 && !has_agreed;

@@ -7,7 +7,7 @@ use super::{active_playbook, journey_path, offer_path};
 use crate::api_client::ApiError;
 use crate::form::{self, Form};
 use crate::formatting::capitalize;
-use crate::page_context::Visit;
+use crate::page_context::PageContext;
 use crate::rules::RuleField;
 use actix_web::{HttpResponse, web};
 use maud::{Markup, html};
@@ -20,17 +20,17 @@ use playbook::Timestamp;
 use serde_json::Value as Json;
 
 /// The button that creates a setting, for users who may draft.
-pub(super) fn new_link(context: &Visit, section: &str, class: &str) -> Markup {
+pub(super) fn new_link(context: &PageContext, section: &str, class: &str) -> Markup {
     html! { @if context.may(Right::Draft) { a.button.(class) href={ (CONSOLE_PREFIX) "/settings/new/" (section) } { "New " (noun(section)) } } }
 }
 
 /// The link to an item's editor, for those who may use it.
-pub(crate) fn link(context: &Visit, section: &str, id: &str) -> Markup {
+pub(crate) fn link(context: &PageContext, section: &str, id: &str) -> Markup {
     html! { @if context.may(Right::Draft) { a href={ (CONSOLE_PREFIX) "/settings/edit/" (section) "/" (encode(id)) } { "Edit" } } }
 }
 
 /// Duplicate and Archive, for the menu of an offer or a journey.
-pub(super) fn actions(context: &Visit, section: &str, id: &str, is_archived: bool) -> Markup {
+pub(super) fn actions(context: &PageContext, section: &str, id: &str, is_archived: bool) -> Markup {
     let (action, label) = if is_archived { ("restore", "Restore") } else { ("archive", "Archive") };
     html! {
         a href={ (CONSOLE_PREFIX) "/" (section) "/new?from=" (encode(id)) } { "Duplicate" }
@@ -47,7 +47,7 @@ pub(super) struct ArchivePath {
 
 /// `POST /console/{offers|journeys}/id/{id}/{archive|restore}`. An offer is archived by ending it now, so its reports and references stay.
 pub(super) async fn archive(
-    context: Visit,
+    context: PageContext,
     path: web::Path<ArchivePath>,
     payload: web::Payload,
 ) -> Result<HttpResponse, ApiError> {
@@ -86,7 +86,7 @@ pub(super) fn apply_rule(field: &RuleField, path: &[&str], form: &Form, item: &m
 }
 
 /// The builder for a rule of an item, with the form's input if it has any.
-pub(super) fn rule_field(context: &Visit, path: &[&str], form: &Form, item: &Json) -> RuleField {
+pub(super) fn rule_field(context: &PageContext, path: &[&str], form: &Form, item: &Json) -> RuleField {
     let name = path.join("-");
     match form.has(form::TOKEN_FIELD) {
         true => RuleField::from_form(context, &name, form),

@@ -1,7 +1,7 @@
 //! The findings of the preflight that followed the active playbook's activation.
 
 use crate::formatting::{pluralize, with_code_spans};
-use crate::page_context::Visit;
+use crate::page_context::PageContext;
 use maud::{Markup, html};
 use node_api::preflight::PreflightAnswer;
 
@@ -9,7 +9,7 @@ use node_api::preflight::PreflightAnswer;
 const SHOWN_MAX: usize = 20;
 
 /// Empty if this playbook had no such preflight.
-pub(super) async fn section(context: &Visit, playbook: &str) -> Markup {
+pub(super) async fn section(context: &PageContext, playbook: &str) -> Markup {
     let last = context.api.get::<PreflightAnswer>("/v1/playbooks/preflight?activation=true").await;
     let Some(preflight) = last.ok().filter(|preflight| playbook.starts_with(&*preflight.playbook)) else {
         return html! {};

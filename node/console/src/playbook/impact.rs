@@ -2,17 +2,17 @@
 
 use super::journeys::describe_step;
 use crate::formatting::{capitalize, humanize, pluralize};
-use crate::page_context::Visit;
+use crate::page_context::PageContext;
 use crate::sample::SampleCoverage;
 use crate::ui;
 use maud::{Markup, html};
 use node_api::impact::ImpactAnswer;
 
-pub(super) fn section(context: &Visit, impact: &ImpactAnswer) -> Markup {
+pub(super) fn section(context: &PageContext, impact: &ImpactAnswer) -> Markup {
     ui::card("Who is affected", describe(context, impact))
 }
 
-fn describe(context: &Visit, impact: &ImpactAnswer) -> Markup {
+fn describe(context: &PageContext, impact: &ImpactAnswer) -> Markup {
     let coverage = SampleCoverage { scanned: impact.walked, share: impact.share };
     let (offers, steps) = (&impact.offers, &impact.steps);
     let active = context.core.node.playbook();

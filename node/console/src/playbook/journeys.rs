@@ -15,7 +15,7 @@ use crate::form::Form;
 use crate::formatting::{capitalize, humanize, pluralize};
 use crate::layout::{MenuItem, error_notice};
 use crate::operations::pauses;
-use crate::page_context::Visit;
+use crate::page_context::PageContext;
 use crate::results::recent::{self, ListKind};
 use crate::sample::scan;
 use crate::table::{Cell, Table};
@@ -49,7 +49,7 @@ pub(super) fn configure(pages: &mut web::ServiceConfig) {
     }
 }
 
-fn find(context: &Visit, id: &str) -> Result<Arc<Journey>, ApiError> {
+fn find(context: &PageContext, id: &str) -> Result<Arc<Journey>, ApiError> {
     context.require(Right::SeePlaybooks)?;
     let journey = context.formatter.playbook().and_then(|playbook| playbook.journeys.get(id)).cloned();
     journey.ok_or_else(|| {
@@ -58,7 +58,7 @@ fn find(context: &Visit, id: &str) -> Result<Arc<Journey>, ApiError> {
 }
 
 /// `GET /console/journeys`
-async fn list(context: Visit) -> Result<HttpResponse, ApiError> {
+async fn list(context: PageContext) -> Result<HttpResponse, ApiError> {
     context.require(Right::SeePlaybooks)?;
     let playbook = context.formatter.playbook();
     let rows = Vec::from_iter(playbook.iter().flat_map(|playbook| playbook.journeys.iter()));
@@ -100,19 +100,18 @@ async fn list(context: Visit) -> Result<HttpResponse, ApiError> {
         });
     }
     let description = "Conversations over several steps. Figures cover the last 30 days.";
-    let body =
-        html! { (Header::new("Journeys").about(description).actions(&new_button)) (table.show(&context)) };
+    let body = html! { (Header::new("Journeys").description(description).actions(&new_button)) (table.render(&context)) };
     Ok(context.page("Journeys", MenuItem::Journeys, &body))
 }
 
 /// Describes a step of a journey in the active playbook.
-pub(super) fn describe_step(context: &Visit, journey: &str, step: &str) -> Option<String> {
+pub(super) fn describe_step(context: &PageContext, journey: &str, step: &str) -> Option<String> {
     let playbook = context.formatter.playbook()?;
     let item = compiled::to_item(playbook, playbook.journeys.get(journey)?);
     Some(steps::describe(context, &item["steps"][steps::position(&item, step)?]))
 }
 
-fn status(context: &Visit, journey: &Journey) -> (&'static str, Tone) {
+fn status(context: &PageContext, journey: &Journey) -> (&'static str, Tone) {
     match (journey.is_archived, pauses::journey_hold(context, &journey.id)) {
         (true, _) => ("Archived", Tone::Neutral),
         (_, Some(_)) => ("Paused", Tone::Warn),
@@ -129,17 +128,21 @@ fn trigger(journey: &Journey) -> String {
 }
 
 /// `GET /console/journeys/id/{id}`
-async fn show(context: Visit, id: web::Path<String>) -> Result<HttpResponse, ApiError> {
+async fn show(context: PageContext, id: web::Path<String>) -> Result<HttpResponse, ApiError> {
     Box::pin(page(&context, &id, &Form::default())).await
 }
 
 /// `POST` to the same address: a dry run.
-async fn run(context: Visit, id: web::Path<String>, payload: web::Payload) -> Result<HttpResponse, ApiError> {
+async fn run(
+    context: PageContext,
+    id: web::Path<String>,
+    payload: web::Payload,
+) -> Result<HttpResponse, ApiError> {
     let form = context.read_form(payload).await?;
     Box::pin(page(&context, &id, &form)).await
 }
 
-async fn page(context: &Visit, id: &str, form: &Form) -> Result<HttpResponse, ApiError> {
+async fn page(context: &PageContext, id: &str, form: &Form) -> Result<HttpResponse, ApiError> {
     let (journey, playbook) = (find(context, id)?, active_playbook(context)?);
     let (title, path, state) = (capitalize(&humanize(id)), journey_path(id), status(context, &journey));
     let item = compiled::to_item(playbook, &journey);
@@ -212,7 +215,7 @@ async fn page(context: &Visit, id: &str, form: &Form) -> Result<HttpResponse, Ap
 }
 
 /// `GET /console/journeys/id/{id}/people`: the diagram with the customers at each step.
-async fn show_step_counts(context: Visit, id: web::Path<String>) -> Result<HttpResponse, ApiError> {
+async fn show_step_counts(context: PageContext, id: web::Path<String>) -> Result<HttpResponse, ApiError> {
     let journey = find(&context, &id)?;
     let mut step_counts: BTreeMap<String, u64> = BTreeMap::new();
     let scan_result = scan(SCAN_BUDGET, None, async |cursor| {
@@ -257,5 +260,5 @@ async fn show_step_counts(context: Visit, id: web::Path<String>) -> Result<HttpR
         }
     };
     let diagram = diagram.draw().await;
-    Ok(context.answer(&html! { (note) (diagram) }))
+    Ok(context.response_label(&html! { (note) (diagram) }))
 }

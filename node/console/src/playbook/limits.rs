@@ -4,7 +4,7 @@ use super::{active_playbook, edit};
 use crate::api_client::ApiError;
 use crate::formatting::{capitalize, channel, format_duration, humanize, pluralize};
 use crate::layout::MenuItem;
-use crate::page_context::Visit;
+use crate::page_context::PageContext;
 use crate::rules;
 use crate::table::{Cell, Table};
 use crate::ui::{self, Header};
@@ -16,7 +16,7 @@ use playbook::Rule;
 use playbook::contact_rules::{CalendarUnit, Cap, CapSubject, CapWindow, CountedContacts, SuppressScope};
 
 /// `GET /console/settings/contact-policy`
-pub(super) async fn show(context: Visit) -> Result<HttpResponse, ApiError> {
+pub(super) async fn show(context: PageContext) -> Result<HttpResponse, ApiError> {
     let playbook = active_playbook(&context)?;
     let rule_cell = |rule: Option<&Rule>, fallback: &str| {
         Cell::text(match rule.map(Rule::public_text) {
@@ -103,9 +103,9 @@ pub(super) async fn show(context: Visit) -> Result<HttpResponse, ApiError> {
     };
     let header = Header::new("Contact policy").back("Settings", &format!("{CONSOLE_PREFIX}/settings"));
     let body = html! {
-        (header.about("These rules apply to every offer, campaign and journey.").actions(actions))
-        (caps.show(&context)) (quiet_hours.show(&context)) (suppression.show(&context)) (groups.show(&context))
-        @if !playbook.calendar.is_empty() { (calendar.show(&context)) }
+        (header.description("These rules apply to every offer, campaign and journey.").actions(actions))
+        (caps.render(&context)) (quiet_hours.render(&context)) (suppression.render(&context)) (groups.render(&context))
+        @if !playbook.calendar.is_empty() { (calendar.render(&context)) }
     };
     Ok(context.page("Contact policy", MenuItem::Settings, &body))
 }

@@ -5,7 +5,7 @@ use super::inputs::{language_name, placement_label};
 use crate::api_client::ApiError;
 use crate::form::Form;
 use crate::formatting::{capitalize, format_decimal, pluralize};
-use crate::page_context::Visit;
+use crate::page_context::PageContext;
 use crate::settings::test_recipients;
 use crate::ui::{self, Tone};
 use maud::{Markup, html};
@@ -20,7 +20,7 @@ use node_web::page_session::CONSOLE_PREFIX;
 const CAMPAIGN_OFFERS_MAX: usize = 3;
 
 /// The preview and its controls. Sends the test message if that button was pressed.
-pub(crate) async fn panel(context: &Visit, form: Option<&Form>, mut request: MessagePreview) -> Markup {
+pub(crate) async fn panel(context: &PageContext, form: Option<&Form>, mut request: MessagePreview) -> Markup {
     let form = form.cloned().unwrap_or_default();
     let (recipient_picker, recipient_form) = Box::pin(test_recipients::picker(context, &form)).await;
     request.customer = Some(recipient_form.text("preview_customer").to_owned())
@@ -82,12 +82,12 @@ pub(crate) async fn panel(context: &Visit, form: Option<&Form>, mut request: Mes
     }
 }
 
-pub(crate) fn render_previews(context: &Visit, response: &MessagePreviewAnswer) -> Markup {
+pub(crate) fn render_previews(context: &PageContext, response: &MessagePreviewAnswer) -> Markup {
     previews(context, response, RemoteImages::Loaded, None)
 }
 
 /// The current messages of a campaign's first offers.
-pub(crate) async fn campaign_previews(context: &Visit, run: &CampaignAnswer) -> Markup {
+pub(crate) async fn campaign_previews(context: &PageContext, run: &CampaignAnswer) -> Markup {
     let mut cards = Vec::new();
     for offer in run.offers.iter().flatten().take(CAMPAIGN_OFFERS_MAX) {
         let channel = Some(run.channel.clone()).filter(|channel| &**channel != "preferred");
@@ -111,7 +111,7 @@ pub(crate) async fn campaign_previews(context: &Visit, run: &CampaignAnswer) -> 
 
 /// With `testable_offer`, each text links to a new experiment on that offer.
 fn previews(
-    context: &Visit,
+    context: &PageContext,
     response: &MessagePreviewAnswer,
     images: RemoteImages,
     testable_offer: Option<&str>,
@@ -172,7 +172,7 @@ fn error_detail(api_error: &ApiError) -> String {
 }
 
 async fn send_test(
-    context: &Visit,
+    context: &PageContext,
     form: &Form,
     request: &MessagePreview,
     message: &PreviewedMessage,

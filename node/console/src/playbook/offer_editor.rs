@@ -13,7 +13,7 @@ use crate::api_client::ApiError;
 use crate::form::{self, Form};
 use crate::layout::MenuItem;
 use crate::numbers;
-use crate::page_context::{IdPath, Visit};
+use crate::page_context::{IdPath, PageContext};
 use crate::rules::RuleField;
 use crate::ui::{self, Header, Tone};
 use actix_web::{HttpResponse, web};
@@ -48,18 +48,18 @@ fn control_rule(offer: &str) -> String {
 }
 
 /// `GET /console/offers/new`, `GET /console/offers/id/{id}/edit`
-pub(super) async fn show(context: Visit) -> Result<HttpResponse, ApiError> {
+pub(super) async fn show(context: PageContext) -> Result<HttpResponse, ApiError> {
     let mut form = Form::from_pairs(&[("copy_of", context.query().text("from"))]);
     let editor = Editor::open(&context, &mut form).await?;
     Ok(Box::pin(editor.page(&form)).await)
 }
 
 /// `POST` to the same addresses.
-pub(super) async fn save(context: Visit, payload: web::Payload) -> Result<HttpResponse, ApiError> {
+pub(super) async fn save(context: PageContext, payload: web::Payload) -> Result<HttpResponse, ApiError> {
     let mut form = context.read_form(payload).await?;
     let editor = Editor::open(&context, &mut form).await?;
     if form.has("fragment") {
-        return Ok(context.answer(&Box::pin(editor.preview(&form)).await));
+        return Ok(context.response_label(&Box::pin(editor.preview(&form)).await));
     }
     if let Some(price) = editor.item["price"].as_f64().filter(|_| form.text("do") == "placeholder") {
         let is_text = |name: &str| {
@@ -103,7 +103,7 @@ pub(super) async fn save(context: Visit, payload: web::Payload) -> Result<HttpRe
 }
 
 struct Editor<'a> {
-    context: &'a Visit,
+    context: &'a PageContext,
     playbook: &'a Playbook,
     id: String,
     is_new: bool,
@@ -123,7 +123,7 @@ struct Editor<'a> {
 
 impl<'a> Editor<'a> {
     /// Loads the offer, and prefills the fields that the form does not have yet.
-    async fn open(context: &'a Visit, form: &mut Form) -> Result<Self, ApiError> {
+    async fn open(context: &'a PageContext, form: &mut Form) -> Result<Self, ApiError> {
         let (is_partner, is_first_load) = (context.caller.partner().is_some(), !form.has(form::TOKEN_FIELD));
         let (playbook, partner_offers) = match context.formatter.playbook().filter(|_| is_partner) {
             Some(playbook) => (playbook, partner::offers(context).await?),

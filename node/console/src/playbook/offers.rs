@@ -7,7 +7,7 @@ use crate::api_client::ApiError;
 use crate::form::Form;
 use crate::formatting::{capitalize, format_count, humanize, percent};
 use crate::layout::MenuItem;
-use crate::page_context::Visit;
+use crate::page_context::PageContext;
 use crate::results::recent::{self, Figures, ListKind};
 use crate::table::{Cell, Table};
 use crate::ui::{self, Header, Tone};
@@ -28,7 +28,7 @@ use std::collections::BTreeMap;
 const ARCHIVED: (&str, Tone) = ("Archived", Tone::Neutral);
 
 /// `GET /console/offers`
-pub(super) async fn list(context: Visit) -> Result<HttpResponse, ApiError> {
+pub(super) async fn list(context: PageContext) -> Result<HttpResponse, ApiError> {
     if context.caller.partner().is_some() {
         return Box::pin(partner::list(&context)).await;
     }
@@ -70,8 +70,7 @@ pub(super) async fn list(context: Visit) -> Result<HttpResponse, ApiError> {
         });
     }
     let description = "What customers can be offered. Figures cover the last 30 days.";
-    let body =
-        html! { (Header::new("Offers").about(description).actions(&new_button)) (table.show(&context)) };
+    let body = html! { (Header::new("Offers").description(description).actions(&new_button)) (table.render(&context)) };
     Ok(context.page("Offers", MenuItem::Offers, &body))
 }
 
@@ -107,7 +106,7 @@ fn status(offer: &Offer, now_ms: i64) -> (&'static str, Tone) {
 }
 
 /// `GET /console/offers/id/{id}`
-pub(super) async fn show(context: Visit, id: web::Path<String>) -> Result<HttpResponse, ApiError> {
+pub(super) async fn show(context: PageContext, id: web::Path<String>) -> Result<HttpResponse, ApiError> {
     if context.caller.partner().is_some() {
         return Box::pin(partner::show(&context, &id)).await;
     }
@@ -116,7 +115,7 @@ pub(super) async fn show(context: Visit, id: web::Path<String>) -> Result<HttpRe
 
 /// `POST /console/offers/id/{id}`: renders the page again after a button in the preview panel was pressed.
 pub(super) async fn preview(
-    context: Visit,
+    context: PageContext,
     id: web::Path<String>,
     payload: web::Payload,
 ) -> Result<HttpResponse, ApiError> {
@@ -124,7 +123,7 @@ pub(super) async fn preview(
     page(&context, &id, Some(&form)).await
 }
 
-async fn page(context: &Visit, id: &str, form: Option<&Form>) -> Result<HttpResponse, ApiError> {
+async fn page(context: &PageContext, id: &str, form: Option<&Form>) -> Result<HttpResponse, ApiError> {
     let playbook = active_playbook(context)?;
     let offer = playbook
         .offer(id)
@@ -160,7 +159,7 @@ async fn page(context: &Visit, id: &str, form: Option<&Form>) -> Result<HttpResp
         .flat_map(|extras| &extras.variants)
         .filter_map(|variant| Some((variant.tone.as_ref()?, variant)));
     let body = html! {
-        (header.about(category(offer)).actions(actions))
+        (header.description(category(offer)).actions(actions))
         @if let Some(figures) = figures {
             div.figures {
                 (ui::figure("Impressions", format_count(figures.reached), "Last 30 days"))
@@ -191,7 +190,7 @@ async fn page(context: &Visit, id: &str, form: Option<&Form>) -> Result<HttpResp
     Ok(context.page(&offer.title, MenuItem::Offers, &body))
 }
 
-fn details(context: &Visit, playbook: &Playbook, offer: &Offer) -> Markup {
+fn details(context: &PageContext, playbook: &Playbook, offer: &Offer) -> Markup {
     let time_or = |at: Option<_>, fallback: &str| {
         at.map_or_else(|| html! { (fallback) }, |at| context.formatter.timestamp(Time(at)))
     };
@@ -216,7 +215,7 @@ fn details(context: &Visit, playbook: &Playbook, offer: &Offer) -> Markup {
         ("Suitability", &offer.suitable),
     ];
     html! {
-        (ui::card("Details", ui::facts(&properties)))
+        (ui::card("Details", ui::properties(&properties)))
         (ui::card("Who can get it", html! {
             @if conditions.iter().all(|(_, rule)| rule.is_none()) { p { "All customers" } }
             @for (label, rule) in conditions {

@@ -6,7 +6,7 @@ use crate::api_client::ApiError;
 use crate::form::Form;
 use crate::formatting::{format_count, pluralize};
 use crate::layout::{MenuItem, error_notice};
-use crate::page_context::{IdPath, Visit};
+use crate::page_context::{IdPath, PageContext};
 use crate::rules;
 use crate::table::{Cell, Table};
 use crate::ui::{self, Confirm, Header, Tone};
@@ -24,11 +24,11 @@ use node_web::error::Problem;
 use node_web::page_session::CONSOLE_PREFIX;
 use serde_json::Value as Json;
 
-fn api_path(context: &Visit, rest: &str) -> String {
+fn api_path(context: &PageContext, rest: &str) -> String {
     format!("/v1/proposals/{}{rest}", encode(context.caller.partner().map_or("", |name| name)))
 }
 
-pub(super) async fn offers(context: &Visit) -> Result<Vec<PartnerOffer>, ApiError> {
+pub(super) async fn offers(context: &PageContext) -> Result<Vec<PartnerOffer>, ApiError> {
     Ok(context.api.get::<PartnerOffersAnswer>(&api_path(context, "/offers")).await?.offers)
 }
 
@@ -58,9 +58,9 @@ fn leads(response: &PartnerLeadsAnswer, offer: &PartnerOffer) -> (f64, String) {
 }
 
 /// `GET /console/offers`
-pub(super) async fn list(context: &Visit) -> Result<HttpResponse, ApiError> {
+pub(super) async fn list(context: &PageContext) -> Result<HttpResponse, ApiError> {
     let header =
-        Header::new("Offers").about("Your offers. Customers see a proposal only after it is approved.");
+        Header::new("Offers").description("Your offers. Customers see a proposal only after it is approved.");
     let offers = match offers(context).await {
         Ok(offers) => offers,
         Err(error) => {
@@ -91,7 +91,7 @@ pub(super) async fn list(context: &Visit) -> Result<HttpResponse, ApiError> {
         ));
     let body = html! {
         (header.actions(&new_button))
-        (table.show(context))
+        (table.render(context))
         @for proposal in &file_proposals {
             (ui::card_with("Proposed as files", ui::badge(status(proposal.state).0, status(proposal.state).1), html! {
                 p { (pluralize(proposal.offers.len() as u64, "offer")) ": " bdi { (proposal.offers.join(", ")) } }
@@ -104,7 +104,7 @@ pub(super) async fn list(context: &Visit) -> Result<HttpResponse, ApiError> {
 }
 
 /// `GET /console/offers/id/{id}`
-pub(super) async fn show(context: &Visit, id: &str) -> Result<HttpResponse, ApiError> {
+pub(super) async fn show(context: &PageContext, id: &str) -> Result<HttpResponse, ApiError> {
     let offers = offers(context).await?;
     let (offer, path) = (find(&offers, id)?, offer_path(id));
     let (item, (label, tone)) = (&offer.item, status(offer.state));
@@ -132,7 +132,7 @@ pub(super) async fn show(context: &Visit, id: &str) -> Result<HttpResponse, ApiE
         .back("Offers", &format!("{CONSOLE_PREFIX}/offers"))
         .badge(ui::badge(label, tone));
     let body = html! {
-        (header.about(description).actions(actions))
+        (header.description(description).actions(actions))
         @if let Some(reason) = &offer.reason { (ui::notice(Tone::Bad, html! { "Rejected: " bdi { (reason) } })) }
         div.figures {
             (size)
@@ -142,7 +142,7 @@ pub(super) async fn show(context: &Visit, id: &str) -> Result<HttpResponse, ApiE
         div.columns {
             (ui::card("Messages", messages(context, item)))
             div {
-                (ui::card("Details", ui::facts(&properties)))
+                (ui::card("Details", ui::properties(&properties)))
                 (ui::card("Who can get it", html! {
                     @if offer.has_locked_rules { p { "Set by the operator" } }
                     @else { p { bdi { (rules::sentence(context, &rule.unwrap_or_default())) } } }
@@ -160,7 +160,7 @@ pub(super) fn combined_rule(item: &Json) -> Option<String> {
 }
 
 /// The number of customers that a rule matches, at the precision that the partner is allowed to see.
-pub(crate) async fn audience(context: &Visit, rule: Option<&str>) -> Markup {
+pub(crate) async fn audience(context: &PageContext, rule: Option<&str>) -> Markup {
     let query = AudienceQuery { matches: rule.unwrap_or("true").to_owned() };
     let (size, note) =
         match context.api.query::<AudienceAnswer>(&api_path(context, "/audience"), &query).await {
@@ -177,7 +177,7 @@ pub(crate) async fn audience(context: &Visit, rule: Option<&str>) -> Markup {
 }
 
 /// An offer's texts, with their placeholders unfilled.
-pub(super) fn messages(context: &Visit, item: &Json) -> Markup {
+pub(super) fn messages(context: &PageContext, item: &Json) -> Markup {
     html! {
         div.previews {
             @for owner in std::iter::once(item).chain(item["variants"].as_array().into_iter().flatten()) {
@@ -191,7 +191,7 @@ pub(super) fn messages(context: &Visit, item: &Json) -> Markup {
 
 /// Submits the edited offer as a proposal. Returns `None` after recording errors in the form.
 pub(super) async fn propose(
-    context: &Visit,
+    context: &PageContext,
     form: &Form,
     edit: ItemEdit,
 ) -> Result<Option<HttpResponse>, ApiError> {
@@ -199,7 +199,11 @@ pub(super) async fn propose(
     item.iter_mut().for_each(|item| super::inputs::set(item, &["id"], Json::Null));
     let path = api_path(context, &format!("/offers/{}", encode(&id)));
     match context.api.send(Method::PUT, &path, &OfferProposalBody { item }).await {
-        Ok(()) => return Ok(Some(context.done(&offer_path(&id), "Your proposal was sent for approval."))),
+        Ok(()) => {
+            return Ok(Some(
+                context.redirect_with_notice(&offer_path(&id), "Your proposal was sent for approval."),
+            ));
+        }
         Err(error) if error.status.is_client_error() && !error.is_forbidden() => {
             Rejected(error).report(form, &format!("offers.{id}"));
         }
@@ -210,7 +214,7 @@ pub(super) async fn propose(
 
 /// `POST /console/offers/id/{id}/withdraw`, and `POST /console/offers/withdraw` for proposed files.
 pub(super) async fn withdraw(
-    context: Visit,
+    context: PageContext,
     request: HttpRequest,
     payload: web::Payload,
 ) -> Result<HttpResponse, ApiError> {
@@ -223,5 +227,5 @@ pub(super) async fn withdraw(
     }
     let offer = request.match_info().load::<IdPath>().map(|IdPath { id }| format!("/offers/{}", encode(&id)));
     context.api.send(Method::DELETE, &api_path(&context, &offer.unwrap_or_default()), &()).await?;
-    Ok(context.done(&list, "The proposal was withdrawn."))
+    Ok(context.redirect_with_notice(&list, "The proposal was withdrawn."))
 }

@@ -6,7 +6,7 @@ use crate::api_client::ApiError;
 use crate::audience::reach;
 use crate::form::Form;
 use crate::layout::{MenuItem, error_notice};
-use crate::page_context::Visit;
+use crate::page_context::PageContext;
 use crate::ui::{self, Header, Tone};
 use crate::used_by;
 use actix_web::http::Method;
@@ -46,7 +46,7 @@ struct Proposal {
 }
 
 /// Loads the proposal, if it is awaiting approval.
-async fn load(context: &Visit, target: &Target) -> Result<Option<Proposal>, ApiError> {
+async fn load(context: &PageContext, target: &Target) -> Result<Option<Proposal>, ApiError> {
     context.require(Right::Draft)?;
     let Some(id) = &target.offer else {
         let proposals = context.api.get::<ProposalsAnswer>("/v1/proposals").await?.proposals;
@@ -73,13 +73,13 @@ async fn load(context: &Visit, target: &Target) -> Result<Option<Proposal>, ApiE
 }
 
 /// `GET /console/approvals/proposals/{partner}` and `…/offers/{offer}`
-pub(super) async fn show(context: Visit, target: web::Path<Target>) -> Result<HttpResponse, ApiError> {
+pub(super) async fn show(context: PageContext, target: web::Path<Target>) -> Result<HttpResponse, ApiError> {
     Box::pin(respond(&context, &target, Form::default())).await
 }
 
 /// `POST` to the same addresses.
 pub(super) async fn decide(
-    context: Visit,
+    context: PageContext,
     target: web::Path<Target>,
     payload: web::Payload,
 ) -> Result<HttpResponse, ApiError> {
@@ -88,10 +88,12 @@ pub(super) async fn decide(
     Box::pin(respond(&context, &target, form)).await
 }
 
-async fn respond(context: &Visit, target: &Target, mut form: Form) -> Result<HttpResponse, ApiError> {
+async fn respond(context: &PageContext, target: &Target, mut form: Form) -> Result<HttpResponse, ApiError> {
     let inbox = format!("{CONSOLE_PREFIX}/approvals");
     let Some(proposal) = load(context, target).await? else {
-        return Ok(context.done(&inbox, "This proposal has already been decided or withdrawn."));
+        return Ok(
+            context.redirect_with_notice(&inbox, "This proposal has already been decided or withdrawn.")
+        );
     };
     let (playbook, id) = (active_playbook(context)?, draft_id(&target.partner, proposal.proposed_at));
     let offer_edit = proposal.edits.first().filter(|_| target.offer.is_some());
@@ -110,7 +112,7 @@ async fn respond(context: &Visit, target: &Target, mut form: Form) -> Result<Htt
                 .api
                 .send(Method::POST, &path, &RefusalBody { reason: form.text("reason").into() })
                 .await;
-            result.map(|()| Some(context.done(&inbox, "The proposal was rejected.")))
+            result.map(|()| Some(context.redirect_with_notice(&inbox, "The proposal was rejected.")))
         }
         "approve" => {
             if offer_edit.is_some_and(|edit| edit.action == EditAction::Create) {
@@ -160,9 +162,9 @@ async fn respond(context: &Visit, target: &Target, mut form: Form) -> Result<Htt
         }
     };
     let body = html! {
-        (Header::new(&proposal.title).back("Approvals", &inbox).badge(ui::badge("Waiting", Tone::Info)).about(description))
+        (Header::new(&proposal.title).back("Approvals", &inbox).badge(ui::badge("Waiting", Tone::Info)).description(description))
         (form.errors())
-        @if let Ok(response) = &check_result { (used_by::breaks(&response.playbook.breaks)) }
+        @if let Ok(response) = &check_result { (used_by::breakage_warnings(&response.playbook.breaks)) }
         (review::warnings(context, items, ""))
         div.columns {
             div {
@@ -182,7 +184,7 @@ async fn respond(context: &Visit, target: &Target, mut form: Form) -> Result<Htt
 }
 
 async fn approve(
-    context: &Visit,
+    context: &PageContext,
     form: &Form,
     id: &str,
     proposal: &Proposal,
@@ -205,12 +207,13 @@ async fn approve(
         .send(Method::POST, &drafts::api_path(id, if is_final { "/publish" } else { "/submit" }), &())
         .await?;
     Ok(Some(match is_final {
-        true => context.done(
+        true => context.redirect_with_notice(
             &format!("{CONSOLE_PREFIX}/approvals"),
             &format!("Approved and published: {}", proposal.title),
         ),
-        false => {
-            context.done(&drafts::path(id), "Approved. It is published when somebody else approves it too.")
-        }
+        false => context.redirect_with_notice(
+            &drafts::path(id),
+            "Approved. It is published when somebody else approves it too.",
+        ),
     }))
 }

@@ -5,7 +5,7 @@ use super::journeys::duration;
 use super::setting::{Setting, view};
 use crate::form::Form;
 use crate::formatting::{capitalize, channel, humanize, percent};
-use crate::page_context::Visit;
+use crate::page_context::PageContext;
 use crate::rules;
 use crate::table::{Cell, Table};
 use crate::ui::{self, Tone};
@@ -49,7 +49,7 @@ fn name(section: &str, id: &str, item: &Json) -> String {
 }
 
 /// A change in one line: `Change frequency cap: SMS week (At most: 3)`. A side is null if the item does not exist there.
-pub(super) fn summary(context: &Visit, section: &str, id: &str, before_after: [&Json; 2]) -> String {
+pub(super) fn summary(context: &PageContext, section: &str, id: &str, before_after: [&Json; 2]) -> String {
     let (verb, side): (&str, usize) = match before_after.map(Json::is_null) {
         [true, _] => ("Create", 1),
         [_, true] => ("Remove", 0),
@@ -71,7 +71,7 @@ pub(super) fn summary(context: &Visit, section: &str, id: &str, before_after: [&
 }
 
 /// The label of a field that is not part of any settings form.
-pub(super) fn field_label(context: &Visit, item: &Json, path: &[&str]) -> String {
+pub(super) fn field_label(context: &PageContext, item: &Json, path: &[&str]) -> String {
     let ["arms", index, rest @ ..] = path else { return label(item, path) };
     let arm = inputs::member(&item["arms"], index);
     let field = match rest.iter().position(|key| *key == "content").map(|index| rest.split_at(index + 1)) {
@@ -95,7 +95,7 @@ fn price(item: Option<&Json>) -> f64 {
 }
 
 /// Renders the price warnings. `fix` appears below the list of texts that still contain an old price.
-pub(super) fn warnings(context: &Visit, items: &[ItemChange], fix: impl maud::Render) -> Markup {
+pub(super) fn warnings(context: &PageContext, items: &[ItemChange], fix: impl maud::Render) -> Markup {
     html! {
         @for change in items {
             @let [old, new] = [&change.before, &change.after].map(|item| price(item.as_ref()));
@@ -130,7 +130,7 @@ pub(super) fn acknowledgement(items: &[ItemChange]) -> Markup {
     }
 }
 
-pub(super) fn changes(context: &Visit, items: &[ItemChange]) -> Markup {
+pub(super) fn changes(context: &PageContext, items: &[ItemChange]) -> Markup {
     let mut items = Vec::from_iter(items);
     // Holdouts and segments go last, because they only accompany an offer or an audience.
     items.sort_by_key(|change| ["holdouts", "segments"].contains(&change.section.as_str()));
@@ -181,7 +181,7 @@ type Row = (String, [String; 2]);
 type Difference<'a> = (Vec<String>, [&'a Json; 2]);
 
 /// The fields that differ, with the order and labels of their form.
-fn rows(context: &Visit, section: &str, before_after: [&Json; 2]) -> Vec<Row> {
+fn rows(context: &PageContext, section: &str, before_after: [&Json; 2]) -> Vec<Row> {
     let (views, mut diffs) = (before_after.map(|item| view::from_item(section, item)), Vec::new());
     collect_differences(&mut Vec::new(), views.each_ref(), &mut diffs);
     if before_after.iter().any(|item| item.is_null()) {
@@ -209,7 +209,7 @@ fn rows(context: &Visit, section: &str, before_after: [&Json; 2]) -> Vec<Row> {
     rows.into_iter().map(|(_, row)| row).collect()
 }
 
-fn table(context: &Visit, index: usize, section: &str, id: &str, before_after: [&Json; 2]) -> Markup {
+fn table(context: &PageContext, index: usize, section: &str, id: &str, before_after: [&Json; 2]) -> Markup {
     let rows = rows(context, section, before_after);
     let (verb, sides): (_, &[(&str, usize)]) = match before_after.map(Json::is_null) {
         [true, _] => ("New", &[("Value", 1)]),
@@ -224,7 +224,7 @@ fn table(context: &Visit, index: usize, section: &str, id: &str, before_after: [
     for (title, side) in sides {
         table = table.column(title, move |(_, values)| Cell::text(&values[*side]));
     }
-    html! { div.change-review { (table.show(context)) } (super::device::changed_mails(context, before_after[0], before_after[1])) }
+    html! { div.change-review { (table.render(context)) } (super::device::changed_mails(context, before_after[0], before_after[1])) }
 }
 
 /// Collects the scalars, and lists of them, that differ.
@@ -270,7 +270,7 @@ fn collect_differences<'a>(
     }
 }
 
-fn format_value(context: &Visit, path: &[&str], value: &Json) -> String {
+fn format_value(context: &PageContext, path: &[&str], value: &Json) -> String {
     match (path, value, value.as_f64()) {
         (_, Json::Null, _) => String::new(),
         (["price" | "cost" | "partner_pays"], _, Some(amount)) => context.formatter.money(amount),

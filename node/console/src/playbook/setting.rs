@@ -10,7 +10,7 @@ pub(super) mod lists;
 use super::inputs::Kind;
 use super::journeys::duration;
 use crate::formatting::{capitalize, channel, humanize, percent};
-use crate::page_context::Visit;
+use crate::page_context::PageContext;
 use crate::rules;
 use forms::{CHANNEL_KINDS, SETTINGS};
 use node_api::value::plain_text;
@@ -84,7 +84,7 @@ impl Setting {
     /// The sort position, label and formatted value of a view's field, as the form shows it.
     pub(super) fn describe(
         &self,
-        context: &Visit,
+        context: &PageContext,
         view: &Json,
         path: &[&str],
     ) -> Option<(usize, String, String)> {
@@ -128,7 +128,7 @@ impl Control {
         }
     }
 
-    fn format_value(self, context: &Visit, value: &Json) -> Option<String> {
+    fn format_value(self, context: &PageContext, value: &Json) -> Option<String> {
         let options = match self {
             Control::Select(source) | Control::Optional(source) | Control::MultiSelect(source) => {
                 source.list(context.formatter.playbook()?)

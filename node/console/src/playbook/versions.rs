@@ -3,7 +3,7 @@
 use super::findings;
 use crate::api_client::ApiError;
 use crate::layout::MenuItem;
-use crate::page_context::Visit;
+use crate::page_context::PageContext;
 use crate::table::{Cell, Table};
 use crate::ui::{self, Header, Tone};
 use actix_web::http::header::{CONTENT_DISPOSITION, CONTENT_TYPE};
@@ -57,7 +57,7 @@ impl Version {
     }
 
     /// A notice of the scheduled activation, if any, with the reason if it can't take place.
-    pub(super) fn schedule_notice(&self, context: &Visit) -> Markup {
+    pub(super) fn schedule_notice(&self, context: &PageContext) -> Markup {
         let Some(schedule) = &self.schedule else { return html! {} };
         let can_activate = schedule.error.is_none() && schedule.overwrites.is_empty();
         let text = html! {
@@ -74,7 +74,7 @@ impl Version {
 }
 
 /// All versions, the latest first.
-pub(super) async fn load(context: &Visit) -> Result<Vec<Version>, ApiError> {
+pub(super) async fn load(context: &PageContext) -> Result<Vec<Version>, ApiError> {
     let (stored, scheduled): (PlaybooksAnswer, ScheduledAnswer) =
         try_join(context.api.get("/v1/playbooks"), context.api.get("/v1/playbooks/scheduled")).await?;
     let published: HashMap<&str, Time> =
@@ -108,7 +108,7 @@ pub(super) async fn load(context: &Visit) -> Result<Vec<Version>, ApiError> {
 }
 
 /// `GET /console/settings/versions`
-pub(super) async fn list(context: Visit) -> Result<HttpResponse, ApiError> {
+pub(super) async fn list(context: PageContext) -> Result<HttpResponse, ApiError> {
     let versions = load(&context).await?;
     let findings =
         findings::section(&context, context.formatter.playbook().map_or("", |playbook| &playbook.id)).await;
@@ -127,9 +127,9 @@ pub(super) async fn list(context: Visit) -> Result<HttpResponse, ApiError> {
         .empty(ui::empty("No playbook yet", "Publish the first one with “rapport playbook apply DIR”.", ""));
     let header = Header::new("Versions").back("Settings", &format!("{CONSOLE_PREFIX}/settings"));
     let body = html! {
-        (header.about("Every change makes a new version of the playbook. Open an earlier one to roll back to it."))
+        (header.description("Every change makes a new version of the playbook. Open an earlier one to roll back to it."))
         @for version in &versions { (version.schedule_notice(&context)) }
-        (table.show(&context))
+        (table.render(&context))
         (findings)
     };
     Ok(context.page("Versions", MenuItem::Settings, &body))
@@ -141,7 +141,7 @@ pub(super) fn short_id(id: &str) -> String {
 }
 
 /// `GET /console/settings/versions/id/{id}/patch`
-pub(super) async fn download(context: Visit, id: web::Path<String>) -> Result<HttpResponse, ApiError> {
+pub(super) async fn download(context: PageContext, id: web::Path<String>) -> Result<HttpResponse, ApiError> {
     let query = context.request.query_string();
     let changes: ChangesAnswer =
         context.api.get(&format!("/v1/playbooks/{}/changes?{query}", encode(&id))).await?;

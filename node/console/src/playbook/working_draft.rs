@@ -1,7 +1,7 @@
 //! The draft that a browser is working in. Editors read its unpublished items and save into it; all other pages show what is published.
 
 use super::drafts;
-use crate::page_context::Visit;
+use crate::page_context::PageContext;
 use crate::ui::{self, Tone};
 use actix_web::dev::ServiceRequest;
 use actix_web::{HttpMessage, HttpRequest, HttpResponse, web};
@@ -45,17 +45,17 @@ pub(crate) fn playbook(request: &HttpRequest) -> Option<Arc<Playbook>> {
     Some(Arc::clone(&request.extensions().get::<EditedPlaybook>()?.0))
 }
 
-pub(super) fn get(context: &Visit) -> Option<Rc<Draft>> {
+pub(super) fn get(context: &PageContext) -> Option<Rc<Draft>> {
     context.request.extensions().get().cloned()
 }
 
 /// Sets the cookie that selects the working draft. An empty id clears it.
-pub(super) fn set(context: &Visit, id: &str, response: HttpResponse) -> HttpResponse {
+pub(super) fn set(context: &PageContext, id: &str, response: HttpResponse) -> HttpResponse {
     context.with_cookie(COOKIE, &encode(id), response)
 }
 
 /// Combines `edits` with the draft's edits of other items, on which they may depend.
-pub(crate) fn with_edits(context: &Visit, edits: &[ItemEdit]) -> Vec<ItemEdit> {
+pub(crate) fn with_edits(context: &PageContext, edits: &[ItemEdit]) -> Vec<ItemEdit> {
     let draft = get(context);
     let others =
         draft.iter().flat_map(|draft| &draft.edits).filter(|edit| !touches(edits, &edit.section, &edit.id));
@@ -66,7 +66,7 @@ pub(super) fn touches(edits: &[ItemEdit], section: &str, id: &str) -> bool {
     edits.iter().any(|edit| edit.section == section && edit.id == id)
 }
 
-pub(crate) fn banner(context: &Visit) -> Markup {
+pub(crate) fn banner(context: &PageContext) -> Markup {
     let Some(draft) = get(context) else { return html! {} };
     let path = drafts::path(&draft.id);
     let text = html! {

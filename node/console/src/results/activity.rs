@@ -4,7 +4,7 @@ use super::period::format_day;
 use super::{label, rate, report_path};
 use crate::chart::{self, Point};
 use crate::formatting::{capitalize, channel, format_decimal, format_number, percent};
-use crate::page_context::Visit;
+use crate::page_context::PageContext;
 use crate::table::{Cell, Table};
 use crate::ui::{self, Tone};
 use jiff::ToSpan;
@@ -34,7 +34,7 @@ pub(super) fn trend(days: &[KpiAnswer], span: [&str; 2]) -> Markup {
     ui::card(TITLE, chart::columns(TITLE, &points, &format_number))
 }
 
-pub(super) fn offer_cell(context: &Visit, offer: &KpiAnswer, query: &str) -> Cell {
+pub(super) fn offer_cell(context: &PageContext, offer: &KpiAnswer, query: &str) -> Cell {
     Cell::link(context.formatter.offer(&offer.id), report_path("offer", &offer.id) + query)
 }
 
@@ -48,7 +48,7 @@ pub(super) fn rate_cell(row: &KpiAnswer) -> Cell {
 }
 
 /// Appends the KPI columns to a table that already has its identifying columns.
-pub(super) fn columns<'a>(table: Table<'a, KpiAnswer>, context: &'a Visit) -> Table<'a, KpiAnswer> {
+pub(super) fn columns<'a>(table: Table<'a, KpiAnswer>, context: &'a PageContext) -> Table<'a, KpiAnswer> {
     table
         .column("Impressions", |row| Cell::count(row.offered))
         .column("Sent", |row| Cell::count(row.sent))
@@ -59,7 +59,7 @@ pub(super) fn columns<'a>(table: Table<'a, KpiAnswer>, context: &'a Visit) -> Ta
         .column("Cost", |row| Cell::money(&context.formatter, row.cost))
 }
 
-pub(super) fn by_day(context: &Visit, days: &[KpiAnswer]) -> Markup {
+pub(super) fn by_day(context: &PageContext, days: &[KpiAnswer]) -> Markup {
     let table = Table::new("days", days)
         .title("By day")
         .column("Day", |day| Cell::markup(&day.id, html! { (format_day(&day.id, "%a %-d %b")) }))
@@ -67,14 +67,14 @@ pub(super) fn by_day(context: &Visit, days: &[KpiAnswer]) -> Markup {
     columns(table, context)
         .column("Opt-outs", |day| Cell::count(day.opt_outs))
         .empty(empty_state())
-        .show(context)
+        .render(context)
 }
 
-pub(super) fn by_channel(context: &Visit, mut channels: Vec<KpiAnswer>) -> Markup {
+pub(super) fn by_channel(context: &PageContext, mut channels: Vec<KpiAnswer>) -> Markup {
     channels.retain(is_active);
     let name = |row: &KpiAnswer| Cell::text(capitalize(&channel(&row.id)));
     let table = Table::new("channels", &channels).title("By channel").column("Channel", name);
-    columns(table, context).empty(empty_state()).show(context)
+    columns(table, context).empty(empty_state()).render(context)
 }
 
 /// False for the row of decisions without an offer.
@@ -87,7 +87,7 @@ pub(super) fn empty_state() -> Markup {
 }
 
 /// The outcomes of all customers, the control group included. A survey has a score and no total.
-pub(super) fn outcomes(context: &Visit, total: &KpiAnswer) -> Markup {
+pub(super) fn outcomes(context: &PageContext, total: &KpiAnswer) -> Markup {
     if total.outcomes.is_empty() {
         return html! {};
     }
@@ -105,10 +105,10 @@ pub(super) fn outcomes(context: &Visit, total: &KpiAnswer) -> Markup {
         })
         .column("Worth", |(_, outcome)| Cell::money(&context.formatter, outcome.worth))
         .column("Survey score", |(_, outcome)| number(is_survey(outcome).then_some(outcome.mean), 0))
-        .show(context)
+        .render(context)
 }
 
-pub(super) fn drifts(context: &Visit, kpis: &KpisAnswer) -> Markup {
+pub(super) fn drifts(context: &PageContext, kpis: &KpisAnswer) -> Markup {
     let list = html! {
         strong { "Rates that changed in the last week" }
         ul.plain {

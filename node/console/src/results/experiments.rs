@@ -11,7 +11,7 @@ use super::{label, load_report, report_path};
 use crate::api_client::ApiError;
 use crate::formatting::{format_count, percent, pluralize};
 use crate::layout::MenuItem;
-use crate::page_context::Visit;
+use crate::page_context::PageContext;
 use crate::playbook::change::{self, Change};
 use crate::playbook::{device, message};
 use crate::table::{Cell, Table};
@@ -33,18 +33,26 @@ const RUNNING: &str = "Running";
 pub(super) type ExperimentWithReport<'a> = (&'a Experiment, Option<ResultsAnswer>);
 
 /// The playbook's experiments with their reports, in the order in which customers are assigned to them.
-pub(super) async fn load_all(context: &Visit) -> Result<Vec<ExperimentWithReport<'_>>, ApiError> {
+pub(super) async fn load_all(context: &PageContext) -> Result<Vec<ExperimentWithReport<'_>>, ApiError> {
     let experiments = context.formatter.playbook().map_or(&[][..], |playbook| &playbook.experiments);
     let ids = Vec::from_iter(experiments.iter().map(|experiment| &*experiment.id));
     let mut reports: BTreeMap<_, _> = reports(context, "experiment", &ids, &Period::default()).await?;
     Ok(experiments.iter().map(|experiment| (experiment, reports.remove(&*experiment.id))).collect())
 }
 
-pub(super) fn is_running(context: &Visit, experiment: &Experiment, report: Option<&ResultsAnswer>) -> bool {
+pub(super) fn is_running(
+    context: &PageContext,
+    experiment: &Experiment,
+    report: Option<&ResultsAnswer>,
+) -> bool {
     status(context, experiment, report).0 == RUNNING
 }
 
-fn status(context: &Visit, experiment: &Experiment, report: Option<&ResultsAnswer>) -> (&'static str, Tone) {
+fn status(
+    context: &PageContext,
+    experiment: &Experiment,
+    report: Option<&ResultsAnswer>,
+) -> (&'static str, Tone) {
     if !experiment.enabled || report.is_some_and(|report| report.stopped.is_some()) {
         ("Stopped", Tone::Neutral)
     } else if experiment.until.is_some_and(|until| until.to_jiff() <= context.formatter.now().timestamp()) {
@@ -55,7 +63,7 @@ fn status(context: &Visit, experiment: &Experiment, report: Option<&ResultsAnswe
 }
 
 /// `GET /console/experiments`
-pub(super) async fn list(context: Visit) -> Result<HttpResponse, ApiError> {
+pub(super) async fn list(context: PageContext) -> Result<HttpResponse, ApiError> {
     context.require(Right::Report)?;
     let rows = load_all(&context).await?;
     let new_button = html! { @if context.may(Right::Draft) {
@@ -85,12 +93,12 @@ pub(super) async fn list(context: Visit) -> Result<HttpResponse, ApiError> {
         .column("Result", result)
         .actions(|(experiment, report)| actions(&context, experiment, report.as_ref()))
         .empty(ui::empty("No experiments yet", "Test two texts of an offer against each other.", ""))
-        .show(&context);
-    let body = html! { (Header::new("Experiments").about("A/B tests of texts and priorities.").actions(new_button)) (table) };
+        .render(&context);
+    let body = html! { (Header::new("Experiments").description("A/B tests of texts and priorities.").actions(new_button)) (table) };
     Ok(context.page("Experiments", MenuItem::Experiments, &body))
 }
 
-fn actions(context: &Visit, experiment: &Experiment, report: Option<&ResultsAnswer>) -> Markup {
+fn actions(context: &PageContext, experiment: &Experiment, report: Option<&ResultsAnswer>) -> Markup {
     let (path, id) = (report_path("experiment", &experiment.id), encode(&experiment.id));
     html! { @if context.may(Right::Draft) {
         a.button href={ (CONSOLE_PREFIX) "/settings/edit/experiments/" (id) } { "Edit" }
@@ -145,7 +153,7 @@ fn conclusion(report: &ResultsAnswer, is_running: bool) -> (String, Tone, Option
 }
 
 /// `GET /console/experiments/id/{id}`
-pub(super) async fn show(context: Visit, id: web::Path<String>) -> Result<HttpResponse, ApiError> {
+pub(super) async fn show(context: PageContext, id: web::Path<String>) -> Result<HttpResponse, ApiError> {
     let period = Period {
         phase: context.query().text("phase").parse().ok(),
         ..Period::from_query(&context, LIFETIME)
@@ -163,7 +171,7 @@ pub(super) async fn show(context: Visit, id: web::Path<String>) -> Result<HttpRe
             header.badge(ui::badge(status_label, tone)).actions(actions(&context, experiment, Some(&report)));
     }
     if let Some(hypothesis) = report.hypothesis.as_deref() {
-        header = header.about(hypothesis);
+        header = header.description(hypothesis);
     }
     let body = html! {
         (header)
@@ -190,7 +198,7 @@ pub(super) async fn show(context: Visit, id: web::Path<String>) -> Result<HttpRe
 }
 
 /// A tab for each phase, if there are several, and the dates of the reported one.
-fn phase_tabs(context: &Visit, report: &ResultsAnswer) -> Markup {
+fn phase_tabs(context: &PageContext, report: &ResultsAnswer) -> Markup {
     let selected = report.phases.iter().find(|phase| Some(phase.phase) == report.phase);
     let Some(selected) = selected.filter(|_| report.phases.len() > 1) else { return html! {} };
     let name = |number: u32| format!("Phase {number}");
@@ -210,7 +218,7 @@ fn phase_tabs(context: &Visit, report: &ResultsAnswer) -> Markup {
 
 /// The button that copies a variant's texts to the offers and stops the experiment. Omitted if both have already happened.
 fn adopt_button(
-    context: &Visit,
+    context: &PageContext,
     experiment: &Experiment,
     report: &ResultsAnswer,
     variant: &str,
@@ -237,7 +245,7 @@ fn days_needed(lifts: &[Lift<'_>], is_running: bool, has_winner: bool) -> (Strin
     }
 }
 
-fn result_card(context: &Visit, experiment: &Experiment, report: &ResultsAnswer) -> Markup {
+fn result_card(context: &PageContext, experiment: &Experiment, report: &ResultsAnswer) -> Markup {
     let is_running = is_running(context, experiment, Some(report));
     let ((headline, _, winner), breaches) = (conclusion(report, is_running), breaches(report));
     let (lifts, baseline) =
@@ -284,7 +292,7 @@ fn result_card(context: &Visit, experiment: &Experiment, report: &ResultsAnswer)
     ui::card_with("Result", action, body)
 }
 
-fn setup_card(context: &Visit, experiment: &Experiment, report: &ResultsAnswer) -> Markup {
+fn setup_card(context: &PageContext, experiment: &Experiment, report: &ResultsAnswer) -> Markup {
     let share = experiment.ramp_buckets as f64 / BUCKETS as f64;
     let audience_rule = experiment.segment.as_ref().map_or("", |rule| rule.text());
     let stop = STOP_RULES.iter().find(|rule| rule.0 == experiment.stop).map_or("", |rule| rule.2);
@@ -301,7 +309,7 @@ fn setup_card(context: &Visit, experiment: &Experiment, report: &ResultsAnswer) 
         experiment.until.map(|until| ("Ends", context.formatter.timestamp(node_api::time::Time(until)))),
     );
     let body = html! {
-        (ui::facts(&properties))
+        (ui::properties(&properties))
         @for arm in &experiment.arms {
             h3 { bdi { (label(&arm.id)) } span.quiet { " " (percent(experiment.share_of(&arm.id).unwrap_or(0.0))) } }
             @for text in tested_text::arm_texts(arm).iter().filter(|_| context.may(Right::SeePlaybooks)) {
@@ -323,7 +331,7 @@ fn setup_card(context: &Visit, experiment: &Experiment, report: &ResultsAnswer) 
     ui::card("Setup", body)
 }
 
-fn by_segment(context: &Visit, report: &ResultsAnswer) -> Markup {
+fn by_segment(context: &PageContext, report: &ResultsAnswer) -> Markup {
     let segment_lifts =
         |(id, groups)| success_metric_lifts(report, groups).into_iter().map(move |lift| (id, lift));
     let rows = Vec::from_iter(
@@ -339,7 +347,7 @@ fn by_segment(context: &Visit, report: &ResultsAnswer) -> Markup {
         .column("Difference", |(_, comparison)| comparison.difference_cell())
         .column("95 % interval of the difference", |(_, comparison)| comparison.interval_cell())
         .column("Verdict", |(_, comparison)| comparison.verdict.cell())
-        .show(context)
+        .render(context)
 }
 
 #[derive(serde::Deserialize)]
@@ -350,7 +358,7 @@ pub(super) struct ActionPath {
 
 /// `POST /console/experiments/id/{id}/stop` and `/archive`
 pub(super) async fn end(
-    context: Visit,
+    context: PageContext,
     path: web::Path<ActionPath>,
     payload: web::Payload,
 ) -> Result<HttpResponse, ApiError> {

@@ -7,7 +7,7 @@ use crate::api_client::ApiError;
 use crate::chart::{self, Point};
 use crate::formatting::{format_count, format_decimal, format_number};
 use crate::layout::{MenuItem, error_notice};
-use crate::page_context::Visit;
+use crate::page_context::PageContext;
 use crate::settings::first_run;
 use crate::table::{Cell, Table};
 use crate::ui::{self, Header, Tone};
@@ -27,7 +27,7 @@ const RANKED_OFFERS_MAX: usize = 5;
 const RANKING_IMPRESSIONS_MIN: u64 = 20;
 
 /// `GET /console/home`
-pub(super) async fn show(context: Visit) -> Result<HttpResponse, ApiError> {
+pub(super) async fn show(context: PageContext) -> Result<HttpResponse, ApiError> {
     context.require(Right::Report)?;
     let (query, today) = (context.query(), context.formatter.now().date());
     let requested_period = CALENDAR.iter().copied().find(|key| *key == query.text("period"));
@@ -55,7 +55,7 @@ pub(super) async fn show(context: Visit) -> Result<HttpResponse, ApiError> {
                 [&overview.current, &overview.previous].map(|period| period_label(overview, period));
             let export = ui::link_button(&format!("?period={}&csv=summary", period.key), "Export CSV", "");
             html! {
-                (Header::new("Home").about(format!("{current}, compared with {previous}")).actions(export))
+                (Header::new("Home").description(format!("{current}, compared with {previous}")).actions(export))
                 (setup)
                 (periods)
                 (dashboard(&context, overview, period.key))
@@ -65,7 +65,7 @@ pub(super) async fn show(context: Visit) -> Result<HttpResponse, ApiError> {
     Ok(context.page("Home", MenuItem::Home, &body))
 }
 
-async fn load(context: &Visit, period: &Period) -> Result<OverviewAnswer, ApiError> {
+async fn load(context: &PageContext, period: &Period) -> Result<OverviewAnswer, ApiError> {
     context.api.query("/v1/overview", &OverviewQuery { period: period.calendar.clone() }).await
 }
 
@@ -85,7 +85,7 @@ fn churn_avoided(period: &PeriodAnswer) -> Option<EstimateAnswer> {
     period.programme.as_ref()?.churn_avoided
 }
 
-fn dashboard(context: &Visit, overview: &OverviewAnswer, period_key: &str) -> Markup {
+fn dashboard(context: &PageContext, overview: &OverviewAnswer, period_key: &str) -> Markup {
     let current = &overview.current;
     let total = &current.activity;
     let responses = total.accepted + total.rejected;
@@ -141,7 +141,7 @@ fn compare_with_previous(
     }
 }
 
-fn headline(context: &Visit, overview: &OverviewAnswer) -> Markup {
+fn headline(context: &PageContext, overview: &OverviewAnswer) -> Markup {
     let (Some(programme), Some(net)) = (&overview.current.programme, net_value(&overview.current)) else {
         let reason = match (&overview.holdout, &overview.current.programme) {
             (None, _) => {
@@ -181,7 +181,7 @@ fn headline(context: &Visit, overview: &OverviewAnswer) -> Markup {
     }
 }
 
-fn tiles(context: &Visit, overview: &OverviewAnswer) -> Markup {
+fn tiles(context: &PageContext, overview: &OverviewAnswer) -> Markup {
     let (current, previous) = (&overview.current.activity, &overview.previous.activity);
     let comparison = |change: Option<(String, Tone)>, previous_text: String| match change {
         Some((text, tone)) => html! { (ui::change(&text, tone)) " from " (previous_text) },
@@ -244,7 +244,7 @@ fn tiles(context: &Visit, overview: &OverviewAnswer) -> Markup {
 }
 
 /// Offers for sale or retention by acceptance rate. No offer is in both lists.
-fn best_and_worst(context: &Visit, offers: &[KpiAnswer], period_key: &str) -> Markup {
+fn best_and_worst(context: &PageContext, offers: &[KpiAnswer], period_key: &str) -> Markup {
     let is_for_sale = |id: &str| {
         let offer = context.formatter.playbook().and_then(|playbook| playbook.offer(id));
         offer.is_some_and(|offer| matches!(offer.kind, OfferKind::Offer | OfferKind::Retention))
@@ -266,7 +266,7 @@ fn best_and_worst(context: &Visit, offers: &[KpiAnswer], period_key: &str) -> Ma
             .column("Impressions", |offer| Cell::count(offer.offered))
             .column("Acceptance rate", |offer| activity::rate_cell(offer))
             .empty(ui::empty("Too few offers to rank", &text, ""))
-            .show(context)
+            .render(context)
     };
     html! {
         div.halves {
@@ -277,7 +277,7 @@ fn best_and_worst(context: &Visit, offers: &[KpiAnswer], period_key: &str) -> Ma
 }
 
 /// The headline figures as one table, which "Export CSV" downloads.
-fn summary(context: &Visit, overview: &OverviewAnswer) -> Markup {
+fn summary(context: &PageContext, overview: &OverviewAnswer) -> Markup {
     let currency = overview.currency.as_deref().unwrap_or_default();
     let row = |period: &PeriodAnswer| {
         let (total, share) = (&period.activity, period.activity.acceptance_rate);
@@ -322,10 +322,10 @@ fn summary(context: &Visit, overview: &OverviewAnswer) -> Markup {
                 false => Cell::none(),
             }
         })
-        .show(context)
+        .render(context)
 }
 
-fn months(context: &Visit, months: &[ProgrammeAnswer]) -> Markup {
+fn months(context: &PageContext, months: &[ProgrammeAnswer]) -> Markup {
     let newest_first = Vec::from_iter(months.iter().rev().cloned());
     let table = Table::new("months", &newest_first)
         .title("By month")
@@ -338,5 +338,5 @@ fn months(context: &Visit, months: &[ProgrammeAnswer]) -> Markup {
     };
     lift::net_columns(table, context, |month| month.net_value.as_ref())
         .column("Churn avoided", churn)
-        .show(context)
+        .render(context)
 }

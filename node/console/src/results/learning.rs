@@ -9,7 +9,7 @@ use crate::formatting::{
     capitalize, channel, format_count, format_decimal, format_number, percent, pluralize,
 };
 use crate::layout::MenuItem;
-use crate::page_context::Visit;
+use crate::page_context::PageContext;
 use crate::table::{Cell, Table};
 use crate::ui::{self, Tone};
 use actix_web::HttpResponse;
@@ -34,7 +34,7 @@ const MODELS: [(&str, &str, &str); 6] = [
 ];
 
 /// `GET /console/reports/learning`
-pub(super) async fn show(context: Visit) -> Result<HttpResponse, ApiError> {
+pub(super) async fn show(context: PageContext) -> Result<HttpResponse, ApiError> {
     let learning: LearningAnswer = context.api.get("/v1/learning").await?;
     let mut models: ModelsAnswer = context.api.get("/v1/learning/models").await?;
     models.models.sort_by_key(|card| !card.decides);
@@ -52,7 +52,7 @@ pub(super) async fn show(context: Visit) -> Result<HttpResponse, ApiError> {
         .column("Expected at first", |row| Cell::percent(row.prior))
         .column("Learned", |row| Cell::percent(row.learned))
         .empty(ui::empty("Nothing learned yet", "Rates are learned from impressions and responses.", ""))
-        .show(&context);
+        .render(&context);
     let body = html! {
         (reports_header(&context, "Learning"))
         div.halves { (overview(&context, &learning)) (weekly_rate_chart(&days)) }
@@ -83,7 +83,7 @@ fn weekly_rate_chart(kpis: &KpisAnswer) -> Markup {
 }
 
 /// Shows which model scores offers, and the value that it achieves.
-fn overview(context: &Visit, learning: &LearningAnswer) -> Markup {
+fn overview(context: &PageContext, learning: &LearningAnswer) -> Markup {
     let model = &learning.model;
     let mut properties = vec![
         ("Offers are scored by", html! { strong { (model_title(&model.decides)) } }),
@@ -106,7 +106,7 @@ fn overview(context: &Visit, learning: &LearningAnswer) -> Markup {
         "How offers are ranked",
         html! {
             @if !learning.enabled { (ui::notice(Tone::Info, "Learning is off in the playbook.")) }
-            (ui::facts(&properties))
+            (ui::properties(&properties))
             p.quiet.small {
                 "Learned models are tested on responses that they have not seen. One that does worse than a simpler model is taken out of use. "
                 "They never read private attributes, nor those of customers without consent to profiling."
@@ -120,7 +120,7 @@ fn model_title(id: &str) -> &str {
 }
 
 /// The card of a model, collapsed if the model is not in use.
-fn model_card(context: &Visit, card: &ModelCard) -> Markup {
+fn model_card(context: &PageContext, card: &ModelCard) -> Markup {
     let built_in = MODELS.iter().find(|model| !card.imported && *model.0 == *card.id);
     let title =
         built_in.map_or_else(|| capitalize(&context.formatter.tag(&card.id)), |model| model.1.to_owned());
@@ -199,7 +199,7 @@ fn ranking(card: &ModelCard, check: &ModelGate) -> Markup {
     }
 }
 
-fn importance(context: &Visit, card: &ModelCard) -> Markup {
+fn importance(context: &PageContext, card: &ModelCard) -> Markup {
     let (first, rest) = card.importance.split_at(BARS_MAX.min(card.importance.len()));
     let first =
         first.iter().map(|attribute| (capitalize(&context.formatter.tag(&attribute.tag)), attribute.share));
@@ -232,7 +232,7 @@ fn calibration(card: &ModelCard) -> Markup {
     }
 }
 
-fn attributes(context: &Visit, card: &ModelCard) -> Markup {
+fn attributes(context: &PageContext, card: &ModelCard) -> Markup {
     let names = |tags: &[playbook::Name]| {
         let names =
             Vec::from_iter(tags.iter().take(LISTED_ATTRIBUTES_MAX).map(|tag| context.formatter.tag(tag)))
@@ -260,6 +260,6 @@ fn attributes(context: &Visit, card: &ModelCard) -> Markup {
     let used = (!card.reads.is_empty()).then(|| ("Used", names(&card.reads)));
     let properties = Vec::from_iter(used.into_iter().chain(card.left_out.iter().map(unused)));
     html! {
-        @if !properties.is_empty() { details { summary { "It uses " (pluralize(card.reads.len() as u64, "attribute")) } (ui::facts(&properties)) } }
+        @if !properties.is_empty() { details { summary { "It uses " (pluralize(card.reads.len() as u64, "attribute")) } (ui::properties(&properties)) } }
     }
 }

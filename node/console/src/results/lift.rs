@@ -6,7 +6,7 @@ use super::{label, load_report, money, rate, report_path, signed};
 use crate::chart;
 use crate::formatting::format_decimal;
 use crate::layout::error_notice;
-use crate::page_context::Visit;
+use crate::page_context::PageContext;
 use crate::table::{Cell, Table};
 use crate::ui::{self, Tone};
 use engine::customer::results::OPTIMISED;
@@ -167,7 +167,7 @@ impl<'a> Lift<'a> {
 }
 
 /// A card with the lifetime uplift of a campaign run, offer or journey, for its detail page.
-pub async fn lift_card(context: &Visit, kind: &str, id: &str) -> Markup {
+pub async fn lift_card(context: &PageContext, kind: &str, id: &str) -> Markup {
     const TITLE: &str = "Against the control group";
     if !context.may(Right::Report) {
         return html! {};
@@ -186,7 +186,7 @@ pub async fn lift_card(context: &Visit, kind: &str, id: &str) -> Markup {
 }
 
 /// A run's net value and its verdict, in one line.
-pub async fn net_value(context: &Visit, run: &str) -> Markup {
+pub async fn net_value(context: &PageContext, run: &str) -> Markup {
     let report = match load_report(context, "campaign", run, &Period::default()).await {
         Err(error) if error.status != 404 => return error_notice("The net value", &error),
         report => report.ok().filter(|report| !report.covers_all_marketing),
@@ -211,7 +211,7 @@ pub(super) fn funnel(report: &ResultsAnswer) -> Markup {
 }
 
 /// The net incremental value of the treated group in `groups`, or the reason that there is none.
-pub(super) fn effect(context: &Visit, report: &ResultsAnswer, groups: &[GroupAnswer]) -> Markup {
+pub(super) fn effect(context: &PageContext, report: &ResultsAnswer, groups: &[GroupAnswer]) -> Markup {
     let treated = groups.iter().find(|group| group.id == OPTIMISED);
     let has_control = groups.iter().any(|group| Some(&group.id) == report.against.as_ref());
     html! {
@@ -225,7 +225,7 @@ pub(super) fn effect(context: &Visit, report: &ResultsAnswer, groups: &[GroupAns
     }
 }
 
-pub(super) fn no_net_value_reason(context: &Visit) -> &'static str {
+pub(super) fn no_net_value_reason(context: &PageContext) -> &'static str {
     let mut outcomes =
         context.formatter.playbook().into_iter().flat_map(|playbook| &playbook.results.outcomes);
     if outcomes.any(|outcome| outcome.worth.is_some()) {
@@ -235,7 +235,7 @@ pub(super) fn no_net_value_reason(context: &Visit) -> &'static str {
     }
 }
 
-pub(super) fn net_total(context: &Visit, net: &NetValueAnswer) -> Markup {
+pub(super) fn net_total(context: &PageContext, net: &NetValueAnswer) -> Markup {
     let Some(verdict) = Verdict::from_net_value(net) else {
         return html! {
             h3 { "Net incremental value" }
@@ -265,7 +265,7 @@ pub(super) fn net_total(context: &Visit, net: &NetValueAnswer) -> Markup {
 }
 
 /// A collapsed section with a net value's interval and its components, signed so that they add up to it.
-pub(super) fn net_details(context: &Visit, net: &NetValueAnswer) -> Markup {
+pub(super) fn net_details(context: &PageContext, net: &NetValueAnswer) -> Markup {
     let components = [
         (if net.gains < 0.0 { "Lower gains" } else { "Additional gains" }, net.gains),
         (
@@ -293,7 +293,7 @@ pub(super) fn net_details(context: &Visit, net: &NetValueAnswer) -> Markup {
 /// The columns of a net value, for a table of months, campaigns or segments.
 pub(super) fn net_columns<'a, T>(
     table: Table<'a, T>,
-    context: &Visit,
+    context: &PageContext,
     net: fn(&T) -> Option<&NetValueAnswer>,
 ) -> Table<'a, T> {
     let currency = context.formatter.playbook().map_or("", |playbook| &playbook.tenant.currency);
@@ -320,7 +320,7 @@ pub(super) fn round_to_cents(amount: f64) -> f64 {
 }
 
 /// The confirmed differences, and below them a collapsed table of all comparisons. `baseline` is the first variant of an experiment.
-pub(super) fn table(context: &Visit, lifts: &[Lift<'_>], baseline: Option<&str>) -> Markup {
+pub(super) fn table(context: &PageContext, lifts: &[Lift<'_>], baseline: Option<&str>) -> Markup {
     if lifts.is_empty() {
         return html! {};
     }
@@ -343,7 +343,7 @@ pub(super) fn table(context: &Visit, lifts: &[Lift<'_>], baseline: Option<&str>)
         .column("Difference", Lift::difference_cell)
         .column("95 % interval of the difference", Lift::interval_cell)
         .column("Verdict", |comparison| comparison.verdict.cell())
-        .show(context);
+        .render(context);
     let confirmed = lifts
         .iter()
         .filter(|comparison| matches!(comparison.verdict.kind, ResultWord::Better | ResultWord::Worse));
@@ -358,7 +358,7 @@ pub(super) fn table(context: &Visit, lifts: &[Lift<'_>], baseline: Option<&str>)
 }
 
 /// Wraps a table in a collapsed section, which stays open while the table is sorted or paged.
-pub(super) fn collapsible(context: &Visit, id: &str, label: &str, table: &Markup) -> Markup {
+pub(super) fn collapsible(context: &PageContext, id: &str, label: &str, table: &Markup) -> Markup {
     let is_in_use = context.query().pairs().iter().any(|(name, _)| name.split('.').next() == Some(id));
     html! { details.folded open[is_in_use] { summary { (label) } (table) } }
 }

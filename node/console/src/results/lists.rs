@@ -7,7 +7,7 @@ use super::report::{is_audience, programme_days, programme_report, segment_name}
 use super::{activity, label, load_kpis, report_path, reports_header};
 use crate::api_client::ApiError;
 use crate::layout::{MenuItem, error_notice};
-use crate::page_context::Visit;
+use crate::page_context::PageContext;
 use crate::table::{Cell, Table};
 use crate::ui;
 use actix_web::{HttpResponse, web};
@@ -22,7 +22,12 @@ use std::cmp::Reverse;
 
 type Body = Result<Markup, ApiError>;
 
-fn page(context: &Visit, tab: &str, choices: &[&'static str], body: Body) -> Result<HttpResponse, ApiError> {
+fn page(
+    context: &PageContext,
+    tab: &str,
+    choices: &[&'static str],
+    body: Body,
+) -> Result<HttpResponse, ApiError> {
     let body = match body {
         Err(error) if error.is_forbidden() => return Err(error),
         body => body.unwrap_or_else(|error| error_notice("The report", &error)),
@@ -33,7 +38,7 @@ fn page(context: &Visit, tab: &str, choices: &[&'static str], body: Body) -> Res
 }
 
 /// `GET /console/reports/offers`
-pub(super) async fn offers(context: Visit) -> Result<HttpResponse, ApiError> {
+pub(super) async fn offers(context: PageContext) -> Result<HttpResponse, ApiError> {
     let body = async {
         let mut offers = load_kpis(&context, &Period::from_query(&context, RECENT), "offer").await?.items;
         offers.retain(activity::is_active);
@@ -46,7 +51,7 @@ pub(super) async fn offers(context: Visit) -> Result<HttpResponse, ApiError> {
                 _ => activity::offer_cell(&context, row, &query),
             };
         let table = Table::new("offers", &offers).search("Search offers").column("Offer", name);
-        let table = activity::columns(table, &context).empty(activity::empty_state()).show(&context);
+        let table = activity::columns(table, &context).empty(activity::empty_state()).render(&context);
         let use_cases = context.formatter.playbook().into_iter().flat_map(|playbook| &playbook.use_cases);
         let use_cases = Vec::from_iter(use_cases.map(|use_case| (&*use_case.id, label(&use_case.id))));
         Ok(
@@ -57,7 +62,7 @@ pub(super) async fn offers(context: Visit) -> Result<HttpResponse, ApiError> {
 }
 
 /// `GET /console/reports/campaigns`: the runs, newest first, and the entries of the calendar.
-pub(super) async fn campaigns(context: Visit) -> Result<HttpResponse, ApiError> {
+pub(super) async fn campaigns(context: PageContext) -> Result<HttpResponse, ApiError> {
     let body = async {
         let runs: CampaignsAnswer = context.api.get("/v1/campaigns").await?;
         let calendar = context.formatter.playbook().into_iter().flat_map(|playbook| &playbook.calendar);
@@ -70,7 +75,7 @@ pub(super) async fn campaigns(context: Visit) -> Result<HttpResponse, ApiError> 
 }
 
 /// `GET /console/reports/journeys`
-pub(super) async fn journeys(context: Visit) -> Result<HttpResponse, ApiError> {
+pub(super) async fn journeys(context: PageContext) -> Result<HttpResponse, ApiError> {
     context.require(Right::Report)?;
     let journeys = context.formatter.playbook().into_iter().flat_map(|playbook| playbook.journeys.iter());
     let items = Vec::from_iter(journeys.map(|journey| (&*journey.id, label(&journey.id))));
@@ -82,7 +87,7 @@ fn treated_net(groups: &[GroupAnswer]) -> Option<NetValueAnswer> {
 }
 
 /// A table of items, given by id and title, that each have a report against a control group.
-async fn comparison_table(context: &Visit, kind: &str, items: &[(&str, String)]) -> Body {
+async fn comparison_table(context: &PageContext, kind: &str, items: &[(&str, String)]) -> Body {
     let ids = Vec::from_iter(items.iter().map(|(id, _)| *id));
     let reports = reports(context, kind, &ids, &Period::from_query(context, RECENT)).await?;
     let (query, noun) = (Period::query(context), label(kind));
@@ -111,7 +116,7 @@ async fn comparison_table(context: &Visit, kind: &str, items: &[(&str, String)])
         .column("Accepted", |row| count(&row.2, |figures| figures.accepted))
         .column("Cost", |row| Cell::money(&context.formatter, row.2.as_ref().map(|figures| figures.cost)));
     Ok(html! {
-        (net_columns(table, context, |row| row.3.as_ref()).empty(activity::empty_state()).show(context))
+        (net_columns(table, context, |row| row.3.as_ref()).empty(activity::empty_state()).render(context))
         p.quiet.small {
             "Customers first reached in this period, and what came of them since. A comparison with the universal "
             "control group includes all other marketing, so the net values of rows must not be added up."
@@ -121,7 +126,10 @@ async fn comparison_table(context: &Visit, kind: &str, items: &[(&str, String)])
 }
 
 /// `GET /console/reports/segments` and `/audiences`. An audience is counted by the segment of the same id.
-pub(super) async fn segments(context: Visit, kind: web::Path<String>) -> Result<HttpResponse, ApiError> {
+pub(super) async fn segments(
+    context: PageContext,
+    kind: web::Path<String>,
+) -> Result<HttpResponse, ApiError> {
     let (tab, is_audiences_tab) = (label(&kind), *kind == "audiences");
     let body = async {
         let period = Period::from_query(&context, CALENDAR);
@@ -148,7 +156,7 @@ pub(super) async fn segments(context: Visit, kind: web::Path<String>) -> Result<
             .column("Acceptance rate", |row| activity::rate_cell(&row.1))
             .empty(ui::empty(&format!("No {kind} in reports"), hint, ""));
         Ok(html! {
-            (net_columns(table, &context, |row| row.2.as_ref()).show(&context))
+            (net_columns(table, &context, |row| row.2.as_ref()).render(&context))
             @if let Some(report) = report.as_ref().filter(|_| !rows.is_empty()) {
                 p.quiet.small { "Net values cover " (programme_days(report)) ". Rows may overlap. " (hint) }
             }

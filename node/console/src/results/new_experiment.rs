@@ -8,7 +8,7 @@ use crate::api_client::ApiError;
 use crate::form::{self, Field, Form};
 use crate::formatting::{capitalize, channel};
 use crate::layout::MenuItem;
-use crate::page_context::Visit;
+use crate::page_context::PageContext;
 use crate::playbook::change::{self, Change};
 use crate::playbook::composer::languages::{Location, TranslatedMessage};
 use crate::playbook::composer::placeholders;
@@ -56,7 +56,7 @@ struct TextTest {
 impl TextTest {
     /// The variants are initialised with the texts of `source_arms`.
     async fn open(
-        context: &Visit,
+        context: &PageContext,
         form: &mut Form,
         source_arms: &[Json],
     ) -> Result<Option<TextTest>, ApiError> {
@@ -100,7 +100,7 @@ impl TextTest {
         arm
     }
 
-    async fn preview(&self, context: &Visit, form: &Form) -> Markup {
+    async fn preview(&self, context: &PageContext, form: &Form) -> Markup {
         let selected = self.variants.iter().find(|(number, _)| number.to_string() == form.text("previewed"));
         let mut arm = self.arm(form, &selected.unwrap_or(&self.variants[0]).1);
         (arm["id"], arm["share"]) = (json!("variant"), json!(0.5));
@@ -123,7 +123,7 @@ impl TextTest {
 }
 
 /// `GET /console/experiments/new`: the choice of a text, the form for `offer` and `channel`, or a copy of `from`.
-pub(super) async fn show(context: Visit) -> Result<HttpResponse, ApiError> {
+pub(super) async fn show(context: PageContext) -> Result<HttpResponse, ApiError> {
     context.require(Right::Draft)?;
     let (playbook, query) = (active_playbook(&context)?, context.query());
     let mut form = Form::from_pairs(&[("kpi", "accepted"), ("share", "100"), ("stop", "harmful")]);
@@ -156,14 +156,14 @@ fn prefill_from(source: &Experiment, form: &mut Form) {
 }
 
 /// `POST /console/experiments/new`
-pub(super) async fn submit(context: Visit, payload: web::Payload) -> Result<HttpResponse, ApiError> {
+pub(super) async fn submit(context: PageContext, payload: web::Payload) -> Result<HttpResponse, ApiError> {
     context.require(Right::Draft)?;
     let (playbook, mut form) = (active_playbook(&context)?, context.read_form(payload).await?);
     let Some(text_test) = TextTest::open(&context, &mut form, &[]).await? else {
         return Ok(choice_page(&context, playbook, &form));
     };
     if form.has("fragment") {
-        return Ok(context.answer(&text_test.preview(&context, &form).await));
+        return Ok(context.response_label(&text_test.preview(&context, &form).await));
     }
     if !change::is_submitted(&form) {
         return page(&context, &form, &text_test).await;
@@ -241,7 +241,7 @@ fn header() -> Header {
     Header::new("New experiment").back("Experiments", &format!("{CONSOLE_PREFIX}/experiments"))
 }
 
-fn choice_page(context: &Visit, playbook: &Playbook, form: &Form) -> HttpResponse {
+fn choice_page(context: &PageContext, playbook: &Playbook, form: &Form) -> HttpResponse {
     if form.has("offer") && playbook.offer(form.text("offer")).is_none() {
         form.fail("offer", "There is no offer with this ID. Copy it from the offer's page.");
     } else if form.has("offer") && form.has("channel") {
@@ -267,7 +267,7 @@ fn choice_page(context: &Visit, playbook: &Playbook, form: &Form) -> HttpRespons
     context.form_page("New experiment", MenuItem::Experiments, &body, form)
 }
 
-async fn page(context: &Visit, form: &Form, text_test: &TextTest) -> Result<HttpResponse, ApiError> {
+async fn page(context: &PageContext, form: &Form, text_test: &TextTest) -> Result<HttpResponse, ApiError> {
     let outcomes = active_playbook(context)?.results.outcomes.iter().map(|outcome| &*outcome.id);
     let metrics = ["accepted", "clicked"].into_iter().chain(outcomes).map(|id| (id, label(id)));
     let mut running = load_all(context).await?;
@@ -324,7 +324,7 @@ async fn page(context: &Visit, form: &Form, text_test: &TextTest) -> Result<Http
     let review = html! { button.primary name="do" value="review" { "Review" } };
     let body = html! {
         form method="post" action={ (CONSOLE_PREFIX) "/experiments/new" } {
-            (header().about(description).actions(&review))
+            (header().description(description).actions(&review))
             (context.form_fields()) (change::base_field(context, Some(form))) (form.errors())
             @for name in ["offer", "channel"] { input type="hidden" name=(name) value=(form.text(name)); }
             @if !running.is_empty() { (ui::notice(if enrols_all_customers { Tone::Warn } else { Tone::Info }, running_notice)) }

@@ -1,6 +1,6 @@
 //! The days that a page reports on, chosen by `period`, or by `from` and `to`.
 
-use crate::page_context::Visit;
+use crate::page_context::PageContext;
 use jiff::ToSpan;
 use jiff::civil::{Date, date};
 use maud::{Markup, html};
@@ -28,7 +28,7 @@ pub(super) struct Period {
 
 impl Period {
     /// The period in the query string, or else the first of `choices`.
-    pub fn from_query(context: &Visit, choices: &[&'static str]) -> Period {
+    pub fn from_query(context: &PageContext, choices: &[&'static str]) -> Period {
         let query = context.query();
         let [from, to] = ["from", "to"].map(|name| query.has(name).then(|| query.text(name).to_owned()));
         if from.is_some() || to.is_some() {
@@ -72,7 +72,7 @@ impl Period {
     }
 
     /// The selected period as a query string, for links to other reports.
-    pub fn query(context: &Visit) -> String {
+    pub fn query(context: &PageContext) -> String {
         let query = context.query();
         let selected_params = ["period", "from", "to"].into_iter().filter(|name| query.has(name));
         let pairs =
@@ -81,7 +81,7 @@ impl Period {
     }
 
     /// A link for each choice, followed by `trailing`.
-    pub fn links(&self, context: &Visit, choices: &[&str], trailing: &Markup) -> Markup {
+    pub fn links(&self, context: &PageContext, choices: &[&str], trailing: &Markup) -> Markup {
         let query = context.query();
         html! {
             nav.periods aria-label="Period" {
@@ -96,7 +96,7 @@ impl Period {
     }
 
     /// The links, and a form for custom dates.
-    pub fn picker(&self, context: &Visit, choices: &[&str]) -> Markup {
+    pub fn picker(&self, context: &PageContext, choices: &[&str]) -> Markup {
         let query = context.query();
         let custom = html! {
             details open[self.key.is_empty()] {

@@ -3,7 +3,7 @@
 use super::period::Period;
 use super::{load_kpis, load_report};
 use crate::api_client::ApiError;
-use crate::page_context::Visit;
+use crate::page_context::PageContext;
 use engine::customer::results::{OPTIMISED, UNCOMPARED};
 use futures_util::{StreamExt, stream};
 use node_api::campaign::CampaignAnswer;
@@ -45,7 +45,7 @@ impl Figures {
 }
 
 /// The figures of each run that has evaluated a customer. A legacy run's figures exist only in its report.
-pub async fn run_figures(context: &Visit, runs: &[CampaignAnswer]) -> BTreeMap<String, Figures> {
+pub async fn run_figures(context: &PageContext, runs: &[CampaignAnswer]) -> BTreeMap<String, Figures> {
     let legacy = Vec::from_iter(runs.iter().filter(|run| run.legacy).map(|run| &*run.run));
     let reports = reports(context, "campaign", &legacy, &Period::default()).await.unwrap_or_default();
     let from_counts = |CampaignAnswer { counts, messages, .. }: &CampaignAnswer| Figures {
@@ -62,7 +62,7 @@ pub async fn run_figures(context: &Visit, runs: &[CampaignAnswer]) -> BTreeMap<S
 
 /// The figures by id. An id is missing if it has no data, or if the user may not read reports. Journeys are loaded one by one, so only the
 /// first hundred `ids` are; the other lists ignore `ids`.
-pub async fn figures(context: &Visit, list_kind: ListKind, ids: &[&str]) -> BTreeMap<String, Figures> {
+pub async fn figures(context: &PageContext, list_kind: ListKind, ids: &[&str]) -> BTreeMap<String, Figures> {
     let period = Period::from_key("last-30-days", context.formatter.now().date());
     let kind = match list_kind {
         ListKind::Offers => "offer",
@@ -92,7 +92,7 @@ pub async fn figures(context: &Visit, list_kind: ListKind, ids: &[&str]) -> BTre
 
 /// Loads the reports of the first `REPORTS_MAX` ids, omitting empty ones.
 pub(super) async fn reports(
-    context: &Visit,
+    context: &PageContext,
     kind: &str,
     ids: &[&str],
     period: &Period,

@@ -7,7 +7,7 @@ use crate::api_client::ApiError;
 use crate::audience;
 use crate::formatting::{format_number, humanize};
 use crate::layout::{MenuItem, error_notice};
-use crate::page_context::Visit;
+use crate::page_context::PageContext;
 use crate::table::{Cell, Table};
 use crate::ui::{self, Header, Tone};
 use actix_web::{HttpResponse, web};
@@ -21,7 +21,7 @@ use node_web::access::rights::Right;
 use node_web::page_session::CONSOLE_PREFIX;
 
 /// `GET /console/reports`
-pub(super) async fn programme(context: Visit) -> Result<HttpResponse, ApiError> {
+pub(super) async fn programme(context: PageContext) -> Result<HttpResponse, ApiError> {
     context.require(Right::Report)?;
     let (query, period) = (context.query(), Period::from_query(&context, CALENDAR));
     let segment = Some(query.text("segment")).filter(|id| !id.is_empty());
@@ -55,7 +55,7 @@ pub(super) async fn programme(context: Visit) -> Result<HttpResponse, ApiError> 
                     @let rows = Vec::from_iter(breakdown.items.into_iter().filter(|row| row.id == segment));
                     @let name = segment_name(&context, segment);
                     @let table = Table::new("activity", &rows).column("Activity", |_| Cell::text(&name));
-                    (activity::columns(table, &context).empty(activity::empty_state()).show(&context))
+                    (activity::columns(table, &context).empty(activity::empty_state()).render(&context))
                     @for row in &rows { (activity::outcomes(&context, row)) }
                 } @else {
                     (activity::drifts(&context, &days))
@@ -72,7 +72,7 @@ pub(super) async fn programme(context: Visit) -> Result<HttpResponse, ApiError> 
 
 /// The report of the universal holdout, if there is one.
 pub(super) async fn programme_report(
-    context: &Visit,
+    context: &PageContext,
     period: &Period,
 ) -> Result<Option<ResultsAnswer>, ApiError> {
     let mut holdouts = context.formatter.playbook().into_iter().flat_map(|playbook| &playbook.holdouts);
@@ -86,7 +86,7 @@ pub(super) fn programme_days(report: &ResultsAnswer) -> String {
     days.map_or_else(|| "all time".to_owned(), |(from, to)| format_day_range(from, to))
 }
 
-fn programme_effect(context: &Visit, report: &ResultsAnswer, segment: Option<&str>) -> Markup {
+fn programme_effect(context: &PageContext, report: &ResultsAnswer, segment: Option<&str>) -> Markup {
     let groups =
         segment.map_or(&report.groups[..], |id| report.segments.get(id).map_or(&[][..], |groups| groups));
     let subject = segment.map_or_else(|| "All customers".to_owned(), |id| segment_name(context, id));
@@ -98,11 +98,11 @@ fn programme_effect(context: &Visit, report: &ResultsAnswer, segment: Option<&st
     }
 }
 
-pub(super) fn segment_name(context: &Visit, id: &str) -> String {
+pub(super) fn segment_name(context: &PageContext, id: &str) -> String {
     if is_audience(context, id) { audience::title(context, id) } else { label(id) }
 }
 
-pub(super) fn is_audience(context: &Visit, id: &str) -> bool {
+pub(super) fn is_audience(context: &PageContext, id: &str) -> bool {
     context.formatter.playbook().is_some_and(|playbook| playbook.audiences.contains_key(id))
 }
 
@@ -113,7 +113,10 @@ pub(super) struct ReportPath {
 }
 
 /// `GET /console/reports/{kind}s/id/{id}`
-pub(super) async fn show(context: Visit, path: web::Path<ReportPath>) -> Result<HttpResponse, ApiError> {
+pub(super) async fn show(
+    context: PageContext,
+    path: web::Path<ReportPath>,
+) -> Result<HttpResponse, ApiError> {
     let (kind, id, period) = (path.kind.replace('-', "_"), &path.id, Period::from_query(&context, LIFETIME));
     let (title, tab) = match kind.as_str() {
         "offer" => (context.formatter.offer(id), "offers"),
@@ -135,7 +138,7 @@ pub(super) async fn show(context: Visit, path: web::Path<ReportPath>) -> Result<
         humanize(&kind)
     );
     let body = html! {
-        (Header::new(&title).back("Reports", &format!("{CONSOLE_PREFIX}/reports/{tab}")).about(description))
+        (Header::new(&title).back("Reports", &format!("{CONSOLE_PREFIX}/reports/{tab}")).description(description))
         (period.picker(&context, LIFETIME))
         @match &report {
             Some(Err(error)) => { (error_notice("The report", error)) }
@@ -161,7 +164,7 @@ pub(super) fn caveats(report: &ResultsAnswer) -> Markup {
 }
 
 /// The groups of a report, or the variants of an experiment.
-pub(super) fn groups(context: &Visit, report: &ResultsAnswer, noun: &str) -> Markup {
+pub(super) fn groups(context: &PageContext, report: &ResultsAnswer, noun: &str) -> Markup {
     let name = |group: &GroupAnswer| match group.id.as_str() {
         id if report.measure.is_some() => Cell::text(label(id)),
         OPTIMISED => Cell::text("With marketing").note("Compared with the control group"),
@@ -180,10 +183,10 @@ pub(super) fn groups(context: &Visit, report: &ResultsAnswer, noun: &str) -> Mar
         .column("Accepted", |group| Cell::count(group.accepted))
         .column(&value, |group| Cell::number(group.value, format_number(group.value)))
         .column("Cost", |group| Cell::money(&context.formatter, group.cost))
-        .show(context)
+        .render(context)
 }
 
-fn by_segment(context: &Visit, report: &ResultsAnswer) -> Markup {
+fn by_segment(context: &PageContext, report: &ResultsAnswer) -> Markup {
     let segments = report.segments.iter();
     let rows = Vec::from_iter(
         segments.filter_map(|(id, groups)| Some((id, groups.iter().find(|group| group.id == OPTIMISED)?))),
@@ -196,6 +199,6 @@ fn by_segment(context: &Visit, report: &ResultsAnswer) -> Markup {
         .column("Segment", |(id, _)| Cell::text(segment_name(context, id)))
         .column("Customers", |(_, group)| Cell::count(group.customers))
         .column("Accepted", |(_, group)| Cell::count(group.accepted));
-    let table = lift::net_columns(table, context, |(_, group)| group.net_value.as_ref()).show(context);
+    let table = lift::net_columns(table, context, |(_, group)| group.net_value.as_ref()).render(context);
     lift::collapsible(context, "segments", "Segments and audiences, with intervals", &table)
 }

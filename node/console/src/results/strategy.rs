@@ -7,7 +7,7 @@ use crate::form::Form;
 use crate::formatting::{format_count, pluralize};
 use crate::layout::{MenuItem, redirect_to};
 use crate::numbers;
-use crate::page_context::Visit;
+use crate::page_context::PageContext;
 use crate::playbook::change::{self, Change};
 use crate::playbook::working_draft;
 use crate::ui::{self, Header};
@@ -40,7 +40,7 @@ pub(super) enum StrategyChange<'a> {
 }
 
 impl StrategyChange<'_> {
-    pub fn describe(&self, context: &Visit) -> String {
+    pub fn describe(&self, context: &PageContext) -> String {
         let lever = |name: String, before_after: &[f64; 2]| {
             let [old, new] = before_after.map(|percent| signed(percent, usize::from(percent.fract() != 0.0)));
             format!("Lever of {name} from {old}\u{a0}% to {new}\u{a0}%")
@@ -57,7 +57,7 @@ impl StrategyChange<'_> {
     }
 }
 
-pub(super) fn active_playbook(context: &Visit) -> Result<&Playbook, ApiError> {
+pub(super) fn active_playbook(context: &PageContext) -> Result<&Playbook, ApiError> {
     context.require(Right::SeePlaybooks)?;
     let detail = "no playbook is active yet, so there is no strategy to show";
     context.formatter.playbook().ok_or_else(|| Problem::not_found("no_playbook", detail).into())
@@ -104,7 +104,7 @@ pub(super) fn changes<'a>(playbook: &Playbook, form: &'a Form) -> Vec<(&'a str, 
 }
 
 async fn edits(
-    context: &Visit,
+    context: &PageContext,
     form: &Form,
     changes: &[(&str, StrategyChange<'_>)],
 ) -> Result<Vec<ItemEdit>, ApiError> {
@@ -158,12 +158,12 @@ fn add_weight(weights: &Json, group: &str, delta: f64) -> Json {
 }
 
 /// `GET /console/settings/strategy`. The query holds the changes of a what-if.
-pub(super) async fn show(context: Visit) -> Result<HttpResponse, ApiError> {
+pub(super) async fn show(context: PageContext) -> Result<HttpResponse, ApiError> {
     page(&context, context.query())
 }
 
 /// `POST /console/settings/strategy`
-pub(super) async fn submit(context: Visit, payload: web::Payload) -> Result<HttpResponse, ApiError> {
+pub(super) async fn submit(context: PageContext, payload: web::Payload) -> Result<HttpResponse, ApiError> {
     context.require(Right::Draft)?;
     let (playbook, mut form) = (active_playbook(&context)?, context.read_form(payload).await?);
     add_lever(playbook, &mut form);
@@ -217,7 +217,7 @@ fn add_lever(playbook: &Playbook, form: &mut Form) {
     }
 }
 
-fn page(context: &Visit, mut form: Form) -> Result<HttpResponse, ApiError> {
+fn page(context: &PageContext, mut form: Form) -> Result<HttpResponse, ApiError> {
     let playbook = active_playbook(context)?;
     let (levers, mut sizes) = (group_levers(playbook), BTreeMap::<&str, u64>::new());
     for offer in playbook.offers.iter().filter(|offer| !offer.group.is_empty()) {
@@ -288,7 +288,7 @@ fn page(context: &Visit, mut form: Form) -> Result<HttpResponse, ApiError> {
     let header = Header::new("Strategy").back("Settings", "/console/settings");
     let body = html! {
         form method="post" action=(PATH) {
-            (header.about("What decides which eligible offer comes first.").actions(&actions))
+            (header.description("What decides which eligible offer comes first.").actions(&actions))
             (context.form_fields()) (change::base_field(context, Some(&form))) (form.errors())
             fieldset.strategy disabled[!may_edit] { (ui::card("Goal", goal)) (ui::card("Levers", levers)) }
             div.actions { (actions) }

@@ -3,7 +3,7 @@
 use super::label;
 use crate::api_client::ApiError;
 use crate::form::Form;
-use crate::page_context::Visit;
+use crate::page_context::PageContext;
 use crate::playbook::composer::languages;
 use crate::playbook::{change, journey_path, offer_path};
 use maud::{Markup, html};
@@ -68,7 +68,7 @@ pub(super) fn current_texts<'a>(
 /// The current texts for the form's `offer` and `channel`, as `content` and `variants`. An e-mail is taken from its source, because only
 /// that has its blocks.
 pub(super) async fn editable(
-    context: &Visit,
+    context: &PageContext,
     playbook: &Playbook,
     form: &Form,
 ) -> Result<Option<Json>, ApiError> {
@@ -128,12 +128,12 @@ pub(super) fn by_language(parent: &Json) -> impl Iterator<Item = (Option<&str>, 
 }
 
 /// The channel of a text: the step's channel if `key` is a message step, otherwise `fallback`.
-pub(super) fn channel<'a>(context: &'a Visit, key: &str, fallback: &'a str) -> &'a str {
+pub(super) fn channel<'a>(context: &'a PageContext, key: &str, fallback: &'a str) -> &'a str {
     let step = context.formatter.playbook().and_then(|playbook| playbook.message_step(key));
     step.map_or(fallback, |(.., step)| step.channel.as_deref().unwrap_or("preferred"))
 }
 
-pub(super) fn link(context: &Visit, key: &str) -> Markup {
+pub(super) fn link(context: &PageContext, key: &str) -> Markup {
     match context.formatter.playbook().map(|playbook| locate(playbook, key)) {
         Some((_, id, Some(step))) => {
             html! { a href=(journey_path(id)) { bdi { (label(id)) ": " (label(step)) } } }

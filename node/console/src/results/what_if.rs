@@ -7,7 +7,7 @@ use crate::chart;
 use crate::form::Form;
 use crate::formatting::{capitalize, format_count, format_decimal, format_duration, pluralize};
 use crate::layout::{MenuItem, redirect_to};
-use crate::page_context::Visit;
+use crate::page_context::PageContext;
 use crate::playbook::change;
 use crate::table::{Cell, Table};
 use crate::ui::{self, Header, Tone};
@@ -29,7 +29,7 @@ const NOW: &str = "Now";
 const CHANGED: &str = "With the change";
 
 /// `GET /console/settings/strategy/what-if/{id}`. The query holds the changed fields of the strategy.
-pub(super) async fn show(context: Visit, id: web::Path<String>) -> Result<HttpResponse, ApiError> {
+pub(super) async fn show(context: PageContext, id: web::Path<String>) -> Result<HttpResponse, ApiError> {
     let (playbook, query) = (active_playbook(&context)?, context.query());
     let response = match context.api.get::<WhatIfAnswer>(&format!("/v1/what-ifs/{}", encode(&id))).await {
         Err(error) if error.status == 404 => None,
@@ -62,7 +62,7 @@ pub(super) async fn show(context: Visit, id: web::Path<String>) -> Result<HttpRe
     let description = html! { @for (_, setting) in &changes { bdi { (setting.describe(&context)) } ". " } "A what-if publishes nothing." };
     let body = html! {
         div #what-if data-refresh=[is_running.then_some(1)] {
-            (Header::new("What would change").back("Strategy", PATH).about(description).actions(actions))
+            (Header::new("What would change").back("Strategy", PATH).description(description).actions(actions))
             @if let Some(problem) = problem { (ui::notice(Tone::Warn, capitalize(problem))) }
             @if changes.iter().any(|(_, setting)| matches!(setting, StrategyChange::Objective("incremental"))) {
                 (ui::notice(Tone::Info, "The incremental model learns from trials after the objective is published. \
@@ -88,7 +88,7 @@ pub(super) async fn show(context: Visit, id: web::Path<String>) -> Result<HttpRe
 
 /// `POST` to the same address cancels it.
 pub(super) async fn cancel(
-    context: Visit,
+    context: PageContext,
     id: web::Path<String>,
     payload: web::Payload,
 ) -> Result<HttpResponse, ApiError> {
@@ -99,7 +99,7 @@ pub(super) async fn cancel(
     }
 }
 
-fn results(context: &Visit, response: &WhatIfAnswer, sample: &WhatIfSample) -> Markup {
+fn results(context: &PageContext, response: &WhatIfAnswer, sample: &WhatIfSample) -> Markup {
     let share = |count: u64| count as f64 / sample.decisions.max(1) as f64;
     let underserved =
         sample.underserved.iter().fold([0, 0], |[old, new], shift| [old + shift.before, new + shift.after]);
@@ -163,8 +163,8 @@ fn results(context: &Visit, response: &WhatIfAnswer, sample: &WhatIfSample) -> M
             @if sample.rounded { " Figures are rounded, because offers use private attributes." }
         }
         div.halves { (ui::card("Offer mix", mix)) (ui::card("Backtest", backtest(response))) }
-        (offers.show(context))
-        (reasons.show(context))
+        (offers.render(context))
+        (reasons.render(context))
     }
 }
 

@@ -3,7 +3,7 @@
 use super::strategy::active_playbook;
 use super::{label, report_path, tested_text};
 use crate::api_client::ApiError;
-use crate::page_context::Visit;
+use crate::page_context::PageContext;
 use crate::playbook::change::{self, Change};
 use actix_web::{HttpResponse, web};
 use node_api::playbook_edit::ItemEdit;
@@ -14,7 +14,7 @@ use serde_json::Value as Json;
 use std::collections::btree_map::{BTreeMap, Entry};
 
 /// Whether customers outside the experiment already get the variant's texts.
-pub(super) fn is_in_use(context: &Visit, arm: &ExperimentArm) -> bool {
+pub(super) fn is_in_use(context: &PageContext, arm: &ExperimentArm) -> bool {
     tested_text::arm_texts(arm).into_iter().all(|text| {
         let current = context
             .formatter
@@ -26,7 +26,7 @@ pub(super) fn is_in_use(context: &Visit, arm: &ExperimentArm) -> bool {
 
 /// `POST /console/experiments/id/{id}/winner`
 pub(super) async fn adopt(
-    context: Visit,
+    context: PageContext,
     id: web::Path<String>,
     payload: web::Payload,
 ) -> Result<HttpResponse, ApiError> {

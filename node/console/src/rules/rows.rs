@@ -3,7 +3,7 @@
 use crate::form::Form;
 use crate::formatting::capitalize;
 use crate::numbers::{self, to_input_value};
-use crate::page_context::Visit;
+use crate::page_context::PageContext;
 use node_web::masks::TagMask;
 use playbook::rules::Scope;
 use playbook::rules::expr::ANY_OFFER;
@@ -216,7 +216,7 @@ impl Rows {
 
 impl<'a> RuleVocabulary<'a> {
     /// `None` until a playbook is active.
-    pub fn from_context(context: &'a Visit) -> Option<RuleVocabulary<'a>> {
+    pub fn from_context(context: &'a PageContext) -> Option<RuleVocabulary<'a>> {
         Some(RuleVocabulary {
             playbook: context.formatter.playbook()?,
             mask: TagMask::from_request(&context.request, &context.core),

@@ -4,7 +4,7 @@ use super::rows::{AUDIENCE, GROUP, PRODUCT, RESPONSE, ROWS_MAX, Row, Rows, RuleV
 use super::{Input, RuleField};
 use crate::audience;
 use crate::formatting::{capitalize, humanize};
-use crate::page_context::Visit;
+use crate::page_context::PageContext;
 use maud::{Markup, html};
 use playbook::rules::expr::ANY_OFFER;
 use playbook::{Tag, TagKind};
@@ -17,7 +17,7 @@ const DEPTH_MAX: usize = 3;
 
 type Options = Vec<(String, String)>;
 
-pub fn builder(context: &Visit, field: &RuleField, legend: &str) -> Markup {
+pub fn builder(context: &PageContext, field: &RuleField, legend: &str) -> Markup {
     let (name, vocabulary) = (&field.name, RuleVocabulary::from_context(context));
     let button = |action: &str, class: &str, label: &str| {
         html! { button class=(class) name={ (name) ".do" } value=(action) formnovalidate { (label) } }
@@ -59,7 +59,7 @@ pub fn builder(context: &Visit, field: &RuleField, legend: &str) -> Markup {
 }
 
 struct View<'a> {
-    context: &'a Visit,
+    context: &'a PageContext,
     field: &'a RuleField,
     vocabulary: RuleVocabulary<'a>,
     rows: &'a Rows,

@@ -7,7 +7,7 @@ mod decision;
 use crate::api_client::ApiError;
 use crate::form::Form;
 use crate::layout::{self, MenuItem};
-use crate::page_context::Visit;
+use crate::page_context::PageContext;
 use crate::ui::{self, Header, Tone};
 use actix_web::body::{BoxBody, MessageBody};
 use actix_web::dev::{ServiceRequest, ServiceResponse};
@@ -74,7 +74,7 @@ pub fn configure(pages: &mut web::ServiceConfig) {
 }
 
 /// Whether no playbook has been activated yet. False while the node is still loading its playbook.
-pub fn needs_setup(context: &Visit) -> bool {
+pub fn needs_setup(context: &PageContext) -> bool {
     context.formatter.playbook().is_none() && context.core.node.check_loaded().is_ok()
 }
 
@@ -85,14 +85,14 @@ pub async fn setup_middleware(
 ) -> Result<ServiceResponse<BoxBody>, actix_web::Error> {
     if request.method() == Method::GET
         && request.app_data::<web::Data<Core>>().is_some_and(|core| core.node.playbook().is_none())
-        && let Some(page) = Box::pin(placeholder_page(Visit::of_anybody(request.request())?)).await
+        && let Some(page) = Box::pin(placeholder_page(PageContext::new(request.request())?)).await
     {
         return Ok(request.into_response(page));
     }
     Ok(next.call(request).await?.map_into_boxed_body())
 }
 
-async fn placeholder_page(context: Visit) -> Option<HttpResponse> {
+async fn placeholder_page(context: PageContext) -> Option<HttpResponse> {
     let (menu_item, path) = (layout::current_menu_item(&context)?, context.request.path());
     if menu_item != MenuItem::Operations && context.core.node.check_loaded().is_err() {
         let body = html! { (Header::new("Starting")) p { "This node is loading its playbook. Try again in a moment." } };
@@ -117,7 +117,7 @@ async fn placeholder_page(context: Visit) -> Option<HttpResponse> {
 }
 
 /// The placeholder for content that needs a playbook.
-pub fn no_playbook(context: &Visit) -> Markup {
+pub fn no_playbook(context: &PageContext) -> Markup {
     let start =
         html! { @if context.may(Right::Report) { (ui::link_button(PATH, "Get started", "primary")) } };
     ui::card(
@@ -130,13 +130,13 @@ pub fn no_playbook(context: &Visit) -> Markup {
     )
 }
 
-async fn show(context: Visit) -> Result<HttpResponse, ApiError> {
+async fn show(context: PageContext) -> Result<HttpResponse, ApiError> {
     context.require(Right::Report)?;
     Ok(context.page("Setup", MenuItem::Home, &html! { (Header::new("Setup")) (checklist(&context).await) }))
 }
 
 /// The setup checklist. A step's completion is derived from the node's state, so work done outside the console counts too.
-pub async fn checklist(context: &Visit) -> Markup {
+pub async fn checklist(context: &PageContext) -> Markup {
     let done = match context.formatter.playbook() {
         None => [false; 4],
         Some(playbook) => {
@@ -176,17 +176,17 @@ pub async fn checklist(context: &Visit) -> Markup {
     }
 }
 
-async fn has_customers(context: &Visit) -> bool {
+async fn has_customers(context: &PageContext) -> bool {
     let has_any = |page: SegmentPage| page.walked > 0;
     context.may(Right::Count) && context.api.get("/v1/customers?limit=1").await.is_ok_and(has_any)
 }
 
 /// The page of a step, by its index in the checklist.
-fn step_page(context: &Visit, index: usize, form: &Form, body: &Markup) -> HttpResponse {
+fn step_page(context: &PageContext, index: usize, form: &Form, body: &Markup) -> HttpResponse {
     let Step { title, description, .. } = STEPS[index];
     let is_possible = index == 0 || context.formatter.playbook().is_some();
     let body = html! {
-        (Header::new(title).back("Setup", PATH).about(description))
+        (Header::new(title).back("Setup", PATH).description(description))
         div.narrow { @if is_possible { (form.errors()) (body) } @else { (no_playbook(context)) } }
     };
     context.form_page(title, MenuItem::Home, &body, form)

@@ -3,7 +3,7 @@
 use crate::api_client::ApiError;
 use crate::form::Form;
 use crate::layout::{MenuItem, error_notice};
-use crate::page_context::Visit;
+use crate::page_context::PageContext;
 use crate::table::{Cell, Table};
 use crate::ui::{self, Header};
 use actix_web::http::Method;
@@ -24,7 +24,7 @@ pub fn configure(pages: &mut web::ServiceConfig) {
 
 /// The field that selects a test recipient. The selection fills `preview_customer` and `test_to` of the returned form, unless the user has
 /// entered them.
-pub async fn picker(context: &Visit, form: &Form) -> (Markup, Form) {
+pub async fn picker(context: &PageContext, form: &Form) -> (Markup, Form) {
     let mut filled = form.clone();
     if !context.may(Right::Draft) {
         return (html! {}, filled);
@@ -59,15 +59,15 @@ pub async fn picker(context: &Visit, form: &Form) -> (Markup, Form) {
     (field, filled)
 }
 
-async fn show(context: Visit) -> Result<HttpResponse, ApiError> {
+async fn show(context: PageContext) -> Result<HttpResponse, ApiError> {
     page(&context, &Form::default()).await
 }
 
-async fn change(context: Visit, payload: web::Payload) -> Result<HttpResponse, ApiError> {
+async fn change(context: PageContext, payload: web::Payload) -> Result<HttpResponse, ApiError> {
     let form = context.read_form(payload).await?;
     if form.has("remove") {
         context.api.send(Method::DELETE, &format!("{API}/{}", encode(form.text("remove"))), &()).await?;
-        return Ok(context.done(PATH, "The test recipient is removed."));
+        return Ok(context.redirect_with_notice(PATH, "The test recipient is removed."));
     }
     let recipient = TestRecipient {
         name: form.required("name").to_owned(),
@@ -76,7 +76,7 @@ async fn change(context: Visit, payload: web::Payload) -> Result<HttpResponse, A
     };
     if form.is_valid() {
         match context.api.send(Method::POST, API, &recipient).await {
-            Ok(()) => return Ok(context.done(PATH, "The test recipient is added.")),
+            Ok(()) => return Ok(context.redirect_with_notice(PATH, "The test recipient is added.")),
             Err(error) => {
                 form.add_api_error(&error, &[("customer", "customer"), ("number", "to"), ("name", "name")])
             }
@@ -85,7 +85,7 @@ async fn change(context: Visit, payload: web::Payload) -> Result<HttpResponse, A
     page(&context, &form).await
 }
 
-async fn page(context: &Visit, form: &Form) -> Result<HttpResponse, ApiError> {
+async fn page(context: &PageContext, form: &Form) -> Result<HttpResponse, ApiError> {
     let mut rows = Vec::from_iter(context.api.get::<TestRecipients>(API).await?.recipients);
     rows.sort_by(|left, right| left.1.name.cmp(&right.1.name));
     let mut table = Table::new("recipients", &rows)
@@ -98,8 +98,8 @@ async fn page(context: &Visit, form: &Form) -> Result<HttpResponse, ApiError> {
     }
     let hint = "Optional. This customer's attributes fill the texts, so every marketer can read them.";
     let body = html! {
-        (Header::new("Test recipients").back("Settings", "/console/settings").about("Marketers can send test messages only to these people."))
-        (table.show(context))
+        (Header::new("Test recipients").back("Settings", "/console/settings").description("Marketers can send test messages only to these people."))
+        (table.render(context))
         @if context.may(Right::Access) {
             form.card.narrow method="post" action=(PATH) {
                 h2 { "Add a test recipient" }

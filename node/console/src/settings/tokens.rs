@@ -4,7 +4,7 @@ use crate::api_client::ApiError;
 use crate::form::Form;
 use crate::formatting::{capitalize, humanize};
 use crate::layout::MenuItem;
-use crate::page_context::Visit;
+use crate::page_context::PageContext;
 use crate::table::{Cell, Table};
 use crate::ui::{self, Confirm, Header, Tone};
 use actix_web::http::Method;
@@ -41,12 +41,12 @@ pub fn configure(pages: &mut web::ServiceConfig) {
         .route("/settings/tokens", web::post().to(revoke))
         .route(
             "/settings/tokens/new",
-            web::get().to(async |context: Visit| form_page(&context, &context.query())),
+            web::get().to(async |context: PageContext| form_page(&context, &context.query())),
         )
         .route("/settings/tokens/new", web::post().to(create));
 }
 
-async fn list(context: Visit) -> Result<HttpResponse, ApiError> {
+async fn list(context: PageContext) -> Result<HttpResponse, ApiError> {
     let (TokensAnswer { tokens }, now) = (context.api.get(API).await?, (context.core.clock)());
     let table = Table::new("tokens", &tokens)
         .column("Name", |token| Cell::text(&token.name).note(&token.id))
@@ -66,11 +66,11 @@ async fn list(context: Visit) -> Result<HttpResponse, ApiError> {
         .empty(ui::empty("No tokens yet", "Create one for each person, system and partner.", ""));
     let new_button = ui::link_button(&format!("{PATH}/new"), "New token", "primary");
     let header = Header::new("Access tokens").back("Settings", "/console/settings").actions(new_button);
-    let body = html! { (header) (table.show(&context)) };
+    let body = html! { (header) (table.render(&context)) };
     Ok(context.page("Access tokens", MenuItem::Settings, &body))
 }
 
-fn form_page(context: &Visit, form: &Form) -> Result<HttpResponse, ApiError> {
+fn form_page(context: &PageContext, form: &Form) -> Result<HttpResponse, ApiError> {
     context.require(Right::Access)?;
     let partners = context.formatter.playbook().into_iter().flat_map(|playbook| &playbook.partners);
     let partners = partners.map(|partner| {
@@ -93,7 +93,7 @@ fn form_page(context: &Visit, form: &Form) -> Result<HttpResponse, ApiError> {
     Ok(context.form_page("New token", MenuItem::Settings, &body, form))
 }
 
-async fn create(context: Visit, payload: web::Payload) -> Result<HttpResponse, ApiError> {
+async fn create(context: PageContext, payload: web::Payload) -> Result<HttpResponse, ApiError> {
     let form = context.read_form(payload).await?;
     let end = |days: u16| Time((context.core.clock)().plus_ms(i64::from(days) * DAY_MS));
     let (team, expires_at) =
@@ -118,7 +118,7 @@ async fn create(context: Visit, payload: web::Payload) -> Result<HttpResponse, A
     Ok(context.page("Token created", MenuItem::Settings, &body))
 }
 
-async fn revoke(context: Visit, payload: web::Payload) -> Result<HttpResponse, ApiError> {
+async fn revoke(context: PageContext, payload: web::Payload) -> Result<HttpResponse, ApiError> {
     context.require(Right::Access)?;
     let form = context.read_form(payload).await?;
     if !form.is_confirmed() {
@@ -127,5 +127,5 @@ async fn revoke(context: Visit, payload: web::Payload) -> Result<HttpResponse, A
         return Ok(context.confirm(&form, MenuItem::Settings, &confirmation));
     }
     context.api.send(Method::DELETE, &format!("{API}/{}", encode(form.text("id"))), &()).await?;
-    Ok(context.done(PATH, "The token is revoked."))
+    Ok(context.redirect_with_notice(PATH, "The token is revoked."))
 }

@@ -7,15 +7,15 @@ use maud::{Markup, Render, html};
 use node_api::time::Time;
 use serde_json::Value as Json;
 
-/// It is formatted only when it is shown, because sorting makes one for every row.
+/// A table cell. It is formatted lazily, because sorting creates one for every row.
 pub struct Cell {
     pub(super) text: String,
     pub(super) number: Option<f64>,
     pub(super) note: String,
-    look: Look,
+    format: CellFormat,
 }
 
-enum Look {
+enum CellFormat {
     Text,
     Link(String),
     Markup(Markup),
@@ -26,8 +26,8 @@ enum Look {
 }
 
 impl Cell {
-    fn new(text: String, number: Option<f64>, look: Look) -> Cell {
-        Cell { text, number, note: String::new(), look }
+    fn new(text: String, number: Option<f64>, format: CellFormat) -> Cell {
+        Cell { text, number, note: String::new(), format }
     }
 
     pub fn none() -> Cell {
@@ -35,38 +35,38 @@ impl Cell {
     }
 
     pub fn text(text: impl ToString) -> Cell {
-        Cell::new(text.to_string(), None, Look::Text)
+        Cell::new(text.to_string(), None, CellFormat::Text)
     }
 
     pub fn link(text: impl ToString, href: impl ToString) -> Cell {
-        Cell::new(text.to_string(), None, Look::Link(href.to_string()))
+        Cell::new(text.to_string(), None, CellFormat::Link(href.to_string()))
     }
 
     /// `text` is sorted and exported.
-    pub fn markup(text: impl ToString, shown: Markup) -> Cell {
-        Cell::new(text.to_string(), None, Look::Markup(shown))
+    pub fn markup(text: impl ToString, display: Markup) -> Cell {
+        Cell::new(text.to_string(), None, CellFormat::Markup(display))
     }
 
     /// `value` is sorted and exported.
-    pub fn number(value: f64, shown: impl ToString) -> Cell {
-        Cell::new(shown.to_string(), Some(value), Look::Text)
+    pub fn number(value: f64, display: impl ToString) -> Cell {
+        Cell::new(display.to_string(), Some(value), CellFormat::Text)
     }
 
     pub fn count(count: u64) -> Cell {
-        Cell::new(String::new(), Some(count as f64), Look::Count)
+        Cell::new(String::new(), Some(count as f64), CellFormat::Count)
     }
 
     pub fn percent(share: impl Into<Option<f64>>) -> Cell {
-        Cell::new(String::new(), share.into(), Look::Percent)
+        Cell::new(String::new(), share.into(), CellFormat::Percent)
     }
 
     pub fn money(formatter: &Formatter, amount: impl Into<Option<f64>>) -> Cell {
-        Cell::new(String::new(), amount.into(), Look::Money(formatter.clone()))
+        Cell::new(String::new(), amount.into(), CellFormat::Money(formatter.clone()))
     }
 
     pub fn time(formatter: &Formatter, at: impl Into<Option<Time>>) -> Cell {
         at.into().map_or_else(Cell::none, |at| {
-            Cell::new(String::new(), Some(at.0.ms() as f64), Look::Time(formatter.clone(), at))
+            Cell::new(String::new(), Some(at.0.ms() as f64), CellFormat::Time(formatter.clone(), at))
         })
     }
 
@@ -79,34 +79,34 @@ impl Cell {
         self.number.is_none()
             && self.text.is_empty()
             && self.note.is_empty()
-            && !matches!(self.look, Look::Markup(_))
+            && !matches!(self.format, CellFormat::Markup(_))
     }
 
     pub(super) fn is_numeric(&self) -> bool {
-        match self.look {
-            Look::Count | Look::Percent | Look::Money(_) => true,
-            Look::Time(..) => false,
+        match self.format {
+            CellFormat::Count | CellFormat::Percent | CellFormat::Money(_) => true,
+            CellFormat::Time(..) => false,
             _ => self.number.is_some(),
         }
     }
 
     /// The unit that the heading of an exported column needs.
     pub(super) fn unit(&self) -> Option<&str> {
-        match &self.look {
-            Look::Money(formatter) => formatter.playbook().map(|playbook| &*playbook.tenant.currency),
-            Look::Percent => Some("%"),
+        match &self.format {
+            CellFormat::Money(formatter) => formatter.playbook().map(|playbook| &*playbook.tenant.currency),
+            CellFormat::Percent => Some("%"),
             _ => None,
         }
     }
 
-    pub(super) fn exported(&self) -> Json {
+    pub(super) fn export_value(&self) -> Json {
         let rounded = |number: f64| match (number * 1e4).round() / 1e4 {
             whole if whole.fract() == 0.0 => Json::from(whole as i64),
             number => Json::from(number),
         };
-        match (&self.look, self.number) {
-            (Look::Time(_, at), _) => at.0.to_string().into(),
-            (Look::Percent, Some(share)) => rounded(share * 100.0),
+        match (&self.format, self.number) {
+            (CellFormat::Time(_, at), _) => at.0.to_string().into(),
+            (CellFormat::Percent, Some(share)) => rounded(share * 100.0),
             (_, Some(number)) => rounded(number),
             (_, None) => self.text.as_str().into(),
         }
@@ -116,13 +116,13 @@ impl Cell {
 impl Render for Cell {
     fn render(&self) -> Markup {
         html! {
-            @match (&self.look, self.number) {
-                (Look::Markup(shown), _) => { (shown) }
-                (Look::Time(formatter, at), _) => { (formatter.timestamp(*at)) }
-                (Look::Count, Some(count)) => { (format_decimal(count, 0)) }
-                (Look::Percent, Some(share)) => { (percent(share)) }
-                (Look::Money(formatter), Some(amount)) => { (formatter.money(amount)) }
-                (Look::Link(href), _) => { a href=(href) { bdi { (self.text) } } }
+            @match (&self.format, self.number) {
+                (CellFormat::Markup(display), _) => { (display) }
+                (CellFormat::Time(formatter, at), _) => { (formatter.timestamp(*at)) }
+                (CellFormat::Count, Some(count)) => { (format_decimal(count, 0)) }
+                (CellFormat::Percent, Some(share)) => { (percent(share)) }
+                (CellFormat::Money(formatter), Some(amount)) => { (formatter.money(amount)) }
+                (CellFormat::Link(href), _) => { a href=(href) { bdi { (self.text) } } }
                 _ => { @if self.text.is_empty() { span.quiet { "–" } } @else { bdi { (self.text) } } }
             }
             @if !self.note.is_empty() { div.note { bdi { (self.note) } } }

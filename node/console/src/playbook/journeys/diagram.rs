@@ -2,7 +2,7 @@
 
 use super::steps::{self, END, KINDS, Transition, name, text};
 use crate::formatting::format_count;
-use crate::page_context::Visit;
+use crate::page_context::PageContext;
 use crate::playbook::flow::{self, Link, Size};
 use maud::{Markup, html};
 use node_api::journey::preview::JourneyPreviewAnswer;
@@ -23,7 +23,7 @@ const LINES_MAX: usize = 4;
 const ENTRY_ICON: &str = "M6 4l10 6-10 6z";
 
 pub(super) struct Diagram<'a> {
-    pub(super) context: &'a Visit,
+    pub(super) context: &'a PageContext,
     pub(super) item: &'a Json,
     /// The open panel. `None` outside the editor.
     pub(super) panel: Option<&'a str>,
@@ -45,7 +45,7 @@ pub(super) fn icon(path: &str) -> Markup {
 }
 
 impl<'a> Diagram<'a> {
-    pub(super) fn new(context: &'a Visit, item: &'a Json) -> Self {
+    pub(super) fn new(context: &'a PageContext, item: &'a Json) -> Self {
         Diagram { context, item, panel: None, counts: BTreeMap::new(), reached: None, dry_run: None }
     }
 

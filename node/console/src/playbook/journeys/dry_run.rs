@@ -5,7 +5,7 @@ use super::panel::{labelled_input, tags, value_kind};
 use super::steps::{self, name};
 use crate::form::Form;
 use crate::formatting::{capitalize, humanize};
-use crate::page_context::Visit;
+use crate::page_context::PageContext;
 use crate::playbook::device::{self, RemoteImages};
 use crate::playbook::inputs::{Input, Kind, placement_label};
 use crate::ui::{self, Tone};
@@ -22,7 +22,7 @@ pub(super) const FIELD_PREFIXES: [&str; 3] = ["test-", "set.", "data."];
 const NEW_TAG: &str = "test-attribute";
 
 pub(super) struct DryRun<'a> {
-    context: &'a Visit,
+    context: &'a PageContext,
     playbook: &'a Playbook,
     item: &'a Json,
     /// The attributes that the journey and its offers read, and those that the form adds.
@@ -33,7 +33,7 @@ pub(super) struct DryRun<'a> {
 }
 
 impl<'a> DryRun<'a> {
-    pub(super) fn new(context: &'a Visit, playbook: &'a Playbook, item: &'a Json, form: &Form) -> Self {
+    pub(super) fn new(context: &'a PageContext, playbook: &'a Playbook, item: &'a Json, form: &Form) -> Self {
         let (all_steps, source) = (steps::all(item), item.to_string());
         let tokens = Vec::from_iter(source.split(|ch: char| !ch.is_alphanumeric() && !"_.".contains(ch)));
         let offers = all_steps.iter().filter_map(|step| playbook.offer(step["offer"].as_str()?));

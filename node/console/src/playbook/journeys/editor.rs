@@ -11,7 +11,7 @@ use super::templates;
 use crate::api_client::ApiError;
 use crate::form::{self, Form};
 use crate::layout::MenuItem;
-use crate::page_context::{IdPath, Visit};
+use crate::page_context::{IdPath, PageContext};
 use crate::playbook::change::{self, Change};
 use crate::playbook::composer::placeholders;
 use crate::playbook::{active_playbook, inputs, journey_path, message, working_draft};
@@ -35,7 +35,7 @@ const PANEL_FIELD_PREFIXES: [&str; 8] =
 const PREVIEW: &str = "preview";
 
 struct Editor<'a> {
-    context: &'a Visit,
+    context: &'a PageContext,
     playbook: &'a Playbook,
     /// `None`: a new journey.
     id: Option<String>,
@@ -44,7 +44,7 @@ struct Editor<'a> {
 }
 
 /// `GET /console/journeys/new`, `GET /console/journeys/id/{id}/edit`
-pub(super) async fn show(context: Visit) -> Result<HttpResponse, ApiError> {
+pub(super) async fn show(context: PageContext) -> Result<HttpResponse, ApiError> {
     let (mut editor, query, mut form) = (Editor::new(&context)?, context.query(), Form::default());
     if let Some(id) = &editor.id {
         editor.item = change::item(&context, None, "journeys", id).await?;
@@ -64,7 +64,7 @@ pub(super) async fn show(context: Visit) -> Result<HttpResponse, ApiError> {
 }
 
 /// `POST` to the same addresses.
-pub(super) async fn save(context: Visit, payload: web::Payload) -> Result<HttpResponse, ApiError> {
+pub(super) async fn save(context: PageContext, payload: web::Payload) -> Result<HttpResponse, ApiError> {
     let (mut editor, mut form) = (Editor::new(&context)?, context.read_form(payload).await?);
     let is_journey = |item: &Json| {
         item["steps"]
@@ -79,7 +79,7 @@ pub(super) async fn save(context: Visit, payload: web::Payload) -> Result<HttpRe
     if let Some(panel) = editor.fields(&mut form).filter(|_| form.text("do") != "remove") {
         let item = panel.apply(&form);
         if form.has("fragment") {
-            return Ok(context.answer(&Box::pin(editor.preview(&item, &form)).await));
+            return Ok(context.response_label(&Box::pin(editor.preview(&item, &form)).await));
         }
         // An empty translation exists only in the form.
         if !form.is_valid() || panel.is_editing() || form.text("do") == "language" {
@@ -114,7 +114,7 @@ pub(super) async fn save(context: Visit, payload: web::Payload) -> Result<HttpRe
 }
 
 impl<'a> Editor<'a> {
-    fn new(context: &'a Visit) -> Result<Self, ApiError> {
+    fn new(context: &'a PageContext) -> Result<Self, ApiError> {
         context.require(Right::Draft)?;
         let id = context.request.match_info().load::<IdPath>().ok().map(|IdPath { id }| id);
         Ok(Editor {

@@ -3,7 +3,7 @@
 use super::steps::{self, END, KINDS, name, text};
 use crate::form::{Form, unique_slug};
 use crate::formatting::{capitalize, humanize};
-use crate::page_context::Visit;
+use crate::page_context::PageContext;
 use crate::playbook::composer::languages::{self, Location, TranslatedMessage};
 use crate::playbook::edit::apply_rule;
 use crate::playbook::inputs::{self, Input, Kind, placement_label};
@@ -20,7 +20,7 @@ const EVENT_RULE: &str = "entry-data";
 const NEW_TAG: &str = "steps-attribute";
 
 pub(super) struct Panel<'a> {
-    context: &'a Visit,
+    context: &'a PageContext,
     playbook: &'a Playbook,
     /// The journey before the form's changes.
     item: Json,
@@ -48,7 +48,7 @@ enum Control {
 impl<'a> Panel<'a> {
     /// Builds the panel, and prefills the fields that the form does not have yet.
     pub(super) fn open(
-        context: &'a Visit,
+        context: &'a PageContext,
         playbook: &'a Playbook,
         item: &Json,
         step: Option<usize>,
@@ -463,7 +463,7 @@ impl Field {
         input.apply(form, item);
     }
 
-    fn render(&self, context: &Visit, form: &Form) -> Markup {
+    fn render(&self, context: &PageContext, form: &Form) -> Markup {
         html! {
             @match &self.control {
                 Control::Input(input) => (input.render(form)),

@@ -5,7 +5,7 @@
 use super::duration;
 use crate::form::unique_slug;
 use crate::formatting::{capitalize, channel, elide_placeholders, humanize};
-use crate::page_context::Visit;
+use crate::page_context::PageContext;
 use crate::playbook::inputs::{set, value_at};
 use crate::rules;
 use node_api::value::plain_text;
@@ -59,7 +59,7 @@ pub(super) fn position(item: &Json, id: &str) -> Option<usize> {
 }
 
 /// A key of [`KINDS`].
-pub(super) fn kind(context: &Visit, step: &Json) -> &'static str {
+pub(super) fn kind(context: &PageContext, step: &Json) -> &'static str {
     let until = text(&step["wait"]["until"]);
     let tag = until.strip_prefix("t.").and_then(|id| context.formatter.playbook()?.tag(id));
     let is_date = until.starts_with(|first: char| first.is_ascii_digit()) && until.contains('-');
@@ -72,7 +72,7 @@ pub(super) fn kind(context: &Visit, step: &Json) -> &'static str {
 }
 
 /// A prompt for the author if the step is incomplete.
-pub(super) fn missing_input(context: &Visit, step: &Json) -> Option<&'static str> {
+pub(super) fn missing_input(context: &PageContext, step: &Json) -> Option<&'static str> {
     let paths = step["branch"]
         .as_array()
         .and_then(|branches| branches.split_last())
@@ -93,7 +93,7 @@ pub(super) fn missing_input(context: &Visit, step: &Json) -> Option<&'static str
 }
 
 /// Describes the entry event and condition.
-pub(super) fn describe_entry(context: &Visit, item: &Json) -> Option<String> {
+pub(super) fn describe_entry(context: &PageContext, item: &Json) -> Option<String> {
     let rule = item["entry"]["when"].as_str().map(|rule| condition(context, rule));
     match (item["entry"]["on"].as_str(), rule) {
         (Some(event), Some(rule)) => Some(format!("On {event}, if: {rule}")),
@@ -103,7 +103,7 @@ pub(super) fn describe_entry(context: &Visit, item: &Json) -> Option<String> {
 }
 
 /// Summarises a step in one line.
-pub(super) fn describe(context: &Visit, step: &Json) -> String {
+pub(super) fn describe(context: &PageContext, step: &Json) -> String {
     let (wait, message) = (&step["wait"], &step["message"]);
     let until = text(&wait["until"]);
     match kind(context, step) {
@@ -146,7 +146,7 @@ pub(super) fn describe(context: &Visit, step: &Json) -> String {
 }
 
 /// The outcomes of a step, the usual one first.
-pub(super) fn transitions(context: &Visit, step: &Json) -> Vec<Transition> {
+pub(super) fn transitions(context: &PageContext, step: &Json) -> Vec<Transition> {
     let transition = |key: &str, label: &str| {
         let key = if step[key].is_object() { format!("{key}.then") } else { key.to_owned() };
         let target = value_at(step, &Vec::from_iter(key.split('.')));
@@ -214,7 +214,7 @@ pub(super) fn complete(step: &mut Json) {
 
 /// Inserts a step on the transitions `keys` of the step at `from`, or before the first step. Returns its position.
 pub(super) fn insert(
-    context: &Visit,
+    context: &PageContext,
     item: &mut Json,
     from: Option<usize>,
     keys: &[&str],
@@ -262,7 +262,7 @@ pub(super) fn insert(
 }
 
 /// Removes a step, and redirects its incoming transitions to its first successor.
-pub(super) fn remove(context: &Visit, item: &mut Json, index: usize) {
+pub(super) fn remove(context: &PageContext, item: &mut Json, index: usize) {
     let Some(step) = item["steps"].as_array_mut().map(|steps| steps.remove(index)) else { return };
     let id = text(&step["id"]);
     let next = transitions(context, &step).into_iter().map(|transition| transition.to).find(|to| *to != id);
@@ -274,7 +274,7 @@ pub(super) fn remove(context: &Visit, item: &mut Json, index: usize) {
 }
 
 /// Replaces every reference to the step `from` with `to`.
-pub(super) fn redirect(context: &Visit, item: &mut Json, from: &str, to: &str) {
+pub(super) fn redirect(context: &PageContext, item: &mut Json, from: &str, to: &str) {
     for step in item["steps"].as_array_mut().into_iter().flatten() {
         transitions(context, step)
             .iter()
@@ -285,12 +285,12 @@ pub(super) fn redirect(context: &Visit, item: &mut Json, from: &str, to: &str) {
     migrations.filter(|(_, target)| text(target) == from).for_each(|(_, target)| *target = to.into());
 }
 
-pub(super) fn tomorrow(context: &Visit) -> String {
+pub(super) fn tomorrow(context: &PageContext) -> String {
     context.formatter.now().date().tomorrow().map(|day| day.to_string()).unwrap_or_default()
 }
 
 /// Describes a rule in words. To save space in the diagram, omits a leading `has(t.x)` that only guards a test of the same attribute.
-fn condition(context: &Visit, rule: &str) -> String {
+fn condition(context: &PageContext, rule: &str) -> String {
     let guarded = rule.strip_prefix("has(").and_then(|rest| rest.split_once(") && "));
     let test = guarded.filter(|(tag, test)| test.starts_with(&format!("{tag} ")));
     rules::sentence(context, test.map_or(rule, |(_, test)| test))

@@ -1,7 +1,7 @@
 //! Templates for new journeys. Attributes and events that the playbook does not declare are left for the author to choose.
 
 use crate::layout::MenuItem;
-use crate::page_context::Visit;
+use crate::page_context::PageContext;
 use crate::ui::Header;
 use actix_web::HttpResponse;
 use maud::html;
@@ -20,9 +20,9 @@ const TEMPLATES: [(&str, &str, &str); 4] = [
     ("blank", "Blank journey", "Start without steps."),
 ];
 
-pub(super) fn page(context: &Visit) -> HttpResponse {
+pub(super) fn page(context: &PageContext) -> HttpResponse {
     let body = html! {
-        (Header::new("New journey").back("Journeys", &format!("{CONSOLE_PREFIX}/journeys")).about("Choose a template to start from."))
+        (Header::new("New journey").back("Journeys", &format!("{CONSOLE_PREFIX}/journeys")).description("Choose a template to start from."))
         div.grid {
             @for (id, title, description) in TEMPLATES {
                 a.card href={ (CONSOLE_PREFIX) "/journeys/new?template=" (id) } { h2 { (title) } p.quiet { (description) } }

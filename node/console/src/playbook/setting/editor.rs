@@ -6,7 +6,7 @@ use crate::api_client::ApiError;
 use crate::form::{self, Form};
 use crate::formatting::capitalize;
 use crate::layout::MenuItem;
-use crate::page_context::Visit;
+use crate::page_context::PageContext;
 use crate::playbook::change::{self, Change};
 use crate::playbook::edit::{apply_rule, rule_field};
 use crate::playbook::inputs::{self, Input, Kind};
@@ -36,14 +36,14 @@ pub(crate) struct Target {
     id: Option<String>,
 }
 
-pub(crate) async fn show(context: Visit, target: web::Path<Target>) -> Result<HttpResponse, ApiError> {
+pub(crate) async fn show(context: PageContext, target: web::Path<Target>) -> Result<HttpResponse, ApiError> {
     let query = context.query();
     let mut form = Form::from_pairs(&CARRIED_PARAMS.map(|(parameter, field)| (field, query.text(parameter))));
     Ok(Editor::open(&context, &target, &mut form).await?.page(&form, &html! {}))
 }
 
 pub(crate) async fn save(
-    context: Visit,
+    context: PageContext,
     target: web::Path<Target>,
     payload: web::Payload,
 ) -> Result<HttpResponse, ApiError> {
@@ -64,7 +64,7 @@ pub(crate) async fn save(
 }
 
 struct Editor<'a> {
-    context: &'a Visit,
+    context: &'a PageContext,
     setting: &'static Setting,
     id: Option<&'a str>,
     /// The whole section, if the API edits it as one item. Otherwise null.
@@ -77,7 +77,7 @@ struct Editor<'a> {
 }
 
 impl<'a> Editor<'a> {
-    async fn open(context: &'a Visit, target: &'a Target, form: &mut Form) -> Result<Self, ApiError> {
+    async fn open(context: &'a PageContext, target: &'a Target, form: &mut Form) -> Result<Self, ApiError> {
         context.require(Right::Draft)?;
         let missing = || Problem::not_found("not_found", "the playbook has no such setting");
         let (section, id) = (target.section.as_str(), target.id.as_deref());

@@ -4,7 +4,7 @@ use super::forms::{SETTINGS, TYPES};
 use crate::api_client::ApiError;
 use crate::formatting::{capitalize, channel, format_duration, humanize, pluralize};
 use crate::layout::MenuItem;
-use crate::page_context::Visit;
+use crate::page_context::PageContext;
 use crate::playbook::{active_playbook, edit};
 use crate::settings::tokens;
 use crate::table::{Cell, Table};
@@ -20,7 +20,7 @@ use node_web::page_session::CONSOLE_PREFIX;
 use playbook::Playbook;
 
 /// `GET /console/settings/{attributes|events|outcomes|partners|layouts|channels}`
-pub(crate) async fn show(context: Visit, list: web::Path<String>) -> Result<HttpResponse, ApiError> {
+pub(crate) async fn show(context: PageContext, list: web::Path<String>) -> Result<HttpResponse, ApiError> {
     let playbook = active_playbook(&context)?;
     let setting = SETTINGS
         .iter()
@@ -39,7 +39,7 @@ pub(crate) async fn show(context: Visit, list: web::Path<String>) -> Result<Http
     Ok(context.page(setting.list.0, MenuItem::Settings, &body))
 }
 
-fn attributes(context: &Visit, playbook: &Playbook) -> Markup {
+fn attributes(context: &PageContext, playbook: &Playbook) -> Markup {
     let mut tags = Vec::from_iter(playbook.tags.values());
     tags.sort_by_cached_key(|tag| tag.text.to_lowercase());
     Table::new("attributes", &tags)
@@ -54,10 +54,10 @@ fn attributes(context: &Visit, playbook: &Playbook) -> Markup {
         })
         .actions(|tag| edit::link(context, "tags", &tag.id))
         .search("Search attributes")
-        .show(context)
+        .render(context)
 }
 
-fn events(context: &Visit, playbook: &Playbook) -> Markup {
+fn events(context: &PageContext, playbook: &Playbook) -> Markup {
     let mut events = Vec::from_iter(&playbook.events);
     events.sort_by_key(|(id, _)| *id);
     Table::new("events", &events)
@@ -69,20 +69,20 @@ fn events(context: &Visit, playbook: &Playbook) -> Markup {
         .actions(|(id, _)| edit::link(context, "events", id))
         .search("Search events")
         .empty(ui::empty("No events", "Events update attributes, start journeys and count as outcomes.", ""))
-        .show(context)
+        .render(context)
 }
 
-fn outcomes(context: &Visit, playbook: &Playbook) -> Markup {
+fn outcomes(context: &PageContext, playbook: &Playbook) -> Markup {
     Table::new("outcomes", &playbook.results.outcomes)
         .column("Outcome", |outcome| Cell::text(capitalize(&humanize(&outcome.id))))
         .column("Event", |outcome| Cell::text(&outcome.on))
         .column("Within", |outcome| Cell::text(format_duration(outcome.within_ms / 1_000)))
         .actions(|outcome| edit::link(context, "outcomes", &outcome.id))
         .empty(ui::empty("No outcomes", "Without one, reports count only responses.", ""))
-        .show(context)
+        .render(context)
 }
 
-fn partners(context: &Visit, playbook: &Playbook) -> Markup {
+fn partners(context: &PageContext, playbook: &Playbook) -> Markup {
     Table::new("partners", &playbook.partners)
         .column("Partner", |partner| Cell::text(capitalize(&humanize(&partner.id))))
         .column("Attributes", |partner| Cell::count(partner.tags.len() as u64))
@@ -92,18 +92,18 @@ fn partners(context: &Visit, playbook: &Playbook) -> Markup {
             html! { (edit::link(context, "partners", &partner.id)) @if context.may(Right::Access) { " " a href=(token) { "Create token" } } }
         })
         .empty(ui::empty("No partners", "Partners propose their own offers, which you approve.", ""))
-        .show(context)
+        .render(context)
 }
 
-fn layouts(context: &Visit, playbook: &Playbook) -> Markup {
+fn layouts(context: &PageContext, playbook: &Playbook) -> Markup {
     Table::new("layouts", &playbook.layouts)
         .column("Layout", |id| Cell::text(capitalize(&humanize(id))))
         .actions(|id| edit::link(context, "layouts", id))
         .empty(ui::empty("No layouts", "E-mails use the built-in one, without your logo.", ""))
-        .show(context)
+        .render(context)
 }
 
-fn channels(context: &Visit, playbook: &Playbook, uses: &UsesAnswer) -> Markup {
+fn channels(context: &PageContext, playbook: &Playbook, uses: &UsesAnswer) -> Markup {
     let channels: Vec<_> = playbook.channels.iter().collect();
     Table::new("channels", &channels)
         .column("Channel", |(id, _)| Cell::text(capitalize(&channel(id))))
@@ -127,5 +127,5 @@ fn channels(context: &Visit, playbook: &Playbook, uses: &UsesAnswer) -> Markup {
             rate.map_or_else(Cell::none, |rate| Cell::count(rate.into()))
         })
         .actions(|(id, _)| edit::link(context, "channels", id))
-        .show(context)
+        .render(context)
 }

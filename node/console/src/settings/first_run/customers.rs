@@ -5,7 +5,7 @@ use crate::api_client::ApiError;
 use crate::form::Form;
 use crate::formatting::{capitalize, humanize};
 use crate::import;
-use crate::page_context::Visit;
+use crate::page_context::PageContext;
 use actix_web::http::Method;
 use actix_web::{HttpResponse, web};
 use maud::html;
@@ -19,12 +19,12 @@ use serde_json::{Map, json};
 /// The maximum number of attributes in the form of a test customer.
 const TAGS_MAX: usize = 8;
 
-pub(super) async fn show(context: Visit) -> Result<HttpResponse, ApiError> {
+pub(super) async fn show(context: PageContext) -> Result<HttpResponse, ApiError> {
     import::require(&context)?;
     Ok(page(&context, &Form::default()))
 }
 
-pub(super) async fn add(context: Visit, payload: web::Payload) -> Result<HttpResponse, ApiError> {
+pub(super) async fn add(context: PageContext, payload: web::Payload) -> Result<HttpResponse, ApiError> {
     let form = context.read_form(payload).await?;
     let id = form.required("id");
     if form.is_valid()
@@ -33,14 +33,15 @@ pub(super) async fn add(context: Visit, payload: web::Payload) -> Result<HttpRes
         form.add_api_error(&error, &[]);
     }
     Ok(match form.is_valid() {
-        true => {
-            context.done(&format!("{PATH}/decision?id={}", encode(id)), &format!("Customer {id} is added."))
-        }
+        true => context.redirect_with_notice(
+            &format!("{PATH}/decision?id={}", encode(id)),
+            &format!("Customer {id} is added."),
+        ),
         false => page(&context, &form),
     })
 }
 
-fn tags(context: &Visit) -> Vec<&Tag> {
+fn tags(context: &PageContext) -> Vec<&Tag> {
     let declared = context.formatter.playbook().into_iter().flat_map(|playbook| playbook.tags.values());
     let mut tags =
         Vec::from_iter(declared.filter(|tag| !tag.private && tag.derived.is_none() && tag.basis.is_none()));
@@ -49,7 +50,7 @@ fn tags(context: &Visit) -> Vec<&Tag> {
     tags
 }
 
-async fn create(context: &Visit, form: &Form, id: &str) -> Result<(), ApiError> {
+async fn create(context: &PageContext, form: &Form, id: &str) -> Result<(), ApiError> {
     // Test data must not replace a real customer's attributes or consent.
     if exists(context, id).await? {
         form.fail("id", "This customer exists already. Choose another ID.");
@@ -98,11 +99,11 @@ async fn create(context: &Visit, form: &Form, id: &str) -> Result<(), ApiError> 
     Ok(())
 }
 
-async fn exists(context: &Visit, id: &str) -> Result<bool, ApiError> {
+async fn exists(context: &PageContext, id: &str) -> Result<bool, ApiError> {
     Ok(!context.api.get::<MatchesAnswer>(&customer_path(id, "/matches")).await?.customers.is_empty())
 }
 
-fn page(context: &Visit, form: &Form) -> HttpResponse {
+fn page(context: &PageContext, form: &Form) -> HttpResponse {
     let tags = tags(context);
     let field = |tag: &Tag| {
         let (name, label) = (format!("tag-{}", tag.id), capitalize(&context.formatter.tag(&tag.id)));

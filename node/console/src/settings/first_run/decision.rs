@@ -4,7 +4,7 @@ use super::step_page;
 use crate::api_client::ApiError;
 use crate::form::Form;
 use crate::formatting::{capitalize, channel, percent, pluralize};
-use crate::page_context::Visit;
+use crate::page_context::PageContext;
 use crate::ui;
 use actix_web::{HttpResponse, web};
 use maud::{Markup, html};
@@ -16,12 +16,12 @@ use node_web::access::rights::Right;
 use node_web::page_session::CONSOLE_PREFIX;
 use serde_json::json;
 
-pub(super) async fn show(context: Visit) -> Result<HttpResponse, ApiError> {
+pub(super) async fn show(context: PageContext) -> Result<HttpResponse, ApiError> {
     context.require(Right::Decide)?;
     Ok(page(&context, &context.query(), &html! {}))
 }
 
-pub(super) async fn decide(context: Visit, payload: web::Payload) -> Result<HttpResponse, ApiError> {
+pub(super) async fn decide(context: PageContext, payload: web::Payload) -> Result<HttpResponse, ApiError> {
     context.require(Right::Decide)?;
     let form = context.read_form(payload).await?;
     let result = request_decision(&context, &form).await.unwrap_or_else(|error| {
@@ -31,7 +31,7 @@ pub(super) async fn decide(context: Visit, payload: web::Payload) -> Result<Http
     Ok(page(&context, &form, &result))
 }
 
-async fn request_decision(context: &Visit, form: &Form) -> Result<Markup, ApiError> {
+async fn request_decision(context: &PageContext, form: &Form) -> Result<Markup, ApiError> {
     let mut id = form.required("id").to_owned();
     // A decision creates its customer, so reject a mistyped id first.
     if form.is_valid() && context.may(Right::SeeCustomer) {
@@ -71,7 +71,7 @@ async fn request_decision(context: &Visit, form: &Form) -> Result<Markup, ApiErr
     ))
 }
 
-fn page(context: &Visit, form: &Form, result: &Markup) -> HttpResponse {
+fn page(context: &PageContext, form: &Form, result: &Markup) -> HttpResponse {
     let declared = context.formatter.playbook().into_iter().flat_map(|playbook| &playbook.channels);
     let mut channels =
         Vec::from_iter(declared.filter(|(_, config)| config.inbound_only).map(|(id, _)| &**id));

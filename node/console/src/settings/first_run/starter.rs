@@ -3,7 +3,7 @@
 use super::{PATH, needs_setup, step_page};
 use crate::api_client::ApiError;
 use crate::form::Form;
-use crate::page_context::Visit;
+use crate::page_context::PageContext;
 use actix_web::http::Method;
 use actix_web::{HttpResponse, web};
 use jiff::tz::TimeZone;
@@ -14,16 +14,16 @@ use serde_json::json;
 const STARTER: &str = include_str!("../../../../../playbooks/starter/playbook.yaml");
 const TENANT: &str = "{zone: UTC, currency: EUR}";
 
-pub(super) async fn show(context: Visit) -> Result<HttpResponse, ApiError> {
+pub(super) async fn show(context: PageContext) -> Result<HttpResponse, ApiError> {
     context.require(Right::Publish)?;
     Ok(page(&context, &Form::from_pairs(&[("zone", "UTC"), ("currency", "EUR")])))
 }
 
-pub(super) async fn publish(context: Visit, payload: web::Payload) -> Result<HttpResponse, ApiError> {
+pub(super) async fn publish(context: PageContext, payload: web::Payload) -> Result<HttpResponse, ApiError> {
     context.require(Right::Publish)?;
     let form = context.read_form(payload).await?;
     if context.formatter.playbook().is_some() {
-        return Ok(context.done(PATH, "A playbook is already active, and stays as it is."));
+        return Ok(context.redirect_with_notice(PATH, "A playbook is already active, and stays as it is."));
     }
     if !needs_setup(&context) {
         form.fail("", "This node is not ready. Operations shows why.");
@@ -44,14 +44,14 @@ pub(super) async fn publish(context: Visit, payload: web::Payload) -> Result<Htt
             .send(Method::POST, "/v1/playbooks", &json!({"files": [file], "activate": true}))
             .await
         {
-            Ok(()) => return Ok(context.done(PATH, "The starter playbook is published.")),
+            Ok(()) => return Ok(context.redirect_with_notice(PATH, "The starter playbook is published.")),
             Err(error) => form.add_api_error(&error, &[("zone", "zone"), ("currency", "currency")]),
         }
     }
     Ok(page(&context, &form))
 }
 
-fn page(context: &Visit, form: &Form) -> HttpResponse {
+fn page(context: &PageContext, form: &Form) -> HttpResponse {
     let body = html! {
         form.card method="post" {
             h2 { "Starter playbook" }
