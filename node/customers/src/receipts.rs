@@ -11,7 +11,7 @@ use engine::command::respond::{Response, ResponseOutcome};
 use engine::command::view::CustomerView;
 use engine::customer::contact_history::ContactView;
 use node_api::response::{ResponseAnswer, ResponseReport, ResponseWord};
-use node_delivery::addresses::{Addresses, Cause};
+use node_delivery::addresses::{Addresses, SuppressionCause};
 use node_delivery::gateway::bounce_surge::BounceCounts;
 use node_runtime::routing::Priority;
 use node_web::Core;
@@ -61,10 +61,10 @@ pub async fn post_by_address(
     Ok(reply::json(&record_receipt(&core, &caller, None, report).await?))
 }
 
-fn suppression_cause(report: &ResponseReport) -> Option<Cause> {
+fn suppression_cause(report: &ResponseReport) -> Option<SuppressionCause> {
     match report.response {
-        ResponseWord::Bounced if report.permanent != Some(false) => Some(Cause::Bounced),
-        ResponseWord::Complained => Some(Cause::Complained),
+        ResponseWord::Bounced if report.permanent != Some(false) => Some(SuppressionCause::Bounced),
+        ResponseWord::Complained => Some(SuppressionCause::Complained),
         _ => None,
     }
 }
@@ -98,13 +98,13 @@ pub(crate) async fn record_address_response(
     let (address, mut is_suppressed) = (reported_address.as_deref().or(contact_address), false);
     match (cause, address, &customer) {
         (Some(cause), Some(address), _) => {
-            is_suppressed = Addresses::of(core).suppress(&core.router, address, cause).await?;
-            if let Some(contact) = contact.filter(|_| is_suppressed && cause == Cause::Bounced) {
+            is_suppressed = Addresses::from_core(core).suppress(&core.router, address, cause).await?;
+            if let Some(contact) = contact.filter(|_| is_suppressed && cause == SuppressionCause::Bounced) {
                 core.state::<BounceCounts>().count_bounce(&contact.channel, contact.at);
             }
         }
         // With no address to blocklist, a complaint is an opt-out from the channel.
-        (Some(Cause::Complained), None, Some(customer)) => {
+        (Some(SuppressionCause::Complained), None, Some(customer)) => {
             let channel = contact.map_or(ANY_CHANNEL, |contact| &contact.channel);
             let withdrawal = |purpose: &playbook::Name| {
                 ConsentRecord::withdrawal(
@@ -125,7 +125,7 @@ pub(crate) async fn record_address_response(
         Some(customer) => record_response(core, caller, &customer, response).await,
         None => Err(Problem::invalid("unknown_address", "no recent message was sent to this address")),
     };
-    let has_effect = cause == Some(Cause::Complained) || cause.is_some() && address.is_some();
+    let has_effect = cause == Some(SuppressionCause::Complained) || cause.is_some() && address.is_some();
     let outcome = match result {
         Ok((_, outcome)) => outcome,
         Err(refusal) if has_effect && refusal.status() == StatusCode::UNPROCESSABLE_ENTITY => {

@@ -9,7 +9,7 @@ use engine::command::text_reply::{TextOutcome, TextReply};
 use engine::command::{Command, Reply};
 use node_api::limits::check_name;
 use node_api::text_reply::{ReplyAnswer, ReplyReport};
-use node_delivery::addresses::{Addresses, Cause};
+use node_delivery::addresses::{Addresses, SuppressionCause};
 use node_runtime::routing::Priority;
 use node_web::Core;
 use node_web::access::caller::Caller;
@@ -86,7 +86,7 @@ pub async fn find_customer_by_address(
     address: &str,
     playbook: &Playbook,
 ) -> Result<Option<CustomerId>, Problem> {
-    let recipient = Addresses::of(core).look_up(address, playbook).await?.recipient;
+    let recipient = Addresses::from_core(core).look_up(address, playbook).await?.recipient;
     let address_ids = [address, address.trim_start_matches('+')].into_iter().filter_map(CustomerId::new);
     for id in recipient.into_iter().chain(address_ids) {
         let (_, view) = load_view(core, &id).await?;
@@ -148,7 +148,7 @@ async fn update_suppression(
     outcome: &mut TextOutcome,
 ) -> Result<(), Problem> {
     let Some(address) = &outcome.address else { return Ok(()) };
-    let (addresses, is_repeated) = (Addresses::of(core), outcome.code.is_some());
+    let (addresses, is_repeated) = (Addresses::from_core(core), outcome.code.is_some());
     outcome.applied |= match outcome.meaning {
         ReplyIntent::Stop
             if is_repeated
@@ -156,7 +156,7 @@ async fn update_suppression(
         {
             false
         }
-        ReplyIntent::Stop => addresses.suppress(&core.router, address, Cause::Stopped).await?,
+        ReplyIntent::Stop => addresses.suppress(&core.router, address, SuppressionCause::Stopped).await?,
         ReplyIntent::Start => addresses.lift_stop(&core.router, address).await?,
         _ => false,
     };

@@ -4,9 +4,9 @@
 //!
 //! | key | value | |
 //! |---|---|---|
-//! | `recipient` | a customer's id | the customer last sent to |
-//! | `a/LIST`, `b/LIST` | `listed` | it was in a whole file; the version is the number of that load |
-//! | `change/LIST` | `listed`, `removed` or [causes](Cause) | a single change, which counts unless a later load is active |
+//! | `recipient` | a customer's id | the last customer messaged at this address |
+//! | `a/LIST`, `b/LIST` | `listed` | added by a full load of the list; the version is the load's number |
+//! | `change/LIST` | `listed`, `removed` or [causes](SuppressionCause) | a single change, which counts unless a later load is active |
 //!
 //! A load writes to the side, `a` or `b`, that is not active, and one write of the record `blocklists` makes it active. Entries of
 //! earlier loads have lower versions and no longer count, so nothing has to be deleted.
@@ -17,7 +17,7 @@
 pub(crate) mod lists;
 mod suppression;
 
-pub use suppression::{Cause, Lift};
+pub use suppression::{SuppressionCause, SuppressionLift};
 
 use actors::serving::address_book::{AddressBook, AddressRecord};
 use actors::serving::options::Clock;
@@ -27,7 +27,7 @@ use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use engine::command::journal::{BlocklistEntries, JournalRecord};
 use engine::decision::blocklists::BlocklistStatus;
 use futures_util::future::try_join_all;
-use lists::{ListState, Lists};
+use lists::{ListState, ListStateStore};
 use node_outbound::signature::hmac_sha256;
 use node_runtime::routing::Router;
 use node_runtime::store::secret_key::{self, SecretKey};
@@ -42,20 +42,20 @@ use serde_json::{Value as Json, json};
 use std::fmt;
 use std::sync::Arc;
 use storage::{Row, RowRange, Store, StoreError, Versions};
-use suppression::Causes;
+use suppression::SuppressionCauses;
 
-/// Before the hash of an address in the name of its partition.
-const PARTITION: &str = "address/";
+/// Precedes the hash of an address in the name of its partition.
+const PARTITION_PREFIX: &str = "address/";
 const RECIPIENT: &str = "recipient";
 const LISTED: &str = "listed";
 const REMOVED: &str = "removed";
-/// Addresses in one fact of the journal: some 12 KB.
+/// The number of addresses in one journal fact, which makes about 12 KB.
 const ADDRESSES_PER_FACT: usize = 500;
 
 /// The name of a partition, and its entries.
 type Partition = (String, Vec<AddressEntry>);
 
-/// One thing that is known of an address.
+/// One entry in the partition of an address.
 #[derive(Clone)]
 struct AddressEntry {
     name: String,
@@ -81,7 +81,7 @@ pub struct Addresses {
     store: Arc<dyn Store>,
     clock: Clock,
     key: SecretKey,
-    pub(crate) lists: Lists,
+    pub(crate) lists: ListStateStore,
     versions: Versions,
 }
 
@@ -91,13 +91,12 @@ impl Addresses {
             store: Arc::clone(store),
             clock: Arc::clone(clock),
             key: SecretKey::new(secret_key::ADDRESSES),
-            lists: Lists::new(Arc::clone(store)),
+            lists: ListStateStore::new(Arc::clone(store)),
             versions: Versions::default(),
         }
     }
 
-    /// Those of a node.
-    pub fn of(core: &Core) -> &Addresses {
+    pub fn from_core(core: &Core) -> &Addresses {
         core.state::<Arc<Addresses>>()
     }
 
@@ -131,11 +130,14 @@ impl Addresses {
         let entry =
             AddressEntry { name: change_name(&entries.list), version, value: entries.state.to_string() };
         Ok(self
-            .write_all(entries.hashes.iter().map(|hash| format!("{PARTITION}{hash}")).collect(), &entry)
+            .write_all(
+                entries.hashes.iter().map(|hash| format!("{PARTITION_PREFIX}{hash}")).collect(),
+                &entry,
+            )
             .await?)
     }
 
-    /// Writes the journal first: a caller who repeats a call that failed may find nothing left to change.
+    /// Writes the journal before the entries, because the retry of a failed call may find nothing left to change.
     async fn write_change(
         &self,
         router: &Router,
@@ -145,7 +147,7 @@ impl Addresses {
         keys: &[String],
     ) -> Result<(), Problem> {
         for keys in keys.chunks(ADDRESSES_PER_FACT) {
-            let hashes = keys.iter().map(|key| key[PARTITION.len()..].into()).collect();
+            let hashes = keys.iter().map(|key| key[PARTITION_PREFIX.len()..].into()).collect();
             let entries = BlocklistEntries {
                 list: list.into(),
                 state: value.into(),
@@ -172,9 +174,9 @@ impl Addresses {
         self.write_all(keys, &AddressEntry { name, version: load, value: LISTED.into() }).await
     }
 
-    /// A version above `known` and above every version that this node has given.
-    pub(crate) fn next_version(&self, known: i64) -> i64 {
-        self.versions.next((self.clock)().ms(), known)
+    /// A version above `floor` and above every version that this node has issued.
+    pub(crate) fn next_version(&self, floor: i64) -> i64 {
+        self.versions.next((self.clock)().ms(), floor)
     }
 
     async fn entries(&self, key: &str) -> Result<Vec<AddressEntry>, StoreError> {
@@ -187,7 +189,7 @@ impl Addresses {
         Ok(rows.into_iter().map(entry).collect())
     }
 
-    /// Many rows wait behind the calls of customers.
+    /// Writes an entry to each partition. More than one row is written at bulk priority, behind customers' requests.
     async fn write_all(&self, keys: Vec<String>, entry: &AddressEntry) -> Result<(), StoreError> {
         let store =
             self.store.for_bulk().filter(|_| keys.len() > 1).unwrap_or_else(|| Arc::clone(&self.store));
@@ -204,18 +206,18 @@ impl Addresses {
         key: String,
         name: String,
         value: &str,
-        known_version: i64,
+        current_version: i64,
     ) -> Result<(), StoreError> {
-        let entry = AddressEntry { name, version: self.next_version(known_version), value: value.into() };
+        let entry = AddressEntry { name, version: self.next_version(current_version), value: value.into() };
         self.store.write_rows(vec![entry.into_row(key)], (self.clock)().ms()).await
     }
 
-    async fn key_of(&self, address: &str) -> Result<String, StoreError> {
+    async fn partition_key(&self, address: &str) -> Result<String, StoreError> {
         Ok(partition(self.key.get(&*self.store).await?, &comparison_key(address)))
     }
 
     /// The partition of each form of an address, with its entries.
-    async fn entries_of(&self, forms: &[String]) -> Result<Vec<Partition>, StoreError> {
+    async fn read_partitions(&self, forms: &[String]) -> Result<Vec<Partition>, StoreError> {
         let secret = self.key.get(&*self.store).await?;
         let keys: Vec<String> = forms.iter().map(|form| partition(secret, form)).collect();
         let reads: Vec<_> = keys.iter().map(|key| self.entries(key)).collect();
@@ -229,11 +231,11 @@ impl Addresses {
         forms.extend(
             playbook.phone_country().and_then(|country| mobile_without_trunk_prefix(address, country)),
         );
-        let partitions = self.entries_of(&forms).await?;
+        let partitions = self.read_partitions(&forms).await?;
         let state = |list: &str| states.get(list).copied().unwrap_or_default();
-        let causes = Causes::of(&partitions, &states.lifts);
+        let causes = SuppressionCauses::from_partitions(&partitions, &states.lifts);
         let mut listing = BlocklistStatus {
-            has_bounced: causes.has(Cause::Bounced),
+            has_bounced: causes.has(SuppressionCause::Bounced),
             stopped_at: causes.stopped_at(),
             ..BlocklistStatus::default()
         };
@@ -265,17 +267,18 @@ impl AddressBook for Addresses {
         &self,
         address: &str,
         customer: &CustomerId,
-        known_version: i64,
+        current_version: i64,
     ) -> Result<(), StoreError> {
-        self.write(self.key_of(address).await?, RECIPIENT.into(), customer.as_str(), known_version).await
+        self.write(self.partition_key(address).await?, RECIPIENT.into(), customer.as_str(), current_version)
+            .await
     }
 
     async fn forget_recipient(&self, address: &str, ids: &[CustomerId]) -> Result<(), StoreError> {
-        let is_theirs =
+        let belongs_to_customer =
             |entry: &AddressEntry| entry.name == RECIPIENT && ids.iter().any(|id| id.as_str() == entry.value);
-        for (key, entries) in self.entries_of(&equivalent_forms(address)).await? {
-            let Some(entry) = entries.into_iter().find(is_theirs) else { continue };
-            // The next version and no higher, so that another customer's entry written meanwhile stays.
+        for (key, entries) in self.read_partitions(&equivalent_forms(address)).await? {
+            let Some(entry) = entries.into_iter().find(belongs_to_customer) else { continue };
+            // Increment the version by exactly one, so that a concurrent write for another customer survives.
             let deletion = AddressEntry { version: entry.version + 1, value: String::new(), ..entry };
             self.store.write_rows(vec![deletion.into_row(key)], (self.clock)().ms()).await?;
         }
@@ -289,12 +292,15 @@ impl fmt::Debug for Addresses {
     }
 }
 
-/// Why an address is on a list; `None`: it is not.
+/// The value of the entry that puts an address on a list, or `None` if it is not listed.
 fn status<'a>(entries: &'a [AddressEntry], list: &str, state: &ListState) -> Option<&'a str> {
-    let counts =
+    let effective_entry =
         |name: String| entries.iter().find(|entry| entry.name == name && entry.version >= state.active);
-    let loaded = || counts(side_name(list, state.is_side_b));
-    counts(change_name(list)).or_else(loaded).map(|entry| &*entry.value).filter(|value| *value != REMOVED)
+    let loaded = || effective_entry(side_name(list, state.is_side_b));
+    effective_entry(change_name(list))
+        .or_else(loaded)
+        .map(|entry| &*entry.value)
+        .filter(|value| *value != REMOVED)
 }
 
 fn change_name(list: &str) -> String {
@@ -307,35 +313,35 @@ fn side_name(list: &str, is_side_b: bool) -> String {
 
 fn partition(secret: &[u8], address: &str) -> String {
     format!(
-        "{PARTITION}{}",
+        "{PARTITION_PREFIX}{}",
         URL_SAFE_NO_PAD.encode(&hmac_sha256(secret, &[address.as_bytes()]).as_ref()[..16])
     )
 }
 
-/// The addresses that a customer's messages went to, and its present ones. `ids` are those of a hook.
-pub async fn addresses_of(core: &Core, ids: &[CustomerId]) -> Result<Vec<String>, Problem> {
-    let (active, mut found) = (core.node.playbook(), Vec::new());
-    // The other ids only point to this one, which has taken in the addresses of merged customers.
+/// A customer's current addresses, and those that earlier messages went to. `ids` are the ids passed to a privacy hook.
+pub async fn customer_addresses(core: &Core, ids: &[CustomerId]) -> Result<Vec<String>, Problem> {
+    let (active, mut addresses) = (core.node.playbook(), Vec::new());
+    // The other ids are only aliases of this one, which has absorbed the addresses of merged customers.
     if let Some(id) = ids.last() {
         let customer = load_customer(core, id).await?;
-        found.extend(customer.addresses.0.iter().map(|used| used.address.clone()));
+        addresses.extend(customer.addresses.0.iter().map(|used| used.address.clone()));
         for playbook in active.iter().map(|active| &active.playbook).filter(|_| customer.is_known()) {
-            let present = playbook
+            let current = playbook
                 .channels
                 .keys()
                 .filter_map(|channel| customer.address(channel, playbook, (core.clock)()));
-            found.extend(present.map(|address| address.normalized));
+            addresses.extend(current.map(|address| address.normalized));
         }
     }
-    found.sort_unstable();
-    found.dedup();
-    Ok(found)
+    addresses.sort_unstable();
+    addresses.dedup();
+    Ok(addresses)
 }
 
-/// Removes a customer from the address index. Blocklist entries stay: they name nobody, and keep protecting the address.
+/// Removes a customer from the address index. Blocklist entries stay: they identify no customer, and must keep blocking the address.
 pub(crate) async fn erase(core: &Core, ids: &[CustomerId]) -> Result<(), Problem> {
-    for address in addresses_of(core, ids).await? {
-        Addresses::of(core).forget_recipient(&address, ids).await?;
+    for address in customer_addresses(core, ids).await? {
+        Addresses::from_core(core).forget_recipient(&address, ids).await?;
     }
     Ok(())
 }
@@ -343,8 +349,8 @@ pub(crate) async fn erase(core: &Core, ids: &[CustomerId]) -> Result<(), Problem
 /// A customer's addresses, each with the blocklists that it is on.
 pub(crate) async fn export(core: &Core, ids: &[CustomerId]) -> Result<Json, Problem> {
     let (playbook, mut exported) = (core.node.require_playbook()?.playbook, Vec::new());
-    for address in addresses_of(core, ids).await? {
-        let lists = Addresses::of(core).read(&address, &playbook).await?.blocklist_status.lists;
+    for address in customer_addresses(core, ids).await? {
+        let lists = Addresses::from_core(core).read(&address, &playbook).await?.blocklist_status.lists;
         exported.push(json!({"address": address, "blocklists": lists}));
     }
     Ok(Json::Array(exported))

@@ -1,4 +1,4 @@
-//! Completes contents where they leave the node: expands [references](engine::large_content), and signs unsubscribe links.
+//! Finalises message content before it leaves the node: expands [references](engine::large_content), and signs unsubscribe links.
 
 use crate::gateway::Gateway;
 use engine::decision::Decision;
@@ -37,7 +37,7 @@ pub async fn expand_decision(core: &Core, mut logged: LoggedDecision) -> Result<
     Ok(logged)
 }
 
-/// The same for rows of the log. Skips those whose contents are in a playbook that a restore has lost.
+/// Decodes and expands rows of the decision log. Skips rows whose contents are in a playbook that a restore has lost.
 pub async fn read_decisions(core: &Core, rows: &[DecisionRow]) -> Result<Vec<LoggedDecision>, Problem> {
     let mut decisions = Vec::with_capacity(rows.len());
     for row in rows {

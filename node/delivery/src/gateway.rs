@@ -5,7 +5,7 @@
 //! decisions.
 //!
 //! Reading order: [`holds`], ordering (`priority_queue`), a channel's queue (`channel_queue`), its circuit [`breaker`] and
-//! [`health`], overflow ([`queue_full`]), and test messages ([`trial`]). The channel's [kind](crate::kinds) makes the attempt.
+//! [`health`], overflow ([`queue_full`]), and test messages ([`test_send`]). The channel's [kind](crate::kinds) makes the attempt.
 
 pub mod holds;
 pub(crate) mod links;
@@ -17,7 +17,7 @@ pub(crate) mod breaker;
 pub mod health;
 pub mod bounce_surge;
 pub(crate) mod queue_full;
-pub(crate) mod trial;
+pub(crate) mod test_send;
 
 use crate::metrics;
 use crate::vouchers::VoucherPools;
@@ -43,35 +43,34 @@ use std::cell::RefCell;
 use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
+use test_send::{TestSender, Trial};
 use tokio::sync::Mutex;
 use tokio::time::{Duration, sleep};
 use tracing::{info, warn};
-use trial::{TestSender, Trial};
 
-/// Messages of each kind between the turns and the lanes at most: about a second of the fastest node. Their customers hand
-/// out those beyond again.
+/// Capacity of the inbox between turns and channel queues, for each kind of message: about a second of the fastest node's output. Customers
+/// dispatch overflowing messages again.
 const INBOX_MAX: usize = 4_096;
-/// How often a stop looks whether attempts are left.
-const POLL_EVERY: Duration = Duration::from_millis(10);
-/// How often the node looks whether a gateway went down or came back.
-const LOOK_EVERY: Duration = Duration::from_secs(1);
+/// How often a shutdown checks for attempts in flight.
+const DRAIN_POLL_INTERVAL: Duration = Duration::from_millis(10);
+/// How often the node checks whether a gateway went down or recovered.
+const HEALTH_CHECK_INTERVAL: Duration = Duration::from_secs(1);
 
-/// A message on its way, with the epoch of the owner that handed it out.
+/// A queued message, with the epoch of the shard owner that dispatched it.
 #[derive(Clone, Debug)]
 pub struct QueuedMessage {
-    /// What is to be sent.
     pub message: OutboundMessage,
     /// The epoch of the shard's owner.
     pub epoch: u64,
-    /// For a message that is only tried out; its customer is then the address.
-    pub trial: Option<Trial>,
+    /// Set for a test message, whose customer id is the recipient's address.
+    pub test_send: Option<Trial>,
     /// Keeps [`Gateway::is_idle`] false while the message exists.
     _pending: Arc<()>,
-    /// Until its attempt begins.
-    waiting: Option<Arc<BacklogEntry>>,
+    /// Counts the message in the backlog until its attempt starts.
+    backlog_entry: Option<Arc<BacklogEntry>>,
 }
 
-/// Counts the attempts of all lanes, and ends them at the stop.
+/// Counts the attempts in flight on all channels, and prevents new ones during shutdown.
 #[derive(Clone, Default)]
 struct AttemptCounter {
     count: Arc<AtomicUsize>,
@@ -79,7 +78,7 @@ struct AttemptCounter {
 }
 
 impl AttemptCounter {
-    /// Counts an attempt while it lasts; `None` when no attempt is to begin any more.
+    /// Returns a guard that counts an attempt, or `None` during shutdown.
     fn begin_attempt(&self) -> Option<CountedAttempt> {
         self.count.fetch_add(1, Ordering::AcqRel);
         let attempt = CountedAttempt(Arc::clone(&self.count));
@@ -87,7 +86,7 @@ impl AttemptCounter {
     }
 }
 
-/// An attempt under way, until dropped.
+/// Counts an attempt as in flight until dropped.
 struct CountedAttempt(Arc<AtomicUsize>);
 
 impl Drop for CountedAttempt {
@@ -96,14 +95,14 @@ impl Drop for CountedAttempt {
     }
 }
 
-/// The queues between turns and lanes, and what is known of the channels' gateways.
+/// The inbox between turns and channel queues, and the health of the channels' gateways.
 pub struct Gateway {
     /// The state of each gateway.
     pub health: Arc<GatewayHealth>,
     pub links: Arc<MessageLinks>,
     /// Sends test messages.
-    pub trials: TestSender,
-    /// Where turns put their messages.
+    pub test_sender: TestSender,
+    /// Receives the messages that turns dispatch.
     pub sink: MessageSink,
     inbox: Mutex<MessageQueue>,
     unsent: UnsentQueue,
@@ -112,15 +111,15 @@ pub struct Gateway {
     pending: Arc<()>,
 }
 
-/// What all lanes work with.
+/// State shared by all channel queues.
 struct GatewayContext {
-    /// Takes reports to the customers.
+    /// Routes delivery reports to the customers.
     router: Arc<Router>,
     clock: Clock,
     core: Arc<Core>,
     unsent: UnsentQueue,
     attempts: AttemptCounter,
-    under_way: Arc<MessagesUnderWay>,
+    in_flight: Arc<MessagesUnderWay>,
     health: Arc<GatewayHealth>,
     vouchers: VoucherPools,
     links: Arc<MessageLinks>,
@@ -128,31 +127,31 @@ struct GatewayContext {
 
 impl Gateway {
     pub(crate) fn new(setup: &Setup<'_>) -> Gateway {
-        let (entrance, inbox) = line(INBOX_MAX);
+        let (inbox_sender, inbox) = line(INBOX_MAX);
         let (unsent, unsent_inbox) = queue_full::queue();
-        let (trials, without_room) = (TestSender(entrance.clone()), unsent.clone());
+        let (test_sender, overflow) = (TestSender(inbox_sender.clone()), unsent.clone());
         let pending = Arc::new(());
         let weak = Arc::downgrade(&pending);
         let backlog = Arc::<Backlog>::default();
-        let entered = Arc::clone(&backlog);
+        let sink_backlog = Arc::clone(&backlog);
         let mut sink = MessageSink::new(move |message, epoch| {
-            let waiting = Some(Arc::new(entered.enter(&message.channel)));
+            let backlog_entry = Some(Arc::new(sink_backlog.enter(&message.channel)));
             let queued = QueuedMessage {
                 message,
                 epoch,
-                trial: None,
+                test_send: None,
                 _pending: weak.upgrade().unwrap_or_default(),
-                waiting,
+                backlog_entry,
             };
-            if let Err(refused) = entrance.push(queued) {
+            if let Err(overflowed) = inbox_sender.push(queued) {
                 metrics::count_message("dropped");
-                without_room.push(&refused.message);
+                overflow.push(&overflowed.message);
             }
         });
         sink.backlog = backlog;
         let links = Arc::new(MessageLinks::new(Arc::clone(setup.store), setup.options));
         let (inbox, unsent_inbox) = (Mutex::new(inbox), Mutex::new(unsent_inbox));
-        Gateway { health: Arc::default(), links, trials, sink, inbox, unsent, unsent_inbox, pending }
+        Gateway { health: Arc::default(), links, test_sender, sink, inbox, unsent, unsent_inbox, pending }
     }
 
     /// Whether every message that a turn has dispatched on this node was attempted, and its result reported.
@@ -163,7 +162,9 @@ impl Gateway {
     /// The state of the gateways of the active playbook's channels.
     pub fn statuses(core: &Core) -> BTreeMap<Name, GatewayStatus> {
         let health = &core.state::<Gateway>().health;
-        core.node.playbook().map_or_else(BTreeMap::new, |it| health.statuses(&it.playbook, (core.clock)()))
+        core.node
+            .playbook()
+            .map_or_else(BTreeMap::new, |active| health.statuses(&active.playbook, (core.clock)()))
     }
 
     /// Sets the gauges of the gateways.
@@ -191,9 +192,9 @@ pub(crate) fn start_jobs(core: &Arc<Core>) {
         });
     }
     bounce_surge::start_job(core);
-    trial::start_job(core);
+    test_send::start_job(core);
     let last_warning = RefCell::new(None);
-    core.on_every_node(Job::periodic("gateway_health", LOOK_EVERY), async move |core, _| {
+    core.on_every_node(Job::periodic("gateway_health", HEALTH_CHECK_INTERVAL), async move |core, _| {
         core.state::<Gateway>().health.take_changes((core.clock)()).iter().for_each(log_change);
         let authorities = &core.outbound.options().authorities;
         let warning = core.node.playbook().and_then(|active| authorities.warning(&active.playbook));
@@ -205,7 +206,7 @@ pub(crate) fn start_jobs(core: &Arc<Core>) {
     });
 }
 
-/// Sends until the node stops, and then waits for the attempts in flight. Customers hand out the other messages again.
+/// Sends until the node stops, and then waits for the attempts in flight. Customers dispatch the remaining messages again.
 async fn deliver(core: &Arc<Core>, job: &JobContext) -> JobResult {
     let (gateway, attempts) = (core.state::<Gateway>(), AttemptCounter::default());
     let context = Arc::new(GatewayContext {
@@ -214,7 +215,7 @@ async fn deliver(core: &Arc<Core>, job: &JobContext) -> JobResult {
         core: Arc::clone(core),
         unsent: gateway.unsent.clone(),
         attempts: attempts.clone(),
-        under_way: Arc::clone(&core.state::<HoldRegistry>().under_way),
+        in_flight: Arc::clone(&core.state::<HoldRegistry>().under_way),
         health: Arc::clone(&gateway.health),
         vouchers: core.state::<VoucherPools>().clone(),
         links: Arc::clone(&gateway.links),
@@ -223,7 +224,7 @@ async fn deliver(core: &Arc<Core>, job: &JobContext) -> JobResult {
         job.stopping().await;
         attempts.is_stopping.store(true, Ordering::Release);
         while attempts.count.load(Ordering::Acquire) > 0 {
-            sleep(POLL_EVERY).await;
+            sleep(DRAIN_POLL_INTERVAL).await;
         }
     };
     let (mut inbox, mut unsent) = (gateway.inbox.lock().await, gateway.unsent_inbox.lock().await);
@@ -242,22 +243,22 @@ pub(crate) async fn erase_from_files(core: &Core, ids: &[CustomerId]) -> Result<
     customer::erase_from_files(core, destinations.collect(), ids).await
 }
 
-/// Brings every message to its channel's lane, which begins with its first message. Lanes run within this future, so that the
-/// supervisor sees a panic in one of them.
+/// Moves each message to its channel's queue, which is created on first use. The queues run within this future, so that the supervisor sees
+/// a panic in any of them.
 async fn fill_queues(inbox: &mut MessageQueue, context: &Arc<GatewayContext>) {
-    let (mut queues, mut sending) = (HashMap::<Name, ChannelQueue>::new(), FuturesUnordered::new());
+    let (mut queues, mut send_loops) = (HashMap::<Name, ChannelQueue>::new(), FuturesUnordered::new());
     loop {
         tokio::select! {
             queued = inbox.next() => {
                 let Some(queued) = queued else { return };
-                let lane = queues.entry(Name::clone(&queued.message.channel)).or_insert_with_key(|channel| {
-                    let (lane, send_all) = ChannelQueue::begin(Name::clone(channel), Arc::clone(context));
-                    sending.push(send_all);
-                    lane
+                let queue = queues.entry(Name::clone(&queued.message.channel)).or_insert_with_key(|channel| {
+                    let (queue, send_all) = ChannelQueue::begin(Name::clone(channel), Arc::clone(context));
+                    send_loops.push(send_all);
+                    queue
                 });
-                lane.push(queued);
+                queue.push(queued);
             }
-            Some(()) = sending.next() => {}
+            Some(()) = send_loops.next() => {}
         }
     }
 }

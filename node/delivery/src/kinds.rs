@@ -104,7 +104,7 @@ pub struct Outgoing<'a> {
 impl Outgoing<'_> {
     /// Whether it is a test message.
     pub fn is_test(&self) -> bool {
-        self.queued.trial.is_some()
+        self.queued.test_send.is_some()
     }
 
     /// How long the attempt may take.
@@ -119,7 +119,7 @@ impl Outgoing<'_> {
     /// The message, order or instruction as a webhook gets it.
     fn json(&self) -> Result<Vec<u8>, Attempt> {
         let message = self.message;
-        let json = match (&message.instruction, &message.order, &self.queued.trial) {
+        let json = match (&message.instruction, &message.order, &self.queued.test_send) {
             (Some(instruction), ..) => serde_json::to_vec(&InstructionBody::new(message, instruction)),
             (_, Some(order), _) => serde_json::to_vec(&OrderBody::new(message, order)),
             (.., Some(trial)) => serde_json::to_vec(&MessageBody::for_test(message, &trial.filled_for)),

@@ -127,7 +127,7 @@ async fn apply(core: &Core, line: &str, since: Option<Time>) -> Result<Applied, 
         }
         (Some("blocklist"), _) => {
             let entries: BlocklistEntries = data(&fact)?;
-            Addresses::of(core).replay(&entries).await?;
+            Addresses::from_core(core).replay(&entries).await?;
             Ok(Applied::BlocklistEntries(entries.hashes.len()))
         }
         (Some("voucher"), _) => {

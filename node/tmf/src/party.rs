@@ -3,7 +3,7 @@
 use super::resource_store::{ALL, nobody};
 use super::upgrade::ensure_upgraded;
 use engine::command::view::CustomerView;
-use node_delivery::addresses::addresses_of;
+use node_delivery::addresses::customer_addresses;
 use node_runtime::routing::id_normalisation::normalised_id;
 use node_web::Core;
 use node_web::customer::load_view;
@@ -70,7 +70,7 @@ pub async fn export(core: &Core, ids: &[CustomerId]) -> Result<Json, Problem> {
 }
 
 async fn address_holders(core: &Core, ids: &[CustomerId]) -> Result<Vec<CustomerId>, Problem> {
-    let mut addresses = addresses_of(core, ids).await?;
+    let mut addresses = customer_addresses(core, ids).await?;
     if let Some(active) = core.node.playbook() {
         let of_ids = ids.iter().map(|id| active.playbook.normalize_address(id.as_str()));
         addresses.extend(of_ids.filter(|(_, kind)| kind.is_some()).map(|(address, _)| address));

@@ -1,6 +1,6 @@
-//! Which load of each blocklist is active, and how old it is: one record for all lists, cached by every node.
+//! The active load and age of each blocklist: one record for all lists, cached by every node.
 
-use super::{Addresses, Lift};
+use super::{Addresses, SuppressionLift};
 use crate::metrics;
 use node_runtime::jobs::Job;
 use node_runtime::store::kv::Document;
@@ -19,27 +19,27 @@ use tokio::time::Instant;
 use tracing::{info, warn};
 
 const RECORD: &str = "blocklists";
-/// Changes are pushed. The record is read this often all the same, in case a notification is lost.
-const REFRESH_EVERY: Duration = Duration::from_secs(20);
+/// Changes are pushed, but the record is also polled at this interval in case a notification is lost.
+const REFRESH_INTERVAL: Duration = Duration::from_secs(20);
 /// An older copy is not relied on: a lookup reads the record itself, or fails.
-const CACHED_FOR: Duration = Duration::from_secs(30);
+const CACHE_TTL: Duration = Duration::from_secs(30);
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ListState {
     /// The number of the active load; 0: none.
     pub active: i64,
-    /// Which of the two sides holds it.
+    /// Whether the active load is on side `b` rather than `a`.
     pub is_side_b: bool,
     /// The number of a load that is not committed.
     pub loading: Option<i64>,
-    /// When it was last imported or changed.
+    /// When the list was last imported or changed.
     pub updated_at_ms: Option<i64>,
     /// How many addresses were sent with the active load.
     pub loaded_count: Option<u64>,
 }
 
 impl ListState {
-    /// Whether the list is older than its `max_age`. One that was never imported is.
+    /// Whether the list is older than its `max_age`. A list that was never imported counts as older.
     pub fn is_stale(&self, list: &Blocklist, now: Timestamp) -> bool {
         list.age_max_ms
             .is_some_and(|age_max_ms| self.updated_at_ms.is_none_or(|at_ms| now.ms() - at_ms > age_max_ms))
@@ -48,76 +48,79 @@ impl ListState {
 
 /// The record: each list's state under its id.
 #[derive(Clone, Default, PartialEq, Serialize, Deserialize)]
-pub struct States {
+pub struct ListStates {
     #[serde(flatten)]
     lists: BTreeMap<String, ListState>,
-    /// Of the built-in list, under a key that is no valid id.
+    /// The lifts of the built-in list, stored under a key that is not a valid list id.
     #[serde(default, rename = "lifted periods", skip_serializing_if = "Vec::is_empty")]
-    pub lifts: Vec<Lift>,
+    pub lifts: Vec<SuppressionLift>,
 }
 
-impl States {
+impl ListStates {
     pub fn get(&self, list: &str) -> Option<&ListState> {
         self.lists.get(list)
     }
 }
 
 /// The states of all lists.
-pub struct Lists {
+pub struct ListStateStore {
     store: Arc<dyn Store>,
-    /// With the time at which its read began.
-    cache: Mutex<Option<(Instant, Arc<States>)>>,
-    /// Lets one of many lookups read the record.
-    reading: tokio::sync::Mutex<()>,
+    /// The cached record, and the time at which its read started.
+    cache: Mutex<Option<(Instant, Arc<ListStates>)>>,
+    /// Ensures that only one of several concurrent lookups reads the record.
+    refresh_lock: tokio::sync::Mutex<()>,
 }
 
-impl Lists {
+impl ListStateStore {
     pub fn new(store: Arc<dyn Store>) -> Self {
-        Lists { store, cache: Mutex::default(), reading: tokio::sync::Mutex::default() }
+        ListStateStore { store, cache: Mutex::default(), refresh_lock: tokio::sync::Mutex::default() }
     }
 
     /// The states as this node last read them.
-    pub async fn cached(&self) -> Result<Arc<States>, StoreError> {
+    pub async fn cached(&self) -> Result<Arc<ListStates>, StoreError> {
         let fresh = || {
             let cache = self.cache.lock();
-            cache.as_ref().filter(|(at, _)| at.elapsed() < CACHED_FOR).map(|(_, states)| Arc::clone(states))
+            cache
+                .as_ref()
+                .filter(|(read_at, _)| read_at.elapsed() < CACHE_TTL)
+                .map(|(_, states)| Arc::clone(states))
         };
         if let Some(states) = fresh() {
             return Ok(states);
         }
-        let _reading = self.reading.lock().await;
+        let _guard = self.refresh_lock.lock().await;
         match fresh() {
             Some(states) => Ok(states),
             None => self.read().await,
         }
     }
 
-    pub async fn read(&self) -> Result<Arc<States>, StoreError> {
-        let began = Instant::now();
-        let states = Arc::new(Document::<States>::new(&*self.store, RECORD).peek_or_default().await?);
+    pub async fn read(&self) -> Result<Arc<ListStates>, StoreError> {
+        let started = Instant::now();
+        let states = Arc::new(Document::<ListStates>::new(&*self.store, RECORD).peek_or_default().await?);
         let mut cache = self.cache.lock();
-        if cache.as_ref().is_none_or(|(at, _)| *at <= began) {
-            *cache = Some((began, Arc::clone(&states)));
+        if cache.as_ref().is_none_or(|(read_at, _)| *read_at <= started) {
+            *cache = Some((started, Arc::clone(&states)));
         }
         Ok(states)
     }
 
     /// Lifts entries of the built-in list.
-    pub async fn lift(&self, lift: Lift) -> Result<(), Problem> {
+    pub async fn lift(&self, lift: SuppressionLift) -> Result<(), Problem> {
         Document::new(&*self.store, RECORD)
-            .try_update(|states: &mut States| lift.add_to(&mut states.lifts))
+            .try_update(|states: &mut ListStates| lift.add_to(&mut states.lifts))
             .await?;
         self.read().await?;
         Ok(())
     }
 
-    /// Changes the state of a list, and returns it. It holds on this node at once.
+    /// Changes the state of a list, and returns it. The change takes effect on this node immediately.
     pub async fn update(
         &self,
         list: &str,
         edit: &(dyn Fn(&mut ListState) -> Result<(), Problem> + Sync),
     ) -> Result<ListState, Problem> {
-        let change = |states: &mut States| {
+        let change = |states: &mut ListStates| {
             let state = states.lists.entry(list.to_owned()).or_default();
             edit(state).map(|()| *state)
         };
@@ -130,10 +133,10 @@ impl Lists {
 /// Keeps the cache fresh, and reports lists that are too old.
 pub(crate) fn start_job(core: &Arc<Core>) {
     let reported = RefCell::new(BTreeSet::<Name>::new());
-    core.on_every_node(Job::periodic("blocklists", REFRESH_EVERY).watching(RECORD), async move |core, _| {
+    core.on_every_node(Job::periodic("blocklists", REFRESH_INTERVAL).watching(RECORD), async move |core, _| {
         let Some(playbook) = core.node.playbook().map(|active| active.playbook) else { return Ok(()) };
         let has_addresses = playbook.channels.values().any(|channel| channel.to.is_some());
-        let states = if has_addresses { Addresses::of(core).lists.read().await? } else { Arc::default() };
+        let states = if has_addresses { Addresses::from_core(core).lists.read().await? } else { Arc::default() };
         let mut stale = BTreeSet::new();
         for list in &playbook.blocklists {
             let is_stale = states.get(&list.id).copied().unwrap_or_default().is_stale(list, (core.clock)());

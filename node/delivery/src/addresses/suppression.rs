@@ -1,7 +1,7 @@
 //! The built-in blocklist: why an address is on it, and how entries are lifted.
 //!
 //! An entry keeps each of its causes with the version, and so the time, at which it was added: `stopped@17… bounced`. A cause without a
-//! version has that of the entry. A [`Lift`] rewrites no entry, because look-ups ignore the causes that it covers.
+//! version has that of the entry. A [`SuppressionLift`] rewrites no entry, because look-ups ignore the causes that it covers.
 
 use super::{AddressEntry, Addresses, Partition, REMOVED, change_name};
 use node_runtime::routing::Router;
@@ -21,28 +21,28 @@ playbook::word_enum! {
     /// Why an address is on the built-in list.
     #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
     #[serde(rename_all = "snake_case")]
-    pub enum Cause {
+    pub enum SuppressionCause {
         /// A hard bounce: nothing is sent there.
         Bounced = "bounced",
-        /// A spam complaint: no marketing is.
+        /// A spam complaint: no marketing is sent there.
         Complained = "complained",
         /// A STOP reply. START lifts it.
         Stopped = "stopped",
     }
 }
 
-/// A period whose entries of one cause no longer count.
+/// Cancels all suppressions of one cause that were added in a time range.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Lift {
-    pub cause: Cause,
+pub struct SuppressionLift {
+    pub cause: SuppressionCause,
     pub from_ms: i64,
     /// Exclusive.
     pub to_ms: i64,
 }
 
-impl Lift {
-    /// Adds it to a list, merged with the lifts that it overlaps.
-    pub(super) fn add_to(mut self, lifts: &mut Vec<Lift>) -> Result<(), Problem> {
+impl SuppressionLift {
+    /// Adds this lift to `lifts`, merging it with those that it overlaps.
+    pub(super) fn add_to(mut self, lifts: &mut Vec<SuppressionLift>) -> Result<(), Problem> {
         lifts.retain(|other| {
             let overlaps =
                 other.cause == self.cause && other.from_ms <= self.to_ms && self.from_ms <= other.to_ms;
@@ -62,87 +62,96 @@ impl Lift {
         Ok(())
     }
 
-    fn covers(&self, word: &str, version: i64) -> bool {
-        word == self.cause.as_str() && (self.from_ms..self.to_ms).contains(&(version / VERSIONS_PER_MS))
+    fn covers(&self, name: &str, version: i64) -> bool {
+        name == self.cause.as_str() && (self.from_ms..self.to_ms).contains(&(version / VERSIONS_PER_MS))
     }
 }
 
 /// The causes that keep an address on the list, each with its version.
 #[derive(Default)]
-pub(super) struct Causes(Vec<(String, i64)>);
+pub(super) struct SuppressionCauses(Vec<(String, i64)>);
 
-impl Causes {
-    pub fn of(partitions: &[Partition], lifts: &[Lift]) -> Causes {
+impl SuppressionCauses {
+    pub fn from_partitions(partitions: &[Partition], lifts: &[SuppressionLift]) -> SuppressionCauses {
         let entries = partitions.iter().filter_map(|(_, entries)| latest(entries));
-        let words = entries.flat_map(|entry| entry.value.split(' ').map(move |written| (entry, written)));
-        let causes = words.filter_map(|(entry, written)| {
-            let (word, version) = written.split_once('@').unwrap_or((written, ""));
+        let tokens = entries.flat_map(|entry| entry.value.split(' ').map(move |token| (entry, token)));
+        let causes = tokens.filter_map(|(entry, token)| {
+            let (name, version) = token.split_once('@').unwrap_or((token, ""));
             let version = version.parse().unwrap_or(entry.version);
-            let counts = word != REMOVED && !lifts.iter().any(|lift| lift.covers(word, version));
-            counts.then(|| (word.to_owned(), version))
+            let is_effective = name != REMOVED && !lifts.iter().any(|lift| lift.covers(name, version));
+            is_effective.then(|| (name.to_owned(), version))
         });
         let mut causes: Vec<_> = causes.collect();
         causes.sort_unstable();
         causes.dedup();
-        Causes(causes)
+        SuppressionCauses(causes)
     }
 
     pub fn is_empty(&self) -> bool {
         self.0.is_empty()
     }
 
-    pub fn has(&self, cause: Cause) -> bool {
-        self.0.iter().any(|(word, _)| word == cause.as_str())
+    pub fn has(&self, cause: SuppressionCause) -> bool {
+        self.0.iter().any(|(name, _)| name == cause.as_str())
     }
 
     /// The time of the last STOP, if there is no other cause.
     pub fn stopped_at(&self) -> Option<Timestamp> {
         let latest = self.0.iter().map(|(_, version)| Timestamp::from_ms(version / VERSIONS_PER_MS)).max();
-        latest.filter(|_| self.0.iter().all(|(word, _)| word == Cause::Stopped.as_str()))
+        latest.filter(|_| self.0.iter().all(|(name, _)| name == SuppressionCause::Stopped.as_str()))
     }
 
     /// The value of an entry with these causes and a new one.
-    fn encode(&self, added: Option<Cause>) -> String {
-        let mut words: Vec<String> =
-            self.0.iter().map(|(word, version)| format!("{word}@{version}")).collect();
-        words.extend(added.map(|cause| cause.as_str().to_owned()));
-        if words.is_empty() { REMOVED.to_owned() } else { words.join(" ") }
+    fn encode(&self, added: Option<SuppressionCause>) -> String {
+        let mut tokens: Vec<String> =
+            self.0.iter().map(|(name, version)| format!("{name}@{version}")).collect();
+        tokens.extend(added.map(|cause| cause.as_str().to_owned()));
+        if tokens.is_empty() { REMOVED.to_owned() } else { tokens.join(" ") }
     }
 }
 
 impl Addresses {
-    /// Puts an address on the built-in list. Returns whether that changed its entry: every STOP does, because its time counts.
-    pub async fn suppress(&self, router: &Router, address: &str, cause: Cause) -> Result<bool, Problem> {
-        let (keys, mut causes, version) = self.suppression_of(address).await?;
-        if causes.has(cause) && cause != Cause::Stopped {
+    /// Puts an address on the built-in list. Returns whether its entry changed, which is always true for a STOP because its time is
+    /// recorded.
+    pub async fn suppress(
+        &self,
+        router: &Router,
+        address: &str,
+        cause: SuppressionCause,
+    ) -> Result<bool, Problem> {
+        let (keys, mut causes, version) = self.read_suppression(address).await?;
+        if causes.has(cause) && cause != SuppressionCause::Stopped {
             return Ok(false);
         }
-        causes.0.retain(|(word, _)| word != cause.as_str());
+        causes.0.retain(|(name, _)| name != cause.as_str());
         self.write_change(router, SUPPRESSION, &causes.encode(Some(cause)), version, &keys).await?;
         Ok(true)
     }
 
-    /// Takes back a STOP. Returns whether that took the address off the built-in list.
+    /// Reverts a STOP. Returns whether that took the address off the built-in list.
     pub async fn lift_stop(&self, router: &Router, address: &str) -> Result<bool, Problem> {
-        let (keys, mut causes, version) = self.suppression_of(address).await?;
-        if !causes.has(Cause::Stopped) {
+        let (keys, mut causes, version) = self.read_suppression(address).await?;
+        if !causes.has(SuppressionCause::Stopped) {
             return Ok(false);
         }
-        causes.0.retain(|(word, _)| word != Cause::Stopped.as_str());
+        causes.0.retain(|(name, _)| name != SuppressionCause::Stopped.as_str());
         self.write_change(router, SUPPRESSION, &causes.encode(None), version, &keys).await?;
         Ok(causes.is_empty())
     }
 
     /// The partitions to write for an address, its causes, and a version for its next entry that no lift covers.
-    async fn suppression_of(&self, address: &str) -> Result<(Vec<String>, Causes, i64), StoreError> {
+    async fn read_suppression(
+        &self,
+        address: &str,
+    ) -> Result<(Vec<String>, SuppressionCauses, i64), StoreError> {
         let states = self.lists.cached().await?;
-        let mut partitions = self.entries_of(&equivalent_forms(address)).await?;
-        let own = partitions[0].0.clone();
-        partitions.retain(|(key, entries)| *key == own || latest(entries).is_some());
-        let lifted = states.lifts.iter().map(|lift| lift.to_ms.saturating_mul(VERSIONS_PER_MS));
-        let written = partitions.iter().filter_map(|(_, entries)| Some(latest(entries)?.version));
-        let version = self.next_version(lifted.chain(written).max().unwrap_or(0));
-        let causes = Causes::of(&partitions, &states.lifts);
+        let mut partitions = self.read_partitions(&equivalent_forms(address)).await?;
+        let primary_key = partitions[0].0.clone();
+        partitions.retain(|(key, entries)| *key == primary_key || latest(entries).is_some());
+        let lift_versions = states.lifts.iter().map(|lift| lift.to_ms.saturating_mul(VERSIONS_PER_MS));
+        let entry_versions = partitions.iter().filter_map(|(_, entries)| Some(latest(entries)?.version));
+        let version = self.next_version(lift_versions.chain(entry_versions).max().unwrap_or(0));
+        let causes = SuppressionCauses::from_partitions(&partitions, &states.lifts);
         Ok((partitions.into_iter().map(|(key, _)| key).collect(), causes, version))
     }
 }
@@ -158,7 +167,10 @@ mod tests {
 
     #[test]
     fn lifts_are_bounded_and_merge_where_they_overlap() {
-        let (lift, mut lifts) = (|from_ms, to_ms| Lift { cause: Cause::Bounced, from_ms, to_ms }, Vec::new());
+        let (lift, mut lifts) = (
+            |from_ms, to_ms| SuppressionLift { cause: SuppressionCause::Bounced, from_ms, to_ms },
+            Vec::new(),
+        );
         let added = (0..300).filter(|n| lift(10 * n, 10 * n + 5).add_to(&mut lifts).is_ok()).count();
         assert_eq!(added, LIFTS_MAX);
         assert!(lift(12, 9_000).add_to(&mut lifts).is_ok());

@@ -1,7 +1,7 @@
 //! Pauses a channel when too many of its recent messages bounce hard, which points to its setup rather than to the addresses.
 //!
-//! A bounce may reach another node than the one that sent the message. So each node publishes its counts in a row, and a node that has
-//! seen bounces adds up all rows. A bounce counts in the minute of its message: late reports are no surge.
+//! A bounce may reach a different node from the one that sent the message. So each node publishes its counts in a row, and a node that has
+//! seen bounces adds up all rows. A bounce counts in the minute in which its message was sent, so late reports don't look like a surge.
 
 use super::holds::HoldRegistry;
 use node_runtime::jobs::{Job, JobResult};
@@ -21,9 +21,9 @@ use tracing::warn;
 /// The author of the hold.
 const HELD_BY: &str = "bounces";
 const WINDOW_MINUTES: i64 = 10;
-/// Fewer bounces are no surge, whatever their share.
+/// The minimum number of bounces for a surge, regardless of the bounce rate.
 const BOUNCES_MIN: u64 = 50;
-const CHECK_EVERY: Duration = Duration::from_secs(2);
+const CHECK_INTERVAL: Duration = Duration::from_secs(2);
 
 /// This node's recent messages and hard bounces, by channel.
 pub struct BounceCounts {
@@ -36,7 +36,7 @@ pub struct BounceCounts {
 struct Window {
     /// By minute since 1970.
     minutes: BTreeMap<i64, Counts>,
-    /// When the channel was last seen paused. Earlier messages don't count, so that a release lasts.
+    /// When the channel was last seen paused. Earlier messages don't count, so that they can't pause it again after a release.
     paused_at: Option<Timestamp>,
     is_changed: bool,
     /// Whether the last check found a surge. The next one confirms it, when all nodes have published what they sent.
@@ -73,7 +73,7 @@ impl BounceCounts {
         }
     }
 
-    /// Drops what no longer counts, and returns the windows to publish and check.
+    /// Drops expired counts, and returns the windows to publish and check.
     fn advance(&self, holds: &Holds, now: Timestamp) -> BTreeMap<Name, Window> {
         let mut channels = self.channels.lock();
         for hold in holds.iter().filter(|hold| is_for_bounces(hold)) {
@@ -97,7 +97,7 @@ pub(super) fn is_for_bounces(hold: &Hold) -> bool {
 }
 
 pub(super) fn start_job(core: &Arc<Core>) {
-    core.on_every_node(Job::periodic("bounce_surge", CHECK_EVERY).watching(HOLDS_KEY), async |core, _| {
+    core.on_every_node(Job::periodic("bounce_surge", CHECK_INTERVAL).watching(HOLDS_KEY), async |core, _| {
         let now = (core.clock)();
         for (channel, window) in core.state::<BounceCounts>().advance(&core.node.holds(), now) {
             if window.is_changed && core.router.peers().is_some() {
@@ -122,11 +122,11 @@ async fn publish(core: &Core, channel: &str, window: &Window, now: Timestamp) ->
     Ok(core.store.write_rows(vec![row], now.ms()).await?)
 }
 
-async fn check(core: &Core, channel: &Name, own: Window, now: Timestamp) -> JobResult {
+async fn check(core: &Core, channel: &Name, local_window: Window, now: Timestamp) -> JobResult {
     let limit =
         core.node.playbook().and_then(|active| Some(active.playbook.adapter(channel)?.bounces_per_mille_max));
     let Some(per_mille_max) = limit else { return Ok(()) };
-    let mut nodes = vec![own.minutes];
+    let mut nodes = vec![local_window.minutes];
     for row in core.store.rows(RowRange::all(&partition(channel)), now.ms()).await? {
         if row.key != core.options.node_id {
             nodes.push(serde_json::from_slice(&row.value)?);
@@ -140,7 +140,7 @@ async fn check(core: &Core, channel: &Name, own: Window, now: Timestamp) -> JobR
         is_surge;
     let is_held =
         core.node.holds().iter().any(|hold| hold.scope == HoldScope::Channel && hold.subject == *channel);
-    if !is_surge || !own.is_suspect || is_held {
+    if !is_surge || !local_window.is_suspect || is_held {
         return Ok(());
     }
     let since = Timestamp::from_ms(first_minute(now) * MINUTE_MS);

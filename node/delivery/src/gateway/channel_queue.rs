@@ -7,7 +7,7 @@ use super::node_share::{NodeShare, sender_keys};
 use super::pacer::Pacer;
 use super::priority_queue::{MessageQueue, QueueSender, line};
 use super::{CountedAttempt, Gateway, GatewayContext, QueuedMessage};
-use crate::addresses::{Addresses, Cause};
+use crate::addresses::{Addresses, SuppressionCause};
 use crate::content::expand_content;
 use crate::gateway::breaker::Breaker;
 use crate::gateway::holds::of_recovery;
@@ -86,7 +86,7 @@ impl ChannelQueue {
 
     /// Enqueues a message. If the queue is full, it is reported to its customer as definitely not sent.
     pub fn push(&self, queued: QueuedMessage) {
-        if queued.trial.is_some() {
+        if queued.test_send.is_some() {
             // A full queue drops the test message, which its requester notices.
             let _ = self.entrance.push(queued);
             return;
@@ -130,7 +130,7 @@ impl QueueWorker {
             let Ok(slot) = Arc::clone(&slots.free).acquire_owned().await else { return };
             self.pacer.wait().await;
             let Some(mut queued) = messages.next().await else { return };
-            drop(queued.waiting.take());
+            drop(queued.backlog_entry.take());
             let Some(counted) = self.context.attempts.begin_attempt() else { continue };
             // Without an adapter the customer hands the message out again, and then gives it up.
             let Some(route) = self.route() else { continue };
@@ -196,7 +196,7 @@ impl QueueWorker {
         _counted: CountedAttempt,
     ) {
         let now = (self.context.clock)();
-        if let Some(trial) = &queued.trial {
+        if let Some(trial) = &queued.test_send {
             if now < queued.message.begin_by {
                 match route.share.relay_to.first() {
                     Some(key) => trial.relay(&self.context.router, key, queued).await,
@@ -210,7 +210,7 @@ impl QueueWorker {
         }
         let OutboundMessage { contact_id, attempt, hold_attributes, .. } = &queued.message;
         let _under_way =
-            hold_attributes.as_ref().map(|marks| self.context.under_way.begin(contact_id, *attempt, marks));
+            hold_attributes.as_ref().map(|marks| self.context.in_flight.begin(contact_id, *attempt, marks));
         let holds = self.context.router.node().holds();
         if let Some(hold) =
             hold_attributes.as_ref().map_or_else(|| of_recovery(&holds), |marks| holds.find_blocking(marks))
@@ -325,7 +325,7 @@ impl QueueWorker {
         let core = &self.context.core;
         let Some(active) = core.node.playbook() else { return };
         let address = active.playbook.normalize_address(address).0;
-        match Addresses::of(core).suppress(&core.router, &address, Cause::Bounced).await {
+        match Addresses::from_core(core).suppress(&core.router, &address, SuppressionCause::Bounced).await {
             Ok(true) => core.state::<BounceCounts>().count_bounce(&self.channel, sent_at),
             Ok(false) => {}
             Err(problem) => {

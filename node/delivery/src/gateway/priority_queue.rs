@@ -56,7 +56,7 @@ fn comes_first(queued: &QueuedMessage) -> bool {
     is_service(&message.purpose)
         || message.instruction.is_some()
         || message.order.is_some()
-        || queued.trial.is_some()
+        || queued.test_send.is_some()
 }
 
 #[cfg(test)]
@@ -88,7 +88,13 @@ mod tests {
             begin_by: at,
             expires_at: at,
         };
-        QueuedMessage { message, epoch: 1, trial: None, _pending: Default::default(), waiting: None }
+        QueuedMessage {
+            message,
+            epoch: 1,
+            test_send: None,
+            _pending: Default::default(),
+            backlog_entry: None,
+        }
     }
 
     #[tokio::test]

@@ -1,7 +1,7 @@
 //! `/v1/blocklists`: loading and changing the lists.
 
 use crate::addresses::lists::ListState;
-use crate::addresses::{Addresses, Cause, Lift};
+use crate::addresses::{Addresses, SuppressionCause, SuppressionLift};
 use actix_web::{HttpRequest, web};
 use actors::serving::address_book::AddressBook;
 use compiler::text::suggestion_suffix;
@@ -84,7 +84,7 @@ impl NamedList {
     }
 
     async fn state(&self, core: &Core) -> Result<ListState, Problem> {
-        Ok(Addresses::of(core).lists.read().await?.get(self.id()).copied().unwrap_or_default())
+        Ok(Addresses::from_core(core).lists.read().await?.get(self.id()).copied().unwrap_or_default())
     }
 
     fn answer(&self, state: ListState, now: Timestamp) -> BlocklistAnswer {
@@ -104,7 +104,7 @@ impl NamedList {
 /// `GET /v1/blocklists`
 pub async fn list(core: web::Data<Core>) -> ApiResult<BlocklistsAnswer> {
     let (playbook, states) =
-        (core.node.require_playbook()?.playbook, Addresses::of(&core).lists.read().await?);
+        (core.node.require_playbook()?.playbook, Addresses::from_core(&core).lists.read().await?);
     let answer = |declared| {
         let list = NamedList { playbook: Arc::clone(&playbook), declared };
         list.answer(states.get(list.id()).copied().unwrap_or_default(), (core.clock)())
@@ -144,7 +144,7 @@ pub async fn change(
     let reader = list.clone();
     let (add, remove, rejected) = core.blocking_pool.run(move || normalized(&reader, &body)).await?;
     let (addresses, state, applied) =
-        (Addresses::of(&core), list.state(&core).await?, count - rejected.len());
+        (Addresses::from_core(&core), list.state(&core).await?, count - rejected.len());
     match load {
         Some(load) if state.loading == Some(load) => {
             addresses.load(list.id(), &state, load, &add).await?;
@@ -192,7 +192,7 @@ pub async fn begin_load(
     core: web::Data<Core>,
     BlocklistPath(id): BlocklistPath,
 ) -> ApiResult<BlocklistLoadAnswer> {
-    let (list, addresses) = (NamedList::find(&id, &core)?, Addresses::of(&core));
+    let (list, addresses) = (NamedList::find(&id, &core)?, Addresses::from_core(&core));
     if list.declared.is_none() {
         return Err(Problem::bad_request(
             "bad_request",
@@ -231,7 +231,7 @@ pub async fn commit_load(
         }
         if state.active == load { Ok(()) } else { Err(unknown_load(load)) }
     };
-    Ok(reply::json(&list.answer(Addresses::of(&core).lists.update(list.id(), &commit).await?, now)))
+    Ok(reply::json(&list.answer(Addresses::from_core(&core).lists.update(list.id(), &commit).await?, now)))
 }
 
 /// `POST /v1/blocklists/{id}/lookup`
@@ -245,7 +245,7 @@ pub async fn look_up(
     let address = list
         .normalize(&query.address)
         .map_err(|why| Problem::bad_request("bad_request", format!("address: {why}")))?;
-    let record = Addresses::of(&core).look_up(&address, &list.playbook).await?;
+    let record = Addresses::from_core(&core).look_up(&address, &list.playbook).await?;
     Ok(reply::json(&ListedAnswer {
         listed: record.blocklist_status.lists.iter().any(|id| **id == *list.id()),
         address,
@@ -265,10 +265,13 @@ pub async fn lift(
         return Err(Problem::bad_request("bad_request", "from must be in the past, and before to"));
     }
     let cause = match cause {
-        LiftedCause::Bounced => Cause::Bounced,
-        LiftedCause::Complained => Cause::Complained,
+        LiftedCause::Bounced => SuppressionCause::Bounced,
+        LiftedCause::Complained => SuppressionCause::Complained,
     };
-    Addresses::of(&core).lists.lift(Lift { cause, from_ms: from.ms(), to_ms: to.ms() }).await?;
+    Addresses::from_core(&core)
+        .lists
+        .lift(SuppressionLift { cause, from_ms: from.ms(), to_ms: to.ms() })
+        .await?;
     audit_change(&request, None, Some(format!("{} from {from} to {to}", cause.as_str())));
     Ok(reply::json(&BlocklistLiftAnswer { from: Time(from), to: Time(to) }))
 }

@@ -212,7 +212,8 @@ pub async fn send(
     };
     let patience = Duration::from_millis(deadline_ms.saturating_add(u64::try_from(adapter_ms).unwrap_or(0)));
     let filled_for = sampler.customer.customer_id().clone();
-    let result = core.state::<Gateway>().trials.send(message, origin.epoch(), filled_for, patience).await;
+    let result =
+        core.state::<Gateway>().test_sender.send(message, origin.epoch(), filled_for, patience).await;
     let Some(result) = result else {
         let overloaded =
             TurnError::Overloaded { queue: "the channel's messages", retry_after_ms: RETRY_AFTER_MS };
@@ -288,7 +289,7 @@ impl Sampler {
         let addresses =
             playbook.channels.keys().filter_map(|channel| self.customer.address(channel, playbook, self.now));
         for address in BTreeSet::from_iter(addresses.map(|address| address.normalized)) {
-            let record = Addresses::of(core).look_up(&address, playbook).await;
+            let record = Addresses::from_core(core).look_up(&address, playbook).await;
             self.addresses.insert(address, record.ok().map(|record| record.blocklist_status));
         }
     }

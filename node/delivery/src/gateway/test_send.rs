@@ -73,9 +73,9 @@ impl TestSender {
         let queued = QueuedMessage {
             message,
             epoch,
-            trial: Some(Trial { filled_for, patience, heard }),
+            test_send: Some(Trial { filled_for, patience, heard }),
             _pending: Default::default(),
-            waiting: None,
+            backlog_entry: None,
         };
         self.0.push(queued).ok()?;
         match timeout(patience, result.recv()).await {
@@ -102,7 +102,7 @@ pub(super) fn start_job(core: &Arc<Core>) {
 
 async fn send_relayed(core: &Core, (work, response): RelayedWork) {
     let Ok((message, epoch, filled_for, patience)) = msgpack::from_slice(&work) else { return };
-    let result = core.state::<Gateway>().trials.send(message, epoch, filled_for, patience).await;
+    let result = core.state::<Gateway>().test_sender.send(message, epoch, filled_for, patience).await;
     // The other node may have given up.
     let _ = response.send(msgpack::to_vec_named(&result));
 }
