@@ -61,7 +61,7 @@ fn gateway_response((channel, status): (Name, GatewayStatus)) -> GatewayAnswer {
         channel,
         up: status.down_since.is_none(),
         down_since: status.down_since.map(Time),
-        answered_at: status.answered_at.map(Time),
+        answered_at: status.last_response_at.map(Time),
         waiting: status.waiting,
         waiting_since: status.waiting_since.map(Time),
         last_error: Some(status.last_error).filter(|error| !error.is_empty()),

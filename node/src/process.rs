@@ -152,7 +152,7 @@ impl Node {
         version::advance(&*core.store, &ownership).await.map_err(|error| node_store.error(error))?;
         node_recovery::backup::prepare(&core).await?;
         // Load the holds before serving, so that no held message is sent.
-        core.state::<HoldRegistry>().look(&core.node).await.map_err(|error| match error {
+        core.state::<HoldRegistry>().refresh(&core.node).await.map_err(|error| match error {
             HoldError::Store(error) => NodeError::Store(error),
             error => NodeError::Unreadable(error.to_string()),
         })?;

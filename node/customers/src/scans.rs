@@ -207,7 +207,7 @@ fn current_wait_reason(pending: &PendingDispatch, gateway: Option<&GatewayStatus
         Some(gateway) if gateway.down_since.is_some() && pending.reason.awaits_gateway() => {
             WaitReason::GatewayDown
         }
-        Some(gateway) if gateway.answered_at.is_some() && pending.reason == WaitReason::GatewayDown => {
+        Some(gateway) if gateway.last_response_at.is_some() && pending.reason == WaitReason::GatewayDown => {
             WaitReason::Retry
         }
         _ => pending.reason,

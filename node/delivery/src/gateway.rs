@@ -28,7 +28,7 @@ use engine::command::send_and_retry::OutboundMessage;
 use futures_util::StreamExt;
 use futures_util::stream::FuturesUnordered;
 use health::{GatewayChange, GatewayHealth, GatewayStatus};
-use holds::{HoldRegistry, MessagesUnderWay};
+use holds::{HoldRegistry, InFlightMessages};
 pub use links::MessageLinks;
 use node_runtime::jobs::{Job, JobContext, JobResult};
 use node_runtime::routing::Router;
@@ -37,13 +37,13 @@ use node_web::feature::Setup;
 use node_web::{Core, customer};
 use playbook::Name;
 use playbook::base::customer_id::CustomerId;
-use priority_queue::{MessageQueue, line};
+use priority_queue::{MessageQueue, message_queue};
 use queue_full::{UnsentInbox, UnsentQueue};
 use std::cell::RefCell;
 use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
-use test_send::{TestSender, Trial};
+use test_send::{TestSend, TestSender};
 use tokio::sync::Mutex;
 use tokio::time::{Duration, sleep};
 use tracing::{info, warn};
@@ -63,7 +63,7 @@ pub struct QueuedMessage {
     /// The epoch of the shard's owner.
     pub epoch: u64,
     /// Set for a test message, whose customer id is the recipient's address.
-    pub test_send: Option<Trial>,
+    pub test_send: Option<TestSend>,
     /// Keeps [`Gateway::is_idle`] false while the message exists.
     _pending: Arc<()>,
     /// Counts the message in the backlog until its attempt starts.
@@ -119,7 +119,7 @@ struct GatewayContext {
     core: Arc<Core>,
     unsent: UnsentQueue,
     attempts: AttemptCounter,
-    in_flight: Arc<MessagesUnderWay>,
+    in_flight: Arc<InFlightMessages>,
     health: Arc<GatewayHealth>,
     vouchers: VoucherPools,
     links: Arc<MessageLinks>,
@@ -127,7 +127,7 @@ struct GatewayContext {
 
 impl Gateway {
     pub(crate) fn new(setup: &Setup<'_>) -> Gateway {
-        let (inbox_sender, inbox) = line(INBOX_MAX);
+        let (inbox_sender, inbox) = message_queue(INBOX_MAX);
         let (unsent, unsent_inbox) = queue_full::queue();
         let (test_sender, overflow) = (TestSender(inbox_sender.clone()), unsent.clone());
         let pending = Arc::new(());
@@ -188,7 +188,7 @@ pub(crate) fn start_jobs(core: &Arc<Core>) {
     });
     if core.options.links_url.is_some() {
         core.singleton(Job::continuous("link_migration"), async |core, _| {
-            links::targets::move_released(core).await
+            links::targets::migrate_legacy_targets(core).await
         });
     }
     bounce_surge::start_job(core);
@@ -215,7 +215,7 @@ async fn deliver(core: &Arc<Core>, job: &JobContext) -> JobResult {
         core: Arc::clone(core),
         unsent: gateway.unsent.clone(),
         attempts: attempts.clone(),
-        in_flight: Arc::clone(&core.state::<HoldRegistry>().under_way),
+        in_flight: Arc::clone(&core.state::<HoldRegistry>().in_flight),
         health: Arc::clone(&gateway.health),
         vouchers: core.state::<VoucherPools>().clone(),
         links: Arc::clone(&gateway.links),
@@ -252,7 +252,7 @@ async fn fill_queues(inbox: &mut MessageQueue, context: &Arc<GatewayContext>) {
             queued = inbox.next() => {
                 let Some(queued) = queued else { return };
                 let queue = queues.entry(Name::clone(&queued.message.channel)).or_insert_with_key(|channel| {
-                    let (queue, send_all) = ChannelQueue::begin(Name::clone(channel), Arc::clone(context));
+                    let (queue, send_all) = ChannelQueue::new(Name::clone(channel), Arc::clone(context));
                     send_loops.push(send_all);
                     queue
                 });

@@ -1,4 +1,5 @@
-//! The ids that gateways give to messages, for receipts that name nothing else. Any node finds them, and an erasure deletes them.
+//! The ids that gateways assign to messages, for matching receipts that carry nothing else. Any node can look them up, and an erasure
+//! deletes them.
 
 use engine::command::send_and_retry::OutboundMessage;
 use node_api::limits::ID_BYTES_MAX;
@@ -9,16 +10,16 @@ use playbook::base::timestamp::DAY_MS;
 use storage::{RowRange, StoreError, customer_partition};
 
 /// Longer than gateways try to deliver a message.
-const KEPT_MS: i64 = 7 * DAY_MS;
+const RETENTION_MS: i64 = 7 * DAY_MS;
 /// The key of a partition's only row. Its value is the contact's id, the customer's id and the address, with tabs between them.
-/// The attempt and the number of receipts follow, if it takes several.
+/// The attempt and the number of receipts follow if delivery takes several receipts.
 const KEY: &str = "contact";
 
-/// The message that has a gateway's id.
+/// The message that a gateway's id refers to.
 pub struct SentMessage {
     pub customer: CustomerId,
     pub contact_id: String,
-    /// Where it went: the customer's id if the channel has no `to`.
+    /// The recipient's address, or the customer's id if the channel has no `to`.
     pub to: String,
     /// If it was sent in parts: the attempt, and the number of receipts that prove its delivery.
     parts: Option<(u32, usize)>,
@@ -31,7 +32,7 @@ impl SentMessage {
         let Some((attempt, count)) = self.parts else { return Ok(true) };
         let prefix = format!("delivered/{}/{attempt}/", self.contact_id);
         let mut writes = RowWrites::new(core, 0);
-        writes.expires_at_ms = Some((core.clock)().ms() + KEPT_MS);
+        writes.expires_at_ms = Some((core.clock)().ms() + RETENTION_MS);
         writes.put(&self.customer, format!("{prefix}{}", digest(id)), vec![1]);
         writes.commit().await?;
         let partition = customer_partition(self.customer.as_str());
@@ -40,19 +41,19 @@ impl SentMessage {
 }
 
 /// Stores a message's ids, and skips those that are too long or hold control characters.
-pub async fn remember(core: &Core, message: &OutboundMessage, ids: &[String]) -> Result<(), StoreError> {
-    remember_parts(core, message, ids, 1).await
+pub async fn record(core: &Core, message: &OutboundMessage, ids: &[String]) -> Result<(), StoreError> {
+    record_parts(core, message, ids, 1).await
 }
 
-/// Like [`remember`], for a message that is delivered only when `receipt_count` of its ids are.
-pub async fn remember_parts(
+/// Like [`record`], for a message that is delivered only when `receipt_count` of its ids are.
+pub async fn record_parts(
     core: &Core,
     message: &OutboundMessage,
     ids: &[String],
     receipt_count: usize,
 ) -> Result<(), StoreError> {
     let mut writes = RowWrites::new(core, 0);
-    writes.expires_at_ms = Some((core.clock)().ms() + KEPT_MS);
+    writes.expires_at_ms = Some((core.clock)().ms() + RETENTION_MS);
     let customer = message.customer.as_str();
     let mut value = [&message.contact_id, customer, message.to.as_deref().unwrap_or(customer)].join("\t");
     if receipt_count > 1 {

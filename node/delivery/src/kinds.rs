@@ -122,7 +122,7 @@ impl Outgoing<'_> {
         let json = match (&message.instruction, &message.order, &self.queued.test_send) {
             (Some(instruction), ..) => serde_json::to_vec(&InstructionBody::new(message, instruction)),
             (_, Some(order), _) => serde_json::to_vec(&OrderBody::new(message, order)),
-            (.., Some(trial)) => serde_json::to_vec(&MessageBody::for_test(message, &trial.filled_for)),
+            (.., Some(trial)) => serde_json::to_vec(&MessageBody::for_test(message, &trial.rendered_for)),
             _ => {
                 let unsubscribe_url = self.unsubscribe_url.clone();
                 serde_json::to_vec(&MessageBody { unsubscribe_url, ..MessageBody::from_message(message) })

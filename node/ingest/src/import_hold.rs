@@ -4,7 +4,7 @@
 
 use crate::import_rows::ImportRows;
 use engine::decision::holds::id_keys;
-use node_delivery::gateway::holds::{HeldPart, HoldRegistry, POLL_HOLDS_EVERY};
+use node_delivery::gateway::holds::{CustomerListChunk, HOLDS_POLL_INTERVAL, HoldRegistry};
 use node_tables::words::bare_id;
 use node_web::Core;
 use node_web::error::Problem;
@@ -19,7 +19,7 @@ use tokio::time::sleep;
 const IN_FLIGHT_TIMEOUT: Duration = Duration::from_secs(60);
 const POLL_INTERVAL: Duration = Duration::from_millis(50);
 /// How long a hold may take to propagate to all nodes.
-const HOLD_PROPAGATION_DELAY: Duration = POLL_HOLDS_EVERY.saturating_add(Duration::from_millis(500));
+const HOLD_PROPAGATION_DELAY: Duration = HOLDS_POLL_INTERVAL.saturating_add(Duration::from_millis(500));
 
 /// Holds messages that need consent until a long import ends, and waits for those in flight. Idempotent per import.
 pub async fn hold_marketing(core: &Core, import: &str) -> Result<String, Problem> {
@@ -36,7 +36,7 @@ pub async fn hold_marketing(core: &Core, import: &str) -> Result<String, Problem
     let hold = core.state::<HoldRegistry>().hold(&hold, &core.node).await?;
     if core.node.ownership().decides_alone() {
         let mut waited = Duration::ZERO;
-        while core.state::<HoldRegistry>().under_way.count(&hold) > 0 && waited < IN_FLIGHT_TIMEOUT {
+        while core.state::<HoldRegistry>().in_flight.count(&hold) > 0 && waited < IN_FLIGHT_TIMEOUT {
             sleep(POLL_INTERVAL).await;
             waited += POLL_INTERVAL;
         }
@@ -63,11 +63,11 @@ pub async fn narrow_hold(core: &Core, hold: &str, mut rows: ImportRows) -> Resul
             let ids = lines.filter_map(|text| serde_json::from_slice::<CustomerField>(text).ok());
             let ids: Vec<Name> = ids.map(|row| row.customer).collect();
             let keys = ids.iter().flat_map(|id| id_keys(bare_id(id), &playbook)).collect();
-            HeldPart { after, ids: ids.len() as u64, keys, is_last: batch.is_last }
+            CustomerListChunk { offset: after, id_count: ids.len() as u64, keys, is_last: batch.is_last }
         });
         let held_part = task.await?;
         let is_last = held_part.is_last;
-        match core.state::<HoldRegistry>().narrow(hold, held_part, (core.clock)(), &core.node).await {
+        match core.state::<HoldRegistry>().add_customers(hold, held_part, (core.clock)(), &core.node).await {
             Ok(count) if !is_last => after = count,
             Ok(_) | Err(_) => return Ok(()),
         }

@@ -108,7 +108,7 @@ impl SmppChannel {
             false => parts.len(),
         };
         if !outgoing.is_test()
-            && let Err(error) = gateway_ids::remember_parts(&self.core, message, &ids, receipt_count).await
+            && let Err(error) = gateway_ids::record_parts(&self.core, message, &ids, receipt_count).await
         {
             warn!(%error, channel = %message.channel, "the id of a text was not stored, so its receipt will be dropped");
         }

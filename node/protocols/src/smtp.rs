@@ -94,7 +94,7 @@ impl SmtpChannel {
         }
         if !outgoing.is_test() {
             let stored =
-                gateway_ids::remember(&self.core, message, std::slice::from_ref(&message.contact_id)).await;
+                gateway_ids::record(&self.core, message, std::slice::from_ref(&message.contact_id)).await;
             stored.map_err(|error| Attempt::not_sent(format!("its id could not be stored: {error}")))?;
         }
         // Errors are logged, and a relay's reply may repeat the address.

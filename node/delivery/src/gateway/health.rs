@@ -16,13 +16,13 @@ use std::collections::hash_map::RandomState;
 use std::collections::{BTreeMap, HashMap};
 use std::hash::BuildHasher;
 
-/// Without a success for this long after an attempt that failed, a gateway is down: a first retry comes after 30 seconds, by default,
-/// and an operator is to know within a minute.
-const PATIENCE_MS: i64 = 45_000;
-/// A message that is this late to be handed out again waits no more.
-const LATE_MS: i64 = 60_000;
-/// Messages counted for one channel at most, some 50 bytes each. More of them are "at least so many".
-const COUNTED_MAX: usize = 100_000;
+/// A gateway is down if nothing succeeds for this long after a failed attempt. The first retry comes after 30 seconds by default, and an
+/// operator should know within a minute.
+const DOWN_AFTER_MS: i64 = 45_000;
+/// A message leaves the backlog when its retry is overdue by this much.
+const RETRY_GRACE_MS: i64 = 60_000;
+/// The maximum number of messages tracked per channel, at about 50 bytes each. Beyond it, the count is a lower bound.
+const TRACKED_MESSAGES_MAX: usize = 100_000;
 
 /// All gateways of this node, by channel.
 #[derive(Default)]
@@ -35,34 +35,34 @@ pub struct GatewayHealth {
 struct GatewayRecord {
     /// Attempts that failed since the last success.
     failures: u32,
-    /// When the first of them began.
+    /// When the first of these attempts started.
     failing_since: Option<Timestamp>,
     last_error: String,
-    answered_at: Option<Timestamp>,
-    /// Whether the log has said that it is down.
-    is_announced: bool,
-    /// By a hash of their contact.
-    waiting: HashMap<u64, WaitRecord>,
+    last_response_at: Option<Timestamp>,
+    /// Whether the current outage has been logged.
+    is_outage_logged: bool,
+    /// The backlog, keyed by a hash of the contact id.
+    backlog: HashMap<u64, BacklogRecord>,
 }
 
-struct WaitRecord {
+struct BacklogRecord {
     since: Timestamp,
-    /// Handed out again by then, or gone.
+    /// The entry expires at this time unless the message is dispatched again.
     until: Timestamp,
 }
 
-/// A gateway at a moment.
+/// A snapshot of a gateway's health.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct GatewayStatus {
-    /// Since when it takes no messages; `None`: it took the last one, or it was never tried.
+    /// The start of the current outage. `None` if the gateway is up or was never tried.
     pub down_since: Option<Timestamp>,
-    /// Why the last attempt failed; empty: it did not.
+    /// The error of the last attempt. Empty if that attempt did not fail.
     pub last_error: String,
-    /// When the last message was tried that it took or refused.
-    pub answered_at: Option<Timestamp>,
-    /// Messages that wait for it.
+    /// The time of the last attempt that the gateway accepted or rejected.
+    pub last_response_at: Option<Timestamp>,
+    /// The number of messages in the backlog.
     pub waiting: usize,
-    /// When the one that waits longest was first handed out.
+    /// When the oldest message in the backlog was first dispatched.
     pub waiting_since: Option<Timestamp>,
 }
 
@@ -70,78 +70,80 @@ pub struct GatewayStatus {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct GatewayChange {
     pub channel: Name,
-    /// As it is now.
+    /// The status after the change.
     pub status: GatewayStatus,
 }
 
 impl GatewayHealth {
-    /// A message is on its way to its gateway.
-    pub fn hand_out(&self, message: &OutboundMessage, adapter: &Adapter) {
+    /// Adds a dispatched message to the backlog, or extends its entry.
+    pub fn record_dispatch(&self, message: &OutboundMessage, adapter: &Adapter) {
         let key = self.hasher.hash_one(&message.contact_id);
-        let patience = retry_delay_ms(&message.contact_id, message.attempt, adapter);
-        let until = message.dispatched_at.plus_ms(patience + LATE_MS);
+        let timeout_ms = retry_delay_ms(&message.contact_id, message.attempt, adapter);
+        let until = message.dispatched_at.plus_ms(timeout_ms + RETRY_GRACE_MS);
         let mut gateways = self.gateways();
-        let waiting = &mut gateways.entry(Name::clone(&message.channel)).or_default().waiting;
-        let has_room = waiting.len() < COUNTED_MAX;
-        match waiting.get_mut(&key) {
-            Some(known) => known.until = until,
-            None if has_room => {
-                waiting.insert(key, WaitRecord { since: message.dispatched_at, until });
+        let backlog = &mut gateways.entry(Name::clone(&message.channel)).or_default().backlog;
+        let has_capacity = backlog.len() < TRACKED_MESSAGES_MAX;
+        match backlog.get_mut(&key) {
+            Some(existing) => existing.until = until,
+            None if has_capacity => {
+                backlog.insert(key, BacklogRecord { since: message.dispatched_at, until });
             }
             None => {}
         }
     }
 
-    /// What became of a message, whether or not its gateway was asked.
-    pub fn note_result(&self, message: &OutboundMessage, result: &DispatchResult) {
+    /// Updates the backlog with a message's result, whether or not the gateway was contacted.
+    pub fn record_result(&self, message: &OutboundMessage, result: &DispatchResult) {
         let key = self.hasher.hash_one(&message.contact_id);
         let mut gateways = self.gateways();
         let Some(gateway) = gateways.get_mut(&message.channel) else { return };
         match result {
             DispatchResult::Sent | DispatchResult::Refused { .. } => {
-                gateway.waiting.remove(&key);
+                gateway.backlog.remove(&key);
             }
             DispatchResult::NotSent { not_before: Some(not_before), .. } => {
-                if let Some(known) = gateway.waiting.get_mut(&key) {
-                    known.until = known.until.max(not_before.plus_ms(LATE_MS));
+                if let Some(existing) = gateway.backlog.get_mut(&key) {
+                    existing.until = existing.until.max(not_before.plus_ms(RETRY_GRACE_MS));
                 }
             }
             DispatchResult::NotSent { .. } | DispatchResult::Doubtful { .. } => {}
         }
     }
 
-    /// The gateway was asked, from `began` on, and this is what it said.
-    pub fn note_attempt(&self, channel: &Name, began: Timestamp, result: &DispatchResult) {
+    /// Updates the gateway's health with the result of an attempt.
+    pub fn record_attempt(&self, channel: &Name, started_at: Timestamp, result: &DispatchResult) {
         let mut gateways = self.gateways();
         let gateway = gateways.entry(Name::clone(channel)).or_default();
         match result {
             DispatchResult::Sent | DispatchResult::Refused { .. } => {
                 (gateway.failures, gateway.failing_since) = (0, None);
                 gateway.last_error.clear();
-                gateway.answered_at = Some(began);
+                gateway.last_response_at = Some(started_at);
             }
             DispatchResult::NotSent { reason, .. } | DispatchResult::Doubtful { reason } => {
                 gateway.failures = gateway.failures.saturating_add(1);
-                gateway.failing_since = Some(gateway.failing_since.map_or(began, |known| known.min(began)));
+                gateway.failing_since =
+                    Some(gateway.failing_since.map_or(started_at, |since| since.min(started_at)));
                 gateway.last_error.clone_from(reason);
             }
         }
     }
 
-    /// Gateways that went down or came back since this was last asked.
+    /// Gateways that went down or recovered since the last call.
     pub fn take_changes(&self, now: Timestamp) -> Vec<GatewayChange> {
         let mut changes = Vec::new();
         for (channel, gateway) in self.gateways().iter_mut() {
             let is_down = gateway.is_down(now);
-            if is_down != gateway.is_announced {
-                gateway.is_announced = is_down;
+            if is_down != gateway.is_outage_logged {
+                gateway.is_outage_logged = is_down;
                 changes.push(GatewayChange { channel: Name::clone(channel), status: gateway.status(now) });
             }
         }
         changes
     }
 
-    /// Every gateway of a playbook, and those of earlier ones, which are at rest: a metric that was shown once is always there.
+    /// The status of every gateway in the playbook. Gateways of earlier playbooks are reported as idle, because a metric never disappears
+    /// once it has been exported.
     pub fn statuses(&self, playbook: &Playbook, now: Timestamp) -> BTreeMap<Name, GatewayStatus> {
         let mut gateways = self.gateways();
         for (name, _) in playbook.adapters() {
@@ -163,18 +165,18 @@ impl GatewayHealth {
 
 impl GatewayRecord {
     fn is_down(&self, now: Timestamp) -> bool {
-        let is_long = self.failing_since.is_some_and(|since| now.since_ms(since) >= PATIENCE_MS);
-        is_long || self.failures >= FAILURES_MAX
+        let has_timed_out = self.failing_since.is_some_and(|since| now.since_ms(since) >= DOWN_AFTER_MS);
+        has_timed_out || self.failures >= FAILURES_MAX
     }
 
     fn status(&mut self, now: Timestamp) -> GatewayStatus {
-        self.waiting.retain(|_, one| now < one.until);
+        self.backlog.retain(|_, record| now < record.until);
         GatewayStatus {
             down_since: self.failing_since.filter(|_| self.is_down(now)),
             last_error: self.last_error.clone(),
-            answered_at: self.answered_at,
-            waiting: self.waiting.len(),
-            waiting_since: self.waiting.values().map(|one| one.since).min(),
+            last_response_at: self.last_response_at,
+            waiting: self.backlog.len(),
+            waiting_since: self.backlog.values().map(|record| record.since).min(),
         }
     }
 }
@@ -200,7 +202,7 @@ mod tests {
         Timestamp::from_ms(seconds * 1_000)
     }
 
-    fn message(contact: &str, attempt: u32, handed_s: i64) -> OutboundMessage {
+    fn message(contact: &str, attempt: u32, dispatched_s: i64) -> OutboundMessage {
         OutboundMessage {
             customer: CustomerId::new("ann").expect("an id"),
             contact_id: contact.into(),
@@ -217,8 +219,8 @@ mod tests {
             hold_attributes: None,
             traceparent: None,
             is_at_most_once: false,
-            dispatched_at: at(handed_s),
-            begin_by: at(handed_s + 20),
+            dispatched_at: at(dispatched_s),
+            begin_by: at(dispatched_s + 20),
             expires_at: at(86_400),
         }
     }
@@ -230,18 +232,18 @@ mod tests {
     const SMS: &str = "sms: {kind: file, path: a}, app: {kind: inbound}";
 
     #[test]
-    fn a_gateway_is_down_after_failures_in_a_row_or_when_nothing_succeeds_for_most_of_a_minute() {
+    fn a_gateway_is_down_after_consecutive_failures_or_a_timeout() {
         let (health, playbook) = (GatewayHealth::default(), playbook(SMS));
         let sms = Name::from("sms");
         let down_since = |seconds| health.statuses(&playbook, at(seconds))[&sms].down_since;
-        health.note_attempt(&sms, at(1), &failed());
+        health.record_attempt(&sms, at(1), &failed());
         assert_eq!((down_since(45), down_since(46)), (None, Some(at(1))), "one message that failed");
-        health.note_attempt(&sms, at(50), &DispatchResult::Sent);
+        health.record_attempt(&sms, at(50), &DispatchResult::Sent);
         assert_eq!(down_since(1_000), None);
-        (0..FAILURES_MAX).for_each(|n| health.note_attempt(&sms, at(1_000 + i64::from(n)), &failed()));
+        (0..FAILURES_MAX).for_each(|n| health.record_attempt(&sms, at(1_000 + i64::from(n)), &failed()));
         assert_eq!(down_since(1_005), Some(at(1_000)), "many messages that failed");
         let refused = DispatchResult::Refused { reason: "no such number".into() };
-        health.note_attempt(&sms, at(1_010), &refused);
+        health.record_attempt(&sms, at(1_010), &refused);
         assert_eq!(down_since(2_000), None, "who refuses a message is there");
     }
 
@@ -252,9 +254,9 @@ mod tests {
         let adapter = playbook.adapter("sms").expect("an adapter");
         for n in 0..6 {
             let message = message(&format!("c-{n}"), 1, n);
-            health.hand_out(&message, adapter);
-            health.note_attempt(&sms, at(n), &failed());
-            health.note_result(&message, &failed());
+            health.record_dispatch(&message, adapter);
+            health.record_attempt(&sms, at(n), &failed());
+            health.record_result(&message, &failed());
         }
         let changes = health.take_changes(at(6));
         assert_eq!(changes.len(), 1);
@@ -262,37 +264,37 @@ mod tests {
         assert_eq!((*down_since, &**last_error), (Some(at(0)), "nobody listens"));
         assert_eq!((*waiting, *waiting_since), (6, Some(at(0))));
         assert!(health.take_changes(at(7)).is_empty(), "told before");
-        health.note_attempt(&sms, at(8), &DispatchResult::Sent);
-        health.note_result(&message("c-0", 2, 8), &DispatchResult::Sent);
+        health.record_attempt(&sms, at(8), &DispatchResult::Sent);
+        health.record_result(&message("c-0", 2, 8), &DispatchResult::Sent);
         let changes = health.take_changes(at(9));
         assert_eq!((changes[0].status.down_since, changes[0].status.waiting), (None, 5));
         assert!(health.take_changes(at(10)).is_empty(), "told before");
     }
 
     #[test]
-    fn a_message_waits_as_long_as_its_customer_hands_it_out_again() {
+    fn a_message_stays_in_the_backlog_while_it_is_retried() {
         let (health, playbook) = (GatewayHealth::default(), playbook(SMS));
         let adapter = playbook.adapter("sms").expect("an adapter");
         let waiting = |seconds| health.statuses(&playbook, at(seconds))[&Name::from("sms")].waiting;
-        health.hand_out(&message("c-1", 1, 0), adapter);
+        health.record_dispatch(&message("c-1", 1, 0), adapter);
         assert_eq!(waiting(89), 1);
-        health.hand_out(&message("c-1", 2, 35), adapter);
+        health.record_dispatch(&message("c-1", 2, 35), adapter);
         assert_eq!(waiting(150), 1, "the second wait is longer");
         assert_eq!(waiting(400), 0, "given up, or another node's by now");
-        health.hand_out(&message("c-2", 1, 400), adapter);
+        health.record_dispatch(&message("c-2", 1, 400), adapter);
         let busy = DispatchResult::NotSent { reason: "busy".into(), not_before: Some(at(4_000)) };
-        health.note_result(&message("c-2", 1, 400), &busy);
+        health.record_result(&message("c-2", 1, 400), &busy);
         assert_eq!(waiting(4_000), 1, "its gateway asked for patience");
     }
 
     #[test]
-    fn a_channel_without_a_gateway_any_more_is_at_rest() {
+    fn a_removed_gateway_is_reported_as_idle() {
         let health = GatewayHealth::default();
         let sms = Name::from("sms");
-        (0..FAILURES_MAX).for_each(|_| health.note_attempt(&sms, at(0), &failed()));
+        (0..FAILURES_MAX).for_each(|_| health.record_attempt(&sms, at(0), &failed()));
         let next = playbook("push: {kind: file, path: a}, sms: {kind: inbound}");
-        let told = health.statuses(&next, at(1));
-        assert_eq!(told.keys().map(|name| &**name).collect::<Vec<_>>(), ["push", "sms"]);
-        assert_eq!(told[&sms], GatewayStatus::default());
+        let statuses = health.statuses(&next, at(1));
+        assert_eq!(statuses.keys().map(|name| &**name).collect::<Vec<_>>(), ["push", "sms"]);
+        assert_eq!(statuses[&sms], GatewayStatus::default());
     }
 }

@@ -1,18 +1,19 @@
 //! Divides a channel's `rate` and `connections` among the nodes, without coordination between them.
 //!
-//! Normally each node sends its own customers' messages. If a limit is too small to divide among all nodes, only the owners of a few keys
-//! send, and the others relay to them. A kind with sessions names those keys itself.
+//! Normally each node sends its own customers' messages. If a limit is too small to divide among all nodes, only the nodes that own one of
+//! a few sender keys send, and the others relay to them. Session-based channel kinds supply their own sender keys.
 
 use playbook::base::customer_id::CustomerId;
 use playbook::{Adapter, Destination};
 
-/// The rate for which one more node sends. Senders may start at the same moment, so this bounds a burst to 50 ms of the rate.
+/// One sending node is used per this many messages a second. Senders may start at the same moment, so this bounds a burst to 50 ms of the
+/// rate.
 const RATE_PER_SENDER: u32 = 20;
 
-/// What one node may send by a channel.
+/// One node's share of a channel's limits.
 #[derive(Debug)]
 pub(super) struct NodeShare {
-    /// Attempts at once.
+    /// The maximum number of concurrent attempts.
     pub slots: usize,
     /// Units per second.
     pub rate: Option<f64>,
@@ -21,38 +22,38 @@ pub(super) struct NodeShare {
 }
 
 impl NodeShare {
-    /// For a node that sends for its own shards, in which customers lie evenly. One that has just handed over its last shard still has
-    /// messages to send.
+    /// The share of a node that sends for its own shards, over which customers are evenly distributed. It counts at least one shard,
+    /// because a node that has just handed over its last one still has messages to send.
     pub fn by_shards(adapter: &Adapter, slots: usize, owned: usize, shards: usize) -> NodeShare {
         let exact = adapter.rate.map(|rate| f64::from(rate) * owned.max(1) as f64 / shards.max(1) as f64);
-        // Fractions of many nodes would add up to more than the rate in some seconds.
+        // Round down, because the fractions of many nodes would exceed the rate in some seconds.
         let rate = exact.map(|rate| if rate < 1.0 { rate } else { rate.floor() });
         NodeShare { slots, rate, relay_to: Vec::new() }
     }
 
-    /// For a channel that only the owners of `keys` send by, each key with up to `slots` attempts.
+    /// The share on a channel where only the owners of `keys` send, each key with up to `slots` concurrent attempts.
     pub fn by_keys(
         adapter: &Adapter,
         slots: usize,
         keys: Vec<String>,
-        is_own: &dyn Fn(&str) -> bool,
+        is_owner: &dyn Fn(&str) -> bool,
     ) -> NodeShare {
-        let owned: Vec<usize> = (0..keys.len()).filter(|number| is_own(&keys[*number])).collect();
+        let owned: Vec<usize> = (0..keys.len()).filter(|number| is_owner(&keys[*number])).collect();
         if owned.is_empty() {
             return NodeShare { slots, rate: None, relay_to: keys };
         }
-        let part = |total: u32| {
+        let share_of = |total: u32| {
             owned.iter().map(|number| (total as usize + number) / keys.len()).sum::<usize>().max(1)
         };
         let slots = match has_connections(adapter) {
-            true => adapter.connections_max.map_or(slots, part).min(slots),
+            true => adapter.connections_max.map_or(slots, share_of).min(slots),
             false => slots * owned.len(),
         };
-        NodeShare { slots, rate: adapter.rate.map(|rate| part(rate) as f64), relay_to: Vec::new() }
+        NodeShare { slots, rate: adapter.rate.map(|rate| share_of(rate) as f64), relay_to: Vec::new() }
     }
 }
 
-/// The keys whose owners send by an HTTP or SMTP channel. Empty: every node sends.
+/// The sender keys of an HTTP or SMTP channel: only their owners send. Empty if every node sends.
 pub(super) fn sender_keys(channel: &str, adapter: &Adapter, node_count: usize) -> Vec<String> {
     let for_rate = adapter
         .rate
@@ -81,7 +82,7 @@ mod tests {
 
     #[test]
     fn the_shares_of_all_nodes_stay_within_the_limits() {
-        // The keys of a channel and the nodes; then the senders, their attempts and their rate.
+        // Channel limits and node count, then the expected number of senders, total slots and total rate.
         let cases = [
             ("rate: 10", 200, (1, 8, 10)),
             ("rate: 101", 200, (6, 48, 101)),

@@ -9,25 +9,25 @@ const BURST: Duration = Duration::from_millis(10);
 
 pub(crate) struct Pacer {
     limiter: RateLimiter,
-    began: Instant,
+    started: Instant,
 }
 
 impl Pacer {
     pub fn new() -> Self {
-        Pacer { limiter: RateLimiter::new(BURST), began: Instant::now() }
+        Pacer { limiter: RateLimiter::new(BURST), started: Instant::now() }
     }
 
-    /// Waits until the next unit is free, without taking it.
+    /// Waits until a permit is available, without consuming it.
     pub async fn wait(&self) {
-        let delay = self.limiter.delay(self.began.elapsed());
+        let delay = self.limiter.delay(self.started.elapsed());
         if !delay.is_zero() {
             sleep(delay).await;
         }
     }
 
-    /// Takes a unit now. The spacing allows for the burst, so that no second holds more than the rate.
+    /// Consumes a permit now. The interval allows for the burst, so that the rate is not exceeded in any second.
     pub fn take(&self, per_second: f64) {
-        self.limiter.reserve(self.began.elapsed(), per_second / (1.0 + BURST.as_secs_f64()));
+        self.limiter.reserve(self.started.elapsed(), per_second / (1.0 + BURST.as_secs_f64()));
     }
 }
 
@@ -36,12 +36,12 @@ mod tests {
     use super::*;
 
     #[tokio::test(start_paused = true)]
-    async fn no_second_after_a_pause_holds_more_than_the_rate() {
+    async fn the_rate_is_not_exceeded_after_an_idle_period() {
         for rate in [1, 20, 500] {
             let pacer = Pacer::new();
             sleep(Duration::from_secs(60)).await;
-            let (began, mut count) = (Instant::now(), 0);
-            while began.elapsed() < Duration::from_millis(999) && count <= rate {
+            let (started, mut count) = (Instant::now(), 0);
+            while started.elapsed() < Duration::from_millis(999) && count <= rate {
                 pacer.take(f64::from(rate));
                 count += 1;
                 pacer.wait().await;

@@ -6,40 +6,40 @@ use super::QueuedMessage;
 use engine::decision::protection::is_service;
 use tokio::sync::mpsc;
 
-/// The end of a line.
+/// The sending half of the queue.
 #[derive(Clone, Debug)]
 pub(super) struct QueueSender {
     service: mpsc::Sender<QueuedMessage>,
     marketing: mpsc::Sender<QueuedMessage>,
 }
 
-/// The head of a line.
+/// The receiving half of the queue.
 pub(super) struct MessageQueue {
     service: mpsc::Receiver<QueuedMessage>,
     marketing: mpsc::Receiver<QueuedMessage>,
 }
 
-/// An empty line with room for so many messages of each kind.
-pub(super) fn line(waiting_max: usize) -> (QueueSender, MessageQueue) {
-    let (to_service, service) = mpsc::channel(waiting_max);
-    let (to_marketing, marketing) = mpsc::channel(waiting_max);
-    let entrance = QueueSender { service: to_service, marketing: to_marketing };
-    (entrance, MessageQueue { service, marketing })
+/// Creates a queue that holds `capacity` messages at each level.
+pub(super) fn message_queue(capacity: usize) -> (QueueSender, MessageQueue) {
+    let (to_service, service) = mpsc::channel(capacity);
+    let (to_marketing, marketing) = mpsc::channel(capacity);
+    let sender = QueueSender { service: to_service, marketing: to_marketing };
+    (sender, MessageQueue { service, marketing })
 }
 
 impl QueueSender {
-    /// Lets a message stand in line.
+    /// Enqueues a message.
     ///
     /// # Errors
-    /// The message, when there is no room for it.
+    /// Returns the message if its level is full.
     pub fn push(&self, queued: QueuedMessage) -> Result<(), Box<QueuedMessage>> {
-        let line = if comes_first(&queued) { &self.service } else { &self.marketing };
-        line.try_send(queued).map_err(|refused| Box::new(refused.into_inner()))
+        let level = if is_high_priority(&queued) { &self.service } else { &self.marketing };
+        level.try_send(queued).map_err(|error| Box::new(error.into_inner()))
     }
 }
 
 impl MessageQueue {
-    /// The next message; `None` when nobody can send one any more.
+    /// The next message, or `None` once all senders are dropped.
     pub async fn next(&mut self) -> Option<QueuedMessage> {
         tokio::select! {
             biased;
@@ -50,8 +50,8 @@ impl MessageQueue {
     }
 }
 
-/// Somebody waits for service, for billing, for what was ordered, and for a message that is tried out.
-fn comes_first(queued: &QueuedMessage) -> bool {
+/// Service messages, billing instructions, orders and test messages go first, because somebody is waiting for them.
+fn is_high_priority(queued: &QueuedMessage) -> bool {
     let message = &queued.message;
     is_service(&message.purpose)
         || message.instruction.is_some()
@@ -98,16 +98,16 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn however_much_marketing_waits_a_notice_is_next_and_finds_room() {
-        let (entrance, mut line) = line(3);
+    async fn a_service_message_overtakes_a_full_marketing_queue() {
+        let (sender, mut queue) = message_queue(3);
         for number in 0..10 {
-            assert_eq!(entrance.push(message(number, "marketing")).is_ok(), number < 3, "{number}");
+            assert_eq!(sender.push(message(number, "marketing")).is_ok(), number < 3, "{number}");
         }
-        entrance.push(message(10, "service")).expect("room for service");
-        entrance.push(message(11, "regulatory")).expect("room for service");
-        drop(entrance);
+        sender.push(message(10, "service")).expect("room for service");
+        sender.push(message(11, "regulatory")).expect("room for service");
+        drop(sender);
         let mut order = Vec::new();
-        while let Some(next) = line.next().await {
+        while let Some(next) = queue.next().await {
             order.push(next.message.contact_id);
         }
         assert_eq!(order, ["10", "11", "0", "1", "2"]);

@@ -13,17 +13,17 @@ use playbook::base::customer_id::CustomerId;
 use std::sync::Arc;
 use tokio::sync::mpsc;
 
-/// Messages that wait for their report at most, about a hundred bytes each: what sixteen full lanes can
-/// refuse at once. Messages beyond get no report, and count as doubtful.
+/// The maximum number of pending reports, at about a hundred bytes each: the capacity of sixteen channel queues. Further messages get no
+/// report, so their outcome counts as unknown.
 const UNSENT_MAX: usize = 16_384;
 /// Enough concurrent reports to benefit from the store's group commit.
 const REPORTS_IN_PARALLEL: usize = 16;
 
-/// The entrance for messages that found no room.
+/// The sending half of the queue of overflowed messages.
 #[derive(Clone)]
 pub struct UnsentQueue(mpsc::Sender<UnsentAttempt>);
 
-/// The other end of the queue, before anybody reads it.
+/// The receiving half of that queue.
 pub struct UnsentInbox(mpsc::Receiver<UnsentAttempt>);
 
 struct UnsentAttempt {
@@ -32,7 +32,6 @@ struct UnsentAttempt {
     attempt: u32,
 }
 
-/// A queue, and its other end.
 pub fn queue() -> (UnsentQueue, UnsentInbox) {
     let (sender, receiver) = mpsc::channel(UNSENT_MAX);
     (UnsentQueue(sender), UnsentInbox(receiver))
@@ -58,15 +57,15 @@ impl UnsentInbox {
 }
 
 async fn report(router: Arc<Router>, clock: Clock, unsent: UnsentAttempt) {
-    let why = DelayReason::QueueFull.as_str().to_owned();
+    let reason = DelayReason::QueueFull.as_str().to_owned();
     let report = DispatchReport {
         contact_id: unsent.contact_id,
         attempt: unsent.attempt,
-        result: DispatchResult::NotSent { reason: why, not_before: None },
+        result: DispatchResult::NotSent { reason, not_before: None },
         at: clock(),
     };
-    let reported = router.call(&unsent.customer, Command::Dispatched(report), Priority::Event).await;
-    if reported.is_err() {
+    let result = router.call(&unsent.customer, Command::Dispatched(report), Priority::Event).await;
+    if result.is_err() {
         metrics::count_message("unheard");
     }
 }

@@ -19,32 +19,32 @@ use std::time::Duration;
 use tokio::sync::mpsc;
 use tokio::time::timeout;
 
-/// Tests of other nodes that this one sends at once.
-const RELAYED_AT_ONCE: usize = 8;
+/// The maximum number of relayed test messages that this node sends concurrently.
+const RELAY_CONCURRENCY: usize = 8;
 
 /// The customer for whom a test message was rendered, and the requester waiting for its result.
 #[derive(Clone, Debug)]
-pub struct Trial {
-    /// The customer in whose words it is.
-    pub filled_for: CustomerId,
+pub struct TestSend {
+    /// The customer whose attributes personalise the message.
+    pub rendered_for: CustomerId,
     /// How long the requester waits.
-    patience: Duration,
-    heard: mpsc::Sender<DispatchResult>,
+    max_wait: Duration,
+    result_sender: mpsc::Sender<DispatchResult>,
 }
 
-impl Trial {
-    /// Has the owner of a sender's key send it.
+impl TestSend {
+    /// Relays the test message to the node that owns the sender's key.
     pub(super) async fn relay(&self, router: &Router, key: &str, queued: &QueuedMessage) {
         let node = jobs::owner(key, router.node().ownership()).node;
-        let work = msgpack::to_vec_named(&(&queued.message, queued.epoch, &self.filled_for, self.patience));
-        let response = router.relay(&node, WorkKind::TestMessage, work, self.patience).await;
+        let work = msgpack::to_vec_named(&(&queued.message, queued.epoch, &self.rendered_for, self.max_wait));
+        let response = router.relay(&node, WorkKind::TestMessage, work, self.max_wait).await;
         match response.and_then(|bytes| msgpack::from_slice::<Option<DispatchResult>>(&bytes).ok()) {
             Some(Some(result)) => self.deliver_result(result),
             // Its queue was full, which the requester notices when the test is dropped.
             Some(None) => {}
             None => {
-                let why = format!("node {node}, which sends for this channel, did not respond");
-                self.deliver_result(DispatchResult::Doubtful { reason: why });
+                let reason = format!("node {node}, which sends for this channel, did not respond");
+                self.deliver_result(DispatchResult::Doubtful { reason });
             }
         }
     }
@@ -52,33 +52,33 @@ impl Trial {
     /// Returns the result to the requester.
     pub(super) fn deliver_result(&self, result: DispatchResult) {
         // The requester may have disconnected.
-        let _ = self.heard.try_send(result);
+        let _ = self.result_sender.try_send(result);
     }
 }
 
-/// The way to the lanes for messages that are tried out.
+/// Enqueues test messages.
 #[derive(Clone, Debug)]
 pub struct TestSender(pub(super) QueueSender);
 
 impl TestSender {
-    /// Sends a message once. `None`: it found no place in time, and was not sent.
+    /// Sends a message once. Returns `None` if it was not sent because a queue was full or no slot was free in time.
     pub async fn send(
         &self,
         message: OutboundMessage,
         epoch: u64,
-        filled_for: CustomerId,
-        patience: Duration,
+        rendered_for: CustomerId,
+        max_wait: Duration,
     ) -> Option<DispatchResult> {
-        let (heard, mut result) = mpsc::channel(1);
+        let (result_sender, mut result_receiver) = mpsc::channel(1);
         let queued = QueuedMessage {
             message,
             epoch,
-            test_send: Some(Trial { filled_for, patience, heard }),
+            test_send: Some(TestSend { rendered_for, max_wait, result_sender }),
             _pending: Default::default(),
             backlog_entry: None,
         };
         self.0.push(queued).ok()?;
-        match timeout(patience, result.recv()).await {
+        match timeout(max_wait, result_receiver.recv()).await {
             Ok(result) => result,
             Err(_) => {
                 Some(DispatchResult::Doubtful { reason: "the gateway did not answer in time".to_owned() })
@@ -95,14 +95,14 @@ pub(super) fn start_job(core: &Arc<Core>) {
     core.on_every_node(Job::continuous("test_messages").draining(), async |core, job| {
         let mut inbox = core.router.subscribe_relayed(WorkKind::TestMessage);
         let tests = stream::poll_fn(move |context| inbox.poll_recv(context)).take_until(job.stopping());
-        tests.for_each_concurrent(RELAYED_AT_ONCE, |test| send_relayed(core, test)).await;
+        tests.for_each_concurrent(RELAY_CONCURRENCY, |test| send_relayed(core, test)).await;
         Ok(())
     });
 }
 
 async fn send_relayed(core: &Core, (work, response): RelayedWork) {
-    let Ok((message, epoch, filled_for, patience)) = msgpack::from_slice(&work) else { return };
-    let result = core.state::<Gateway>().test_sender.send(message, epoch, filled_for, patience).await;
+    let Ok((message, epoch, rendered_for, max_wait)) = msgpack::from_slice(&work) else { return };
+    let result = core.state::<Gateway>().test_sender.send(message, epoch, rendered_for, max_wait).await;
     // The other node may have given up.
     let _ = response.send(msgpack::to_vec_named(&result));
 }

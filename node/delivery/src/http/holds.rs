@@ -1,6 +1,6 @@
 //! Routes that pause sending: globally, or for a channel, campaign, offer, journey or campaign run.
 
-use crate::gateway::holds::{HeldPart, HoldError, HoldRegistry, run_key};
+use crate::gateway::holds::{CustomerListChunk, HoldError, HoldRegistry, run_key};
 use actix_web::{HttpRequest, web};
 use compiler::text::suggestion_suffix;
 use engine::decision::holds::id_keys;
@@ -20,7 +20,7 @@ path_parameter!(HoldPath, "hold", "hold");
 
 /// `GET /v1/holds`
 pub async fn list(core: web::Data<Core>) -> ApiResult<HoldsAnswer> {
-    Ok(reply::json(&HoldsAnswer::from_holds(&*core.state::<HoldRegistry>().look(&core.node).await?)))
+    Ok(reply::json(&HoldsAnswer::from_holds(&*core.state::<HoldRegistry>().refresh(&core.node).await?)))
 }
 
 /// `POST /v1/holds`
@@ -50,7 +50,7 @@ pub async fn hold(
     let held = core.state::<HoldRegistry>().hold(&wanted, &core.node).await?;
     audit_change(&request, None, Some(held.id()));
     let is_alone = core.node.ownership().decides_alone();
-    let in_flight = is_alone.then(|| core.state::<HoldRegistry>().under_way.count(&held));
+    let in_flight = is_alone.then(|| core.state::<HoldRegistry>().in_flight.count(&held));
     Ok(reply::json(&HeldAnswer { hold: HoldAnswer::from_hold(&held), in_flight }))
 }
 
@@ -70,14 +70,14 @@ pub async fn name_customers(
         return Err(Problem::bad_request("bad_customer_id", detail));
     }
     let playbook = core.node.require_playbook()?.playbook;
-    let part = core.blocking_pool.run(move || HeldPart {
-        after: body.after,
-        ids: body.customers.len() as u64,
+    let part = core.blocking_pool.run(move || CustomerListChunk {
+        offset: body.after,
+        id_count: body.customers.len() as u64,
         keys: body.customers.iter().flat_map(|id| id_keys(id, &playbook)).collect(),
         is_last: body.last,
     });
     let customers =
-        core.state::<HoldRegistry>().narrow(&hold, part.await?, (core.clock)(), &core.node).await?;
+        core.state::<HoldRegistry>().add_customers(&hold, part.await?, (core.clock)(), &core.node).await?;
     Ok(reply::json(&HeldCustomersAnswer { hold, customers }))
 }
 
@@ -125,7 +125,7 @@ impl From<HoldError> for Problem {
         match error {
             HoldError::Unknown { .. } => Problem::not_found("unknown_hold", text),
             HoldError::TooMany => Problem::conflict("too_many_holds", text),
-            HoldError::PartMissing { .. } => Problem::conflict("part_missing", text),
+            HoldError::ChunkMissing { .. } => Problem::conflict("part_missing", text),
             HoldError::TooManyCustomers => Problem::too_large("too_many_customers", text),
             HoldError::Store(error) => error.into(),
         }

@@ -102,7 +102,7 @@ async fn open(
 async fn count_click(core: &Core, link: &SignedLink, opened_at: Instant) -> Result<(), Problem> {
     let now = (core.clock)();
     let (_, view) = load_view(core, &link.customer).await?;
-    let Some(contact) = view.contacts.iter().find(|contact| link.is_in(&contact.contact_id)) else {
+    let Some(contact) = view.contacts.iter().find(|contact| link.belongs_to(&contact.contact_id)) else {
         return Ok(());
     };
     let is_new = contact.sent_at.is_none_or(|at| now.since_ms(at) <= SCANNED_WITHIN_MS);
@@ -136,7 +136,7 @@ async fn change(
 }
 
 async fn read(core: &Core, text: &str) -> Result<SignedLink, Problem> {
-    core.state::<Gateway>().links.read(text).await?.ok_or_else(no_link)
+    core.state::<Gateway>().links.verify(text).await?.ok_or_else(no_link)
 }
 
 fn no_link() -> Problem {
@@ -151,7 +151,7 @@ fn records_of(
     playbook: &Playbook,
     now: Timestamp,
 ) -> Result<Vec<ConsentRecord>, Problem> {
-    let contact = view.contacts.iter().find(|contact| link.is_in(&contact.contact_id));
+    let contact = view.contacts.iter().find(|contact| link.belongs_to(&contact.contact_id));
     let of_message = contact.map(|contact| &contact.purpose).filter(|purpose| needs_consent(purpose));
     let channel = match choice.channel.as_deref() {
         Some(ANY_CHANNEL) => ANY_CHANNEL.into(),
@@ -192,7 +192,7 @@ async fn show(
     let own = own.and_then(|tag| view.tags.iter().find(|known| known.id == *tag));
     let own = own.and_then(|known| known.value.as_text());
     let words = Words::of(own.into_iter().chain(wanted));
-    let contact = view.contacts.iter().find(|contact| link.is_in(&contact.contact_id));
+    let contact = view.contacts.iter().find(|contact| link.belongs_to(&contact.contact_id));
     let page = match origin.revision() {
         0 => page::of_nobody(words),
         _ => Preferences::of(&view, contact.map(|contact| &contact.purpose), &playbook, (core.clock)())

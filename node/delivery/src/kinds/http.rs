@@ -152,7 +152,7 @@ impl Http {
     async fn remember_id(&self, outgoing: &Outgoing<'_>, body: &[u8]) {
         let Some(source) = &self.channel.message_id else { return };
         let failure = match message_id(source, body) {
-            Some(id) => gateway_ids::remember(&self.core, outgoing.message, &[id]).await.err(),
+            Some(id) => gateway_ids::record(&self.core, outgoing.message, &[id]).await.err(),
             None => return crate::metrics::count_message("no_message_id"),
         };
         if let Some(error) = failure {

@@ -1,7 +1,8 @@
-//! Where links lead. A target is stored under 32 bits of its hash, which the link carries, and expires with the contacts' rows.
+//! The target URLs of short links. A target is stored under 32 bits of its hash, which the link carries, and expires with the contacts'
+//! rows.
 //!
-//! A URL that is the same for everybody is one shared row. One with a tag in it is a row of the customer's partition, and is erased
-//! with the customer. Releases kept both kinds in key-value records; [`move_released`] makes shared rows of those.
+//! A URL that is the same for everybody is one shared row. A URL that contains a tag is a row of the customer's partition, and is erased
+//! with the customer. Earlier releases kept both kinds in key-value records; [`migrate_legacy_targets`] turns those into shared rows.
 
 use super::token::LinkPurpose;
 use bytes::Buf;
@@ -20,22 +21,22 @@ use std::sync::Arc;
 use storage::{Row, RowRange, Store, StoreError, customer_partition, key_value};
 
 /// The key of the one row in a shared target's partition.
-const SHARED: &str = "to";
-/// How the records of the releases begin; the number follows.
-const RELEASED: &str = "links/to/";
-/// The record that says that none of those is left.
-const MOVED: &str = "links/moved";
-/// Shared targets in memory at most.
+const SHARED_ROW_KEY: &str = "to";
+/// The key prefix of the records of earlier releases. The target's number follows.
+const LEGACY_KEY_PREFIX: &str = "links/to/";
+/// The record that marks their migration as complete.
+const MIGRATION_DONE_KEY: &str = "links/moved";
+/// The maximum number of cached shared targets.
 const CACHED_MAX: usize = 10_000;
-/// Numbers that are tried for a shared target whose own is taken.
+/// How many consecutive numbers are probed for a shared target, to resolve hash collisions.
 const PROBES: u32 = 8;
-/// Rows that an export reads at once.
-const ROWS_AT_ONCE: usize = 1_000;
+/// The number of rows that an export reads per call.
+const EXPORT_PAGE_ROWS: usize = 1_000;
 
-/// The targets of a store.
+/// The stored link targets, with a cache of the shared ones.
 pub struct LinkTargets {
     store: Arc<dyn Store>,
-    /// How long a link works after it was sent, at least.
+    /// The minimum time for which a link works after it was sent.
     ttl_ms: i64,
     cache: Mutex<HashMap<u32, SharedTarget>>,
 }
@@ -51,7 +52,7 @@ impl LinkTargets {
         LinkTargets { store, ttl_ms: i64::from(days) * DAY_MS, cache: Mutex::default() }
     }
 
-    /// Where a customer's link leads; `None`: it has expired, or the customer was erased.
+    /// The target of a customer's link, or `None` if it has expired or the customer was erased.
     pub async fn get(
         &self,
         customer: &CustomerId,
@@ -59,10 +60,12 @@ impl LinkTargets {
         now: Timestamp,
     ) -> Result<Option<Arc<str>>, StoreError> {
         match purpose {
-            LinkPurpose::Click { to } => Ok(self.shared(to, now).await?.map(|target| target.url)),
-            LinkPurpose::PersonalClick { to } => {
-                let (partition, key) = (customer_partition(customer.as_str()), name(to));
-                Ok(self.store.rows(RowRange::one(&partition, &key), now.ms()).await?.first().map(url_of))
+            LinkPurpose::Click { target_number } => {
+                Ok(self.shared(target_number, now).await?.map(|target| target.url))
+            }
+            LinkPurpose::PersonalClick { target_number } => {
+                let (partition, key) = (customer_partition(customer.as_str()), target_key(target_number));
+                Ok(self.store.rows(RowRange::one(&partition, &key), now.ms()).await?.first().map(row_url))
             }
             LinkPurpose::Preferences => Ok(None),
         }
@@ -70,23 +73,26 @@ impl LinkTargets {
 
     /// Stores a URL that is the same for everybody, or renews it once a day. `None`: no number is free.
     pub async fn add_shared(&self, url: &str, now: Timestamp) -> Result<Option<LinkPurpose>, StoreError> {
-        for to in (0..PROBES).map(|probe| number_of(url).wrapping_add(probe)) {
-            match self.shared(to, now).await? {
+        for target_number in (0..PROBES).map(|probe| url_hash(url).wrapping_add(probe)) {
+            match self.shared(target_number, now).await? {
                 Some(other) if *other.url != *url => continue,
-                Some(known) if known.expires_at_ms >= now.ms() + self.ttl_ms => {}
+                Some(existing) if existing.expires_at_ms >= now.ms() + self.ttl_ms => {}
                 _ => {
                     self.store
-                        .write_rows(vec![self.row(name(to), SHARED.into(), url, now)], now.ms())
+                        .write_rows(
+                            vec![self.row(target_key(target_number), SHARED_ROW_KEY.into(), url, now)],
+                            now.ms(),
+                        )
                         .await?;
-                    self.cache().remove(&to);
+                    self.cache().remove(&target_number);
                 }
             }
-            return Ok(Some(LinkPurpose::Click { to }));
+            return Ok(Some(LinkPurpose::Click { target_number }));
         }
         Ok(None)
     }
 
-    /// Stores the URLs of a message that hold its customer's data. Returns nothing if the customer was erased while it waited.
+    /// Stores a message's personalised URLs. Returns nothing if the customer was erased while the message was queued.
     pub async fn add_personal(
         &self,
         customer: &CustomerId,
@@ -97,26 +103,30 @@ impl LinkTargets {
             return Ok(Vec::new());
         }
         let partition = customer_partition(customer.as_str());
-        let row = |url: &String| self.row(partition.clone(), name(number_of(url)), url, now);
+        let row = |url: &String| self.row(partition.clone(), target_key(url_hash(url)), url, now);
         self.store.write_rows(urls.iter().map(row).collect(), now.ms()).await?;
-        // After the write: an erasure that this read misses deletes the rows itself.
+        // Check after the write: an erasure that this read misses will delete the rows itself.
         if self.store.load(&customer_rows::storage_key(customer)).await?.is_none() {
             self.store.delete_partition(&partition, now.ms() * 1_000).await?;
             return Ok(Vec::new());
         }
-        Ok(urls.iter().map(|url| LinkPurpose::PersonalClick { to: number_of(url) }).collect())
+        Ok(urls.iter().map(|url| LinkPurpose::PersonalClick { target_number: url_hash(url) }).collect())
     }
 
     async fn shared(&self, number: u32, now: Timestamp) -> Result<Option<SharedTarget>, StoreError> {
-        let cached = self.cache().get(&number).filter(|known| known.expires_at_ms > now.ms()).cloned();
+        let cached = self.cache().get(&number).filter(|existing| existing.expires_at_ms > now.ms()).cloned();
         if cached.is_some() {
             return Ok(cached);
         }
-        let Some(row) = self.store.rows(RowRange::one(&name(number), SHARED), now.ms()).await?.pop() else {
-            let released = self.store.value(&format!("{RELEASED}{number:08x}")).await?;
-            return Ok(released.map(|url| SharedTarget { url: repaired(&url).into(), expires_at_ms: 0 }));
+        let Some(row) =
+            self.store.rows(RowRange::one(&target_key(number), SHARED_ROW_KEY), now.ms()).await?.pop()
+        else {
+            let legacy_url = self.store.value(&format!("{LEGACY_KEY_PREFIX}{number:08x}")).await?;
+            return Ok(legacy_url
+                .map(|url| SharedTarget { url: unescape_legacy_url(&url).into(), expires_at_ms: 0 }));
         };
-        let target = SharedTarget { url: url_of(&row), expires_at_ms: row.expires_at_ms.unwrap_or(i64::MAX) };
+        let target =
+            SharedTarget { url: row_url(&row), expires_at_ms: row.expires_at_ms.unwrap_or(i64::MAX) };
         let mut cache = self.cache();
         if cache.len() >= CACHED_MAX {
             cache.clear();
@@ -135,17 +145,18 @@ impl LinkTargets {
     }
 }
 
-/// Moves the targets that releases stored, once. They name no customer, so they can only expire.
-pub(crate) async fn move_released(core: &Core) -> JobResult {
-    Ok(RowMigration::new(MOVED).ensure(core, |core| Box::pin(move_to_rows(core))).await?)
+/// Migrates the targets of earlier releases, once. They name no customer, so they can't be erased and can only expire.
+pub(crate) async fn migrate_legacy_targets(core: &Core) -> JobResult {
+    Ok(RowMigration::new(MIGRATION_DONE_KEY).ensure(core, |core| Box::pin(move_to_rows(core))).await?)
 }
 
 async fn move_to_rows(core: &Core) -> Result<(), Problem> {
     let (store, targets) = (&*core.store, &core.state::<crate::gateway::Gateway>().links.targets);
     for key in key_value::all_keys(store, "").await? {
-        let Some(number) = key.strip_prefix(RELEASED) else { continue };
+        let Some(number) = key.strip_prefix(LEGACY_KEY_PREFIX) else { continue };
         let (Some(url), now) = (store.value(&key).await?, (core.clock)()) else { continue };
-        let row = targets.row(format!("link/{number}"), SHARED.into(), &repaired(&url), now);
+        let row =
+            targets.row(format!("link/{number}"), SHARED_ROW_KEY.into(), &unescape_legacy_url(&url), now);
         store.write_rows(vec![row], now.ms()).await?;
         store.compare_and_delete(&key, &url).await?;
     }
@@ -158,30 +169,34 @@ pub(crate) async fn export(core: &Core, ids: &[CustomerId]) -> Result<Json, Prob
     for id in ids {
         let (partition, mut from) = (customer_partition(id.as_str()), "link/".to_owned());
         loop {
-            let range =
-                RowRange { from: &from, to: Some("link0"), limit: ROWS_AT_ONCE, ..RowRange::all(&partition) };
+            let range = RowRange {
+                from: &from,
+                to: Some("link0"),
+                limit: EXPORT_PAGE_ROWS,
+                ..RowRange::all(&partition)
+            };
             let rows = core.store.rows(range, (core.clock)().ms()).await?;
-            urls.extend(rows.iter().map(url_of));
-            let Some(last) = rows.get(ROWS_AT_ONCE - 1) else { break };
+            urls.extend(rows.iter().map(row_url));
+            let Some(last) = rows.get(EXPORT_PAGE_ROWS - 1) else { break };
             from = format!("{}0", last.key);
         }
     }
     Ok(urls.iter().map(|url| Json::from(&**url)).collect())
 }
 
-fn number_of(url: &str) -> u32 {
+fn url_hash(url: &str) -> u32 {
     digest(&SHA256, url.as_bytes()).as_ref().get_u32()
 }
 
-fn name(number: u32) -> String {
+fn target_key(number: u32) -> String {
     format!("link/{number:08x}")
 }
 
-fn url_of(row: &Row) -> Arc<str> {
+fn row_url(row: &Row) -> Arc<str> {
     String::from_utf8_lossy(&row.value).into()
 }
 
-/// Releases stored the `href` of HTML as it was written.
-fn repaired(url: &str) -> String {
+/// Earlier releases stored an HTML `href` without unescaping it.
+fn unescape_legacy_url(url: &str) -> String {
     url.replace("&amp;", "&")
 }

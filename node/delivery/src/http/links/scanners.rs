@@ -48,7 +48,7 @@ mod tests {
         let link = |contact, to| SignedLink {
             customer: CustomerId::new("a").unwrap(),
             contact,
-            purpose: LinkPurpose::Click { to },
+            purpose: LinkPurpose::Click { target_number: to },
         };
         for (other, after_ms, expected) in [
             (link(1, 2), 50, true),
