@@ -49,7 +49,7 @@ pub(crate) const ROUTES: &[Route] = &[
              Messages are queued.",
         )
         .errors(&[400, 409, 413, 422, 503]),
-    route!(Post, "/v1/holds/{hold}/customers", "nameHeldCustomers", Release, holds::name_customers)
+    route!(Post, "/v1/holds/{hold}/customers", "nameHeldCustomers", Release, holds::add_customers)
         .summary(
             "Limit the hold of a consent import to the listed customers. A standalone node then resumes \
              sending to all others.",

@@ -1,7 +1,7 @@
-//! The kinds of channel. A kind makes one attempt to hand a message to its gateway, and classifies the result.
+//! Channel kinds (transport protocols). A kind makes one attempt to send a message to its gateway, and classifies the result.
 //!
-//! Everything else is the same for all kinds, and belongs to the [gateway](crate::gateway): holds, clearance, priority, rate limits,
-//! at-most-once delivery, the circuit breaker and health. Kinds run on the thread of the jobs, and must not block it.
+//! The rest is common to all kinds and lives in the [gateway](crate::gateway): holds, consent checks, priority, rate limits, at-most-once
+//! delivery, the circuit breaker and health. Kinds run on the job thread and must not block it.
 
 mod file;
 mod http;
@@ -22,17 +22,18 @@ use std::rc::Rc;
 use std::sync::Arc;
 use std::time::Duration;
 
-/// A way to a gateway.
+/// A protocol for sending messages to a gateway.
 pub trait ChannelKind {
     /// Makes one attempt, whose waits are bounded by [`Outgoing::timeout`] or a multiple of it. It is never cancelled.
-    fn send<'a>(&'a self, outgoing: &'a Outgoing<'a>) -> LocalBoxFuture<'a, Attempt>;
+    fn send<'a>(&'a self, outgoing: &'a Outgoing<'a>) -> LocalBoxFuture<'a, SendOutcome>;
 
-    /// Goes as far as possible without sending a message, and returns what it checked. It is cancelled after [`Probe::timeout`].
+    /// Tests the connection without sending a message, and returns a description of what was checked. It is cancelled after
+    /// [`Probe::timeout`].
     fn test_connection<'a>(&'a self, probe: &'a Probe) -> LocalBoxFuture<'a, Result<String, String>>;
 
-    /// The keys of the sessions that the whole cluster may have with the gateway, if they are limited. Only the
-    /// [owners](node_runtime::jobs::owner) of these keys send then, and other nodes relay their messages to them.
-    fn sessions(&self) -> Vec<String> {
+    /// One key per gateway session, if the cluster's sessions are limited. Only the [owners](node_runtime::jobs::owner) of these keys then
+    /// send; other nodes relay their messages to them.
+    fn session_keys(&self) -> Vec<String> {
         Vec::new()
     }
 
@@ -41,7 +42,7 @@ pub trait ChannelKind {
         1
     }
 
-    /// Attempts at once, for each session or else for the node.
+    /// The number of concurrent attempts, per session if there are sessions and otherwise per node.
     fn concurrency(&self, adapter: &Adapter) -> usize {
         adapter.in_flight_max
     }
@@ -55,43 +56,47 @@ pub trait ChannelKind {
     }
 }
 
-/// Opens a channel, for its first message and whenever its destination changes. `None`: it is of another kind.
-pub type OpenKind = fn(&Arc<Core>, &Name, &Destination) -> Option<Rc<dyn ChannelKind>>;
+/// Opens a channel, for its first message and whenever its destination changes. Returns `None` for a destination of another kind.
+pub type ChannelFactory = fn(&Arc<Core>, &Name, &Destination) -> Option<Rc<dyn ChannelKind>>;
 
-/// The kinds that this node knows.
-pub struct Kinds(Mutex<Vec<OpenKind>>);
+/// The registry of channel kinds.
+pub struct ChannelKindRegistry(Mutex<Vec<ChannelFactory>>);
 
-impl Kinds {
+impl ChannelKindRegistry {
     pub(crate) fn built_in() -> Self {
-        Kinds(Mutex::new(vec![http::open as OpenKind, file::open, KafkaTopic::open]))
+        ChannelKindRegistry(Mutex::new(vec![http::open as ChannelFactory, file::open, KafkaTopic::open]))
     }
 
-    /// Adds a kind of another crate.
-    pub fn register(&self, open: OpenKind) {
+    /// Registers a kind that another crate implements.
+    pub fn register(&self, open: ChannelFactory) {
         self.0.lock().push(open);
     }
 
-    pub(crate) fn open(core: &Arc<Core>, channel: &Name, to: &Destination) -> Option<Rc<dyn ChannelKind>> {
-        let kinds = core.state::<Kinds>().0.lock().clone();
-        kinds.iter().find_map(|open| open(core, channel, to))
+    pub(crate) fn open(
+        core: &Arc<Core>,
+        channel: &Name,
+        destination: &Destination,
+    ) -> Option<Rc<dyn ChannelKind>> {
+        let kinds = core.state::<ChannelKindRegistry>().0.lock().clone();
+        kinds.iter().find_map(|open| open(core, channel, destination))
     }
 }
 
-/// What a connection test works with.
+/// The inputs of a connection test.
 pub struct Probe {
-    /// Names the secret.
+    /// The channel's name, which is also the name of its secret.
     pub channel: Name,
     /// Shares no connection with the channel's messages.
     pub transport: Transport,
-    /// For the whole test.
+    /// The time limit of the whole test.
     pub timeout: Duration,
 }
 
-/// A message that is cleared to leave.
+/// A message that has passed all checks and is ready to send.
 pub struct Outgoing<'a> {
-    /// With its links written. For a test, `to` is the test's address.
+    /// The message with its links rewritten. For a test, `to` is the test recipient's address.
     pub message: &'a OutboundMessage,
-    /// For a mail that needs consent.
+    /// Set for a message that needs consent.
     pub unsubscribe_url: Option<String>,
     /// The channel's settings.
     pub adapter: &'a Adapter,
@@ -117,21 +122,23 @@ impl Outgoing<'_> {
     }
 
     /// The message, order or instruction as a webhook gets it.
-    fn json(&self) -> Result<Vec<u8>, Attempt> {
+    fn json(&self) -> Result<Vec<u8>, SendOutcome> {
         let message = self.message;
         let json = match (&message.instruction, &message.order, &self.queued.test_send) {
             (Some(instruction), ..) => serde_json::to_vec(&InstructionBody::new(message, instruction)),
             (_, Some(order), _) => serde_json::to_vec(&OrderBody::new(message, order)),
-            (.., Some(trial)) => serde_json::to_vec(&MessageBody::for_test(message, &trial.rendered_for)),
+            (.., Some(test_send)) => {
+                serde_json::to_vec(&MessageBody::for_test(message, &test_send.rendered_for))
+            }
             _ => {
                 let unsubscribe_url = self.unsubscribe_url.clone();
                 serde_json::to_vec(&MessageBody { unsubscribe_url, ..MessageBody::from_message(message) })
             }
         };
-        json.map_err(|error| Attempt::refused(error.to_string()))
+        json.map_err(|error| SendOutcome::refused(error.to_string()))
     }
 
-    fn with_headers<'a>(&'a self, body: &'a [u8], secret: Option<&'a [u8]>) -> DeliveryAttempt<'a> {
+    fn delivery_attempt<'a>(&'a self, body: &'a [u8], secret: Option<&'a [u8]>) -> DeliveryAttempt<'a> {
         DeliveryAttempt {
             content_type: JSON,
             key: &self.message.contact_id,
@@ -145,9 +152,9 @@ impl Outgoing<'_> {
     }
 }
 
-/// What became of an attempt.
+/// The outcome of a send attempt.
 #[derive(Debug)]
-pub struct Attempt {
+pub struct SendOutcome {
     /// The result to report to the customer.
     pub result: DispatchResult,
     /// The gateway's response, which may hold the result of an order.
@@ -155,34 +162,34 @@ pub struct Attempt {
     /// Whether the address does not exist, and goes on the built-in blocklist.
     pub is_hard_bounce: bool,
     /// Whether a temporary failure concerns only this recipient. The message is retried, and the gateway counts as healthy.
-    pub is_about_recipient: bool,
+    pub is_recipient_error: bool,
 }
 
-impl From<DispatchResult> for Attempt {
+impl From<DispatchResult> for SendOutcome {
     fn from(result: DispatchResult) -> Self {
-        Attempt { result, response: Vec::new(), is_hard_bounce: false, is_about_recipient: false }
+        SendOutcome { result, response: Vec::new(), is_hard_bounce: false, is_recipient_error: false }
     }
 }
 
-impl Attempt {
+impl SendOutcome {
     /// Certainly not sent; it is retried.
-    pub fn not_sent(why: impl Into<String>) -> Self {
-        DispatchResult::NotSent { reason: why.into(), not_before: None }.into()
+    pub fn not_sent(reason: impl Into<String>) -> Self {
+        DispatchResult::NotSent { reason: reason.into(), not_before: None }.into()
     }
 
-    /// Perhaps sent.
-    pub fn doubtful(why: impl Into<String>) -> Self {
-        DispatchResult::Doubtful { reason: why.into() }.into()
+    /// The message may or may not have been sent.
+    pub fn maybe_sent(reason: impl Into<String>) -> Self {
+        DispatchResult::Doubtful { reason: reason.into() }.into()
     }
 
     /// This message will never be accepted, but another one to the same address may be.
-    pub fn refused(why: impl Into<String>) -> Self {
-        DispatchResult::Refused { reason: why.into() }.into()
+    pub fn refused(reason: impl Into<String>) -> Self {
+        DispatchResult::Refused { reason: reason.into() }.into()
     }
 
     /// No message to this address will be accepted.
-    pub fn hard_bounce(why: impl Into<String>) -> Self {
-        Attempt { is_hard_bounce: true, ..Attempt::refused(why) }
+    pub fn hard_bounce(reason: impl Into<String>) -> Self {
+        SendOutcome { is_hard_bounce: true, ..SendOutcome::refused(reason) }
     }
 }
 
@@ -190,9 +197,9 @@ impl Attempt {
 struct KafkaTopic(Destination);
 
 impl KafkaTopic {
-    fn open(_: &Arc<Core>, _: &Name, to: &Destination) -> Option<Rc<dyn ChannelKind>> {
-        matches!(to, Destination::Kafka { .. })
-            .then(|| Rc::new(KafkaTopic(to.clone())) as Rc<dyn ChannelKind>)
+    fn open(_: &Arc<Core>, _: &Name, destination: &Destination) -> Option<Rc<dyn ChannelKind>> {
+        matches!(destination, Destination::Kafka { .. })
+            .then(|| Rc::new(KafkaTopic(destination.clone())) as Rc<dyn ChannelKind>)
     }
 
     fn topic(&self, timeout: Duration) -> Topic<'_> {
@@ -202,18 +209,18 @@ impl KafkaTopic {
         Topic { brokers, name: topic, timeout }
     }
 
-    async fn write(&self, outgoing: &Outgoing<'_>) -> Result<DispatchResult, Attempt> {
+    async fn write(&self, outgoing: &Outgoing<'_>) -> Result<DispatchResult, SendOutcome> {
         let body = outgoing.json()?;
-        let secret = outgoing.secret().await.map_err(Attempt::not_sent)?;
+        let secret = outgoing.secret().await.map_err(SendOutcome::not_sent)?;
         let topic = self.topic(outgoing.timeout());
-        let attempt = outgoing.with_headers(&body, secret.as_deref());
+        let attempt = outgoing.delivery_attempt(&body, secret.as_deref());
         Ok(outgoing.transport.publish(&topic, outgoing.message.customer.as_str(), &attempt).await)
     }
 }
 
 impl ChannelKind for KafkaTopic {
-    fn send<'a>(&'a self, outgoing: &'a Outgoing<'a>) -> LocalBoxFuture<'a, Attempt> {
-        Box::pin(async move { self.write(outgoing).await.map_or_else(|failed| failed, Attempt::from) })
+    fn send<'a>(&'a self, outgoing: &'a Outgoing<'a>) -> LocalBoxFuture<'a, SendOutcome> {
+        Box::pin(async move { self.write(outgoing).await.map_or_else(|failed| failed, SendOutcome::from) })
     }
 
     fn test_connection<'a>(&'a self, probe: &'a Probe) -> LocalBoxFuture<'a, Result<String, String>> {

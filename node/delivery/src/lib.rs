@@ -1,7 +1,7 @@
 //! Delivers messages to the gateways of their channels: queues and rate limits, holds (sending pauses), blocklists, links in messages, and
 //! vouchers.
 //!
-//! What is sent, and when it is retried, is the customer's decision.
+//! The customer's actor decides what is sent, and when it is retried.
 
 pub mod gateway;
 pub mod kinds;
@@ -25,7 +25,7 @@ pub const FEATURE: Feature = Feature {
     init: |setup| {
         setup.states.insert(Gateway::new(setup));
         setup.states.insert(gateway::bounce_surge::BounceCounts::new((setup.clock)()));
-        setup.states.insert(kinds::Kinds::built_in());
+        setup.states.insert(kinds::ChannelKindRegistry::built_in());
         let (store, clock) = (Arc::clone(setup.store), Arc::clone(setup.clock));
         setup.states.insert(vouchers::VoucherPools::new(store, &setup.options.node_id, clock));
         setup.states.insert(HoldRegistry::new(Arc::clone(setup.store)));

@@ -19,12 +19,11 @@ storage::declare_metrics! {
     gauge VOUCHERS_LEFT = "node_vouchers_left", "voucher codes left";
 }
 
-/// An attempt to send a message has ended.
+/// Counts the outcome of a send attempt.
 pub(crate) fn count_message(outcome: &'static str) {
     counter!(MESSAGES, "outcome" => outcome).increment(1);
 }
 
-/// The state of one channel's gateway at this moment.
 pub(crate) fn set_gateway_gauges(channel: &str, is_up: bool, waiting: usize, longest_wait_ms: i64) {
     gauge!(GATEWAY_UP, "channel" => channel.to_owned()).set(f64::from(u8::from(is_up)));
     gauge!(GATEWAY_WAITING, "channel" => channel.to_owned()).set(waiting as f64);
@@ -53,7 +52,7 @@ pub(crate) fn set_blocklist_stale(list: &str, is_stale: bool) {
     gauge!(BLOCKLIST_STALE, "list" => list.to_owned()).set(f64::from(u8::from(is_stale)));
 }
 
-/// An address could not be looked up.
+/// Counts a failed address lookup.
 pub(crate) fn count_failed_lookup() {
     counter!(FAILED_LOOKUPS).increment(1);
 }

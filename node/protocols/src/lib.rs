@@ -6,7 +6,7 @@ mod smpp;
 mod smtp;
 mod metrics;
 
-use node_delivery::kinds::{ChannelKind, Kinds};
+use node_delivery::kinds::{ChannelKind, ChannelKindRegistry};
 use node_web::Core;
 use node_web::feature::Feature;
 use playbook::{Destination, Name};
@@ -17,7 +17,7 @@ use std::sync::Arc;
 pub const FEATURE: Feature = Feature {
     routes: smtp::reports::ROUTES,
     init: |setup| {
-        setup.states.get::<Kinds>().register(open);
+        setup.states.get::<ChannelKindRegistry>().register(open);
         setup.states.insert(smpp::binds::Binds::default());
         Ok(())
     },

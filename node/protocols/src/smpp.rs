@@ -21,7 +21,7 @@ use bytes::Bytes;
 use engine::command::send_and_retry::OutboundMessage;
 use futures_util::future::LocalBoxFuture;
 use node_delivery::gateway_ids;
-use node_delivery::kinds::{Attempt, ChannelKind, Outgoing, Probe};
+use node_delivery::kinds::{ChannelKind, Outgoing, Probe, SendOutcome};
 use node_web::Core;
 use playbook::addresses::{AddressKind, national_digits};
 use playbook::protocols::{Smpp, TLV_BYTES_MAX, tlv_tag};
@@ -44,7 +44,7 @@ pub(crate) struct SmppChannel {
 }
 
 impl ChannelKind for SmppChannel {
-    fn send<'a>(&'a self, outgoing: &'a Outgoing<'a>) -> LocalBoxFuture<'a, Attempt> {
+    fn send<'a>(&'a self, outgoing: &'a Outgoing<'a>) -> LocalBoxFuture<'a, SendOutcome> {
         Box::pin(async move { self.submit(outgoing).await.unwrap_or_else(|failure| failure) })
     }
 
@@ -52,7 +52,7 @@ impl ChannelKind for SmppChannel {
         Box::pin(probe::test(&self.core, &self.smpp.account, probe))
     }
 
-    fn sessions(&self) -> Vec<String> {
+    fn session_keys(&self) -> Vec<String> {
         binds::keys(&self.smpp.account).collect()
     }
 
@@ -77,23 +77,23 @@ impl SmppChannel {
         SmppChannel { core: Arc::clone(core), smpp: Arc::clone(smpp), turn: Cell::new(0) }
     }
 
-    async fn submit(&self, outgoing: &Outgoing<'_>) -> Result<Attempt, Attempt> {
+    async fn submit(&self, outgoing: &Outgoing<'_>) -> Result<SendOutcome, SendOutcome> {
         let (message, begin_by) = (outgoing.message, Instant::now() + outgoing.timeout() / 2);
         let parts = self.parts(outgoing)?;
         let bind = loop {
-            let binds = self.usable_binds().map_err(Attempt::not_sent)?;
+            let binds = self.usable_binds().map_err(SendOutcome::not_sent)?;
             let turn = self.turn.replace(self.turn.get().wrapping_add(1));
             match turn.checked_rem(binds.len()) {
                 Some(place) => break Arc::clone(&binds[place]),
                 None if Instant::now() < begin_by => sleep(POLL_EVERY).await,
-                None => return Err(Attempt::not_sent("this node is not bound to the SMSC yet")),
+                None => return Err(SendOutcome::not_sent("this node is not bound to the SMSC yet")),
             }
         };
         // A STOP may be waiting at the SMSC. Service texts go on, so this must not open the breaker.
         let needs_consent =
             !outgoing.is_test() && message.hold_attributes.as_ref().is_some_and(|marks| marks.needs_consent);
         if let Some(why) = bind.receiver_failure().filter(|_| needs_consent) {
-            return Err(Attempt { is_about_recipient: true, ..Attempt::not_sent(why) });
+            return Err(SendOutcome { is_recipient_error: true, ..SendOutcome::not_sent(why) });
         }
         let (attempt, ids) = bind.submit(&parts, &self.smpp.permanent_statuses, begin_by).await;
         let is_complete = ids.len() == parts.len();
@@ -116,14 +116,15 @@ impl SmppChannel {
     }
 
     /// The bodies of a message's `submit_sm` PDUs.
-    fn parts(&self, outgoing: &Outgoing<'_>) -> Result<Vec<Bytes>, Attempt> {
+    fn parts(&self, outgoing: &Outgoing<'_>) -> Result<Vec<Bytes>, SendOutcome> {
         let (message, smpp) = (outgoing.message, &*self.smpp);
         let active = self.core.node.playbook();
         let country = active.as_ref().and_then(|active| active.playbook.phone_country());
         let to = message.to.as_deref().unwrap_or(message.customer.as_str());
         let number = AddressKind::Phone.normalize(to, country);
-        let number = number
-            .ok_or_else(|| Attempt::refused("its address is not a phone number; check the channel's to"))?;
+        let number = number.ok_or_else(|| {
+            SendOutcome::refused("its address is not a phone number; check the channel's to")
+        })?;
         let reference =
             message.contact_id.bytes().fold(0_u8, |sum, byte| sum.wrapping_mul(31).wrapping_add(byte));
         let text = text::encode(
@@ -132,10 +133,10 @@ impl SmppChannel {
             smpp.concatenation,
             reference,
         );
-        let text = text.ok_or_else(|| Attempt::refused("the text has more than 255 parts"))?;
+        let text = text.ok_or_else(|| SendOutcome::refused("the text has more than 255 parts"))?;
         let valid_until = message.expires_at.min(outgoing.now.plus_ms(smpp.validity_ms));
         if !outgoing.is_test() && valid_until <= outgoing.now {
-            return Err(Attempt::not_sent("it has expired, or quiet hours have begun"));
+            return Err(SendOutcome::not_sent("it has expired, or quiet hours have begun"));
         }
         let mut tlvs: Vec<(u16, String)> =
             smpp.tlvs.iter().map(|(tag, value)| (*tag, value.to_string())).collect();
@@ -143,7 +144,7 @@ impl SmppChannel {
             for (written, value) in own.iter() {
                 let value = value.as_text().filter(|value| value.len() <= TLV_BYTES_MAX);
                 let wrong = || {
-                    Attempt::refused(format!(
+                    SendOutcome::refused(format!(
                         "{written} in its tlvs needs a tag such as 0x1401, and text in quotes"
                     ))
                 };

@@ -14,7 +14,7 @@ use engine::command::dispatch_report::DispatchResult;
 use futures_util::future::LocalBoxFuture;
 use mail::Mail;
 use node_delivery::gateway_ids;
-use node_delivery::kinds::{Attempt, ChannelKind, Outgoing, Probe};
+use node_delivery::kinds::{ChannelKind, Outgoing, Probe, SendOutcome};
 use node_outbound::socket::Connector;
 use node_web::Core;
 use playbook::protocols::{Mailbox, Smtp, SmtpTls};
@@ -44,7 +44,7 @@ pub(crate) struct SmtpChannel {
 }
 
 impl ChannelKind for SmtpChannel {
-    fn send<'a>(&'a self, outgoing: &'a Outgoing<'a>) -> LocalBoxFuture<'a, Attempt> {
+    fn send<'a>(&'a self, outgoing: &'a Outgoing<'a>) -> LocalBoxFuture<'a, SendOutcome> {
         Box::pin(async move { self.send_mail(outgoing).await.unwrap_or_else(|failure| failure) })
     }
 
@@ -82,26 +82,26 @@ impl SmtpChannel {
         }
     }
 
-    async fn send_mail(&self, outgoing: &Outgoing<'_>) -> Result<Attempt, Attempt> {
+    async fn send_mail(&self, outgoing: &Outgoing<'_>) -> Result<SendOutcome, SendOutcome> {
         let (message, deadline) = (outgoing.message, Instant::now() + outgoing.timeout());
         let to = Mailbox::parse(message.to.as_deref().unwrap_or(message.customer.as_str()));
         let to = to.ok_or_else(|| {
-            Attempt::refused("its address is not an e-mail address; check the channel's to")
+            SendOutcome::refused("its address is not an e-mail address; check the channel's to")
         })?;
-        let password = outgoing.secret().await.map_err(Attempt::not_sent)?;
+        let password = outgoing.secret().await.map_err(SendOutcome::not_sent)?;
         if !self.has_checked_settings.replace(true) {
             self.warn_of_settings(&message.channel, password.as_deref());
         }
         if !outgoing.is_test() {
             let stored =
                 gateway_ids::record(&self.core, message, std::slice::from_ref(&message.contact_id)).await;
-            stored.map_err(|error| Attempt::not_sent(format!("its id could not be stored: {error}")))?;
+            stored.map_err(|error| SendOutcome::not_sent(format!("its id could not be stored: {error}")))?;
         }
         // Errors are logged, and a relay's reply may repeat the address.
         let relay = |what: &dyn std::fmt::Display| {
             format!("relay {}:{}: {what}", self.smtp.host, self.smtp.port).replace(&*to.address, "ADDRESS")
         };
-        let not_sent = |error: io::Error| Attempt::not_sent(relay(&error));
+        let not_sent = |error: io::Error| SendOutcome::not_sent(relay(&error));
         let opening = Box::pin(self.begin_mail(&to, password.as_deref(), deadline));
         let (mut session, recipient) = within(deadline, opening).await.map_err(not_sent)?;
         let attempt = if recipient.code / 100 == 2 {
@@ -114,10 +114,10 @@ impl SmtpChannel {
             // From the final dot on, only the reply says whether the relay has the mail.
             let deadline = Instant::now() + outgoing.timeout() * FINAL_REPLY_TIMEOUTS;
             let reply = within(deadline, session.command(&(mail.write() + "."))).await;
-            let reply = reply.map_err(|error| Attempt::doubtful(relay(&error)))?;
+            let reply = reply.map_err(|error| SendOutcome::maybe_sent(relay(&error)))?;
             match reply.code / 100 {
                 2 => DispatchResult::Sent.into(),
-                3 => return Err(Attempt::doubtful(relay(&reply))),
+                3 => return Err(SendOutcome::maybe_sent(relay(&reply))),
                 _ => self.failure(&reply, &to, relay(&reply)),
             }
         } else {
@@ -131,15 +131,15 @@ impl SmtpChannel {
         Ok(attempt)
     }
 
-    fn failure(&self, reply: &Reply, to: &Mailbox, why: String) -> Attempt {
+    fn failure(&self, reply: &Reply, to: &Mailbox, why: String) -> SendOutcome {
         let names = |address: &str| reply.text.to_lowercase().contains(&address.to_lowercase());
         let names_only_sender =
             (names(&self.smtp.return_path) || names(&self.smtp.from.address)) && !names(&to.address);
         match if names_only_sender { Refusal::Sender } else { Refusal::of(reply.code, &reply.text) } {
-            Refusal::UnknownRecipient => Attempt::hard_bounce(why),
-            Refusal::Mail => Attempt::refused(why),
-            Refusal::Recipient => Attempt { is_about_recipient: true, ..Attempt::not_sent(why) },
-            Refusal::Sender => Attempt::not_sent(why),
+            Refusal::UnknownRecipient => SendOutcome::hard_bounce(why),
+            Refusal::Mail => SendOutcome::refused(why),
+            Refusal::Recipient => SendOutcome { is_recipient_error: true, ..SendOutcome::not_sent(why) },
+            Refusal::Sender => SendOutcome::not_sent(why),
         }
     }
 

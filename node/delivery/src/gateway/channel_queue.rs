@@ -12,7 +12,7 @@ use crate::content::expand_content;
 use crate::gateway::breaker::Breaker;
 use crate::gateway::holds::recovery_hold;
 use crate::gateway::links::{NO_LINKS_URL, RewrittenLinks};
-use crate::kinds::{Attempt, ChannelKind, Kinds, Outgoing};
+use crate::kinds::{ChannelKind, ChannelKindRegistry, Outgoing, SendOutcome};
 use crate::metrics;
 use crate::vouchers::CodeOrder;
 use actix_web::rt;
@@ -165,7 +165,7 @@ impl QueueWorker {
         let (kind, ownership) =
             (adapter.destination.as_ref().and_then(|to| self.kind_for(to)), node.ownership());
         let slots = kind.as_ref().map_or(adapter.in_flight_max, |kind| kind.concurrency(&adapter));
-        let sessions = kind.as_ref().map(|kind| kind.sessions()).filter(|keys| !keys.is_empty());
+        let sessions = kind.as_ref().map(|kind| kind.session_keys()).filter(|keys| !keys.is_empty());
         let keys = sessions.unwrap_or_else(|| {
             sender_keys(&self.channel, &adapter, ownership.view().state.members.count().max(1))
         });
@@ -183,7 +183,7 @@ impl QueueWorker {
     fn kind_for(&self, destination: &Destination) -> Option<Rc<dyn ChannelKind>> {
         let mut cached_kind = self.cached_kind.borrow_mut();
         if cached_kind.as_ref().is_none_or(|(current, _)| current != destination) {
-            let kind = Kinds::open(&self.context.core, &self.channel, destination);
+            let kind = ChannelKindRegistry::open(&self.context.core, &self.channel, destination);
             *cached_kind = kind.map(|kind| (destination.clone(), kind));
         }
         cached_kind.as_ref().map(|(_, kind)| Rc::clone(kind))
@@ -246,9 +246,9 @@ impl QueueWorker {
         if readiness.is_ok() && queued.message.is_at_most_once && !self.claim(queued).await {
             return;
         }
-        let Attempt { result, response: response_body, is_hard_bounce, is_about_recipient } =
+        let SendOutcome { result, response: response_body, is_hard_bounce, is_recipient_error } =
             match (readiness, vouchers::pool_of(&self.channel), &queued.message.order) {
-                (Err(reason), ..) => Attempt::not_sent(reason),
+                (Err(reason), ..) => SendOutcome::not_sent(reason),
                 (_, Some(pool), Some(order)) => self.issue_code(pool, order).await,
                 _ => self.send_to_gateway(queued, &route).await,
             };
@@ -260,7 +260,7 @@ impl QueueWorker {
         if let Some(address) = queued.message.to.as_deref().filter(|_| is_hard_bounce) {
             self.suppress(address, now).await;
         }
-        let gateway_result = if is_about_recipient { &DispatchResult::Sent } else { &result };
+        let gateway_result = if is_recipient_error { &DispatchResult::Sent } else { &result };
         self.context.health.record_attempt(&queued.message.channel, now, gateway_result);
         self.with_breaker(&route, |breaker, now_ms| match gateway_result {
             DispatchResult::Sent | DispatchResult::Refused { .. } => breaker.record_success(),
@@ -302,7 +302,7 @@ impl QueueWorker {
             }
             Err(error) => {
                 metrics::count_message("not_sent");
-                let failed = Attempt::not_sent(format!(
+                let failed = SendOutcome::not_sent(format!(
                     "the node with the gateway's session did not accept it: {error}"
                 ));
                 self.report(queued, failed.result, (self.context.clock)()).await;
@@ -319,7 +319,7 @@ impl QueueWorker {
             Ok(_) => metrics::count_message("superseded"),
             Err(error) => {
                 metrics::count_message("not_sent");
-                let failed = Attempt::not_sent(format!("the attempt could not be recorded: {error}"));
+                let failed = SendOutcome::not_sent(format!("the attempt could not be recorded: {error}"));
                 self.report(queued, failed.result, (self.context.clock)()).await;
             }
         }
@@ -361,38 +361,40 @@ impl QueueWorker {
     }
 
     /// Issues a voucher code, and returns it in the response format of an external fulfilment system.
-    async fn issue_code(&self, pool: &str, order: &Order) -> Attempt {
+    async fn issue_code(&self, pool: &str, order: &Order) -> SendOutcome {
         let is_retry = order.attempts > 1;
         let request = CodeOrder { key: &order.key, asks_again: is_retry, made_at: order.created_at };
         match self.context.vouchers.give(pool, request).await {
             Ok(Some(code)) => {
-                Attempt { response: OrderResult::voucher_response(&code), ..DispatchResult::Sent.into() }
+                SendOutcome { response: OrderResult::voucher_response(&code), ..DispatchResult::Sent.into() }
             }
-            Ok(None) => {
-                Attempt::not_sent(format!("pool {pool} has no code left: `rapport voucher add` adds some"))
-            }
-            Err(error) => Attempt::not_sent(format!("pool {pool} returned no code: {error}")),
+            Ok(None) => SendOutcome::not_sent(format!(
+                "pool {pool} has no code left: `rapport voucher add` adds some"
+            )),
+            Err(error) => SendOutcome::not_sent(format!("pool {pool} returned no code: {error}")),
         }
     }
 
     /// Completes the message's content and links, and sends it through the channel's kind.
-    async fn send_to_gateway(&self, queued: &QueuedMessage, route: &Route) -> Attempt {
+    async fn send_to_gateway(&self, queued: &QueuedMessage, route: &Route) -> SendOutcome {
         let Some(kind) = &route.kind else {
-            return Attempt::not_sent("this node can't send by this kind of channel");
+            return SendOutcome::not_sent("this node can't send by this kind of channel");
         };
         let active = self.context.router.node().playbook();
         let (links, mut message) = (&self.context.links, Box::new(queued.message.clone()));
         if let Err(problem) = expand_content(&self.context.core, &mut message.content).await {
-            return Attempt::not_sent(format!("its content could not be read: {problem}"));
+            return SendOutcome::not_sent(format!("its content could not be read: {problem}"));
         }
         let RewrittenLinks { content, unsubscribe_url } = links.rewrite(&message, active.as_ref()).await;
         let mut content = content.unwrap_or_else(|| std::mem::take(&mut message.content));
         if has_unsigned_link(&content) {
             match links.preferences_url(&message.customer, &message.contact_id).await {
                 Ok(Some(url)) => content = with_signed_link(&content, &url),
-                Ok(None) => return Attempt::refused(NO_LINKS_URL),
+                Ok(None) => return SendOutcome::refused(NO_LINKS_URL),
                 Err(error) => {
-                    return Attempt::not_sent(format!("its unsubscribe link could not be signed: {error}"));
+                    return SendOutcome::not_sent(format!(
+                        "its unsubscribe link could not be signed: {error}"
+                    ));
                 }
             }
         }

@@ -27,25 +27,25 @@ path_parameter!(LoadPath, "load", "the load");
 
 /// A list of the active playbook.
 #[derive(Clone)]
-struct NamedList {
+struct ResolvedBlocklist {
     playbook: Arc<Playbook>,
     /// `None`: the built-in one.
     declared: Option<Blocklist>,
 }
 
-impl NamedList {
-    fn find(id: &str, core: &Core) -> Result<NamedList, Problem> {
+impl ResolvedBlocklist {
+    fn find(id: &str, core: &Core) -> Result<ResolvedBlocklist, Problem> {
         let playbook = core.node.require_playbook()?.playbook;
         let declared = playbook.blocklists.iter().find(|list| *list.id == *id).cloned();
         if declared.is_none() && id != SUPPRESSION {
-            let meant =
+            let suggestion =
                 suggestion_suffix(id, playbook.blocklists.iter().map(|list| &*list.id).chain([SUPPRESSION]));
             return Err(Problem::not_found(
                 "unknown_blocklist",
-                format!("the playbook has no blocklist {id}{meant}"),
+                format!("the playbook has no blocklist {id}{suggestion}"),
             ));
         }
-        Ok(NamedList { playbook, declared })
+        Ok(ResolvedBlocklist { playbook, declared })
     }
 
     fn id(&self) -> &str {
@@ -53,16 +53,16 @@ impl NamedList {
     }
 
     /// The built-in list takes addresses of every kind.
-    fn normalize(&self, written: &str) -> Result<String, &'static str> {
-        if !(1..=ADDRESS_BYTES_MAX).contains(&written.trim().len()) {
+    fn normalize(&self, input: &str) -> Result<String, &'static str> {
+        if !(1..=ADDRESS_BYTES_MAX).contains(&input.trim().len()) {
             return Err("an address has 1 to 254 bytes");
         }
-        if written.trim().contains(char::is_control) {
+        if input.trim().contains(char::is_control) {
             return Err("an address has no control characters");
         }
-        let Some(list) = &self.declared else { return Ok(self.playbook.normalize_address(written).0) };
+        let Some(list) = &self.declared else { return Ok(self.playbook.normalize_address(input).0) };
         let country = list.country.as_deref().or(self.playbook.phone_country());
-        list.kind.normalize(written, country).ok_or(match (list.kind, country) {
+        list.kind.normalize(input, country).ok_or(match (list.kind, country) {
             (AddressKind::Email, _) => "not an e-mail address",
             (AddressKind::Phone, Some(_)) => "not a phone number",
             (AddressKind::Phone, None) => {
@@ -72,12 +72,12 @@ impl NamedList {
     }
 
     /// Only additions are checked against numbering plans, so that any entry can be looked up and removed.
-    fn normalize_addition(&self, written: &str) -> Result<String, &'static str> {
-        let address = self.normalize(written)?;
+    fn normalize_addition(&self, input: &str) -> Result<String, &'static str> {
+        let address = self.normalize(input)?;
         let Some(list) = self.declared.as_ref().filter(|list| list.kind == AddressKind::Phone) else {
             return Ok(address);
         };
-        normalize_blocklist_phone(written, list.country.as_deref().or(self.playbook.phone_country())).ok_or(
+        normalize_blocklist_phone(input, list.country.as_deref().or(self.playbook.phone_country())).ok_or(
             "not a phone number, or an incomplete or ambiguous one; write it in one column, with `+`, calling \
              code and area code",
         )
@@ -87,12 +87,13 @@ impl NamedList {
         Ok(Addresses::from_core(core).lists.read().await?.get(self.id()).copied().unwrap_or_default())
     }
 
-    fn answer(&self, state: ListState, now: Timestamp) -> BlocklistAnswer {
-        let with_to = || self.playbook.channels.iter().filter(|(_, channel)| channel.to.is_some());
+    fn to_response(&self, state: ListState, now: Timestamp) -> BlocklistAnswer {
+        let addressed_channels = || self.playbook.channels.iter().filter(|(_, channel)| channel.to.is_some());
         let channels = self.declared.as_ref().map(|list| list.channels.clone());
         BlocklistAnswer {
             id: self.id().into(),
-            channels: channels.unwrap_or_else(|| with_to().map(|(name, _)| name.clone()).collect()),
+            channels: channels
+                .unwrap_or_else(|| addressed_channels().map(|(name, _)| name.clone()).collect()),
             updated_at: state.updated_at_ms.map(|at_ms| Time(Timestamp::from_ms(at_ms))),
             stale: self.declared.as_ref().is_some_and(|list| state.is_stale(list, now)),
             load: state.loading,
@@ -105,18 +106,18 @@ impl NamedList {
 pub async fn list(core: web::Data<Core>) -> ApiResult<BlocklistsAnswer> {
     let (playbook, states) =
         (core.node.require_playbook()?.playbook, Addresses::from_core(&core).lists.read().await?);
-    let answer = |declared| {
-        let list = NamedList { playbook: Arc::clone(&playbook), declared };
-        list.answer(states.get(list.id()).copied().unwrap_or_default(), (core.clock)())
+    let to_response = |declared| {
+        let list = ResolvedBlocklist { playbook: Arc::clone(&playbook), declared };
+        list.to_response(states.get(list.id()).copied().unwrap_or_default(), (core.clock)())
     };
     let lists = playbook.blocklists.iter().cloned().map(Some).chain([None]);
-    Ok(reply::json(&BlocklistsAnswer { blocklists: lists.map(answer).collect() }))
+    Ok(reply::json(&BlocklistsAnswer { blocklists: lists.map(to_response).collect() }))
 }
 
 /// `GET /v1/blocklists/{id}`
 pub async fn show(core: web::Data<Core>, BlocklistPath(id): BlocklistPath) -> ApiResult<BlocklistAnswer> {
-    let list = NamedList::find(&id, &core)?;
-    Ok(reply::json(&list.answer(list.state(&core).await?, (core.clock)())))
+    let list = ResolvedBlocklist::find(&id, &core)?;
+    Ok(reply::json(&list.to_response(list.state(&core).await?, (core.clock)())))
 }
 
 /// `POST /v1/blocklists/{id}`
@@ -126,7 +127,7 @@ pub async fn change(
     BlocklistPath(id): BlocklistPath,
     body: Body<BlocklistChange>,
 ) -> ApiResult<BlocklistChangeAnswer> {
-    let list = NamedList::find(&id, &core)?;
+    let list = ResolvedBlocklist::find(&id, &core)?;
     let body = body.read(&core).await?;
     let (count, load) = (body.add.len() + body.remove.len(), body.load);
     if !(1..=ADDRESSES_MAX).contains(&count) {
@@ -141,17 +142,18 @@ pub async fn change(
             "a load takes only add: it removes whatever it does not name",
         ));
     }
-    let reader = list.clone();
-    let (add, remove, rejected) = core.blocking_pool.run(move || normalized(&reader, &body)).await?;
+    let worker_list = list.clone();
+    let (add, remove, rejected) =
+        core.blocking_pool.run(move || normalize_change(&worker_list, &body)).await?;
     let (addresses, state, applied) =
         (Addresses::from_core(&core), list.state(&core).await?, count - rejected.len());
     match load {
         Some(load) if state.loading == Some(load) => {
             addresses.load(list.id(), &state, load, &add).await?;
-            let count = |size: &mut (i64, u64)| {
+            let add_to_size = |size: &mut (i64, u64)| {
                 *size = (load, add.len() as u64 + if size.0 == load { size.1 } else { 0 });
             };
-            load_size(&core, list.id()).update(count).await?;
+            load_size(&core, list.id()).update(add_to_size).await?;
         }
         Some(load) => return Err(unknown_load(load)),
         None if applied == 0 => {}
@@ -169,16 +171,19 @@ pub async fn change(
     Ok(reply::json(&BlocklistChangeAnswer { applied, rejected }))
 }
 
-/// The addresses to add, those to remove, and the texts that are none.
-fn normalized(list: &NamedList, body: &BlocklistChange) -> (Vec<String>, Vec<String>, Vec<RejectedAddress>) {
+/// Normalizes a change into the addresses to add, those to remove, and the rejected inputs.
+fn normalize_change(
+    list: &ResolvedBlocklist,
+    body: &BlocklistChange,
+) -> (Vec<String>, Vec<String>, Vec<RejectedAddress>) {
     let (mut add, mut remove, mut rejected) = (Vec::new(), Vec::new(), Vec::new());
-    for (index, written) in body.add.iter().chain(&body.remove).enumerate() {
+    for (index, input) in body.add.iter().chain(&body.remove).enumerate() {
         let is_addition = index < body.add.len();
-        let address = if is_addition { list.normalize_addition(written) } else { list.normalize(written) };
+        let address = if is_addition { list.normalize_addition(input) } else { list.normalize(input) };
         match address {
             Ok(address) if is_addition => add.push(address),
             Ok(address) => {
-                remove.extend(list.normalize_addition(written).ok().filter(|added| *added != address));
+                remove.extend(list.normalize_addition(input).ok().filter(|added| *added != address));
                 remove.push(address);
             }
             Err(detail) => rejected.push(RejectedAddress { index, detail: detail.to_owned() }),
@@ -192,7 +197,7 @@ pub async fn begin_load(
     core: web::Data<Core>,
     BlocklistPath(id): BlocklistPath,
 ) -> ApiResult<BlocklistLoadAnswer> {
-    let (list, addresses) = (NamedList::find(&id, &core)?, Addresses::from_core(&core));
+    let (list, addresses) = (ResolvedBlocklist::find(&id, &core)?, Addresses::from_core(&core));
     if list.declared.is_none() {
         return Err(Problem::bad_request(
             "bad_request",
@@ -213,7 +218,7 @@ pub async fn commit_load(
     BlocklistPath(id): BlocklistPath,
     load: Result<LoadPath, Problem>,
 ) -> ApiResult<BlocklistAnswer> {
-    let (list, now) = (NamedList::find(&id, &core)?, (core.clock)());
+    let (list, now) = (ResolvedBlocklist::find(&id, &core)?, (core.clock)());
     let load = load?.0.parse::<i64>().ok().filter(|load| *load > 0);
     let load = load.ok_or_else(|| {
         Problem::bad_request("bad_id", "the load must be the number that was returned when it was started")
@@ -231,7 +236,9 @@ pub async fn commit_load(
         }
         if state.active == load { Ok(()) } else { Err(unknown_load(load)) }
     };
-    Ok(reply::json(&list.answer(Addresses::from_core(&core).lists.update(list.id(), &commit).await?, now)))
+    Ok(reply::json(
+        &list.to_response(Addresses::from_core(&core).lists.update(list.id(), &commit).await?, now),
+    ))
 }
 
 /// `POST /v1/blocklists/{id}/lookup`
@@ -240,11 +247,11 @@ pub async fn look_up(
     BlocklistPath(id): BlocklistPath,
     body: Body<AddressLookup>,
 ) -> ApiResult<ListedAnswer> {
-    let list = NamedList::find(&id, &core)?;
+    let list = ResolvedBlocklist::find(&id, &core)?;
     let query = body.read(&core).await?;
     let address = list
         .normalize(&query.address)
-        .map_err(|why| Problem::bad_request("bad_request", format!("address: {why}")))?;
+        .map_err(|reason| Problem::bad_request("bad_request", format!("address: {reason}")))?;
     let record = Addresses::from_core(&core).look_up(&address, &list.playbook).await?;
     Ok(reply::json(&ListedAnswer {
         listed: record.blocklist_status.lists.iter().any(|id| **id == *list.id()),

@@ -1,6 +1,6 @@
 //! Tests the connection of a channel, which may be unpublished. No message is sent.
 
-use crate::kinds::{Kinds, Probe};
+use crate::kinds::{ChannelKindRegistry, Probe};
 use actix_web::http::StatusCode;
 use actix_web::{HttpRequest, web};
 use node_api::channel_test::{ChannelTest, ChannelTestAnswer};
@@ -35,7 +35,7 @@ pub async fn test(
     };
     let adapter = playbook.adapter(&channel).ok_or_else(unknown)?;
     let destination = adapter.destination.as_ref().ok_or_else(unknown)?;
-    let kind = Kinds::open(&core, &channel, destination).ok_or_else(unknown)?;
+    let kind = ChannelKindRegistry::open(&core, &channel, destination).ok_or_else(unknown)?;
     audit_subject(&request, format!("channel {channel} to {}", address(destination)));
     let timeout = Duration::from_millis(adapter.timeout_ms.unsigned_abs());
     let probe = Probe { channel, transport: Transport::new(Arc::clone(&core.outbound)), timeout };

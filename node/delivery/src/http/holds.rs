@@ -26,8 +26,8 @@ pub async fn list(core: web::Data<Core>) -> ApiResult<HoldsAnswer> {
 /// `POST /v1/holds`
 ///
 /// # Errors
-/// Request and store errors; 422 `unknown_channel`, `unknown_campaign`, `unknown_offer`, `unknown_journey`, `unknown_experiment`
-/// for what the active playbook lacks, and `unknown_run`; 409 `too_many_holds`.
+/// 422 `unknown_channel`, `unknown_campaign`, `unknown_offer`, `unknown_journey` or `unknown_experiment` if the active playbook lacks the
+/// subject; 422 `unknown_run`; 409 `too_many_holds`.
 pub async fn hold(
     request: HttpRequest,
     core: web::Data<Core>,
@@ -35,49 +35,48 @@ pub async fn hold(
     body: Body<HoldBody>,
 ) -> ApiResult<HeldAnswer> {
     let body = body.read(&core).await?;
-    let mut wanted = body.into_hold((core.clock)())?;
+    let mut new_hold = body.into_hold((core.clock)())?;
     if caller.token().is_some() {
-        wanted.by = caller.name().into();
+        new_hold.by = caller.name().into();
     }
-    if wanted.scope == HoldScope::Run && core.store.value(&run_key(&wanted.subject)).await?.is_none() {
+    if new_hold.scope == HoldScope::Run && core.store.value(&run_key(&new_hold.subject)).await?.is_none() {
         let detail =
-            format!("there is no campaign run {}; `rapport campaign list` shows them", wanted.subject);
+            format!("there is no campaign run {}; `rapport campaign list` shows them", new_hold.subject);
         return Err(Problem::invalid("unknown_run", detail));
     }
-    if wanted.scope != HoldScope::All {
-        check_subject(&wanted, &core.node.require_playbook()?.playbook)?;
+    if new_hold.scope != HoldScope::All {
+        check_subject(&new_hold, &core.node.require_playbook()?.playbook)?;
     }
-    let held = core.state::<HoldRegistry>().hold(&wanted, &core.node).await?;
-    audit_change(&request, None, Some(held.id()));
-    let is_alone = core.node.ownership().decides_alone();
-    let in_flight = is_alone.then(|| core.state::<HoldRegistry>().in_flight.count(&held));
-    Ok(reply::json(&HeldAnswer { hold: HoldAnswer::from_hold(&held), in_flight }))
+    let active_hold = core.state::<HoldRegistry>().hold(&new_hold, &core.node).await?;
+    audit_change(&request, None, Some(active_hold.id()));
+    let is_standalone = core.node.ownership().decides_alone();
+    let in_flight = is_standalone.then(|| core.state::<HoldRegistry>().in_flight.count(&active_hold));
+    Ok(reply::json(&HeldAnswer { hold: HoldAnswer::from_hold(&active_hold), in_flight }))
 }
 
-/// `POST /v1/holds/{hold}/customers`: lets go of everybody else, while consents are imported.
+/// `POST /v1/holds/{hold}/customers`: limits the hold of a consent import to the listed customers.
 ///
 /// # Errors
-/// Those of the request; 404 `unknown_hold`, 409 `part_missing`, 413 `too_many_customers`: the hold goes on
-/// concerning everybody.
-pub async fn name_customers(
+/// 404 `unknown_hold`, 409 `part_missing`, 413 `too_many_customers`. The hold then still applies to everybody.
+pub async fn add_customers(
     core: web::Data<Core>,
     HoldPath(hold): HoldPath,
     body: Body<HeldCustomersBody>,
 ) -> ApiResult<HeldCustomersAnswer> {
     let body = body.read(&core).await?;
-    if let Some(place) = body.customers.iter().position(|id| CustomerId::new(id.as_str()).is_none()) {
-        let detail = format!("customers[{place}] must be 1 to 128 bytes without control characters");
+    if let Some(index) = body.customers.iter().position(|id| CustomerId::new(id.as_str()).is_none()) {
+        let detail = format!("customers[{index}] must be 1 to 128 bytes without control characters");
         return Err(Problem::bad_request("bad_customer_id", detail));
     }
     let playbook = core.node.require_playbook()?.playbook;
-    let part = core.blocking_pool.run(move || CustomerListChunk {
+    let chunk = core.blocking_pool.run(move || CustomerListChunk {
         offset: body.after,
         id_count: body.customers.len() as u64,
         keys: body.customers.iter().flat_map(|id| id_keys(id, &playbook)).collect(),
         is_last: body.last,
     });
     let customers =
-        core.state::<HoldRegistry>().add_customers(&hold, part.await?, (core.clock)(), &core.node).await?;
+        core.state::<HoldRegistry>().add_customers(&hold, chunk.await?, (core.clock)(), &core.node).await?;
     Ok(reply::json(&HeldCustomersAnswer { hold, customers }))
 }
 
@@ -87,29 +86,29 @@ pub async fn release(core: web::Data<Core>, HoldPath(hold): HoldPath) -> ApiResu
     Ok(reply::json(&HoldAnswer::from_hold(&released)))
 }
 
-/// Refuses what the playbook does not have: a slip of the pen would stop nothing, and nobody would notice.
+/// Rejects a subject that the playbook does not have, because a typo would silently pause nothing.
 fn check_subject(hold: &Hold, playbook: &Playbook) -> Result<(), Problem> {
-    let of_offers = || playbook.offers.iter();
-    let known: BTreeSet<&Name> = match hold.scope {
+    let offers = || playbook.offers.iter();
+    let subjects: BTreeSet<&Name> = match hold.scope {
         HoldScope::All | HoldScope::Run => return Ok(()),
         HoldScope::Channel => {
-            playbook.channels.keys().chain(of_offers().flat_map(|offer| offer.channels.iter())).collect()
+            playbook.channels.keys().chain(offers().flat_map(|offer| offer.channels.iter())).collect()
         }
         HoldScope::Campaign => {
-            let named = of_offers().filter_map(|offer| offer.campaign());
-            playbook.calendar.iter().map(|entry| &entry.id).chain(named).collect()
+            let offer_campaigns = offers().filter_map(|offer| offer.campaign());
+            playbook.calendar.iter().map(|entry| &entry.id).chain(offer_campaigns).collect()
         }
-        HoldScope::Offer => of_offers().map(|offer| &offer.id).collect(),
+        HoldScope::Offer => offers().map(|offer| &offer.id).collect(),
         HoldScope::Journey if hold.stops_experiment => {
-            playbook.experiments.iter().map(|one| &one.id).collect()
+            playbook.experiments.iter().map(|experiment| &experiment.id).collect()
         }
-        HoldScope::Journey => playbook.journeys.iter().map(|one| &one.id).collect(),
+        HoldScope::Journey => playbook.journeys.iter().map(|journey| &journey.id).collect(),
     };
-    if known.contains(&hold.subject) {
+    if subjects.contains(&hold.subject) {
         return Ok(());
     }
-    let meant = suggestion_suffix(&hold.subject, known.iter().map(|name| &***name));
-    let detail = format!("the playbook has no {} {}{meant}", hold.scope_name(), hold.subject);
+    let suggestion = suggestion_suffix(&hold.subject, subjects.iter().map(|name| &***name));
+    let detail = format!("the playbook has no {} {}{suggestion}", hold.scope_name(), hold.subject);
     Err(match hold.scope {
         HoldScope::Journey if hold.stops_experiment => Problem::invalid("unknown_experiment", detail),
         HoldScope::Journey => Problem::invalid("unknown_journey", detail),

@@ -1,6 +1,6 @@
 //! A dry run of a journey: the engine's own commands, applied to a copy of a customer under a simulated clock.
 //!
-//! Nothing is stored or sent. Gateways take every message, nothing is held, and shared budgets and blocklists are not consulted.
+//! Nothing is stored or sent. Gateways accept every message, no holds apply, and shared budgets and blocklists are not consulted.
 
 use actix_web::{HttpRequest, web};
 use engine::command::dispatch_report::{DispatchReport, DispatchResult};
@@ -53,31 +53,32 @@ const TIMERS_MAX: usize = 1_000;
 /// `POST /v1/journey-previews`
 ///
 /// # Errors
-/// 403 `forbidden`, 404 `unknown_journey`, those of the edits, the tags, the events, the request, the call and the store.
+/// 403 `forbidden`, 404 `unknown_journey`, and validation errors for the edits, tags and events.
 pub async fn preview(
     request: HttpRequest,
     core: web::Data<Core>,
     caller: Caller,
     body: Body<JourneyPreview>,
 ) -> ApiResult<JourneyPreviewAnswer> {
-    let asked = body.read(&core).await?;
-    let (id, now) = (asked.customer()?, (core.clock)());
+    let params = body.read(&core).await?;
+    let (id, now) = (params.customer()?, (core.clock)());
     if id.is_some() {
         require(&caller, Right::Look)?;
     }
-    let (mut active, mut hidden) = (core.node.require_playbook()?, HiddenTagUsage::default());
-    if !asked.edits.is_empty() {
+    let (mut active, mut hidden_tag_usage) = (core.node.require_playbook()?, HiddenTagUsage::default());
+    if !params.edits.is_empty() {
         require(&caller, Right::Draft)?;
-        let draft = Box::pin(try_edits(&core, &asked.edits)).await?;
-        hidden = draft_hidden_tag_usage(&core, &TagMask::from_request(&request, &core), &draft).await?;
+        let draft = Box::pin(try_edits(&core, &params.edits)).await?;
+        hidden_tag_usage =
+            draft_hidden_tag_usage(&core, &TagMask::from_request(&request, &core), &draft).await?;
         active = PlaybookState::new(draft.playbook, active.learning_since);
     }
     active.holds = Arc::default();
-    let journey = active.playbook.journeys.get(&asked.journey).cloned().ok_or_else(|| {
-        Problem::not_found("unknown_journey", format!("the playbook has no journey {}", asked.journey))
+    let journey = active.playbook.journeys.get(&params.journey).cloned().ok_or_else(|| {
+        Problem::not_found("unknown_journey", format!("the playbook has no journey {}", params.journey))
     })?;
     let is_declared = |path: &str| active.playbook.events.values().any(|event| event.data.contains_key(path));
-    if let Some(path) = asked.data.keys().find(|path| !is_declared(path)) {
+    if let Some(path) = params.data.keys().find(|path| !is_declared(path)) {
         return Err(Problem::bad_request(
             "bad_request",
             format!("data.{path} is no field of any event; remove it"),
@@ -95,15 +96,15 @@ pub async fn preview(
             ));
         }
         customer.refresh(&active.playbook, now);
-        hidden.withhold(&mut customer, &active.playbook);
+        hidden_tag_usage.withhold(&mut customer, &active.playbook);
         *customer.journeys = Journeys::default();
     }
-    let answer = JourneyPreviewAnswer::default();
-    let run = Box::new(DryRun { asked, active, journey, customer, now, answer, offer_contact: None });
+    let response = JourneyPreviewAnswer::default();
+    let run = Box::new(DryRun { params, active, journey, customer, now, response, offer_contact: None });
     Ok(reply::json(&core.blocking_pool.run(move || run.run()).await??))
 }
 
-/// One whom the journey's rollout reaches, and who is in no control group.
+/// A blank customer who is within the journey's rollout and in no control group.
 fn test_customer(playbook: &Playbook, journey: &Journey) -> Customer {
     let id = |number| CustomerId::new(&format!("preview-{number}")).expect("a valid id");
     let is_treated = |id: &CustomerId| {
@@ -114,28 +115,30 @@ fn test_customer(playbook: &Playbook, journey: &Journey) -> Customer {
 }
 
 struct DryRun {
-    asked: JourneyPreview,
+    params: JourneyPreview,
     active: PlaybookState,
     journey: Arc<Journey>,
     customer: Box<Customer>,
     now: Timestamp,
-    answer: JourneyPreviewAnswer,
-    /// The message that carried the current step's offer, until it is answered.
+    response: JourneyPreviewAnswer,
+    /// The contact that carried the current step's offer, until the customer responds.
     offer_contact: Option<String>,
 }
 
 impl DryRun {
     fn run(mut self) -> Result<JourneyPreviewAnswer, Problem> {
         self.enter()?;
-        let (horizon, mut handled) = (self.now.plus_ms(HORIZON_MS), 0);
+        let (horizon, mut handled_steps) = (self.now.plus_ms(HORIZON_MS), 0);
         for _ in 0..TIMERS_MAX {
-            let (count, is_over) = (self.answer.steps.len(), self.answer.end.is_some());
-            if count == 0 || count >= STEPS_MAX || is_over && self.customer.outbox.next_message_at().is_none()
+            let (step_count, has_ended) = (self.response.steps.len(), self.response.end.is_some());
+            if step_count == 0
+                || step_count >= STEPS_MAX
+                || has_ended && self.customer.outbox.next_message_at().is_none()
             {
                 break;
             }
-            let is_new = std::mem::replace(&mut handled, count) < count;
-            if let Some(command) = (!is_over).then(|| self.reaction(is_new)).flatten() {
+            let is_new = std::mem::replace(&mut handled_steps, step_count) < step_count;
+            if let Some(command) = (!has_ended).then(|| self.simulate_reaction(is_new)).flatten() {
                 self.now = self.now.plus_ms(MINUTE_MS);
                 self.apply(command)?;
             } else if let Some(at) = self.customer.next_due().filter(|at| *at < horizon) {
@@ -145,11 +148,11 @@ impl DryRun {
                 break;
             }
         }
-        Ok(self.answer)
+        Ok(self.response)
     }
 
     fn enter(&mut self) -> Result<(), Problem> {
-        if self.asked.customer.is_none() {
+        if self.params.customer.is_none() {
             let declared = self.active.playbook.vocabulary.messaging_purposes.iter().cloned();
             let grant = |purpose| ConsentRecord {
                 purpose,
@@ -166,7 +169,7 @@ impl DryRun {
             self.apply(Command::PutConsents(grants))?;
         }
         let (unset, set): (Vec<_>, Vec<_>) =
-            std::mem::take(&mut self.asked.set).into_iter().partition(|(_, value)| *value == Value::Null);
+            std::mem::take(&mut self.params.set).into_iter().partition(|(_, value)| *value == Value::Null);
         let unset = unset.into_iter().map(|(tag, _)| tag).collect();
         self.apply(Command::PatchTags(TagPatch { source: "preview".into(), as_of: None, set, unset }))?;
         let entry = RunEntry {
@@ -177,8 +180,8 @@ impl DryRun {
         };
         let entry = Command::EnterJourney(Box::new(entry));
         self.apply(self.journey.entry.on.as_ref().map_or_else(|| entry.clone(), |kind| self.event(kind)))?;
-        if self.answer.steps.is_empty() {
-            self.answer.obstacle = match self.try_on_copy(&entry) {
+        if self.response.steps.is_empty() {
+            self.response.obstacle = match self.try_on_copy(&entry) {
                 Reply::JourneyEntered { refusal_code: Some(code) } => Some(code),
                 _ => Some("entry_condition".to_owned()),
             };
@@ -186,21 +189,21 @@ impl DryRun {
         Ok(())
     }
 
-    /// What the customer or another system does at the current step. `is_new`: the step has just been reached.
-    fn reaction(&mut self, is_new: bool) -> Option<Command> {
+    /// Simulates the reaction of the customer or another system at the current step. `is_new` means that the step has just been reached.
+    fn simulate_reaction(&mut self, is_new: bool) -> Option<Command> {
         let journey = Arc::clone(&self.journey);
-        match &journey.step(&self.answer.steps.last()?.step)?.action {
+        match &journey.step(&self.response.steps.last()?.step)?.action {
             Action::Offer(step) => {
                 let response = match self.offer_contact.take() {
                     Some(contact) => Response::to_contact(&contact, ResponseKind::Rejected, self.now),
                     None => is_new.then(|| self.evaluate_offer(step))??,
                 };
-                let kind = if self.asked.accepts? { ResponseKind::Accepted } else { ResponseKind::Rejected };
+                let kind = if self.params.accepts? { ResponseKind::Accepted } else { ResponseKind::Rejected };
                 Some(Command::Respond(Response { kind, at: None, ..response }))
             }
             Action::Order(_) if is_new => {
                 let order_id = self.customer.orders().all().last()?.key.to_string();
-                let is_done = !self.asked.orders_fail;
+                let is_done = !self.params.orders_fail;
                 Some(Command::ReportOrder(OrderReport {
                     order_id,
                     is_done,
@@ -210,17 +213,17 @@ impl DryRun {
                 }))
             }
             Action::Wait(Wait { condition: WaitCondition::Event { kind, .. }, .. }) if is_new => {
-                self.asked.events_arrive.then(|| self.event(kind))
+                self.params.events_arrive.then(|| self.event(kind))
             }
             _ => None,
         }
     }
 
-    /// Notes why an offer was not sent. A step that does not send has the customer visit the offer's first channel.
+    /// Records why an offer was not sent. For a step that does not send, simulates a visit to the offer's first channel.
     fn evaluate_offer(&mut self, step: &OfferStep) -> Option<Response> {
         let playbook = Arc::clone(&self.active.playbook);
         let offer = playbook.offer(&step.offer)?;
-        let question = match &step.send {
+        let request = match &step.send {
             Some(channel) => DecisionRequest {
                 purpose: Some(Name::clone(&offer.purpose)),
                 limit: 1,
@@ -236,18 +239,19 @@ impl DryRun {
                 DecisionRequest::new(inbound.map_or("app", |channel| &**channel), Direction::Inbound)
             }
         };
-        let Reply::DryRun(logged) = self.try_on_copy(&Command::DryRun(Box::new(question))) else {
+        let Reply::DryRun(logged) = self.try_on_copy(&Command::DryRun(Box::new(request))) else {
             return None;
         };
         let Some(item) = logged.decision.items.iter().find(|item| item.offer == step.offer) else {
-            let explained =
+            let explanation =
                 logged.explain(self.customer.customer_id(), &playbook, &self.active.priors).ok()?;
-            let fate = explained.offer_results.iter().find(|fate| fate.offer == step.offer)?;
-            self.answer.steps.last_mut()?.obstacle = Some(fate.code.to_owned());
+            let offer_result =
+                explanation.offer_results.iter().find(|offer_result| offer_result.offer == step.offer)?;
+            self.response.steps.last_mut()?.obstacle = Some(offer_result.code.to_owned());
             return None;
         };
-        let shown = self.answer.steps.last_mut().filter(|_| step.send.is_none())?;
-        record_sent(shown, self.now, &logged.decision.channel, &item.content);
+        let previewed_step = self.response.steps.last_mut().filter(|_| step.send.is_none())?;
+        record_sent(previewed_step, self.now, &logged.decision.channel, &item.content);
         Some(Response {
             contact_id: None,
             decision_id: Some(logged.decision.decision_id.clone()),
@@ -265,10 +269,10 @@ impl DryRun {
                 TagKind::Enum | TagKind::Text => Value::Text(String::new()),
                 TagKind::Time => Value::Text(self.now.to_string()),
             };
-            Some((&**path, self.asked.data.get(&**path).cloned().or((!field.optional).then(blank))?))
+            Some((&**path, self.params.data.get(&**path).cloned().or((!field.optional).then(blank))?))
         });
         Command::Events(vec![Event {
-            id: format!("{}-{}", self.now.ms(), self.answer.steps.len()).into(),
+            id: format!("{}-{}", self.now.ms(), self.response.steps.len()).into(),
             source: "/preview".into(),
             kind: (**kind).into(),
             at: Some(self.now),
@@ -276,17 +280,17 @@ impl DryRun {
         }])
     }
 
-    /// Applies a command, and the reports of the gateways to what it sends.
+    /// Applies a command, followed by a simulated gateway report for each message that it dispatches.
     fn apply(&mut self, command: Command) -> Result<(), Problem> {
         let is_input = matches!(command, Command::PatchTags(_) | Command::Events(_));
         let mut commands = VecDeque::from([command]);
-        while let Some(command) = commands.pop_front().filter(|_| self.answer.steps.len() < STEPS_MAX) {
+        while let Some(command) = commands.pop_front().filter(|_| self.response.steps.len() < STEPS_MAX) {
             let before = self.customer.encode();
             let outcome = self.customer.apply(&command, turn(&self.active, self.now, &before));
             self.record_steps(&outcome);
             for message in &outcome.dispatches {
                 self.record_message(message);
-                let result = match message.order.is_some() && self.asked.orders_fail {
+                let result = match message.order.is_some() && self.params.orders_fail {
                     true => DispatchResult::Refused { reason: "dry run".to_owned() },
                     false => DispatchResult::Sent,
                 };
@@ -324,23 +328,34 @@ impl DryRun {
                 continue;
             }
             match (body.text("event").map(|event| &**event), body.text("step").cloned()) {
-                _ if self.answer.end.is_some() => {}
+                _ if self.response.end.is_some() => {}
                 (Some("entered" | "step"), Some(step)) => {
-                    let (at, sent_at, channel, content, obstacle) = (Time(self.now), None, None, None, None);
-                    self.answer.steps.push(PreviewedStep { step, at, sent_at, channel, content, obstacle });
+                    let (at, sent_at, channel, content, blocked_reason) =
+                        (Time(self.now), None, None, None, None);
+                    self.response.steps.push(PreviewedStep {
+                        step,
+                        at,
+                        sent_at,
+                        channel,
+                        content,
+                        obstacle: blocked_reason,
+                    });
                     self.offer_contact = None;
                 }
-                (Some("ended"), _) => self.answer.end = body.text("reason").cloned(),
+                (Some("ended"), _) => self.response.end = body.text("reason").cloned(),
                 _ => {}
             }
         }
     }
 
-    /// A message step is followed at once by the fact that withholds its message.
+    /// Records why a message was withheld. That fact directly follows the fact of its message step.
     fn record_withheld(&mut self, body: &FactFields) {
-        let Some(last) = self.answer.steps.last_mut() else { return };
+        let Some(last) = self.response.steps.last_mut() else { return };
         let (journey, step) = (Name::clone(&self.journey.id), Name::clone(&last.step));
-        let is_message = self.journey.step(&step).is_some_and(|it| matches!(it.action, Action::Message(_)));
+        let is_message = self
+            .journey
+            .step(&step)
+            .is_some_and(|definition| matches!(definition.action, Action::Message(_)));
         let origin = Name::from(Origin::Journey { journey, step, entered_by: None }.to_string());
         if is_message && body.text("origin") == Some(&origin) {
             last.obstacle = body.text("code").map(|code| code.to_string());
@@ -348,15 +363,17 @@ impl DryRun {
     }
 
     fn record_message(&mut self, message: &OutboundMessage) {
-        let (journey, last) = (&self.journey, self.answer.steps.len().saturating_sub(1));
-        let is_own =
-            |(at, step): &(usize, &mut PreviewedStep)| match journey.step(&step.step).map(|it| &it.action) {
-                _ if message.order.is_some() || step.sent_at.is_some() => false,
-                Some(Action::Message(_)) => message.offer == journey.id && step.obstacle.is_none(),
-                Some(Action::Offer(offer)) => message.offer == offer.offer && *at == last,
-                _ => false,
-            };
-        if let Some((_, step)) = self.answer.steps.iter_mut().enumerate().find(is_own) {
+        let (journey, last) = (&self.journey, self.response.steps.len().saturating_sub(1));
+        let is_source_step = |(index, step): &(usize, &mut PreviewedStep)| match journey
+            .step(&step.step)
+            .map(|definition| &definition.action)
+        {
+            _ if message.order.is_some() || step.sent_at.is_some() => false,
+            Some(Action::Message(_)) => message.offer == journey.id && step.obstacle.is_none(),
+            Some(Action::Offer(offer)) => message.offer == offer.offer && *index == last,
+            _ => false,
+        };
+        if let Some((_, step)) = self.response.steps.iter_mut().enumerate().find(is_source_step) {
             let content = expand(&message.content, &self.active.playbook).unwrap_or_default();
             record_sent(step, self.now, &message.channel, &content);
             if message.offer != journey.id {
@@ -375,15 +392,15 @@ fn turn<'a>(active: &'a PlaybookState, now: Timestamp, before: &'a [u8]) -> Turn
     Turn { active, now, before, units_left: &[], addresses: None }
 }
 
-/// The map that has these values at their dotted paths.
+/// Builds a nested map from values and their dotted paths.
 fn nested(fields: Vec<(&str, Value)>) -> Value {
-    let (mut own, mut inner) = (BTreeMap::new(), BTreeMap::<_, Vec<_>>::new());
+    let (mut top_level, mut inner) = (BTreeMap::new(), BTreeMap::<_, Vec<_>>::new());
     for (path, value) in fields {
         match path.split_once('.') {
             Some((key, rest)) => inner.entry(key).or_default().push((rest, value)),
-            None => drop(own.insert(path, value)),
+            None => drop(top_level.insert(path, value)),
         }
     }
-    own.extend(inner.into_iter().map(|(key, fields)| (key, nested(fields))));
-    Value::Map(own.into_iter().collect())
+    top_level.extend(inner.into_iter().map(|(key, fields)| (key, nested(fields))));
+    Value::Map(top_level.into_iter().collect())
 }

@@ -1,10 +1,10 @@
-//! What happens when a customer follows a link of a message: a click counts, and marketing ends where the customer says so.
+//! Handles the links in messages: counts clicks, and lets customers unsubscribe.
 //!
-//! The link itself is the proof of who asks, so no token is needed. A mail program that ends a subscription by itself (RFC 8058) posts to the
-//! same address that people open. Leaves out how links are written ([`crate::gateway::links`]).
+//! The signed link authenticates the customer, so no token is needed. A mail client's one-click unsubscribe (RFC 8058) posts to the same
+//! URL that people open. Links are created in [`crate::gateway::links`].
 
 mod page;
-mod words;
+mod translations;
 mod scanners;
 
 use crate::gateway::Gateway;
@@ -32,22 +32,22 @@ use serde::Deserialize;
 use std::collections::BTreeSet;
 use std::sync::LazyLock;
 use tokio::time::Instant;
-use words::Words;
+use translations::PageTexts;
 
-/// What one link can say at most: a form of a few fields.
+/// The body limit of the preferences form, which has only a few fields.
 const FORM_BYTES_MAX: usize = 4_096;
 /// The source of the consents that are changed here.
 const SOURCE: &str = "link in a message";
-/// Nothing is loaded, no script runs, and the form leads back here.
-const POLICY: &str = "default-src 'none'; style-src 'unsafe-inline'; form-action 'self'; base-uri 'none'; frame-ancestors 'none'";
+/// The content security policy: no external resources, no scripts, and forms post only to this origin.
+const CSP: &str = "default-src 'none'; style-src 'unsafe-inline'; form-action 'self'; base-uri 'none'; frame-ancestors 'none'";
 
-/// What a browser encodes of an `href`, beside all that is not ASCII.
-const NOT_IN_URLS: &AsciiSet = &CONTROLS.add(b' ').add(b'"').add(b'<').add(b'>');
+/// The ASCII characters that a browser percent-encodes in an `href`.
+const URL_ENCODE_SET: &AsciiSet = &CONTROLS.add(b' ').add(b'"').add(b'<').add(b'>');
 
-/// Shared by all threads that answer.
-static OPENED: LazyLock<OpenedLinks> = LazyLock::new(OpenedLinks::default);
+/// Shared by all HTTP workers.
+static OPENED_LINKS: LazyLock<OpenedLinks> = LazyLock::new(OpenedLinks::default);
 
-/// Registers the address that links begin with.
+/// Registers the route of links.
 pub fn configure(app: &mut web::ServiceConfig) {
     let links = web::resource(format!("{PATH}{{link}}"))
         .app_data(web::FormConfig::default().limit(FORM_BYTES_MAX))
@@ -56,18 +56,19 @@ pub fn configure(app: &mut web::ServiceConfig) {
     app.service(links);
 }
 
-/// What somebody, or a mail program, chose.
+/// The form that a customer or a mail client submits.
 #[derive(Debug, Default, Deserialize)]
-struct Choice {
-    /// `One-Click`: a mail program ends the subscription.
+struct PreferenceForm {
+    /// `One-Click` when a mail client unsubscribes.
     #[serde(rename = "List-Unsubscribe")]
     one_click: Option<String>,
-    /// Which channel, or `any`.
+    /// A channel, or `any`.
     channel: Option<String>,
-    /// Which purpose. Left out: that of the message, or for `any` channel all.
+    /// Defaults to the message's purpose, or to all purposes for the channel `any`.
     purpose: Option<String>,
-    /// `yes` or `no`.
-    may: Option<String>,
+    /// `yes` grants consent, and `no` withdraws it.
+    #[serde(rename = "may")]
+    consent: Option<String>,
 }
 
 async fn open(
@@ -75,16 +76,16 @@ async fn open(
     core: web::Data<Core>,
     path: web::Path<String>,
 ) -> Result<HttpResponse, Problem> {
-    let link = read(&core, &path).await?;
-    // Previews and scanners ask by HEAD.
-    let opened_at = (!request.extensions().contains::<HeadRequest>()).then(|| OPENED.note(&link));
+    let link = verify_link(&core, &path).await?;
+    // Link previews and scanners use HEAD, which is not a click.
+    let opened_at = (!request.extensions().contains::<HeadRequest>()).then(|| OPENED_LINKS.record(&link));
     if link.purpose == LinkPurpose::Preferences {
         return show(&request, &core, &link, false).await;
     }
     let target = core.state::<Gateway>().links.targets.get(&link.customer, link.purpose, (core.clock)());
     let target = target.await?.ok_or_else(|| Problem::not_found("unknown_link", "this link has expired"))?;
     if let Some(opened_at) = opened_at {
-        // Nobody waits for us to count. The same click comes to nothing the second time.
+        // Count in the background, so that the redirect does not wait. A repeated click has no effect.
         rt::spawn(async move {
             if let Err(error) = count_click(&core, &link, opened_at).await {
                 tracing::warn!(%error, customer = link.customer.pseudonym(), "a click was not counted");
@@ -92,7 +93,7 @@ async fn open(
         });
     }
     Ok(HttpResponse::Found()
-        .insert_header((LOCATION, utf8_percent_encode(&target, NOT_IN_URLS).to_string()))
+        .insert_header((LOCATION, utf8_percent_encode(&target, URL_ENCODE_SET).to_string()))
         .insert_header((CACHE_CONTROL, "no-store"))
         .insert_header((REFERRER_POLICY, "no-referrer"))
         .finish())
@@ -105,8 +106,8 @@ async fn count_click(core: &Core, link: &SignedLink, opened_at: Instant) -> Resu
     let Some(contact) = view.contacts.iter().find(|contact| link.belongs_to(&contact.contact_id)) else {
         return Ok(());
     };
-    let is_new = contact.sent_at.is_none_or(|at| now.since_ms(at) <= SCANNED_WITHIN_MS);
-    if !(is_new && OPENED.is_scan(link, opened_at).await) {
+    let is_recent = contact.sent_at.is_none_or(|at| now.since_ms(at) <= SCANNED_WITHIN_MS);
+    if !(is_recent && OPENED_LINKS.is_scan(link, opened_at).await) {
         let click = Response::to_contact(&contact.contact_id, ResponseKind::Clicked, now);
         core.router.call(&link.customer, Command::Respond(click), Priority::Event).await?;
     }
@@ -117,65 +118,67 @@ async fn change(
     request: HttpRequest,
     core: web::Data<Core>,
     path: web::Path<String>,
-    choice: Option<web::Form<Choice>>,
+    form: Option<web::Form<PreferenceForm>>,
 ) -> Result<HttpResponse, Problem> {
-    let link = read(&core, &path).await?;
+    let link = verify_link(&core, &path).await?;
     if link.purpose != LinkPurpose::Preferences {
-        return Err(no_link());
+        return Err(invalid_link());
     }
-    let choice = choice.map(web::Form::into_inner).unwrap_or_default();
-    let choice = if choice.one_click.is_some() { Choice::default() } else { choice };
+    let form = form.map(web::Form::into_inner).unwrap_or_default();
+    let form = if form.one_click.is_some() { PreferenceForm::default() } else { form };
     let (origin, view) = load_view(&core, &link.customer).await?;
-    // Without a revision the customer was erased, and a consent record would bring the id back.
+    // Revision 0 means that the customer was erased, and a consent record would recreate them.
     if origin.revision() > 0 {
         let playbook = core.node.require_playbook()?.playbook;
-        let records = records_of(&choice, &link, &view, &playbook, (core.clock)())?;
+        let records = consent_records(&form, &link, &view, &playbook, (core.clock)())?;
         record_consents(&core, &link.customer, records, Priority::Care).await?;
     }
     show(&request, &core, &link, true).await
 }
 
-async fn read(core: &Core, text: &str) -> Result<SignedLink, Problem> {
-    core.state::<Gateway>().links.verify(text).await?.ok_or_else(no_link)
+async fn verify_link(core: &Core, text: &str) -> Result<SignedLink, Problem> {
+    core.state::<Gateway>().links.verify(text).await?.ok_or_else(invalid_link)
 }
 
-fn no_link() -> Problem {
+fn invalid_link() -> Problem {
     Problem::not_found("unknown_link", "this link is incomplete; open it from the message again")
 }
 
-/// What a choice means. What it leaves open is taken from the message; if that is forgotten, an opt-out is about everything.
-fn records_of(
-    choice: &Choice,
+/// The consent records for a submitted form. Missing fields default to those of the message; if that has expired, an opt-out covers
+/// everything.
+fn consent_records(
+    form: &PreferenceForm,
     link: &SignedLink,
     view: &CustomerView,
     playbook: &Playbook,
     now: Timestamp,
 ) -> Result<Vec<ConsentRecord>, Problem> {
     let contact = view.contacts.iter().find(|contact| link.belongs_to(&contact.contact_id));
-    let of_message = contact.map(|contact| &contact.purpose).filter(|purpose| needs_consent(purpose));
-    let channel = match choice.channel.as_deref() {
+    let message_purpose = contact.map(|contact| &contact.purpose).filter(|purpose| needs_consent(purpose));
+    let channel = match form.channel.as_deref() {
         Some(ANY_CHANNEL) => ANY_CHANNEL.into(),
         Some(channel) => playbook.vocabulary.normalize_channel(&channel.into())?,
         None => contact.map_or_else(|| ANY_CHANNEL.into(), |contact| contact.channel.clone()),
     };
-    let all: BTreeSet<&Name> = playbook.vocabulary.messaging_purposes.iter().chain(of_message).collect();
-    let named =
-        choice.purpose.as_deref().and_then(|named| all.iter().copied().find(|purpose| ***purpose == *named));
+    let purposes: BTreeSet<&Name> =
+        playbook.vocabulary.messaging_purposes.iter().chain(message_purpose).collect();
+    let selected_purpose =
+        form.purpose.as_deref().and_then(|name| purposes.iter().copied().find(|purpose| ***purpose == *name));
     let record = |purpose: &str| ConsentRecord::withdrawal(purpose, &channel, SOURCE, now);
-    if choice.may.as_deref() == Some("yes") {
-        if choice.purpose.is_some() && named.is_none() {
+    if form.consent.as_deref() == Some("yes") {
+        if form.purpose.is_some() && selected_purpose.is_none() {
             return Err(Problem::bad_request(
                 "bad_request",
                 "this link can allow only the messages that its page lists",
             ));
         }
-        let purpose = named.or(of_message).map_or(MARKETING, |purpose| purpose);
+        let purpose = selected_purpose.or(message_purpose).map_or(MARKETING, |purpose| purpose);
         return Ok(vec![ConsentRecord { state: ConsentState::Granted, ..record(purpose) }]);
     }
-    let is_of_message = choice.purpose.is_none() && *channel != *ANY_CHANNEL;
-    Ok(match named.or(of_message.filter(|_| is_of_message)) {
+    let uses_message_purpose = form.purpose.is_none() && *channel != *ANY_CHANNEL;
+    Ok(match selected_purpose.or(message_purpose.filter(|_| uses_message_purpose)) {
         Some(purpose) => vec![record(purpose)],
-        None => all.into_iter().map(|purpose| record(purpose)).collect(),
+        None => purposes.into_iter().map(|purpose| record(purpose)).collect(),
     })
 }
 
@@ -187,20 +190,21 @@ async fn show(
 ) -> Result<HttpResponse, Problem> {
     let (origin, view) = load_view(core, &link.customer).await?;
     let playbook = core.node.require_playbook()?.playbook;
-    let wanted = request.headers().get(ACCEPT_LANGUAGE).and_then(|languages| languages.to_str().ok());
-    let own = playbook.languages.tag.and_then(|tag| playbook.dictionary.id(tag));
-    let own = own.and_then(|tag| view.tags.iter().find(|known| known.id == *tag));
-    let own = own.and_then(|known| known.value.as_text());
-    let words = Words::of(own.into_iter().chain(wanted));
+    let accept_language =
+        request.headers().get(ACCEPT_LANGUAGE).and_then(|languages| languages.to_str().ok());
+    let language_tag_id = playbook.languages.tag.and_then(|tag| playbook.dictionary.id(tag));
+    let language_tag = language_tag_id.and_then(|tag| view.tags.iter().find(|stored| stored.id == *tag));
+    let customer_language = language_tag.and_then(|stored| stored.value.as_text());
+    let texts = PageTexts::for_languages(customer_language.into_iter().chain(accept_language));
     let contact = view.contacts.iter().find(|contact| link.belongs_to(&contact.contact_id));
     let page = match origin.revision() {
-        0 => page::of_nobody(words),
-        _ => Preferences::of(&view, contact.map(|contact| &contact.purpose), &playbook, (core.clock)())
-            .page(words, is_saved),
+        0 => page::for_erased_customer(texts),
+        _ => Preferences::new(&view, contact.map(|contact| &contact.purpose), &playbook, (core.clock)())
+            .page(texts, is_saved),
     };
     Ok(HttpResponse::Ok()
         .insert_header((CONTENT_TYPE, "text/html; charset=utf-8"))
-        .insert_header((CONTENT_SECURITY_POLICY, POLICY))
+        .insert_header((CONTENT_SECURITY_POLICY, CSP))
         .insert_header((CACHE_CONTROL, "no-store"))
         .insert_header((REFERRER_POLICY, "no-referrer"))
         .body(page.into_string()))

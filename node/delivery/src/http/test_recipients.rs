@@ -40,9 +40,9 @@ pub async fn add(core: web::Data<Core>, body: Body<TestRecipient>) -> ApiResult<
     if !is_bare_number(&recipient.to) {
         recipient.to = normalize(&playbook, &recipient.to)?;
     }
-    if let Some(asked) = customer_of(&recipient) {
-        // An alias may pass to somebody else, so the customer's own id is stored.
-        let (origin, view) = load_view(&core, &asked).await?;
+    if let Some(customer_id) = linked_customer(&recipient) {
+        // An alias may be reassigned, so store the canonical customer id.
+        let (origin, view) = load_view(&core, &customer_id).await?;
         if origin.revision() == 0 {
             return Err(Problem::bad_request(
                 "bad_recipient",
@@ -53,15 +53,15 @@ pub async fn add(core: web::Data<Core>, body: Body<TestRecipient>) -> ApiResult<
     }
     let id = digest(&format!("{}\n{}", recipient.to, recipient.customer.as_deref().unwrap_or_default()));
     let rows = rows(&core).await?;
-    let known = rows.iter().find(|row| row.key == id);
-    if known.is_none() && rows.len() >= RECIPIENTS_MAX {
+    let existing = rows.iter().find(|row| row.key == id);
+    if existing.is_none() && rows.len() >= RECIPIENTS_MAX {
         return Err(Problem::bad_request(
             "bad_recipient",
             format!("there are {RECIPIENTS_MAX} test recipients; remove one first"),
         ));
     }
-    let mut writes = RowWrites::new(&core, known.map_or(0, |row| row.version));
-    writes.put_shared(customer_of(&recipient).as_slice(), PARTITION, &id, encode(&recipient));
+    let mut writes = RowWrites::new(&core, existing.map_or(0, |row| row.version));
+    writes.put_shared(linked_customer(&recipient).as_slice(), PARTITION, &id, encode(&recipient));
     writes.commit().await?;
     list(core).await
 }
@@ -70,7 +70,7 @@ pub async fn add(core: web::Data<Core>, body: Body<TestRecipient>) -> ApiResult<
 pub async fn remove(core: web::Data<Core>, RecipientPath(id): RecipientPath) -> ApiResult<TestRecipients> {
     if let Some(row) = rows(&core).await?.iter().find(|row| row.key == id) {
         let mut writes = RowWrites::new(&core, row.version);
-        writes.put_shared(customer_of(&decode(row)?).as_slice(), PARTITION, &id, Vec::new());
+        writes.put_shared(linked_customer(&decode(row)?).as_slice(), PARTITION, &id, Vec::new());
         writes.commit().await?;
     }
     list(core).await
@@ -82,9 +82,9 @@ pub(crate) async fn export(core: &Core, ids: &[CustomerId]) -> Result<Json, Prob
     Ok(Json::Array(rows.iter().map(decode).collect::<Result<_, _>>()?))
 }
 
-/// Refuses a caller who may not see this customer's messages.
+/// Rejects a caller who may not see this customer's messages.
 pub(super) async fn require_customer(core: &Core, caller: &Caller, id: &CustomerId) -> Result<(), Problem> {
-    let is_listed = |one: &TestRecipient| one.customer.as_deref() == Some(id.as_str());
+    let is_listed = |recipient: &TestRecipient| recipient.customer.as_deref() == Some(id.as_str());
     if !caller.has_right(Right::Look)
         && caller.has_right(Right::Draft)
         && load(core).await?.recipients.values().any(is_listed)
@@ -102,16 +102,20 @@ pub(super) async fn destination(
     core: &Core,
     caller: &Caller,
     channel: &str,
-    typed: &str,
+    input: &str,
 ) -> Result<String, Problem> {
     let playbook = core.node.require_playbook()?.playbook;
     let to = match playbook.address_source(channel) {
-        Some(AddressSource::Alias(_)) => normalize(&playbook, typed)?,
-        _ if playbook.is_sms(channel) && !is_bare_number(typed) => normalize(&playbook, typed)?,
-        _ => typed.to_owned(),
+        Some(AddressSource::Alias(_)) => normalize(&playbook, input)?,
+        _ if playbook.is_sms(channel) && !is_bare_number(input) => normalize(&playbook, input)?,
+        _ => input.to_owned(),
     };
     if !caller.has_right(Right::Publish) {
-        let is_listed = load(core).await?.recipients.values().any(|one| one.to == to || one.to == typed);
+        let is_listed = load(core)
+            .await?
+            .recipients
+            .values()
+            .any(|recipient| recipient.to == to || recipient.to == input);
         if !is_listed || playbook.adapter(channel).is_none() {
             let detail = "this role sends tests only to test recipients, through published channels; an admin adds recipients in Settings";
             return Err(Problem::forbidden("forbidden", detail));
@@ -120,15 +124,15 @@ pub(super) async fn destination(
     Ok(to)
 }
 
-/// Such digits may be a customer number, or the form that the gateway expects.
-fn is_bare_number(typed: &str) -> bool {
-    !typed.starts_with('0') && typed.bytes().all(|byte| byte.is_ascii_digit())
+/// Digits without a leading zero are not normalized: they may be a customer number, or the format that the gateway expects.
+fn is_bare_number(input: &str) -> bool {
+    !input.starts_with('0') && input.bytes().all(|byte| byte.is_ascii_digit())
 }
 
-fn normalize(playbook: &Playbook, typed: &str) -> Result<String, Problem> {
+fn normalize(playbook: &Playbook, input: &str) -> Result<String, Problem> {
     let is_national =
-        typed.trim_start_matches([' ', '(']).starts_with('0') && !typed.contains(char::is_alphabetic);
-    match playbook.normalize_address(typed) {
+        input.trim_start_matches([' ', '(']).starts_with('0') && !input.contains(char::is_alphabetic);
+    match playbook.normalize_address(input) {
         (_, None) if is_national => Err(Problem::bad_request(
             "bad_recipient",
             "write the number with its country code, such as +491705550123",
@@ -137,7 +141,7 @@ fn normalize(playbook: &Playbook, typed: &str) -> Result<String, Problem> {
     }
 }
 
-fn customer_of(recipient: &TestRecipient) -> Option<CustomerId> {
+fn linked_customer(recipient: &TestRecipient) -> Option<CustomerId> {
     recipient.customer.as_deref().and_then(CustomerId::new)
 }
 

@@ -1,4 +1,4 @@
-//! Pools of voucher codes: filled by operators, and how full they are.
+//! Routes that add codes to voucher pools and report their stock.
 
 use crate::vouchers::{FillError, POOL_CODES_MAX, PoolLevel, VoucherPools};
 use actix_web::web;
@@ -16,14 +16,14 @@ path_parameter!(PoolPath, "id", "the pool's id");
 /// `GET /v1/vouchers`
 ///
 /// # Errors
-/// Those of the store; 503 without a playbook.
+/// 503 without a playbook.
 pub async fn list(core: web::Data<Core>) -> ApiResult<VoucherPoolsAnswer> {
     let playbook = core.node.require_playbook()?.playbook;
-    let stored = core.state::<VoucherPools>();
+    let voucher_pools = core.state::<VoucherPools>();
     let mut pools = Vec::with_capacity(playbook.vouchers.len());
     for (id, pool) in &playbook.vouchers {
-        let level = partial::skip_unreadable(stored.level(id).await)?;
-        pools.extend(level.map(|level| answer(id, pool, level)));
+        let level = partial::skip_unreadable(voucher_pools.level(id).await)?;
+        pools.extend(level.map(|level| pool_response(id, pool, level)));
     }
     Ok(reply::json(&VoucherPoolsAnswer { pools }))
 }
@@ -38,24 +38,24 @@ pub async fn add(
     let codes = body.into_codes()?;
     let playbook = core.node.require_playbook()?.playbook;
     let Some(pool) = playbook.vouchers.get(&*id) else {
-        let meant = suggestion_suffix(&id, playbook.vouchers.keys().map(|known| &**known));
-        let detail = format!("the playbook has no voucher pool {id}{meant}");
+        let suggestion = suggestion_suffix(&id, playbook.vouchers.keys().map(|pool_id| &**pool_id));
+        let detail = format!("the playbook has no voucher pool {id}{suggestion}");
         return Err(Problem::not_found("unknown_pool", detail));
     };
-    let stored = core.state::<VoucherPools>();
-    let added = stored.add(&id, codes).await.map_err(|error| match error {
+    let voucher_pools = core.state::<VoucherPools>();
+    let added = voucher_pools.add(&id, codes).await.map_err(|error| match error {
         FillError::Store(error) => Problem::from(error),
         FillError::Full => {
             let detail = format!("pool {id} would hold more than {POOL_CODES_MAX} codes; none was added");
             Problem::invalid("pool_full", detail)
         }
     })?;
-    stored.announce_load().await;
-    let pool = answer(&id, pool, stored.level(&id).await?);
+    voucher_pools.announce_load().await;
+    let pool = pool_response(&id, pool, voucher_pools.level(&id).await?);
     Ok(reply::json(&AddedCodesAnswer { added: added.added, known: added.known, pool }))
 }
 
-fn answer(id: &str, pool: &VoucherPool, level: PoolLevel) -> VoucherPoolAnswer {
+fn pool_response(id: &str, pool: &VoucherPool, level: PoolLevel) -> VoucherPoolAnswer {
     let PoolLevel { codes, given } = level;
     let (left, warn_below) = (level.left(), pool.warn_below);
     VoucherPoolAnswer { id: id.to_owned(), codes, given, left, warn_below, low: pool.is_low(left) }

@@ -1,6 +1,6 @@
 //! The kind `file`: one line of JSON for each message, with group commit. The attempts in flight share a write and its flushes.
 
-use super::{Attempt, ChannelKind, Outgoing, Probe};
+use super::{ChannelKind, Outgoing, Probe, SendOutcome};
 use engine::command::dispatch_report::DispatchResult;
 use futures_util::future::LocalBoxFuture;
 use node_outbound::file::{self, append_line};
@@ -15,17 +15,17 @@ use tokio::sync::{Mutex, oneshot};
 struct FileChannel {
     path: String,
     /// The lines of the next write, at most one for each attempt in flight.
-    waiting: RefCell<Vec<(Vec<u8>, oneshot::Sender<DispatchResult>)>>,
+    pending_lines: RefCell<Vec<(Vec<u8>, oneshot::Sender<DispatchResult>)>>,
     writer: Mutex<()>,
 }
 
-pub(super) fn open(_: &Arc<Core>, _: &Name, to: &Destination) -> Option<Rc<dyn ChannelKind>> {
-    let Destination::File { path } = to else { return None };
+pub(super) fn open(_: &Arc<Core>, _: &Name, destination: &Destination) -> Option<Rc<dyn ChannelKind>> {
+    let Destination::File { path } = destination else { return None };
     Some(Rc::new(FileChannel { path: String::from(&**path), ..FileChannel::default() }))
 }
 
 impl ChannelKind for FileChannel {
-    fn send<'a>(&'a self, outgoing: &'a Outgoing<'a>) -> LocalBoxFuture<'a, Attempt> {
+    fn send<'a>(&'a self, outgoing: &'a Outgoing<'a>) -> LocalBoxFuture<'a, SendOutcome> {
         Box::pin(async move {
             let write = |lines: Vec<u8>| outgoing.transport.append(&self.path, lines, append_line);
             match outgoing.json() {
@@ -46,21 +46,21 @@ impl ChannelKind for FileChannel {
 }
 
 impl FileChannel {
-    /// Whoever gets the lock writes for all that wait.
+    /// Appends a line. The caller that gets the lock writes the lines of all waiting callers.
     async fn append(
         &self,
         line: Vec<u8>,
         write: impl AsyncFnOnce(Vec<u8>) -> DispatchResult,
     ) -> DispatchResult {
-        let (sender, mut written) = oneshot::channel();
-        self.waiting.borrow_mut().push((line, sender));
+        let (sender, mut result_receiver) = oneshot::channel();
+        self.pending_lines.borrow_mut().push((line, sender));
         let _writer = self.writer.lock().await;
-        if let Ok(result) = written.try_recv() {
+        if let Ok(result) = result_receiver.try_recv() {
             return result;
         }
         // Lets the attempts that began with this one add their lines.
         tokio::task::yield_now().await;
-        let (lines, senders): (Vec<_>, Vec<_>) = self.waiting.take().into_iter().unzip();
+        let (lines, senders): (Vec<_>, Vec<_>) = self.pending_lines.take().into_iter().unzip();
         let result = write(lines.join(&b'\n')).await;
         senders.into_iter().for_each(|sender| drop(sender.send(result.clone())));
         result

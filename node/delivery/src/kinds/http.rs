@@ -1,11 +1,12 @@
 //! The kind `http`, and its preset `webhook`: one request for each message.
 //!
-//! A URL, a header or a response may hold a secret, so no error quotes the first two, and a response only if it holds none.
+//! URLs, headers and responses may contain secrets. Errors therefore never quote a URL or header, and quote a response only if it contains
+//! no secret.
 
 mod oauth;
 mod template;
 
-use super::{Attempt, ChannelKind, Outgoing, Probe};
+use super::{ChannelKind, Outgoing, Probe, SendOutcome};
 use crate::gateway_ids;
 use base64::prelude::{BASE64_STANDARD, Engine};
 use engine::command::dispatch_report::DispatchResult;
@@ -21,10 +22,10 @@ use playbook::{Destination, Name};
 use std::collections::BTreeMap;
 use std::rc::Rc;
 use std::sync::Arc;
-use template::Values;
+use template::PlaceholderValues;
 use tokio::time::Instant;
 
-/// The most that an error quotes of a response.
+/// The maximum length of a response excerpt in an error.
 const EXCERPT_CHARS_MAX: usize = 120;
 
 struct Http {
@@ -33,8 +34,8 @@ struct Http {
     tokens: TokenCache,
 }
 
-pub(super) fn open(core: &Arc<Core>, _: &Name, to: &Destination) -> Option<Rc<dyn ChannelKind>> {
-    let Destination::Http(channel) = to else { return None };
+pub(super) fn open(core: &Arc<Core>, _: &Name, destination: &Destination) -> Option<Rc<dyn ChannelKind>> {
+    let Destination::Http(channel) = destination else { return None };
     Some(Rc::new(Http {
         core: Arc::clone(core),
         channel: Arc::clone(channel),
@@ -43,14 +44,14 @@ pub(super) fn open(core: &Arc<Core>, _: &Name, to: &Destination) -> Option<Rc<dy
 }
 
 impl ChannelKind for Http {
-    fn send<'a>(&'a self, outgoing: &'a Outgoing<'a>) -> LocalBoxFuture<'a, Attempt> {
+    fn send<'a>(&'a self, outgoing: &'a Outgoing<'a>) -> LocalBoxFuture<'a, SendOutcome> {
         Box::pin(async move { self.call(outgoing).await.unwrap_or_else(|failed| failed) })
     }
 
     fn test_connection<'a>(&'a self, probe: &'a Probe) -> LocalBoxFuture<'a, Result<String, String>> {
         Box::pin(async move {
-            let named = self.channel.placeholders().filter(|name| name.starts_with("secret"));
-            for placeholder in named.chain(self.channel.auth.as_ref().map(|_| "secret")) {
+            let secret_placeholders = self.channel.placeholders().filter(|name| name.starts_with("secret"));
+            for placeholder in secret_placeholders.chain(self.channel.auth.as_ref().map(|_| "secret")) {
                 let name = placeholder.replacen("secret", &probe.channel, 1);
                 probe.transport.secret(&name).await?.ok_or_else(|| secret::missing(&name))?;
             }
@@ -63,48 +64,52 @@ impl ChannelKind for Http {
 }
 
 impl Http {
-    async fn call(&self, outgoing: &Outgoing<'_>) -> Result<Attempt, Attempt> {
-        let (channel, began, json) = (&*self.channel, Instant::now(), outgoing.json()?);
-        let mut values = Values::default();
+    async fn call(&self, outgoing: &Outgoing<'_>) -> Result<SendOutcome, SendOutcome> {
+        let (channel, started, json) = (&*self.channel, Instant::now(), outgoing.json()?);
+        let mut values = PlaceholderValues::default();
         if channel.placeholders().next().is_some() {
-            values = Values::of(outgoing.message, &json);
+            values = PlaceholderValues::from_message(outgoing.message, &json);
         }
         for name in channel.placeholders().filter(|name| name.starts_with("secret")) {
             values.secrets.insert(name.to_owned(), read_secret(outgoing, name).await?);
         }
         let signing_secret = match channel.sends_secret() {
             true => None,
-            false => outgoing.secret().await.map_err(Attempt::not_sent)?,
+            false => outgoing.secret().await.map_err(SendOutcome::not_sent)?,
         };
         let body = match &channel.body {
-            Some(body) => values.render(body).map_err(Attempt::refused)?.into_bytes(),
+            Some(body) => values.render(body).map_err(SendOutcome::refused)?.into_bytes(),
             None if matches!(channel.method, "GET" | "DELETE") => Vec::new(),
             None => json,
         };
-        let url = values.render(&channel.url).map_err(Attempt::refused)?;
+        let url = values.render(&channel.url).map_err(SendOutcome::refused)?;
         let mut headers: BTreeMap<&str, String> = BTreeMap::new();
-        for (name, value) in outgoing.with_headers(&body, signing_secret.as_deref()).http_headers() {
+        for (name, value) in outgoing.delivery_attempt(&body, signing_secret.as_deref()).http_headers() {
             headers.extend((name != "content-type" || !body.is_empty()).then_some((name, value)));
         }
         headers
             .extend(outgoing.message.traceparent.as_deref().map(|parent| ("traceparent", parent.to_owned())));
         for (name, value) in &channel.headers {
-            headers.insert(name, values.render(value).map_err(Attempt::refused)?);
+            headers.insert(name, values.render(value).map_err(SendOutcome::refused)?);
         }
         let credential = self.credential(outgoing, &mut values).await?;
-        headers.extend(credential.as_ref().map(|(scheme, it)| ("authorization", format!("{scheme} {it}"))));
+        headers.extend(
+            credential.as_ref().map(|(scheme, value)| ("authorization", format!("{scheme} {value}"))),
+        );
         let request = Request::builder().method(channel.method).uri(url);
         let request = headers.into_iter().fold(request, |request, (name, value)| request.header(name, value));
-        let timeout = outgoing.timeout().saturating_sub(began.elapsed());
+        let timeout = outgoing.timeout().saturating_sub(started.elapsed());
         let response = outgoing.transport.request(request, &body, timeout).await;
         let response = response.map_err(|error| result_of_error(&error))?;
         let credential = credential.map(|(_, credential)| credential);
         if let Some(token) = credential.as_deref().filter(|_| response.status == 401) {
-            self.tokens.forget(token).await;
+            self.tokens.invalidate(token).await;
         }
         if channel.bounce.as_ref().is_some_and(|rule| matches(rule, &response) == Some(true)) {
             let status = response.status.as_u16();
-            return Err(Attempt::hard_bounce(format!("the gateway answered {status}, which matches bounce")));
+            return Err(SendOutcome::hard_bounce(format!(
+                "the gateway answered {status}, which matches bounce"
+            )));
         }
         let mut result = classify(channel, &response, outgoing);
         if let DispatchResult::Refused { reason } = &mut result
@@ -114,17 +119,17 @@ impl Http {
             reason.extend(excerpt(&response.body, secrets).map(|text| format!(": {text}")));
         }
         if result == DispatchResult::Sent && !outgoing.is_test() {
-            self.remember_id(outgoing, &response.body).await;
+            self.store_message_id(outgoing, &response.body).await;
         }
-        Ok(Attempt { response: response.body, ..result.into() })
+        Ok(SendOutcome { response: response.body, ..result.into() })
     }
 
     /// The scheme and the credential of the header `authorization`. Adds the secret to those that errors must not quote.
     async fn credential(
         &self,
         outgoing: &Outgoing<'_>,
-        values: &mut Values,
-    ) -> Result<Option<(&'static str, String)>, Attempt> {
+        values: &mut PlaceholderValues,
+    ) -> Result<Option<(&'static str, String)>, SendOutcome> {
         let Some(auth) = &self.channel.auth else { return Ok(None) };
         let secret = match auth {
             Auth::OAuth2 { grant: Grant::Jwt, .. } => {
@@ -144,12 +149,12 @@ impl Http {
                     scope: scope.as_deref(),
                     grant: *grant,
                 };
-                ("Bearer", self.tokens.get(&client, outgoing).await.map_err(Attempt::not_sent)?)
+                ("Bearer", self.tokens.get(&client, outgoing).await.map_err(SendOutcome::not_sent)?)
             }
         }))
     }
 
-    async fn remember_id(&self, outgoing: &Outgoing<'_>, body: &[u8]) {
+    async fn store_message_id(&self, outgoing: &Outgoing<'_>, body: &[u8]) {
         let Some(source) = &self.channel.message_id else { return };
         let failure = match message_id(source, body) {
             Some(id) => gateway_ids::record(&self.core, outgoing.message, &[id]).await.err(),
@@ -162,41 +167,41 @@ impl Http {
     }
 }
 
-/// `secret` is the channel's own, and `secret.NAME` a further one.
-async fn read_secret(outgoing: &Outgoing<'_>, placeholder: &str) -> Result<String, Attempt> {
+/// Resolves a secret placeholder: `secret` is the channel's main secret, and `secret.NAME` an additional one.
+async fn read_secret(outgoing: &Outgoing<'_>, placeholder: &str) -> Result<String, SendOutcome> {
     let name = placeholder.replacen("secret", &outgoing.message.channel, 1);
     let line = Some(read_secret_text(outgoing, &name).await?).filter(|text| !text.contains(char::is_control));
-    line.ok_or_else(|| Attempt::not_sent(format!("the secret {name} must be one line of UTF-8")))
+    line.ok_or_else(|| SendOutcome::not_sent(format!("the secret {name} must be one line of UTF-8")))
 }
 
-async fn read_secret_text(outgoing: &Outgoing<'_>, name: &str) -> Result<String, Attempt> {
-    let found = outgoing.transport.secret(name).await.map_err(Attempt::not_sent)?;
-    let found = found.ok_or_else(|| Attempt::not_sent(secret::missing(name)))?;
-    String::from_utf8(found).map_err(|_| Attempt::not_sent(format!("the secret {name} must be UTF-8")))
+async fn read_secret_text(outgoing: &Outgoing<'_>, name: &str) -> Result<String, SendOutcome> {
+    let bytes = outgoing.transport.secret(name).await.map_err(SendOutcome::not_sent)?;
+    let bytes = bytes.ok_or_else(|| SendOutcome::not_sent(secret::missing(name)))?;
+    String::from_utf8(bytes).map_err(|_| SendOutcome::not_sent(format!("the secret {name} must be UTF-8")))
 }
 
 fn classify(channel: &HttpChannel, response: &HttpResponse, outgoing: &Outgoing<'_>) -> DispatchResult {
     let (status, now) = (response.status.as_u16(), outgoing.now);
-    let why = format!("the gateway answered {status}");
+    let reason = format!("the gateway answered {status}");
     if channel.retry.as_ref().is_some_and(|rule| matches(rule, response) == Some(true)) {
-        let why = format!("{why}, which matches retry");
-        return DispatchResult::NotSent { reason: why, not_before: retry_after(&response.headers, now) };
+        let reason = format!("{reason}, which matches retry");
+        return DispatchResult::NotSent { reason, not_before: retry_after(&response.headers, now) };
     }
     match (matches(&channel.success, response), result_of_status(status, &response.headers, now)) {
         (Some(true), _) => DispatchResult::Sent,
-        (None, _) => DispatchResult::Doubtful { reason: format!("{why} with an incomplete body") },
+        (None, _) => DispatchResult::Doubtful { reason: format!("{reason} with an incomplete body") },
         (_, DispatchResult::Sent) => {
-            DispatchResult::Refused { reason: format!("{why}, which does not match success") }
+            DispatchResult::Refused { reason: format!("{reason}, which does not match success") }
         }
         // A server may redirect after it has acted.
         _ if matches!(status, 302 | 303) && outgoing.message.is_at_most_once => {
-            DispatchResult::Doubtful { reason: why }
+            DispatchResult::Doubtful { reason }
         }
         (_, result) => result,
     }
 }
 
-/// `None`: that depends on a part of the body that did not arrive.
+/// Whether the response matches the rule. `None` if that depends on a part of the body that did not arrive.
 fn matches(rule: &ResponseRule, response: &HttpResponse) -> Option<bool> {
     let has_status = match rule.statuses.is_empty() {
         true => response.status.is_success(),
@@ -218,8 +223,8 @@ fn message_id(source: &IdSource, body: &[u8]) -> Option<String> {
         IdSource::Field(path) => text_at(&serde_json::from_slice(body).ok()?, path)?,
         IdSource::After(marker) => {
             let body = String::from_utf8_lossy(body);
-            let ends = |letter: char| letter.is_whitespace() || "\"'<,;&".contains(letter);
-            body.split_once(&**marker)?.1.trim_start().split(ends).next()?.to_owned()
+            let is_delimiter = |ch: char| ch.is_whitespace() || "\"'<,;&".contains(ch);
+            body.split_once(&**marker)?.1.trim_start().split(is_delimiter).next()?.to_owned()
         }
     };
     Some(id).filter(|id| !id.is_empty())
@@ -230,7 +235,7 @@ fn message_id(source: &IdSource, body: &[u8]) -> Option<String> {
 fn excerpt<'a>(body: &[u8], mut secrets: impl Iterator<Item = &'a String>) -> Option<String> {
     let body = String::from_utf8_lossy(body);
     let is_echoed = |secret: &String| {
-        let runs = secret.split(|letter: char| !letter.is_ascii_alphanumeric());
+        let runs = secret.split(|ch: char| !ch.is_ascii_alphanumeric());
         body.contains(runs.max_by_key(|run| run.len()).unwrap_or_default())
     };
     if secrets.any(is_echoed) {
@@ -239,6 +244,6 @@ fn excerpt<'a>(body: &[u8], mut secrets: impl Iterator<Item = &'a String>) -> Op
     let texts = body.split('<').map(|part| part.split_once('>').map_or(part, |(_, text)| text));
     let words: Vec<&str> = texts.flat_map(str::split_whitespace).take(EXCERPT_CHARS_MAX).collect();
     let text: String =
-        words.join(" ").chars().filter(|it| !it.is_control()).take(EXCERPT_CHARS_MAX).collect();
+        words.join(" ").chars().filter(|ch| !ch.is_control()).take(EXCERPT_CHARS_MAX).collect();
     Some(text).filter(|text| !text.is_empty())
 }

@@ -9,7 +9,7 @@ use bytes::Bytes;
 use engine::command::dispatch_report::DispatchResult;
 use futures_util::FutureExt;
 use futures_util::future::OptionFuture;
-use node_delivery::kinds::Attempt;
+use node_delivery::kinds::SendOutcome;
 use node_outbound::socket::{Connector, Socket};
 use node_outbound::transport::Transport;
 use node_web::Core;
@@ -91,23 +91,23 @@ impl Bind {
         parts: &[Bytes],
         permanent: &[u32],
         begin_by: Instant,
-    ) -> (Attempt, Vec<String>) {
+    ) -> (SendOutcome, Vec<String>) {
         let mut ids = Vec::new();
         let Ok(Ok(_place)) = timeout_at(begin_by, self.window.acquire()).await else {
-            return (Attempt::not_sent("the SMSC is too slow: the bind's window stayed full"), ids);
+            return (SendOutcome::not_sent("the SMSC is too slow: the bind's window stayed full"), ids);
         };
         for part in parts {
             let is_first = ids.is_empty();
             let until = if is_first { begin_by } else { Instant::now() + self.settings.timeout };
             match self.submit_part(part, permanent, is_first.then_some(&self.entrance), until).await {
                 Ok(id) => ids.push(id),
-                Err(Attempt {
+                Err(SendOutcome {
                     result: DispatchResult::NotSent { reason, .. } | DispatchResult::Refused { reason },
-                    is_about_recipient,
+                    is_recipient_error,
                     ..
                 }) if !is_first => {
                     let why = format!("only {} of {} parts were submitted: {reason}", ids.len(), parts.len());
-                    return (Attempt { is_about_recipient, ..Attempt::doubtful(why) }, ids);
+                    return (SendOutcome { is_recipient_error, ..SendOutcome::maybe_sent(why) }, ids);
                 }
                 Err(failure) => return (failure, ids),
             }
@@ -121,28 +121,28 @@ impl Bind {
         permanent: &[u32],
         entrance: Option<&Mutex<()>>,
         until: Instant,
-    ) -> Result<String, Attempt> {
+    ) -> Result<String, SendOutcome> {
         let mut why = "timed out waiting for the channel's rate limit".to_owned();
         loop {
             let admission = async {
                 let _first = OptionFuture::from(entrance.map(Mutex::lock)).await;
                 self.pacer.admit().await
             };
-            let _admitted = timeout_at(until, admission).await.map_err(|_| Attempt::not_sent(&why))?;
+            let _admitted = timeout_at(until, admission).await.map_err(|_| SendOutcome::not_sent(&why))?;
             let is_closing = entrance.is_some() && self.is_closing();
             let link = match &*self.state.borrow() {
                 State::Bound(link) if !is_closing => Arc::clone(link),
-                State::Down(why) => return Err(Attempt::not_sent(why)),
-                _ => return Err(Attempt::not_sent("the bind is moving to another node")),
+                State::Down(why) => return Err(SendOutcome::not_sent(why)),
+                _ => return Err(SendOutcome::not_sent("the bind is moving to another node")),
             };
             let mut response = match link.call(pdu::SUBMIT_SM, body.clone()).await {
                 Ok(response) => response,
                 Err(NoResponse::NotSent) => {
-                    return Err(Attempt::not_sent("the connection to the SMSC has ended"));
+                    return Err(SendOutcome::not_sent("the connection to the SMSC has ended"));
                 }
                 Err(NoResponse::Lost(why)) => {
                     self.suspicion.notify_waiters();
-                    return Err(Attempt::doubtful(why));
+                    return Err(SendOutcome::maybe_sent(why));
                 }
             };
             if response.status == pdu::OK {
@@ -150,22 +150,22 @@ impl Bind {
                 return Ok(pdu::c_string(&mut response.body));
             }
             why = format!("the SMSC responded with {}", describe(response.status));
-            let about_recipient = |attempt: Attempt| Attempt { is_about_recipient: true, ..attempt };
+            let about_recipient = |attempt: SendOutcome| SendOutcome { is_recipient_error: true, ..attempt };
             if pdu::PERMANENT.contains(&response.status) || permanent.contains(&response.status) {
-                return Err(about_recipient(Attempt::refused(why)));
+                return Err(about_recipient(SendOutcome::refused(why)));
             }
             if pdu::VENDOR_SPECIFIC.contains(&response.status) {
                 let hint = "if it means a barred or unknown number, add it to permanent_statuses";
-                return Err(about_recipient(Attempt::not_sent(format!("{why}; {hint}"))));
+                return Err(about_recipient(SendOutcome::not_sent(format!("{why}; {hint}"))));
             }
             if ![pdu::THROTTLED, pdu::QUEUE_FULL].contains(&response.status) {
-                return Err(Attempt::not_sent(why));
+                return Err(SendOutcome::not_sent(why));
             }
             metrics::count_smpp("throttled");
             self.pacer.slow_down();
             // The queue may be that of one phone, which must not hold up the others.
             if response.status == pdu::QUEUE_FULL && entrance.is_some() {
-                return Err(about_recipient(Attempt::not_sent(why)));
+                return Err(about_recipient(SendOutcome::not_sent(why)));
             }
         }
     }

@@ -1,6 +1,6 @@
 //! The page on which a customer sees and changes which messages we may send by which channel.
 
-use super::words::Words;
+use super::translations::PageTexts;
 use engine::command::view::CustomerView;
 use engine::customer::consent::Consents;
 use maud::{DOCTYPE, Markup, html};
@@ -15,42 +15,46 @@ li span{flex:1}button{font:inherit;padding:.5rem 1rem;border:1px solid #1450ae;b
 button:focus-visible{outline:3px solid #1450ae;outline-offset:2px}p.saved{background:#e2f4e9;color:#0d5c2c;padding:.7rem 1rem;border-radius:.4rem}\
 @media(prefers-color-scheme:dark){body{background:#12161d;color:#e6eaf0}button{background:#12161d;color:#9cc2ff;border-color:#9cc2ff}}";
 
-/// Which messages the customer gets.
+/// A customer's consents, by purpose and channel.
 pub struct Preferences {
     /// Each purpose, with its channels and whether it is permitted there.
     purposes: Vec<(Name, Vec<(Name, bool)>)>,
 }
 
 impl Preferences {
-    /// Those of a customer, for every channel that sends to customers. The purpose of the message comes first. Others are listed if
-    /// they are or were permitted.
-    pub fn of(
+    /// Covers every channel that sends to customers. The purpose of the message comes first. Others are listed if they are or were
+    /// permitted.
+    pub fn new(
         view: &CustomerView,
-        of_message: Option<&Name>,
+        message_purpose: Option<&Name>,
         playbook: &Playbook,
         now: Timestamp,
     ) -> Preferences {
         let mut consents = Consents::default();
         consents.absorb(view.consent_history.iter());
-        let first =
-            of_message.filter(|purpose| needs_consent(purpose)).cloned().unwrap_or_else(|| MARKETING.into());
+        let first = message_purpose
+            .filter(|purpose| needs_consent(purpose))
+            .cloned()
+            .unwrap_or_else(|| MARKETING.into());
         let others = playbook.vocabulary.messaging_purposes.iter().filter(|purpose| **purpose != first);
         let with_channels = |purpose: &Name| {
-            let sending = playbook
+            let outbound = playbook
                 .channels
                 .iter()
                 .filter(|(_, channel)| channel.adapter.is_some() && !channel.orders_only);
-            let may = |(name, _): (&Name, _)| {
+            let with_permission = |(name, _): (&Name, _)| {
                 (name.clone(), consents.permits(purpose, name, &playbook.default_bases, now))
             };
-            (purpose.clone(), sending.map(may).collect::<Vec<_>>())
+            (purpose.clone(), outbound.map(with_permission).collect::<Vec<_>>())
         };
         let is_listed = |(purpose, channels): &(Name, Vec<(Name, bool)>)| {
-            let was_granted =
-                view.consent_history.iter().any(|one| one.purpose == *purpose && !one.state.is_opt_out());
+            let was_granted = view
+                .consent_history
+                .iter()
+                .any(|record| record.purpose == *purpose && !record.state.is_opt_out());
             was_granted
                 || playbook.default_bases.get(purpose).is_some()
-                || channels.iter().any(|(_, may)| *may)
+                || channels.iter().any(|(_, is_permitted)| *is_permitted)
         };
         Preferences {
             purposes: once(with_channels(&first))
@@ -59,64 +63,64 @@ impl Preferences {
         }
     }
 
-    pub fn page(&self, words: &Words, is_saved: bool) -> Markup {
+    pub fn page(&self, texts: &PageTexts, is_saved: bool) -> Markup {
         let main = html! {
-            @if is_saved { p.saved role="status" { (words.saved) } }
-            p { (words.intro) }
+            @if is_saved { p.saved role="status" { (texts.saved) } }
+            p { (texts.intro) }
             @for (purpose, channels) in &self.purposes {
-                @if self.purposes.len() > 1 || **purpose != *MARKETING { h2 { (name_of(purpose)) } }
+                @if self.purposes.len() > 1 || **purpose != *MARKETING { h2 { (display_name(purpose)) } }
                 ul {
-                    @for (channel, may) in channels {
+                    @for (channel, is_permitted) in channels {
                         li {
-                            span { (name_of(channel)) ": " strong { (if *may { words.yes } else { words.no }) } }
-                            (choice(Some(purpose), channel, !may, if *may { words.stop } else { words.allow }))
+                            span { (display_name(channel)) ": " strong { (if *is_permitted { texts.yes } else { texts.no }) } }
+                            (consent_button(Some(purpose), channel, !is_permitted, if *is_permitted { texts.stop } else { texts.allow }))
                         }
                     }
                 }
             }
-            @if self.purposes.iter().flat_map(|(_, channels)| channels).any(|(_, may)| *may) {
-                (choice(None, ANY_CHANNEL, false, words.stop_all))
+            @if self.purposes.iter().flat_map(|(_, channels)| channels).any(|(_, is_permitted)| *is_permitted) {
+                (consent_button(None, ANY_CHANNEL, false, texts.stop_all))
             }
-            p { small { (words.service) } }
+            p { small { (texts.service) } }
         };
-        frame(words, &main)
+        frame(texts, &main)
     }
 }
 
 /// The page for a customer who was erased.
-pub fn of_nobody(words: &Words) -> Markup {
-    frame(words, &html! { p { (words.unknown) } })
+pub fn for_erased_customer(texts: &PageTexts) -> Markup {
+    frame(texts, &html! { p { (texts.unknown) } })
 }
 
-fn frame(words: &Words, main: &Markup) -> Markup {
+fn frame(texts: &PageTexts, main: &Markup) -> Markup {
     html! {
         (DOCTYPE)
-        html lang=(words.language) {
+        html lang=(texts.language) {
             head {
                 meta charset="utf-8";
                 meta name="viewport" content="width=device-width, initial-scale=1";
                 meta name="robots" content="noindex";
-                title { (words.title) }
+                title { (texts.title) }
                 style { (maud::PreEscaped(STYLE)) }
             }
-            body { main { h1 { (words.title) } (main) } }
+            body { main { h1 { (texts.title) } (main) } }
         }
     }
 }
 
-fn choice(purpose: Option<&Name>, channel: &str, may: bool, label: &str) -> Markup {
+fn consent_button(purpose: Option<&Name>, channel: &str, grants: bool, label: &str) -> Markup {
     html! {
         form method="post" {
             @if let Some(purpose) = purpose { input type="hidden" name="purpose" value=(purpose); }
             input type="hidden" name="channel" value=(channel);
-            input type="hidden" name="may" value=(if may { "yes" } else { "no" });
+            input type="hidden" name="may" value=(if grants { "yes" } else { "no" });
             button { (label) }
         }
     }
 }
 
-/// Channels are called by everyday names where they have one in all languages.
-fn name_of(channel: &str) -> String {
+/// The display name of a channel or purpose. Only names that are the same in all languages are special-cased.
+fn display_name(channel: &str) -> String {
     match channel {
         "sms" => "SMS".to_owned(),
         "email" | "mail" => "E-Mail".to_owned(),

@@ -12,11 +12,11 @@ use serde_json::{Value as Json, json};
 use tokio::sync::Mutex;
 use tokio::time::timeout;
 
-/// The lifetime of a token that comes without one.
-const LIFETIME_S: i64 = 300;
+/// The assumed lifetime of a token without `expires_in`.
+const DEFAULT_LIFETIME_S: i64 = 300;
 /// A token is renewed after a day at the latest.
 const LIFETIME_S_MAX: i64 = 86_400;
-/// How long an assertion is valid: enough for clocks that differ.
+/// How long an assertion is valid: long enough to tolerate clock skew.
 const ASSERTION_LIFETIME_S: i64 = 600;
 
 /// A client of an authorization server.
@@ -33,7 +33,7 @@ pub(super) struct Client<'a> {
 pub(super) struct TokenCache(Mutex<Option<(String, Timestamp)>>);
 
 impl TokenCache {
-    /// Takes half of the attempt's timeout at most.
+    /// Returns the cached token or fetches a new one, within half of the attempt's timeout.
     pub async fn get(&self, client: &Client<'_>, outgoing: &Outgoing<'_>) -> Result<String, String> {
         let cached_or_new = async {
             let mut cached = self.0.lock().await;
@@ -47,11 +47,11 @@ impl TokenCache {
         let token: Result<String, String> = timeout(outgoing.timeout() / 2, cached_or_new)
             .await
             .unwrap_or_else(|_| Err("no response in time".to_owned()));
-        token.map_err(|why| format!("no access token from token_url: {why}"))
+        token.map_err(|reason| format!("no access token from token_url: {reason}"))
     }
 
     /// Drops a token that the gateway has rejected.
-    pub async fn forget(&self, token: &str) {
+    pub async fn invalidate(&self, token: &str) {
         self.0.lock().await.take_if(|(cached, _)| cached == token);
     }
 }
@@ -86,7 +86,7 @@ async fn fetch(client: &Client<'_>, outgoing: &Outgoing<'_>) -> Result<(String, 
     let is_usable = |token: &String| !token.is_empty() && token.bytes().all(|byte| byte.is_ascii_graphic());
     let token = text_at(&json, "access_token").filter(is_usable).ok_or("its response has no access_token")?;
     let lifetime_s = text_at(&json, "expires_in").and_then(|seconds| seconds.parse().ok());
-    Ok((token, lifetime_s.unwrap_or(LIFETIME_S).clamp(0, LIFETIME_S_MAX)))
+    Ok((token, lifetime_s.unwrap_or(DEFAULT_LIFETIME_S).clamp(0, LIFETIME_S_MAX)))
 }
 
 /// The client's secret is an RSA key in PEM form, or a service account's key file that holds one.
@@ -103,8 +103,9 @@ fn assertion(client: &Client<'_>, now: Timestamp) -> Result<String, String> {
     if let Some(scope) = client.scope {
         claims["scope"] = scope.into();
     }
-    let signed = [header, claims].map(|part| BASE64_URL_SAFE_NO_PAD.encode(part.to_string())).join(".");
-    let signature = sign_rs256(account["private_key"].as_str().unwrap_or(client.secret), signed.as_bytes())
+    let signing_input =
+        [header, claims].map(|part| BASE64_URL_SAFE_NO_PAD.encode(part.to_string())).join(".");
+    let signature = sign_rs256(account["private_key"].as_str().unwrap_or(client.secret), signing_input.as_bytes())
         .ok_or("the channel's secret must be a service account's key file, or an RSA key of 2048 to 4096 bits in PEM form")?;
-    Ok(format!("{signed}.{}", BASE64_URL_SAFE_NO_PAD.encode(signature)))
+    Ok(format!("{signing_input}.{}", BASE64_URL_SAFE_NO_PAD.encode(signature)))
 }

@@ -1,4 +1,4 @@
-//! Fills the templates of an HTTP channel. A value is escaped for its place, so it never changes the structure of a request.
+//! Fills the templates of an HTTP channel. Each value is escaped for its context, so it never changes the structure of a request.
 
 use engine::command::send_and_retry::OutboundMessage;
 use node_api::value::{at_path, plain_text};
@@ -12,17 +12,17 @@ use std::collections::BTreeMap;
 /// Everything but the unreserved characters of RFC 3986.
 const RESERVED: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'.').remove(b'_').remove(b'~');
 
-/// What placeholders stand for.
+/// The values of a template's placeholders.
 #[derive(Default)]
-pub(super) struct Values {
+pub(super) struct PlaceholderValues {
     fields: Json,
-    /// By placeholder.
+    /// Keyed by placeholder name.
     pub secrets: BTreeMap<String, String>,
 }
 
-impl Values {
+impl PlaceholderValues {
     /// `json` is the message as a webhook gets it.
-    pub fn of(message: &OutboundMessage, json: &[u8]) -> Values {
+    pub fn from_message(message: &OutboundMessage, json: &[u8]) -> PlaceholderValues {
         let mut fields: Json = serde_json::from_slice(json).unwrap_or_default();
         let time = message.dispatched_at.to_string().replace('-', "");
         let text = text_message(&message.content, str::to_owned);
@@ -32,10 +32,10 @@ impl Values {
         fields["numeric_id"] = (CustomerId::hash_of(&message.contact_id) >> 1).into();
         fields["at_xmlrpc"] = format!("{}+0000", time.get(..17).unwrap_or_default()).into();
         fields["sms_coding"] = TextMessageLength::from_text(&text).non_gsm_char.map_or(0, |_| 2).into();
-        Values { fields, secrets: BTreeMap::new() }
+        PlaceholderValues { fields, secrets: BTreeMap::new() }
     }
 
-    /// The text, or why this message has none.
+    /// Renders a template. Fails if a value is missing or not valid in its context.
     pub fn render(&self, template: &Template) -> Result<String, String> {
         let mut text = String::new();
         for segment in &template.0 {
@@ -67,13 +67,13 @@ pub(super) fn percent_encoded(text: &str) -> String {
     utf8_percent_encode(text, RESERVED).to_string()
 }
 
-/// `None`: no escaping makes the value safe there.
+/// Returns `None` if no escaping makes the value safe in this context.
 fn escaped(value: &Json, escape: Escape) -> Option<String> {
     let text = plain_text(value);
     // XML 1.0 has no way to write the other control characters.
     let xml = || {
         text.replace(
-            |it: char| it < ' ' && !"\t\n\r".contains(it) || matches!(it, '\u{fffe}' | '\u{ffff}'),
+            |ch: char| ch < ' ' && !"\t\n\r".contains(ch) || matches!(ch, '\u{fffe}' | '\u{ffff}'),
             " ",
         )
     };
@@ -90,8 +90,8 @@ fn escaped(value: &Json, escape: Escape) -> Option<String> {
         }
         Escape::Xml => [("&", "&amp;"), ("<", "&lt;"), (">", "&gt;"), ("\"", "&quot;"), ("'", "&apos;")]
             .iter()
-            .fold(xml(), |text, (letter, entity)| text.replace(letter, entity)),
-        // At every `>`, since the brackets of an end marker may come from the text before the value.
+            .fold(xml(), |text, (ch, entity)| text.replace(ch, entity)),
+        // Split at every `>`, since the brackets of an end marker may come from the text before the value.
         Escape::Cdata => xml().replace('>', "]]><![CDATA[>"),
     })
 }
@@ -107,7 +107,8 @@ mod tests {
             Template::parse("/?a={{ to | phone: 'e164' }}&b={{ to | phone: 'national' }}", Syntax::Url)
                 .unwrap();
         let render = |to: &str| {
-            Values { fields: serde_json::json!({"to": to}), ..Values::default() }.render(&template)
+            PlaceholderValues { fields: serde_json::json!({"to": to}), ..PlaceholderValues::default() }
+                .render(&template)
         };
         assert_eq!(render("491701234567").unwrap(), "/?a=%2B491701234567&b=01701234567");
         assert!(render("ann").is_err());

@@ -1,43 +1,42 @@
-//! The words of the page of preferences, by language.
+//! Translations of the preferences page.
 
-/// Everything that the page says.
+/// The page's texts in one language.
 #[derive(Debug)]
-pub struct Words {
-    /// The language, as browsers name it.
+pub struct PageTexts {
+    /// The language code, as in `Accept-Language`.
     pub language: &'static str,
-    /// Above all.
     pub title: &'static str,
-    /// Before the channels.
+    /// Introduces the list of channels.
     pub intro: &'static str,
-    /// We may write.
+    /// The status of a permitted channel.
     pub yes: &'static str,
-    /// We may not.
+    /// The status of a channel that is not permitted.
     pub no: &'static str,
-    /// Ends one.
+    /// The button that unsubscribes from one channel.
     pub stop: &'static str,
-    /// Allows one.
+    /// The button that permits one channel.
     pub allow: &'static str,
-    /// Ends all.
+    /// The button that unsubscribes from everything.
     pub stop_all: &'static str,
-    /// After a change.
+    /// The confirmation after a change.
     pub saved: &'static str,
-    /// What goes on whatever is chosen.
+    /// The note that service messages are sent regardless.
     pub service: &'static str,
-    /// Instead of all that, for a customer who was erased.
+    /// The only text shown for an erased customer.
     pub unknown: &'static str,
 }
 
-macro_rules! words {
+macro_rules! translations {
     ($($language:literal: $title:literal, $intro:literal, $yes:literal, $no:literal, $stop:literal, $allow:literal, $all:literal, $saved:literal, $service:literal, $unknown:literal;)+) => {
-        /// The first is for everybody whose language is not there.
-        static ALL: &[Words] = &[$(Words {
+        /// The first entry is the fallback for unsupported languages.
+        static ALL: &[PageTexts] = &[$(PageTexts {
             language: $language, title: $title, intro: $intro, yes: $yes, no: $no, stop: $stop, allow: $allow, stop_all: $all, saved: $saved,
             service: $service, unknown: $unknown,
         }),+];
     };
 }
 
-words! {
+translations! {
     "en": "What we may write to you about", "Offers and news may reach you by:", "yes", "no", "Stop", "Allow", "Stop all offers and news",
         "Your choice is saved.", "We still write when something about your contract or your bill needs you.",
         "We no longer hold any data for this link, so there is nothing to change.";
@@ -63,32 +62,32 @@ words! {
         "Bu bağlantı için artık veri saklamıyoruz. Değiştirilecek bir şey yok.";
 }
 
-impl Words {
-    /// Those of the first language that is there: each may be a list such as `de-AT,de;q=0.9`.
-    pub fn of<'a>(wanted: impl Iterator<Item = &'a str>) -> &'static Words {
-        let one_by_one = wanted.flat_map(|list| list.split(','));
-        let found = one_by_one.filter_map(|one| {
-            let language: String = one
-                .trim()
-                .chars()
-                .take_while(|letter| letter.is_alphabetic())
-                .collect::<String>()
-                .to_lowercase();
-            ALL.iter().find(|words| words.language == language)
+impl PageTexts {
+    /// The texts of the first supported language. Each item may be a list such as `de-AT,de;q=0.9`.
+    pub fn for_languages<'a>(preferred: impl Iterator<Item = &'a str>) -> &'static PageTexts {
+        let language_tags = preferred.flat_map(|list| list.split(','));
+        let supported = language_tags.filter_map(|tag| {
+            let language: String =
+                tag.trim().chars().take_while(|ch| ch.is_alphabetic()).collect::<String>().to_lowercase();
+            ALL.iter().find(|texts| texts.language == language)
         });
-        let mut found = found;
-        found.next().unwrap_or(&ALL[0])
+        let mut supported = supported;
+        supported.next().unwrap_or(&ALL[0])
     }
 }
 
 #[cfg(test)]
 mod tests {
-    use super::Words;
+    use super::PageTexts;
 
     #[test]
-    fn the_first_language_that_is_there_speaks() {
-        let check = |wanted: &[&str], expected: &str| {
-            assert_eq!(Words::of(wanted.iter().copied()).language, expected, "{wanted:?}");
+    fn the_first_supported_language_is_used() {
+        let check = |preferred: &[&str], expected: &str| {
+            assert_eq!(
+                PageTexts::for_languages(preferred.iter().copied()).language,
+                expected,
+                "{preferred:?}"
+            );
         };
         check(&["de"], "de");
         check(&["xx", "fr-CH, fr;q=0.9, en;q=0.8"], "fr");
