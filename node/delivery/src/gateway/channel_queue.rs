@@ -14,7 +14,7 @@ use crate::gateway::holds::recovery_hold;
 use crate::gateway::links::{NO_LINKS_URL, RewrittenLinks};
 use crate::kinds::{ChannelKind, ChannelKindRegistry, Outgoing, SendOutcome};
 use crate::metrics;
-use crate::vouchers::CodeOrder;
+use crate::vouchers::CodeRequest;
 use actix_web::rt;
 use actors::serving::error::TurnError;
 use actors::serving::span::{SpanKind, TraceSpan};
@@ -363,8 +363,8 @@ impl QueueWorker {
     /// Issues a voucher code, and returns it in the response format of an external fulfilment system.
     async fn issue_code(&self, pool: &str, order: &Order) -> SendOutcome {
         let is_retry = order.attempts > 1;
-        let request = CodeOrder { key: &order.key, asks_again: is_retry, made_at: order.created_at };
-        match self.context.vouchers.give(pool, request).await {
+        let request = CodeRequest { key: &order.key, is_retry, created_at: order.created_at };
+        match self.context.vouchers.issue(pool, request).await {
             Ok(Some(code)) => {
                 SendOutcome { response: OrderResult::voucher_response(&code), ..DispatchResult::Sent.into() }
             }

@@ -1,6 +1,6 @@
 //! Routes that add codes to voucher pools and report their stock.
 
-use crate::vouchers::{FillError, POOL_CODES_MAX, PoolLevel, VoucherPools};
+use crate::vouchers::{AddCodesError, POOL_CODES_MAX, PoolLevel, VoucherPools};
 use actix_web::web;
 use compiler::text::suggestion_suffix;
 use node_api::voucher::{AddedCodesAnswer, VoucherCodes, VoucherPoolAnswer, VoucherPoolsAnswer};
@@ -44,19 +44,19 @@ pub async fn add(
     };
     let voucher_pools = core.state::<VoucherPools>();
     let added = voucher_pools.add(&id, codes).await.map_err(|error| match error {
-        FillError::Store(error) => Problem::from(error),
-        FillError::Full => {
+        AddCodesError::Store(error) => Problem::from(error),
+        AddCodesError::Full => {
             let detail = format!("pool {id} would hold more than {POOL_CODES_MAX} codes; none was added");
             Problem::invalid("pool_full", detail)
         }
     })?;
     voucher_pools.announce_load().await;
     let pool = pool_response(&id, pool, voucher_pools.level(&id).await?);
-    Ok(reply::json(&AddedCodesAnswer { added: added.added, known: added.known, pool }))
+    Ok(reply::json(&AddedCodesAnswer { added: added.added, known: added.duplicates, pool }))
 }
 
 fn pool_response(id: &str, pool: &VoucherPool, level: PoolLevel) -> VoucherPoolAnswer {
-    let PoolLevel { codes, given } = level;
-    let (left, warn_below) = (level.left(), pool.warn_below);
-    VoucherPoolAnswer { id: id.to_owned(), codes, given, left, warn_below, low: pool.is_low(left) }
+    let PoolLevel { codes, issued } = level;
+    let (left, warn_below) = (level.remaining(), pool.warn_below);
+    VoucherPoolAnswer { id: id.to_owned(), codes, given: issued, left, warn_below, low: pool.is_low(left) }
 }

@@ -1,5 +1,5 @@
-//! Returns this node's leases when they end or the node stops, and reports pools that are nearly empty: by a metric on every node,
-//! and once in the log of one.
+//! Returns this node's leases when they expire or the node stops, and reports nearly empty pools. Every node exports the metric; only one
+//! logs the warning.
 
 use super::VoucherPools;
 use crate::metrics;
@@ -14,53 +14,61 @@ use storage::StoreError;
 use tokio::time::Duration;
 use tracing::{info, warn};
 
-/// How often leases are checked for their end. Without a lease that takes no store request.
-const LEASES_EVERY: Duration = Duration::from_secs(1);
+/// How often leases are checked for expiry. A node without a lease makes no store request.
+const LEASE_CHECK_INTERVAL: Duration = Duration::from_secs(1);
 /// How often a node that issues no codes reads the levels.
-const LEVELS_EVERY: Duration = Duration::from_secs(3_600);
+const LEVEL_REFRESH_INTERVAL: Duration = Duration::from_secs(3_600);
 /// A counter of loads across all pools, which nodes watch for changes.
 const LOADS_KEY: &str = "voucher-loads";
 
 pub(crate) fn start(core: &Arc<Core>) {
-    let job = Job::periodic("voucher_leases", LEASES_EVERY).stops(StopPhase::AfterRequests).draining();
+    let job =
+        Job::periodic("voucher_leases", LEASE_CHECK_INTERVAL).stops(StopPhase::AfterRequests).draining();
     core.on_every_node(job, async |core, job| {
-        let (pools, mut low) = (core.state::<VoucherPools>(), BTreeMap::new());
+        let (pools, mut is_low_by_pool) = (core.state::<VoucherPools>(), BTreeMap::new());
         loop {
-            pools.return_leases(Leases::Ended).await?;
-            report_levels(pools, &core.node, &mut low).await?;
+            pools.return_leases(LeaseSelection::Ended).await?;
+            report_levels(pools, &core.node, &mut is_low_by_pool).await?;
             tokio::select! {
                 () = job.idle() => {}
-                () = job.stopping() => return Ok(pools.return_leases(Leases::All).await?),
+                () = job.stopping() => return Ok(pools.return_leases(LeaseSelection::All).await?),
             }
         }
     });
-    core.on_every_node(Job::periodic("voucher_levels", LEVELS_EVERY).watching(LOADS_KEY), async |core, _| {
-        let Some(active) = core.node.playbook() else { return Ok(()) };
-        for pool in active.playbook.vouchers.keys() {
-            core.state::<VoucherPools>().level(pool).await?;
-        }
-        Ok(())
-    });
+    core.on_every_node(
+        Job::periodic("voucher_levels", LEVEL_REFRESH_INTERVAL).watching(LOADS_KEY),
+        async |core, _| {
+            let Some(active) = core.node.playbook() else { return Ok(()) };
+            for pool in active.playbook.vouchers.keys() {
+                core.state::<VoucherPools>().level(pool).await?;
+            }
+            Ok(())
+        },
+    );
 }
 
 /// Which leases to return.
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub(super) enum Leases {
+pub(super) enum LeaseSelection {
     Ended,
     All,
 }
 
 impl VoucherPools {
-    /// Has all nodes read the levels again. If that fails, they do so with their next lease.
+    /// Notifies all nodes to reread the levels. If that fails, they do so with their next lease.
     pub(crate) async fn announce_load(&self) {
         let _ = Document::<u64>::new(&*self.store, LOADS_KEY).update(|count| *count += 1).await;
     }
 
-    pub(super) async fn return_leases(&self, which: Leases) -> Result<(), StoreError> {
+    pub(super) async fn return_leases(&self, selection: LeaseSelection) -> Result<(), StoreError> {
         let pools = self.local.lock().clone();
         for (pool, local) in pools {
             let mut local = local.lock().await;
-            if local.held.as_ref().is_some_and(|held| which == Leases::All || held.has_ended()) {
+            if local
+                .held_lease
+                .as_ref()
+                .is_some_and(|held_lease| selection == LeaseSelection::All || held_lease.has_ended())
+            {
                 self.renew(&pool, &mut local, 0).await?;
             }
         }
@@ -71,32 +79,32 @@ impl VoucherPools {
 async fn report_levels(
     pools: &VoucherPools,
     node: &NodeState,
-    low: &mut BTreeMap<Name, bool>,
+    is_low_by_pool: &mut BTreeMap<Name, bool>,
 ) -> Result<(), StoreError> {
     let Some(active) = node.playbook() else { return Ok(()) };
     let declared = &active.playbook.vouchers;
-    low.retain(|pool, _| {
-        let stays = declared.contains_key(pool);
-        if !stays {
+    is_low_by_pool.retain(|pool, _| {
+        let is_declared = declared.contains_key(pool);
+        if !is_declared {
             metrics::set_vouchers_left(pool, 0);
         }
-        stays
+        is_declared
     });
-    for (pool, rules) in declared {
-        let known = pools.local(pool).lock().await.level;
-        let left = match known {
-            Some(level) => level.left(),
-            None => pools.level(pool).await?.left(),
+    for (pool, config) in declared {
+        let cached_level = pools.local(pool).lock().await.level;
+        let left = match cached_level {
+            Some(level) => level.remaining(),
+            None => pools.level(pool).await?.remaining(),
         };
         metrics::set_vouchers_left(pool, left);
-        let is_low = rules.is_low(left);
-        let was_low = low.insert(Name::clone(pool), is_low).unwrap_or(false);
-        let speaks = jobs::is_owner(pool, node.ownership());
+        let is_low = config.is_low(left);
+        let was_low = is_low_by_pool.insert(Name::clone(pool), is_low).unwrap_or(false);
+        let should_log = jobs::is_owner(pool, node.ownership());
         match (was_low, is_low) {
-            (false, true) if speaks => {
+            (false, true) if should_log => {
                 warn!(%pool, left, "few voucher codes are left: add some with `rapport voucher add`");
             }
-            (true, false) if speaks => info!(%pool, left, "the pool has enough voucher codes again"),
+            (true, false) if should_log => info!(%pool, left, "the pool has enough voucher codes again"),
             _ => {}
         }
     }

@@ -5,9 +5,9 @@ use std::ops::Range;
 
 /// Sorted ranges that are not empty and do not touch.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub(super) struct Numbers(Vec<(u64, u64)>);
+pub(super) struct RangeSet(Vec<(u64, u64)>);
 
-impl Numbers {
+impl RangeSet {
     pub fn ranges(&self) -> impl Iterator<Item = Range<u64>> {
         self.0.iter().map(|(start, end)| *start..*end)
     }
@@ -32,15 +32,15 @@ impl Numbers {
     }
 
     pub fn remove(&mut self, number: u64) {
-        let Some(at) = self.ranges().position(|range| range.contains(&number)) else { return };
-        let (start, end) = self.0.remove(at);
+        let Some(index) = self.ranges().position(|range| range.contains(&number)) else { return };
+        let (start, end) = self.0.remove(index);
         self.insert(start..number);
         self.insert(number + 1..end);
     }
 
     /// Removes the lowest `count` numbers.
-    pub fn take(&mut self, mut count: u64) -> Numbers {
-        let mut taken = Numbers::default();
+    pub fn take(&mut self, mut count: u64) -> RangeSet {
+        let mut taken = RangeSet::default();
         self.0.retain_mut(|(start, end)| {
             let size = count.min(*end - *start);
             taken.insert(*start..*start + size);

@@ -1,10 +1,10 @@
 //! How a pool is stored and loaded.
 //!
-//! Codes are numbered as they are loaded. Plain rows lead from numbers to codes and back, and one record says which numbers are free
-//! and which are leased.
+//! Codes are numbered as they are loaded. Plain rows map numbers to codes and back, and one record tracks which numbers are free and which
+//! are leased.
 
-use super::AT_ONCE;
-use super::numbers::Numbers;
+use super::STORE_CONCURRENCY;
+use super::numbers::RangeSet;
 use actors::serving::options::Clock;
 use futures_util::future::try_join_all;
 use node_runtime::store::kv::{Document, Revision};
@@ -15,48 +15,48 @@ use std::time::Duration;
 use storage::{Row, RowRange, Store, StoreError};
 use tokio::time::sleep;
 
-/// The most codes of a pool. Its index then has 50,000 rows in each partition.
+/// The maximum number of codes in a pool. Its index then has 50,000 rows in each partition.
 pub const POOL_CODES_MAX: u64 = 50_000_000;
-/// Partitions of the index by code, and numbers in a partition of codes. Part of the stored format.
+/// The number of partitions of the code index. This and `PARTITION_CODES`, the codes per partition, are part of the stored format.
 const INDEX_PARTITIONS: u64 = 1_024;
 const PARTITION_CODES: u64 = 50_000;
-/// One load runs at a time. One that has not ended after this time has failed.
-const LOAD_MAX_MS: i64 = 120_000;
-/// How often, and with which pause, a load waits for another.
+/// Only one load runs at a time. A load that has not finished after this time counts as failed.
+const LOAD_TIMEOUT_MS: i64 = 120_000;
+/// The number of polls, and the interval between them, while a load waits for another.
 const LOAD_WAITS: (u32, Duration) = (100, Duration::from_millis(200));
-/// Chunks of release 0.1 that are migrated together, and the codes of each.
-const OLD_CHUNKS_AT_ONCE: usize = 250;
-const OLD_CHUNK_CODES: u64 = 200;
+/// The number of chunks of release 0.1 that are migrated in one write.
+const LEGACY_CHUNKS_PER_WRITE: usize = 250;
+const LEGACY_CODES_PER_CHUNK: u64 = 200;
 
 /// How full a pool is.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct PoolLevel {
-    /// Codes that were ever put in.
+    /// The total number of codes ever added.
     pub codes: u64,
-    /// Those that were given.
-    pub given: u64,
+    /// The number of codes issued.
+    pub issued: u64,
 }
 
 impl PoolLevel {
-    /// Codes that can still be given.
-    pub fn left(self) -> u64 {
-        self.codes.saturating_sub(self.given)
+    /// The number of codes that can still be issued.
+    pub fn remaining(self) -> u64 {
+        self.codes.saturating_sub(self.issued)
     }
 }
 
-/// What became of codes that were put in.
+/// The result of adding codes to a pool.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct AddedCodes {
-    /// New ones.
+    /// The number of new codes.
     pub added: u64,
-    /// Those that the pool had already, or that came twice.
-    pub known: u64,
+    /// Codes that the pool already had, or that were repeated in the request.
+    pub duplicates: u64,
 }
 
-/// Why codes were not put in.
+/// An error in adding codes to a pool.
 #[derive(Debug, PartialEq, Eq, thiserror::Error)]
-pub enum FillError {
-    /// The pool would hold more than [`POOL_CODES_MAX`]. Nothing was put in.
+pub enum AddCodesError {
+    /// The pool would hold more than [`POOL_CODES_MAX`]. Nothing was added.
     #[error("the pool is full")]
     Full,
     /// The store failed, or another load is running. The same codes can be sent again.
@@ -68,27 +68,27 @@ pub enum FillError {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct PoolState {
     pub codes: u64,
-    pub free: Numbers,
+    pub free: RangeSet,
     pub leases: Vec<Lease>,
     /// The first number that no load has reserved.
     next: u64,
-    /// The numbers of the running load and of failed ones: rows that have them do not count.
-    uncommitted: Numbers,
+    /// The numbers reserved by the running load and by failed ones. Rows with these numbers are ignored.
+    uncommitted: RangeSet,
     loading_since_ms: Option<i64>,
 }
 
-/// Codes that one node issues.
+/// Codes that are reserved for one node to issue.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Lease {
     pub node: String,
     pub since_ms: i64,
-    pub numbers: Numbers,
+    pub numbers: RangeSet,
 }
 
 impl PoolState {
     pub fn level(&self) -> PoolLevel {
-        let left = self.free.len() + self.leases.iter().map(|lease| lease.numbers.len()).sum::<u64>();
-        PoolLevel { codes: self.codes, given: self.codes.saturating_sub(left) }
+        let remaining = self.free.len() + self.leases.iter().map(|lease| lease.numbers.len()).sum::<u64>();
+        PoolLevel { codes: self.codes, issued: self.codes.saturating_sub(remaining) }
     }
 }
 
@@ -104,21 +104,21 @@ impl StoredPool<'_> {
         Document::new(self.store, &format!("vouchers/{}", self.pool))
     }
 
-    /// Neither ids nor codes have control characters.
+    /// The tab is a safe separator, because neither pool ids nor codes have control characters.
     pub fn claim_key(&self, code: &str) -> String {
         format!("voucher-claims/{}\t{code}", self.pool)
     }
 
-    /// These numbers with their codes.
-    pub async fn codes(&self, numbers: &Numbers) -> Result<Vec<(u64, String)>, StoreError> {
+    /// Reads the code of each number.
+    pub async fn codes(&self, numbers: &RangeSet) -> Result<Vec<(u64, String)>, StoreError> {
         let mut codes = Vec::new();
         for mut range in numbers.ranges() {
             while !range.is_empty() {
                 let end = range.end.min((range.start / PARTITION_CODES + 1) * PARTITION_CODES);
                 let (partition, from, to) =
-                    (self.partition_of(range.start), key_of(range.start), key_of(end));
-                let wanted = RowRange { from: &from, to: Some(&to), ..RowRange::all(&partition) };
-                let rows = self.store.rows(wanted, (self.clock)().ms()).await?;
+                    (self.codes_partition(range.start), row_key(range.start), row_key(end));
+                let row_range = RowRange { from: &from, to: Some(&to), ..RowRange::all(&partition) };
+                let rows = self.store.rows(row_range, (self.clock)().ms()).await?;
                 if rows.len() as u64 != end - range.start {
                     return Err(StoreError::Corrupt(format!("{partition} lacks codes from {from} to {to}")));
                 }
@@ -131,34 +131,34 @@ impl StoredPool<'_> {
     }
 
     /// The number of each of these codes, if it has one.
-    pub async fn numbers_of(&self, codes: &[String]) -> Result<Vec<Option<u64>>, StoreError> {
+    pub async fn look_up_numbers(&self, codes: &[String]) -> Result<Vec<Option<u64>>, StoreError> {
         let number_of = async |code: &String| {
-            let partition = self.index_of(code);
+            let partition = self.index_partition(code);
             let rows = self.store.rows(RowRange::one(&partition, code), (self.clock)().ms()).await?;
             Ok::<_, StoreError>(rows.first().and_then(|row| str::from_utf8(&row.value).ok()?.parse().ok()))
         };
         let mut numbers = Vec::with_capacity(codes.len());
-        for part in codes.chunks(AT_ONCE) {
-            numbers.extend(try_join_all(part.iter().map(number_of)).await?);
+        for chunk in codes.chunks(STORE_CONCURRENCY) {
+            numbers.extend(try_join_all(chunk.iter().map(number_of)).await?);
         }
         Ok(numbers)
     }
 
     /// Adds all new codes, or none.
-    pub async fn add(&self, mut codes: Vec<String>) -> Result<AddedCodes, FillError> {
-        let (asked, mut seen) = (codes.len() as u64, HashSet::new());
+    pub async fn add(&self, mut codes: Vec<String>) -> Result<AddedCodes, AddCodesError> {
+        let (requested_count, mut seen) = (codes.len() as u64, HashSet::new());
         codes.retain(|code| seen.insert(code.clone()));
-        let before = self.begin_load(asked).await?;
-        let written = self.write_new(codes, &before).await;
+        let before = self.begin_load(requested_count).await?;
+        let write_result = self.write_new(codes, &before).await;
         let end_load = |state: &mut PoolState| {
-            if state.next != before.next + asked {
+            if state.next != before.next + requested_count {
                 return Err(StoreError::Unavailable(
                     "loading the codes took too long; send them again".into(),
                 ));
             }
             state.loading_since_ms = None;
-            if !matches!(written, Err(FillError::Store(_))) {
-                let added = written.as_ref().map_or(0, |added| *added);
+            if !matches!(write_result, Err(AddCodesError::Store(_))) {
+                let added = write_result.as_ref().map_or(0, |added| *added);
                 state.free.insert(before.next..before.next + added);
                 state.codes += added;
                 state.uncommitted.clone_from(&before.uncommitted);
@@ -166,15 +166,15 @@ impl StoredPool<'_> {
             Ok(())
         };
         self.document().try_update(end_load).await?;
-        written.map(|added| AddedCodes { added, known: asked - added })
+        write_result.map(|added| AddedCodes { added, duplicates: requested_count - added })
     }
 
-    /// Reserves numbers, once no other load runs. Returns the state before.
+    /// Waits until no other load runs, and reserves numbers. Returns the state before the reservation.
     async fn begin_load(&self, count: u64) -> Result<PoolState, StoreError> {
         for _ in 0..LOAD_WAITS.0 {
             let now_ms = (self.clock)().ms();
             let begin = |state: &mut PoolState| {
-                if state.loading_since_ms.is_some_and(|since_ms| now_ms - since_ms < LOAD_MAX_MS) {
+                if state.loading_since_ms.is_some_and(|since_ms| now_ms - since_ms < LOAD_TIMEOUT_MS) {
                     return None;
                 }
                 let before = state.clone();
@@ -191,13 +191,13 @@ impl StoredPool<'_> {
     }
 
     /// Writes the rows of the codes that are new, and counts them.
-    async fn write_new(&self, codes: Vec<String>, before: &PoolState) -> Result<u64, FillError> {
-        let numbers = self.numbers_of(&codes).await?;
+    async fn write_new(&self, codes: Vec<String>, before: &PoolState) -> Result<u64, AddCodesError> {
+        let numbers = self.look_up_numbers(&codes).await?;
         let is_new = |number: &Option<u64>| number.is_none_or(|number| before.uncommitted.contains(number));
         let new = codes.into_iter().zip(numbers).filter(|(_, number)| is_new(number)).map(|(code, _)| code);
         let new: Vec<(u64, String)> = (before.next..).zip(new).collect();
         if before.codes + new.len() as u64 > POOL_CODES_MAX {
-            return Err(FillError::Full);
+            return Err(AddCodesError::Full);
         }
         self.write_codes(&new).await?;
         Ok(new.len() as u64)
@@ -215,8 +215,8 @@ impl StoredPool<'_> {
                 expires_at_ms: None,
             };
             [
-                row(self.partition_of(*number), key_of(*number), code.clone()),
-                row(self.index_of(code), code.clone(), number.to_string()),
+                row(self.codes_partition(*number), row_key(*number), code.clone()),
+                row(self.index_partition(code), code.clone(), number.to_string()),
             ]
         });
         self.store.write_rows(rows.collect(), (self.clock)().ms()).await
@@ -227,44 +227,46 @@ impl StoredPool<'_> {
         #[derive(Serialize, Deserialize)]
         struct Chunk {
             codes: Vec<String>,
-            /// The orders that got the first codes.
-            given: Vec<String>,
+            /// The orders to which the first codes were issued.
+            #[serde(rename = "given")]
+            issued_to: Vec<String>,
         }
         let chunk = |number: u64| {
             Document::<Chunk>::new(self.store, &format!("voucher-codes:{number}:{}", self.pool))
         };
-        let count = || Document::<serde_json::Value>::new(self.store, &format!("voucher-pool:{}", self.pool));
-        if count().get().await?.is_none() {
+        let legacy_record =
+            || Document::<serde_json::Value>::new(self.store, &format!("voucher-pool:{}", self.pool));
+        if legacy_record().get().await?.is_none() {
             return Ok(());
         }
         let (mut state, mut chunks, mut codes) = (PoolState::default(), 0, Vec::new());
-        while let Some(Chunk { codes: more, given }) = chunk(chunks).get().await? {
-            let (first, size) = (chunks * OLD_CHUNK_CODES, more.len() as u64);
-            state.free.insert(first + given.len() as u64..first + size);
+        while let Some(Chunk { codes: chunk_codes, issued_to: issued }) = chunk(chunks).get().await? {
+            let (first, size) = (chunks * LEGACY_CODES_PER_CHUNK, chunk_codes.len() as u64);
+            state.free.insert(first + issued.len() as u64..first + size);
             (state.codes, state.next, chunks) = (state.codes + size, first + size, chunks + 1);
-            codes.extend((first..).zip(more));
-            if codes.len() >= OLD_CHUNKS_AT_ONCE * OLD_CHUNK_CODES as usize {
+            codes.extend((first..).zip(chunk_codes));
+            if codes.len() >= LEGACY_CHUNKS_PER_WRITE * LEGACY_CODES_PER_CHUNK as usize {
                 self.write_codes(&std::mem::take(&mut codes)).await?;
             }
         }
         self.write_codes(&codes).await?;
-        // A node that deleted chunks meanwhile had committed before.
+        // If another node deleted chunks in the meantime, it had already committed, and this write has no effect.
         self.document().replace(&mut Revision::default(), &state).await?;
         for number in (0..chunks).rev() {
             chunk(number).delete().await?;
         }
-        count().delete().await
+        legacy_record().delete().await
     }
 
-    fn partition_of(&self, number: u64) -> String {
+    fn codes_partition(&self, number: u64) -> String {
         format!("vouchers/codes/{}/{}", number / PARTITION_CODES, self.pool)
     }
 
-    fn index_of(&self, code: &str) -> String {
+    fn index_partition(&self, code: &str) -> String {
         format!("vouchers/index/{}/{}", CustomerId::hash_of(code) % INDEX_PARTITIONS, self.pool)
     }
 }
 
-fn key_of(number: u64) -> String {
+fn row_key(number: u64) -> String {
     format!("{number:012}")
 }

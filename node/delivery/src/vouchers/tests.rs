@@ -1,6 +1,6 @@
 //! Pools that several nodes share, over a store that counts calls and fails on demand.
 
-use super::jobs::Leases;
+use super::jobs::LeaseSelection;
 use super::*;
 use std::collections::HashSet;
 use storage::faulty::{Fault, Faulty, Operation};
@@ -16,8 +16,8 @@ fn node(store: &Arc<Faulty>, name: &str, later_ms: i64) -> VoucherPools {
     VoucherPools::new(store.clone(), name, Arc::new(move || Timestamp::from_ms(NOW_MS + later_ms)))
 }
 
-fn order(key: &str, asks_again: bool) -> CodeOrder<'_> {
-    CodeOrder { key, asks_again, made_at: Timestamp::from_ms(NOW_MS) }
+fn order(key: &str, asks_again: bool) -> CodeRequest<'_> {
+    CodeRequest { key, is_retry: asks_again, created_at: Timestamp::from_ms(NOW_MS) }
 }
 
 fn codes(numbers: std::ops::Range<usize>) -> Vec<String> {
@@ -27,7 +27,7 @@ fn codes(numbers: std::ops::Range<usize>) -> Vec<String> {
 /// All codes that a node can still issue.
 async fn rest(pools: &VoucherPools) -> Vec<String> {
     let mut given = Vec::new();
-    while let Some(code) = pools.give("p", order(&format!("rest-{}", given.len()), false)).await.unwrap() {
+    while let Some(code) = pools.issue("p", order(&format!("rest-{}", given.len()), false)).await.unwrap() {
         given.push(code);
     }
     given
@@ -36,18 +36,18 @@ async fn rest(pools: &VoucherPools) -> Vec<String> {
 #[tokio::test]
 async fn a_code_is_given_once_and_an_order_gets_one() {
     let pools = node(&store(), "n1", 0);
-    assert_eq!(pools.give("p", order("o-0", false)).await, Ok(None), "an empty pool");
-    assert_eq!(pools.add("p", codes(0..450)).await, Ok(AddedCodes { added: 450, known: 0 }));
-    assert_eq!(pools.add("p", codes(400..460)).await, Ok(AddedCodes { added: 10, known: 50 }));
+    assert_eq!(pools.issue("p", order("o-0", false)).await, Ok(None), "an empty pool");
+    assert_eq!(pools.add("p", codes(0..450)).await, Ok(AddedCodes { added: 450, duplicates: 0 }));
+    assert_eq!(pools.add("p", codes(400..460)).await, Ok(AddedCodes { added: 10, duplicates: 50 }));
     for (number, code) in codes(0..460).into_iter().enumerate() {
         let key = format!("o-{number}");
-        assert_eq!(pools.give("p", order(&key, false)).await, Ok(Some(code.clone())));
-        assert_eq!(pools.give("p", order(&key, true)).await, Ok(Some(code)));
+        assert_eq!(pools.issue("p", order(&key, false)).await, Ok(Some(code.clone())));
+        assert_eq!(pools.issue("p", order(&key, true)).await, Ok(Some(code)));
     }
-    assert_eq!(pools.level("p").await, Ok(PoolLevel { codes: 460, given: 460 }));
-    assert_eq!(pools.give("p", order("late", true)).await, Ok(None));
-    assert_eq!(pools.add("p", codes(460..461)).await, Ok(AddedCodes { added: 1, known: 0 }));
-    assert_eq!(pools.give("p", order("late", true)).await, Ok(Some("C460".into())));
+    assert_eq!(pools.level("p").await, Ok(PoolLevel { codes: 460, issued: 460 }));
+    assert_eq!(pools.issue("p", order("late", true)).await, Ok(None));
+    assert_eq!(pools.add("p", codes(460..461)).await, Ok(AddedCodes { added: 1, duplicates: 0 }));
+    assert_eq!(pools.issue("p", order("late", true)).await, Ok(Some("C460".into())));
     assert_eq!(pools.level("other").await, Ok(PoolLevel::default()));
 }
 
@@ -63,7 +63,7 @@ async fn a_code_takes_at_most_two_store_requests_and_a_kilobyte() {
     let look = Faulty::new(Arc::clone(&nodes[0].store));
     for number in 0..ISSUED {
         let key = format!("o-{number:032x}");
-        assert!(given.insert(nodes[number % 3].give("p", order(&key, false)).await.unwrap().unwrap()));
+        assert!(given.insert(nodes[number % 3].issue("p", order(&key, false)).await.unwrap().unwrap()));
         record_max = record_max.max(look.value("vouchers/p").await.unwrap().unwrap().len());
     }
     let calls: Vec<usize> =
@@ -86,11 +86,11 @@ async fn the_codes_of_a_dead_node_return_and_its_orders_keep_theirs() {
         let store = store();
         let dead = node(&store, "n1", 0);
         dead.add("p", codes(0..100)).await.unwrap();
-        assert_eq!(dead.give("p", order("o-1", false)).await, Ok(Some("C0".into())));
+        assert_eq!(dead.issue("p", order("o-1", false)).await, Ok(Some("C0".into())));
         let successor = node(&store, successor, later_ms);
-        assert_eq!(successor.give("p", order("o-1", true)).await, Ok(Some("C0".into())));
+        assert_eq!(successor.issue("p", order("o-1", true)).await, Ok(Some("C0".into())));
         assert_eq!(rest(&successor).await, codes(1..100));
-        assert!(!matches!(dead.give("p", order("o-2", false)).await, Ok(Some(_))), "it was only paused");
+        assert!(!matches!(dead.issue("p", order("o-2", false)).await, Ok(Some(_))), "it was only paused");
     }
 }
 
@@ -100,10 +100,10 @@ async fn a_pool_whose_last_codes_are_leased_is_not_empty_and_a_stop_returns_them
     let (first, second) = (node(&store, "n1", 0), node(&store, "n2", 0));
     first.add("p", codes(0..8)).await.unwrap();
     for (number, pools) in [&first, &second, &second, &second, &second, &second, &second].iter().enumerate() {
-        assert!(pools.give("p", order(&format!("o-{number}"), false)).await.unwrap().is_some());
+        assert!(pools.issue("p", order(&format!("o-{number}"), false)).await.unwrap().is_some());
     }
-    assert!(matches!(second.give("p", order("last", false)).await, Err(StoreError::Unavailable(_))));
-    first.return_leases(Leases::All).await.unwrap();
+    assert!(matches!(second.issue("p", order("last", false)).await, Err(StoreError::Unavailable(_))));
+    first.return_leases(LeaseSelection::All).await.unwrap();
     assert_eq!(rest(&second).await, ["C1"]);
 }
 
@@ -114,7 +114,7 @@ async fn no_failure_of_the_store_loses_or_repeats_a_code() {
         let pools = node(&store, "n1", 0);
         store.queue(Operation::WriteRows, Fault::ApplyThenUnknown);
         assert!(pools.add("p", codes(0..60)).await.is_err());
-        assert_eq!(pools.add("p", codes(0..60)).await, Ok(AddedCodes { added: 60, known: 0 }));
+        assert_eq!(pools.add("p", codes(0..60)).await, Ok(AddedCodes { added: 60, duplicates: 0 }));
         store.decide_by(move |_| {
             calls += 1;
             match (calls % every, calls % 2) {
@@ -127,7 +127,7 @@ async fn no_failure_of_the_store_loses_or_repeats_a_code() {
         let mut given = HashSet::new();
         for number in 0..60 {
             for attempt in 0..100 {
-                if let Ok(code) = pools.give("p", order(&format!("o-{number}"), attempt > 0)).await {
+                if let Ok(code) = pools.issue("p", order(&format!("o-{number}"), attempt > 0)).await {
                     assert!(given.insert(code.expect("a code")));
                     break;
                 }
@@ -142,7 +142,7 @@ async fn concurrent_loads_add_each_code_once() {
     let pools = node(&store(), "n1", 0);
     let added = try_join_all((0..8).map(|part| pools.add("p", codes(part * 100..part * 100 + 300)))).await;
     assert_eq!(added.unwrap().iter().map(|one| one.added).sum::<u64>(), 1_000);
-    assert_eq!(pools.level("p").await, Ok(PoolLevel { codes: 1_000, given: 0 }));
+    assert_eq!(pools.level("p").await, Ok(PoolLevel { codes: 1_000, issued: 0 }));
 }
 
 #[tokio::test]
@@ -154,7 +154,7 @@ async fn marked_codes_are_not_issued_even_if_they_are_loaded_later() {
         (pools.mark_issued("p", &issued).await, pools.mark_issued("p", &issued).await),
         (Ok(3), Ok(0))
     );
-    assert_eq!(pools.level("p").await, Ok(PoolLevel { codes: 5, given: 2 }));
+    assert_eq!(pools.level("p").await, Ok(PoolLevel { codes: 5, issued: 2 }));
     pools.add("p", codes(0..8)).await.unwrap();
     assert_eq!(rest(&pools).await, ["C0", "C2", "C4", "C5", "C7"]);
 }
@@ -166,8 +166,8 @@ async fn a_pool_holds_fifty_million_codes() {
     let count = POOL_CODES_MAX - 5;
     let state = format!(r#"{{"codes":{count},"free":[],"leases":[],"next":{},"uncommitted":[]}}"#, count + 2);
     store.compare_and_set("vouchers/p", None, &state).await.unwrap();
-    assert_eq!(pools.add("p", codes(0..5)).await, Ok(AddedCodes { added: 5, known: 0 }));
-    assert_eq!(pools.add("p", codes(0..6)).await, Err(FillError::Full));
+    assert_eq!(pools.add("p", codes(0..5)).await, Ok(AddedCodes { added: 5, duplicates: 0 }));
+    assert_eq!(pools.add("p", codes(0..6)).await, Err(AddCodesError::Full));
     let across_partitions = pools.stored("p").document().get().await.unwrap().unwrap().free;
     assert_eq!(pools.stored("p").codes(&across_partitions).await.unwrap().len(), 5);
     assert_eq!(rest(&pools).await, codes(0..5));
@@ -184,13 +184,13 @@ async fn a_pool_of_the_last_release_is_migrated_once() {
     for (key, value) in old {
         store.compare_and_set(key, None, value).await.unwrap();
     }
-    assert_eq!(node(&store, "n1", 0).level("p").await, Ok(PoolLevel { codes: 5, given: 2 }));
+    assert_eq!(node(&store, "n1", 0).level("p").await, Ok(PoolLevel { codes: 5, issued: 2 }));
     // As after a crash before the old records were all deleted.
     for (key, value) in &old[..2] {
         assert_eq!(store.compare_and_set(key, None, value).await, Ok(true));
     }
     let pools = node(&store, "n2", 0);
-    assert_eq!(pools.add("p", codes(0..6)).await, Ok(AddedCodes { added: 1, known: 5 }));
+    assert_eq!(pools.add("p", codes(0..6)).await, Ok(AddedCodes { added: 1, duplicates: 5 }));
     assert_eq!(rest(&pools).await, codes(2..6));
     assert_eq!(store.value(old[0].0).await, Ok(None));
 }
