@@ -1,6 +1,6 @@
-//! Hands facts to a receiver: posted in lines, added to a file, or a record each.
+//! Delivers facts to a receiver: posted as NDJSON, appended to a file, or as one record each.
 //!
-//! Says which facts were taken, so that only the others are sent again. Leaves out when that is.
+//! Marks the facts that were acknowledged, so that only the others are resent. The caller schedules the retries.
 
 use engine::command::dispatch_report::DispatchResult;
 use futures_util::future::join_all;
@@ -15,99 +15,92 @@ use playbook::{Destination, Feed};
 use std::time::Duration;
 use tracing::warn;
 
-/// The type of a body of several facts.
-const LINES: &str = "application/x-ndjson";
-/// The type of one fact: CloudEvents calls this the structured mode.
+/// The content type of a batch of facts.
+const NDJSON: &str = "application/x-ndjson";
+/// The content type of a single fact, in the structured mode of CloudEvents.
 const CLOUD_EVENT: &str = "application/cloudevents+json; charset=UTF-8";
-/// Kafka records or notifications in flight at most, each of a different customer.
-const RECORDS_AT_ONCE: usize = 16;
+/// The maximum number of Kafka records or notifications in flight, each for a different customer.
+const RECORDS_IN_FLIGHT_MAX: usize = 16;
 
-/// A fact on its way.
+/// A serialised fact that awaits delivery.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct FactLine {
-    /// Whose it is; empty: of a customer who was erased.
+    /// The customer's id. Empty if the customer was erased.
     pub customer: String,
-    /// Where a reader goes on who has taken it.
+    /// The position from which a reader resumes after this fact.
     pub position: String,
-    /// When it was written: a consent may have been given long before.
+    /// When the fact was logged. The event itself, such as a consent, may be much older.
     pub at: Timestamp,
-    /// The event in JSON, without an end of line.
+    /// The event as JSON, without a trailing newline.
     pub json: Vec<u8>,
-    /// Whether the receiver has taken it.
-    pub is_taken: bool,
+    pub is_acknowledged: bool,
 }
 
 impl FactLine {
-    /// A fact as it leaves.
-    ///
-    /// # Errors
-    /// None that is known: names, texts and numbers are always written.
-    pub fn of(fact: &FactAnswer) -> Result<Self, serde_json::Error> {
+    /// Serialises a fact. This is not expected to fail, as facts hold only names, texts and numbers.
+    pub fn from_fact(fact: &FactAnswer) -> Result<Self, serde_json::Error> {
         Ok(FactLine {
             customer: fact.subject.clone().unwrap_or_default(),
             position: fact.position.clone(),
             at: FactPosition::parse(&fact.position).unwrap_or_default().at(),
             json: serde_json::to_vec(fact)?,
-            is_taken: false,
+            is_acknowledged: false,
         })
     }
 }
 
-/// What became of an attempt.
+/// The outcome of a delivery attempt.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Delivery {
-    /// All facts were taken.
-    Taken,
-    /// The others may be taken later.
-    Later {
-        /// What the receiver said.
-        why: String,
-        /// When the receiver wants to be asked again.
+pub enum DeliveryOutcome {
+    /// All facts were acknowledged.
+    Acknowledged,
+    /// A temporary failure: the unacknowledged facts can be retried.
+    RetryLater {
+        reason: String,
+        /// The earliest retry time that the receiver requested.
         not_before: Option<Timestamp>,
     },
-    /// These will never be taken as they are.
+    /// A permanent rejection of these facts.
     Refused {
-        /// What the receiver said.
-        why: String,
-        /// How many were refused together.
+        reason: String,
+        /// The size of the rejected batch.
         count: usize,
     },
 }
 
-/// What one post to an address holds.
+/// The body format of a webhook request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum PostForm {
-    /// All facts, a line each.
+pub enum WebhookFormat {
+    /// All facts, one per line.
     Lines,
-    /// One fact. What its receiver refuses is passed over: no operator waits for a client's address.
+    /// One fact per request. A rejected fact is skipped, because no operator watches a client's callback.
     Notifications,
 }
 
 pub struct FeedAttempt<'a> {
-    /// To whom.
     pub feed: &'a Feed,
-    /// In which form, to an address.
-    pub form: PostForm,
+    /// Applies only to webhooks.
+    pub format: WebhookFormat,
     /// The epoch of the feed's owner.
     pub epoch: u64,
-    /// Which attempt with these facts, from 1.
+    /// The number of this attempt for these facts, starting at 1.
     pub number: u32,
     pub now: Timestamp,
 }
 
 impl FeedAttempt<'_> {
-    /// Sends the facts that were not taken yet, and marks those that are.
-    pub async fn deliver(&self, transport: &Transport, facts: &mut [FactLine]) -> Delivery {
+    /// Sends the unacknowledged facts, and marks those that the receiver acknowledges.
+    pub async fn deliver(&self, transport: &Transport, facts: &mut [FactLine]) -> DeliveryOutcome {
         let secret = match transport.secret(&format!("feed-{}", self.feed.id)).await {
             Ok(secret) => secret,
-            Err(why) => return Delivery::Later { why, not_before: None },
+            Err(reason) => return DeliveryOutcome::RetryLater { reason, not_before: None },
         };
         let secret = secret.as_deref();
         match &self.feed.destination {
             Destination::File { path } => {
-                all_of(transport.append(path, lines(facts), file::append_whole_lines).await, facts)
+                apply_result(transport.append(path, to_ndjson(facts), file::append_whole_lines).await, facts)
             }
-            Destination::Webhook { url } if self.form == PostForm::Notifications => {
+            Destination::Webhook { url } if self.format == WebhookFormat::Notifications => {
                 let send = |fact: FactLine| async move {
                     let attempt = self.attempt(JSON, &fact.position, &fact.json, secret);
                     match transport.post(url, self.timeout(), &attempt).await.0 {
@@ -118,12 +111,12 @@ impl FeedAttempt<'_> {
                         result => result,
                     }
                 };
-                each_by_customer(facts, &send).await
+                send_individually(facts, &send).await
             }
             Destination::Webhook { url } => {
-                let (key, body) = (key(facts), lines(facts));
-                let attempt = self.attempt(LINES, &key, &body, secret);
-                all_of(transport.post(url, self.timeout(), &attempt).await.0, facts)
+                let (key, body) = (batch_key(facts), to_ndjson(facts));
+                let attempt = self.attempt(NDJSON, &key, &body, secret);
+                apply_result(transport.post(url, self.timeout(), &attempt).await.0, facts)
             }
             Destination::Kafka { brokers, topic } => {
                 let topic = &Topic { brokers, name: topic, timeout: self.timeout() };
@@ -131,7 +124,7 @@ impl FeedAttempt<'_> {
                     let attempt = self.attempt(CLOUD_EVENT, &fact.position, &fact.json, secret);
                     transport.publish(topic, &fact.customer, &attempt).await
                 };
-                each_by_customer(facts, &send).await
+                send_individually(facts, &send).await
             }
             _ => unreachable!("the compiler gives the other kinds to channels only"),
         }
@@ -153,13 +146,13 @@ impl FeedAttempt<'_> {
     }
 }
 
-/// The same facts have the same key.
-fn key(facts: &[FactLine]) -> String {
+/// The idempotency key of a batch.
+fn batch_key(facts: &[FactLine]) -> String {
     let position = |fact: Option<&FactLine>| fact.map(|fact| fact.position.clone()).unwrap_or_default();
     format!("{}-{}", position(facts.first()), position(facts.last()))
 }
 
-fn lines(facts: &[FactLine]) -> Vec<u8> {
+fn to_ndjson(facts: &[FactLine]) -> Vec<u8> {
     let mut lines = Vec::with_capacity(facts.iter().map(|fact| fact.json.len() + 1).sum());
     for fact in facts {
         lines.extend_from_slice(&fact.json);
@@ -168,44 +161,51 @@ fn lines(facts: &[FactLine]) -> Vec<u8> {
     lines
 }
 
-/// What one answer says of all facts.
-fn all_of(result: DispatchResult, facts: &mut [FactLine]) -> Delivery {
+/// Applies the result of one request to all of its facts.
+fn apply_result(result: DispatchResult, facts: &mut [FactLine]) -> DeliveryOutcome {
     match result {
         DispatchResult::Sent => {
-            facts.iter_mut().for_each(|fact| fact.is_taken = true);
-            Delivery::Taken
+            facts.iter_mut().for_each(|fact| fact.is_acknowledged = true);
+            DeliveryOutcome::Acknowledged
         }
-        DispatchResult::NotSent { reason, not_before } => Delivery::Later { why: reason, not_before },
-        DispatchResult::Doubtful { reason } => Delivery::Later { why: reason, not_before: None },
-        DispatchResult::Refused { reason } => Delivery::Refused { why: reason, count: facts.len() },
+        DispatchResult::NotSent { reason, not_before } => DeliveryOutcome::RetryLater { reason, not_before },
+        DispatchResult::Doubtful { reason } => DeliveryOutcome::RetryLater { reason, not_before: None },
+        DispatchResult::Refused { reason } => DeliveryOutcome::Refused { reason, count: facts.len() },
     }
 }
 
-/// Sends each fact by itself. Those of one customer follow each other: none leaves before the one ahead of it was taken.
-async fn each_by_customer<F: Future<Output = DispatchResult>>(
+/// Sends each fact separately. A customer's facts stay in order: each is sent only after the previous one was acknowledged.
+async fn send_individually<F: Future<Output = DispatchResult>>(
     facts: &mut [FactLine],
     send: &impl Fn(FactLine) -> F,
-) -> Delivery {
-    let mut queues: Vec<Vec<(usize, &mut FactLine)>> = (0..RECORDS_AT_ONCE).map(|_| Vec::new()).collect();
-    for (place, fact) in facts.iter_mut().enumerate().filter(|(_, fact)| !fact.is_taken) {
-        let queue = CustomerId::hash_of(&fact.customer) % RECORDS_AT_ONCE as u64;
-        queues[queue as usize].push((place, fact));
+) -> DeliveryOutcome {
+    let mut queues: Vec<Vec<(usize, &mut FactLine)>> =
+        (0..RECORDS_IN_FLIGHT_MAX).map(|_| Vec::new()).collect();
+    for (index, fact) in facts.iter_mut().enumerate().filter(|(_, fact)| !fact.is_acknowledged) {
+        let queue = CustomerId::hash_of(&fact.customer) % RECORDS_IN_FLIGHT_MAX as u64;
+        queues[queue as usize].push((index, fact));
     }
     let failures = join_all(queues.into_iter().map(|queue| send_in_order(queue, send))).await;
-    // A refusal stops the feed: before that, everything has left that can.
-    let first = |(place, failure): &(usize, Delivery)| (matches!(failure, Delivery::Refused { .. }), *place);
-    failures.into_iter().flatten().min_by_key(first).map_or(Delivery::Taken, |(_, failure)| failure)
+    // A rejection stops the feed, so report it only once no retryable failure is left.
+    let precedence = |(index, failure): &(usize, DeliveryOutcome)| {
+        (matches!(failure, DeliveryOutcome::Refused { .. }), *index)
+    };
+    failures
+        .into_iter()
+        .flatten()
+        .min_by_key(precedence)
+        .map_or(DeliveryOutcome::Acknowledged, |(_, failure)| failure)
 }
 
 /// Stops at the first failure, and returns it with the index of its fact.
 async fn send_in_order<F: Future<Output = DispatchResult>>(
     queue: Vec<(usize, &mut FactLine)>,
     send: &impl Fn(FactLine) -> F,
-) -> Option<(usize, Delivery)> {
-    for (place, fact) in queue {
-        match all_of(send(fact.clone()).await, std::slice::from_mut(fact)) {
-            Delivery::Taken => {}
-            failure => return Some((place, failure)),
+) -> Option<(usize, DeliveryOutcome)> {
+    for (index, fact) in queue {
+        match apply_result(send(fact.clone()).await, std::slice::from_mut(fact)) {
+            DeliveryOutcome::Acknowledged => {}
+            failure => return Some((index, failure)),
         }
     }
     None
@@ -219,12 +219,12 @@ mod tests {
     use std::sync::Mutex;
 
     fn facts(customers: &[&str]) -> Vec<FactLine> {
-        let fact = |(place, customer): (usize, &&str)| FactLine {
+        let fact = |(index, customer): (usize, &&str)| FactLine {
             customer: (*customer).to_owned(),
-            position: place.to_string(),
+            position: index.to_string(),
             at: Timestamp::from_ms(0),
             json: b"{}".to_vec(),
-            is_taken: false,
+            is_acknowledged: false,
         };
         customers.iter().enumerate().map(fact).collect()
     }
@@ -233,27 +233,30 @@ mod tests {
     async fn a_customers_records_stay_in_order_when_one_of_them_fails() {
         let mut facts = facts(&["ann", "bob", "ann", "cat", "ann", "bob"]);
         let sent: Mutex<BTreeMap<String, Vec<String>>> = Mutex::default();
-        let send = |fails: Option<&'static str>, result: DispatchResult| {
+        let send = |failing_position: Option<&'static str>, result: DispatchResult| {
             let sent = &sent;
             move |fact: FactLine| {
-                if fails == Some(&*fact.position) {
+                if failing_position == Some(&*fact.position) {
                     return ready(result.clone());
                 }
-                let mut sent = sent.lock().expect("sane");
+                let mut sent = sent.lock().expect("not poisoned");
                 sent.entry(fact.customer).or_default().push(fact.position);
                 ready(DispatchResult::Sent)
             }
         };
-        let doubtful = DispatchResult::Doubtful { reason: "broke off".into() };
-        let later = Delivery::Later { why: "broke off".into(), not_before: None };
-        assert_eq!(each_by_customer(&mut facts, &send(Some("2"), doubtful)).await, later);
-        let taken: Vec<bool> = facts.iter().map(|fact| fact.is_taken).collect();
-        assert_eq!(taken, [true, true, false, true, false, true]);
+        let maybe_sent = DispatchResult::Doubtful { reason: "broke off".into() };
+        let retry_later = DeliveryOutcome::RetryLater { reason: "broke off".into(), not_before: None };
+        assert_eq!(send_individually(&mut facts, &send(Some("2"), maybe_sent)).await, retry_later);
+        let acknowledged: Vec<bool> = facts.iter().map(|fact| fact.is_acknowledged).collect();
+        assert_eq!(acknowledged, [true, true, false, true, false, true]);
         let refused = DispatchResult::Refused { reason: "too large".into() };
-        let told = Delivery::Refused { why: "too large".into(), count: 1 };
-        assert_eq!(each_by_customer(&mut facts, &send(Some("4"), refused)).await, told);
-        assert_eq!(each_by_customer(&mut facts, &send(None, DispatchResult::Sent)).await, Delivery::Taken);
-        let sent = sent.into_inner().expect("sane");
+        let expected = DeliveryOutcome::Refused { reason: "too large".into(), count: 1 };
+        assert_eq!(send_individually(&mut facts, &send(Some("4"), refused)).await, expected);
+        assert_eq!(
+            send_individually(&mut facts, &send(None, DispatchResult::Sent)).await,
+            DeliveryOutcome::Acknowledged
+        );
+        let sent = sent.into_inner().expect("not poisoned");
         assert_eq!(sent["ann"], ["0", "2", "4"], "each once, in order");
         assert_eq!((sent["bob"].len(), sent["cat"].len()), (2, 1));
     }
@@ -261,7 +264,7 @@ mod tests {
     #[test]
     fn the_same_facts_have_the_same_key_and_a_line_each() {
         let facts = facts(&["ann", "bob"]);
-        assert_eq!((key(&facts), lines(&facts)), ("0-1".to_owned(), b"{}\n{}\n".to_vec()));
-        assert_eq!(key(&facts[1..]), "1-1");
+        assert_eq!((batch_key(&facts), to_ndjson(&facts)), ("0-1".to_owned(), b"{}\n{}\n".to_vec()));
+        assert_eq!(batch_key(&facts[1..]), "1-1");
     }
 }

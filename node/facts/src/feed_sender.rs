@@ -6,7 +6,7 @@
 
 mod parquet_files;
 
-use crate::delivery::{Delivery, FactLine, FeedAttempt, PostForm};
+use crate::delivery::{DeliveryOutcome, FactLine, FeedAttempt, WebhookFormat};
 use crate::feed_state;
 use crate::feed_state::{FeedFailure, FeedState};
 use crate::hubs::Hub;
@@ -29,60 +29,58 @@ use storage::{Store, StoreError};
 use tokio::time::{Instant, sleep};
 use tracing::{info, warn};
 
-/// Turns read from the store at once.
-const TURNS_AT_ONCE: usize = 250;
-/// Facts of a batch at most.
+const TURNS_PER_READ: usize = 250;
+/// The maximum number of facts in a batch.
 const FACTS_MAX: usize = 500;
-/// Bytes of a batch, but for a single fact that is larger: many servers take no body of more than a megabyte.
+/// The maximum size of a batch, unless a single fact is larger. Many servers reject bodies of more than a megabyte.
 const BYTES_MAX: usize = 512 << 10;
-/// How often a feed that waits looks whether somebody has moved it.
-const STATE_EVERY: Duration = Duration::from_secs(1);
-/// How often a position is kept that moved over facts nobody wants.
-const KEEP_EVERY: Duration = Duration::from_secs(60);
+/// How often a waiting feed checks whether its position was changed.
+const STATE_POLL_INTERVAL: Duration = Duration::from_secs(1);
+/// How often the position is saved while the reader only skips unwanted facts.
+const CHECKPOINT_INTERVAL: Duration = Duration::from_secs(60);
 
-/// Held while a file gets facts that were read, and while a customer is erased from files: what was read before the erasure is in the file
-/// by then, and what is read later names nobody.
-pub static WRITING_FILES: tokio::sync::Mutex<()> = tokio::sync::Mutex::const_new(());
+/// Held from reading facts until they are appended to a file, and while a customer is erased from files. Facts read before an erasure are
+/// thus in the file when it runs, and facts read later no longer name the customer.
+pub static FILE_WRITE_LOCK: tokio::sync::Mutex<()> = tokio::sync::Mutex::const_new(());
 
-/// Since when the first fact has waited that the receiver has not taken.
+/// The time of the oldest unacknowledged fact.
 pub type WaitingSince = Arc<Mutex<Option<Timestamp>>>;
 
-/// What a feed works with.
+/// Sends one feed, or one log of a parallel feed.
 pub struct FeedSender {
-    /// To whom, and how patiently.
+    /// The destination, timeout and retry settings.
     pub feed: Arc<Feed>,
     /// The log that this sender reads, if the feed is parallel.
     pub log: Option<u32>,
-    /// The count of all replays, as this node has last read it.
+    /// The global replay counter, as this node last read it.
     pub replays: Arc<AtomicU64>,
     /// The hub, if a client registered this feed. Facts are then sent as notifications.
     pub hub: Option<Hub>,
-    /// The job that sends it, with the epoch of the feed's owner: this node.
+    /// The job that runs this sender. It provides the owner's epoch.
     pub job: JobContext,
-    /// Has the facts, and the feed's state.
+    /// Holds the facts and the feed's state.
     pub store: Arc<dyn Store>,
     /// This node, with its playbook.
     pub node: Arc<NodeState>,
     pub clock: Clock,
-    /// The way out.
     pub transport: Arc<Transport>,
-    /// For the metric.
+    /// Read by the lag metric.
     pub waiting_since: WaitingSince,
 }
 
-/// Why sending from one position has ended.
+/// The reason that a run from a stored position ended.
 enum Interruption {
-    /// Somebody else has moved the feed.
-    Moved,
+    /// Another writer changed the feed's position.
+    PositionChanged,
     /// A failure of the node itself, such as an unavailable store.
-    Troubled(String),
-    /// Only an operator can help.
+    Transient(String),
+    /// A permanent failure that needs an operator.
     Stopped(String),
 }
 
 impl From<StoreError> for Interruption {
     fn from(error: StoreError) -> Self {
-        Interruption::Troubled(error.to_string())
+        Interruption::Transient(error.to_string())
     }
 }
 
@@ -97,45 +95,45 @@ impl From<FactReadError> for Interruption {
 }
 
 impl FeedSender {
-    /// Sends until it is dropped.
+    /// Sends until the future is dropped.
     pub async fn run(&self) {
-        let mut pause = self.pause();
+        let mut backoff = self.new_backoff();
         loop {
-            let Err(why) = self.send_from_stored(&mut pause).await;
-            match why {
-                Interruption::Moved => {
+            let Err(interruption) = self.send_from_stored(&mut backoff).await;
+            match interruption {
+                Interruption::PositionChanged => {
                     info!(feed = %self.feed.id, "a feed continues from another position");
-                    pause = self.pause();
+                    backoff = self.new_backoff();
                 }
-                Interruption::Troubled(error) | Interruption::Stopped(error) => {
+                Interruption::Transient(error) | Interruption::Stopped(error) => {
                     warn!(feed = %self.feed.id, error, "a feed can't continue for now");
-                    sleep(pause.next()).await;
+                    sleep(backoff.next()).await;
                 }
             }
         }
     }
 
-    async fn send_from_stored(&self, pause: &mut GrowingPause) -> Result<Infallible, Interruption> {
+    async fn send_from_stored(&self, backoff: &mut Backoff) -> Result<Infallible, Interruption> {
         let replays = self.replays.load(Ordering::Acquire);
         let (state, revision) = feed_state::read(&*self.store, &self.feed.id, self.log).await?;
         let mut run = FeedRun {
             sender: self,
             reader: self.reader(None),
-            known: KnownState { revision, state },
+            stored: StoredState { revision, state },
             batch: Vec::new(),
             facts_max: FACTS_MAX,
             attempts: 0,
             is_at_end: false,
             replays,
-            kept_at: Instant::now(),
+            checkpointed_at: Instant::now(),
         };
-        let ended = match (&self.feed.destination, self.feed.parquet_every_ms) {
-            (Destination::File { path }, Some(every_ms)) => run.write_files(path, every_ms, pause).await,
-            _ => run.send_on(pause).await,
+        let result = match (&self.feed.destination, self.feed.parquet_every_ms) {
+            (Destination::File { path }, Some(every_ms)) => run.write_files(path, every_ms, backoff).await,
+            _ => run.send_loop(backoff).await,
         };
-        match ended {
-            Err(Interruption::Stopped(error)) => run.stand_still(error).await,
-            ended => ended,
+        match result {
+            Err(Interruption::Stopped(error)) => run.stop_until_replayed(error).await,
+            result => result,
         }
     }
 
@@ -149,103 +147,106 @@ impl FeedSender {
             .reporting_to(&self.job, &self.clock)
     }
 
-    /// One attempt. Marks the facts that the receiver accepted.
-    pub(super) async fn deliver(&self, facts: &mut [FactLine], number: u32) -> Delivery {
-        let form = if self.hub.is_some() { PostForm::Notifications } else { PostForm::Lines };
+    /// Makes one attempt, and marks the facts that the receiver accepted.
+    pub(super) async fn deliver(&self, facts: &mut [FactLine], number: u32) -> DeliveryOutcome {
+        let format = if self.hub.is_some() { WebhookFormat::Notifications } else { WebhookFormat::Lines };
         let attempt =
-            FeedAttempt { feed: &self.feed, form, epoch: self.job.epoch(), number, now: (self.clock)() };
+            FeedAttempt { feed: &self.feed, format, epoch: self.job.epoch(), number, now: (self.clock)() };
         attempt.deliver(&self.transport, facts).await
     }
 
-    pub(super) fn pause(&self) -> GrowingPause {
-        GrowingPause::new(self.feed.retry_first_ms, self.feed.retry_max_ms)
+    pub(super) fn new_backoff(&self) -> Backoff {
+        Backoff::new(self.feed.retry_first_ms, self.feed.retry_max_ms)
     }
 }
 
-/// The state as this node has read or written it last.
-struct KnownState {
+/// The feed's state as this node last read or wrote it.
+struct StoredState {
     revision: Revision,
     state: FeedState,
 }
 
-/// The way from one stored position on.
+/// An uninterrupted run of sending, starting at a stored position.
 struct FeedRun<'a> {
     sender: &'a FeedSender,
     reader: FactReader,
-    known: KnownState,
-    /// Facts that were read and not taken yet.
+    stored: StoredState,
+    /// Facts that were read but not yet acknowledged.
     batch: Vec<FactLine>,
-    /// So many of them are sent together.
+    /// The current limit on the facts sent in one attempt.
     facts_max: usize,
-    /// With this batch.
+    /// The number of attempts for the current batch.
     attempts: u32,
     /// Whether there was nothing more to read.
     is_at_end: bool,
     /// The count of replays when the state was last read.
     replays: u64,
-    kept_at: Instant,
+    checkpointed_at: Instant,
 }
 
 impl FeedRun<'_> {
-    async fn send_on(&mut self, pause: &mut GrowingPause) -> Result<Infallible, Interruption> {
-        self.begin_at_stored()?;
+    async fn send_loop(&mut self, backoff: &mut Backoff) -> Result<Infallible, Interruption> {
+        self.seek_to_stored_position()?;
         loop {
-            let writing = match self.sender.feed.destination {
-                Destination::File { .. } => Some(WRITING_FILES.lock().await),
+            let file_guard = match self.sender.feed.destination {
+                Destination::File { .. } => Some(FILE_WRITE_LOCK.lock().await),
                 _ => None,
             };
-            if writing.is_some() && !self.batch.is_empty() {
+            if file_guard.is_some() && !self.batch.is_empty() {
                 // A customer may have been erased since these were read.
-                self.begin_at_stored()?;
+                self.seek_to_stored_position()?;
             }
             if self.batch.is_empty() {
-                self.read_on().await?;
+                self.fill_batch().await?;
             }
-            self.note_waiting();
+            self.update_waiting_since();
             if self.batch.is_empty() {
-                drop(writing);
-                self.look_around().await?;
+                drop(file_guard);
+                self.idle().await?;
                 continue;
             }
             let delivery = self.deliver().await;
-            drop(writing);
-            self.keep_taken().await?;
+            drop(file_guard);
+            self.commit_acknowledged().await?;
             match delivery {
-                Delivery::Taken => {
+                DeliveryOutcome::Acknowledged => {
                     self.facts_max = (self.facts_max * 2).min(FACTS_MAX);
-                    *pause = self.sender.pause();
-                    // Lets facts gather: each batch costs a compare-and-set of the position.
+                    *backoff = self.sender.new_backoff();
+                    // Let facts accumulate, because each batch costs a compare-and-set of the position.
                     if self.batch.is_empty() && self.reader.is_at_end() {
-                        self.look_around().await?;
+                        self.idle().await?;
                     }
                 }
-                Delivery::Refused { count, .. } if count > 1 => self.facts_max = count / 2,
-                Delivery::Refused { why, .. } => return Err(Interruption::Stopped(self.refusal(&why))),
-                Delivery::Later { why, not_before } => {
-                    self.record_failure(why, false).await?;
-                    let asked_ms = not_before.map_or(0, |until| until.since_ms((self.sender.clock)()));
-                    let asked = Duration::from_millis(u64::try_from(asked_ms).unwrap_or(0));
-                    self.wait(pause.next().max(asked)).await?;
+                DeliveryOutcome::Refused { count, .. } if count > 1 => self.facts_max = count / 2,
+                DeliveryOutcome::Refused { reason, .. } => {
+                    return Err(Interruption::Stopped(self.rejection_message(&reason)));
+                }
+                DeliveryOutcome::RetryLater { reason, not_before } => {
+                    self.record_failure(reason, false).await?;
+                    let retry_after_ms = not_before.map_or(0, |until| until.since_ms((self.sender.clock)()));
+                    let retry_after = Duration::from_millis(u64::try_from(retry_after_ms).unwrap_or(0));
+                    self.wait(backoff.next().max(retry_after)).await?;
                 }
             }
         }
     }
 
-    fn begin_at_stored(&mut self) -> Result<(), Interruption> {
-        let position = self.known.state.position().map_err(Interruption::Stopped)?;
+    fn seek_to_stored_position(&mut self) -> Result<(), Interruption> {
+        let position = self.stored.state.position().map_err(Interruption::Stopped)?;
         let position = self.sender.hub.as_ref().map_or(position, |hub| hub.resume_at(position));
         (self.reader, self.batch) = (self.sender.reader(position), Vec::new());
         Ok(())
     }
 
     /// Reads the next facts that fit into a batch.
-    async fn read_on(&mut self) -> Result<(), Interruption> {
-        let facts = self.reader.read_on(TURNS_AT_ONCE, FACTS_MAX).await?;
+    async fn fill_batch(&mut self) -> Result<(), Interruption> {
+        let facts = self.reader.read_on(TURNS_PER_READ, FACTS_MAX).await?;
         self.is_at_end = self.reader.is_at_end();
         self.attempts = 0;
         let mut bytes = 0;
         for fact in &facts {
-            let line = self.sender.hub.as_ref().map_or_else(|| FactLine::of(fact), |hub| hub.line(fact));
+            let line =
+                self.sender.hub.as_ref().map_or_else(|| FactLine::from_fact(fact), |hub| hub.line(fact));
             let line = line.map_err(|error| Interruption::Stopped(error.to_string()))?;
             bytes += line.json.len();
             if let Some(last) = self.batch.last().filter(|_| bytes > BYTES_MAX) {
@@ -257,113 +258,116 @@ impl FeedRun<'_> {
         Ok(())
     }
 
-    /// With nothing to send.
-    async fn look_around(&mut self) -> Result<(), Interruption> {
-        if self.kept_at.elapsed() >= KEEP_EVERY && self.known.state.writing.is_none() {
-            self.kept_at = Instant::now();
-            self.keep(FeedState::after(self.reader.position())).await?;
+    /// With nothing to send: saves the position periodically, checks for a replay, and waits for new facts.
+    async fn idle(&mut self) -> Result<(), Interruption> {
+        if self.checkpointed_at.elapsed() >= CHECKPOINT_INTERVAL
+            && self.stored.state.pending_file_facts.is_none()
+        {
+            self.checkpointed_at = Instant::now();
+            self.save_state(FeedState::after(self.reader.position())).await?;
         }
-        self.check_unmoved().await?;
+        self.check_position_unchanged().await?;
         if self.is_at_end {
             self.sender.job.idle().await;
         }
         Ok(())
     }
 
-    /// Tries the first facts of the batch.
-    async fn deliver(&mut self) -> Delivery {
+    /// Attempts to deliver the first `facts_max` facts of the batch.
+    async fn deliver(&mut self) -> DeliveryOutcome {
         self.attempts += 1;
         let count = self.batch.len().min(self.facts_max);
         self.sender.deliver(&mut self.batch[..count], self.attempts).await
     }
 
-    /// Moves the position behind all facts that were taken, up to the first that was not.
-    async fn keep_taken(&mut self) -> Result<(), Interruption> {
-        let count = self.batch.iter().take_while(|fact| fact.is_taken).count();
+    /// Advances the stored position past the acknowledged prefix of the batch.
+    async fn commit_acknowledged(&mut self) -> Result<(), Interruption> {
+        let count = self.batch.iter().take_while(|fact| fact.is_acknowledged).count();
         let Some(last) = self.batch.drain(..count).next_back() else { return Ok(()) };
-        if self.known.state.trouble.is_some() {
+        if self.stored.state.failure.is_some() {
             info!(feed = %self.sender.feed.id, "a feed's receiver is accepting facts again");
         }
         metrics::count_feed_facts(&self.sender.feed.id, count);
-        self.note_waiting();
-        self.keep(FeedState { after: Some(last.position), ..FeedState::default() }).await
+        self.update_waiting_since();
+        self.save_state(FeedState { after: Some(last.position), ..FeedState::default() }).await
     }
 
-    /// Keeps a state. Tries until the store answers: to send the facts once more would help nobody.
-    async fn keep(&mut self, state: FeedState) -> Result<(), Interruption> {
-        let state = FeedState { origin: self.known.state.origin.clone(), ..state };
-        let mut pause = self.sender.pause();
+    /// Saves the state, retrying until the store responds, because giving up would only resend the facts.
+    async fn save_state(&mut self, state: FeedState) -> Result<(), Interruption> {
+        let state = FeedState { origin: self.stored.state.origin.clone(), ..state };
+        let mut backoff = self.sender.new_backoff();
         loop {
-            match self.sender.document().replace(&mut self.known.revision, &state).await {
+            match self.sender.document().replace(&mut self.stored.revision, &state).await {
                 Ok(true) => break,
-                Ok(false) => return Err(Interruption::Moved),
+                Ok(false) => return Err(Interruption::PositionChanged),
                 Err(error) => {
                     warn!(feed = %self.sender.feed.id, %error, "could not store a feed's position");
-                    sleep(pause.next()).await;
+                    sleep(backoff.next()).await;
                 }
             }
         }
-        self.known.state = state;
+        self.stored.state = state;
         Ok(())
     }
 
     /// Stores why the feed is stalled, so that every node can report it.
     async fn record_failure(&mut self, error: String, is_stopped: bool) -> Result<(), Interruption> {
-        let known = self.known.state.trouble.as_ref();
-        if known.is_some_and(|known| known.error == error && known.is_stopped == is_stopped) {
+        let previous = self.stored.state.failure.as_ref();
+        if previous.is_some_and(|previous| previous.error == error && previous.is_stopped == is_stopped) {
             return Ok(());
         }
         let feed = &self.sender.feed.id;
         if is_stopped {
             warn!(%feed, error, "a feed has stopped: see `rapport feed list`");
-        } else if known.is_none() {
+        } else if previous.is_none() {
             warn!(%feed, error, "a feed's receiver is not accepting facts");
         }
-        let since_ms = known.map_or_else(|| (self.sender.clock)().ms(), |known| known.since_ms);
-        let trouble = Some(FeedFailure { error, since_ms, is_stopped });
-        self.keep(FeedState { trouble, ..self.known.state.clone() }).await
+        let since_ms = previous.map_or_else(|| (self.sender.clock)().ms(), |previous| previous.since_ms);
+        let failure = Some(FeedFailure { error, since_ms, is_stopped });
+        self.save_state(FeedState { failure, ..self.stored.state.clone() }).await
     }
 
-    /// Says which fact it is, and how to go on.
-    fn refusal(&self, why: &str) -> String {
+    /// The error message for a rejected fact, with its position and the ways to recover.
+    fn rejection_message(&self, reason: &str) -> String {
         let position = self.batch.first().map_or("", |fact| &fact.position);
         format!(
-            "{why} to the fact at {position}. Correct the receiver and replay from the feed's position, or \
+            "{reason} to the fact at {position}. Correct the receiver and replay from the feed's position, or \
              skip this fact with --after {position}"
         )
     }
 
-    /// Waits, unless somebody moves the feed.
-    async fn wait(&mut self, pause: Duration) -> Result<(), Interruption> {
-        let until = Instant::now() + pause;
+    /// Sleeps, but returns early with an error if the feed's position is changed.
+    async fn wait(&mut self, delay: Duration) -> Result<(), Interruption> {
+        let until = Instant::now() + delay;
         while Instant::now() < until {
-            sleep(until.saturating_duration_since(Instant::now()).min(STATE_EVERY)).await;
-            self.check_unmoved().await?;
+            sleep(until.saturating_duration_since(Instant::now()).min(STATE_POLL_INTERVAL)).await;
+            self.check_position_unchanged().await?;
         }
         Ok(())
     }
 
-    /// Waits until somebody says where to go on.
-    async fn stand_still(&mut self, error: String) -> Result<Infallible, Interruption> {
+    /// Marks the feed as stopped, and waits until an operator sets its position.
+    async fn stop_until_replayed(&mut self, error: String) -> Result<Infallible, Interruption> {
         self.record_failure(error, true).await?;
         loop {
-            self.wait(STATE_EVERY).await?;
+            self.wait(STATE_POLL_INTERVAL).await?;
         }
     }
 
-    /// Reads the state only after a replay. Another sender is noticed when a position is stored.
-    async fn check_unmoved(&mut self) -> Result<(), Interruption> {
+    /// Fails if the stored position has changed. The state is reread only after a replay; a concurrent sender is detected when saving a
+    /// position.
+    async fn check_position_unchanged(&mut self) -> Result<(), Interruption> {
         let FeedSender { store, feed, log, replays, job, .. } = self.sender;
         let replays = replays.load(Ordering::Acquire);
         if std::mem::replace(&mut self.replays, replays) == replays && !job.is_awaited() {
             return Ok(());
         }
         let (state, revision) = feed_state::read(&**store, &feed.id, *log).await?;
-        let is_same = revision == self.known.revision && state.origin == self.known.state.origin;
-        if is_same { Ok(()) } else { Err(Interruption::Moved) }
+        let is_same = revision == self.stored.revision && state.origin == self.stored.state.origin;
+        if is_same { Ok(()) } else { Err(Interruption::PositionChanged) }
     }
 
-    fn note_waiting(&self) {
+    fn update_waiting_since(&self) {
         let since = self
             .batch
             .first()
@@ -373,22 +377,22 @@ impl FeedRun<'_> {
     }
 }
 
-/// Pauses that double up to a bound.
-pub(super) struct GrowingPause {
+/// Exponential backoff with an upper bound.
+pub(super) struct Backoff {
     next_ms: u64,
-    most_ms: u64,
+    max_ms: u64,
 }
 
-impl GrowingPause {
-    fn new(first_ms: i64, most_ms: i64) -> Self {
-        let [next_ms, most_ms] = [first_ms, most_ms].map(|ms| u64::try_from(ms).unwrap_or(1));
-        GrowingPause { next_ms, most_ms }
+impl Backoff {
+    fn new(first_ms: i64, max_ms: i64) -> Self {
+        let [next_ms, max_ms] = [first_ms, max_ms].map(|ms| u64::try_from(ms).unwrap_or(1));
+        Backoff { next_ms, max_ms }
     }
 
     pub(super) fn next(&mut self) -> Duration {
-        let pause = Duration::from_millis(self.next_ms);
-        self.next_ms = (self.next_ms * 2).min(self.most_ms);
-        pause
+        let delay = Duration::from_millis(self.next_ms);
+        self.next_ms = (self.next_ms * 2).min(self.max_ms);
+        delay
     }
 }
 
@@ -397,9 +401,9 @@ mod tests {
     use super::*;
 
     #[test]
-    fn pauses_double_up_to_their_bound() {
-        let mut pause = GrowingPause::new(1_000, 5_000);
-        let told: Vec<u64> = (0..5).map(|_| pause.next().as_secs()).collect();
-        assert_eq!(told, [1, 2, 4, 5, 5]);
+    fn backoff_doubles_up_to_its_maximum() {
+        let mut backoff = Backoff::new(1_000, 5_000);
+        let delays: Vec<u64> = (0..5).map(|_| backoff.next().as_secs()).collect();
+        assert_eq!(delays, [1, 2, 4, 5, 5]);
     }
 }

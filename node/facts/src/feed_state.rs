@@ -16,41 +16,41 @@ use storage::{Store, StoreError};
 /// The record that counts replays. Senders read their state again when it has changed, instead of polling it.
 pub const REPLAYS_KEY: &str = "feed-replays";
 
-/// What is known of a feed.
+/// The stored position and health of a feed.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct FeedState {
-    /// Behind the last fact that the receiver has taken; `None`: before the first that is kept.
+    /// The position after the last acknowledged fact. `None` starts at the oldest retained fact.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub after: Option<String>,
-    /// Why it does not go on; `None`: it does.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub trouble: Option<FeedFailure>,
-    /// Replays since the sender wrote last. By it the sender notices one to the position that is stored, too.
+    /// Set while the feed is stalled.
+    #[serde(rename = "trouble", skip_serializing_if = "Option::is_none")]
+    pub failure: Option<FeedFailure>,
+    /// The number of replays since the sender last wrote. It lets the sender notice even a replay to the stored position.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub replays: Option<u64>,
-    /// In the state of a log: the feed's own position and replays, from which it began.
+    /// Only in the state of a log: the feed's position and replay count when this state was created.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub origin: Option<(Option<String>, Option<u64>)>,
-    /// How many facts behind `after` the Parquet file has that is being written.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub writing: Option<usize>,
+    /// The number of facts, following `after`, in the Parquet file that is being written.
+    #[serde(rename = "writing", skip_serializing_if = "Option::is_none")]
+    pub pending_file_facts: Option<usize>,
 }
 
-/// Why a feed does not go on.
+/// The failure that stalls a feed.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct FeedFailure {
     /// The error of the last attempt.
     pub error: String,
-    /// When the first of these attempts failed, in milliseconds since 1970.
+    /// When the first of the consecutive attempts failed, in milliseconds since 1970.
     pub since_ms: i64,
-    /// Whether only an operator can help.
+    /// Whether the failure is permanent and needs an operator.
     pub is_stopped: bool,
 }
 
 impl FeedFailure {
-    /// When the first of these attempts failed.
+    /// When the failure started.
     pub fn since(&self) -> Timestamp {
         Timestamp::from_ms(self.since_ms)
     }
@@ -62,14 +62,14 @@ impl FeedState {
         FeedState { after: position.map(FactPosition::encode), ..FeedState::default() }
     }
 
-    /// Where the feed goes on.
+    /// The position from which the feed resumes.
     pub fn position(&self) -> Result<Option<FactPosition>, String> {
-        let read = self.after.as_deref().map(FactPosition::parse).transpose();
-        read.map_err(|_| format!("the stored position {:?} can't be read", self.after))
+        let parsed = self.after.as_deref().map(FactPosition::parse).transpose();
+        parsed.map_err(|_| format!("the stored position {:?} can't be read", self.after))
     }
 }
 
-/// The state from which a feed goes on, in one log if it is parallel, and the revision of its [`document`].
+/// Reads the state of a feed, or of one log of a parallel feed, with the revision of its [`document`].
 pub async fn read(
     store: &dyn Store,
     feed: &str,
@@ -90,17 +90,17 @@ pub fn document<'a>(store: &'a dyn Store, feed: &str, log: Option<u32>) -> Docum
     Document::new(store, &log.map_or_else(|| reader_name(feed), |log| log_reader_name(feed, log)))
 }
 
-/// Under which name the store keeps a feed's state.
+/// The store key of a feed's state.
 pub fn reader_name(feed: &str) -> String {
     format!("feed:{feed}")
 }
 
-/// The same for one log of a parallel feed.
+/// The store key of the state of one log of a parallel feed.
 pub fn log_reader_name(feed: &str, log: u32) -> String {
     format!("feed:{feed}:log:{log}")
 }
 
-/// Has a feed go on from another position. Whether it does: a feed that moves without a pause may be missed every time.
+/// Sets a feed's position. Returns `false` if the feed advanced so constantly that every compare-and-set lost.
 pub async fn replay(
     store: &dyn Store,
     feed: &str,
@@ -116,7 +116,7 @@ pub async fn replay(
     };
     match document(store, feed, None).update(replay).await {
         Err(StoreError::Unavailable(_)) if attempts == UPDATE_ATTEMPTS_MAX => return Ok(false),
-        replayed => replayed?,
+        result => result?,
     }
     Document::new(store, REPLAYS_KEY).update(|count: &mut u64| *count += 1).await.map(|()| true)
 }
@@ -131,10 +131,10 @@ mod tests {
         let store = Memory::default();
         let stopped = r#"{"trouble":{"error":"no","since_ms":7,"is_stopped":true}}"#;
         store.compare_and_set("feed:dwh", None, stopped).await.unwrap();
-        assert!(document(&store, "dwh", None).get_or_default().await.unwrap().trouble.unwrap().is_stopped);
+        assert!(document(&store, "dwh", None).get_or_default().await.unwrap().failure.unwrap().is_stopped);
         assert_eq!(replay(&store, "dwh", Some(FactPosition::default())).await, Ok(true));
-        let now = document(&store, "dwh", None).get_or_default().await.unwrap();
-        assert_eq!((now.position(), now.trouble), (Ok(Some(FactPosition::default())), None));
+        let state = document(&store, "dwh", None).get_or_default().await.unwrap();
+        assert_eq!((state.position(), state.failure), (Ok(Some(FactPosition::default())), None));
 
         store.compare_and_set("feed:crm", None, "17").await.unwrap();
         assert!(matches!(replay(&store, "crm", None).await, Err(StoreError::Corrupt(_))));
@@ -142,13 +142,13 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn a_sender_can_not_keep_its_position_over_a_replay_to_the_stored_one() {
+    async fn a_replay_to_the_stored_position_invalidates_the_senders_revision() {
         let store = Memory::default();
         for _ in 0..3 {
-            let (_, mut known) = document(&store, "dwh", None).read().await.unwrap();
+            let (_, mut revision) = document(&store, "dwh", None).read().await.unwrap();
             assert_eq!(replay(&store, "dwh", None).await, Ok(true));
             let next = FeedState::after(Some(FactPosition::default()));
-            assert_eq!(document(&store, "dwh", None).replace(&mut known, &next).await, Ok(false));
+            assert_eq!(document(&store, "dwh", None).replace(&mut revision, &next).await, Ok(false));
         }
     }
 }

@@ -16,15 +16,15 @@ use serde::{Deserialize, Serialize};
 use serde_json::{Value as Json, json};
 use storage::{FactPlace, Store, StoreError};
 
-/// Each is a sender with a thread now and then, on one of the nodes.
+/// Bounded, because each hub is a sender that occasionally needs a thread on one of the nodes.
 pub const HUBS_MAX: usize = 32;
 pub(crate) const KEY: &str = "tmf-hubs";
 /// How long a client may take for a notification.
 const TIMEOUT_MS: i64 = 5_000;
 const RETRY_FIRST_MS: i64 = 1_000;
-const RETRY_MOST_MS: i64 = 60_000;
+const RETRY_MAX_MS: i64 = 60_000;
 
-/// What may become of a resource.
+/// The kinds of change to a resource.
 pub const CHANGES: [&str; 4] = ["Create", "AttributeValueChange", "StateChange", "Delete"];
 /// The available notifications: API, resource and kinds of change.
 const EVENT_TYPES: [(&str, &str, &[&str]); 10] = [
@@ -40,7 +40,7 @@ const EVENT_TYPES: [(&str, &str, &[&str]); 10] = [
     ("productCatalogManagement", "Catalog", &["Batch"]),
 ];
 /// Event types backed by a kind of fact. A hub gets each fact once, as the first of these that it subscribes to.
-const OF_FACTS: [(&str, &str); 4] = [
+const FACT_EVENT_TYPES: [(&str, &str); 4] = [
     ("QueryProductRecommendationCreateEvent", "decision"),
     ("QueryProductRecommendationStateChangeEvent", "decision"),
     ("PartyPrivacyProfileAttributeValueChangeEvent", "consent"),
@@ -50,17 +50,17 @@ const OF_FACTS: [(&str, &str); 4] = [
 /// A subscription to notifications.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Hub {
-    /// Names it to its client.
+    /// The id that the client uses.
     pub id: String,
-    /// Its place in the list, under which its position is kept.
+    /// A slot number, under which the hub's position is stored.
     pub slot: usize,
     /// The API subscribed to.
     pub api: String,
-    /// The events that it wants.
+    /// The event types subscribed to.
     pub event_types: Vec<String>,
     /// Where notifications are posted.
     pub callback: String,
-    /// Scheme and host under which its client knows the node.
+    /// The scheme and host by which the client reaches the node.
     pub origin: String,
     /// When it was registered: it gets no earlier facts. `None` for hubs of earlier releases, which set the feed's position instead.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -69,8 +69,11 @@ pub struct Hub {
 
 /// The event types of an API; empty for an unknown API.
 pub fn event_types(api: &str) -> Vec<String> {
-    let told = EVENT_TYPES.iter().filter(|(known, ..)| *known == api);
-    told.flat_map(|(_, resource, changes)| changes.iter().map(move |what| format!("{resource}{what}Event")))
+    let resources = EVENT_TYPES.iter().filter(|(name, ..)| *name == api);
+    resources
+        .flat_map(|(_, resource, changes)| {
+            changes.iter().map(move |change| format!("{resource}{change}Event"))
+        })
         .collect()
 }
 
@@ -88,17 +91,17 @@ pub async fn add(store: &dyn Store, hub: Hub, now: Timestamp) -> Result<Option<H
     Document::new(store, KEY).update(add).await
 }
 
-/// Removes a hub of this API, or of any, and returns it. What still waits for it expires.
+/// Removes and returns a hub, optionally only if it belongs to `api`. Its pending notifications expire.
 pub async fn remove(store: &dyn Store, api: Option<&str>, id: &str) -> Result<Option<Hub>, StoreError> {
     let take = |hubs: &mut Vec<Hub>| {
-        let place = hubs.iter().position(|hub| hub.id == id && api.is_none_or(|api| hub.api == api));
-        place.map(|place| hubs.remove(place))
+        let index = hubs.iter().position(|hub| hub.id == id && api.is_none_or(|api| hub.api == api));
+        index.map(|index| hubs.remove(index))
     };
     Document::new(store, KEY).update(take).await
 }
 
 impl Hub {
-    /// Its callback as lists and the audit show it.
+    /// The callback, as shown in lists and in the audit log.
     pub fn address(&self) -> String {
         allowlist::address(&self.feed().destination)
     }
@@ -122,42 +125,44 @@ impl Hub {
         if since > stored.map(FactPosition::after) { since.map(FactPosition::after_turn) } else { stored }
     }
 
-    /// The same to the sender of facts.
+    /// The feed configuration with which this hub's facts are sent.
     pub fn feed(&self) -> Feed {
-        let kind = self.facts().map(|(_, kind)| kind.into());
+        let kind = self.fact_subscription().map(|(_, kind)| kind.into());
         Feed {
             id: format!("tmf-hub-{}", self.slot).into(),
             types: kind.into_iter().collect(),
             destination: Destination::Webhook { url: self.callback.as_str().into() },
             timeout_ms: TIMEOUT_MS,
             retry_first_ms: RETRY_FIRST_MS,
-            retry_max_ms: RETRY_MOST_MS,
+            retry_max_ms: RETRY_MAX_MS,
             is_parallel: false,
             parquet_every_ms: None,
         }
     }
 
-    /// The notification of a fact. There is none of a customer who was erased since.
+    /// The notification for a fact. A fact without one, such as that of an erased customer, is marked as acknowledged.
     pub fn line(&self, fact: &FactAnswer) -> Result<FactLine, serde_json::Error> {
-        let line = FactLine::of(fact)?;
+        let line = FactLine::from_fact(fact)?;
         Ok(match self.notification(fact) {
-            Some(told) => FactLine { json: serde_json::to_vec(&told)?, ..line },
-            None => FactLine { is_taken: true, ..line },
+            Some(payload) => FactLine { json: serde_json::to_vec(&payload)?, ..line },
+            None => FactLine { is_acknowledged: true, ..line },
         })
     }
 
     /// Whether it also subscribes to notifications that are not facts ([`crate::notices`]).
-    pub fn gets_notices(&self) -> bool {
-        !matches!(self.facts(), Some((_, "decision" | "consent")))
+    pub fn receives_notices(&self) -> bool {
+        !matches!(self.fact_subscription(), Some((_, "decision" | "consent")))
     }
 
     /// The event type and the kind of fact that it subscribes to.
-    fn facts(&self) -> Option<(&'static str, &'static str)> {
-        OF_FACTS.into_iter().find(|(name, _)| self.event_types.iter().any(|wanted| wanted == name))
+    fn fact_subscription(&self) -> Option<(&'static str, &'static str)> {
+        FACT_EVENT_TYPES
+            .into_iter()
+            .find(|(name, _)| self.event_types.iter().any(|subscribed| subscribed == name))
     }
 
     fn notification(&self, fact: &FactAnswer) -> Option<Json> {
-        let (customer, (event_type, kind)) = (fact.subject.as_deref()?, self.facts()?);
+        let (customer, (event_type, kind)) = (fact.subject.as_deref()?, self.fact_subscription()?);
         let text = |name: &str| fact.data.get(name)?.as_str();
         let (resource, name, state) = match kind {
             "consent" => ("partyPrivacyProfile", "consent", ("status", "agreed")),
@@ -167,15 +172,15 @@ impl Hub {
         };
         let id = format!("{customer}.{name}");
         let href = format!("{}/tmf-api/{}/v4/{resource}/{}", self.origin, self.api, percent_encoded(&id));
-        let mut told = json!({"id": id, "href": href, (state.0): state.1});
+        let mut payload = json!({"id": id, "href": href, (state.0): state.1});
         if kind == "consent" {
-            told["agreedByParty"] = json!({"id": customer, "@referredType": "Customer"});
+            payload["agreedByParty"] = json!({"id": customer, "@referredType": "Customer"});
         }
-        Some(notification((&fact.id, fact.time.0), event_type, (resource, &told)))
+        Some(notification((&fact.id, fact.time.0), event_type, (resource, &payload)))
     }
 }
 
-/// What is posted to a hub: an event with its id and time, about a resource of a kind.
+/// Builds the body that is posted to a hub, from the event's id and time, its type, and the resource with its kind.
 pub fn notification((id, at): (&str, Timestamp), event_type: &str, (kind, resource): (&str, &Json)) -> Json {
     json!({
         "eventId": id,
@@ -186,7 +191,7 @@ pub fn notification((id, at): (&str, Timestamp), event_type: &str, (kind, resour
     })
 }
 
-/// The state of a contact as that of a message.
+/// Maps a contact's state to that of a TM Forum communication message.
 pub fn message_state(state: &str) -> &'static str {
     match state {
         "reserved" => "inProgress",
@@ -196,7 +201,7 @@ pub fn message_state(state: &str) -> &'static str {
     }
 }
 
-/// Text as a part of an address.
+/// Encodes text for use in a URL.
 pub fn percent_encoded(text: &str) -> String {
     const RESERVED: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'_').remove(b'.').remove(b'~');
     utf8_percent_encode(text, RESERVED).to_string()
@@ -208,9 +213,9 @@ mod tests {
     use storage::{KeyValueStore, Memory};
 
     fn hub() -> Hub {
-        let released =
+        let legacy_json =
             json!({"id": "h", "slot": 0, "api": "a", "event_types": [], "callback": "c", "origin": "o"});
-        serde_json::from_value(released).unwrap()
+        serde_json::from_value(legacy_json).unwrap()
     }
 
     #[tokio::test]

@@ -19,22 +19,22 @@ use std::time::Duration;
 use tokio::time::sleep;
 
 /// How often a feed that has sent everything checks for new facts.
-const FEEDS_EVERY: Duration = Duration::from_millis(250);
-/// The same for hubs, and how often a feed's lag is measured.
-const HUBS_EVERY: Duration = Duration::from_millis(500);
+const FEED_POLL_INTERVAL: Duration = Duration::from_millis(250);
+/// How often a hub checks for new facts, and how often a feed's lag is measured.
+const HUB_POLL_INTERVAL: Duration = Duration::from_millis(500);
 
-/// How often the count of replays is read without a notification.
-const REPLAYS_EVERY: Duration = Duration::from_secs(60);
+/// How often the replay counter is polled in the absence of a notification.
+const REPLAY_POLL_INTERVAL: Duration = Duration::from_secs(60);
 
-/// What the senders of one node share.
+/// State shared by the senders of one node.
 #[derive(Default)]
 pub(crate) struct Senders {
     replays: Arc<AtomicU64>,
-    /// How far each is behind in milliseconds, by feed and log.
+    /// The lag in milliseconds, by feed and log.
     lags_ms: Mutex<BTreeMap<(Name, Option<u32>), i64>>,
 }
 
-/// What one instance sends to a hub.
+/// The stream that one job instance sends to a hub.
 #[derive(Clone, PartialEq)]
 enum HubStream {
     Facts(Hub),
@@ -43,7 +43,7 @@ enum HubStream {
 
 pub(crate) fn start(core: &Arc<Core>) {
     core.on_every_node(
-        Job::periodic("feed_replays", REPLAYS_EVERY).watching(REPLAYS_KEY),
+        Job::periodic("feed_replays", REPLAY_POLL_INTERVAL).watching(REPLAYS_KEY),
         async |core, _| {
             let count = Document::<u64>::new(&*core.store, REPLAYS_KEY).get_or_default().await?;
             core.state::<Senders>().replays.store(count, Ordering::Release);
@@ -51,14 +51,14 @@ pub(crate) fn start(core: &Arc<Core>) {
         },
     );
     core.per_key(
-        Job::periodic("parallel_feeds", FEEDS_EVERY).local(),
+        Job::periodic("parallel_feeds", FEED_POLL_INTERVAL).local(),
         parallel_streams,
         async |core, job, (feed, log): &(Feed, u32)| {
             send_facts(core, &FeedSender { log: Some(*log), ..sender(core, job, feed.clone(), None) }).await
         },
     );
     core.per_key(
-        Job::periodic("feeds", FEEDS_EVERY),
+        Job::periodic("feeds", FEED_POLL_INTERVAL),
         async |core| {
             let active = core.node.playbook();
             let feeds =
@@ -68,7 +68,7 @@ pub(crate) fn start(core: &Arc<Core>) {
         async |core, job, feed: &Feed| send_facts(core, &sender(core, job, feed.clone(), None)).await,
     );
     core.per_key(
-        Job::periodic("hubs", HUBS_EVERY).watching(hubs::KEY),
+        Job::periodic("hubs", HUB_POLL_INTERVAL).watching(hubs::KEY),
         hub_streams,
         async |core, job, stream| {
             let (HubStream::Facts(hub) | HubStream::Notices(hub)) = stream;
@@ -81,8 +81,8 @@ pub(crate) fn start(core: &Arc<Core>) {
     );
 }
 
-/// Where this node sends a feed if that is parallel. It has a file of its own: `facts.ndjson` becomes `facts.NODE.ndjson`.
-pub(crate) fn own_destination(core: &Core, feed: &Feed) -> Destination {
+/// This node's destination for a parallel feed. Each node has its own file: `facts.ndjson` becomes `facts.NODE.ndjson`.
+pub(crate) fn node_destination(core: &Core, feed: &Feed) -> Destination {
     let (Destination::File { path }, None) = (&feed.destination, feed.parquet_every_ms) else {
         return feed.destination.clone();
     };
@@ -95,7 +95,7 @@ pub(crate) fn own_destination(core: &Core, feed: &Feed) -> Destination {
 async fn parallel_streams(core: &Core) -> JobResult<BTreeMap<String, (Feed, u32)>> {
     let (active, mut streams) = (core.node.playbook(), BTreeMap::new());
     for feed in active.iter().flat_map(|active| &active.playbook.feeds).filter(|feed| feed.is_parallel) {
-        let feed = Feed { destination: own_destination(core, feed), ..feed.clone() };
+        let feed = Feed { destination: node_destination(core, feed), ..feed.clone() };
         for log in assigned_logs(&*core.store, &core.router).await? {
             streams.insert(log_reader_name(&feed.id, log), (feed.clone(), log));
         }
@@ -107,7 +107,7 @@ async fn hub_streams(core: &Core) -> JobResult<BTreeMap<String, HubStream>> {
     let mut streams = BTreeMap::new();
     for hub in hubs::all(&*core.store).await?.iter().filter_map(|hub| hub.with_endpoint(core)) {
         let feed = hub.feed();
-        if hub.gets_notices() || feed.types.is_empty() {
+        if hub.receives_notices() || feed.types.is_empty() {
             streams.insert(notices::job_key(&hub), HubStream::Notices(hub.clone()));
         }
         if !feed.types.is_empty() {
@@ -138,7 +138,7 @@ async fn send_facts(core: &Core, sender: &FeedSender) -> JobResult {
     let measure = async {
         loop {
             gauge.update();
-            sleep(HUBS_EVERY).await;
+            sleep(HUB_POLL_INTERVAL).await;
         }
     };
     tokio::select! {
@@ -160,8 +160,8 @@ impl LagGauge<'_> {
         let (id, mut lags_ms) = (&self.0.feed.id, self.1.lags_ms.lock());
         lags_ms.insert((id.clone(), self.0.log), lag_ms);
         lags_ms.retain(|_, lag_ms| *lag_ms > 0);
-        let of_feed = lags_ms.iter().filter(|((feed, _), _)| feed == id).map(|(_, lag_ms)| *lag_ms);
-        metrics::set_feed_behind(id, of_feed.max().unwrap_or(0));
+        let feed_lags = lags_ms.iter().filter(|((feed, _), _)| feed == id).map(|(_, lag_ms)| *lag_ms);
+        metrics::set_feed_lag(id, feed_lags.max().unwrap_or(0));
     }
 }
 

@@ -36,11 +36,11 @@ pub const FEATURE: Feature = Feature {
 /// Erases a customer from the files into which feeds write on this node. Parquet files never change: they get the erasure's fact.
 async fn erase(core: &Core, ids: &[CustomerId]) -> Result<(), Problem> {
     let Some(active) = core.node.playbook() else { return Ok(()) };
-    let _writing = feed_sender::WRITING_FILES.lock().await;
-    // Both kinds of file: a feed may have been of the other kind before.
+    let _guard = feed_sender::FILE_WRITE_LOCK.lock().await;
+    // Cover both the shared and the per-node file, because `parallel` may have been changed.
     let feeds = active.playbook.feeds.iter().filter(|feed| feed.parquet_every_ms.is_none());
     let files: Vec<_> =
-        feeds.flat_map(|feed| [feed.destination.clone(), jobs::own_destination(core, feed)]).collect();
+        feeds.flat_map(|feed| [feed.destination.clone(), jobs::node_destination(core, feed)]).collect();
     customer::erase_from_files(core, files.iter().collect(), ids).await
 }
 

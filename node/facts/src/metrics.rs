@@ -8,12 +8,12 @@ storage::declare_metrics! {
         "age of the oldest unacknowledged fact, on sending nodes";
 }
 
-/// The receiver of a feed has taken facts.
+/// Counts facts that a feed's receiver has acknowledged.
 pub(crate) fn count_feed_facts(feed: &str, count: usize) {
     counter!(FEED_FACTS, "feed" => feed.to_owned()).increment(count as u64);
 }
 
-/// How long the first fact has waited that a feed still has to send.
-pub(crate) fn set_feed_behind(feed: &str, behind_ms: i64) {
-    gauge!(FEED_BEHIND, "feed" => feed.to_owned()).set(behind_ms.max(0) as f64 / 1_000.0);
+/// Sets the age of a feed's oldest unacknowledged fact.
+pub(crate) fn set_feed_lag(feed: &str, lag_ms: i64) {
+    gauge!(FEED_BEHIND, "feed" => feed.to_owned()).set(lag_ms.max(0) as f64 / 1_000.0);
 }

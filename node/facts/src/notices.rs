@@ -2,7 +2,7 @@
 //!
 //! A hub's queue has one partition for every ten minutes, in the order of time. Leaves out what notifications say.
 
-use crate::delivery::{Delivery, FactLine};
+use crate::delivery::{DeliveryOutcome, FactLine};
 use crate::feed_sender::FeedSender;
 use crate::hubs::{self, Hub};
 use node_runtime::random::random;
@@ -94,7 +94,7 @@ pub(crate) async fn send(core: &Core, sender: &FeedSender, hub: &Hub) -> Result<
     let position = || Document::<i64>::new(&*core.store, &format!("tmf-notices-{}", hub.slot));
     let oldest_ms = ((core.clock)().ms() - KEPT_MS).max(hub.since.map_or(0, Timestamp::ms));
     let mut from_us = position().get_or_default().await?.max(oldest_ms * 1_000 - LATE_US);
-    let (mut pause, mut attempt) = (sender.pause(), 1);
+    let (mut pause, mut attempt) = (sender.new_backoff(), 1);
     loop {
         let before_us = from_us;
         let rows = first_waiting(core, hub, &mut from_us).await?;
@@ -109,10 +109,10 @@ pub(crate) async fn send(core: &Core, sender: &FeedSender, hub: &Hub) -> Result<
             continue;
         }
         match deliver(core, sender, &rows, attempt).await? {
-            Delivery::Taken => (pause, attempt) = (sender.pause(), 1),
-            Delivery::Later { why, .. } | Delivery::Refused { why, .. } => {
+            DeliveryOutcome::Acknowledged => (pause, attempt) = (sender.new_backoff(), 1),
+            DeliveryOutcome::RetryLater { reason, .. } | DeliveryOutcome::Refused { reason, .. } => {
                 if attempt == 1 {
-                    warn!(hub = hub.id, error = why, "a hub is not accepting notifications");
+                    warn!(hub = hub.id, error = reason, "a hub is not accepting notifications");
                 }
                 attempt += 1;
                 sleep(pause.next()).await;
@@ -143,7 +143,7 @@ async fn deliver(
     sender: &FeedSender,
     rows: &[Row],
     attempt: u32,
-) -> Result<Delivery, StoreError> {
+) -> Result<DeliveryOutcome, StoreError> {
     let (mut lines, mut customers) = (Vec::new(), Vec::new());
     for row in rows {
         let notice: HubNotice = match row.value.first() {
@@ -156,13 +156,15 @@ async fn deliver(
             position: id,
             at,
             json: json.into_bytes(),
-            is_taken: false,
+            is_acknowledged: false,
         });
         customers.push(notice.customers);
     }
     let delivery = sender.deliver(&mut lines, attempt).await;
     let mut writes = RowWrites::new(core, rows.iter().map(|row| row.version).max().unwrap_or(0));
-    for ((row, customers), _) in rows.iter().zip(&customers).zip(&lines).filter(|(_, line)| line.is_taken) {
+    for ((row, customers), _) in
+        rows.iter().zip(&customers).zip(&lines).filter(|(_, line)| line.is_acknowledged)
+    {
         writes.put_shared(customers, &row.partition, &row.key, Vec::new());
     }
     writes.commit().await?;

@@ -1,9 +1,9 @@
 //! A feed of kind `parquet`: complete files in a directory for each day, with every fact in exactly one of them.
 //!
-//! A file is written in three steps: store how many facts it has, write it under a temporary name and rename it, store the position
-//! behind it. Whoever resumes between the first step and the last, on any node, reads the same facts and writes the same file again.
+//! A file is written in three steps: store its number of facts, write it under a temporary name and rename it, and store the position after
+//! it. A sender that resumes between the first step and the last, on any node, reads the same facts and rewrites the same file.
 
-use super::{FACTS_MAX, FeedRun, GrowingPause, Interruption, TURNS_AT_ONCE};
+use super::{Backoff, FACTS_MAX, FeedRun, Interruption, TURNS_PER_READ};
 use crate::feed_state::FeedState;
 use crate::metrics;
 use node_api::fact::{FactAnswer, FactPosition};
@@ -54,18 +54,18 @@ const FIELDS: [(&str, ColumnKind); 14] = [
 
 static COLUMNS: LazyLock<Vec<Column>> =
     LazyLock::new(|| ENVELOPE.iter().chain(&FIELDS).map(|(name, kind)| Column::new(name, *kind)).collect());
-/// A node has one temporary file in a directory, so a crash leaves nothing that the next file does not replace.
-static WRITING: Mutex<()> = Mutex::new(());
+/// Guards the node's single temporary file per directory. With only one, the next write replaces whatever a crash left behind.
+static TEMP_FILE_LOCK: Mutex<()> = Mutex::new(());
 
 /// The facts of one file.
 struct Batch {
     rows: RowGroup,
     count: usize,
-    /// On which they were recorded, in UTC.
+    /// The UTC day on which the facts were recorded.
     date: Day,
     first_id: String,
     last_id: String,
-    /// Behind the last.
+    /// The position after the last fact.
     position: String,
 }
 
@@ -75,16 +75,20 @@ impl FeedRun<'_> {
         &mut self,
         path: &str,
         every_ms: i64,
-        pause: &mut GrowingPause,
+        backoff: &mut Backoff,
     ) -> Result<Infallible, Interruption> {
         let sender = self.sender;
         let key = SubjectKey::load_or_create(&*sender.store).await?;
         loop {
-            self.begin_at_stored()?;
-            let first = self.first_facts(every_ms).await?;
+            self.seek_to_stored_position()?;
+            let first = self.wait_for_due_facts(every_ms).await?;
             let Some(batch) = self.read_batch(first, &key).await? else { continue };
-            if self.known.state.writing != Some(batch.count) {
-                self.keep(FeedState { writing: Some(batch.count), ..self.known.state.clone() }).await?;
+            if self.stored.state.pending_file_facts != Some(batch.count) {
+                self.save_state(FeedState {
+                    pending_file_facts: Some(batch.count),
+                    ..self.stored.state.clone()
+                })
+                .await?;
             }
             let Batch { rows, count, date, first_id, last_id, position } = batch;
             let log = sender.log.map_or_else(|| "all".to_owned(), |log| log.to_string());
@@ -93,43 +97,44 @@ impl FeedRun<'_> {
             let (options, node) =
                 (sender.transport.options().clone(), sender.node.ownership().node().to_string());
             let path = path.to_owned();
-            let written = spawn_blocking(move || {
+            let write_task = spawn_blocking(move || {
                 write_file(&options, &path, (&node, &name), rows).map_err(|error| format!("{path}: {error}"))
             });
-            match written.await.unwrap_or_else(|error| Err(error.to_string())) {
+            match write_task.await.unwrap_or_else(|error| Err(error.to_string())) {
                 Ok(()) => {
-                    self.keep(FeedState { after: Some(position), ..FeedState::default() }).await?;
+                    self.save_state(FeedState { after: Some(position), ..FeedState::default() }).await?;
                     metrics::count_feed_facts(&sender.feed.id, count);
-                    *pause = sender.pause();
+                    *backoff = sender.new_backoff();
                 }
-                Err(why) => {
-                    self.record_failure(why, false).await?;
-                    self.wait(pause.next()).await?;
+                Err(reason) => {
+                    self.record_failure(reason, false).await?;
+                    self.wait(backoff.next()).await?;
                 }
             }
         }
     }
 
     /// Waits until there are facts, and the first of them is due. Only this page is held meanwhile; the others wait in the log.
-    async fn first_facts(&mut self, every_ms: i64) -> Result<Vec<FactAnswer>, Interruption> {
+    async fn wait_for_due_facts(&mut self, every_ms: i64) -> Result<Vec<FactAnswer>, Interruption> {
         let (facts, since) = loop {
-            let facts = self.reader.read_on(TURNS_AT_ONCE, FACTS_MAX).await?;
+            let facts = self.reader.read_on(TURNS_PER_READ, FACTS_MAX).await?;
             self.is_at_end = self.reader.is_at_end();
             if let Some(since) = facts.first().map(recorded_at) {
                 break (facts, since);
             }
-            self.note_waiting();
-            self.look_around().await?;
+            self.update_waiting_since();
+            self.idle().await?;
         };
         *self.sender.waiting_since.lock() = Some(since);
         while (self.sender.clock)().since_ms(since) < every_ms && !self.sender.job.is_awaited() {
-            self.check_unmoved().await?;
+            self.check_position_unchanged().await?;
             self.sender.job.idle().await;
         }
         Ok(facts)
     }
 
-    /// Reads on: the facts of the file that was begun, or else up to the present, the end of the day or a full row group.
+    /// Reads the facts of one file: those of an interrupted write if there is one, or else up to the current time, the end of the day or a
+    /// full row group.
     async fn read_batch(
         &mut self,
         mut facts: Vec<FactAnswer>,
@@ -139,14 +144,15 @@ impl FeedRun<'_> {
             .sender
             .node
             .playbook()
-            .ok_or_else(|| Interruption::Troubled("no playbook is active".into()))?;
+            .ok_or_else(|| Interruption::Transient("no playbook is active".into()))?;
         let (zone, now) = (&active.playbook.tenant.zone, (self.sender.clock)());
-        let (begun, mut batch) = (self.known.state.writing, None::<Batch>);
+        let (resumed_count, mut batch) = (self.stored.state.pending_file_facts, None::<Batch>);
         loop {
             for fact in facts {
                 let date = Day::from_timestamp(recorded_at(&fact), &TimeZone::UTC);
                 let is_complete = |batch: &Batch| {
-                    batch.date != date || begun.map_or(batch.rows.is_full(), |count| batch.count == count)
+                    batch.date != date
+                        || resumed_count.map_or(batch.rows.is_full(), |count| batch.count == count)
                 };
                 if batch.as_ref().is_some_and(is_complete) {
                     return Ok(batch);
@@ -159,17 +165,19 @@ impl FeedRun<'_> {
                 (batch.last_id, batch.position) = (fact.id.clone(), fact.position.clone());
                 batch.rows.push(&COLUMNS, &row(fact, zone, key));
             }
-            let is_at_present =
+            let is_caught_up =
                 self.reader.is_at_end() || self.reader.position().is_some_and(|position| position.at() > now);
-            if begun.map_or(is_at_present, |count| batch.as_ref().is_some_and(|batch| batch.count == count)) {
+            if resumed_count
+                .map_or(is_caught_up, |count| batch.as_ref().is_some_and(|batch| batch.count == count))
+            {
                 return Ok(batch);
             }
             if self.reader.is_at_end() {
-                // This node does not see all facts of the begun file yet.
-                self.check_unmoved().await?;
+                // This node does not see all facts of the interrupted file yet.
+                self.check_position_unchanged().await?;
                 self.sender.job.idle().await;
             }
-            facts = self.reader.read_on(TURNS_AT_ONCE, FACTS_MAX).await?;
+            facts = self.reader.read_on(TURNS_PER_READ, FACTS_MAX).await?;
         }
     }
 }
@@ -201,7 +209,7 @@ fn write_file(
     rows: RowGroup,
 ) -> io::Result<()> {
     let root = options.allowlist.usable_path(path).map_err(io::Error::other)?;
-    let _alone = WRITING.lock();
+    let _guard = TEMP_FILE_LOCK.lock();
     let (temporary, target) = (root.join(format!(".{node}.tmp")), root.join(name));
     let day = target.parent().unwrap_or(&root);
     fs::create_dir_all(day)?;

@@ -17,33 +17,34 @@ use std::time::Duration;
 use tokio::sync::{Semaphore, SemaphorePermit};
 use tokio::time::{Instant, sleep};
 
-/// How far the answer has come: where to go on, when none of the last facts was wanted.
-const POSITION: HeaderName = HeaderName::from_static("x-rapport-position");
-/// Turns read from the store at once.
-const TURNS_AT_ONCE: usize = 1_000;
+/// The response header with the position to resume from. It advances even if the last facts were filtered out.
+const POSITION_HEADER: HeaderName = HeaderName::from_static("x-rapport-position");
+const TURNS_PER_READ: usize = 1_000;
 /// Time limit per page, so that a reader with a selective filter still sees progress.
-const PAGE_MAX: Duration = Duration::from_secs(2);
-/// How often a follower looks for news.
-const FOLLOW_EVERY: Duration = Duration::from_millis(250);
-/// Followers at once: each reads the log for itself.
+const PAGE_TIME_LIMIT: Duration = Duration::from_secs(2);
+/// How often a follower polls for new facts.
+const FOLLOW_POLL_INTERVAL: Duration = Duration::from_millis(250);
+/// Limits concurrent followers, because each reads the log separately.
 static FOLLOWERS: Semaphore = Semaphore::const_new(FOLLOWERS_MAX);
 const FOLLOWERS_MAX: usize = 64;
 
 /// `GET /v1/facts`
 ///
 /// # Errors
-/// 400 for a wrong query, 410 `position_expired`, 429 when too many follow, those of the store.
+/// 400 for an invalid query, 410 `position_expired`, 429 if there are too many followers.
 pub async fn facts(query: web::Query<FactsQuery>, core: web::Data<Core>) -> Result<HttpResponse, Problem> {
-    let asked = query.into_inner();
-    let (position, wanted, lines_max) = (asked.position()?, asked.filter()?, asked.lines_max()?);
-    let reader = FactReader::new(Arc::clone(&core.store), position, wanted);
+    let params = query.into_inner();
+    let (position, filter, lines_max) = (params.position()?, params.filter()?, params.lines_max()?);
+    let reader = FactReader::new(Arc::clone(&core.store), position, filter);
     let mut lines = FactLines { core, reader };
-    if asked.follow != Some(true) {
+    if params.follow != Some(true) {
         let lines_max = lines_max.unwrap_or(FACTS_PAGE);
         let (lines, until) = (lines.page(lines_max).await?, lines.reader.position().unwrap_or_default());
-        let answer =
-            HttpResponse::Ok().content_type(NDJSON).insert_header((POSITION, until.encode())).body(lines);
-        return Ok(answer);
+        let response = HttpResponse::Ok()
+            .content_type(NDJSON)
+            .insert_header((POSITION_HEADER, until.encode()))
+            .body(lines);
+        return Ok(response);
     }
     let permit = FOLLOWERS.try_acquire().map_err(|_| {
         let detail = format!(
@@ -54,9 +55,9 @@ pub async fn facts(query: web::Query<FactsQuery>, core: web::Data<Core>) -> Resu
     })?;
     // Read the first page before responding, so that an expired position is an HTTP error.
     let mut lines_left = lines_max.unwrap_or(u64::MAX);
-    let first = lines.some(&mut lines_left).await?;
-    let following = Following { lines, lines_left, next: first, _permit: permit };
-    let body = stream::try_unfold(following, Following::next_lines);
+    let first = lines.read_chunk(&mut lines_left).await?;
+    let follower = Follower { lines, lines_left, next: first, _permit: permit };
+    let body = stream::try_unfold(follower, Follower::next_lines);
     Ok(HttpResponse::Ok().content_type(NDJSON).streaming(body))
 }
 
@@ -66,11 +67,11 @@ struct FactLines {
 }
 
 impl FactLines {
-    /// So many lines, or fewer when there are no more by now.
+    /// Reads up to `lines_left` lines, stopping at the end of the log or the time limit.
     async fn page(&mut self, mut lines_left: u64) -> Result<Vec<u8>, Problem> {
-        let (began, mut lines) = (Instant::now(), Vec::new());
-        while lines_left > 0 && began.elapsed() < PAGE_MAX {
-            lines.extend(self.some(&mut lines_left).await?);
+        let (started, mut lines) = (Instant::now(), Vec::new());
+        while lines_left > 0 && started.elapsed() < PAGE_TIME_LIMIT {
+            lines.extend(self.read_chunk(&mut lines_left).await?);
             if self.reader.is_at_end() {
                 break;
             }
@@ -78,10 +79,10 @@ impl FactLines {
         Ok(lines)
     }
 
-    /// The next lines, as many as one look into the store gives.
-    async fn some(&mut self, lines_left: &mut u64) -> Result<Vec<u8>, Problem> {
-        let room = usize::try_from(*lines_left).unwrap_or(usize::MAX);
-        let facts = self.reader.read_on(self.reader.turns_for(room).min(TURNS_AT_ONCE), room).await;
+    /// The lines from one read of the store.
+    async fn read_chunk(&mut self, lines_left: &mut u64) -> Result<Vec<u8>, Problem> {
+        let limit = usize::try_from(*lines_left).unwrap_or(usize::MAX);
+        let facts = self.reader.read_on(self.reader.turns_for(limit).min(TURNS_PER_READ), limit).await;
         let facts = facts.map_err(|error| read_problem(error, self.core.options.facts_days))?;
         *lines_left -= facts.len() as u64;
         let mut lines = Vec::new();
@@ -109,24 +110,24 @@ fn write_line(lines: &mut Vec<u8>, line: &FactAnswer) -> Result<(), Problem> {
     Ok(())
 }
 
-/// An answer that goes on.
-struct Following {
+/// The state of a streaming response in follow mode.
+struct Follower {
     lines: FactLines,
     lines_left: u64,
     next: Vec<u8>,
     _permit: SemaphorePermit<'static>,
 }
 
-impl Following {
-    async fn next_lines(mut self) -> Result<Option<(Bytes, Following)>, Problem> {
+impl Follower {
+    async fn next_lines(mut self) -> Result<Option<(Bytes, Follower)>, Problem> {
         while self.next.is_empty() {
-            // A node that stops ends the answer; the reader goes on at another one.
+            // A stopping node ends the response, and the client resumes on another node.
             if self.lines_left == 0 || self.lines.core.node.check_ready().is_err() {
                 return Ok(None);
             }
-            self.next = self.lines.some(&mut self.lines_left).await?;
+            self.next = self.lines.read_chunk(&mut self.lines_left).await?;
             if self.lines.reader.is_at_end() {
-                sleep(FOLLOW_EVERY).await;
+                sleep(FOLLOW_POLL_INTERVAL).await;
             }
         }
         let lines = std::mem::take(&mut self.next);

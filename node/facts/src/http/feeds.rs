@@ -25,20 +25,20 @@ use storage::StoreError;
 
 path_parameter!(FeedPath, "id", "the feed's id");
 
-/// Turns that are looked through at once for the first fact that a feed wants.
-const TURNS_AT_ONCE: usize = 500;
-/// So often at most: a feed that wants rare facts is then at least as far behind as was looked.
-const LOOKS_MAX: usize = 4;
+/// The number of turns per read in the search for a feed's first pending fact.
+const TURNS_PER_READ: usize = 500;
+/// The limit on such reads. For a feed of rare facts, the lag is then measured from where the search stopped.
+const READS_MAX: usize = 4;
 
 /// `GET /v1/feeds`
 ///
 /// # Errors
-/// Those of the store; 503 without a playbook.
+/// 503 without a playbook.
 pub async fn list(core: web::Data<Core>) -> ApiResult<FeedsAnswer> {
     let playbook = core.node.require_playbook()?.playbook;
     let mut feeds = Vec::with_capacity(playbook.feeds.len());
     for feed in &playbook.feeds {
-        feeds.push(answer(feed, &core).await?);
+        feeds.push(feed_response(feed, &core).await?);
     }
     Ok(reply::json(&FeedsAnswer { feeds }))
 }
@@ -53,23 +53,23 @@ pub async fn replay_from(
     let position = body.after.as_deref().map(FactPosition::parse).transpose()?;
     let playbook = core.node.require_playbook()?.playbook;
     let feed = find(&id, &playbook)?;
-    // Whether facts after the position are gone is said now, and not by a feed that has stopped.
-    first_waiting(feed, None, position, &core).await?;
+    // Report an expired position now, rather than later through a stopped feed.
+    oldest_pending_at(feed, None, position, &core).await?;
     if !replay(&*core.store, &feed.id, position).await? {
         let detail = format!("feed {id} kept advancing concurrently; try again");
         return Err(Problem::conflict("feed_moves", detail));
     }
-    Ok(reply::json(&answer(feed, &core).await?))
+    Ok(reply::json(&feed_response(feed, &core).await?))
 }
 
 fn find<'a>(id: &str, playbook: &'a Playbook) -> Result<&'a Feed, Problem> {
     playbook.feeds.iter().find(|feed| *feed.id == *id).ok_or_else(|| {
-        let meant = suggestion_suffix(id, playbook.feeds.iter().map(|feed| &*feed.id));
-        Problem::not_found("unknown_feed", format!("the playbook has no feed {id}{meant}"))
+        let suggestion = suggestion_suffix(id, playbook.feeds.iter().map(|feed| &*feed.id));
+        Problem::not_found("unknown_feed", format!("the playbook has no feed {id}{suggestion}"))
     })
 }
 
-async fn answer(feed: &Feed, core: &Core) -> Result<FeedAnswer, Problem> {
+async fn feed_response(feed: &Feed, core: &Core) -> Result<FeedAnswer, Problem> {
     let senders: Vec<(Option<u32>, String)> = match feed.is_parallel {
         true => log_consumers(&*core.store, &core.router)
             .await?
@@ -83,16 +83,16 @@ async fn answer(feed: &Feed, core: &Core) -> Result<FeedAnswer, Problem> {
         streams.push(progress(feed, *log, core).await?);
     }
     let waiting_since = streams.iter().filter_map(|(_, since)| *since).min();
-    let troubles = streams.iter().filter_map(|(state, _)| state.trouble.clone());
-    let trouble = troubles.min_by_key(|trouble| (!trouble.is_stopped, trouble.since_ms));
+    let failures = streams.iter().filter_map(|(state, _)| state.failure.clone());
+    let failure = failures.min_by_key(|failure| (!failure.is_stopped, failure.since_ms));
     // All logs have been sent up to here, so a replay from it misses nothing.
-    let place = |(state, _): &&(FeedState, _)| state.position().ok().flatten().map(FactPosition::after);
-    let slowest = streams.iter().filter(|(_, since)| since.is_some()).min_by_key(place);
+    let offset = |(state, _): &&(FeedState, _)| state.position().ok().flatten().map(FactPosition::after);
+    let slowest = streams.iter().filter(|(_, since)| since.is_some()).min_by_key(offset);
     let after =
-        slowest.or_else(|| streams.iter().max_by_key(place)).and_then(|(state, _)| state.after.clone());
-    let state = FeedState { after, trouble, ..FeedState::default() };
+        slowest.or_else(|| streams.iter().max_by_key(offset)).and_then(|(state, _)| state.after.clone());
+    let state = FeedState { after, failure, ..FeedState::default() };
     let nodes: BTreeSet<String> = senders.into_iter().map(|(_, node)| node).collect();
-    let behind_ms = waiting_since.map_or(0, |since| (core.clock)().since_ms(since).max(0));
+    let lag_ms = waiting_since.map_or(0, |since| (core.clock)().since_ms(since).max(0));
     Ok(FeedAnswer {
         id: feed.id.to_string(),
         kind: match feed.destination {
@@ -103,15 +103,15 @@ async fn answer(feed: &Feed, core: &Core) -> Result<FeedAnswer, Problem> {
         },
         address: address(&feed.destination),
         position: state.after,
-        behind_seconds: behind_ms as f64 / 1_000.0,
-        stopped: state.trouble.as_ref().is_some_and(|trouble| trouble.is_stopped),
-        failing_since: state.trouble.as_ref().map(|trouble| Time(trouble.since())),
-        last_error: state.trouble.map(|trouble| trouble.error),
+        behind_seconds: lag_ms as f64 / 1_000.0,
+        stopped: state.failure.as_ref().is_some_and(|failure| failure.is_stopped),
+        failing_since: state.failure.as_ref().map(|failure| Time(failure.since())),
+        last_error: state.failure.map(|failure| failure.error),
         node: Vec::from_iter(nodes).join(","),
     })
 }
 
-/// The state of a feed, or of one of its logs, and since when facts wait there.
+/// The state of a feed, or of one of its logs, and the time of its oldest pending fact.
 async fn progress(
     feed: &Feed,
     log: Option<u32>,
@@ -120,24 +120,24 @@ async fn progress(
     let state = match feed_state::read(&*core.store, &feed.id, log).await {
         // One damaged feed must not hide the others.
         Err(StoreError::Corrupt(error)) => FeedState {
-            trouble: Some(FeedFailure { error, since_ms: 0, is_stopped: true }),
+            failure: Some(FeedFailure { error, since_ms: 0, is_stopped: true }),
             ..FeedState::default()
         },
         state => state?.0,
     };
     let waiting_since = match state.position() {
-        Ok(position) => match first_waiting(feed, log, position, core).await {
+        Ok(position) => match oldest_pending_at(feed, log, position, core).await {
             // The feed's error already reports this.
             Err(problem) if problem.code() == "position_expired" => position.map(FactPosition::at),
-            waiting => waiting?,
+            result => result?,
         },
         Err(_) => None,
     };
     Ok((state, waiting_since))
 }
 
-/// When the first fact was written that a feed at this position still has to send, or since when facts cannot be read.
-async fn first_waiting(
+/// The time of the first fact that a feed at this position has yet to send, or the time since which facts cannot be read.
+async fn oldest_pending_at(
     feed: &Feed,
     log: Option<u32>,
     position: Option<FactPosition>,
@@ -145,8 +145,8 @@ async fn first_waiting(
 ) -> Result<Option<Timestamp>, Problem> {
     let mut reader =
         FactReader::new(Arc::clone(&core.store), position, FactFilter::from_names(&feed.kinds())).of_log(log);
-    for _ in 0..LOOKS_MAX {
-        let facts = reader.read_on(TURNS_AT_ONCE, 1).await;
+    for _ in 0..READS_MAX {
+        let facts = reader.read_on(TURNS_PER_READ, 1).await;
         let facts = facts.map_err(|error| read_problem(error, core.options.facts_days))?;
         if let Some(fact) = facts.first() {
             return Ok(Some(FactPosition::parse(&fact.position)?.at()));

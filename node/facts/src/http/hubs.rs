@@ -13,7 +13,7 @@ path_parameter!(HubPath, "id", "the hub's id");
 
 /// `GET /v1/hubs`
 pub async fn list(core: web::Data<Core>) -> ApiResult<HubsAnswer> {
-    let hubs = hubs::all(&*core.store).await?.into_iter().map(|hub| answer(&core, hub)).collect();
+    let hubs = hubs::all(&*core.store).await?.into_iter().map(|hub| hub_response(&core, hub)).collect();
     Ok(reply::json(&HubsAnswer { hubs }))
 }
 
@@ -30,14 +30,14 @@ pub async fn remove(
         ));
     };
     audit_subject(&request, format!("hub to {}", hub.address()));
-    Ok(reply::json(&answer(&core, hub)))
+    Ok(reply::json(&hub_response(&core, hub)))
 }
 
-fn answer(core: &Core, hub: Hub) -> HubAnswer {
-    let called = hub.with_endpoint(core);
+fn hub_response(core: &Core, hub: Hub) -> HubAnswer {
+    let effective = hub.with_endpoint(core);
     HubAnswer {
-        callback: called.as_ref().unwrap_or(&hub).address(),
-        allowed: called.is_some(),
+        callback: effective.as_ref().unwrap_or(&hub).address(),
+        allowed: effective.is_some(),
         since: hub.since.map(Time),
         id: hub.id,
         api: hub.api,
