@@ -89,7 +89,7 @@ impl From<FactReadError> for Interruption {
         match error {
             FactReadError::Store(error) => error.into(),
             FactReadError::Expired => Interruption::Stopped(format!("{error}; replay with --from-start")),
-            FactReadError::Damaged(error) => Interruption::Stopped(error.to_string()),
+            FactReadError::Corrupt(error) => Interruption::Stopped(error.to_string()),
         }
     }
 }
@@ -143,7 +143,7 @@ impl FeedSender {
 
     fn reader(&self, position: Option<FactPosition>) -> FactReader {
         FactReader::new(Arc::clone(&self.store), position, FactFilter::from_names(&self.feed.kinds()))
-            .of_log(self.log)
+            .with_log(self.log)
             .reporting_to(&self.job, &self.clock)
     }
 
@@ -240,7 +240,7 @@ impl FeedRun<'_> {
 
     /// Reads the next facts that fit into a batch.
     async fn fill_batch(&mut self) -> Result<(), Interruption> {
-        let facts = self.reader.read_on(TURNS_PER_READ, FACTS_MAX).await?;
+        let facts = self.reader.read_next(TURNS_PER_READ, FACTS_MAX).await?;
         self.is_at_end = self.reader.is_at_end();
         self.attempts = 0;
         let mut bytes = 0;

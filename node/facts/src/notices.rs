@@ -1,6 +1,7 @@
-//! Notifications of what is no fact, such as a new offering. They wait for their hub as rows, until it has taken them or they expire.
+//! Hub notifications that are not backed by a fact, such as a new offering. They are queued as rows until the hub acknowledges them or they
+//! expire.
 //!
-//! A hub's queue has one partition for every ten minutes, in the order of time. Leaves out what notifications say.
+//! A hub's queue has one partition for every ten minutes, ordered by time. Callers build the notifications' contents.
 
 use crate::delivery::{DeliveryOutcome, FactLine};
 use crate::feed_sender::FeedSender;
@@ -20,18 +21,18 @@ use storage::{Row, RowRange, StoreError};
 use tokio::time::sleep;
 use tracing::warn;
 
-/// How long a notification waits at most.
-const KEPT_MS: i64 = 7 * 86_400_000;
+/// How long an undelivered notification is retained.
+const RETENTION_MS: i64 = 7 * 86_400_000;
 /// The span of time of one partition.
 const PARTITION_US: i64 = 600_000_000;
-/// How long after its time a row may still appear: the duration of a write, and the difference between clocks.
-const LATE_US: i64 = 30_000_000;
-/// Notifications read at once.
+/// How long after its timestamp a row may still appear: the duration of a write plus clock skew.
+const LATENESS_MAX_US: i64 = 30_000_000;
+/// The maximum number of notifications per read.
 const BATCH_MAX: usize = 128;
 /// The first byte of an encrypted notification. Others are JSON.
 const ENCRYPTED: u8 = 0;
 
-/// A notification that waits.
+/// A queued notification.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct HubNotice {
     pub hub: String,
@@ -41,16 +42,16 @@ pub struct HubNotice {
     pub at: Timestamp,
     /// The id of its resource.
     pub resource: String,
-    /// The customers with whom it is erased.
+    /// Erasing any of these customers deletes the notification.
     pub customers: Vec<CustomerId>,
-    /// What is posted.
+    /// The request body.
     pub json: String,
 }
 
 /// Queues a notification for its hub.
 ///
-/// The one that reports a customer's erasure has to outlive the customer, so that the hub's system can erase too. It is stored
-/// encrypted under a key of the store.
+/// The notification of a customer's erasure has to outlive the customer, so that the hub's system can erase too. It is stored encrypted,
+/// under a key held in the store.
 pub async fn add(core: &Core, hub: &Hub, mut notice: HubNotice) -> Result<(), StoreError> {
     let value = if notice.json.contains(r#""eventType":"CustomerDeleteEvent""#) {
         notice.customers.clear();
@@ -59,7 +60,7 @@ pub async fn add(core: &Core, hub: &Hub, mut notice: HubNotice) -> Result<(), St
         encode(&notice)
     };
     let mut writes = RowWrites::new(core, 0);
-    writes.expires_at_ms = Some((core.clock)().ms() + KEPT_MS);
+    writes.expires_at_ms = Some((core.clock)().ms() + RETENTION_MS);
     let (partition, key) = (partition(hub, writes.version), key_at(writes.version) + &notice.id);
     writes.put_shared(&notice.customers, &partition, &key, value);
     writes.commit().await?;
@@ -67,13 +68,14 @@ pub async fn add(core: &Core, hub: &Hub, mut notice: HubNotice) -> Result<(), St
     Ok(())
 }
 
-/// Moves the notifications that earlier releases kept in eight documents for each hub.
+/// Migrates the notifications that earlier releases kept in eight documents for each hub.
 pub async fn upgrade(core: &Core, canonical: &dyn Fn(&CustomerId) -> CustomerId) -> Result<(), StoreError> {
     for hub in hubs::all(&*core.store).await? {
         for number in 0..8 {
             let key = format!("tmf-notices-{}-{number}", hub.slot);
             let document = || Document::<Vec<HubNotice>>::new(&*core.store, &key);
-            for notice in document().get_or_default().await?.into_iter().filter(|one| one.hub == hub.id) {
+            for notice in document().get_or_default().await?.into_iter().filter(|notice| notice.hub == hub.id)
+            {
                 let customers = notice.customers.iter().map(canonical).collect();
                 add(core, &hub, HubNotice { customers, ..notice }).await?;
             }
@@ -88,16 +90,16 @@ pub(crate) fn job_key(hub: &Hub) -> String {
     format!("notices:{}", hub.feed().id)
 }
 
-/// Sends what waits for a hub, until it is dropped or the store fails.
+/// Sends a hub's queued notifications until the future is dropped or the store fails.
 pub(crate) async fn send(core: &Core, sender: &FeedSender, hub: &Hub) -> Result<(), Box<dyn Error>> {
-    // No notification waits before this time. What is stored may be that of an earlier hub in the same slot.
+    // No queued notification is older than this position. The stored value may be that of an earlier hub in the same slot.
     let position = || Document::<i64>::new(&*core.store, &format!("tmf-notices-{}", hub.slot));
-    let oldest_ms = ((core.clock)().ms() - KEPT_MS).max(hub.since.map_or(0, Timestamp::ms));
-    let mut from_us = position().get_or_default().await?.max(oldest_ms * 1_000 - LATE_US);
-    let (mut pause, mut attempt) = (sender.new_backoff(), 1);
+    let oldest_ms = ((core.clock)().ms() - RETENTION_MS).max(hub.since.map_or(0, Timestamp::ms));
+    let mut from_us = position().get_or_default().await?.max(oldest_ms * 1_000 - LATENESS_MAX_US);
+    let (mut backoff, mut attempt) = (sender.new_backoff(), 1);
     loop {
         let before_us = from_us;
-        let rows = first_waiting(core, hub, &mut from_us).await?;
+        let rows = oldest_pending(core, hub, &mut from_us).await?;
         if from_us / PARTITION_US > before_us / PARTITION_US {
             position().update(|stored| *stored = from_us).await?;
         }
@@ -109,27 +111,27 @@ pub(crate) async fn send(core: &Core, sender: &FeedSender, hub: &Hub) -> Result<
             continue;
         }
         match deliver(core, sender, &rows, attempt).await? {
-            DeliveryOutcome::Acknowledged => (pause, attempt) = (sender.new_backoff(), 1),
+            DeliveryOutcome::Acknowledged => (backoff, attempt) = (sender.new_backoff(), 1),
             DeliveryOutcome::RetryLater { reason, .. } | DeliveryOutcome::Refused { reason, .. } => {
                 if attempt == 1 {
                     warn!(hub = hub.id, error = reason, "a hub is not accepting notifications");
                 }
                 attempt += 1;
-                sleep(pause.next()).await;
+                sleep(backoff.next()).await;
             }
         }
     }
 }
 
 /// The oldest notifications. Advances `from_us`, so that later reads skip the tombstones of those that were sent.
-async fn first_waiting(core: &Core, hub: &Hub, from_us: &mut i64) -> Result<Vec<Row>, StoreError> {
+async fn oldest_pending(core: &Core, hub: &Hub, from_us: &mut i64) -> Result<Vec<Row>, StoreError> {
     let now_ms = (core.clock)().ms();
     for number in *from_us / PARTITION_US..=now_ms * 1_000 / PARTITION_US {
         let (partition, from) = (partition(hub, number * PARTITION_US), key_at(*from_us));
         let range = RowRange { from: &from, limit: BATCH_MAX, ..RowRange::all(&partition) };
         let rows = core.store.rows(range, now_ms).await?;
         let empty_until_us = rows.first().map_or((number + 1) * PARTITION_US, |first| first.version);
-        *from_us = (*from_us).max(empty_until_us.min(now_ms * 1_000 - LATE_US));
+        *from_us = (*from_us).max(empty_until_us.min(now_ms * 1_000 - LATENESS_MAX_US));
         if !rows.is_empty() {
             return Ok(rows);
         }
@@ -137,7 +139,7 @@ async fn first_waiting(core: &Core, hub: &Hub, from_us: &mut i64) -> Result<Vec<
     Ok(Vec::new())
 }
 
-/// One attempt. Deletes what the hub has taken.
+/// Makes one attempt, and deletes the notifications that the hub acknowledged.
 async fn deliver(
     core: &Core,
     sender: &FeedSender,
@@ -171,7 +173,7 @@ async fn deliver(
     Ok(delivery)
 }
 
-/// Rows notify nobody, so the node that sends to the hub is woken as by a change of the list of hubs.
+/// Row writes trigger no change notification, so this wakes the hub's sender by signalling a change to the list of hubs.
 fn notify_sender(core: &Core, hub: &Hub) {
     let ownership = core.node.ownership();
     let owner = node_runtime::jobs::owner(&job_key(hub), ownership).node;

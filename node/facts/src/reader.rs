@@ -13,11 +13,11 @@ use storage::{FactPlace, Store, StoreError};
 /// A watermark that is older than this has stalled. Ordinarily it is half a second old.
 const STALLED_AFTER_MS: i64 = 5_000;
 
-/// Reads on from where it is.
+/// A cursor over the fact log.
 pub struct FactReader {
     store: Arc<dyn Store>,
     position: Option<FactPosition>,
-    wanted: FactFilter,
+    filter: FactFilter,
     /// `None`: all logs, in order.
     log: Option<u32>,
     reporting: Option<(JobContext, Clock)>,
@@ -25,27 +25,27 @@ pub struct FactReader {
     is_at_end: bool,
 }
 
-/// Why nothing more can be read.
+/// An error in reading the fact log.
 #[derive(Debug, thiserror::Error)]
 pub enum FactReadError {
     /// Unread facts have expired. The reader must start over.
     #[error("facts after this position were removed")]
     Expired,
-    /// It may succeed later.
+    /// The store failed. A retry may succeed.
     #[error(transparent)]
     Store(#[from] StoreError),
-    /// An operator has to look.
+    /// A stored turn can't be decoded. This needs an operator.
     #[error(transparent)]
-    Damaged(#[from] Unreadable),
+    Corrupt(#[from] Unreadable),
 }
 
 impl FactReader {
-    /// One that goes on behind `position`, or begins with the first fact that is kept.
-    pub fn new(store: Arc<dyn Store>, position: Option<FactPosition>, wanted: FactFilter) -> Self {
+    /// Creates a reader that resumes after `position`, or starts at the oldest retained fact.
+    pub fn new(store: Arc<dyn Store>, position: Option<FactPosition>, filter: FactFilter) -> Self {
         FactReader {
             store,
             position,
-            wanted,
+            filter,
             log: None,
             reporting: None,
             watermark_us: None,
@@ -53,9 +53,9 @@ impl FactReader {
         }
     }
 
-    /// With a log: reads only that one, and gives facts their `revision`, by which a receiver can order those of several logs.
+    /// Restricts the reader to one log, if given. Facts then carry their `revision`, by which a receiver can order facts from several logs.
     #[must_use]
-    pub fn of_log(self, log: Option<u32>) -> Self {
+    pub fn with_log(self, log: Option<u32>) -> Self {
         FactReader { log, ..self }
     }
 
@@ -70,27 +70,28 @@ impl FactReader {
         self.is_at_end
     }
 
-    /// Since when later facts cannot be read, if that is for longer than usual.
+    /// The time of the watermark, if it has stalled so that later facts cannot be read.
     pub fn stalled_since(&self, now: Timestamp) -> Option<Timestamp> {
         let watermark = self.watermark_us.map(|at_us| Timestamp::from_ms(at_us / 1_000));
         watermark.filter(|watermark| now.since_ms(*watermark) > STALLED_AFTER_MS)
     }
 
-    /// How many turns to read for so many facts, so that few are read in vain.
+    /// The number of turns to read in order to get `facts` facts, without reading many more than needed.
     pub fn turns_for(&self, facts: usize) -> usize {
-        if self.wanted.is_all() { facts } else { usize::MAX }
+        if self.filter.is_all() { facts } else { usize::MAX }
     }
 
-    /// How far it has come; `None`: it has seen nothing yet.
+    /// The current position, or `None` if nothing has been read yet.
     pub fn position(&self) -> Option<FactPosition> {
         self.position
     }
 
-    /// The next facts of so many turns, at most `facts_max`. None of them may be wanted: there are more unless it [is at the end](Self::is_at_end).
+    /// Reads up to `turns_max` turns, and returns at most `facts_max` matching facts. An empty result does not mean that the reader [is at
+    /// the end](Self::is_at_end).
     ///
     /// # Errors
-    /// See [`FactReadError`]; the position stays.
-    pub async fn read_on(
+    /// See [`FactReadError`]. The position is then unchanged.
+    pub async fn read_next(
         &mut self,
         turns_max: usize,
         facts_max: usize,
@@ -104,24 +105,25 @@ impl FactReader {
         if let Some((job, clock)) = &self.reporting {
             consumer = consumer.reporting_to(job, clock);
         }
-        let began = consumer.checkpoint().clone();
+        let start_checkpoint = consumer.checkpoint().clone();
         let turns = consumer.poll_complete(&*self.store, turns_max).await?.ok_or(FactReadError::Expired)?;
         (self.watermark_us, self.is_at_end) = (consumer.watermark_us(), turns.is_empty());
         let mut facts = Vec::new();
         for turn in &turns {
             let revision = self.log.and_then(|_| fact::revision(&turn.personal));
-            let lines = fact_lines(turn, from, &self.wanted, facts_max - facts.len())?;
+            let lines = fact_lines(turn, from, &self.filter, facts_max - facts.len())?;
             facts.extend(lines.into_iter().map(|line| FactAnswer { revision, ..line }));
             if facts.len() == facts_max {
-                // Behind the last one, which may stand in the middle of a turn.
+                // Resume after the last fact, which may be in the middle of a turn.
                 let last = facts.last().and_then(|last| FactPosition::parse(&last.position).ok());
                 self.position = last.or(from);
                 return Ok(facts);
             }
         }
-        if *consumer.checkpoint() != began {
-            let of_log = self.log.zip(consumer.position_us()).map(|(log, at_us)| FactPlace { at_us, log });
-            self.position = of_log.or(consumer.checkpoint().offset()).map(FactPosition::after_turn);
+        if *consumer.checkpoint() != start_checkpoint {
+            let log_position =
+                self.log.zip(consumer.position_us()).map(|(log, at_us)| FactPlace { at_us, log });
+            self.position = log_position.or(consumer.checkpoint().offset()).map(FactPosition::after_turn);
         }
         Ok(facts)
     }

@@ -117,7 +117,7 @@ impl FeedRun<'_> {
     /// Waits until there are facts, and the first of them is due. Only this page is held meanwhile; the others wait in the log.
     async fn wait_for_due_facts(&mut self, every_ms: i64) -> Result<Vec<FactAnswer>, Interruption> {
         let (facts, since) = loop {
-            let facts = self.reader.read_on(TURNS_PER_READ, FACTS_MAX).await?;
+            let facts = self.reader.read_next(TURNS_PER_READ, FACTS_MAX).await?;
             self.is_at_end = self.reader.is_at_end();
             if let Some(since) = facts.first().map(recorded_at) {
                 break (facts, since);
@@ -177,7 +177,7 @@ impl FeedRun<'_> {
                 self.check_position_unchanged().await?;
                 self.sender.job.idle().await;
             }
-            facts = self.reader.read_on(TURNS_PER_READ, FACTS_MAX).await?;
+            facts = self.reader.read_next(TURNS_PER_READ, FACTS_MAX).await?;
         }
     }
 }

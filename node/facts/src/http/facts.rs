@@ -82,7 +82,7 @@ impl FactLines {
     /// The lines from one read of the store.
     async fn read_chunk(&mut self, lines_left: &mut u64) -> Result<Vec<u8>, Problem> {
         let limit = usize::try_from(*lines_left).unwrap_or(usize::MAX);
-        let facts = self.reader.read_on(self.reader.turns_for(limit).min(TURNS_PER_READ), limit).await;
+        let facts = self.reader.read_next(self.reader.turns_for(limit).min(TURNS_PER_READ), limit).await;
         let facts = facts.map_err(|error| read_problem(error, self.core.options.facts_days))?;
         *lines_left -= facts.len() as u64;
         let mut lines = Vec::new();
@@ -99,7 +99,7 @@ pub fn read_problem(error: FactReadError, facts_days: u32) -> Problem {
             Problem::new(StatusCode::GONE, "position_expired", detail)
         }
         FactReadError::Store(error) => error.into(),
-        FactReadError::Damaged(error) => error.into(),
+        FactReadError::Corrupt(error) => error.into(),
     }
 }
 

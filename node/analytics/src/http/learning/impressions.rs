@@ -26,7 +26,7 @@ pub async fn list(query: web::Query<ShowingsQuery>, core: web::Data<Core>) -> Ap
     let facts_query = FactsQuery { after, types: Some("decision".to_owned()), limit: None, follow: None };
     let mut reader = FactReader::new(Arc::clone(&core.store), facts_query.position()?, facts_query.filter()?);
     let active = core.node.require_playbook()?.playbook;
-    let facts = reader.read_on(TURNS_PER_PAGE, TURNS_PER_PAGE).await;
+    let facts = reader.read_next(TURNS_PER_PAGE, TURNS_PER_PAGE).await;
     let mut impressions = Vec::new();
     for fact in facts.map_err(|error| read_problem(error, core.options.facts_days))? {
         impressions.extend(impression(&core, fact, &active, with_control == Some(true)).await?);
