@@ -9,7 +9,7 @@ use node_api::event::EventsAnswer;
 use node_api::page::Page;
 use node_api::problem::ProblemAnswer;
 use node_api::url::with_query;
-use node_outbound::authorities::Authorities;
+use node_outbound::authorities::CertificateAuthorities;
 use serde::Serialize;
 use serde::de::{DeserializeOwned, IgnoredAny};
 use serde_json::Value;
@@ -70,7 +70,7 @@ pub struct Credentials {
     /// What is shown with every call.
     pub token: Option<Secret>,
     /// Who vouches for a node that speaks TLS.
-    pub authorities: Authorities,
+    pub authorities: CertificateAuthorities,
 }
 
 /// A node's address and the connections to it.
@@ -218,7 +218,7 @@ impl RawAnswer {
     }
 }
 
-fn tls_config(authorities: &Authorities) -> TlsConfig {
+fn tls_config(authorities: &CertificateAuthorities) -> TlsConfig {
     let roots = authorities.certificates().iter().map(|der| Certificate::from_der(der).to_owned());
     let provider = ring::default_provider().into();
     TlsConfig::builder().root_certs(roots.into()).unversioned_rustls_crypto_provider(provider).build()

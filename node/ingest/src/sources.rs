@@ -185,7 +185,7 @@ impl Reader {
     /// Reached when a node with Kafka support accepted the playbook. The events remain at the brokers.
     #[cfg(not(feature = "kafka"))]
     fn start(source: &EventSource, context: &SourceContext) -> Reader {
-        context.health.set_error(&source.id, Some(node_outbound::kafka::LACKING.to_owned()));
+        context.health.set_error(&source.id, Some(node_outbound::kafka::NOT_BUILT_MESSAGE.to_owned()));
         Reader { source: source.clone(), stop_requested: Arc::default() }
     }
 

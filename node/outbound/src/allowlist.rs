@@ -1,7 +1,8 @@
-//! Where a node may write and whom it may call: the options `allowed_paths` and `allowed_hosts`, and the node's own files.
+//! Restricts the paths that a node writes and the hosts that it calls: the options `allowed_paths` and `allowed_hosts`, and the node's own
+//! files.
 //!
-//! Hosts are compared as written and never resolved; the HTTP client follows no redirects. Leaves out the exceptions that playbooks
-//! inherit from the active one (`node_playbooks`).
+//! Hosts are compared as written and never resolved; the HTTP client follows no redirects. The exceptions that playbooks inherit from the
+//! active one are handled in `node_playbooks`.
 
 use crate::connection::Endpoint;
 use playbook::Destination;
@@ -10,16 +11,16 @@ use std::path::{Component, Path, PathBuf};
 
 /// Replaces a host that staging must not reach. The clients refuse it, and it can never resolve (RFC 6761).
 pub const NO_HOST: &str = "no-endpoint.invalid";
-/// The same for a path. Nothing can be opened or created below a device.
+/// Replaces a path that staging must not write. Nothing can be opened or created below a device.
 pub const NO_PATH: &str = "/dev/null/no-endpoint";
 /// Entries of the data directory that belong to the store or the cluster.
-const OWN_NAMES: [&str; 5] = ["cluster", "erased", "holder", "lock", "restored"];
-/// The same for files that have companions, such as `store.db-wal`.
-const OWN_PREFIXES: [&str; 2] = ["store.db", "ownership.msgpack"];
+const RESERVED_NAMES: [&str; 5] = ["cluster", "erased", "holder", "lock", "restored"];
+/// Prefixes of reserved files that have companions, such as `store.db-wal`.
+const RESERVED_PREFIXES: [&str; 2] = ["store.db", "ownership.msgpack"];
 /// Symbolic links followed in one path, as on Linux.
 const LINKS_MAX: usize = 40;
 
-/// The places that a node may send to.
+/// The paths and hosts that a node may send to.
 #[derive(Clone, Debug)]
 pub struct Allowlist {
     data_dir: PathBuf,
@@ -29,30 +30,30 @@ pub struct Allowlist {
     protected: Vec<PathBuf>,
 }
 
-/// A place that data is sent to.
+/// A file or host that data is sent to.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Place {
+pub enum OutboundTarget {
     /// An absolute path without links.
     File(PathBuf),
     /// A host in lower case, and a port.
     Host(String, u16),
 }
 
-/// Why a place is refused.
+/// The reason that a target is not allowed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Refusal {
-    /// It is one of the node's own files. No option allows it.
-    OwnFile,
-    /// It is outside the data directory and `allowed_paths`.
-    Path,
-    /// It is not in `allowed_hosts`.
-    Host,
-    /// It is [`NO_HOST`] or [`NO_PATH`].
+pub enum AllowlistError {
+    /// One of the node's own files, which no option allows.
+    ReservedFile,
+    /// Outside the data directory and `allowed_paths`.
+    PathNotAllowed,
+    /// Not in `allowed_hosts`.
+    HostNotAllowed,
+    /// [`NO_HOST`] or [`NO_PATH`].
     NoEndpoint,
 }
 
 impl Allowlist {
-    /// From the options, whose lists are separated by commas.
+    /// `paths` and `hosts` are the comma-separated values of the options.
     pub fn new(data_dir: &Path, paths: &str, hosts: &str) -> Allowlist {
         Allowlist {
             data_dir: data_dir.to_owned(),
@@ -62,127 +63,142 @@ impl Allowlist {
         }
     }
 
-    /// Counts these files and directories as the node's own too.
+    /// Also reserves these files and directories, so that no playbook can write to them.
     #[must_use]
-    pub fn protecting<'a>(self, paths: impl Iterator<Item = &'a Path>) -> Allowlist {
+    pub fn with_protected_paths<'a>(self, paths: impl Iterator<Item = &'a Path>) -> Allowlist {
         Allowlist { protected: paths.map(Path::to_owned).collect(), ..self }
     }
 
-    /// The places of a destination. Reads the file system.
-    pub fn places(&self, destination: &Destination) -> Vec<Place> {
+    /// The files and hosts that a destination sends to. Reads the file system.
+    pub fn targets(&self, destination: &Destination) -> Vec<OutboundTarget> {
         match destination {
             Destination::File { path } => vec![self.file(path)],
-            Destination::Webhook { url } => vec![Place::of_url(url)],
-            Destination::Smpp(smpp) => {
-                smpp.account.servers().map(|(host, port)| Place::Host(host.to_owned(), port)).collect()
-            }
-            Destination::Smtp(smtp) => vec![Place::Host(smtp.host.to_string(), smtp.port)],
+            Destination::Webhook { url } => vec![OutboundTarget::from_url(url)],
+            Destination::Smpp(smpp) => smpp
+                .account
+                .servers()
+                .map(|(host, port)| OutboundTarget::Host(host.to_owned(), port))
+                .collect(),
+            Destination::Smtp(smtp) => vec![OutboundTarget::Host(smtp.host.to_string(), smtp.port)],
             Destination::Http(http) => {
                 // The host has no placeholder, and what follows it may not be a URL yet.
-                let place = |url: &playbook::Name| {
+                let to_target = |url: &playbook::Name| {
                     let literal = url.split_once("{{").map_or(&**url, |(before, _)| before);
                     let is_template = *url == http.address && http.placeholders().next().is_some();
-                    Place::of_url(if is_template { literal } else { url })
+                    OutboundTarget::from_url(if is_template { literal } else { url })
                 };
-                http.addresses().map(place).collect()
+                http.addresses().map(to_target).collect()
             }
             Destination::Kafka { brokers, .. } => {
                 let brokers = entries(&brokers.addresses).map(host_and_port);
-                brokers.map(|(host, port)| Place::Host(host, port.unwrap_or_default())).collect()
+                brokers.map(|(host, port)| OutboundTarget::Host(host, port.unwrap_or_default())).collect()
             }
         }
     }
 
-    /// Checks a place. For a file, reads the file system.
-    pub fn check(&self, place: &Place) -> Result<(), Refusal> {
-        let (is_allowed, refusal) = match place {
-            Place::Host(host, _) if host == NO_HOST => (false, Refusal::NoEndpoint),
+    /// Checks that a target is allowed. For a file, reads the file system.
+    pub fn check(&self, target: &OutboundTarget) -> Result<(), AllowlistError> {
+        let (is_allowed, error) = match target {
+            OutboundTarget::Host(host, _) if host == NO_HOST => (false, AllowlistError::NoEndpoint),
             // A parallel feed adds an extension.
-            Place::File(path) if path.to_string_lossy().starts_with(NO_PATH) => (false, Refusal::NoEndpoint),
-            Place::File(path) if self.is_own(path) => (false, Refusal::OwnFile),
-            Place::File(path) => {
-                let mut roots = self.paths.iter().chain([&self.data_dir]);
-                (roots.any(|root| path.starts_with(resolve(root))), Refusal::Path)
+            OutboundTarget::File(path) if path.to_string_lossy().starts_with(NO_PATH) => {
+                (false, AllowlistError::NoEndpoint)
             }
-            Place::Host(host, port) => {
-                let matches = |(allowed, only): &(String, Option<u16>)| {
-                    let is_below = allowed.strip_prefix('*').is_some_and(|domain| host.ends_with(domain));
-                    (allowed == host || is_below) && only.is_none_or(|only| only == *port)
+            OutboundTarget::File(path) if self.is_reserved(path) => (false, AllowlistError::ReservedFile),
+            OutboundTarget::File(path) => {
+                let mut roots = self.paths.iter().chain([&self.data_dir]);
+                (roots.any(|root| path.starts_with(resolve(root))), AllowlistError::PathNotAllowed)
+            }
+            OutboundTarget::Host(host, port) => {
+                let matches = |(allowed, allowed_port): &(String, Option<u16>)| {
+                    let is_subdomain = allowed.strip_prefix('*').is_some_and(|domain| host.ends_with(domain));
+                    (allowed == host || is_subdomain)
+                        && allowed_port.is_none_or(|allowed_port| allowed_port == *port)
                 };
-                (self.hosts.is_empty() || self.hosts.iter().any(matches), Refusal::Host)
+                (self.hosts.is_empty() || self.hosts.iter().any(matches), AllowlistError::HostNotAllowed)
             }
         };
-        if is_allowed { Ok(()) } else { Err(refusal) }
+        if is_allowed { Ok(()) } else { Err(error) }
     }
 
-    /// Where a path of the active playbook leads, unless no playbook may use it. Reads the file system.
+    /// Resolves a path of the active playbook against the data directory. Fails only for paths that no playbook may use. Reads the file
+    /// system.
     pub fn usable_path(&self, path: &str) -> Result<PathBuf, String> {
         match self.check(&self.file(path)) {
-            Ok(()) | Err(Refusal::Path) => Ok(self.data_dir.join(path)),
-            Err(refusal) => Err(format!("{path} {refusal}")),
+            Ok(()) | Err(AllowlistError::PathNotAllowed) => Ok(self.data_dir.join(path)),
+            Err(error) => Err(format!("{path} {error}")),
         }
     }
 
-    fn file(&self, path: &str) -> Place {
-        Place::File(resolve(&self.data_dir.join(path)))
+    fn file(&self, path: &str) -> OutboundTarget {
+        OutboundTarget::File(resolve(&self.data_dir.join(path)))
     }
 
-    fn is_own(&self, path: &Path) -> bool {
+    fn is_reserved(&self, path: &Path) -> bool {
         let inside = path.strip_prefix(resolve(&self.data_dir)).ok();
-        let is_of_store = inside.and_then(|inside| inside.iter().next()).is_some_and(|name| {
+        let is_store_file = inside.and_then(|inside| inside.iter().next()).is_some_and(|name| {
             // Some file systems ignore case.
             let name = name.to_string_lossy().to_lowercase();
-            OWN_NAMES.contains(&&*name) || OWN_PREFIXES.iter().any(|prefix| name.starts_with(prefix))
+            RESERVED_NAMES.contains(&&*name)
+                || RESERVED_PREFIXES.iter().any(|prefix| name.starts_with(prefix))
         });
-        is_of_store || self.protected.iter().any(|own| path.starts_with(resolve(own)))
+        is_store_file || self.protected.iter().any(|protected| path.starts_with(resolve(protected)))
     }
 }
 
-impl Place {
-    /// The host that the HTTP client would call. A URL that it can't call has an empty one.
-    pub fn of_url(url: &str) -> Place {
-        let endpoint = url.parse().ok().and_then(|url| Endpoint::of(&url));
-        endpoint.map_or(Place::Host(String::new(), 0), |endpoint| Place::Host(endpoint.host, endpoint.port))
+impl OutboundTarget {
+    /// The host that the HTTP client would call. It is empty for a URL that the client can't call.
+    pub fn from_url(url: &str) -> OutboundTarget {
+        let endpoint = url.parse().ok().and_then(|url| Endpoint::from_url(&url));
+        endpoint.map_or(OutboundTarget::Host(String::new(), 0), |endpoint| {
+            OutboundTarget::Host(endpoint.host, endpoint.port)
+        })
     }
 }
 
-impl fmt::Display for Place {
+impl fmt::Display for OutboundTarget {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Place::File(path) => path.display().fmt(f),
-            Place::Host(host, port) if host.contains(':') => write!(f, "[{host}]:{port}"),
-            Place::Host(host, port) => write!(f, "{host}:{port}"),
+            OutboundTarget::File(path) => path.display().fmt(f),
+            OutboundTarget::Host(host, port) if host.contains(':') => write!(f, "[{host}]:{port}"),
+            OutboundTarget::Host(host, port) => write!(f, "{host}:{port}"),
         }
     }
 }
 
-impl Refusal {
-    /// What is wrong with the place, and the fix.
+impl AllowlistError {
+    /// A description of the problem, and its fix.
     pub fn explain(self) -> (&'static str, &'static str) {
         match self {
-            Refusal::OwnFile => ("is one of the node's own files", "choose another path"),
-            Refusal::Path => (
+            AllowlistError::ReservedFile => ("is one of the node's own files", "choose another path"),
+            AllowlistError::PathNotAllowed => (
                 "is outside the data directory",
                 "choose a path inside it, or add the directory to the node option allowed_paths",
             ),
-            Refusal::Host => ("is not an allowed host", "add it to the node option allowed_hosts"),
-            Refusal::NoEndpoint => {
+            AllowlistError::HostNotAllowed => {
+                ("is not an allowed host", "add it to the node option allowed_hosts")
+            }
+            AllowlistError::NoEndpoint => {
                 ("is disconnected in staging", "give it an address in the node option endpoints")
             }
         }
     }
 }
 
-impl fmt::Display for Refusal {
+impl fmt::Display for AllowlistError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let (what, fix) = self.explain();
-        write!(f, "{what}; {fix}")
+        let (problem, fix) = self.explain();
+        write!(f, "{problem}; {fix}")
     }
 }
 
 /// Refuses [`NO_HOST`], with the fix, before a resolver or a proxy sees it.
 pub(crate) fn require_endpoint(host: &str) -> std::io::Result<()> {
-    if host == NO_HOST { Err(std::io::Error::other(format!("it {}", Refusal::NoEndpoint))) } else { Ok(()) }
+    if host == NO_HOST {
+        Err(std::io::Error::other(format!("it {}", AllowlistError::NoEndpoint)))
+    } else {
+        Ok(())
+    }
 }
 
 /// A destination as logs and lists show it: a URL without the user, password and query, which may be secrets.
@@ -244,7 +260,7 @@ mod tests {
     use std::os::unix::fs::symlink;
 
     #[test]
-    fn a_path_is_judged_by_where_it_leads() {
+    fn a_path_is_checked_after_resolving_it() {
         let dir = tempfile::tempdir().unwrap();
         let (data, lake) = (dir.path().join("data"), dir.path().join("lake"));
         std::fs::create_dir(&data).unwrap();
@@ -252,23 +268,30 @@ mod tests {
             symlink(target, data.join(name)).unwrap();
         }
         let token = data.join("admin-token");
-        let list = Allowlist::new(&data, lake.to_str().unwrap(), "").protecting([&*token].into_iter());
+        let allowlist =
+            Allowlist::new(&data, lake.to_str().unwrap(), "").with_protected_paths([&*token].into_iter());
         let check = |paths: &[&str], expected| {
-            paths.iter().for_each(|path| assert_eq!(list.check(&list.file(path)), expected, "{path}"));
+            paths
+                .iter()
+                .for_each(|path| assert_eq!(allowlist.check(&allowlist.file(path)), expected, "{path}"));
         };
         check(&["facts.ndjson", "a/../b", "../lake/x", "up/data/x", "a/store.db", "locks", "loop"], Ok(()));
-        check(&["../x", "up/x", "../lake2/x", "../data2/x", "a/../../x"], Err(Refusal::Path));
-        let own = ["store.db", "./STORE.db-wal", "../data/lock", "link", "cluster/log", "admin-token"];
-        check(&own, Err(Refusal::OwnFile));
+        check(
+            &["../x", "up/x", "../lake2/x", "../data2/x", "a/../../x"],
+            Err(AllowlistError::PathNotAllowed),
+        );
+        let reserved = ["store.db", "./STORE.db-wal", "../data/lock", "link", "cluster/log", "admin-token"];
+        check(&reserved, Err(AllowlistError::ReservedFile));
     }
 
     #[test]
     fn a_host_is_allowed_by_name_port_or_domain() {
-        let list =
+        let allowlist =
             Allowlist::new(Path::new("data"), "", "DWH.example, crm.example:8443, *.gw.example, [::1]:9");
         let check = |urls: &[&str], expected: bool| {
-            urls.iter()
-                .for_each(|url| assert_eq!(list.check(&Place::of_url(url)).is_ok(), expected, "{url}"));
+            urls.iter().for_each(|url| {
+                assert_eq!(allowlist.check(&OutboundTarget::from_url(url)).is_ok(), expected, "{url}")
+            });
         };
         check(
             &[

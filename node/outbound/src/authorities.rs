@@ -1,11 +1,11 @@
 //! The certificate authorities that may sign a webhook's certificate: those of a file, else those of the
 //! system. Also the node's own client certificate.
 //!
-//! Leaves out the handshake (rustls).
+//! The handshake itself is done by rustls.
 
-mod listed;
+mod pinned;
 
-use listed::ListedOrSigned;
+use pinned::PinnedOrSignedVerifier;
 use playbook::base::value::Name;
 use playbook::{Destination, Playbook};
 use std::path::Path;
@@ -18,54 +18,58 @@ use tokio_rustls::rustls::pki_types::{CertificateDer, PrivateKeyDer};
 use tokio_rustls::rustls::sign::{CertifiedKey, SingleCertAndKey};
 use tokio_rustls::rustls::{ClientConfig, RootCertStore};
 
-/// Where systems keep the authorities they trust: Debian and its kin, Fedora and its kin, openSUSE.
-const OF_SYSTEMS: [&str; 3] =
+/// The system's CA bundle on Debian, Fedora and openSUSE, and on their derivatives.
+const SYSTEM_BUNDLES: [&str; 3] =
     ["/etc/ssl/certs/ca-certificates.crt", "/etc/pki/tls/certs/ca-bundle.crt", "/etc/ssl/ca-bundle.pem"];
 
-/// Trusted authorities; none at all: no certificate is trusted, and no message leaves by `https`.
+/// The trusted certificate authorities. If there are none, no message can be sent over `https`.
 #[derive(Clone, Debug, Default)]
-pub struct Authorities {
+pub struct CertificateAuthorities {
     trusted: Arc<Vec<CertificateDer<'static>>>,
     /// Presented to servers that ask for a client certificate.
     client: Option<Arc<SingleCertAndKey>>,
 }
 
-impl Authorities {
-    /// Those of a file in PEM form; without one those of the system, as far as it has any that can be read.
+impl CertificateAuthorities {
+    /// Reads a PEM file. Without one, reads the system's bundle, or trusts nothing if none is readable.
     ///
     /// # Errors
     /// The file that was named can't be read or holds no certificate.
     pub fn read(file: Option<&Path>) -> Result<Self, String> {
         match file {
-            Some(file) => Authorities::of_file(file),
+            Some(file) => CertificateAuthorities::from_file(file),
             None => {
-                let mut of_system = OF_SYSTEMS.iter().map(Path::new);
-                Ok(of_system.find_map(|file| Authorities::of_file(file).ok()).unwrap_or_default())
+                let mut bundles = SYSTEM_BUNDLES.iter().map(Path::new);
+                Ok(bundles.find_map(|file| CertificateAuthorities::from_file(file).ok()).unwrap_or_default())
             }
         }
     }
 
-    fn of_file(file: &Path) -> Result<Self, String> {
-        Ok(Authorities { trusted: Arc::new(read_certificates(file)?), client: None })
+    fn from_file(file: &Path) -> Result<Self, String> {
+        Ok(CertificateAuthorities { trusted: Arc::new(read_certificates(file)?), client: None })
     }
 
-    /// These and those of the system.
+    /// Adds the system's authorities.
     #[must_use]
     pub fn with_system(self) -> Self {
-        let system = Authorities::read(None).unwrap_or_default();
-        Authorities { trusted: Arc::new([self.certificates(), system.certificates()].concat()), ..self }
+        let system = CertificateAuthorities::read(None).unwrap_or_default();
+        CertificateAuthorities {
+            trusted: Arc::new([self.certificates(), system.certificates()].concat()),
+            ..self
+        }
     }
 
-    /// The same with a client certificate. Both files are in PEM form.
+    /// Adds a client certificate. Both files are in PEM form.
     pub fn with_client_certificate(self, chain: &Path, key: &Path) -> Result<Self, String> {
-        let named = |what: &dyn std::fmt::Display| {
-            format!("{} is not the private key of {}: {what}", key.display(), chain.display())
+        let key_error = |cause: &dyn std::fmt::Display| {
+            format!("{} is not the private key of {}: {cause}", key.display(), chain.display())
         };
         let text = std::fs::read(key).map_err(|error| format!("{}: {error}", key.display()))?;
-        let der = PrivateKeyDer::from_pem_slice(&text).map_err(|_| named(&"it holds no unencrypted key"))?;
+        let der =
+            PrivateKeyDer::from_pem_slice(&text).map_err(|_| key_error(&"it holds no unencrypted key"))?;
         let client = CertifiedKey::from_der(read_certificates(chain)?, der, &ring::default_provider())
-            .map_err(|error| named(&error))?;
-        Ok(Authorities { client: Some(Arc::new(client.into())), ..self })
+            .map_err(|error| key_error(&error))?;
+        Ok(CertificateAuthorities { client: Some(Arc::new(client.into())), ..self })
     }
 
     pub fn certificates(&self) -> &[CertificateDer<'static>] {
@@ -81,8 +85,8 @@ impl Authorities {
             .with_safe_default_protocol_versions()
             .expect("ring supports the default TLS versions");
         let config = match WebPkiServerVerifier::builder_with_provider(Arc::new(roots), provider).build() {
-            Ok(signed) => {
-                let verifier = ListedOrSigned { listed: Arc::clone(&self.trusted), signed };
+            Ok(webpki) => {
+                let verifier = PinnedOrSignedVerifier { pinned: Arc::clone(&self.trusted), webpki };
                 config.dangerous().with_custom_certificate_verifier(Arc::new(verifier))
             }
             // There is no usable authority.
@@ -94,7 +98,7 @@ impl Authorities {
         }))
     }
 
-    /// Which channels of a playbook can't send because nobody is trusted, and what to do about it.
+    /// A warning, with the fix, if the playbook has TLS channels but no authority is trusted.
     pub fn warning(&self, playbook: &Playbook) -> Option<String> {
         let channels = https_channels(playbook);
         (self.trusted.is_empty() && !channels.is_empty()).then(|| {
@@ -108,16 +112,16 @@ impl Authorities {
 }
 
 fn read_certificates(file: &Path) -> Result<Vec<CertificateDer<'static>>, String> {
-    let named = |what: &dyn std::fmt::Display| format!("{}: {what}", file.display());
-    let text = std::fs::read(file).map_err(|error| named(&error))?;
-    let found: Result<Vec<_>, _> = CertificateDer::pem_slice_iter(&text).collect();
-    let found = found.map_err(|error| named(&error))?;
-    if found.is_empty() { Err(named(&"holds no certificate")) } else { Ok(found) }
+    let file_error = |cause: &dyn std::fmt::Display| format!("{}: {cause}", file.display());
+    let text = std::fs::read(file).map_err(|error| file_error(&error))?;
+    let certificates: Result<Vec<_>, _> = CertificateDer::pem_slice_iter(&text).collect();
+    let certificates = certificates.map_err(|error| file_error(&error))?;
+    if certificates.is_empty() { Err(file_error(&"holds no certificate")) } else { Ok(certificates) }
 }
 
-/// The channels of a playbook, billing and the feeds, whose receivers have to show a certificate.
+/// The names of the playbook's channels, including billing, and feeds that use TLS.
 fn https_channels(playbook: &Playbook) -> Vec<Name> {
-    let is_https = |reach: &Destination| match reach {
+    let is_https = |destination: &Destination| match destination {
         Destination::Webhook { url } => url.starts_with("https:"),
         Destination::Http(http) => http.addresses().any(|url| url.starts_with("https:")),
         Destination::Smpp(smpp) => smpp.account.is_tls,
@@ -127,8 +131,8 @@ fn https_channels(playbook: &Playbook) -> Vec<Name> {
     let feeds = playbook.feeds.iter().map(|feed| (&*feed.id, &feed.destination));
     let channels =
         playbook.adapters().filter_map(|(name, adapter)| Some((name, adapter.destination.as_ref()?)));
-    let all = channels.chain(feeds);
-    all.filter(|(_, reach)| is_https(reach)).map(|(name, _)| name.into()).collect()
+    let destinations = channels.chain(feeds);
+    destinations.filter(|(_, destination)| is_https(destination)).map(|(name, _)| name.into()).collect()
 }
 
 #[cfg(test)]
@@ -148,9 +152,8 @@ mod tests {
     use std::time::Duration;
     use tokio_rustls::rustls::{ServerConfig, ServerConnection, StreamOwned};
 
-    /// A gateway on this machine that takes one message over TLS; its address, and the authority that signed
-    /// for it.
-    fn gateway() -> (String, String) {
+    /// Starts a local TLS gateway. Returns its URL and the PEM of the CA that signed its certificate.
+    fn start_tls_gateway() -> (String, String) {
         let mut params = CertificateParams::new(Vec::new()).expect("no names");
         params.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
         let authority =
@@ -173,11 +176,11 @@ mod tests {
             for socket in listener.incoming().flatten() {
                 let connection = ServerConnection::new(Arc::new(config.clone())).expect("a connection");
                 let mut stream = StreamOwned::new(connection, socket);
-                let mut read = [0; 4096];
+                let mut buffer = [0; 4096];
                 // A client that distrusts the certificate disconnects without sending data.
-                if stream.read(&mut read).is_ok_and(|bytes| bytes > 0) {
-                    let answer = b"HTTP/1.1 200 OK\r\ncontent-length: 0\r\nconnection: close\r\n\r\n";
-                    stream.write_all(answer).expect("an answer");
+                if stream.read(&mut buffer).is_ok_and(|bytes| bytes > 0) {
+                    let response = b"HTTP/1.1 200 OK\r\ncontent-length: 0\r\nconnection: close\r\n\r\n";
+                    stream.write_all(response).expect("an answer");
                 }
             }
         });
@@ -185,15 +188,15 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn a_message_leaves_by_https_to_whom_a_trusted_authority_vouches_for_and_to_nobody_else() {
-        let (url, pem) = gateway();
+    async fn https_requires_a_certificate_from_a_trusted_authority() {
+        let (url, pem) = start_tls_gateway();
         let dir = tempfile::tempdir().expect("a directory");
         let file = dir.path().join("authority.pem");
         std::fs::write(&file, pem).expect("written");
-        let post = async |url: &str, authorities: &Authorities| {
+        let post = async |url: &str, authorities: &CertificateAuthorities| {
             let client = HttpClient::new(authorities, Proxies::default());
             let now = Timestamp::from_ms(0);
-            let post = DeliveryAttempt {
+            let attempt = DeliveryAttempt {
                 content_type: JSON,
                 key: "c-1",
                 epoch: 1,
@@ -203,25 +206,27 @@ mod tests {
                 body: b"{}",
                 secret: Some(b"s"),
             };
-            send(&client, url, Duration::from_secs(20), &post).await.0
+            send(&client, url, Duration::from_secs(20), &attempt).await.0
         };
-        let trusted = Authorities::read(Some(&file)).expect("an authority");
+        let trusted = CertificateAuthorities::read(Some(&file)).expect("an authority");
         assert_eq!(post(&url, &trusted).await, DispatchResult::Sent);
-        let unknown = post(&url, &Authorities::default()).await;
-        assert!(matches!(unknown, DispatchResult::NotSent { .. }), "{unknown:?}");
-        let other = post(&url.replace("localhost", "127.0.0.1"), &trusted).await;
-        assert!(matches!(other, DispatchResult::NotSent { .. }), "another name: {other:?}");
+        let untrusted = post(&url, &CertificateAuthorities::default()).await;
+        assert!(matches!(untrusted, DispatchResult::NotSent { .. }), "{untrusted:?}");
+        let wrong_host = post(&url.replace("localhost", "127.0.0.1"), &trusted).await;
+        assert!(matches!(wrong_host, DispatchResult::NotSent { .. }), "another name: {wrong_host:?}");
     }
 
     #[test]
     fn a_playbook_with_https_channels_needs_a_trusted_authority() {
-        let (_, pem) = gateway();
+        let (_, pem) = start_tls_gateway();
         let dir = tempfile::tempdir().expect("a directory");
         let file = dir.path().join("authority.pem");
         std::fs::write(&file, pem).expect("written");
-        let (nobody, somebody) =
-            (Authorities::default(), Authorities::read(Some(&file)).expect("an authority"));
-        let check = |channels: &str, authorities: &Authorities, expected: &[&str]| {
+        let (empty_store, trusted) = (
+            CertificateAuthorities::default(),
+            CertificateAuthorities::read(Some(&file)).expect("an authority"),
+        );
+        let check = |channels: &str, authorities: &CertificateAuthorities, expected: &[&str]| {
             let text = format!(
                 "tags: [{{id: age, type: int}}]\nkpi: {{active: clv}}\n\
                  offers: [{{id: a, channels: [app], value: {{clv: \"1\"}}}}]\nchannels:\n{channels}"
@@ -231,25 +236,25 @@ mod tests {
             let warning = authorities.warning(&playbook);
             assert_eq!(warning.is_some(), !expected.is_empty(), "{channels}: {warning:?}");
             let warning = warning.unwrap_or_default();
-            expected.iter().for_each(|words| assert!(warning.contains(words), "{words}: {warning}"));
+            expected.iter().for_each(|fragment| assert!(warning.contains(fragment), "{fragment}: {warning}"));
         };
         let http = "  push: {kind: webhook, url: \"http://push.example/\"}\n  app: {kind: inbound}\n";
         let https = format!(
             "{http}  sms: {{kind: webhook, url: \"https://sms.example/\"}}\n\
              billing: {{kind: webhook, url: \"https://billing.example/\"}}\n"
         );
-        check(http, &nobody, &[]);
-        check(&https, &nobody, &["(sms, billing)", "ca-certificates", "channel_authorities"]);
-        check(&https, &somebody, &[]);
+        check(http, &empty_store, &[]);
+        check(&https, &empty_store, &["(sms, billing)", "ca-certificates", "channel_authorities"]);
+        check(&https, &trusted, &[]);
     }
 
     #[test]
-    fn a_file_without_certificates_is_named() {
+    fn the_error_names_a_file_without_certificates() {
         let dir = tempfile::tempdir().expect("a directory");
         let file = dir.path().join("empty.pem");
         std::fs::write(&file, "nothing").expect("written");
-        let error = Authorities::read(Some(&file)).expect_err("nothing in it");
+        let error = CertificateAuthorities::read(Some(&file)).expect_err("nothing in it");
         assert!(error.contains("empty.pem") && error.contains("no certificate"), "{error}");
-        assert!(Authorities::read(Some(&dir.path().join("missing.pem"))).is_err());
+        assert!(CertificateAuthorities::read(Some(&dir.path().join("missing.pem"))).is_err());
     }
 }

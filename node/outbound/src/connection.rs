@@ -43,7 +43,7 @@ pub(super) struct Endpoint {
 
 impl Endpoint {
     /// `None` unless the URL is `http` or `https`, with a host and a valid port.
-    pub fn of(url: &Uri) -> Option<Self> {
+    pub fn from_url(url: &Uri) -> Option<Self> {
         let (is_tls, default_port) = match url.scheme_str()? {
             "http" => (false, 80),
             "https" => (true, 443),
@@ -145,13 +145,13 @@ impl Connection {
         for address in addresses {
             let share = deadline.saturating_duration_since(Instant::now()) / 2;
             if let Ok(Ok(socket)) = timeout(share, TcpStream::connect(address)).await {
-                return Connection::over(socket);
+                return Connection::from_socket(socket);
             }
         }
-        Connection::over(TcpStream::connect(last).await?)
+        Connection::from_socket(TcpStream::connect(last).await?)
     }
 
-    fn over(socket: TcpStream) -> io::Result<Self> {
+    fn from_socket(socket: TcpStream) -> io::Result<Self> {
         socket.set_nodelay(true)?;
         Ok(Connection { stream: Box::new(socket), input: BytesMut::new() })
     }

@@ -1,6 +1,6 @@
 //! Downloads a file with the proxies and certificate authorities that webhooks use.
 
-use crate::authorities::Authorities;
+use crate::authorities::CertificateAuthorities;
 use crate::http_client::{HttpClient, Request, RequestLimits};
 use crate::proxy::Proxies;
 use std::io::ErrorKind;
@@ -13,7 +13,11 @@ const TIMEOUT: Duration = Duration::from_secs(120);
 ///
 /// # Errors
 /// The download failed, or the file has more than `bytes_max`.
-pub async fn download(url: &str, authorities: &Authorities, bytes_max: usize) -> Result<Vec<u8>, String> {
+pub async fn download(
+    url: &str,
+    authorities: &CertificateAuthorities,
+    bytes_max: usize,
+) -> Result<Vec<u8>, String> {
     let client = HttpClient::new(authorities, Proxies::from_env());
     let limits = RequestLimits { timeout: TIMEOUT, body_bytes_max: bytes_max };
     let response = client.send(Request::get(url), &[], limits).await;

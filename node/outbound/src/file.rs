@@ -1,6 +1,6 @@
-//! The file adapter: one line of JSON a message or a fact, on the disk before it counts as sent. For tests and pilots.
+//! The file adapter, for tests and pilots: one line of JSON per message or fact, flushed to disk before it counts as sent.
 //!
-//! Others may rename or remove the file at any time: the next message begins a new one.
+//! Other programs may rename or remove the file at any time. The next message then creates a new one.
 
 use engine::command::dispatch_report::DispatchResult;
 use parking_lot::Mutex;
@@ -11,34 +11,34 @@ use std::io::{self, BufRead, BufReader, ErrorKind, Write};
 use std::os::unix::fs::FileExt;
 use std::path::Path;
 
-/// Two lines written at once could mix.
-static WRITING: Mutex<()> = Mutex::new(());
-/// What stands where an erased customer's line was, filled up with blanks.
+/// Serialises writes, so that lines do not interleave.
+static WRITE_LOCK: Mutex<()> = Mutex::new(());
+/// The start of the line that replaces an erased customer's line. Spaces pad it to the original length.
 const ERASED: &str = "{\"erased\":true";
 
-/// Adds one or more lines and the end of the last, after all that were added before.
+/// Appends one or more lines, and a final newline.
 pub fn append_line(path: &Path, body: &[u8]) -> DispatchResult {
-    let _alone = WRITING.lock();
-    let why = |error: io::Error| format!("{}: {error}", path.display());
+    let _guard = WRITE_LOCK.lock();
+    let describe = |error: io::Error| format!("{}: {error}", path.display());
     match open(path) {
         Ok((folder, file)) => match write_line(&file, body).and_then(|()| sync_folder(&folder)) {
             Ok(()) => DispatchResult::Sent,
-            // Some of it may be there.
-            Err(error) => DispatchResult::Doubtful { reason: why(error) },
+            // Part of the data may have been written.
+            Err(error) => DispatchResult::Doubtful { reason: describe(error) },
         },
-        Err(error) => DispatchResult::NotSent { reason: why(error), not_before: None },
+        Err(error) => DispatchResult::NotSent { reason: describe(error), not_before: None },
     }
 }
 
-/// Adds whole lines, after all that were added before. What a torn line left at the end is cut off: its reader may have waited for the rest,
-/// and all of it comes again.
+/// Appends newline-terminated lines. A torn line at the end of the file is truncated first: a reader may be waiting for its rest, and the
+/// whole line is about to be written again.
 pub fn append_whole_lines(path: &Path, lines: &[u8]) -> DispatchResult {
-    let _alone = WRITING.lock();
+    let _guard = WRITE_LOCK.lock();
     let append = || {
         let (folder, mut file) = open(path)?;
-        let (length, whole) = (file.metadata()?.len(), end_of_last_line(&file)?);
-        if whole < length {
-            file.set_len(whole)?;
+        let (length, intact_length) = (file.metadata()?.len(), end_of_last_line(&file)?);
+        if intact_length < length {
+            file.set_len(intact_length)?;
         }
         file.write_all(lines)?;
         file.sync_data()?;
@@ -51,22 +51,22 @@ pub fn append_whole_lines(path: &Path, lines: &[u8]) -> DispatchResult {
 }
 
 /// Opens or creates the file as a writer would, and adds nothing.
-pub fn test(path: &Path, _: &[u8]) -> DispatchResult {
+pub fn check_writable(path: &Path, _: &[u8]) -> DispatchResult {
     match open(path) {
         Ok(_) => DispatchResult::Sent,
         Err(error) => DispatchResult::NotSent { reason: error.to_string(), not_before: None },
     }
 }
 
-/// Where the last whole line ends.
+/// The offset after the last newline.
 fn end_of_last_line(file: &File) -> io::Result<u64> {
-    let (mut end, mut piece) = (file.metadata()?.len(), [0; 4096]);
+    let (mut end, mut buffer) = (file.metadata()?.len(), [0; 4096]);
     while end > 0 {
-        let begin = end.saturating_sub(piece.len() as u64);
-        let read = &mut piece[..(end - begin) as usize];
-        file.read_exact_at(read, begin)?;
-        if let Some(place) = read.iter().rposition(|byte| *byte == b'\n') {
-            return Ok(begin + place as u64 + 1);
+        let begin = end.saturating_sub(buffer.len() as u64);
+        let chunk = &mut buffer[..(end - begin) as usize];
+        file.read_exact_at(chunk, begin)?;
+        if let Some(index) = chunk.iter().rposition(|byte| *byte == b'\n') {
+            return Ok(begin + index as u64 + 1);
         }
         end = begin;
     }
@@ -76,33 +76,35 @@ fn end_of_last_line(file: &File) -> io::Result<u64> {
 /// Overwrites the lines of erased customers, and returns their number. Other lines keep their offsets, for readers that tail the
 /// file. A missing file is not an error.
 pub fn erase_lines(path: &Path, customers: &[CustomerId]) -> io::Result<usize> {
-    let _alone = WRITING.lock();
+    let _guard = WRITE_LOCK.lock();
     let file = match OpenOptions::new().read(true).write(true).open(path) {
         Ok(file) => file,
         Err(error) if error.kind() == ErrorKind::NotFound => return Ok(0),
         Err(error) => return Err(error),
     };
     let mut lines = BufReader::new(&file);
-    let (mut place, mut count, mut line) = (0, 0, Vec::new());
+    let (mut offset, mut count, mut line) = (0, 0, Vec::new());
     while lines.read_until(b'\n', &mut line)? > 0 {
         let text = line.strip_suffix(b"\n").unwrap_or(&line);
-        let is_meant = match serde_json::from_slice(text) {
-            Ok(value) => names_any(&value, customers),
-            // Half a line, after a full disk.
-            Err(_) => customers.iter().any(|one| contains(text, format!("{:?}", one.as_str()).as_bytes())),
+        let should_erase = match serde_json::from_slice(text) {
+            Ok(value) => refers_to_any(&value, customers),
+            // A torn line, left by a full disk.
+            Err(_) => {
+                customers.iter().any(|customer| contains(text, format!("{:?}", customer.as_str()).as_bytes()))
+            }
         };
-        if is_meant {
-            file.write_all_at(&erased_line(text.len()), place)?;
+        if should_erase {
+            file.write_all_at(&erased_line(text.len()), offset)?;
             count += 1;
         }
-        place += line.len() as u64;
+        offset += line.len() as u64;
         line.clear();
     }
     file.sync_data()?;
     Ok(count)
 }
 
-/// As long as the line was.
+/// A replacement line of exactly `bytes` bytes.
 fn erased_line(bytes: usize) -> Vec<u8> {
     match bytes.checked_sub(ERASED.len() + 1) {
         Some(blanks) => format!("{ERASED}{:blanks$}}}", "").into_bytes(),
@@ -110,19 +112,19 @@ fn erased_line(bytes: usize) -> Vec<u8> {
     }
 }
 
-fn contains(text: &[u8], part: &[u8]) -> bool {
-    text.windows(part.len()).any(|window| window == part)
+fn contains(text: &[u8], needle: &[u8]) -> bool {
+    text.windows(needle.len()).any(|window| window == needle)
 }
 
 /// Whether a message, a fact, or an instruction to billing, is about one of these customers.
-fn names_any(value: &Value, customers: &[CustomerId]) -> bool {
+fn refers_to_any(value: &Value, customers: &[CustomerId]) -> bool {
     let Value::Object(fields) = value else { return false };
-    let named = ["customer", "subject", "filled_for"].map(|field| fields.get(field).and_then(Value::as_str));
-    named.into_iter().flatten().any(|id| customers.iter().any(|one| one.as_str() == id))
-        || fields.get("instruction").is_some_and(|instruction| names_any(instruction, customers))
+    let ids = ["customer", "subject", "filled_for"].map(|field| fields.get(field).and_then(Value::as_str));
+    ids.into_iter().flatten().any(|id| customers.iter().any(|customer| customer.as_str() == id))
+        || fields.get("instruction").is_some_and(|instruction| refers_to_any(instruction, customers))
 }
 
-/// The file with the folder that holds its name.
+/// Opens the parent directory and the file.
 fn open(path: &Path) -> io::Result<(File, File)> {
     let folder = File::open(path.parent().unwrap_or(path))?;
     Ok((folder, OpenOptions::new().create(true).read(true).append(true).open(path)?))
@@ -142,19 +144,19 @@ fn write_line(mut file: &File, body: &[u8]) -> io::Result<()> {
 /// A full disk or a power cut may have left half a line: the next one must not continue it.
 fn ends_within_a_line(file: &File) -> io::Result<bool> {
     let mut last = [b'\n'];
-    if let Some(place) = file.metadata()?.len().checked_sub(1) {
-        file.read_exact_at(&mut last, place)?;
+    if let Some(offset) = file.metadata()?.len().checked_sub(1) {
+        file.read_exact_at(&mut last, offset)?;
     }
     Ok(last != *b"\n")
 }
 
-/// Without this a power cut may take a new file's name, and all its lines with it. Done for each write: whether
-/// the name is on the disk already can't be seen.
+/// Flushes the directory, so that a power cut can't lose a new file's entry and all its lines. Done on every write, because there is no way
+/// to tell whether the entry is already durable.
 pub fn sync_folder(folder: &File) -> io::Result<()> {
     match folder.sync_all() {
-        // Some network file systems can't, and need not.
+        // Some network file systems neither support nor need this.
         Err(error) if error.kind() == ErrorKind::InvalidInput => Ok(()),
-        synced => synced,
+        result => result,
     }
 }
 
@@ -164,22 +166,22 @@ mod tests {
     use std::fs;
 
     #[test]
-    fn every_line_stands_alone_though_the_file_is_renamed_or_ends_within_a_line() {
+    fn lines_stay_separate_after_a_rename_or_a_torn_line() {
         let dir = tempfile::tempdir().expect("a directory");
-        let (path, former) = (dir.path().join("pilot.ndjson"), dir.path().join("pilot.1"));
+        let (path, rotated) = (dir.path().join("pilot.ndjson"), dir.path().join("pilot.1"));
         let append = |body: &str| assert_eq!(append_line(&path, body.as_bytes()), DispatchResult::Sent);
         append("1");
         append("2");
-        fs::rename(&path, &former).expect("renamed");
+        fs::rename(&path, &rotated).expect("renamed");
         append("3");
         fs::write(&path, "3\n{\"cut o").expect("written");
         append("4");
-        assert_eq!(fs::read_to_string(&former).expect("text"), "1\n2\n");
+        assert_eq!(fs::read_to_string(&rotated).expect("text"), "1\n2\n");
         assert_eq!(fs::read_to_string(&path).expect("text"), "3\n{\"cut o\n4\n");
     }
 
     #[test]
-    fn an_erased_customer_leaves_a_line_of_the_same_length_that_names_nobody() {
+    fn erased_lines_are_replaced_by_markers_of_the_same_length() {
         let dir = tempfile::tempdir().expect("a directory");
         let path = dir.path().join("pilot.ndjson");
         let lines = [
@@ -192,19 +194,22 @@ mod tests {
         ];
         let before = lines.join("\n");
         fs::write(&path, &before).expect("written");
-        let gone = ["ann", "msisdn:1"].map(|id| CustomerId::new(id).expect("an id"));
-        assert_eq!(erase_lines(&path, &gone).expect("erased"), 5);
+        let erased_ids = ["ann", "msisdn:1"].map(|id| CustomerId::new(id).expect("an id"));
+        assert_eq!(erase_lines(&path, &erased_ids).expect("erased"), 5);
         let after = fs::read_to_string(&path).expect("text");
         assert_eq!(after.len(), before.len());
-        let left: Vec<&str> = after.lines().collect();
-        assert_eq!(left[1], lines[1]);
-        for place in [0, 2, 3, 4, 5] {
-            assert_eq!(left[place].len(), lines[place].len());
-            let line: Value = serde_json::from_str(left[place]).expect("a line of JSON");
+        let lines_after: Vec<&str> = after.lines().collect();
+        assert_eq!(lines_after[1], lines[1]);
+        for index in [0, 2, 3, 4, 5] {
+            assert_eq!(lines_after[index].len(), lines[index].len());
+            let line: Value = serde_json::from_str(lines_after[index]).expect("a line of JSON");
             assert_eq!(line, serde_json::json!({"erased": true}));
         }
-        assert_eq!(erase_lines(&path, &gone).expect("erased"), 0, "done before");
-        assert_eq!(erase_lines(&dir.path().join("missing"), &gone).expect("nobody"), 0);
+        assert_eq!(erase_lines(&path, &erased_ids).expect("erased"), 0, "done before");
+        assert_eq!(
+            erase_lines(&dir.path().join("missing"), &erased_ids).expect("a missing file is not an error"),
+            0
+        );
     }
 
     #[test]

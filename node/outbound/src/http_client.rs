@@ -3,7 +3,7 @@
 //! It writes a request at most once, follows no redirects, and reports whether a failed request may have reached
 //! the server. A request in flight costs a socket and no thread; dropping its future closes the connection.
 
-use super::authorities::Authorities;
+use super::authorities::CertificateAuthorities;
 use super::connection::{Connection, EncodedRequest, Endpoint};
 use super::proxy::{Proxies, Proxy};
 use parking_lot::{Mutex, MutexGuard};
@@ -27,7 +27,7 @@ const IDLE_MAX: Duration = Duration::from_secs(4);
 pub struct RequestLimits {
     /// From name resolution to the last byte of the response.
     pub timeout: Duration,
-    /// The most that is read of the response body.
+    /// The maximum number of body bytes to read.
     pub body_bytes_max: usize,
 }
 
@@ -43,7 +43,7 @@ pub struct HttpResponse {
     pub body_error: Option<io::Error>,
 }
 
-/// Why there is no response.
+/// A request that got no response.
 #[derive(Debug, thiserror::Error)]
 pub enum HttpError {
     /// Certainly not sent: the URL or a header is malformed.
@@ -76,7 +76,7 @@ struct IdleConnection {
 
 impl HttpClient {
     /// A client that trusts only these certificate authorities.
-    pub fn new(authorities: &Authorities, proxies: Proxies) -> Self {
+    pub fn new(authorities: &CertificateAuthorities, proxies: Proxies) -> Self {
         HttpClient { tls: authorities.tls_connector(), proxies, idle: Mutex::default() }
     }
 
@@ -187,14 +187,14 @@ impl HttpClient {
 
 fn encode(request: RequestBuilder, body: &[u8]) -> Result<(Endpoint, EncodedRequest), String> {
     let request = request.body(body).map_err(|error| error.to_string())?;
-    let endpoint =
-        Endpoint::of(request.uri()).ok_or("the URL needs http:// or https://, a host and a valid port")?;
+    let endpoint = Endpoint::from_url(request.uri())
+        .ok_or("the URL needs http:// or https://, a host and a valid port")?;
     Ok((endpoint, EncodedRequest::new(request).map_err(|error| error.to_string())?))
 }
 
 /// In TLS 1.3 a client learns only after writing its request that the server has refused the handshake.
 fn is_certificate_refused(error: &io::Error) -> bool {
-    let refusals = [
+    let certificate_alerts = [
         Alert::CertificateRequired,
         Alert::BadCertificate,
         Alert::UnsupportedCertificate,
@@ -204,7 +204,7 @@ fn is_certificate_refused(error: &io::Error) -> bool {
         Alert::UnknownCA,
     ];
     let cause = error.get_ref().and_then(|cause| cause.downcast_ref::<rustls::Error>());
-    matches!(cause, Some(rustls::Error::AlertReceived(alert)) if refusals.contains(alert))
+    matches!(cause, Some(rustls::Error::AlertReceived(alert)) if certificate_alerts.contains(alert))
 }
 
 fn timed_out(detail: &str) -> io::Error {

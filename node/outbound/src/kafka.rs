@@ -1,5 +1,5 @@
-//! The Kafka adapter, for builds with the feature `kafka` (`kafka/producer.rs`). Others say what they lack,
-//! and send nothing.
+//! The Kafka adapter, for builds with the feature `kafka` (`kafka/producer.rs`). In other builds, a stub reports the missing feature and
+//! sends nothing.
 
 #[cfg(feature = "kafka")]
 pub mod access;
@@ -18,39 +18,38 @@ use std::time::Duration;
 
 /// Whether this build can send to Kafka.
 pub const BUILT: bool = cfg!(feature = "kafka");
-/// Whether this build can speak to Kafka in secret: by TLS, and with a password that is not shown.
+/// Whether this build supports TLS to Kafka, and logins that do not reveal the password.
 pub const TLS_BUILT: bool = cfg!(feature = "kafka-tls");
-/// What to do about one that can't.
-pub const TLS_LACKING: &str =
+/// The error message of a build without TLS support.
+pub const TLS_NOT_BUILT_MESSAGE: &str =
     "this rapport was built without TLS to Kafka: build it with `--features kafka-tls`";
-/// What to do about one that can't speak to Kafka at all.
-pub const LACKING: &str = "this rapport was built without Kafka: build it with `--features kafka`";
+/// The error message of a build without Kafka support.
+pub const NOT_BUILT_MESSAGE: &str = "this rapport was built without Kafka: build it with `--features kafka`";
 
-/// Where records go.
+/// A topic to produce to.
 pub struct Topic<'a> {
-    /// How its brokers are reached.
+    /// The brokers' addresses and login.
     pub brokers: &'a BrokerAccess,
     pub name: &'a str,
     /// How long one attempt may take.
     pub timeout: Duration,
 }
 
-/// Stands where the adapter would.
+/// A stub for builds without the feature `kafka`.
 #[cfg(not(feature = "kafka"))]
 pub struct Kafka;
 
 #[cfg(not(feature = "kafka"))]
 impl Kafka {
-    /// Needs no authorities.
     pub fn new(_: Option<&std::path::Path>) -> Kafka {
         Kafka
     }
 
     pub(crate) fn test(&self, _topic: &Topic<'_>, _password: Option<&[u8]>) -> Result<(), String> {
-        Err(LACKING.to_owned())
+        Err(NOT_BUILT_MESSAGE.to_owned())
     }
 
-    /// Sends nothing, and says why. A playbook comes here that a node with Kafka accepted.
+    /// Always fails. It is reached if a node with Kafka support accepted the playbook.
     pub fn send(
         &self,
         _topic: &Topic<'_>,
@@ -58,7 +57,7 @@ impl Kafka {
         _attempt: &super::message_headers::DeliveryAttempt<'_>,
     ) -> engine::command::dispatch_report::DispatchResult {
         engine::command::dispatch_report::DispatchResult::NotSent {
-            why: LACKING.to_owned(),
+            why: NOT_BUILT_MESSAGE.to_owned(),
             not_before: None,
         }
     }

@@ -19,18 +19,17 @@ pub mod socket;
 pub mod transport;
 pub mod webhook;
 
-use authorities::Authorities;
+use authorities::CertificateAuthorities;
 use std::path::PathBuf;
 
-/// How messages leave.
+/// Node options for outbound connections.
 #[derive(Clone, Debug)]
 pub struct GatewayOptions {
-    /// Where the node may write and call.
     pub allowlist: allowlist::Allowlist,
-    /// Secrets lie here, a file a channel.
+    /// The directory of secrets, with one file per channel.
     pub secrets_dir: Option<PathBuf>,
     /// The authorities that may sign gateways' certificates.
-    pub authorities: Authorities,
-    /// The file that they were read from, for the Kafka client; `None`: they are the system's.
+    pub authorities: CertificateAuthorities,
+    /// The file that the authorities were read from, for the Kafka client. `None` if they are the system's.
     pub authorities_file: Option<PathBuf>,
 }

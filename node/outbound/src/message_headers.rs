@@ -4,25 +4,24 @@
 use crate::signature::{sign, sign_standard};
 use playbook::base::timestamp::Timestamp;
 
-/// The type of a message.
+/// The content type of a message.
 pub const JSON: &str = "application/json";
 
-/// One message, tried once.
+/// One attempt to deliver a message.
 pub struct DeliveryAttempt<'a> {
-    /// The type of the body.
     pub content_type: &'static str,
-    /// The contact's id: a gateway sends the same key once.
+    /// The idempotency key, by which a gateway deduplicates: the contact's id.
     pub key: &'a str,
-    /// The epoch of the owner that hands the message out.
+    /// The epoch of the owner that dispatches the message.
     pub epoch: u64,
-    /// Which attempt, from 1.
+    /// The attempt's number, starting at 1.
     pub attempt: u32,
-    /// Whether it is only tried out.
+    /// Whether this is a test message.
     pub is_test: bool,
     pub now: Timestamp,
     /// The message in JSON.
     pub body: &'a [u8],
-    /// Signs the body; `None`: the message leaves unsigned.
+    /// The signing key. With `None`, the message is sent unsigned.
     pub secret: Option<&'a [u8]>,
 }
 
@@ -31,7 +30,7 @@ impl DeliveryAttempt<'_> {
     pub fn headers(&self) -> impl Iterator<Item = (&'static str, String)> {
         let time = self.now.to_string();
         let signature = self.secret.map(|secret| ("x-rapport-signature", sign(secret, &time, self.body)));
-        let always = [
+        let common = [
             ("content-type", self.content_type.to_owned()),
             ("idempotency-key", self.key.to_owned()),
             ("x-rapport-time", time),
@@ -39,10 +38,10 @@ impl DeliveryAttempt<'_> {
             ("x-rapport-attempt", self.attempt.to_string()),
         ];
         let test = self.is_test.then(|| ("x-rapport-test", "true".to_owned()));
-        always.into_iter().chain(test).chain(signature)
+        common.into_iter().chain(test).chain(signature)
     }
 
-    /// The same with the headers of Standard Webhooks, if there is a secret.
+    /// [`Self::headers`], plus the Standard Webhooks headers if there is a secret.
     pub fn http_headers(&self) -> impl Iterator<Item = (&'static str, String)> {
         let standard = self.secret.map(|secret| {
             // Full stops separate the parts of the signed text.
@@ -59,7 +58,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn only_a_test_is_marked_as_one() {
+    fn only_test_messages_have_the_test_header() {
         let is_marked = |is_test: bool| {
             let now = Timestamp::from_ms(0);
             let attempt = DeliveryAttempt {

@@ -1,4 +1,4 @@
-//! Writes rows of JSON as Parquet, in builds with the feature `parquet`. Other builds return [`LACKING`].
+//! Writes rows of JSON as Parquet, in builds with the feature `parquet`. Other builds fail with [`NOT_BUILT_MESSAGE`].
 
 #[cfg(feature = "parquet")]
 mod encoder;
@@ -13,17 +13,18 @@ use serde_json::Value as Json;
 
 /// Whether this build can write Parquet.
 pub const BUILT: bool = cfg!(feature = "parquet");
-/// What to do about one that can't.
-pub const LACKING: &str = "this rapport was built without Parquet: build it with `--features parquet`";
-/// A row group is full from so many bytes in memory on: large enough for query engines, small enough to buffer.
+/// The error message of a build without Parquet support.
+pub const NOT_BUILT_MESSAGE: &str =
+    "this rapport was built without Parquet: build it with `--features parquet`";
+/// The in-memory size at which a row group is full: large enough for query engines, small enough to buffer.
 const ROW_GROUP_BYTES: usize = 32 << 20;
 
 /// A column. Any of its values may be null.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Column {
-    /// The struct that it is a field of. The fields of a struct follow each other.
+    /// The struct that the column is a field of. The fields of a struct must be adjacent.
     pub parent: Option<&'static str>,
-    /// Its name, here and in the rows.
+    /// The column's name, which is also its key in the JSON rows.
     pub name: String,
     pub kind: ColumnKind,
 }
@@ -38,7 +39,6 @@ pub enum ColumnKind {
     Int,
     /// 64 bits.
     Float,
-    /// True or false.
     Bool,
     /// RFC 3339, written as milliseconds in UTC.
     Time,
@@ -46,18 +46,18 @@ pub enum ColumnKind {
     Date,
 }
 
-/// Rows, by column.
+/// Buffered rows in columnar form.
 #[derive(Debug)]
 pub struct RowGroup {
     columns: Vec<Values>,
     size_bytes: usize,
 }
 
-/// The values of a column that are not null, in the vector of their type, and Parquet's levels for all of them.
+/// A column's non-null values, in the vector for their type, plus Parquet's definition and repetition levels for every row.
 #[derive(Debug, Default)]
 struct Values {
     texts: Vec<Bytes>,
-    /// Also times, dates, truth values, and the bits of floats.
+    /// Also holds times, dates, booleans, and the bits of floats.
     numbers: Vec<i64>,
     definitions: Vec<i16>,
     repetitions: Vec<i16>,
@@ -69,14 +69,13 @@ impl Column {
         Column { parent: None, name: name.to_owned(), kind }
     }
 
-    /// Its value in a row.
-    pub fn of<'a>(&self, row: &'a Json) -> &'a Json {
+    /// This column's value in a row.
+    pub fn value_in<'a>(&self, row: &'a Json) -> &'a Json {
         &self.parent.map_or(row, |parent| &row[parent])[&self.name]
     }
 }
 
 impl RowGroup {
-    /// Without rows.
     pub fn new(columns: &[Column]) -> RowGroup {
         RowGroup { columns: columns.iter().map(|_| Values::default()).collect(), size_bytes: 0 }
     }
@@ -84,7 +83,7 @@ impl RowGroup {
     /// Adds a row. `columns` are those given to [`RowGroup::new`].
     pub fn push(&mut self, columns: &[Column], row: &Json) {
         for (column, values) in columns.iter().zip(&mut self.columns) {
-            self.size_bytes += values.push(column.kind, column.of(row));
+            self.size_bytes += values.push(column.kind, column.value_in(row));
         }
     }
 
@@ -95,7 +94,7 @@ impl RowGroup {
 }
 
 impl Values {
-    /// Returns about how many bytes that took.
+    /// Appends a value, and returns its approximate size in memory.
     fn push(&mut self, kind: ColumnKind, value: &Json) -> usize {
         let number = match (kind, value) {
             (_, Json::Null) => None,
@@ -133,11 +132,11 @@ impl Values {
     }
 }
 
-/// Writes nothing.
+/// A stub for builds without the feature `parquet`.
 ///
 /// # Errors
 /// Always.
 #[cfg(not(feature = "parquet"))]
 pub fn write(_: &std::fs::File, _: &[Column], _: &mut dyn Iterator<Item = RowGroup>) -> std::io::Result<()> {
-    Err(std::io::Error::other(LACKING))
+    Err(std::io::Error::other(NOT_BUILT_MESSAGE))
 }

@@ -1,8 +1,8 @@
-//! The proxies that the environment names for webhooks, read once at the start and logged there.
+//! Webhook proxies from environment variables, read and logged once at startup.
 //!
-//! The variables mean what they mean to other programs: `HTTPS_PROXY` is for `https` addresses, `HTTP_PROXY`
-//! for `http`, `ALL_PROXY` for those without one of their own, `NO_PROXY` lists hosts that are reached
-//! directly. Small letters count too. This machine needs no proxy. The tunnel is in [`super::http_client`].
+//! The variables have their usual meaning: `HTTPS_PROXY` is for `https` URLs, `HTTP_PROXY` for `http`, `ALL_PROXY` is the fallback for
+//! both, and `NO_PROXY` lists hosts that are reached directly. Lower-case names work too. Loopback addresses are never proxied. The tunnel
+//! is in [`super::http_client`].
 
 use super::connection::Endpoint;
 use base64::prelude::{BASE64_STANDARD, Engine};
@@ -18,7 +18,7 @@ pub(super) struct Proxy {
     pub authorization: Option<HeaderValue>,
 }
 
-/// By which proxy an address is reached.
+/// Selects the proxy for a URL.
 #[derive(Clone, Debug, Default)]
 pub struct Proxies {
     http: Option<Proxy>,
@@ -33,36 +33,38 @@ impl Proxies {
         Proxies::read(|name| std::env::var(name).ok())
     }
 
-    /// Reads them by the names of their variables, and logs which are used and which can't be.
+    /// Reads the proxies through `variable`, and logs which are used and which are unusable.
     pub fn read(variable: impl Fn(&str) -> Option<String>) -> Self {
-        let set = |name: &str| {
+        let look_up = |name: &str| {
             let names = [name.to_owned(), name.to_lowercase()];
             names.into_iter().find_map(|name| Some((variable(&name).filter(|text| !text.is_empty())?, name)))
         };
         let proxy = |addresses: &str, name: &str| {
-            let (text, variable) = set(name).or_else(|| set("ALL_PROXY"))?;
+            let (text, variable) = look_up(name).or_else(|| look_up("ALL_PROXY"))?;
             match parse(&text) {
                 Ok(proxy) => {
-                    let at = proxy.endpoint.to_string();
+                    let endpoint = proxy.endpoint.to_string();
                     info!(
                         addresses,
-                        proxy = at,
+                        proxy = endpoint,
                         variable,
                         "webhooks go through the proxy of the environment"
                     );
                     Some(proxy)
                 }
-                Err(why) => {
+                Err(reason) => {
                     warn!(
                         addresses,
-                        variable, why, "webhooks connect directly: the environment's proxy is unusable"
+                        variable,
+                        why = reason,
+                        "webhooks connect directly: the environment's proxy is unusable"
                     );
                     None
                 }
             }
         };
         let (http, https) = (proxy("http", "HTTP_PROXY"), proxy("https", "HTTPS_PROXY"));
-        let direct = set("NO_PROXY").map(|(text, _)| text).unwrap_or_default();
+        let direct = look_up("NO_PROXY").map(|(text, _)| text).unwrap_or_default();
         let direct = direct.split(',').map(|host| host.trim().to_lowercase());
         Proxies { http, https, direct: direct.filter(|host| !host.is_empty()).collect() }
     }
@@ -72,8 +74,8 @@ impl Proxies {
         let proxy = if endpoint.is_tls { &self.https } else { &self.http };
         let (proxy, host) = (proxy.as_ref()?, endpoint.host.as_str());
         let address: Option<IpAddr> = host.parse().ok();
-        let is_here = host == "localhost" || address.is_some_and(|address| address.is_loopback());
-        let is_direct = is_here || self.direct.iter().any(|listed| covers(listed, host, address));
+        let is_loopback = host == "localhost" || address.is_some_and(|address| address.is_loopback());
+        let is_direct = is_loopback || self.direct.iter().any(|pattern| covers(pattern, host, address));
         (!is_direct).then_some(proxy)
     }
 }
@@ -85,7 +87,10 @@ fn parse(text: &str) -> Result<Proxy, &'static str> {
         return Err("SOCKS is not supported");
     }
     let url: Uri = format!("{scheme}://{rest}").parse().map_err(|_| MALFORMED)?;
-    Ok(Proxy { endpoint: Endpoint::of(&url).ok_or(MALFORMED)?, authorization: basic_authorization(&url) })
+    Ok(Proxy {
+        endpoint: Endpoint::from_url(&url).ok_or(MALFORMED)?,
+        authorization: basic_authorization(&url),
+    })
 }
 
 /// The header value for the percent-encoded `user:password` of a URL. `Debug` does not print it.
@@ -98,10 +103,10 @@ pub(super) fn basic_authorization(url: &Uri) -> Option<HeaderValue> {
     Some(value)
 }
 
-/// Whether an entry of `NO_PROXY` covers a host: `*`, a host or domain with all that is below it, an address,
-/// or a network such as `10.0.0.0/8`.
-fn covers(listed: &str, host: &str, address: Option<IpAddr>) -> bool {
-    if let (Some((network, bits)), Some(address)) = (listed.split_once('/'), address) {
+/// Whether a `NO_PROXY` entry matches a host. An entry is `*`, a host or domain including its subdomains, an IP address, or a network such
+/// as `10.0.0.0/8`.
+fn covers(pattern: &str, host: &str, address: Option<IpAddr>) -> bool {
+    if let (Some((network, bits)), Some(address)) = (pattern.split_once('/'), address) {
         return match (network.parse(), bits.parse::<u32>(), address) {
             (Ok(IpAddr::V4(network)), Ok(bits @ 0..=32), IpAddr::V4(address)) => {
                 (network.to_bits() ^ address.to_bits()).checked_shr(32 - bits).unwrap_or(0) == 0
@@ -112,8 +117,8 @@ fn covers(listed: &str, host: &str, address: Option<IpAddr>) -> bool {
             _ => false,
         };
     }
-    let domain = listed.trim_start_matches('*').trim_start_matches('.');
-    listed == "*"
+    let domain = pattern.trim_start_matches('*').trim_start_matches('.');
+    pattern == "*"
         || host == domain
         || (address.is_none() && host.strip_suffix(domain).is_some_and(|rest| rest.ends_with('.')))
 }
@@ -123,15 +128,15 @@ mod tests {
     use super::*;
 
     fn check(variables: &[(&str, &str)], url: &str, expected: Option<&str>) {
-        let find = |name: &str| variables.iter().find(|(known, _)| *known == name);
+        let find = |name: &str| variables.iter().find(|(key, _)| *key == name);
         let proxies = Proxies::read(|name| find(name).map(|(_, value)| (*value).to_owned()));
-        let endpoint = Endpoint::of(&url.parse().expect("a URL")).expect("an endpoint");
+        let endpoint = Endpoint::from_url(&url.parse().expect("a URL")).expect("an endpoint");
         let proxy = proxies.for_endpoint(&endpoint).map(|proxy| proxy.endpoint.host.as_str());
         assert_eq!(proxy, expected, "{url} with {variables:?}");
     }
 
     #[test]
-    fn each_kind_of_address_has_the_proxy_of_its_own_variable() {
+    fn each_scheme_uses_its_own_proxy_variable() {
         let both = [("HTTP_PROXY", "http://plain:3128"), ("https_proxy", "http://me:secret@safe:3128")];
         check(&[], "https://sms.example/", None);
         check(&both, "http://sms.example/", Some("plain"));
@@ -144,9 +149,9 @@ mod tests {
     }
 
     #[test]
-    fn hosts_without_a_proxy_and_this_machine_are_reached_directly() {
-        let check = |listed: &str, host: &str, expected: Option<&str>| {
-            let variables = [("HTTP_PROXY", "http://proxy:3128"), ("NO_PROXY", listed)];
+    fn no_proxy_hosts_and_loopback_are_reached_directly() {
+        let check = |no_proxy: &str, host: &str, expected: Option<&str>| {
+            let variables = [("HTTP_PROXY", "http://proxy:3128"), ("NO_PROXY", no_proxy)];
             check(&variables, &format!("http://{host}:8080/sms"), expected);
         };
         ["localhost", "127.0.0.1", "[::1]"].iter().for_each(|host| check("", host, None));

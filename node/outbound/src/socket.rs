@@ -1,6 +1,6 @@
 //! TCP and TLS for protocols other than HTTP, with the node's certificate authorities. Uses no proxy.
 
-use crate::authorities::Authorities;
+use crate::authorities::CertificateAuthorities;
 use crate::connection::{Connection, Endpoint};
 use std::io;
 use tokio::time::Instant;
@@ -16,7 +16,7 @@ pub struct Connector(TlsConnector);
 
 impl Connector {
     /// One that trusts only these authorities.
-    pub fn new(authorities: &Authorities) -> Self {
+    pub fn new(authorities: &CertificateAuthorities) -> Self {
         Connector(authorities.tls_connector())
     }
 

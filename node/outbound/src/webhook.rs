@@ -71,7 +71,7 @@ pub fn result_of_error(error: &HttpError) -> DispatchResult {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::authorities::Authorities;
+    use crate::authorities::CertificateAuthorities;
     use crate::message_headers::JSON;
     use crate::proxy::Proxies;
     use std::io::{BufRead, BufReader, Read, Write};
@@ -162,7 +162,7 @@ mod tests {
     }
 
     fn client() -> HttpClient {
-        HttpClient::new(&Authorities::default(), Proxies::default())
+        HttpClient::new(&CertificateAuthorities::default(), Proxies::default())
     }
 
     /// Takes posts on as many connections as are made, one after the other, and answers each at some length.

@@ -47,8 +47,10 @@ pub(super) fn check_build(playbook: &Playbook) -> Result<(), PlaybookError> {
 fn missing_source_feature(source: &EventSource) -> Option<String> {
     let id = &source.id;
     match (kafka::BUILT, kafka::TLS_BUILT || !source.brokers.needs_openssl()) {
-        (false, _) => Some(format!("source {id} reads from Kafka; {}", kafka::LACKING)),
-        (true, false) => Some(format!("source {id} has tls or a SCRAM mechanism; {}", kafka::TLS_LACKING)),
+        (false, _) => Some(format!("source {id} reads from Kafka; {}", kafka::NOT_BUILT_MESSAGE)),
+        (true, false) => {
+            Some(format!("source {id} has tls or a SCRAM mechanism; {}", kafka::TLS_NOT_BUILT_MESSAGE))
+        }
         (true, true) => None,
     }
 }
@@ -57,12 +59,12 @@ fn missing_source_feature(source: &EventSource) -> Option<String> {
 fn missing_destination_feature(playbook: &Playbook) -> Option<String> {
     if let Some(feed) = playbook.feeds.iter().find(|feed| !parquet::BUILT && feed.parquet_every_ms.is_some())
     {
-        return Some(format!("feed {} writes Parquet; {}", feed.id, parquet::LACKING));
+        return Some(format!("feed {} writes Parquet; {}", feed.id, parquet::NOT_BUILT_MESSAGE));
     }
     let lacks_tls = |destination: &Destination| matches!(destination, Destination::Kafka { brokers, .. } if brokers.needs_openssl() && !kafka::TLS_BUILT);
     let (name, _) =
         crate::destinations::destinations(playbook).find(|(_, destination)| lacks_tls(destination))?;
-    Some(format!("{name} has tls or a SCRAM mechanism; {}", kafka::TLS_LACKING))
+    Some(format!("{name} has tls or a SCRAM mechanism; {}", kafka::TLS_NOT_BUILT_MESSAGE))
 }
 
 /// The channels, including billing, and the feeds that send to Kafka.

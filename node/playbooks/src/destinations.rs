@@ -7,7 +7,7 @@ use crate::compiling::run_blocking;
 use crate::directory::read_directory;
 use crate::{PlaybookError, PlaybookFiles, Playbooks};
 use compiler::compile::compile_stored;
-use node_outbound::allowlist::{Allowlist, Place, Refusal, address};
+use node_outbound::allowlist::{Allowlist, AllowlistError, OutboundTarget, address};
 use node_runtime::options::NodeOptions;
 use playbook::{Destination, Diagnostic, Dictionary, Playbook, Severity};
 use std::path::PathBuf;
@@ -30,12 +30,18 @@ impl DestinationPolicy {
     }
 
     /// Each address in a playbook that the allowlist refuses, with its destination and the feed, channel or source that uses it.
-    fn violations<'p>(&self, playbook: &'p Playbook) -> Vec<(String, &'p Destination, Place, Refusal)> {
+    fn violations<'p>(
+        &self,
+        playbook: &'p Playbook,
+    ) -> Vec<(String, &'p Destination, OutboundTarget, AllowlistError)> {
         let mut violations = Vec::new();
         for (owner, destination) in destinations(playbook) {
-            for target in self.allowlist.places(destination) {
-                let refusal =
-                    self.allowlist.check(&target).err().filter(|reason| *reason != Refusal::NoEndpoint);
+            for target in self.allowlist.targets(destination) {
+                let refusal = self
+                    .allowlist
+                    .check(&target)
+                    .err()
+                    .filter(|reason| *reason != AllowlistError::NoEndpoint);
                 violations.extend(refusal.map(|reason| (owner.clone(), destination, target, reason)));
             }
         }
@@ -49,29 +55,31 @@ impl DestinationPolicy {
         if violations.iter().any(|(_, _, target, _)| !inherited.contains(target)) {
             inherited.extend(self.refused_in_directory().unwrap_or_default());
         }
-        let diagnostic = |(owner, destination, target, reason): (String, &Destination, Place, Refusal)| {
-            let (message, fix) = reason.explain();
-            let (severity, suffix) = match reason != Refusal::OwnFile && inherited.contains(&target) {
-                true => (
-                    Severity::Warning,
-                    ", and is accepted only because the active playbook or --playbook names it",
-                ),
-                false => (Severity::Error, ""),
+        let diagnostic =
+            |(owner, destination, target, reason): (String, &Destination, OutboundTarget, AllowlistError)| {
+                let (message, fix) = reason.explain();
+                let (severity, suffix) =
+                    match reason != AllowlistError::ReservedFile && inherited.contains(&target) {
+                        true => (
+                            Severity::Warning,
+                            ", and is accepted only because the active playbook or --playbook names it",
+                        ),
+                        false => (Severity::Error, ""),
+                    };
+                let (file, line) = locate(destination, files);
+                Diagnostic {
+                    severity,
+                    file,
+                    line,
+                    message: format!("{owner}: {target} {message}{suffix}"),
+                    fix: fix.to_owned(),
+                }
             };
-            let (file, line) = locate(destination, files);
-            Diagnostic {
-                severity,
-                file,
-                line,
-                message: format!("{owner}: {target} {message}{suffix}"),
-                fix: fix.to_owned(),
-            }
-        };
         violations.into_iter().map(diagnostic).collect()
     }
 
     /// The refused addresses in the `--playbook` directory; `None` if there is no readable directory.
-    fn refused_in_directory(&self) -> Option<Vec<Place>> {
+    fn refused_in_directory(&self) -> Option<Vec<OutboundTarget>> {
         let files = read_directory(self.playbook_dir.as_deref()?).ok()?;
         let playbook = compile_stored(&files.files, &Dictionary::default()).ok()?.playbook;
         Some(self.violations(&playbook).into_iter().map(|(_, _, target, _)| target).collect())

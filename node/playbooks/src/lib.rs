@@ -154,7 +154,7 @@ pub enum PlaybookError {
     #[error("{0} submitted this playbook; somebody else has to approve it")]
     SelfApproval(String),
     /// The playbook sends to Kafka, which this build does not support; nothing was changed.
-    #[error("{} to Kafka; {}", compiling::describe_senders(.0), kafka::LACKING)]
+    #[error("{} to Kafka; {}", compiling::describe_senders(.0), kafka::NOT_BUILT_MESSAGE)]
     NotBuilt(Vec<Name>),
     /// The schedule is full; nothing was changed.
     #[error("{0} playbooks are scheduled already; cancel one first")]

@@ -63,8 +63,8 @@ use actix_web::middleware::Next;
 use actix_web::{HttpMessage, web};
 use actors::serving::options::Clock;
 use node_outbound::GatewayOptions;
-use node_outbound::allowlist::{Allowlist, Place};
-use node_outbound::authorities::Authorities;
+use node_outbound::allowlist::{Allowlist, OutboundTarget};
+use node_outbound::authorities::CertificateAuthorities;
 use node_outbound::transport::TransportSettings;
 use node_runtime::call_error::CallError;
 use node_runtime::error::NodeError;
@@ -190,7 +190,7 @@ impl Core {
 
     /// Refuses a URL whose host is not in `allowed_hosts`.
     pub fn require_allowed_host(&self, url: &str) -> Result<(), Problem> {
-        let target = Place::of_url(url);
+        let target = OutboundTarget::from_url(url);
         self.outbound
             .options()
             .allowlist
@@ -258,17 +258,17 @@ impl Core {
 /// The paths and hosts that a node with these options may access.
 pub fn allowlist(options: &NodeOptions) -> Allowlist {
     Allowlist::new(&options.data_dir, &options.allowed_paths, &options.allowed_hosts)
-        .protecting(options.protected_paths())
+        .with_protected_paths(options.protected_paths())
 }
 
 /// The certificate authorities that the node trusts as a client.
-pub fn authorities(options: &NodeOptions) -> Result<Authorities, String> {
-    let authorities = Authorities::read(options.channel_authorities.as_deref())?;
+pub fn authorities(options: &NodeOptions) -> Result<CertificateAuthorities, String> {
+    let authorities = CertificateAuthorities::read(options.channel_authorities.as_deref())?;
     Ok(if options.channel_system_authorities { authorities.with_system() } else { authorities })
 }
 
 /// Like [`authorities`], plus the client certificate, which downloads and single sign-on do not present.
-fn gateway_tls(options: &NodeOptions) -> Result<Authorities, String> {
+fn gateway_tls(options: &NodeOptions) -> Result<CertificateAuthorities, String> {
     match (&options.channel_tls_certificate, &options.channel_tls_key) {
         (Some(chain), Some(key)) => authorities(options)?.with_client_certificate(chain, key),
         (None, None) => authorities(options),

@@ -5,7 +5,7 @@ use crate::error::Failure;
 use crate::output::Shape;
 use clap::Args;
 use node_api::time::Time;
-use node_outbound::authorities::Authorities;
+use node_outbound::authorities::CertificateAuthorities;
 use playbook::base::timestamp::Timestamp;
 use std::path::Path;
 
@@ -20,7 +20,7 @@ pub struct CallArgs {
     pub token_file: Option<Secret>,
     /// PEM file with the CA certificates for an https node [default: the system's]
     #[arg(long, env = "RAPPORT_AUTHORITY", value_name = "FILE", value_parser = read_authorities)]
-    pub authority: Option<Authorities>,
+    pub authority: Option<CertificateAuthorities>,
     /// Print one JSON document instead of tables
     #[arg(long)]
     pub json: bool,
@@ -34,7 +34,7 @@ impl CallArgs {
 
     fn credentials(&self) -> Credentials {
         let token = self.token_file.clone().or_else(token_of_environment);
-        let of_system = || Authorities::read(None).unwrap_or_default();
+        let of_system = || CertificateAuthorities::read(None).unwrap_or_default();
         let is_secured = self.server.starts_with("https://");
         let authorities = self.authority.clone().filter(|_| is_secured);
         let authorities = authorities.or_else(|| is_secured.then(of_system)).unwrap_or_default();
@@ -58,8 +58,8 @@ fn read_token(file: &str) -> Result<Secret, String> {
     if token.is_empty() { Err("the file is empty".to_owned()) } else { Ok(token) }
 }
 
-fn read_authorities(file: &str) -> Result<Authorities, String> {
-    Authorities::read(Some(Path::new(file)))
+fn read_authorities(file: &str) -> Result<CertificateAuthorities, String> {
+    CertificateAuthorities::read(Some(Path::new(file)))
 }
 
 fn server_address(text: &str) -> Result<String, String> {

@@ -37,7 +37,7 @@ impl ChannelKind for FileChannel {
 
     fn test_connection<'a>(&'a self, probe: &'a Probe) -> LocalBoxFuture<'a, Result<String, String>> {
         Box::pin(async move {
-            match probe.transport.append(&self.path, Vec::new(), file::test).await {
+            match probe.transport.append(&self.path, Vec::new(), file::check_writable).await {
                 DispatchResult::NotSent { reason, .. } | DispatchResult::Doubtful { reason } => Err(reason),
                 _ => Ok("the file can be written".to_owned()),
             }

@@ -10,7 +10,7 @@ use super::health::SourceHealth;
 use crate::metrics;
 use actix_web::web;
 use file::{Failure, FileOutcome};
-use node_outbound::allowlist::{NO_PATH, Refusal};
+use node_outbound::allowlist::{AllowlistError, NO_PATH};
 use node_runtime::jobs::{Job, JobContext, JobResult, StopPhase, is_owner};
 use node_runtime::store::kv::Document;
 use node_web::Core;
@@ -111,7 +111,7 @@ async fn read_files(
     files: &mut BTreeMap<OsString, TrackedFile>,
 ) -> Result<(), String> {
     if &*source.path == NO_PATH {
-        return Err(format!("it {}", Refusal::NoEndpoint));
+        return Err(format!("it {}", AllowlistError::NoEndpoint));
     }
     let folder = core.options.data_dir.join(&*source.path);
     let (path, owned_source) = (folder.clone(), source.clone());

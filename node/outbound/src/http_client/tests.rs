@@ -47,10 +47,10 @@ fn respond(stream: &mut (impl Read + Write), response: &str) -> String {
 }
 
 fn client() -> HttpClient {
-    HttpClient::new(&Authorities::default(), Proxies::default())
+    HttpClient::new(&CertificateAuthorities::default(), Proxies::default())
 }
 
-fn proxied(authorities: &Authorities, proxy: &str) -> HttpClient {
+fn proxied(authorities: &CertificateAuthorities, proxy: &str) -> HttpClient {
     HttpClient::new(authorities, Proxies::read(|name| (name == "ALL_PROXY").then(|| proxy.to_owned())))
 }
 
@@ -201,7 +201,7 @@ async fn one_thread_keeps_many_requests_in_flight() {
 #[tokio::test]
 async fn a_proxy_that_refuses_the_tunnel_means_not_sent() {
     let proxy = server(1, |mut socket| drop(respond(&mut socket, "HTTP/1.1 502 Bad Gateway\r\n\r\n")));
-    let client = proxied(&Authorities::default(), &proxy);
+    let client = proxied(&CertificateAuthorities::default(), &proxy);
     let error = post(&client, "http://sms.invalid/".to_owned()).await.unwrap_err();
     assert!(matches!(error, HttpError::NoConnection(_)) && error.to_string().contains("502"), "{error}");
 }
@@ -230,7 +230,7 @@ async fn https_is_tunnelled_through_an_https_proxy_with_a_password_and_reused() 
         (0..2).for_each(|_| log.send(respond(&mut gateway, OK)).unwrap());
     });
     let proxy = address.replace("127.0.0.1", "https://me:p%40ss@localhost");
-    let client = proxied(&Authorities::read(Some(file.path())).unwrap(), &proxy);
+    let client = proxied(&CertificateAuthorities::read(Some(file.path())).unwrap(), &proxy);
     for _ in 0..2 {
         assert_eq!(post(&client, "https://sms.invalid/".to_owned()).await.unwrap().body, b"ok");
     }
@@ -260,14 +260,14 @@ impl SelfSigned {
         SelfSigned { certificate, key, key_der: pair.serialize_der() }
     }
 
-    fn listed(&self) -> Authorities {
-        Authorities::read(Some(self.certificate.path())).unwrap()
+    fn listed(&self) -> CertificateAuthorities {
+        CertificateAuthorities::read(Some(self.certificate.path())).unwrap()
     }
 
     /// Serves one request of a client with these authorities. `required` is the certificate that the client must present.
     async fn serve(
         &self,
-        authorities: &Authorities,
+        authorities: &CertificateAuthorities,
         required: Option<&SelfSigned>,
     ) -> Result<HttpResponse, HttpError> {
         let provider = Arc::new(ring::default_provider());
@@ -301,7 +301,7 @@ impl SelfSigned {
 async fn a_listed_certificate_is_trusted_until_it_expires() {
     for is_ca in [|| IsCa::NoCa, || IsCa::Ca(BasicConstraints::Unconstrained)] {
         let [valid, other, expired] = [4000, 4000, 2001].map(|year| SelfSigned::new(is_ca(), year));
-        let (both, system) = (valid.listed().with_system(), Authorities::read(None).unwrap());
+        let (both, system) = (valid.listed().with_system(), CertificateAuthorities::read(None).unwrap());
         assert_eq!(both.certificates().len(), system.certificates().len() + 1);
         assert_eq!(valid.serve(&both, None).await.unwrap().body, b"ok");
         for (server, listed) in [(&other, &valid), (&expired, &expired)] {

@@ -1,13 +1,13 @@
-//! How brokers are reached, by producers and consumers alike: addresses, TLS and login.
+//! Broker connection settings shared by producers and consumers: addresses, TLS and login.
 
 use playbook::sources::BrokerAccess;
 use rdkafka::config::ClientConfig;
 use std::path::Path;
 
-/// A client's settings for these brokers. `authorities` sign their certificates; `None`: those of the system.
+/// A client's settings for these brokers. `authorities` is the CA file; with `None`, the system's is used.
 ///
 /// # Errors
-/// Staging has disconnected them; or they want a user, and its password is missing or no text.
+/// The brokers are disconnected in staging, or a user is set and its password is missing or not UTF-8.
 pub fn client_config(
     brokers: &BrokerAccess,
     authorities: Option<&Path>,
@@ -25,7 +25,7 @@ pub fn client_config(
         .set("bootstrap.servers", &*brokers.addresses)
         .set("client.id", "rapport")
         .set("security.protocol", protocol)
-        // A topic belongs to those who run the brokers: a wrong name creates none.
+        // The brokers' operators manage topics, so a mistyped name must not create one.
         .set("allow.auto.create.topics", "false");
     if brokers.tls {
         config.set(

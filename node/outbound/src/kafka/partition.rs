@@ -2,9 +2,9 @@
 //!
 //! It is computed here so that a partition without a leader can be detected.
 
-/// The partition of a key among so many.
+/// The partition of a key in a topic with `count` partitions.
 pub fn partition_of(key: &[u8], count: usize) -> usize {
-    // A topic has partitions; none at all are answered like one.
+    // Treat zero partitions as one, to avoid dividing by zero.
     (murmur2(key) & 0x7fff_ffff) as usize % count.max(1)
 }
 
@@ -31,7 +31,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_key_has_the_hash_that_clients_in_java_give_it() {
+    fn hash_matches_the_java_client() {
         let check = |key: &str, expected: u32| assert_eq!(murmur2(key.as_bytes()), expected, "{key}");
         check("kafka", 0xd067_cf64);
         check("giberish123456789", 0x8f55_2b0c);
@@ -47,8 +47,8 @@ mod tests {
     fn every_key_has_a_partition() {
         for count in [0, 1, 3, 12] {
             let partitions = (0..200).map(|n| partition_of(format!("c{n}").as_bytes(), count));
-            let most = partitions.max().expect("some");
-            assert_eq!(most, count.max(1) - 1, "{count} partitions");
+            let highest = partitions.max().expect("some");
+            assert_eq!(highest, count.max(1) - 1, "{count} partitions");
         }
     }
 }

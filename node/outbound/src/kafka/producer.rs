@@ -27,18 +27,17 @@ use std::time::Duration;
 use tokio::time::Instant;
 use tracing::debug;
 
-/// Records that a producer holds at most: those of a lane's 64 attempts, and as many that were just given up.
+/// The producer's queue capacity: a channel's 64 attempts in flight, plus as many that were just abandoned.
 const RECORDS_MAX: &str = "128";
-/// librdkafka's highest limit, in bytes: how large a record may be, the topic says.
+/// librdkafka's highest limit, in bytes, so that only the topic's own limit applies.
 const RECORD_BYTES_MAX: &str = "1000000000";
-/// Between two tries to reach a broker, at most.
+/// The maximum backoff between reconnects.
 const RECONNECT_MS_MAX: &str = "1000";
-/// What brokers said of a topic's leaders is believed this long. A leader that goes meanwhile leaves a doubt about the records on
-/// their way to it.
-const LEADERS_KNOWN_FOR: Duration = Duration::from_secs(1);
+/// How long partition leaders are cached. If a leader fails in that time, the outcome of the records sent to it is unknown.
+const LEADER_CACHE_TTL: Duration = Duration::from_secs(1);
 
-/// A lane's way to its topic. Its producer is kept through faults: a new one needs up to a second before its
-/// first record.
+/// A channel's connection to its topic. The producer is reused after failures, because a new one needs up to a second before its first
+/// record.
 #[derive(Default)]
 pub struct Kafka {
     authorities: Option<PathBuf>,
@@ -53,12 +52,12 @@ impl Kafka {
 
     /// Produces a record and returns its delivery result.
     pub fn send(&self, topic: &Topic<'_>, customer: &str, attempt: &DeliveryAttempt<'_>) -> DispatchResult {
-        // A password must not sign: every reader of the topic could try guesses against the signature.
+        // Never sign with the password: any reader of the topic could test guesses against the signature.
         let (password, secret) =
             if topic.brokers.user.is_some() { (attempt.secret, None) } else { (None, attempt.secret) };
         match self.producer(topic, password) {
             Ok(producer) => producer.send(customer, &DeliveryAttempt { secret, ..*attempt }),
-            Err(why) => DispatchResult::NotSent { reason: why, not_before: None },
+            Err(reason) => DispatchResult::NotSent { reason, not_before: None },
         }
     }
 
@@ -67,15 +66,15 @@ impl Kafka {
     }
 
     fn producer(&self, topic: &Topic<'_>, password: Option<&[u8]>) -> Result<Arc<Producer>, String> {
-        let mut kept = self.producer.lock();
-        if let Some(producer) = kept
+        let mut cached = self.producer.lock();
+        if let Some(producer) = cached
             .as_ref()
-            .filter(|producer| producer.is_for(topic) && producer.password.as_deref() == password)
+            .filter(|producer| producer.is_usable_for(topic) && producer.password.as_deref() == password)
         {
             return Ok(Arc::clone(producer));
         }
         let producer = Arc::new(Producer::new(topic, self.authorities.as_deref(), password)?);
-        *kept = Some(Arc::clone(&producer));
+        *cached = Some(Arc::clone(&producer));
         Ok(producer)
     }
 }
@@ -85,67 +84,66 @@ struct Producer {
     password: Option<Vec<u8>>,
     topic: String,
     /// Half the timeout of an attempt: one half to reach the topic, one for the acknowledgement.
-    patience: Duration,
+    phase_timeout: Duration,
     inner: ThreadedProducer<ProducerEvents>,
 }
 
 impl Producer {
     fn new(topic: &Topic<'_>, authorities: Option<&Path>, password: Option<&[u8]>) -> Result<Self, String> {
-        let patience = half(topic.timeout);
+        let phase_timeout = half(topic.timeout);
         let inner = client_config(topic.brokers, authorities, password)?
             .set("acks", "all")
             .set("enable.idempotence", "false")
             .set("message.send.max.retries", "0")
-            .set("message.timeout.ms", patience.as_millis().to_string())
+            .set("message.timeout.ms", phase_timeout.as_millis().to_string())
             .set("message.max.bytes", RECORD_BYTES_MAX)
             .set("queue.buffering.max.messages", RECORDS_MAX)
-            // A record travels alone: what brokers say of it is about no other.
+            // One record per batch, so that a broker's response concerns only that record.
             .set("batch.num.messages", "1")
             .set("linger.ms", "0")
-            // A wrong name of a topic fails at once.
+            // Fail immediately for an unknown topic.
             .set("topic.metadata.propagation.max.ms", "0")
             .set("reconnect.backoff.max.ms", RECONNECT_MS_MAX)
             .create_with_context(ProducerEvents::default())
             .map_err(|error| error.to_string())?;
         let (brokers, password) = (topic.brokers.clone(), password.map(<[u8]>::to_vec));
-        Ok(Producer { brokers, password, topic: topic.name.to_owned(), patience, inner })
+        Ok(Producer { brokers, password, topic: topic.name.to_owned(), phase_timeout, inner })
     }
 
-    /// Whether it leads there still: a playbook may have changed the way, and librdkafka may have met what it
-    /// can't go on after.
-    fn is_for(&self, topic: &Topic<'_>) -> bool {
+    /// Whether the producer can be reused. The playbook may have changed the destination, and librdkafka may have hit a fatal error.
+    fn is_usable_for(&self, topic: &Topic<'_>) -> bool {
         self.inner.client().fatal_error().is_none()
             && self.brokers == *topic.brokers
             && self.topic == topic.name
-            && self.patience == half(topic.timeout)
+            && self.phase_timeout == half(topic.timeout)
     }
 
     fn send(&self, customer: &str, attempt: &DeliveryAttempt<'_>) -> DispatchResult {
-        let until = Instant::now() + self.patience * 2;
-        let mut result = self.send_once(customer, attempt, until);
-        let has_time = || until.saturating_duration_since(Instant::now()) >= self.patience;
-        if matches!(result, Err(RecordFailure::BrokenOff(_))) && has_time() {
-            // Only a success says more than the first try did.
-            result = self.send_once(customer, attempt, until).or(result);
+        let deadline = Instant::now() + self.phase_timeout * 2;
+        let mut result = self.send_once(customer, attempt, deadline);
+        let has_time = || deadline.saturating_duration_since(Instant::now()) >= self.phase_timeout;
+        if matches!(result, Err(RecordFailure::ConnectionLost(_))) && has_time() {
+            // Keep the first result unless the retry succeeds, because the first attempt may still have been stored.
+            result = self.send_once(customer, attempt, deadline).or(result);
         }
         match result {
             Ok(()) => DispatchResult::Sent,
             Err(failure) => {
-                self.inner.client().context().forget_leaders();
+                self.inner.client().context().invalidate_leaders();
                 failure.into()
             }
         }
     }
 
-    /// Hands the record to its partition's leader, once.
+    /// Sends the record to its partition's leader, once.
     fn send_once(
         &self,
         customer: &str,
         attempt: &DeliveryAttempt<'_>,
-        until: Instant,
+        deadline: Instant,
     ) -> Result<(), RecordFailure> {
         let partition = self.find_partition(customer).map_err(RecordFailure::NotStored)?;
-        let (sender, delivered) = sync_channel(1);
+        let (sender, receiver) = sync_channel(1);
         let headers = attempt.headers().fold(OwnedHeaders::new(), |headers, (key, value)| {
             headers.insert(Header { key, value: Some(&value) })
         });
@@ -156,28 +154,33 @@ impl Producer {
             .timestamp(attempt.now.ms())
             .headers(headers);
         if let Err((error, _)) = self.inner.send(record) {
-            return Err(match RecordFailure::of(&error) {
-                // It was not even taken.
-                RecordFailure::BrokenOff(why) | RecordFailure::PerhapsStored(why) => {
-                    RecordFailure::NotStored(why)
+            return Err(match RecordFailure::from_error(&error) {
+                // The record was never enqueued, so it can't have been stored.
+                RecordFailure::ConnectionLost(reason) | RecordFailure::MaybeStored(reason) => {
+                    RecordFailure::NotStored(reason)
                 }
-                known => known,
+                definite => definite,
             });
         }
-        let patience = until.saturating_duration_since(Instant::now());
-        let late = || Err(RecordFailure::PerhapsStored("the brokers did not answer in time".to_owned()));
-        delivered.recv_timeout(patience).unwrap_or_else(|_| late())
+        let remaining = deadline.saturating_duration_since(Instant::now());
+        let timed_out = || Err(RecordFailure::MaybeStored("the brokers did not answer in time".to_owned()));
+        receiver.recv_timeout(remaining).unwrap_or_else(|_| timed_out())
     }
 
-    /// The customer's partition, if brokers answer, know the topic, and one of them leads the partition: records for the others go on.
+    /// The customer's partition. Fails if the brokers don't respond, the topic is unknown or this partition has no leader; other partitions
+    /// are unaffected.
     fn find_partition(&self, customer: &str) -> Result<i32, String> {
         let topic = &self.topic;
-        let place = |leaders: &[bool]| partition_of(customer.as_bytes(), leaders.len());
-        // One that had no leader may have one by now.
-        let known =
-            self.inner.client().context().leaders().filter(|known| known.get(place(known)) == Some(&true));
-        let leaders = known.map_or_else(|| self.fetch_leaders(), Ok)?;
-        let partition = place(&leaders);
+        let select_partition = |leaders: &[bool]| partition_of(customer.as_bytes(), leaders.len());
+        // Bypass the cache if the partition had no leader, as it may have one by now.
+        let cached = self
+            .inner
+            .client()
+            .context()
+            .leaders()
+            .filter(|cached| cached.get(select_partition(cached)) == Some(&true));
+        let leaders = cached.map_or_else(|| self.fetch_leaders(), Ok)?;
+        let partition = select_partition(&leaders);
         match leaders.get(partition) {
             Some(true) => i32::try_from(partition).map_err(|error| error.to_string()),
             Some(false) => {
@@ -187,11 +190,15 @@ impl Producer {
         }
     }
 
-    /// Which partitions have a leader, in their order.
+    /// Fetches whether each partition has a leader, in partition order.
     fn fetch_leaders(&self) -> Result<Arc<[bool]>, String> {
         let client = self.inner.client();
-        let metadata = client.fetch_metadata(Some(&self.topic), self.patience).map_err(|error| {
-            format!("no broker of {} answers: {error}{}", self.brokers.addresses, client.context().refusal())
+        let metadata = client.fetch_metadata(Some(&self.topic), self.phase_timeout).map_err(|error| {
+            format!(
+                "no broker of {} answers: {error}{}",
+                self.brokers.addresses,
+                client.context().auth_failure_hint()
+            )
         })?;
         let topic = metadata.topics().iter().find(|topic| topic.name() == self.topic);
         if let Some(error) = topic.and_then(|topic| topic.error()) {
@@ -204,27 +211,27 @@ impl Producer {
             .collect();
         partitions.sort_unstable();
         let leaders: Arc<[bool]> = partitions.into_iter().map(|(_, has_leader)| has_leader).collect();
-        client.context().note_leaders(&leaders);
+        client.context().cache_leaders(&leaders);
         Ok(leaders)
     }
 }
 
-/// Never nothing: librdkafka would take that for no end at all.
+/// Half the timeout, but never zero, which librdkafka treats as infinite.
 fn half(timeout: Duration) -> Duration {
     (timeout / 2).max(Duration::from_millis(1))
 }
 
-/// Takes what librdkafka reports, and remembers which partitions had a leader.
+/// Handles librdkafka's callbacks, and caches which partitions have a leader.
 #[derive(Default)]
 struct ProducerEvents {
     leaders: Mutex<Option<(Instant, Arc<[bool]>)>>,
     /// Whether a TLS handshake or a login has failed since the brokers last answered.
-    is_refused: AtomicBool,
+    has_auth_failed: AtomicBool,
 }
 
 impl ProducerEvents {
-    fn refusal(&self) -> &'static str {
-        match self.is_refused.load(Ordering::Relaxed) {
+    fn auth_failure_hint(&self) -> &'static str {
+        match self.has_auth_failed.load(Ordering::Relaxed) {
             true => {
                 "; the TLS handshake or the login failed: check channel_authorities, user, mechanism and the secret"
             }
@@ -233,36 +240,36 @@ impl ProducerEvents {
     }
 
     fn leaders(&self) -> Option<Arc<[bool]>> {
-        let known = self.leaders.lock();
-        known
+        let cached = self.leaders.lock();
+        cached
             .as_ref()
-            .filter(|(at, _)| at.elapsed() < LEADERS_KNOWN_FOR)
+            .filter(|(fetched_at, _)| fetched_at.elapsed() < LEADER_CACHE_TTL)
             .map(|(_, leaders)| Arc::clone(leaders))
     }
 
-    fn note_leaders(&self, leaders: &Arc<[bool]>) {
-        self.is_refused.store(false, Ordering::Relaxed);
-        let noted = Some((Instant::now(), Arc::clone(leaders)));
-        *self.leaders.lock() = noted;
+    fn cache_leaders(&self, leaders: &Arc<[bool]>) {
+        self.has_auth_failed.store(false, Ordering::Relaxed);
+        let entry = Some((Instant::now(), Arc::clone(leaders)));
+        *self.leaders.lock() = entry;
     }
 
-    fn forget_leaders(&self) {
+    fn invalidate_leaders(&self) {
         *self.leaders.lock() = None;
     }
 }
 
 impl ClientContext for ProducerEvents {
-    fn log(&self, _level: RDKafkaLogLevel, about: &str, text: &str) {
-        debug!(about, text, "librdkafka");
+    fn log(&self, _level: RDKafkaLogLevel, facility: &str, text: &str) {
+        debug!(about = facility, text, "librdkafka");
     }
 
     fn error(&self, error: KafkaError, text: &str) {
-        self.forget_leaders();
+        self.invalidate_leaders();
         if matches!(
             error.rdkafka_error_code(),
             Some(RDKafkaErrorCode::Authentication | RDKafkaErrorCode::SSL)
         ) {
-            self.is_refused.store(true, Ordering::Relaxed);
+            self.has_auth_failed.store(true, Ordering::Relaxed);
         }
         debug!(%error, text, "librdkafka reports an error");
     }
@@ -271,17 +278,17 @@ impl ClientContext for ProducerEvents {
 impl ProducerContext for ProducerEvents {
     type DeliveryOpaque = Box<SyncSender<Result<(), RecordFailure>>>;
 
-    fn delivery(&self, delivered: &DeliveryResult<'_>, sender: Self::DeliveryOpaque) {
-        let result = match delivered {
+    fn delivery(&self, delivery: &DeliveryResult<'_>, sender: Self::DeliveryOpaque) {
+        let result = match delivery {
             Ok(_) => Ok(()),
-            Err((error, _)) => Err(RecordFailure::of(error)),
+            Err((error, _)) => Err(RecordFailure::from_error(error)),
         };
-        // The attempt may have been given up: then nobody needs the result.
+        // The attempt may have timed out and dropped the receiver.
         let _ = sender.try_send(result);
     }
 }
 
-/// Against the brokers that librdkafka brings along for tests; `tests/it/kafka.rs` has a real one.
+/// These tests use librdkafka's mock cluster; `tests/it/kafka.rs` uses a real broker.
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -297,15 +304,18 @@ mod tests {
         brokers
     }
 
-    fn plain(addresses: &str) -> BrokerAccess {
+    fn plaintext_access(addresses: &str) -> BrokerAccess {
         BrokerAccess { addresses: addresses.into(), tls: false, user: None }
     }
 
     fn send(kafka: &Kafka, brokers: &str, name: &str) -> DispatchResult {
-        send_within(kafka, &Topic { brokers: &plain(brokers), name, timeout: Duration::from_secs(8) })
+        send_to_topic(
+            kafka,
+            &Topic { brokers: &plaintext_access(brokers), name, timeout: Duration::from_secs(8) },
+        )
     }
 
-    fn send_within(kafka: &Kafka, topic: &Topic<'_>) -> DispatchResult {
+    fn send_to_topic(kafka: &Kafka, topic: &Topic<'_>) -> DispatchResult {
         send_to(kafka, topic, "ann", b"{}")
     }
 
@@ -325,7 +335,7 @@ mod tests {
     }
 
     #[test]
-    fn what_the_brokers_say_is_what_became_of_the_message() {
+    fn broker_responses_determine_the_dispatch_result() {
         let brokers = brokers();
         let address = brokers.bootstrap_servers();
         let kafka = Kafka::default();
@@ -337,13 +347,13 @@ mod tests {
         check(&[RDKafkaRespErr::RD_KAFKA_RESP_ERR_MSG_SIZE_TOO_LARGE], "refused");
         check(&[RDKafkaRespErr::RD_KAFKA_RESP_ERR_TOPIC_AUTHORIZATION_FAILED], "not sent");
         check(&[RDKafkaRespErr::RD_KAFKA_RESP_ERR_UNKNOWN], "doubtful");
-        // One was looked at before the record was written, the other after.
+        // The first error is raised before the record is written, the second after.
         check(&[RDKafkaRespErr::RD_KAFKA_RESP_ERR_NOT_ENOUGH_REPLICAS], "not sent");
         check(&[RDKafkaRespErr::RD_KAFKA_RESP_ERR_NOT_ENOUGH_REPLICAS_AFTER_APPEND], "doubtful");
-        // Tried again within the attempt.
+        // Retried within the same attempt.
         check(&[RDKafkaRespErr::RD_KAFKA_RESP_ERR_NOT_LEADER_FOR_PARTITION], "sent");
         check(&[RDKafkaRespErr::RD_KAFKA_RESP_ERR__TRANSPORT], "sent");
-        // What the second try says takes no doubt away from the first.
+        // A definite failure of the retry leaves the first try's outcome unknown.
         let errors = [
             RDKafkaRespErr::RD_KAFKA_RESP_ERR__TRANSPORT,
             RDKafkaRespErr::RD_KAFKA_RESP_ERR_NOT_ENOUGH_REPLICAS,
@@ -361,35 +371,37 @@ mod tests {
     }
 
     #[test]
-    fn a_partition_without_a_leader_waits_and_the_others_go_on() {
+    fn a_leaderless_partition_does_not_block_the_others() {
         let brokers = brokers();
         let address = brokers.bootstrap_servers();
         let kafka = Kafka::default();
-        let topic = Topic { brokers: &plain(&address), name: "sms", timeout: Duration::from_secs(8) };
-        let lonely = partition_of(b"ann", 3);
-        let other = (0..).map(|n| format!("c{n}")).find(|id| partition_of(id.as_bytes(), 3) != lonely);
+        let topic =
+            Topic { brokers: &plaintext_access(&address), name: "sms", timeout: Duration::from_secs(8) };
+        let leaderless = partition_of(b"ann", 3);
+        let other = (0..).map(|n| format!("c{n}")).find(|id| partition_of(id.as_bytes(), 3) != leaderless);
         let other = other.expect("a customer of another partition");
-        let lead = |leader| {
-            let partition = i32::try_from(lonely).expect("one of three");
+        let set_leader = |leader| {
+            let partition = i32::try_from(leaderless).expect("one of three");
             brokers.partition_leader("sms", partition, leader).expect("another leader");
         };
-        lead(None);
+        set_leader(None);
         match send_to(&kafka, &topic, "ann", b"{}") {
             DispatchResult::NotSent { reason, .. } => assert!(reason.contains("has no leader"), "{reason}"),
             other => panic!("{other:?}"),
         }
         assert_eq!(send_to(&kafka, &topic, &other, b"{}"), DispatchResult::Sent);
-        lead(Some(1));
+        set_leader(Some(1));
         assert_eq!(send_to(&kafka, &topic, "ann", b"{}"), DispatchResult::Sent);
     }
 
     #[test]
-    fn how_large_a_record_may_be_is_for_the_topic_to_say() {
+    fn only_the_topic_limits_the_record_size() {
         let brokers = brokers();
         let address = brokers.bootstrap_servers();
-        let topic = Topic { brokers: &plain(&address), name: "sms", timeout: Duration::from_secs(8) };
-        let letter = vec![b' '; 3 << 20];
-        assert_eq!(send_to(&Kafka::default(), &topic, "ann", &letter), DispatchResult::Sent);
+        let topic =
+            Topic { brokers: &plaintext_access(&address), name: "sms", timeout: Duration::from_secs(8) };
+        let large_body = vec![b' '; 3 << 20];
+        assert_eq!(send_to(&Kafka::default(), &topic, "ann", &large_body), DispatchResult::Sent);
     }
 
     #[test]
@@ -409,19 +421,20 @@ mod tests {
     fn attempts_too_short_for_a_new_producer_get_through_once_it_is_ready() {
         let brokers = brokers();
         let (address, kafka) = (brokers.bootstrap_servers(), Kafka::default());
-        let topic = Topic { brokers: &plain(&address), name: "sms", timeout: Duration::from_millis(400) };
-        let sent = (0..40).any(|_| send_within(&kafka, &topic) == DispatchResult::Sent);
+        let topic =
+            Topic { brokers: &plaintext_access(&address), name: "sms", timeout: Duration::from_millis(400) };
+        let sent = (0..40).any(|_| send_to_topic(&kafka, &topic) == DispatchResult::Sent);
         assert!(sent, "each attempt began from nothing");
     }
 
     #[test]
-    fn brokers_that_went_leave_no_doubt_about_what_comes_after() {
+    fn records_after_a_broker_outage_are_definitely_not_sent() {
         let brokers = brokers();
         let address = brokers.bootstrap_servers();
         let kafka = Kafka::default();
         assert_eq!(send(&kafka, &address, "sms"), DispatchResult::Sent);
         drop(brokers);
-        // The first may be on its way before their end is noticed.
+        // The first record may be sent before the outage is detected.
         let _ = send(&kafka, &address, "sms");
         match send(&kafka, &address, "sms") {
             DispatchResult::NotSent { reason, .. } => assert!(reason.contains(&address), "{reason}"),

@@ -1,34 +1,34 @@
-//! What the code of an error says of a record: "not stored" and "perhaps stored" are two things, for a message that may have been
-//! sent keeps its slot and goes by no other channel.
+//! Classifies Kafka errors as "not stored" or "possibly stored". The difference matters, because a message that may have been sent still
+//! counts against the caps and is not sent through another channel.
 
 use engine::command::dispatch_report::DispatchResult;
 use rdkafka::error::{KafkaError, RDKafkaErrorCode};
 
-/// Why a record was not stored, as far as anybody knows.
+/// The outcome of a failed attempt to produce a record.
 #[derive(Clone, Debug, PartialEq)]
 pub enum RecordFailure {
-    /// It certainly was not; another try may succeed.
+    /// Definitely not stored. A retry may succeed.
     NotStored(String),
-    /// Nobody knows.
-    PerhapsStored(String),
-    /// Nobody knows, because the connection broke off.
-    BrokenOff(String),
-    /// It certainly was not, and never will be.
+    /// The outcome is unknown.
+    MaybeStored(String),
+    /// The outcome is unknown, because the connection was lost.
+    ConnectionLost(String),
+    /// Permanently rejected.
     Refused(String),
 }
 
 impl RecordFailure {
     /// Classifies the error of one attempt. Errors about the brokers (unknown topic, no permission) need an operator. An unlisted
     /// code leaves the outcome unknown.
-    pub fn of(error: &KafkaError) -> Self {
+    pub fn from_error(error: &KafkaError) -> Self {
         use RDKafkaErrorCode as Code;
-        let why = error.to_string();
+        let reason = error.to_string();
         match error.rdkafka_error_code() {
             Some(Code::MessageSizeTooLarge | Code::MessageBatchTooLarge | Code::InvalidRecord) => {
-                RecordFailure::Refused(why)
+                RecordFailure::Refused(reason)
             }
             Some(
-                // Brokers look at these before they write.
+                // Brokers check these before they write.
                 Code::UnknownTopicOrPartition
                 | Code::InvalidTopic
                 | Code::TopicAuthorizationFailed
@@ -41,15 +41,15 @@ impl RecordFailure {
                 | Code::InvalidMessage
                 | Code::UnsupportedVersion
                 | Code::UnsupportedForMessageFormat
-                // With these nothing has left.
+                // These occur before the record leaves the client.
                 | Code::UnknownTopic
                 | Code::UnknownPartition
                 | Code::QueueFull
                 | Code::InvalidArgument,
-            ) => RecordFailure::NotStored(why),
-            Some(Code::BrokerTransportFailure) => RecordFailure::BrokenOff(why),
+            ) => RecordFailure::NotStored(reason),
+            Some(Code::BrokerTransportFailure) => RecordFailure::ConnectionLost(reason),
             // "Not leader" is among these: a leader can lose its partition after the append, while it waits for the replicas.
-            _ => RecordFailure::PerhapsStored(why),
+            _ => RecordFailure::MaybeStored(reason),
         }
     }
 }
@@ -57,11 +57,11 @@ impl RecordFailure {
 impl From<RecordFailure> for DispatchResult {
     fn from(failure: RecordFailure) -> Self {
         match failure {
-            RecordFailure::NotStored(why) => DispatchResult::NotSent { reason: why, not_before: None },
-            RecordFailure::PerhapsStored(why) | RecordFailure::BrokenOff(why) => {
-                DispatchResult::Doubtful { reason: why }
+            RecordFailure::NotStored(reason) => DispatchResult::NotSent { reason, not_before: None },
+            RecordFailure::MaybeStored(reason) | RecordFailure::ConnectionLost(reason) => {
+                DispatchResult::Doubtful { reason }
             }
-            RecordFailure::Refused(why) => DispatchResult::Refused { reason: why },
+            RecordFailure::Refused(reason) => DispatchResult::Refused { reason },
         }
     }
 }
@@ -73,6 +73,6 @@ mod tests {
     #[test]
     fn a_former_leader_may_have_stored_the_record() {
         let error = KafkaError::MessageProduction(RDKafkaErrorCode::NotLeaderForPartition);
-        assert!(matches!(RecordFailure::of(&error), RecordFailure::PerhapsStored(_)));
+        assert!(matches!(RecordFailure::from_error(&error), RecordFailure::MaybeStored(_)));
     }
 }

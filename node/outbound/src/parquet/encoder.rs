@@ -1,4 +1,4 @@
-//! The calls of the `parquet` crate.
+//! Encodes row groups with the `parquet` crate.
 
 use super::{Column, ColumnKind, RowGroup, Values};
 use parquet::basic::{Compression, LogicalType, Repetition, TimeUnit, Type as Physical, ZstdLevel};
@@ -38,7 +38,7 @@ fn write_column(writer: &mut ColumnWriter<'_>, values: Values) -> Result<usize> 
     let Values { texts, numbers, definitions, repetitions } = values;
     let (definitions, repetitions) =
         (Some(&definitions[..]), (!repetitions.is_empty()).then_some(&repetitions[..]));
-    let each = numbers.iter();
+    let raw_values = numbers.iter();
     match writer {
         ColumnWriter::ByteArrayColumnWriter(writer) => writer.write_batch(
             &Vec::from_iter(texts.into_iter().map(ByteArray::from)),
@@ -47,13 +47,13 @@ fn write_column(writer: &mut ColumnWriter<'_>, values: Values) -> Result<usize> 
         ),
         ColumnWriter::Int64ColumnWriter(writer) => writer.write_batch(&numbers, definitions, None),
         ColumnWriter::Int32ColumnWriter(writer) => {
-            writer.write_batch(&Vec::from_iter(each.map(|days| *days as i32)), definitions, None)
+            writer.write_batch(&Vec::from_iter(raw_values.map(|days| *days as i32)), definitions, None)
         }
         ColumnWriter::BoolColumnWriter(writer) => {
-            writer.write_batch(&Vec::from_iter(each.map(|bit| *bit != 0)), definitions, None)
+            writer.write_batch(&Vec::from_iter(raw_values.map(|bit| *bit != 0)), definitions, None)
         }
         ColumnWriter::DoubleColumnWriter(writer) => writer.write_batch(
-            &Vec::from_iter(each.map(|bits| f64::from_bits(bits.cast_unsigned()))),
+            &Vec::from_iter(raw_values.map(|bits| f64::from_bits(bits.cast_unsigned()))),
             definitions,
             None,
         ),
@@ -64,10 +64,10 @@ fn write_column(writer: &mut ColumnWriter<'_>, values: Values) -> Result<usize> 
 fn schema(columns: &[Column]) -> Result<TypePtr> {
     let mut fields = Vec::new();
     for siblings in columns.chunk_by(|a, b| a.parent == b.parent) {
-        let own = siblings.iter().map(field).collect::<Result<Vec<_>>>()?;
+        let children = siblings.iter().map(field).collect::<Result<Vec<_>>>()?;
         match siblings[0].parent {
-            Some(parent) => fields.push(group(parent, Repetition::REQUIRED, None, own)?),
-            None => fields.extend(own),
+            Some(parent) => fields.push(group(parent, Repetition::REQUIRED, None, children)?),
+            None => fields.extend(children),
         }
     }
     Type::group_type_builder("schema").with_fields(fields).build().map(Arc::new)

@@ -1,7 +1,7 @@
 //! Validates the option `endpoints` at startup, and reports where it does not match a playbook.
 
 use crate::destinations::destinations;
-use node_outbound::allowlist::{Allowlist, NO_HOST, NO_PATH, Place};
+use node_outbound::allowlist::{Allowlist, NO_HOST, NO_PATH, OutboundTarget};
 use node_runtime::error::NodeError;
 use node_runtime::options::NodeOptions;
 use node_runtime::options::endpoints::{Endpoint, Endpoints};
@@ -34,8 +34,8 @@ pub fn warnings(options: &NodeOptions, playbook: &Playbook) -> Vec<String> {
         });
         let targets = match &destination {
             // The path is not resolved, because accessing a mount may hang.
-            Destination::File { path } => vec![Place::File((&**path).into())],
-            _ => allowlist.places(&destination),
+            Destination::File { path } => vec![OutboundTarget::File((&**path).into())],
+            _ => allowlist.targets(&destination),
         };
         // The targets that staging disconnects are in the same order as `keys`.
         for (target, key) in targets.iter().zip(keys) {
@@ -96,9 +96,9 @@ fn validate_channel(channel: &Json, allowlist: &Allowlist) -> Result<(), String>
             format!("{}; {}", diagnostic.message.trim_start_matches("channel a: "), diagnostic.fix)
         }))
     })?;
-    for target in destinations(&compiled.playbook).flat_map(|(_, destination)| allowlist.places(destination))
+    for target in destinations(&compiled.playbook).flat_map(|(_, destination)| allowlist.targets(destination))
     {
-        if matches!(&target, Place::Host(host, _) if host.is_empty()) {
+        if matches!(&target, OutboundTarget::Host(host, _) if host.is_empty()) {
             return Err("it needs a host and a valid port".to_owned());
         }
         allowlist.check(&target).map_err(|refusal| format!("it {refusal}"))?;

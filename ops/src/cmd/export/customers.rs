@@ -77,7 +77,9 @@ pub fn run(args: &ExportCustomersArgs) -> Result<(), Failure> {
 fn writer_for(path: &Path) -> Result<Writer, Failure> {
     match &*path.extension().unwrap_or_default().to_string_lossy().to_lowercase() {
         "parquet" if parquet::BUILT => Ok(write_parquet),
-        "parquet" => Err(Failure::Usage(format!("{}, or name a .csv or .ndjson file", parquet::LACKING))),
+        "parquet" => {
+            Err(Failure::Usage(format!("{}, or name a .csv or .ndjson file", parquet::NOT_BUILT_MESSAGE)))
+        }
         "csv" => Ok(write_csv),
         "ndjson" | "jsonl" => Ok(write_ndjson),
         _ => Err(Failure::Usage(format!("{}: name a .parquet, .csv or .ndjson file", path.display()))),
@@ -128,7 +130,7 @@ fn write_csv(file: &File, columns: &[Column], rows: Rows<'_>) -> io::Result<()> 
         column.parent.map_or_else(|| column.name.clone(), |parent| format!("{parent}.{}", column.name))
     });
     let lines = rows.map(|row| {
-        line(&|column| match column.of(&row) {
+        line(&|column| match column.value_in(&row) {
             Json::Null => String::new(),
             Json::String(text) => text.clone(),
             other => other.to_string(),

@@ -1,4 +1,4 @@
-//! Trusts a server whose own certificate is among the authorities.
+//! Trusts a server whose own certificate is in the trust store (a pinned certificate).
 //!
 //! Self-signed certificates are often marked as a CA, or have their name only in the CN, and rustls refuses both. Ignoring that grants
 //! nothing new: as an authority, the same key could sign a certificate for any name.
@@ -10,12 +10,12 @@ use tokio_rustls::rustls::pki_types::{CertificateDer, ServerName, UnixTime};
 use tokio_rustls::rustls::{CertificateError, DigitallySignedStruct, Error, SignatureScheme};
 
 #[derive(Debug)]
-pub(super) struct ListedOrSigned {
-    pub listed: Arc<Vec<CertificateDer<'static>>>,
-    pub signed: Arc<WebPkiServerVerifier>,
+pub(super) struct PinnedOrSignedVerifier {
+    pub pinned: Arc<Vec<CertificateDer<'static>>>,
+    pub webpki: Arc<WebPkiServerVerifier>,
 }
 
-impl ServerCertVerifier for ListedOrSigned {
+impl ServerCertVerifier for PinnedOrSignedVerifier {
     fn verify_server_cert(
         &self,
         certificate: &CertificateDer<'_>,
@@ -25,13 +25,13 @@ impl ServerCertVerifier for ListedOrSigned {
         now: UnixTime,
     ) -> Result<ServerCertVerified, Error> {
         use CertificateError::{Expired, ExpiredContext, NotValidYet, NotValidYetContext};
-        let verified = self.signed.verify_server_cert(certificate, intermediates, name, ocsp, now);
+        let verified = self.webpki.verify_server_cert(certificate, intermediates, name, ocsp, now);
         match &verified {
             // The period of validity is checked first, so no other error hides these.
             Err(Error::InvalidCertificate(
                 Expired | ExpiredContext { .. } | NotValidYet | NotValidYetContext { .. },
             )) => verified,
-            Err(_) if self.listed.iter().any(|listed| listed[..] == certificate[..]) => {
+            Err(_) if self.pinned.iter().any(|pinned| pinned[..] == certificate[..]) => {
                 Ok(ServerCertVerified::assertion())
             }
             _ => verified,
@@ -44,7 +44,7 @@ impl ServerCertVerifier for ListedOrSigned {
         certificate: &CertificateDer<'_>,
         signature: &DigitallySignedStruct,
     ) -> Result<HandshakeSignatureValid, Error> {
-        self.signed.verify_tls12_signature(message, certificate, signature)
+        self.webpki.verify_tls12_signature(message, certificate, signature)
     }
 
     fn verify_tls13_signature(
@@ -53,10 +53,10 @@ impl ServerCertVerifier for ListedOrSigned {
         certificate: &CertificateDer<'_>,
         signature: &DigitallySignedStruct,
     ) -> Result<HandshakeSignatureValid, Error> {
-        self.signed.verify_tls13_signature(message, certificate, signature)
+        self.webpki.verify_tls13_signature(message, certificate, signature)
     }
 
     fn supported_verify_schemes(&self) -> Vec<SignatureScheme> {
-        self.signed.supported_verify_schemes()
+        self.webpki.supported_verify_schemes()
     }
 }
