@@ -1,47 +1,47 @@
-//! Where a channel's secret is, and the password of a source: a variable of the environment, or a file. Never the
-//! playbook, which everybody may read.
+//! Reads the secrets of channels and the passwords of sources, from an environment variable or a file. They are never in the playbook,
+//! which everybody may read.
 
 use std::path::Path;
 
-/// Before the channel's name in the environment: `RAPPORT_CHANNEL_SECRET_SMS`.
-const VARIABLE: &str = "RAPPORT_CHANNEL_SECRET_";
-/// The same for a source: `RAPPORT_SOURCE_SECRET_USAGE`.
-const SOURCE_VARIABLE: &str = "RAPPORT_SOURCE_SECRET_";
+/// The prefix of a channel's environment variable, as in `RAPPORT_CHANNEL_SECRET_SMS`.
+const CHANNEL_ENV_PREFIX: &str = "RAPPORT_CHANNEL_SECRET_";
+/// The prefix of a source's environment variable, as in `RAPPORT_SOURCE_SECRET_USAGE`.
+const SOURCE_ENV_PREFIX: &str = "RAPPORT_SOURCE_SECRET_";
 
-/// The channel's secret: its variable, else its file. Read for each message, so that a new one counts at
-/// once. An empty one is none.
+/// Reads a channel's secret from its variable, or else from its file. It is read for each message, so that a change takes effect
+/// immediately. An empty secret counts as missing.
 ///
 /// # Errors
-/// When the file is there and can't be read: a message must not leave unsigned by accident.
-pub fn of_channel(channel: &str, secrets_dir: Option<&Path>) -> Result<Option<Vec<u8>>, String> {
-    find(&variable(VARIABLE, channel), channel, secrets_dir)
+/// The file exists but can't be read. This is an error so that no message is sent unsigned by accident.
+pub fn read_for_channel(channel: &str, secrets_dir: Option<&Path>) -> Result<Option<Vec<u8>>, String> {
+    find(&env_var_name(CHANNEL_ENV_PREFIX, channel), channel, secrets_dir)
         .map_err(|error| format!("the secret of channel {channel} can't be read: {error}"))
 }
 
-/// Says where a secret belongs that [`of_channel`] did not find.
-pub fn missing(name: &str) -> String {
+/// The error message for a secret that [`read_for_channel`] did not find.
+pub fn missing_message(name: &str) -> String {
     format!("a secret is missing: {}", how_to_set(name))
 }
 
-/// Where a channel's secret belongs, as an instruction.
+/// Instructions for setting a channel's secret.
 pub fn how_to_set(name: &str) -> String {
-    format!("set {}, or write the file {name} in channel_secrets_dir", variable(VARIABLE, name))
+    format!("set {}, or write the file {name} in channel_secrets_dir", env_var_name(CHANNEL_ENV_PREFIX, name))
 }
 
-/// The password of a source: its variable, else the file `source-` and its id.
+/// Reads a source's password from its variable, or else from the file `source-ID`.
 ///
 /// # Errors
-/// When there is none, or its file can't be read; the text says where it belongs.
-pub fn of_source(source: &str, secrets_dir: Option<&Path>) -> Result<Vec<u8>, String> {
-    let (variable, file) = (variable(SOURCE_VARIABLE, source), format!("source-{source}"));
-    let found = find(&variable, &file, secrets_dir)
+/// The password is missing, or its file can't be read. The message explains how to set it.
+pub fn read_for_source(source: &str, secrets_dir: Option<&Path>) -> Result<Vec<u8>, String> {
+    let (variable, file) = (env_var_name(SOURCE_ENV_PREFIX, source), format!("source-{source}"));
+    let password = find(&variable, &file, secrets_dir)
         .map_err(|error| format!("the password of source {source} can't be read: {error}"))?;
     let missing = || {
         format!(
             "source {source} has no password: set {variable}, or write the file {file} in channel_secrets_dir"
         )
     };
-    found.ok_or_else(missing)
+    password.ok_or_else(missing)
 }
 
 fn find(variable: &str, file: &str, secrets_dir: Option<&Path>) -> std::io::Result<Option<Vec<u8>>> {
@@ -51,7 +51,7 @@ fn find(variable: &str, file: &str, secrets_dir: Option<&Path>) -> std::io::Resu
         return Ok(Some(secret.into_bytes()));
     }
     let Some(dir) = secrets_dir else { return Ok(None) };
-    // The name comes from the playbook: it must not lead out of the directory.
+    // The name comes from the playbook, so prevent path traversal.
     let file = file.replace(['/', '\\'], "_");
     if file.starts_with('.') {
         return Ok(None);
@@ -63,9 +63,9 @@ fn find(variable: &str, file: &str, secrets_dir: Option<&Path>) -> std::io::Resu
     }
 }
 
-fn variable(before: &str, name: &str) -> String {
+fn env_var_name(prefix: &str, name: &str) -> String {
     let name = name.chars().map(|c| if c.is_ascii_alphanumeric() { c.to_ascii_uppercase() } else { '_' });
-    before.chars().chain(name).collect()
+    prefix.chars().chain(name).collect()
 }
 
 #[cfg(test)]
@@ -77,24 +77,24 @@ mod tests {
         let dir = tempfile::tempdir().expect("a directory");
         std::fs::write(dir.path().join("sms"), "s3cret\n").expect("written");
         std::fs::write(dir.path().join("empty"), "\n").expect("written");
-        std::fs::create_dir(dir.path().join("dir")).expect("made");
-        let of = |channel: &str| of_channel(channel, Some(dir.path()));
-        assert_eq!(of("sms"), Ok(Some(b"s3cret".to_vec())));
-        assert_eq!(of("empty"), Ok(None));
-        assert_eq!(of("push"), Ok(None));
-        assert_eq!(of("../sms"), Ok(None));
-        assert!(of("dir").is_err());
-        assert_eq!(of_channel("sms", None), Ok(None));
-        assert_eq!(variable(VARIABLE, "sms-2.de"), "RAPPORT_CHANNEL_SECRET_SMS_2_DE");
+        std::fs::create_dir(dir.path().join("dir")).expect("created");
+        let read = |channel: &str| read_for_channel(channel, Some(dir.path()));
+        assert_eq!(read("sms"), Ok(Some(b"s3cret".to_vec())));
+        assert_eq!(read("empty"), Ok(None));
+        assert_eq!(read("push"), Ok(None));
+        assert_eq!(read("../sms"), Ok(None));
+        assert!(read("dir").is_err());
+        assert_eq!(read_for_channel("sms", None), Ok(None));
+        assert_eq!(env_var_name(CHANNEL_ENV_PREFIX, "sms-2.de"), "RAPPORT_CHANNEL_SECRET_SMS_2_DE");
     }
 
     #[test]
-    fn the_password_of_a_source_has_a_place_of_its_own() {
+    fn a_source_password_is_separate_from_channel_secrets() {
         let dir = tempfile::tempdir().expect("a directory");
         std::fs::write(dir.path().join("sms"), "of the channel").expect("written");
-        let missing = of_source("sms", Some(dir.path())).expect_err("none yet");
-        assert!(missing.contains("RAPPORT_SOURCE_SECRET_SMS") && missing.contains("source-sms"), "{missing}");
+        let error = read_for_source("sms", Some(dir.path())).expect_err("none yet");
+        assert!(error.contains("RAPPORT_SOURCE_SECRET_SMS") && error.contains("source-sms"), "{error}");
         std::fs::write(dir.path().join("source-sms"), "pw\n").expect("written");
-        assert_eq!(of_source("sms", Some(dir.path())), Ok(b"pw".to_vec()));
+        assert_eq!(read_for_source("sms", Some(dir.path())), Ok(b"pw".to_vec()));
     }
 }

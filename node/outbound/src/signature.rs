@@ -1,5 +1,5 @@
-//! A webhook's signature: HMAC (RFC 2104) with SHA-256 over the time and the body, so that a gateway can tell
-//! our messages from others, and old ones sent again. There are two schemes: our own, and Standard Webhooks.
+//! Webhook signatures: HMAC-SHA-256 (RFC 2104) over the time and the body, so that a gateway can reject forged and replayed messages. There
+//! are two schemes: our own, and Standard Webhooks.
 //!
 //! A secret that consists of several keys of the form `whsec_BASE64`, with whitespace between them, is in rotation. Standard Webhooks
 //! then has a signature for each, and our own scheme uses the first.
@@ -31,7 +31,7 @@ pub fn sign_rs256(key_pem: &str, message: &[u8]) -> Option<Vec<u8>> {
     Some(signature)
 }
 
-/// The value of `webhook-signature`, over `ID.SECONDS.BODY`. A secret of another form than `whsec_BASE64` is the key as it is.
+/// The value of `webhook-signature`, over `ID.SECONDS.BODY`. A secret that is not of the form `whsec_BASE64` is used as the raw key.
 pub fn sign_standard(secret: &[u8], id: &str, seconds: &str, body: &[u8]) -> String {
     let sign = |key: &[u8]| {
         let mac = hmac_sha256(key, &[id.as_bytes(), b".", seconds.as_bytes(), b".", body]);
@@ -41,12 +41,12 @@ pub fn sign_standard(secret: &[u8], id: &str, seconds: &str, body: &[u8]) -> Str
     if signatures.is_empty() { sign(secret) } else { signatures.join(" ") }
 }
 
-/// Each key as written and decoded; none if the secret holds anything else.
+/// Each `whsec_` key, as written and decoded. Empty if the secret holds anything else.
 fn standard_keys(secret: &[u8]) -> Vec<(&[u8], Vec<u8>)> {
-    let words = std::str::from_utf8(secret).unwrap_or_default().split_ascii_whitespace();
-    let keys = words.map(|word| {
-        let key = BASE64_STANDARD_NO_PAD.decode(word.strip_prefix("whsec_")?.trim_end_matches('=')).ok()?;
-        (!key.is_empty()).then_some((word.as_bytes(), key))
+    let tokens = std::str::from_utf8(secret).unwrap_or_default().split_ascii_whitespace();
+    let keys = tokens.map(|token| {
+        let key = BASE64_STANDARD_NO_PAD.decode(token.strip_prefix("whsec_")?.trim_end_matches('=')).ok()?;
+        (!key.is_empty()).then_some((token.as_bytes(), key))
     });
     keys.collect::<Option<_>>().unwrap_or_default()
 }
@@ -64,7 +64,7 @@ mod tests {
 
     /// RFC 4231, cases 1, 2, 3 and 6.
     #[test]
-    fn the_codes_are_those_of_the_standard() {
+    fn signatures_match_the_standard_test_vectors() {
         let check = |key: &[u8], text: &[u8], expected: &str| {
             let mac = hmac_sha256(key, &[text]);
             assert_eq!(hex::encode(mac), expected);

@@ -15,15 +15,12 @@ pub type Socket = Box<dyn Stream>;
 pub struct Connector(TlsConnector);
 
 impl Connector {
-    /// One that trusts only these authorities.
+    /// Creates a connector that trusts only these authorities.
     pub fn new(authorities: &CertificateAuthorities) -> Self {
         Connector(authorities.tls_connector())
     }
 
     /// Connects by TCP. The host's addresses share the time until `deadline`.
-    ///
-    /// # Errors
-    /// Those of name resolution and of the network.
     pub async fn connect(&self, host: &str, port: u16, deadline: Instant) -> io::Result<Socket> {
         crate::allowlist::require_endpoint(host)?;
         let endpoint = Endpoint { is_tls: false, host: host.to_owned(), port };
@@ -33,7 +30,7 @@ impl Connector {
     /// Completes a TLS handshake with `host`.
     ///
     /// # Errors
-    /// Those of the network and of TLS, such as a certificate that is not trusted.
+    /// A network or TLS error, such as an untrusted certificate.
     pub async fn secure(&self, socket: Socket, host: &str) -> io::Result<Socket> {
         crate::connection::handshake(socket, host, &self.0).await
     }

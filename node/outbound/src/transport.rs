@@ -1,7 +1,7 @@
 //! The connections of one channel or feed: an HTTP client and a Kafka producer, with the node's settings for secrets,
 //! files, proxies and certificate authorities.
 //!
-//! No call blocks its thread. Leaves out when an attempt is made and what its result means.
+//! No call blocks its thread. Callers schedule the attempts and interpret their results.
 
 use crate::GatewayOptions;
 use crate::http_client::{HttpClient, HttpError, HttpResponse, RequestBuilder, RequestLimits};
@@ -16,10 +16,10 @@ use std::time::Duration;
 use tokio::sync::Semaphore;
 use tokio::task::spawn_blocking;
 
-/// Threads that read the secrets of one channel at once, however many attempts are in flight.
+/// The maximum number of threads that read one channel's secrets, however many attempts are in flight.
 const SECRET_READS_MAX: usize = 4;
 
-/// What all ways out of a node have in common.
+/// Settings shared by all transports of a node.
 #[derive(Clone, Debug)]
 pub struct TransportSettings {
     options: GatewayOptions,
@@ -27,12 +27,11 @@ pub struct TransportSettings {
 }
 
 impl TransportSettings {
-    /// With the proxies that the environment names, which are logged.
+    /// Reads the proxies from the environment, and logs them.
     pub fn new(options: GatewayOptions) -> Self {
         TransportSettings { options, proxies: Proxies::from_env() }
     }
 
-    /// What these were made of.
     pub fn options(&self) -> &GatewayOptions {
         &self.options
     }
@@ -47,7 +46,7 @@ pub struct Transport {
 }
 
 impl Transport {
-    /// Connects with the first attempt.
+    /// Connections are opened lazily, by the first attempt.
     pub fn new(settings: Arc<TransportSettings>) -> Self {
         let http = HttpClient::new(&settings.options.authorities, settings.proxies.clone());
         let kafka = Arc::new(Kafka::new(settings.options.authorities_file.as_deref()));
@@ -67,10 +66,10 @@ impl Transport {
     /// The signing secret of a receiver, if it has one.
     pub async fn secret(&self, name: &str) -> Result<Option<Vec<u8>>, String> {
         let Some(dir) = self.settings.options.secrets_dir.clone() else {
-            return secret::of_channel(name, None);
+            return secret::read_for_channel(name, None);
         };
-        let (name, _reading) = (name.to_owned(), self.secret_reads.acquire().await);
-        spawn_blocking(move || secret::of_channel(&name, Some(&dir)))
+        let (name, _permit) = (name.to_owned(), self.secret_reads.acquire().await);
+        spawn_blocking(move || secret::read_for_channel(&name, Some(&dir)))
             .await
             .map_err(|error| error.to_string())?
     }
@@ -84,12 +83,12 @@ impl Transport {
     ) -> DispatchResult {
         let (settings, path) = (Arc::clone(&self.settings), path.to_owned());
         // A playbook of an earlier release may name one of the node's own files.
-        let written = spawn_blocking(move || match settings.options.allowlist.usable_path(&path) {
+        let task = spawn_blocking(move || match settings.options.allowlist.usable_path(&path) {
             Ok(path) => write(&path, &bytes),
-            Err(why) => DispatchResult::NotSent { reason: why, not_before: None },
+            Err(reason) => DispatchResult::NotSent { reason, not_before: None },
         });
-        let written = written.await;
-        written.unwrap_or_else(|error| DispatchResult::Doubtful { reason: error.to_string() })
+        let result = task.await;
+        result.unwrap_or_else(|error| DispatchResult::Doubtful { reason: error.to_string() })
     }
 
     /// Sends a request once, and reads up to 64 KiB of the response.
@@ -100,13 +99,13 @@ impl Transport {
         timeout: Duration,
     ) -> Result<HttpResponse, HttpError> {
         self.http
-            .send(request, body, RequestLimits { timeout, body_bytes_max: webhook::ANSWER_BYTES_MAX })
+            .send(request, body, RequestLimits { timeout, body_bytes_max: webhook::RESPONSE_BYTES_MAX })
             .await
     }
 
     /// Connects to the host of a URL or its template, and sends no request.
     pub async fn test_url(&self, url: &str, timeout: Duration) -> Result<(), HttpError> {
-        let origin_end = url.match_indices(['/', '?']).nth(2).map_or(url.len(), |(at, _)| at);
+        let origin_end = url.match_indices(['/', '?']).nth(2).map_or(url.len(), |(index, _)| index);
         self.http.test_connection(&url[..origin_end], timeout).await
     }
 
@@ -140,11 +139,11 @@ impl Transport {
         let [name, customer, key] = [topic.name, customer, attempt.key].map(str::to_owned);
         let (body, secret) = (attempt.body.to_vec(), attempt.secret.map(<[u8]>::to_vec));
         let DeliveryAttempt { content_type, epoch, attempt, is_test, now, .. } = *attempt;
-        let published = blocking::run(move || {
+        let task = blocking::run(move || {
             let (key, body, secret) = (key.as_str(), body.as_slice(), secret.as_deref());
             let attempt = DeliveryAttempt { content_type, key, epoch, attempt, is_test, now, body, secret };
             kafka.send(&Topic { brokers: &brokers, name: &name, timeout }, &customer, &attempt)
         });
-        published.await.unwrap_or_else(|error| DispatchResult::Doubtful { reason: error.to_string() })
+        task.await.unwrap_or_else(|error| DispatchResult::Doubtful { reason: error.to_string() })
     }
 }

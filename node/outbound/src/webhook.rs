@@ -1,4 +1,4 @@
-//! The POST of a feed, and what the response to an HTTP request means for a channel or a feed.
+//! Posts to webhooks, and classifies the HTTP responses of channels and feeds.
 //!
 //! `idempotency-key` is the contact's id: a gateway that receives a key again must not send again.
 
@@ -10,8 +10,8 @@ use std::time::Duration;
 
 /// The longest wait that a gateway may ask for: one hour.
 const RETRY_AFTER_S_MAX: i64 = 3_600;
-/// The most that is read of a response body. A longer one costs its connection.
-pub(crate) const ANSWER_BYTES_MAX: usize = 64 << 10;
+/// The maximum number of response body bytes to read. After a longer body, the connection is not reused.
+pub(crate) const RESPONSE_BYTES_MAX: usize = 64 << 10;
 
 /// Posts once. Returns the result and the response body.
 pub(crate) async fn send(
@@ -23,47 +23,47 @@ pub(crate) async fn send(
     let request =
         attempt.http_headers().fold(Request::post(url), |request, (name, value)| request.header(name, value));
     match client
-        .send(request, attempt.body, RequestLimits { timeout, body_bytes_max: ANSWER_BYTES_MAX })
+        .send(request, attempt.body, RequestLimits { timeout, body_bytes_max: RESPONSE_BYTES_MAX })
         .await
     {
         // The status decides, even if the body is incomplete.
         Ok(response) => {
-            (result_of_status(response.status.as_u16(), &response.headers, attempt.now), response.body)
+            (classify_status(response.status.as_u16(), &response.headers, attempt.now), response.body)
         }
-        Err(error) => (result_of_error(&error), Vec::new()),
+        Err(error) => (classify_error(&error), Vec::new()),
     }
 }
 
 /// Classifies an HTTP status. Configuration errors (wrong address or secret) are retried, since an operator can fix them.
-pub fn result_of_status(status: u16, headers: &HeaderMap, now: Timestamp) -> DispatchResult {
-    let why = format!("the gateway answered {status}");
+pub fn classify_status(status: u16, headers: &HeaderMap, now: Timestamp) -> DispatchResult {
+    let reason = format!("the gateway answered {status}");
     match status {
         200..=299 => DispatchResult::Sent,
         300..=399 | 401 | 403 | 404 | 405 | 407 | 408 | 425 | 429 | 503 => {
-            DispatchResult::NotSent { reason: why, not_before: retry_after(headers, now) }
+            DispatchResult::NotSent { reason, not_before: retry_after(headers, now) }
         }
-        // 409: one with this key is under way.
-        409 | 500..=599 => DispatchResult::Doubtful { reason: why },
-        _ => DispatchResult::Refused { reason: why },
+        // 409 means that a request with this idempotency key is still in progress.
+        409 | 500..=599 => DispatchResult::Doubtful { reason },
+        _ => DispatchResult::Refused { reason },
     }
 }
 
-/// `Retry-After` in seconds; a date is not read.
+/// Parses `Retry-After` as seconds. The date form is not supported.
 pub fn retry_after(headers: &HeaderMap, now: Timestamp) -> Option<Timestamp> {
     let seconds: i64 = headers.get("retry-after")?.to_str().ok()?.trim().parse().ok()?;
     Some(now.plus_ms(seconds.clamp(0, RETRY_AFTER_S_MAX) * 1000))
 }
 
-/// What an error says of the message: without a connection nothing of it has left.
-pub fn result_of_error(error: &HttpError) -> DispatchResult {
-    let not_sent = |why| DispatchResult::NotSent { reason: why, not_before: None };
-    let doubtful = |why| DispatchResult::Doubtful { reason: why };
+/// Classifies a request error. Without a connection, the message was definitely not sent.
+pub fn classify_error(error: &HttpError) -> DispatchResult {
+    let not_sent = |reason| DispatchResult::NotSent { reason, not_before: None };
+    let maybe_sent = |reason| DispatchResult::Doubtful { reason };
     match error {
         HttpError::InvalidRequest(_) => not_sent(error.to_string()),
         HttpError::NoConnection(cause) => not_sent(format!("no connection to the gateway: {cause}")),
-        HttpError::TimedOut => doubtful("the gateway did not answer in time".to_owned()),
+        HttpError::TimedOut => maybe_sent("the gateway did not answer in time".to_owned()),
         HttpError::Interrupted(cause) => {
-            doubtful(format!("the connection to the gateway was interrupted: {cause}"))
+            maybe_sent(format!("the connection to the gateway was interrupted: {cause}"))
         }
     }
 }
@@ -79,13 +79,13 @@ mod tests {
     use std::sync::Arc;
     use std::sync::atomic::{AtomicUsize, Ordering};
 
-    const HASTY: Duration = Duration::from_millis(300);
-    const PATIENT: Duration = Duration::from_secs(5);
+    const SHORT_TIMEOUT: Duration = Duration::from_millis(300);
+    const LONG_TIMEOUT: Duration = Duration::from_secs(5);
 
     #[test]
-    fn a_status_says_whether_the_message_was_taken() {
+    fn the_status_determines_the_dispatch_result() {
         let check = |status: u16, expected: &str| {
-            let outcome = match result_of_status(status, &HeaderMap::new(), Timestamp::from_ms(0)) {
+            let outcome = match classify_status(status, &HeaderMap::new(), Timestamp::from_ms(0)) {
                 DispatchResult::Sent => "sent",
                 DispatchResult::NotSent { .. } => "not sent",
                 DispatchResult::Doubtful { .. } => "doubtful",
@@ -100,7 +100,7 @@ mod tests {
     }
 
     #[test]
-    fn a_gateway_may_ask_for_a_wait_within_reason() {
+    fn retry_after_is_honoured_up_to_a_limit() {
         let check = |header: &str, expected: Option<i64>| {
             let mut headers = HeaderMap::new();
             headers.insert("retry-after", header.parse().expect("a header"));
@@ -112,8 +112,8 @@ mod tests {
         check("Wed, 21 Oct 2026 07:28:00 GMT", None);
     }
 
-    /// Listens, and does this with each connection.
-    fn listener(serve: impl Fn(TcpStream) + Send + 'static) -> String {
+    /// Starts a server that passes each connection to `serve`, and returns its address.
+    fn spawn_server(serve: impl Fn(TcpStream) + Send + 'static) -> String {
         let listener = TcpListener::bind("127.0.0.1:0").expect("a port");
         let address = listener.local_addr().expect("an address").to_string();
         std::thread::spawn(move || listener.incoming().flatten().for_each(serve));
@@ -121,10 +121,10 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn without_a_connection_nothing_was_sent_and_with_one_something_may_have_been() {
-        let check = async |url: &str, timeout: Duration, expected: &str, words: &str| {
+    async fn the_outcome_is_unknown_only_after_connecting() {
+        let check = async |url: &str, timeout: Duration, expected: &str, expected_reason: &str| {
             let now = Timestamp::from_ms(0);
-            let post = DeliveryAttempt {
+            let attempt = DeliveryAttempt {
                 content_type: JSON,
                 key: "c-1",
                 epoch: 1,
@@ -134,39 +134,45 @@ mod tests {
                 body: b"{}",
                 secret: None,
             };
-            let (outcome, why) = match send(&client(), url, timeout, &post).await.0 {
+            let (outcome, reason) = match send(&client(), url, timeout, &attempt).await.0 {
                 DispatchResult::NotSent { reason, .. } => ("not sent", reason),
                 DispatchResult::Doubtful { reason } => ("doubtful", reason),
                 other => panic!("{url}: {other:?}"),
             };
-            assert_eq!(outcome, expected, "{url}: {why}");
-            assert!(why.contains(words), "{url}: {why}");
+            assert_eq!(outcome, expected, "{url}: {reason}");
+            assert!(reason.contains(expected_reason), "{url}: {reason}");
         };
         let no_connection = "no connection to the gateway: ";
-        check("http://127.0.0.1:1/", PATIENT, "not sent", &format!("{no_connection}Connection refused"))
+        check("http://127.0.0.1:1/", LONG_TIMEOUT, "not sent", &format!("{no_connection}Connection refused"))
             .await;
-        // No name is that long: no server is asked for it.
-        let unknown = format!("http://{}.invalid/", "n".repeat(64));
-        check(&unknown, PATIENT, "not sent", &format!("{no_connection}failed to lookup address")).await;
-        let hangs_up = listener(|mut stream| {
+        // The label exceeds the DNS limit, so resolution fails without a query.
+        let unresolvable_url = format!("http://{}.invalid/", "n".repeat(64));
+        check(
+            &unresolvable_url,
+            LONG_TIMEOUT,
+            "not sent",
+            &format!("{no_connection}failed to lookup address"),
+        )
+        .await;
+        let closing_server = spawn_server(|mut stream| {
             let _ = stream.read_exact(&mut [0; 1]);
         });
-        check(&format!("https://{hangs_up}/"), PATIENT, "not sent", no_connection).await;
-        check(&format!("http://{hangs_up}/"), PATIENT, "doubtful", "was interrupted").await;
-        let says_nothing = listener(|mut stream| {
+        check(&format!("https://{closing_server}/"), LONG_TIMEOUT, "not sent", no_connection).await;
+        check(&format!("http://{closing_server}/"), LONG_TIMEOUT, "doubtful", "was interrupted").await;
+        let silent_server = spawn_server(|mut stream| {
             std::thread::spawn(move || std::io::copy(&mut stream, &mut std::io::sink()));
         });
-        let in_time = format!("{no_connection}connecting timed out");
-        check(&format!("https://{says_nothing}/"), HASTY, "not sent", &in_time).await;
-        check(&format!("http://{says_nothing}/"), HASTY, "doubtful", "did not answer in time").await;
+        let timeout_reason = format!("{no_connection}connecting timed out");
+        check(&format!("https://{silent_server}/"), SHORT_TIMEOUT, "not sent", &timeout_reason).await;
+        check(&format!("http://{silent_server}/"), SHORT_TIMEOUT, "doubtful", "did not answer in time").await;
     }
 
     fn client() -> HttpClient {
         HttpClient::new(&CertificateAuthorities::default(), Proxies::default())
     }
 
-    /// Takes posts on as many connections as are made, one after the other, and answers each at some length.
-    fn gateway(listener: &TcpListener, connections: &AtomicUsize) -> std::io::Result<()> {
+    /// Serves connections one at a time, counting them, and responds to each request with a body.
+    fn run_gateway(listener: &TcpListener, connections: &AtomicUsize) -> std::io::Result<()> {
         loop {
             let (stream, _) = listener.accept()?;
             connections.fetch_add(1, Ordering::SeqCst);
@@ -190,16 +196,16 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn a_connection_serves_the_next_message_whatever_the_gateway_answered() {
+    async fn a_connection_is_reused_after_any_status() {
         let listener = TcpListener::bind("127.0.0.1:0").expect("a port");
         let url = format!("http://{}/", listener.local_addr().expect("an address"));
         let connections = Arc::new(AtomicUsize::new(0));
-        let counted = Arc::clone(&connections);
-        std::thread::spawn(move || gateway(&listener, &counted));
+        let server_connections = Arc::clone(&connections);
+        std::thread::spawn(move || run_gateway(&listener, &server_connections));
         let client = client();
         for n in 0..5 {
             let (key, now) = (format!("c-{n}"), Timestamp::from_ms(0));
-            let post = DeliveryAttempt {
+            let attempt = DeliveryAttempt {
                 content_type: JSON,
                 key: &key,
                 epoch: 1,
@@ -209,8 +215,8 @@ mod tests {
                 body: b"{}",
                 secret: None,
             };
-            let taken = (DispatchResult::Sent, b"taken, and thank you".to_vec());
-            assert_eq!(send(&client, &url, PATIENT, &post).await, taken);
+            let expected = (DispatchResult::Sent, b"taken, and thank you".to_vec());
+            assert_eq!(send(&client, &url, LONG_TIMEOUT, &attempt).await, expected);
         }
         assert_eq!(connections.load(Ordering::SeqCst), 1);
     }

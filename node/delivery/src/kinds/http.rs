@@ -14,7 +14,7 @@ use futures_util::future::LocalBoxFuture;
 use node_api::value::text_at;
 use node_outbound::http_client::{HttpResponse, Request};
 use node_outbound::secret;
-use node_outbound::webhook::{result_of_error, result_of_status, retry_after};
+use node_outbound::webhook::{classify_error, classify_status, retry_after};
 use node_web::Core;
 use oauth::TokenCache;
 use playbook::http_channel::{Auth, Grant, HttpChannel, IdSource, ResponseRule};
@@ -53,7 +53,7 @@ impl ChannelKind for Http {
             let secret_placeholders = self.channel.placeholders().filter(|name| name.starts_with("secret"));
             for placeholder in secret_placeholders.chain(self.channel.auth.as_ref().map(|_| "secret")) {
                 let name = placeholder.replacen("secret", &probe.channel, 1);
-                probe.transport.secret(&name).await?.ok_or_else(|| secret::missing(&name))?;
+                probe.transport.secret(&name).await?.ok_or_else(|| secret::missing_message(&name))?;
             }
             for url in self.channel.addresses() {
                 probe.transport.test_url(url, probe.timeout).await.map_err(|error| error.to_string())?;
@@ -100,7 +100,7 @@ impl Http {
         let request = headers.into_iter().fold(request, |request, (name, value)| request.header(name, value));
         let timeout = outgoing.timeout().saturating_sub(started.elapsed());
         let response = outgoing.transport.request(request, &body, timeout).await;
-        let response = response.map_err(|error| result_of_error(&error))?;
+        let response = response.map_err(|error| classify_error(&error))?;
         let credential = credential.map(|(_, credential)| credential);
         if let Some(token) = credential.as_deref().filter(|_| response.status == 401) {
             self.tokens.invalidate(token).await;
@@ -176,7 +176,7 @@ async fn read_secret(outgoing: &Outgoing<'_>, placeholder: &str) -> Result<Strin
 
 async fn read_secret_text(outgoing: &Outgoing<'_>, name: &str) -> Result<String, SendOutcome> {
     let bytes = outgoing.transport.secret(name).await.map_err(SendOutcome::not_sent)?;
-    let bytes = bytes.ok_or_else(|| SendOutcome::not_sent(secret::missing(name)))?;
+    let bytes = bytes.ok_or_else(|| SendOutcome::not_sent(secret::missing_message(name)))?;
     String::from_utf8(bytes).map_err(|_| SendOutcome::not_sent(format!("the secret {name} must be UTF-8")))
 }
 
@@ -187,7 +187,7 @@ fn classify(channel: &HttpChannel, response: &HttpResponse, outgoing: &Outgoing<
         let reason = format!("{reason}, which matches retry");
         return DispatchResult::NotSent { reason, not_before: retry_after(&response.headers, now) };
     }
-    match (matches(&channel.success, response), result_of_status(status, &response.headers, now)) {
+    match (matches(&channel.success, response), classify_status(status, &response.headers, now)) {
         (Some(true), _) => DispatchResult::Sent,
         (None, _) => DispatchResult::Doubtful { reason: format!("{reason} with an incomplete body") },
         (_, DispatchResult::Sent) => {

@@ -14,8 +14,11 @@ const RECONNECT_MS_MAX: &str = "5000";
 /// # Errors
 /// The password is missing or unreadable.
 pub fn client_config(source: &EventSource, context: &SourceContext) -> Result<ClientConfig, String> {
-    let password =
-        source.brokers.user.as_ref().map(|_| secret::of_source(&source.id, context.secrets_dir.as_deref()));
+    let password = source
+        .brokers
+        .user
+        .as_ref()
+        .map(|_| secret::read_for_source(&source.id, context.secrets_dir.as_deref()));
     let mut config = access::client_config(
         &source.brokers,
         context.authorities.as_deref(),
