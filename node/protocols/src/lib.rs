@@ -1,6 +1,6 @@
 //! The channel kinds `smpp` and `smtp`: texts to an SMSC and mail to a relay, with the receipts, replies and bounces that come back.
 //!
-//! Queues, holds, retries and at-most-once delivery are those of [`node_delivery`].
+//! Queues, holds, retries and at-most-once delivery are provided by [`node_delivery`].
 
 mod smpp;
 mod smtp;

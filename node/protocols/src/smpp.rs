@@ -1,7 +1,7 @@
 //! The channel kind `smpp`: submits a message as a text over one of the binds that this node holds.
 //!
-//! Reading order: who holds a bind ([`binds`]), what it does (`bind`, `pacer`, `link`), the bytes (`pdu`, `text`), and what comes back
-//! (`incoming`, `receipt`).
+//! Reading order: the assignment of binds to nodes ([`binds`]), a bind's session (`bind`, `pacer`, `link`), encoding (`pdu`, `text`), and
+//! inbound traffic (`incoming`, `receipt`).
 
 pub(crate) mod binds;
 mod bind;
@@ -16,7 +16,7 @@ mod receipt;
 mod tests;
 
 use bind::{Bind, State};
-use binds::{Binds, POLL_EVERY};
+use binds::{Binds, POLL_INTERVAL};
 use bytes::Bytes;
 use engine::command::send_and_retry::OutboundMessage;
 use futures_util::future::LocalBoxFuture;
@@ -32,15 +32,16 @@ use std::sync::Arc;
 use tokio::time::{Instant, sleep};
 use tracing::warn;
 
-/// An attempt is claimed before its text is submitted, and reported afterwards. So many for each place keep a window full.
-const ATTEMPTS_PER_PLACE: usize = 4;
+/// An attempt is claimed before its text is submitted, and reported afterwards, so it takes several attempts per slot to keep the window
+/// full.
+const ATTEMPTS_PER_WINDOW_SLOT: usize = 4;
 
 /// A channel of kind `smpp` on one node.
 pub(crate) struct SmppChannel {
     core: Arc<Core>,
     smpp: Arc<Smpp>,
-    /// Counts texts, so that binds take turns.
-    turn: Cell<usize>,
+    /// Counts texts, to select binds round-robin.
+    round_robin: Cell<usize>,
 }
 
 impl ChannelKind for SmppChannel {
@@ -61,10 +62,10 @@ impl ChannelKind for SmppChannel {
     }
 
     fn concurrency(&self, adapter: &Adapter) -> usize {
-        // Under a rate limit they would only wait at the bind, where an opt-out no longer stops them.
+        // Under a rate limit, further attempts would only wait at the bind, where an opt-out no longer stops them.
         let quarter_second =
             adapter.rate.map_or(usize::MAX, |rate| (rate / self.smpp.account.binds) as usize / 4);
-        quarter_second.clamp(adapter.in_flight_max, adapter.in_flight_max * ATTEMPTS_PER_PLACE)
+        quarter_second.clamp(adapter.in_flight_max, adapter.in_flight_max * ATTEMPTS_PER_WINDOW_SLOT)
     }
 
     fn check_ready(&self) -> Result<(), String> {
@@ -74,28 +75,28 @@ impl ChannelKind for SmppChannel {
 
 impl SmppChannel {
     pub fn new(core: &Arc<Core>, smpp: &Arc<Smpp>) -> Self {
-        SmppChannel { core: Arc::clone(core), smpp: Arc::clone(smpp), turn: Cell::new(0) }
+        SmppChannel { core: Arc::clone(core), smpp: Arc::clone(smpp), round_robin: Cell::new(0) }
     }
 
     async fn submit(&self, outgoing: &Outgoing<'_>) -> Result<SendOutcome, SendOutcome> {
-        let (message, begin_by) = (outgoing.message, Instant::now() + outgoing.timeout() / 2);
+        let (message, start_deadline) = (outgoing.message, Instant::now() + outgoing.timeout() / 2);
         let parts = self.parts(outgoing)?;
         let bind = loop {
             let binds = self.usable_binds().map_err(SendOutcome::not_sent)?;
-            let turn = self.turn.replace(self.turn.get().wrapping_add(1));
-            match turn.checked_rem(binds.len()) {
-                Some(place) => break Arc::clone(&binds[place]),
-                None if Instant::now() < begin_by => sleep(POLL_EVERY).await,
+            let round_robin = self.round_robin.replace(self.round_robin.get().wrapping_add(1));
+            match round_robin.checked_rem(binds.len()) {
+                Some(index) => break Arc::clone(&binds[index]),
+                None if Instant::now() < start_deadline => sleep(POLL_INTERVAL).await,
                 None => return Err(SendOutcome::not_sent("this node is not bound to the SMSC yet")),
             }
         };
-        // A STOP may be waiting at the SMSC. Service texts go on, so this must not open the breaker.
-        let needs_consent =
-            !outgoing.is_test() && message.hold_attributes.as_ref().is_some_and(|marks| marks.needs_consent);
-        if let Some(why) = bind.receiver_failure().filter(|_| needs_consent) {
-            return Err(SendOutcome { is_recipient_error: true, ..SendOutcome::not_sent(why) });
+        // A STOP may be waiting at the SMSC. Service texts are still sent, so this must not open the breaker.
+        let needs_consent = !outgoing.is_test()
+            && message.hold_attributes.as_ref().is_some_and(|attributes| attributes.needs_consent);
+        if let Some(reason) = bind.receiver_failure().filter(|_| needs_consent) {
+            return Err(SendOutcome { is_recipient_error: true, ..SendOutcome::not_sent(reason) });
         }
-        let (attempt, ids) = bind.submit(&parts, &self.smpp.permanent_statuses, begin_by).await;
+        let (attempt, ids) = bind.submit(&parts, &self.smpp.permanent_statuses, start_deadline).await;
         let is_complete = ids.len() == parts.len();
         let mut ids: Vec<String> =
             ids.iter().filter(|id| !id.is_empty()).map(|id| receipt::canonical_id(id)).collect();
@@ -104,7 +105,7 @@ impl SmppChannel {
         let receipt_count = match is_complete {
             true if self.smpp.has_receipt_per_part => ids.len(),
             true => 1,
-            // More than can arrive: a text with a missing part is never delivered.
+            // Require more receipts than can arrive, so that a text with a missing part never counts as delivered.
             false => parts.len(),
         };
         if !outgoing.is_test()
@@ -140,15 +141,15 @@ impl SmppChannel {
         }
         let mut tlvs: Vec<(u16, String)> =
             smpp.tlvs.iter().map(|(tag, value)| (*tag, value.to_string())).collect();
-        if let Some(Value::Map(own)) = message.content.at("tlvs") {
-            for (written, value) in own.iter() {
+        if let Some(Value::Map(message_tlvs)) = message.content.at("tlvs") {
+            for (key, value) in message_tlvs.iter() {
                 let value = value.as_text().filter(|value| value.len() <= TLV_BYTES_MAX);
-                let wrong = || {
+                let invalid = || {
                     SendOutcome::refused(format!(
-                        "{written} in its tlvs needs a tag such as 0x1401, and text in quotes"
+                        "{key} in its tlvs needs a tag such as 0x1401, and text in quotes"
                     ))
                 };
-                let (tag, value) = tlv_tag(written).zip(value).ok_or_else(wrong)?;
+                let (tag, value) = tlv_tag(key).zip(value).ok_or_else(invalid)?;
                 tlvs.retain(|(other, _)| *other != tag);
                 tlvs.push((tag, value.to_owned()));
             }
@@ -174,15 +175,15 @@ impl SmppChannel {
         Ok(text.parts.iter().map(|part| submit.body(part)).collect())
     }
 
-    /// This node's binds that are up. Empty while the first is on its way; an error if there is none to wait for.
+    /// This node's binds that are up. Empty while they are still connecting, and an error if there is none to wait for.
     fn usable_binds(&self) -> Result<Vec<Arc<Bind>>, String> {
-        self.core.node.check_ready().map_err(|why| format!("this node holds no bind now: {why}"))?;
-        let (mut usable, mut failure) = (self.core.state::<Binds>().of(&self.smpp.account), None);
+        self.core.node.check_ready().map_err(|reason| format!("this node holds no bind now: {reason}"))?;
+        let (mut usable, mut failure) = (self.core.state::<Binds>().for_account(&self.smpp.account), None);
         usable.retain(|bind| match &*bind.state.borrow() {
             State::Bound(_) => true,
             State::Connecting => false,
-            State::Down(why) => {
-                failure = Some(why.clone());
+            State::Down(reason) => {
+                failure = Some(reason.clone());
                 false
             }
         });

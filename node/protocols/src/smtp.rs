@@ -1,11 +1,11 @@
 //! The channel kind `smtp`: hands a message to a relay as one mail, over a connection that is reused while it is busy.
 //!
-//! The relay signs and delivers. What comes back by mail is read by [`reports`].
+//! The relay signs and delivers the mail. Bounces and complaints are handled by [`reports`].
 
 pub(crate) mod reports;
 mod session;
 mod mail;
-mod refusal;
+mod rejection;
 mod bounce;
 #[cfg(test)]
 mod tests;
@@ -18,7 +18,7 @@ use node_delivery::kinds::{ChannelKind, Outgoing, Probe, SendOutcome};
 use node_outbound::socket::Connector;
 use node_web::Core;
 use playbook::protocols::{Mailbox, Smtp, SmtpTls};
-use refusal::Refusal;
+use rejection::Refusal;
 use session::{Reply, Session};
 use std::cell::{Cell, RefCell};
 use std::io;
@@ -27,18 +27,18 @@ use std::time::Duration;
 use tokio::time::{Instant, timeout_at};
 use tracing::warn;
 
-/// How long an idle connection may be reused. A firewall that has forgotten one makes it hang.
+/// How long an idle connection may be reused. A connection that a firewall has silently dropped would hang.
 const IDLE_MAX: Duration = Duration::from_secs(5);
-/// The wait for the reply to the final dot, in timeouts. A relay scans the mail first, and giving up leaves it in doubt (RFC 5321,
-/// section 4.5.3.2.6).
+/// The wait for the reply to the final dot, as a multiple of the channel's timeout. A relay scans the mail first, and giving up leaves it
+/// in doubt (RFC 5321, section 4.5.3.2.6).
 const FINAL_REPLY_TIMEOUTS: u32 = 6;
 
-/// A channel of kind `smtp` on one node. The lane's `in_flight` bounds its connections.
+/// A channel of kind `smtp` on one node. The channel's `in_flight` bounds its connections.
 pub(crate) struct SmtpChannel {
     core: Arc<Core>,
     smtp: Arc<Smtp>,
     connector: Connector,
-    /// Each with the time when it became idle, the oldest first.
+    /// Idle sessions with the time at which they became idle, oldest first.
     idle: RefCell<Vec<(Instant, Session)>>,
     has_checked_settings: Cell<bool>,
 }
@@ -52,14 +52,14 @@ impl ChannelKind for SmtpChannel {
         Box::pin(async move {
             let (password, deadline) =
                 (probe.transport.secret(&probe.channel).await?, Instant::now() + probe.timeout);
-            let name_sender = async {
+            let check_sender = async {
                 let mut session =
                     Session::open(&self.connector, &self.smtp, password.as_deref(), deadline).await?;
                 let reply = session.command(&format!("MAIL FROM:<{}>", self.smtp.return_path)).await?;
                 let _ = session.command("QUIT").await;
                 reply.require(2, "the sender")
             };
-            Box::pin(name_sender).await.map_err(|error| error.to_string())?;
+            Box::pin(check_sender).await.map_err(|error| error.to_string())?;
             let login = if password.is_some() { "and the password" } else { "without a password" };
             Ok(format!("the relay accepts the sender {login}"))
         })
@@ -97,15 +97,15 @@ impl SmtpChannel {
                 gateway_ids::record(&self.core, message, std::slice::from_ref(&message.contact_id)).await;
             stored.map_err(|error| SendOutcome::not_sent(format!("its id could not be stored: {error}")))?;
         }
-        // Errors are logged, and a relay's reply may repeat the address.
-        let relay = |what: &dyn std::fmt::Display| {
-            format!("relay {}:{}: {what}", self.smtp.host, self.smtp.port).replace(&*to.address, "ADDRESS")
+        // Redact the address, because errors are logged and a relay's reply may repeat it.
+        let relay_error = |cause: &dyn std::fmt::Display| {
+            format!("relay {}:{}: {cause}", self.smtp.host, self.smtp.port).replace(&*to.address, "ADDRESS")
         };
-        let not_sent = |error: io::Error| SendOutcome::not_sent(relay(&error));
+        let not_sent = |error: io::Error| SendOutcome::not_sent(relay_error(&error));
         let opening = Box::pin(self.begin_mail(&to, password.as_deref(), deadline));
-        let (mut session, recipient) = within(deadline, opening).await.map_err(not_sent)?;
-        let attempt = if recipient.code / 100 == 2 {
-            let ready = within(deadline, session.command("DATA")).await;
+        let (mut session, rcpt_reply) = with_deadline(deadline, opening).await.map_err(not_sent)?;
+        let attempt = if rcpt_reply.code / 100 == 2 {
+            let ready = with_deadline(deadline, session.command("DATA")).await;
             ready.and_then(|reply| reply.require(3, "DATA")).map_err(not_sent)?;
             let (contact_id, content) = (&*message.contact_id, &message.content);
             let unsubscribe_url = outgoing.unsubscribe_url.as_deref();
@@ -113,16 +113,16 @@ impl SmtpChannel {
                 Mail { smtp: &self.smtp, to: &to, contact_id, content, unsubscribe_url, at: outgoing.now };
             // From the final dot on, only the reply says whether the relay has the mail.
             let deadline = Instant::now() + outgoing.timeout() * FINAL_REPLY_TIMEOUTS;
-            let reply = within(deadline, session.command(&(mail.write() + "."))).await;
-            let reply = reply.map_err(|error| SendOutcome::maybe_sent(relay(&error)))?;
+            let reply = with_deadline(deadline, session.command(&(mail.write() + "."))).await;
+            let reply = reply.map_err(|error| SendOutcome::maybe_sent(relay_error(&error)))?;
             match reply.code / 100 {
                 2 => DispatchResult::Sent.into(),
-                3 => return Err(SendOutcome::maybe_sent(relay(&reply))),
-                _ => self.failure(&reply, &to, relay(&reply)),
+                3 => return Err(SendOutcome::maybe_sent(relay_error(&reply))),
+                _ => self.classify_failure(&reply, &to, relay_error(&reply)),
             }
         } else {
-            let failure = self.failure(&recipient, &to, relay(&recipient));
-            if !within(deadline, session.command("RSET")).await.is_ok_and(|reply| reply.code == 250) {
+            let failure = self.classify_failure(&rcpt_reply, &to, relay_error(&rcpt_reply));
+            if !with_deadline(deadline, session.command("RSET")).await.is_ok_and(|reply| reply.code == 250) {
                 return Ok(failure);
             }
             failure
@@ -131,19 +131,19 @@ impl SmtpChannel {
         Ok(attempt)
     }
 
-    fn failure(&self, reply: &Reply, to: &Mailbox, why: String) -> SendOutcome {
-        let names = |address: &str| reply.text.to_lowercase().contains(&address.to_lowercase());
-        let names_only_sender =
-            (names(&self.smtp.return_path) || names(&self.smtp.from.address)) && !names(&to.address);
-        match if names_only_sender { Refusal::Sender } else { Refusal::of(reply.code, &reply.text) } {
-            Refusal::UnknownRecipient => SendOutcome::hard_bounce(why),
-            Refusal::Mail => SendOutcome::refused(why),
-            Refusal::Recipient => SendOutcome { is_recipient_error: true, ..SendOutcome::not_sent(why) },
-            Refusal::Sender => SendOutcome::not_sent(why),
+    fn classify_failure(&self, reply: &Reply, to: &Mailbox, reason: String) -> SendOutcome {
+        let mentions = |address: &str| reply.text.to_lowercase().contains(&address.to_lowercase());
+        let mentions_only_sender =
+            (mentions(&self.smtp.return_path) || mentions(&self.smtp.from.address)) && !mentions(&to.address);
+        match if mentions_only_sender { Refusal::Sender } else { Refusal::of(reply.code, &reply.text) } {
+            Refusal::UnknownRecipient => SendOutcome::hard_bounce(reason),
+            Refusal::Mail => SendOutcome::refused(reason),
+            Refusal::Recipient => SendOutcome { is_recipient_error: true, ..SendOutcome::not_sent(reason) },
+            Refusal::Sender => SendOutcome::not_sent(reason),
         }
     }
 
-    /// For what the playbook's compiler can't see: the secret and the node's options.
+    /// Warns about problems that the playbook's compiler can't see, because they involve the secret or the node's options.
     fn warn_of_settings(&self, channel: &str, password: Option<&[u8]>) {
         if password.is_some() && self.smtp.tls == SmtpTls::None {
             warn!(channel, "the relay's password is sent unencrypted; set tls to starttls or implicit");
@@ -153,7 +153,7 @@ impl SmtpChannel {
         }
     }
 
-    /// Names the sender and the recipient, and returns the reply to the latter. An idle connection that has died is replaced.
+    /// Sends `MAIL FROM` and `RCPT TO`, and returns the reply to the latter. An idle connection that has died is replaced.
     async fn begin_mail(
         &self,
         to: &Mailbox,
@@ -174,11 +174,12 @@ impl SmtpChannel {
                 ));
             }
             let parameter = if to.address.is_ascii() { "" } else { " SMTPUTF8" };
-            let sender = session.command(&format!("MAIL FROM:<{}>{parameter}", self.smtp.return_path)).await;
-            match sender.and_then(|reply| reply.require(2, "the sender")) {
+            let sender_reply =
+                session.command(&format!("MAIL FROM:<{}>{parameter}", self.smtp.return_path)).await;
+            match sender_reply.and_then(|reply| reply.require(2, "the sender")) {
                 Ok(_) => {
-                    let recipient = session.command(&format!("RCPT TO:<{}>", to.address)).await?;
-                    return Ok((session, recipient));
+                    let rcpt_reply = session.command(&format!("RCPT TO:<{}>", to.address)).await?;
+                    return Ok((session, rcpt_reply));
                 }
                 Err(error) if is_new => return Err(error),
                 Err(_) => {}
@@ -187,6 +188,6 @@ impl SmtpChannel {
     }
 }
 
-async fn within<T>(deadline: Instant, step: impl Future<Output = io::Result<T>>) -> io::Result<T> {
+async fn with_deadline<T>(deadline: Instant, step: impl Future<Output = io::Result<T>>) -> io::Result<T> {
     timeout_at(deadline, step).await.unwrap_or_else(|_| Err(io::Error::other("no reply in time")))
 }

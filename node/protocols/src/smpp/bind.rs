@@ -1,4 +1,4 @@
-//! One bind of an account on the node that holds it: connecting, keep-alive, reconnecting, the window, and an orderly end.
+//! One bind of an account on the node that holds it: connecting, keep-alive, reconnecting, the window, and graceful shutdown.
 
 use super::incoming::Incoming;
 use super::link::{Link, NoResponse};
@@ -24,13 +24,13 @@ use tokio::sync::{Mutex, Notify, Semaphore, watch};
 use tokio::time::{Instant, sleep, timeout, timeout_at};
 use tracing::{info, warn};
 
-/// The wait before binding again, at first and at most. SMSCs lock accounts that try too often.
-const RECONNECT: (Duration, Duration) = (Duration::from_secs(1), Duration::from_secs(16));
-/// How long a bind that ends waits for the texts in flight, and then for the response to its `unbind`.
-const CLOSING: (Duration, Duration) = (Duration::from_secs(2), Duration::from_millis(500));
+/// The initial and maximum delay before rebinding. SMSCs lock accounts that try too often.
+const RECONNECT_BACKOFF: (Duration, Duration) = (Duration::from_secs(1), Duration::from_secs(16));
+/// How long a closing bind waits for the texts in flight, and then for the response to its `unbind`.
+const CLOSE_TIMEOUTS: (Duration, Duration) = (Duration::from_secs(2), Duration::from_millis(500));
 pub const REFUSED: &str = "the SMSC refused the bind";
 
-/// What a bind is made with. It ends when any of this changes.
+/// The settings of a bind. It is restarted when any of them changes.
 #[derive(Clone, Debug, PartialEq)]
 pub struct BindSettings {
     pub key: String,
@@ -46,26 +46,26 @@ pub struct BindSettings {
 /// The state of a bind's connection.
 #[derive(Clone)]
 pub enum State {
-    /// The first attempt has not ended.
+    /// The first connection attempt is still in progress.
     Connecting,
     Bound(Arc<Link>),
-    /// With the reason.
+    /// Disconnected, with the reason.
     Down(String),
 }
 
 pub struct Bind {
     pub settings: BindSettings,
-    /// That of the connection that submits texts.
+    /// The state of the connection that submits texts.
     pub state: watch::Sender<State>,
-    /// That of the second connection of `bind: separate`.
+    /// The state of the receiver connection, with `bind: separate`.
     receiver: watch::Sender<State>,
     /// A text has one part in flight at a time, and holds one permit from its first part to its last.
     pub window: Semaphore,
     pub pacer: Pacer,
-    /// Only one new text waits at the pacer, so that those which have begun end soon.
-    entrance: Mutex<()>,
-    /// Asks for an `enquire_link` now.
-    suspicion: Notify,
+    /// Lets only one new text wait at the pacer, so that partly submitted texts finish quickly.
+    new_text_gate: Mutex<()>,
+    /// Triggers an immediate `enquire_link`.
+    probe_now: Notify,
     is_closing: AtomicBool,
 }
 
@@ -76,38 +76,41 @@ impl Bind {
             receiver: watch::Sender::new(State::Connecting),
             window: Semaphore::new(settings.window),
             pacer: Pacer::new(settings.rate),
-            entrance: Mutex::default(),
-            suspicion: Notify::new(),
+            new_text_gate: Mutex::default(),
+            probe_now: Notify::new(),
             is_closing: AtomicBool::new(false),
             settings,
         }
     }
 
-    /// Submits the parts of a text in order, unless the first can't leave by `begin_by`. Returns the result and the ids of the parts
-    /// that the SMSC has taken. Only a part that the SMSC has turned down is submitted again. `permanent` are the channel's
-    /// `permanent_statuses`.
+    /// Submits the parts of a text in order, unless the first can't be sent by `start_deadline`. Returns the result and the ids of the
+    /// parts that the SMSC accepted. Only a part that the SMSC has rejected is resubmitted.
     pub async fn submit(
         &self,
         parts: &[Bytes],
-        permanent: &[u32],
-        begin_by: Instant,
+        permanent_statuses: &[u32],
+        start_deadline: Instant,
     ) -> (SendOutcome, Vec<String>) {
         let mut ids = Vec::new();
-        let Ok(Ok(_place)) = timeout_at(begin_by, self.window.acquire()).await else {
+        let Ok(Ok(_permit)) = timeout_at(start_deadline, self.window.acquire()).await else {
             return (SendOutcome::not_sent("the SMSC is too slow: the bind's window stayed full"), ids);
         };
         for part in parts {
             let is_first = ids.is_empty();
-            let until = if is_first { begin_by } else { Instant::now() + self.settings.timeout };
-            match self.submit_part(part, permanent, is_first.then_some(&self.entrance), until).await {
+            let deadline = if is_first { start_deadline } else { Instant::now() + self.settings.timeout };
+            match self
+                .submit_part(part, permanent_statuses, is_first.then_some(&self.new_text_gate), deadline)
+                .await
+            {
                 Ok(id) => ids.push(id),
                 Err(SendOutcome {
                     result: DispatchResult::NotSent { reason, .. } | DispatchResult::Refused { reason },
                     is_recipient_error,
                     ..
                 }) if !is_first => {
-                    let why = format!("only {} of {} parts were submitted: {reason}", ids.len(), parts.len());
-                    return (SendOutcome { is_recipient_error, ..SendOutcome::maybe_sent(why) }, ids);
+                    let reason =
+                        format!("only {} of {} parts were submitted: {reason}", ids.len(), parts.len());
+                    return (SendOutcome { is_recipient_error, ..SendOutcome::maybe_sent(reason) }, ids);
                 }
                 Err(failure) => return (failure, ids),
             }
@@ -118,21 +121,22 @@ impl Bind {
     async fn submit_part(
         &self,
         body: &Bytes,
-        permanent: &[u32],
-        entrance: Option<&Mutex<()>>,
-        until: Instant,
+        permanent_statuses: &[u32],
+        new_text_gate: Option<&Mutex<()>>,
+        deadline: Instant,
     ) -> Result<String, SendOutcome> {
-        let mut why = "timed out waiting for the channel's rate limit".to_owned();
+        let mut reason = "timed out waiting for the channel's rate limit".to_owned();
         loop {
             let admission = async {
-                let _first = OptionFuture::from(entrance.map(Mutex::lock)).await;
+                let _gate = OptionFuture::from(new_text_gate.map(Mutex::lock)).await;
                 self.pacer.admit().await
             };
-            let _admitted = timeout_at(until, admission).await.map_err(|_| SendOutcome::not_sent(&why))?;
-            let is_closing = entrance.is_some() && self.is_closing();
+            let _admitted =
+                timeout_at(deadline, admission).await.map_err(|_| SendOutcome::not_sent(&reason))?;
+            let is_closing = new_text_gate.is_some() && self.is_closing();
             let link = match &*self.state.borrow() {
                 State::Bound(link) if !is_closing => Arc::clone(link),
-                State::Down(why) => return Err(SendOutcome::not_sent(why)),
+                State::Down(reason) => return Err(SendOutcome::not_sent(reason)),
                 _ => return Err(SendOutcome::not_sent("the bind is moving to another node")),
             };
             let mut response = match link.call(pdu::SUBMIT_SM, body.clone()).await {
@@ -140,32 +144,32 @@ impl Bind {
                 Err(NoResponse::NotSent) => {
                     return Err(SendOutcome::not_sent("the connection to the SMSC has ended"));
                 }
-                Err(NoResponse::Lost(why)) => {
-                    self.suspicion.notify_waiters();
-                    return Err(SendOutcome::maybe_sent(why));
+                Err(NoResponse::MaybeSent(reason)) => {
+                    self.probe_now.notify_waiters();
+                    return Err(SendOutcome::maybe_sent(reason));
                 }
             };
             if response.status == pdu::OK {
                 metrics::count_smpp("part");
                 return Ok(pdu::c_string(&mut response.body));
             }
-            why = format!("the SMSC responded with {}", describe(response.status));
-            let about_recipient = |attempt: SendOutcome| SendOutcome { is_recipient_error: true, ..attempt };
-            if pdu::PERMANENT.contains(&response.status) || permanent.contains(&response.status) {
-                return Err(about_recipient(SendOutcome::refused(why)));
+            reason = format!("the SMSC responded with {}", describe(response.status));
+            let recipient_error = |attempt: SendOutcome| SendOutcome { is_recipient_error: true, ..attempt };
+            if pdu::PERMANENT.contains(&response.status) || permanent_statuses.contains(&response.status) {
+                return Err(recipient_error(SendOutcome::refused(reason)));
             }
             if pdu::VENDOR_SPECIFIC.contains(&response.status) {
                 let hint = "if it means a barred or unknown number, add it to permanent_statuses";
-                return Err(about_recipient(SendOutcome::not_sent(format!("{why}; {hint}"))));
+                return Err(recipient_error(SendOutcome::not_sent(format!("{reason}; {hint}"))));
             }
             if ![pdu::THROTTLED, pdu::QUEUE_FULL].contains(&response.status) {
-                return Err(SendOutcome::not_sent(why));
+                return Err(SendOutcome::not_sent(reason));
             }
             metrics::count_smpp("throttled");
             self.pacer.slow_down();
-            // The queue may be that of one phone, which must not hold up the others.
-            if response.status == pdu::QUEUE_FULL && entrance.is_some() {
-                return Err(about_recipient(SendOutcome::not_sent(why)));
+            // The full queue may belong to a single recipient, who must not hold up the others.
+            if response.status == pdu::QUEUE_FULL && new_text_gate.is_some() {
+                return Err(recipient_error(SendOutcome::not_sent(reason)));
             }
         }
     }
@@ -173,54 +177,55 @@ impl Bind {
     /// Binds, and binds again whenever a connection ends.
     pub async fn keep_bound(&self, core: &Arc<Core>) -> Infallible {
         let incoming = Rc::new(Incoming::new(core, &self.settings));
-        let keep = |command| Box::pin(self.keep_connected(core, &incoming, command));
+        let maintain = |command| Box::pin(self.keep_connected(core, &incoming, command));
         if !self.settings.account.has_separate_binds {
-            return keep(pdu::BIND_TRANSCEIVER).await;
+            return maintain(pdu::BIND_TRANSCEIVER).await;
         }
         tokio::select! {
-            never = keep(pdu::BIND_TRANSMITTER) => never,
-            never = keep(pdu::BIND_RECEIVER) => never,
+            never = maintain(pdu::BIND_TRANSMITTER) => never,
+            never = maintain(pdu::BIND_RECEIVER) => never,
         }
     }
 
-    /// Keeps one connection bound with this command. The servers take turns, and after a lasting session the first is tried first.
+    /// Keeps one connection bound with this command. The servers are tried in turn, starting again with the first after a long-lived
+    /// session.
     async fn keep_connected(&self, core: &Core, incoming: &Rc<Incoming>, command: u32) -> Infallible {
         let BindSettings { key, account, .. } = &self.settings;
         let connector = Connector::new(&core.outbound.options().authorities);
         let role = if command == pdu::BIND_RECEIVER { " as a receiver" } else { "" };
-        let (mut pause, mut logged) = (RECONNECT.0, [String::new(), String::new()]);
+        let (mut backoff, mut last_logged) = (RECONNECT_BACKOFF.0, [String::new(), String::new()]);
         loop {
-            for ((host, port), logged) in account.servers().zip(&mut logged) {
-                let began = Instant::now();
-                let Err(why) = self.run_session(core, &connector, incoming, (host, port), command).await;
-                let why = format!("not bound to {}@{host}:{port}{role}: {why}", account.system_id);
-                let before = self.state_of(command).send_replace(State::Down(why.clone()));
+            for ((host, port), last_reason) in account.servers().zip(&mut last_logged) {
+                let started = Instant::now();
+                let Err(reason) = self.run_session(core, &connector, incoming, (host, port), command).await;
+                let reason = format!("not bound to {}@{host}:{port}{role}: {reason}", account.system_id);
+                let before = self.connection_state(command).send_replace(State::Down(reason.clone()));
                 if self.is_closing() {
                     return std::future::pending().await;
                 }
                 let was_bound = matches!(before, State::Bound(_));
-                if was_bound || why != *logged {
-                    warn!(bind = key, error = why, "an SMPP bind is down, and will be tried again");
+                if was_bound || reason != *last_reason {
+                    warn!(bind = key, error = reason, "an SMPP bind is down, and will be tried again");
                 }
-                *logged = why;
-                if was_bound && began.elapsed() > RECONNECT.1 {
-                    pause = RECONNECT.0;
+                *last_reason = reason;
+                if was_bound && started.elapsed() > RECONNECT_BACKOFF.1 {
+                    backoff = RECONNECT_BACKOFF.0;
                     break;
                 }
             }
-            sleep(pause).await;
-            pause = (pause * 2).min(RECONNECT.1);
+            sleep(backoff).await;
+            backoff = (backoff * 2).min(RECONNECT_BACKOFF.1);
         }
     }
 
-    fn state_of(&self, bind_command: u32) -> &watch::Sender<State> {
+    fn connection_state(&self, bind_command: u32) -> &watch::Sender<State> {
         if bind_command == pdu::BIND_RECEIVER { &self.receiver } else { &self.state }
     }
 
     /// Why replies can't arrive, if a separate receiver is down.
     pub fn receiver_failure(&self) -> Option<String> {
         match &*self.receiver.borrow() {
-            State::Down(why) => Some(why.clone()),
+            State::Down(reason) => Some(reason.clone()),
             State::Connecting | State::Bound(_) => None,
         }
     }
@@ -233,14 +238,14 @@ impl Bind {
         (host, port): (&str, u16),
         bind_command: u32,
     ) -> Result<Infallible, String> {
-        let BindSettings { key, channel, account, timeout: patience, .. } = &self.settings;
+        let BindSettings { key, channel, account, timeout: io_timeout, .. } = &self.settings;
         let password = Transport::new(Arc::clone(&core.outbound)).secret(channel).await?.unwrap_or_default();
-        let socket = connect(connector, account, (host, port), *patience).await?;
+        let socket = connect(connector, account, (host, port), *io_timeout).await?;
         let (link, connection) =
-            Link::open(socket, *patience, |link, request| incoming.receive(link, request));
+            Link::open(socket, *io_timeout, |link, request| incoming.receive(link, request));
         let call = async |command, body| match link.call(command, body).await {
             Ok(response) => Ok(response.status),
-            Err(NoResponse::Lost(why)) => Err(why),
+            Err(NoResponse::MaybeSent(reason)) => Err(reason),
             Err(NoResponse::NotSent) => Err("the SMSC does not read"),
         };
         let session = async {
@@ -249,31 +254,31 @@ impl Bind {
                 return Err(format!("{REFUSED} with {}", describe(status)));
             }
             info!(bind = key, host, port, "bound to an SMSC");
-            self.state_of(bind_command).send_replace(State::Bound(Arc::clone(&link)));
+            self.connection_state(bind_command).send_replace(State::Bound(Arc::clone(&link)));
             let keep_alive = Duration::from_millis(account.keep_alive_ms.unsigned_abs());
             loop {
-                let _ = timeout(keep_alive, self.suspicion.notified()).await;
+                let _ = timeout(keep_alive, self.probe_now.notified()).await;
                 call(pdu::ENQUIRE_LINK, Bytes::new()).await?;
             }
         };
         tokio::pin!(session);
-        let closed = tokio::select! {
-            ended = &mut session => return ended,
-            why = connection => why,
+        let close_reason = tokio::select! {
+            result = &mut session => return result,
+            reason = connection => reason,
         };
-        // An SMSC that refuses a bind closes the connection at once. Its reason is the better one.
+        // An SMSC that refuses a bind closes the connection immediately. Prefer the refusal, which is more informative.
         let refusal = session.now_or_never().and_then(Result::err);
-        Err(refusal.filter(|why| why.starts_with(REFUSED)).unwrap_or(closed))
+        Err(refusal.filter(|reason| reason.starts_with(REFUSED)).unwrap_or(close_reason))
     }
 
-    /// Lets the texts that have begun end, and unbinds. [`Bind::keep_bound`] has to run meanwhile.
+    /// Waits for the texts in flight, and unbinds. [`Bind::keep_bound`] must keep running meanwhile.
     pub async fn close(&self) {
         self.is_closing.store(true, Ordering::Release);
-        let _ = timeout(CLOSING.0, self.window.acquire_many(self.settings.window as u32)).await;
+        let _ = timeout(CLOSE_TIMEOUTS.0, self.window.acquire_many(self.settings.window as u32)).await;
         let unbind = async |state: &watch::Sender<State>| {
             let last = state.send_replace(State::Down("the bind is moving to another node".to_owned()));
             if let State::Bound(link) = last {
-                let _ = timeout(CLOSING.1, link.call(pdu::UNBIND, Bytes::new())).await;
+                let _ = timeout(CLOSE_TIMEOUTS.1, link.call(pdu::UNBIND, Bytes::new())).await;
             }
         };
         tokio::join!(unbind(&self.state), unbind(&self.receiver));
@@ -289,9 +294,9 @@ pub async fn connect(
     connector: &Connector,
     account: &SmppAccount,
     (host, port): (&str, u16),
-    patience: Duration,
+    io_timeout: Duration,
 ) -> Result<Socket, String> {
-    let deadline = Instant::now() + patience;
+    let deadline = Instant::now() + io_timeout;
     let connect = async {
         let socket = connector.connect(host, port, deadline).await?;
         if account.is_tls { connector.secure(socket, host).await } else { Ok(socket) }

@@ -1,7 +1,7 @@
 //! The binds of all accounts, each held by one node of the cluster.
 //!
-//! A bind is a job, so it follows the owner of its key. A record in the store names its holder: the next one connects only when the last
-//! has unbound, or has had the time to, so that the SMSC never sees a bind too many.
+//! A bind is a job, so it follows the owner of its key. A record in the store names its holder. The next holder connects only when the
+//! previous one has unbound, or has had the time to, so that the SMSC's limit on binds is never exceeded.
 
 use super::bind::{Bind, BindSettings, State};
 use crate::metrics;
@@ -20,27 +20,27 @@ use tokio::sync::oneshot;
 use tokio::time::{Instant, sleep};
 
 /// How often the binds are compared with the active playbook. This reads only memory.
-const LIST_EVERY: Duration = Duration::from_millis(500);
-/// A holder that lives has noticed the move, unbound and cooled down by then.
-const TAKEOVER: Duration = Duration::from_secs(4);
-/// How often a node that waits for a bind looks at it.
-pub const POLL_EVERY: Duration = Duration::from_millis(50);
+const RECONCILE_INTERVAL: Duration = Duration::from_millis(500);
+/// A bind is taken over after this time. By then a live holder has noticed the move, unbound and cooled down.
+const TAKEOVER_DELAY: Duration = Duration::from_secs(4);
+/// The polling interval while waiting for a bind.
+pub const POLL_INTERVAL: Duration = Duration::from_millis(50);
 
-/// The binds that this node holds, those that are ending among them.
+/// The binds that this node holds, including those that are closing.
 #[derive(Default)]
 pub struct Binds(Mutex<Vec<Arc<Bind>>>);
 
 impl Binds {
-    /// Those of an account.
-    pub fn of(&self, account: &SmppAccount) -> Vec<Arc<Bind>> {
-        self.all()
+    /// An account's binds, without those that are closing.
+    pub fn for_account(&self, account: &SmppAccount) -> Vec<Arc<Bind>> {
+        self.lock()
             .iter()
             .filter(|bind| bind.settings.account == *account && !bind.is_closing())
             .cloned()
             .collect()
     }
 
-    fn all(&self) -> MutexGuard<'_, Vec<Arc<Bind>>> {
+    fn lock(&self) -> MutexGuard<'_, Vec<Arc<Bind>>> {
         self.0.lock()
     }
 }
@@ -53,8 +53,8 @@ pub fn keys(account: &SmppAccount) -> impl Iterator<Item = String> {
 
 pub fn start_jobs(core: &Arc<Core>) {
     let list = async |core: &Core| {
-        let wanted = core.node.playbook().map(|active| wanted(&active.playbook)).unwrap_or_default();
-        let held = core.state::<Binds>().all().clone();
+        let desired = core.node.playbook().map(|active| desired_binds(&active.playbook)).unwrap_or_default();
+        let held = core.state::<Binds>().lock().clone();
         metrics::set_smpp_binds(
             held.iter()
                 .filter(|bind| {
@@ -62,27 +62,27 @@ pub fn start_jobs(core: &Arc<Core>) {
                 })
                 .count(),
         );
-        Ok(wanted)
+        Ok(desired)
     };
     let shared = Arc::clone(core);
     let run =
         async move |_: &Core, job: &JobContext, settings: &BindSettings| run(&shared, job, settings).await;
-    core.per_key(Job::periodic("smpp_binds", LIST_EVERY), list, run);
+    core.per_key(Job::periodic("smpp_binds", RECONCILE_INTERVAL), list, run);
     core.on_every_node(Job::continuous("smpp_unbind").draining(), async |core, job| {
         job.stopping().await;
-        while !core.state::<Binds>().all().is_empty() {
-            sleep(POLL_EVERY).await;
+        while !core.state::<Binds>().lock().is_empty() {
+            sleep(POLL_INTERVAL).await;
         }
         Ok(())
     });
 }
 
-fn wanted(playbook: &Playbook) -> BTreeMap<String, BindSettings> {
-    let mut wanted = BTreeMap::new();
+fn desired_binds(playbook: &Playbook) -> BTreeMap<String, BindSettings> {
+    let mut desired = BTreeMap::new();
     for (channel, adapter) in playbook.adapters() {
         let Some(Destination::Smpp(smpp)) = &adapter.destination else { continue };
         for (key, number) in keys(&smpp.account).zip(0..) {
-            wanted.entry(key).or_insert_with_key(|key| BindSettings {
+            desired.entry(key).or_insert_with_key(|key| BindSettings {
                 key: key.clone(),
                 channel: channel.into(),
                 account: smpp.account.clone(),
@@ -92,27 +92,27 @@ fn wanted(playbook: &Playbook) -> BTreeMap<String, BindSettings> {
             });
         }
     }
-    wanted
+    desired
 }
 
-/// A job is cancelled when it moves. The bind is a task of its own, which then ends in order.
+/// A job is cancelled when it moves, so the bind runs in a separate task that can then shut down gracefully.
 async fn run(core: &Arc<Core>, job: &JobContext, settings: &BindSettings) -> JobResult {
     let (_running, cancelled) = oneshot::channel::<()>();
     let holder = format!("{} {}", core.options.node_id, hex::encode(random::<8>()?));
     let held = HeldBind { core: Arc::clone(core), bind: Arc::new(Bind::new(settings.clone())), holder };
-    core.state::<Binds>().all().push(Arc::clone(&held.bind));
+    core.state::<Binds>().lock().push(Arc::clone(&held.bind));
     let idle = async {
         loop {
             job.idle().await;
         }
     };
     tokio::select! {
-        ended = actix_web::rt::spawn(held.hold(cancelled)) => Ok(ended?),
+        result = actix_web::rt::spawn(held.hold(cancelled)) => Ok(result?),
         never = idle => never,
     }
 }
 
-/// A bind in [`Binds`], until dropped.
+/// Keeps a bind registered in [`Binds`] until dropped.
 struct HeldBind {
     core: Arc<Core>,
     bind: Arc<Bind>,
@@ -122,8 +122,8 @@ struct HeldBind {
 impl HeldBind {
     async fn hold(self, cancelled: oneshot::Receiver<()>) {
         let record = || Document::<String>::new(&*self.core.store, &self.bind.settings.key);
-        let keep = async {
-            let takeover_at = Instant::now() + TAKEOVER;
+        let acquire_and_run = async {
+            let takeover_at = Instant::now() + TAKEOVER_DELAY;
             let claim = |holder: &mut String| {
                 if holder.is_empty() || Instant::now() >= takeover_at {
                     holder.clone_from(&self.holder);
@@ -131,7 +131,7 @@ impl HeldBind {
                 *holder == self.holder
             };
             while !record().update(claim).await.unwrap_or(false) {
-                sleep(2 * POLL_EVERY).await;
+                sleep(2 * POLL_INTERVAL).await;
             }
             self.bind.keep_bound(&self.core).await
         };
@@ -142,7 +142,7 @@ impl HeldBind {
         tokio::select! {
             biased;
             () = close => {}
-            never = Box::pin(keep) => match never {},
+            never = Box::pin(acquire_and_run) => match never {},
         }
         self.bind.pacer.cool_down().await;
         let release = |holder: &mut String| {
@@ -157,6 +157,6 @@ impl HeldBind {
 
 impl Drop for HeldBind {
     fn drop(&mut self) {
-        self.core.state::<Binds>().all().retain(|bind| !Arc::ptr_eq(bind, &self.bind));
+        self.core.state::<Binds>().lock().retain(|bind| !Arc::ptr_eq(bind, &self.bind));
     }
 }

@@ -11,24 +11,24 @@ use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::sync::{mpsc, oneshot};
 use tokio::time::timeout;
 
-/// PDUs that wait to be written at most: the largest window, and the responses to many more deliveries.
+/// Capacity of the write queue: the largest window, plus the responses to many more deliveries.
 const OUTPUT_MAX: usize = 4_096;
 const READ_BYTES: usize = 16 << 10;
 
 /// The sending side of a connection.
 pub struct Link {
     output: mpsc::Sender<Pdu>,
-    /// The last sequence number, and who waits for a response.
+    /// The last sequence number, and the callers that await a response, by sequence number.
     calls: Mutex<(u32, HashMap<u32, oneshot::Sender<Pdu>>)>,
     timeout: Duration,
 }
 
-/// Why a request has no response.
+/// A request that got no response.
 pub enum NoResponse {
     /// The SMSC has certainly not received it.
     NotSent,
-    /// It may have.
-    Lost(&'static str),
+    /// The SMSC may have received it.
+    MaybeSent(&'static str),
 }
 
 impl Link {
@@ -41,12 +41,12 @@ impl Link {
     ) -> (Arc<Link>, impl Future<Output = String>) {
         let (output, queue) = mpsc::channel(OUTPUT_MAX);
         let link = Arc::new(Link { output, calls: Mutex::default(), timeout });
-        let own = Arc::clone(&link);
+        let driver = Arc::clone(&link);
         (link, async move {
             let (reader, writer) = tokio::io::split(socket);
             tokio::select! {
-                why = own.read(reader, deliver) => why,
-                why = own.write(writer, queue) => why,
+                reason = driver.read(reader, deliver) => reason,
+                reason = driver.write(writer, queue) => reason,
             }
         })
     }
@@ -74,8 +74,8 @@ impl Link {
             pdu::GENERIC_NACK => response.status != pdu::OK,
             other => other == command | pdu::RESPONSE,
         };
-        let response = Some(response.map_err(NoResponse::Lost)?).filter(is_response);
-        response.ok_or(NoResponse::Lost("the SMSC responded to another kind of request"))
+        let response = Some(response.map_err(NoResponse::MaybeSent)?).filter(is_response);
+        response.ok_or(NoResponse::MaybeSent("the SMSC responded to another kind of request"))
     }
 
     /// Responds to a request of the SMSC. If the response is lost, the SMSC repeats the request.
@@ -91,7 +91,7 @@ impl Link {
         let mut input = BytesMut::new();
         loop {
             let received = match Pdu::take(&mut input) {
-                Err(why) => return why,
+                Err(reason) => return reason,
                 Ok(Some(received)) => received,
                 Ok(None) => {
                     input.reserve(READ_BYTES);
@@ -122,14 +122,14 @@ impl Link {
         let (mut batch, mut bytes) = (Vec::new(), Vec::new());
         loop {
             queue.recv_many(&mut batch, OUTPUT_MAX).await;
-            let is_last = batch.iter().any(|one| one.command == pdu::UNBIND | pdu::RESPONSE);
+            let is_last = batch.iter().any(|packet| packet.command == pdu::UNBIND | pdu::RESPONSE);
             bytes.clear();
-            batch.drain(..).for_each(|one| one.write(&mut bytes));
-            let written = async {
+            batch.drain(..).for_each(|packet| packet.write(&mut bytes));
+            let write_batch = async {
                 writer.write_all(&bytes).await?;
                 writer.flush().await
             };
-            match timeout(self.timeout, written).await {
+            match timeout(self.timeout, write_batch).await {
                 Err(_) => return "the SMSC does not read".to_owned(),
                 Ok(Err(error)) => return error.to_string(),
                 Ok(Ok(())) if is_last => return "the SMSC ended the bind".to_owned(),

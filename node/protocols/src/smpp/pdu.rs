@@ -1,4 +1,4 @@
-//! The protocol data units (PDUs) of SMPP 3.4 that a client needs, as bytes and back.
+//! Encodes and decodes the protocol data units (PDUs) of SMPP 3.4 that a client needs.
 
 use bytes::{Buf, BufMut, Bytes, BytesMut};
 use playbook::Timestamp;
@@ -34,9 +34,9 @@ pub const VENDOR_SPECIFIC: std::ops::RangeFrom<u32> = 0x400..;
 
 /// The bit of `esm_class` that says that the message begins with a user data header.
 pub const HAS_HEADER: u8 = 0x40;
-/// The type of number of an international one.
+/// The type of number (TON) of an international number.
 pub const INTERNATIONAL: u8 = 1;
-/// That of a number without its calling code.
+/// The TON of a number without its calling code.
 pub const NATIONAL: u8 = 2;
 
 const HEAD_BYTES: usize = 16;
@@ -44,7 +44,7 @@ const HEAD_BYTES: usize = 16;
 const PDU_BYTES_MAX: usize = 66 << 10;
 pub const MESSAGE_PAYLOAD: u16 = 0x0424;
 
-/// A PDU whose body has not been read.
+/// A PDU with an unparsed body.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Pdu {
     pub command: u32,
@@ -85,7 +85,7 @@ impl Pdu {
     }
 }
 
-/// A status for people.
+/// A human-readable description of a status.
 pub fn describe(status: u32) -> String {
     let meaning = match status {
         0x01 => "ESME_RINVMSGLEN: the text is too long",
@@ -116,7 +116,7 @@ pub fn bind(account: &SmppAccount, password: &[u8]) -> Bytes {
     [system_id, password, system_type, b"\x34\0\0\0"].join(&0).into()
 }
 
-/// What the parts of a text have in common.
+/// The `submit_sm` fields that all parts of a text share.
 pub struct Submit<'a> {
     pub sender: &'a str,
     pub source_type: [u8; 2],
@@ -181,37 +181,37 @@ pub struct Deliver {
 }
 
 impl Deliver {
-    /// `None` if a mandatory field is cut off. An optional parameter that is cut off is left out.
-    pub fn read(pdu: &Pdu) -> Option<Deliver> {
-        let (body, mut read) = (&mut pdu.body.clone(), Deliver::default());
+    /// Returns `None` if a mandatory field is truncated. A truncated optional parameter is skipped.
+    pub fn parse(pdu: &Pdu) -> Option<Deliver> {
+        let (body, mut message) = (&mut pdu.body.clone(), Deliver::default());
         let _service_type = c_string(body);
-        (read.source_type, read.source) = (take(body, 2)?[0], c_string(body));
-        (_, read.destination) = (take(body, 2)?, c_string(body));
-        read.esm_class = take(body, 1)?[0];
+        (message.source_type, message.source) = (take(body, 2)?[0], c_string(body));
+        (_, message.destination) = (take(body, 2)?, c_string(body));
+        message.esm_class = take(body, 1)?[0];
         if pdu.command == DATA_SM {
-            read.data_coding = take(body, 2)?[1];
+            message.data_coding = take(body, 2)?[1];
         } else {
             let _protocol_priority_and_times = (take(body, 2)?, c_string(body), c_string(body));
             let fields = take(body, 5)?;
-            (read.data_coding, read.data) = (fields[2], take(body, fields[4].into())?);
+            (message.data_coding, message.data) = (fields[2], take(body, fields[4].into())?);
         }
         while let Some(mut head) = take(body, 4) {
             let tag = head.get_u16();
             let Some(value) = take(body, head.get_u16().into()) else { break };
-            read.tlvs.push((tag, value));
+            message.tlvs.push((tag, value));
         }
-        if read.data.is_empty() {
-            read.data = read.tlv(MESSAGE_PAYLOAD).unwrap_or_default();
+        if message.data.is_empty() {
+            message.data = message.tlv(MESSAGE_PAYLOAD).unwrap_or_default();
         }
-        Some(read)
+        Some(message)
     }
 
     pub fn tlv(&self, tag: u16) -> Option<Bytes> {
-        self.tlvs.iter().find(|(found, _)| *found == tag).map(|(_, value)| value.clone())
+        self.tlvs.iter().find(|(other, _)| *other == tag).map(|(_, value)| value.clone())
     }
 }
 
-/// Takes a text that ends with a zero or with the bytes.
+/// Consumes a string that ends at a NUL byte or at the end of the input.
 pub fn c_string(bytes: &mut Bytes) -> String {
     let text = bytes.split_to(bytes.iter().position(|byte| *byte == 0).unwrap_or(bytes.len()));
     take(bytes, 1);

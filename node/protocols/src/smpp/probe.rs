@@ -1,4 +1,4 @@
-//! The connection test of an account. It adds no bind to a published account, whose binds may be all that the SMSC allows.
+//! Tests the connection of an SMPP account. For a published account it does not bind, because the SMSC's bind limit may already be reached.
 
 use super::bind::{REFUSED, State, connect};
 use super::binds::Binds;
@@ -12,9 +12,9 @@ use playbook::protocols::SmppAccount;
 use playbook::{Adapter, Destination};
 
 pub async fn test(core: &Core, account: &SmppAccount, probe: &Probe) -> Result<String, String> {
-    for bind in core.state::<Binds>().of(account) {
+    for bind in core.state::<Binds>().for_account(account) {
         match (bind.state.borrow().clone(), bind.receiver_failure()) {
-            (State::Down(why), _) | (_, Some(why)) => return Err(why),
+            (State::Down(reason), _) | (_, Some(reason)) => return Err(reason),
             (State::Bound(_), _) => return Ok("the account is bound".to_owned()),
             (State::Connecting, _) => {}
         }
@@ -26,7 +26,7 @@ pub async fn test(core: &Core, account: &SmppAccount, probe: &Probe) -> Result<S
     let is_published = core
         .node
         .playbook()
-        .is_some_and(|active| active.playbook.adapters().any(|(_, one)| uses_account(one)));
+        .is_some_and(|active| active.playbook.adapters().any(|(_, adapter)| uses_account(adapter)));
     let connector = Connector::new(&core.outbound.options().authorities);
     for server in account.servers() {
         let socket = connect(&connector, account, server, probe.timeout).await?;

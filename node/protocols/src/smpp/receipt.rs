@@ -1,4 +1,4 @@
-//! Reads delivery receipts, and finds the forms in which a `submit_sm_resp` may have written their message id.
+//! Parses delivery receipts, and derives the candidate forms of the message id that `submit_sm_resp` returned.
 
 use super::pdu::{Deliver, c_string};
 use playbook::protocols::ReceiptIds;
@@ -7,7 +7,7 @@ const RECEIPTED_MESSAGE_ID: u16 = 0x001E;
 const MESSAGE_STATE: u16 = 0x0427;
 /// The bits of `esm_class` that are zero in a customer's text.
 const MESSAGE_TYPE: u8 = 0x3C;
-/// The final states, by their number in `message_state` and the start of their word in a receipt's text.
+/// The final states: the number in `message_state`, the prefix of `stat:` in a receipt's text, and the canonical name.
 const STATES: [(u8, &str, &str); 6] = [
     (2, "deliv", DELIVERED),
     (3, "expir", "EXPIRED"),
@@ -20,22 +20,22 @@ pub const DELIVERED: &str = "DELIVRD";
 /// The digits of a number that are the same in its national and its international form.
 const SUBSCRIBER_DIGITS: usize = 7;
 
-/// What an SMSC reports of a text.
+/// A delivery receipt.
 #[derive(Debug, PartialEq, Eq)]
 pub struct Receipt {
     /// The [canonical](canonical_id) ids that the text may have, the most likely first.
     pub ids: Vec<String>,
-    /// `None`: the text is still on its way, or the receipt does not say.
+    /// `None` if the text is still in transit, or the receipt has no state.
     pub final_state: Option<&'static str>,
     /// The last digits of the phone numbers in its addresses. SMSCs differ in which of the two is the recipient.
-    number_ends: Vec<String>,
+    number_suffixes: Vec<String>,
 }
 
 impl Receipt {
-    /// `None`: the message is a customer's text.
-    pub fn read(message: &Deliver, base: ReceiptIds) -> Option<Receipt> {
+    /// Returns `None` if the message is a customer's text.
+    pub fn parse(message: &Deliver, base: ReceiptIds) -> Option<Receipt> {
         let exact_id = message.tlv(RECEIPTED_MESSAGE_ID).map(|mut id| c_string(&mut id));
-        // Without its zeros, the text is ASCII whichever coding it has or claims.
+        // With NUL bytes removed, the text is ASCII in every coding.
         let bytes = message.data.iter().filter(|byte| **byte != 0);
         let text: String = bytes.map(|byte| char::from(byte.to_ascii_lowercase())).collect();
         let fields = format!(" {}", text.split("text:").next().unwrap_or_default());
@@ -46,23 +46,30 @@ impl Receipt {
             return None;
         }
         let by_number = |state: bytes::Bytes| STATES.iter().find(|(number, ..)| *state == [*number]);
-        let by_word =
-            || STATES.iter().find(|(_, start, _)| field(" stat:").is_some_and(|it| it.starts_with(start)));
-        let state = message.tlv(MESSAGE_STATE).and_then(by_number).or_else(by_word);
+        let by_text = || {
+            STATES.iter().find(|(_, prefix, _)| field(" stat:").is_some_and(|stat| stat.starts_with(prefix)))
+        };
+        let state = message.tlv(MESSAGE_STATE).and_then(by_number).or_else(by_text);
         let mut ids = Vec::new();
-        let exact = exact_id.iter().flat_map(|id| forms(id, ReceiptIds::Auto));
-        for id in exact.chain(field(" id:").into_iter().flat_map(|id| forms(id, base))) {
+        let exact = exact_id.iter().flat_map(|id| candidate_ids(id, ReceiptIds::Auto));
+        for id in exact.chain(field(" id:").into_iter().flat_map(|id| candidate_ids(id, base))) {
             if !ids.contains(&id) {
                 ids.push(id);
             }
         }
-        let number_ends = [&message.source, &message.destination].into_iter().filter_map(|it| number_end(it));
-        Some(Receipt { ids, final_state: state.map(|state| state.2), number_ends: number_ends.collect() })
+        let number_suffixes =
+            [&message.source, &message.destination].into_iter().filter_map(|address| number_suffix(address));
+        Some(Receipt {
+            ids,
+            final_state: state.map(|state| state.2),
+            number_suffixes: number_suffixes.collect(),
+        })
     }
 
-    /// Whether it can be about a text to this number. The id `10` may be that of the tenth text or of the sixteenth.
-    pub fn may_be_about(&self, number: &str) -> bool {
-        self.number_ends.is_empty() || number_end(number).is_none_or(|end| self.number_ends.contains(&end))
+    /// Whether the receipt can belong to a text to this number. The id alone is ambiguous: `10` may be decimal or hexadecimal.
+    pub fn matches_recipient(&self, number: &str) -> bool {
+        self.number_suffixes.is_empty()
+            || number_suffix(number).is_none_or(|suffix| self.number_suffixes.contains(&suffix))
     }
 }
 
@@ -71,10 +78,10 @@ pub fn canonical_id(id: &str) -> String {
     format!("{:0>1}", id.trim().trim_start_matches('0').to_ascii_lowercase())
 }
 
-fn forms(written: &str, base: ReceiptIds) -> impl Iterator<Item = String> + use<> {
-    let same = Some(canonical_id(written)).filter(|_| !written.is_empty());
-    let in_hex = written.parse::<u128>().ok().map(|number| format!("{number:x}"));
-    let in_decimal = u128::from_str_radix(written, 16).ok().map(|number| number.to_string());
+fn candidate_ids(raw_id: &str, base: ReceiptIds) -> impl Iterator<Item = String> + use<> {
+    let same = Some(canonical_id(raw_id)).filter(|_| !raw_id.is_empty());
+    let in_hex = raw_id.parse::<u128>().ok().map(|number| format!("{number:x}"));
+    let in_decimal = u128::from_str_radix(raw_id, 16).ok().map(|number| number.to_string());
     let forms = match base {
         ReceiptIds::Auto => [same, in_hex, in_decimal],
         ReceiptIds::Hex => [same, in_decimal, None],
@@ -83,7 +90,7 @@ fn forms(written: &str, base: ReceiptIds) -> impl Iterator<Item = String> + use<
     forms.into_iter().flatten()
 }
 
-fn number_end(address: &str) -> Option<String> {
+fn number_suffix(address: &str) -> Option<String> {
     let digits: String = address.chars().filter(char::is_ascii_digit).collect();
     Some(digits[digits.len().checked_sub(SUBSCRIBER_DIGITS)?..].to_owned())
 }

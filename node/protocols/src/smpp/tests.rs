@@ -20,7 +20,7 @@ fn receipt(text: &str) -> Deliver {
 #[test]
 fn receipts_may_lack_fields_and_their_quoted_text_is_not_read() {
     let check = |text: &str, base, ids: &[&str], state| {
-        let read = Receipt::read(&receipt(text), base).expect("a receipt");
+        let read = Receipt::parse(&receipt(text), base).expect("a receipt");
         assert_eq!(
             (read.ids.iter().map(String::as_str).collect::<Vec<_>>(), read.final_state),
             (ids.to_vec(), state)
@@ -32,7 +32,7 @@ fn receipts_may_lack_fields_and_their_quoted_text_is_not_read() {
     check("id:x-1 stat:ENROUTE", ReceiptIds::Auto, &["x-1"], None);
     check("err:000 Text:id:7 stat:DELIVRD", ReceiptIds::Auto, &[], None);
     assert_eq!(
-        Receipt::read(&Deliver { esm_class: 0, ..receipt("id:1 stat:DELIVRD") }, ReceiptIds::Auto),
+        Receipt::parse(&Deliver { esm_class: 0, ..receipt("id:1 stat:DELIVRD") }, ReceiptIds::Auto),
         None
     );
 }
@@ -41,7 +41,7 @@ fn receipts_may_lack_fields_and_their_quoted_text_is_not_read() {
 fn a_message_id_alone_does_not_make_a_stop_a_receipt() {
     let (id, state) = ((0x001E, Bytes::from("af\0")), (0x0427, Bytes::from("\x02")));
     let is_receipt = |text, tlvs| {
-        Receipt::read(&Deliver { esm_class: 0, tlvs, ..receipt(text) }, ReceiptIds::Auto).is_some()
+        Receipt::parse(&Deliver { esm_class: 0, tlvs, ..receipt(text) }, ReceiptIds::Auto).is_some()
     };
     assert!(!is_receipt("STOP", vec![id.clone()]));
     assert!(is_receipt("stat:ENROUTE", vec![id.clone()]));
@@ -135,7 +135,7 @@ proptest! {
         for bytes in stream.chunks(chunk) {
             input.extend_from_slice(bytes);
             while let Some(received) = Pdu::take(&mut input).expect("a PDU") {
-                let message = Deliver::read(&received).expect("whole");
+                let message = Deliver::parse(&received).expect("whole");
                 prop_assert_eq!((&*message.source, message.tlv(0x1400)), ("4912345", Some(Bytes::from("entity"))));
                 let (data, segment) = text::user_data(&message);
                 number += 1;
@@ -149,10 +149,10 @@ proptest! {
     #[test]
     fn no_bytes_make_a_reader_panic(bytes in vec(prop_oneof![0..9_u8, any::<u8>()], 0..120), esm_class: u8, data_coding: u8) {
         let _ = Pdu::take(&mut BytesMut::from(&*bytes));
-        let read = |command| Deliver::read(&Pdu { command, status: 0, sequence: 1, body: bytes.clone().into() });
+        let read = |command| Deliver::parse(&Pdu { command, status: 0, sequence: 1, body: bytes.clone().into() });
         let loose = Deliver { esm_class, data: bytes.clone().into(), ..Deliver::default() };
         for message in [read(pdu::DELIVER_SM), read(pdu::DATA_SM), Some(loose)].into_iter().flatten() {
-            let _ = Receipt::read(&message, ReceiptIds::Auto);
+            let _ = Receipt::parse(&message, ReceiptIds::Auto);
             let (data, segment) = text::user_data(&message);
             prop_assert!(segment.is_none_or(|it| (1..=it.count).contains(&it.number)));
             prop_assert!(decode(&data, data_coding, Alphabet::Gsm).chars().count() <= data.len());
@@ -162,7 +162,7 @@ proptest! {
     #[test]
     fn an_id_is_found_in_either_base_and_with_any_padding(id: u64, in_response in 0..3_usize, in_receipt in 0..3_usize) {
         let forms = [format!("{id}"), format!("{id:x}"), format!("{id:020X}")];
-        let read = Receipt::read(&receipt(&format!("id:{} stat:DELIVRD", forms[in_receipt])), ReceiptIds::Auto);
+        let read = Receipt::parse(&receipt(&format!("id:{} stat:DELIVRD", forms[in_receipt])), ReceiptIds::Auto);
         prop_assert!(read.expect("a receipt").ids.contains(&canonical_id(&forms[in_response])));
     }
 }

@@ -1,4 +1,4 @@
-//! Texts as the bytes of short messages and back: alphabets and concatenation.
+//! Encodes and decodes short messages: alphabets and concatenation.
 
 use super::pdu::{Deliver, HAS_HEADER, MESSAGE_PAYLOAD, Part};
 use bytes::Bytes;
@@ -30,7 +30,7 @@ pub fn encode(
         match (coding, alphabet) {
             (Coding::Ucs2, _) => text.encode_utf16().flat_map(u16::to_be_bytes).collect(),
             (Coding::Gsm, Alphabet::Gsm) => text.chars().flat_map(septets).flatten().collect(),
-            (Coding::Gsm, _) => text.chars().map(|letter| letter as u8).collect(),
+            (Coding::Gsm, _) => text.chars().map(|ch| ch as u8).collect(),
         }
     };
     let with_header = |(part, number): (&str, u8)| Part {
@@ -53,7 +53,7 @@ pub fn encode(
     Some(EncodedText { esm_class, data_coding: if coding == Coding::Ucs2 { UCS2 } else { 0 }, parts })
 }
 
-/// The place of a part in a longer text.
+/// The position of a part in a concatenated text.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Segment {
     pub reference: u16,
@@ -62,7 +62,7 @@ pub struct Segment {
     pub number: u8,
 }
 
-/// A message's bytes without the user data header, and its place if it is a part.
+/// A message's bytes without the user data header, and its position if it is a part.
 pub fn user_data(message: &Deliver) -> (Bytes, Option<Segment>) {
     let mut data = message.data.clone();
     let mut segment = match SEGMENT_TLVS.map(|tag| message.tlv(tag)).each_ref().map(Option::as_deref) {
@@ -89,11 +89,12 @@ pub fn user_data(message: &Deliver) -> (Bytes, Option<Segment>) {
     (data, segment)
 }
 
-fn septets(letter: char) -> [Option<u8>; 2] {
-    match BASIC.chars().position(|known| known == letter) {
-        Some(place) => [None, Some(place as u8 + u8::from(place >= usize::from(ESCAPE)))],
-        None => {
-            [Some(ESCAPE), EXTENDED.chars().position(|known| known == letter).map(|at| EXTENDED_CODES[at])]
-        }
+fn septets(ch: char) -> [Option<u8>; 2] {
+    match BASIC.chars().position(|candidate| candidate == ch) {
+        Some(index) => [None, Some(index as u8 + u8::from(index >= usize::from(ESCAPE)))],
+        None => [
+            Some(ESCAPE),
+            EXTENDED.chars().position(|candidate| candidate == ch).map(|index| EXTENDED_CODES[index]),
+        ],
     }
 }

@@ -1,9 +1,9 @@
 //! Reads the delivery reports and feedback reports that come back by mail.
 
 use super::mail::CONTACT_HEADER;
-use super::refusal::{Refusal, status_in};
+use super::rejection::{Refusal, status_in};
 
-/// What a report says of a mail.
+/// The outcome that a report gives for a mail.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Verdict {
     /// The address does not exist.
@@ -24,7 +24,7 @@ pub struct Report {
 
 impl Report {
     /// `None` for any other mail, such as an out-of-office reply, and if it quotes no mail of ours.
-    pub fn read(mail: &str) -> Option<Report> {
+    pub fn parse(mail: &str) -> Option<Report> {
         let mail = mail.replace("\r\n", "\n").replace("\n ", " ").replace("\n\t", " ");
         let (head, body) = mail.split_once("\n\n")?;
         field(head, "content-type").filter(|kind| kind.to_ascii_lowercase().starts_with("multipart/"))?;
@@ -44,19 +44,19 @@ impl Report {
         Some(Report { contact_id, fields: fields.to_owned() })
     }
 
-    /// What became of the mail to an address, with the enhanced status code. `None`: it has not failed, or not everywhere that it
+    /// The outcome of the mail to an address, with the enhanced status code. `None` if it has not failed, or not at every address that it
     /// was forwarded to.
     pub fn verdict(&self, address: &str) -> Option<(Verdict, Option<&str>)> {
-        if ["abuse", "opt-out"].iter().any(|kind| has(&self.fields, "feedback-type", kind)) {
+        if ["abuse", "opt-out"].iter().any(|kind| field_equals(&self.fields, "feedback-type", kind)) {
             return Some((Verdict::Complaint, None));
         }
         let mut groups: Vec<&str> =
             self.fields.split("\n\n").filter(|group| field(group, "action").is_some()).collect();
         let names_address = |group: &&str| {
-            let mut named = ["original-recipient", "final-recipient"]
+            let mut recipients = ["original-recipient", "final-recipient"]
                 .into_iter()
                 .filter_map(|name| typed_field(group, name));
-            named.any(|named| named.trim_matches(['<', '>']).eq_ignore_ascii_case(address))
+            recipients.any(|recipient| recipient.trim_matches(['<', '>']).eq_ignore_ascii_case(address))
         };
         // A single recipient is ours, even if a server has rewritten the address.
         if groups.len() > 1 {
@@ -71,25 +71,25 @@ impl Report {
 fn failure(group: &str) -> Option<(Verdict, Option<&str>)> {
     let diagnostic = typed_field(group, "diagnostic-code").unwrap_or_default();
     let status = status_in(diagnostic).or_else(|| status_in(field(group, "status")?));
-    let refusal = match diagnostic.get(..3).and_then(|code| code.parse().ok()) {
+    let rejection = match diagnostic.get(..3).and_then(|code| code.parse().ok()) {
         Some(code) => Refusal::of(code, diagnostic),
         None => Refusal::of(550, &format!("{} {diagnostic}", status.unwrap_or_default())),
     };
     let verdict =
-        if refusal == Refusal::UnknownRecipient { Verdict::HardBounce } else { Verdict::SoftBounce };
-    has(group, "action", "failed").then_some((verdict, status))
+        if rejection == Refusal::UnknownRecipient { Verdict::HardBounce } else { Verdict::SoftBounce };
+    field_equals(group, "action", "failed").then_some((verdict, status))
 }
 
-fn has(lines: &str, name: &str, value: &str) -> bool {
-    field(lines, name).is_some_and(|found| found.eq_ignore_ascii_case(value))
+fn field_equals(lines: &str, name: &str, value: &str) -> bool {
+    field(lines, name).is_some_and(|text| text.eq_ignore_ascii_case(value))
 }
 
 /// A field of the form `type; value`, without its type.
 fn typed_field<'a>(lines: &'a str, name: &str) -> Option<&'a str> {
-    field(lines, name).map(|found| found.split_once(';').map_or(found, |(_, value)| value.trim()))
+    field(lines, name).map(|text| text.split_once(';').map_or(text, |(_, value)| value.trim()))
 }
 
 fn field<'a>(lines: &'a str, name: &str) -> Option<&'a str> {
     let mut fields = lines.lines().filter_map(|line| line.split_once(':'));
-    fields.find(|(found, _)| found.eq_ignore_ascii_case(name)).map(|(_, value)| value.trim())
+    fields.find(|(key, _)| key.eq_ignore_ascii_case(name)).map(|(_, value)| value.trim())
 }

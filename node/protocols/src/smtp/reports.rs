@@ -42,7 +42,7 @@ async fn post(
             "the body is not a mail; post it whole, with its headers",
         ));
     }
-    let Some(report) = Report::read(&String::from_utf8_lossy(&mail[..mail.len().min(READ_BYTES)])) else {
+    let Some(report) = Report::parse(&String::from_utf8_lossy(&mail[..mail.len().min(READ_BYTES)])) else {
         return Ok(ignored("the mail is neither a failure report nor a complaint"));
     };
     let playbook = core.node.require_playbook()?.playbook;

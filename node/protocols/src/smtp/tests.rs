@@ -1,6 +1,6 @@
 use super::bounce::{Report, Verdict};
 use super::mail::Mail;
-use super::refusal::Refusal;
+use super::rejection::Refusal;
 use super::session::Reply;
 use futures_util::FutureExt;
 use playbook::protocols::{Mailbox, Smtp, SmtpTls};
@@ -86,7 +86,7 @@ fn only_an_address_that_does_not_exist_bounces_hard() {
 }
 
 fn verdict(fields: &str) -> Option<Verdict> {
-    let report = Report::read(&report(fields))?;
+    let report = Report::parse(&report(fields))?;
     assert_eq!(report.contact_id, "c-1");
     report.verdict("ann@example.org").map(|(verdict, _)| verdict)
 }
@@ -110,7 +110,7 @@ fn a_report_counts_for_the_recipient_of_its_mail() {
     ];
     for (fields, expected) in cases {
         assert_eq!(verdict(&format!("Reporting-MTA: dns; relay{fields}")), expected, "{fields}");
-        assert_eq!(Report::read(&format!("Subject: Out of office\n\n{}", report(&fields))), None);
+        assert_eq!(Report::parse(&format!("Subject: Out of office\n\n{}", report(&fields))), None);
     }
 }
 
@@ -154,7 +154,7 @@ proptest! {
         let _ = read(noise.as_bytes()).map(|reply| Refusal::of(reply.code, &reply.text));
         let whole = report("Action: failed\nStatus: 5.0.0\nDiagnostic-Code: smtp; 550 gone");
         let damaged = [&whole[..cuts[0].index(whole.len())], &noise, &whole[cuts[1].index(whole.len())..]].concat();
-        let _ = Report::read(&damaged).map(|report| report.verdict("ann@example.org").is_some());
+        let _ = Report::parse(&damaged).map(|report| report.verdict("ann@example.org").is_some());
         prop_assert!(Mailbox::parse(&noise).is_none_or(|mailbox| !mailbox.address.contains(['\r', '\n', '<', ' '])));
     }
 }
