@@ -18,7 +18,7 @@ use node_delivery::kinds::{ChannelKind, Outgoing, Probe, SendOutcome};
 use node_outbound::socket::Connector;
 use node_web::Core;
 use playbook::protocols::{Mailbox, Smtp, SmtpTls};
-use rejection::Refusal;
+use rejection::RejectionKind;
 use session::{Reply, Session};
 use std::cell::{Cell, RefCell};
 use std::io;
@@ -135,11 +135,17 @@ impl SmtpChannel {
         let mentions = |address: &str| reply.text.to_lowercase().contains(&address.to_lowercase());
         let mentions_only_sender =
             (mentions(&self.smtp.return_path) || mentions(&self.smtp.from.address)) && !mentions(&to.address);
-        match if mentions_only_sender { Refusal::Sender } else { Refusal::of(reply.code, &reply.text) } {
-            Refusal::UnknownRecipient => SendOutcome::hard_bounce(reason),
-            Refusal::Mail => SendOutcome::refused(reason),
-            Refusal::Recipient => SendOutcome { is_recipient_error: true, ..SendOutcome::not_sent(reason) },
-            Refusal::Sender => SendOutcome::not_sent(reason),
+        match if mentions_only_sender {
+            RejectionKind::Sender
+        } else {
+            RejectionKind::classify(reply.code, &reply.text)
+        } {
+            RejectionKind::UnknownRecipient => SendOutcome::hard_bounce(reason),
+            RejectionKind::Mail => SendOutcome::refused(reason),
+            RejectionKind::Recipient => {
+                SendOutcome { is_recipient_error: true, ..SendOutcome::not_sent(reason) }
+            }
+            RejectionKind::Sender => SendOutcome::not_sent(reason),
         }
     }
 

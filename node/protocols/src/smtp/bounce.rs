@@ -1,7 +1,7 @@
 //! Reads the delivery reports and feedback reports that come back by mail.
 
 use super::mail::CONTACT_HEADER;
-use super::rejection::{Refusal, status_in};
+use super::rejection::{RejectionKind, status_in};
 
 /// The outcome that a report gives for a mail.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -72,11 +72,11 @@ fn failure(group: &str) -> Option<(Verdict, Option<&str>)> {
     let diagnostic = typed_field(group, "diagnostic-code").unwrap_or_default();
     let status = status_in(diagnostic).or_else(|| status_in(field(group, "status")?));
     let rejection = match diagnostic.get(..3).and_then(|code| code.parse().ok()) {
-        Some(code) => Refusal::of(code, diagnostic),
-        None => Refusal::of(550, &format!("{} {diagnostic}", status.unwrap_or_default())),
+        Some(code) => RejectionKind::classify(code, diagnostic),
+        None => RejectionKind::classify(550, &format!("{} {diagnostic}", status.unwrap_or_default())),
     };
     let verdict =
-        if rejection == Refusal::UnknownRecipient { Verdict::HardBounce } else { Verdict::SoftBounce };
+        if rejection == RejectionKind::UnknownRecipient { Verdict::HardBounce } else { Verdict::SoftBounce };
     field_equals(group, "action", "failed").then_some((verdict, status))
 }
 

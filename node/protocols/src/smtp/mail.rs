@@ -8,16 +8,16 @@ use playbook::protocols::{Mailbox, Smtp};
 use playbook::text_message::text_message;
 use playbook::{Timestamp, Value};
 
-/// Names the contact. Delivery reports quote it, and unlike `Message-ID` no relay replaces it.
+/// Carries the contact's id. Delivery reports quote it, and unlike `Message-ID` no relay replaces it.
 pub const CONTACT_HEADER: &str = "X-Rapport-Contact-Id";
 /// Can't occur in quoted-printable text.
 const BOUNDARY: &str = "=_alternative";
 /// Bytes of text in one encoded word, so that its line has 76 characters at most.
 const WORD_BYTES: usize = 39;
-/// The longest header that is left as it is.
+/// The longest header value that is sent without encoding.
 const PLAIN_BYTES_MAX: usize = 900;
 
-/// What a mail is made of.
+/// The inputs of an outgoing mail.
 pub struct Mail<'a> {
     pub smtp: &'a Smtp,
     pub to: &'a Mailbox,
@@ -28,7 +28,7 @@ pub struct Mail<'a> {
 }
 
 impl Mail<'_> {
-    /// The mail with its last line break. No line begins with a dot.
+    /// Serialises the mail, including its final line break. No line begins with a dot, so no dot-stuffing is needed.
     pub fn write(&self) -> String {
         let Mail { smtp, to, contact_id, content, unsubscribe_url, at } = *self;
         let field = |names: &[&str]| names.iter().find_map(|name| content.at(name)?.as_text());
@@ -37,11 +37,11 @@ impl Mail<'_> {
         header("From", &mailbox(&smtp.from));
         header("To", &to.address);
         smtp.reply_to.iter().for_each(|reply_to| header("Reply-To", &mailbox(reply_to)));
-        header("Subject", &words(field(&["subject", "title"]).unwrap_or_default()));
+        header("Subject", &encode_header(field(&["subject", "title"]).unwrap_or_default()));
         header("Date", &at.to_jiff().strftime("%a, %d %b %Y %H:%M:%S +0000").to_string());
         header("Message-ID", &format!("<{contact_id}@{}>", smtp.from.domain()));
         header(CONTACT_HEADER, contact_id);
-        // Asks for no out-of-office replies (RFC 3834).
+        // Suppresses out-of-office replies (RFC 3834).
         header("Auto-Submitted", "auto-generated");
         if let Some(url) = unsubscribe_url {
             // Never folded: mail providers do not unfold a URL.
@@ -67,7 +67,7 @@ impl Mail<'_> {
 
 fn mailbox(mailbox: &Mailbox) -> String {
     let Mailbox { name, address } = mailbox;
-    match words(name) {
+    match encode_header(name) {
         _ if name.is_empty() => address.to_string(),
         plain if plain == **name => {
             format!("\"{}\" <{address}>", plain.replace('\\', "\\\\").replace('"', "\\\""))
@@ -76,8 +76,8 @@ fn mailbox(mailbox: &Mailbox) -> String {
     }
 }
 
-/// Text for a header, encoded by RFC 2047 where that is needed. A line break in it becomes a blank.
-fn words(text: &str) -> String {
+/// Encodes a header value by RFC 2047 where needed. Line breaks become spaces.
+fn encode_header(text: &str) -> String {
     let text = text.replace(char::is_control, " ");
     if text.is_ascii() && text.len() <= PLAIN_BYTES_MAX && !text.contains("=?") {
         return text;
@@ -98,7 +98,7 @@ fn part(subtype: &str, text: &str) -> String {
     );
     for line in text.lines() {
         let mut column = 0;
-        for (at, byte) in line.bytes().enumerate() {
+        for (index, byte) in line.bytes().enumerate() {
             if column > 72 {
                 part.push_str("=\r\n");
                 column = 0;
@@ -106,7 +106,7 @@ fn part(subtype: &str, text: &str) -> String {
             let is_literal = match byte {
                 b'=' => false,
                 b'.' => column > 0,
-                b' ' => at + 1 < line.len(),
+                b' ' => index + 1 < line.len(),
                 _ => byte.is_ascii_graphic(),
             };
             match is_literal {

@@ -1,14 +1,14 @@
-//! Classifies a mail server's refusal by its enhanced status code (RFC 3463) and its words.
+//! Classifies a mail server's rejection by its enhanced status code (RFC 3463) and its text.
 //!
-//! Servers use the same codes for an unknown recipient, an unknown sender and their own policy. So a hard bounce needs evidence against
-//! the recipient, and none against the sender. A phrase matches from the start of a word.
+//! Servers use the same codes for an unknown recipient, an unknown sender and their own policy. A rejection is therefore a hard bounce only
+//! if it blames the recipient and not the sender. A phrase matches from the start of a word.
 
-/// The sender's address, account, server or volume.
-const SENDER: &str = "sender, send as, sendas, sending, submission, mail from, from address, return path, your account, your domain, \
+/// Phrases that blame the sender's address, account, server or volume.
+const SENDER_PHRASES: &str = "sender, send as, sendas, sending, submission, mail from, from address, return path, your account, your domain, \
     your ip, client host, helo, spf, dkim, dmarc, authenticat, unauthenticat, not verified, relaying, relay access, relay not, to relay, \
     blacklist, blocklist, block list, blocked using, is listed, spamhaus, reputation, rate, daily, hourly, too many";
-const FULL: &str = "mailbox full, mailbox is full, over quota, out of storage";
-const UNKNOWN_RECIPIENT: &str = "user unknown, unknown user, no such user, user not found, user does not exist, user doesn t have, \
+const MAILBOX_FULL_PHRASES: &str = "mailbox full, mailbox is full, over quota, out of storage";
+const UNKNOWN_RECIPIENT_PHRASES: &str = "user unknown, unknown user, no such user, user not found, user does not exist, user doesn t have, \
     recipient unknown, unknown recipient, no such recipient, recipient not found, recipient does not exist, invalid recipient, \
     addressee unknown, no such mailbox, no mailbox here, mailbox not found, mailbox does not exist, mailbox is disabled, mailbox disabled";
 /// Phrases that mean an unknown recipient only with this status.
@@ -22,11 +22,11 @@ const UNKNOWN_WITH_STATUS: [(&str, &str); 4] = [
 ];
 /// No such mailbox, no such domain, bad syntax, moved, a domain without mail.
 const UNKNOWN_STATUSES: [&str; 5] = ["5.1.1", "5.1.2", "5.1.3", "5.1.6", "5.1.10"];
-const CONTENT: &str = "spam, virus, content, too large, too big";
-const ONE_RECIPIENT: &str = "recipient address, mailbox, greylist, unrouteable";
+const CONTENT_PHRASES: &str = "spam, virus, content, too large, too big";
+const RECIPIENT_PHRASES: &str = "recipient address, mailbox, greylist, unrouteable";
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Refusal {
+pub enum RejectionKind {
     /// The address does not exist.
     UnknownRecipient,
     /// This mail will not be accepted; another one to the address may be.
@@ -37,29 +37,34 @@ pub enum Refusal {
     Sender,
 }
 
-impl Refusal {
-    /// Classifies a reply with a code from 400.
-    pub fn of(code: u16, text: &str) -> Refusal {
-        let (status, words) = (status_in(text).unwrap_or_default(), words_of(text));
-        let says = |phrases: &str| phrases.split(", ").any(|phrase| words.contains(&format!(" {phrase}")));
+impl RejectionKind {
+    /// Classifies a reply with a code of 400 or above.
+    pub fn classify(code: u16, text: &str) -> RejectionKind {
+        let (status, words) = (status_in(text).unwrap_or_default(), normalize_words(text));
+        let mentions =
+            |phrases: &str| phrases.split(", ").any(|phrase| words.contains(&format!(" {phrase}")));
         let is_permanent = code >= 500 && !status.starts_with('4');
-        let is_unknown = says(UNKNOWN_RECIPIENT)
+        let is_unknown = mentions(UNKNOWN_RECIPIENT_PHRASES)
             || UNKNOWN_STATUSES.contains(&status)
-            || UNKNOWN_WITH_STATUS.iter().any(|(with, phrases)| status == *with && says(phrases));
-        if code == 530 || says(SENDER) || ["5.1.7", "5.1.8"].contains(&status) {
-            Refusal::Sender
-        } else if is_permanent && (says(FULL) || says(CONTENT) || status == "5.2.2") {
-            Refusal::Mail
+            || UNKNOWN_WITH_STATUS
+                .iter()
+                .any(|(required_status, phrases)| status == *required_status && mentions(phrases));
+        if code == 530 || mentions(SENDER_PHRASES) || ["5.1.7", "5.1.8"].contains(&status) {
+            RejectionKind::Sender
+        } else if is_permanent
+            && (mentions(MAILBOX_FULL_PHRASES) || mentions(CONTENT_PHRASES) || status == "5.2.2")
+        {
+            RejectionKind::Mail
         } else if is_permanent && is_unknown {
-            Refusal::UnknownRecipient
+            RejectionKind::UnknownRecipient
         } else if is_permanent
             && (code == 552 || ["5.2.3", "5.3.4"].contains(&status) || status.starts_with("5.6."))
         {
-            Refusal::Mail
-        } else if is_unknown || says(FULL) || says(ONE_RECIPIENT) {
-            Refusal::Recipient
+            RejectionKind::Mail
+        } else if is_unknown || mentions(MAILBOX_FULL_PHRASES) || mentions(RECIPIENT_PHRASES) {
+            RejectionKind::Recipient
         } else {
-            Refusal::Sender
+            RejectionKind::Sender
         }
     }
 }
@@ -68,7 +73,7 @@ impl Refusal {
 pub fn status_in(text: &str) -> Option<&str> {
     let is_number =
         |part: &str| (1..=3).contains(&part.len()) && part.bytes().all(|byte| byte.is_ascii_digit());
-    text.split(|letter: char| letter.is_whitespace() || "#()-".contains(letter)).find(|word| {
+    text.split(|ch: char| ch.is_whitespace() || "#()-".contains(ch)).find(|word| {
         matches!(word.get(..2), Some("4." | "5."))
             && word.split('.').count() == 3
             && word.split('.').all(is_number)
@@ -76,9 +81,9 @@ pub fn status_in(text: &str) -> Option<&str> {
 }
 
 /// The words in lower case, each after a space. Addresses and URLs are left out.
-fn words_of(text: &str) -> String {
+fn normalize_words(text: &str) -> String {
     let prose = text.split_whitespace().filter(|word| !word.contains('@') && !word.contains("://"));
-    let words = prose.flat_map(|word| word.split(|letter: char| !letter.is_ascii_alphanumeric()));
+    let words = prose.flat_map(|word| word.split(|ch: char| !ch.is_ascii_alphanumeric()));
     words
         .filter(|word| !word.is_empty())
         .flat_map(|word| [" ", word])

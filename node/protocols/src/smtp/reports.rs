@@ -1,4 +1,4 @@
-//! The route that takes what arrives at a channel's `return_path`.
+//! The route that receives the mail arriving at a channel's `return_path`.
 //!
 //! Anybody can write to that address. So a report counts only if it quotes a mail that was sent, and only for that mail's recipient.
 
@@ -16,7 +16,7 @@ use node_web::routes::{Route, schema_of};
 use node_web::{Core, request, route};
 use playbook::Destination;
 
-/// What is read of a mail. A report comes before the mail that it quotes.
+/// Only this much of a mail is parsed, since a report precedes the mail that it quotes.
 const READ_BYTES: usize = 256 << 10;
 
 pub(crate) const ROUTES: &[Route] = &[route!(Post, "/v1/bounces", "postBounce", Respond, post)
@@ -35,7 +35,7 @@ async fn post(
     payload: web::Payload,
 ) -> ApiResult<ResponseAnswer> {
     let mail = request::read_body(&request, &core, payload, core.options.body_bytes_max).await?;
-    // The name of a header, or the `From` line that a local delivery agent puts first.
+    // A mail starts with a header name, or with the `From` line that a local delivery agent prepends.
     if !mail.first().is_some_and(u8::is_ascii_alphabetic) {
         return Err(Problem::bad_request(
             "bad_request",
@@ -47,7 +47,7 @@ async fn post(
     };
     let playbook = core.node.require_playbook()?.playbook;
     for (channel, _) in
-        playbook.adapters().filter(|(_, it)| matches!(it.destination, Some(Destination::Smtp(_))))
+        playbook.adapters().filter(|(_, adapter)| matches!(adapter.destination, Some(Destination::Smtp(_))))
     {
         let Some(sent) = gateway_ids::find(&core, channel, &report.contact_id).await? else { continue };
         let Some((verdict, status)) = report.verdict(&sent.to) else {
@@ -64,8 +64,8 @@ async fn post(
         };
         return match Box::pin(callbacks::record_receipt(&core, &caller, Some(sent.customer), response)).await
         {
-            Ok(answer) => Ok(reply::json(&answer)),
-            // The mail server would try again, in vain.
+            Ok(outcome) => Ok(reply::json(&outcome)),
+            // An error status would make the mail server retry pointlessly.
             Err(problem) if problem.status().as_u16() == 422 => Ok(ignored(&problem.to_document().detail)),
             Err(problem) => Err(problem),
         };
@@ -73,7 +73,7 @@ async fn post(
     Ok(ignored("the report quotes no mail that was sent in the last days"))
 }
 
-fn ignored(why: &str) -> JsonResponse<ResponseAnswer> {
-    let outcome = ResponseOutcome { detail: Some(why.to_owned()), ..ResponseOutcome::default() };
+fn ignored(reason: &str) -> JsonResponse<ResponseAnswer> {
+    let outcome = ResponseOutcome { detail: Some(reason.to_owned()), ..ResponseOutcome::default() };
     reply::json(&ResponseAnswer { matched: Some(false), ..outcome.into() })
 }

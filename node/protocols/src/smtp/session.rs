@@ -19,7 +19,7 @@ pub struct Session {
     extensions: String,
 }
 
-/// What a relay answers to a command.
+/// A relay's reply to a command.
 #[derive(Debug, PartialEq, Eq)]
 pub struct Reply {
     pub code: u16,
@@ -47,12 +47,12 @@ impl Session {
                 return Err(io::Error::other("it does not offer STARTTLS; check port and tls"));
             }
             session.command("STARTTLS").await?.require(2, "STARTTLS")?;
-            // What was received before the handshake is dropped with its buffer.
+            // Discard any plaintext that was buffered before the handshake.
             session.socket = BufReader::new(connector.secure(session.socket.into_inner(), &smtp.host).await?);
             session.greet(smtp).await?;
         }
         if let Some(password) = password {
-            session.sign_in(smtp.user.as_bytes(), password).await?;
+            session.authenticate(smtp.user.as_bytes(), password).await?;
         }
         Ok(session)
     }
@@ -75,7 +75,7 @@ impl Session {
         Ok(())
     }
 
-    async fn sign_in(&mut self, user: &[u8], password: &[u8]) -> io::Result<()> {
+    async fn authenticate(&mut self, user: &[u8], password: &[u8]) -> io::Result<()> {
         let mechanisms = self.extension("AUTH").unwrap_or_default();
         let reply = if mechanisms.contains("PLAIN") {
             self.command(&format!("AUTH PLAIN {}", STANDARD.encode([&[], user, password].join(&0)))).await?
@@ -95,7 +95,7 @@ impl Session {
 }
 
 impl Reply {
-    /// Reads one, with all of its lines.
+    /// Reads one reply, which may span several lines.
     pub async fn read(input: impl AsyncBufRead + Unpin) -> io::Result<Reply> {
         let (mut input, mut lines) = (input.take(REPLY_BYTES_MAX), Vec::new());
         loop {
@@ -117,10 +117,10 @@ impl Reply {
     }
 
     /// An error unless the code begins with `class`.
-    pub fn require(self, class: u16, what: &str) -> io::Result<Reply> {
+    pub fn require(self, class: u16, subject: &str) -> io::Result<Reply> {
         match self.code / 100 == class {
             true => Ok(self),
-            false => Err(io::Error::other(format!("it refused {what}: {self}"))),
+            false => Err(io::Error::other(format!("it refused {subject}: {self}"))),
         }
     }
 }

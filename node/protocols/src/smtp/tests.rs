@@ -1,6 +1,6 @@
 use super::bounce::{Report, Verdict};
 use super::mail::Mail;
-use super::rejection::Refusal;
+use super::rejection::RejectionKind;
 use super::session::Reply;
 use futures_util::FutureExt;
 use playbook::protocols::{Mailbox, Smtp, SmtpTls};
@@ -22,11 +22,11 @@ fn report(fields: &str) -> String {
 
 #[test]
 fn only_an_address_that_does_not_exist_bounces_hard() {
-    let check = |expected: Refusal, replies: &[&str]| {
+    let check = |expected: RejectionKind, replies: &[&str]| {
         for text in replies {
             let reply = read(format!("{text}\r\n").as_bytes()).expect("a reply");
-            assert_eq!(Refusal::of(reply.code, &reply.text), expected, "{text}");
-            let is_hard = expected == Refusal::UnknownRecipient;
+            assert_eq!(RejectionKind::classify(reply.code, &reply.text), expected, "{text}");
+            let is_hard = expected == RejectionKind::UnknownRecipient;
             for status in ["5.0.0", "5.1.1"] {
                 let fields = format!(
                     "Action: failed\nStatus: {status}\nDiagnostic-Code: smtp; {}",
@@ -41,7 +41,7 @@ fn only_an_address_that_does_not_exist_bounces_hard() {
         }
     };
     check(
-        Refusal::UnknownRecipient,
+        RejectionKind::UnknownRecipient,
         &[
             "550 No such user <sender@example.org>",
             "550 5.1.1 <ann@example.org>: Recipient address rejected: User unknown in relay recipient table",
@@ -54,7 +54,7 @@ fn only_an_address_that_does_not_exist_bounces_hard() {
         ],
     );
     check(
-        Refusal::Sender,
+        RejectionKind::Sender,
         &[
             "550 5.1.0 <bonces@telco.example>: Sender address rejected: User unknown in local recipient table",
             "550-No such user\r\n550 Sender verify failed",
@@ -76,11 +76,11 @@ fn only_an_address_that_does_not_exist_bounces_hard() {
         ],
     );
     check(
-        Refusal::Mail,
+        RejectionKind::Mail,
         &["550 Mailbox is full", "552 5.2.2 Over quota", "552 5.3.4 No", "554 5.7.1 Spam", "553 5.6.7 ASCII"],
     );
     check(
-        Refusal::Recipient,
+        RejectionKind::Recipient,
         &["450 4.1.1 User unknown", "452 4.2.2 Over quota", "451 Greylisted", "550 Mailbox unavailable"],
     );
 }
@@ -151,7 +151,7 @@ proptest! {
         noise in "(25|550|0|-| |\r|\n|5\\.1\\.1|ü|:|;|<|@|--){0,30}",
         cuts in vec(any::<prop::sample::Index>(), 2),
     ) {
-        let _ = read(noise.as_bytes()).map(|reply| Refusal::of(reply.code, &reply.text));
+        let _ = read(noise.as_bytes()).map(|reply| RejectionKind::classify(reply.code, &reply.text));
         let whole = report("Action: failed\nStatus: 5.0.0\nDiagnostic-Code: smtp; 550 gone");
         let damaged = [&whole[..cuts[0].index(whole.len())], &noise, &whole[cuts[1].index(whole.len())..]].concat();
         let _ = Report::parse(&damaged).map(|report| report.verdict("ann@example.org").is_some());
