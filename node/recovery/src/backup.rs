@@ -17,7 +17,7 @@ const RESTORED: &str = "restored";
 /// Copies the data directory of a node, running or not, to `out`. The copy gets that name once it is complete.
 ///
 /// # Errors
-/// Why not, and what to do. Nothing is left behind.
+/// A message with the cause and the fix. No partial backup is left behind.
 pub fn back_up_store(data_dir: &Path, out: &Path) -> Result<(), String> {
     if out.exists() {
         return Err(format!("{} exists; name a new directory for the backup", out.display()));
@@ -30,7 +30,7 @@ pub fn back_up_store(data_dir: &Path, out: &Path) -> Result<(), String> {
         )
     })?;
     copy(data_dir, &partial, out).map_err(|error| {
-        // A full disk needs the space back.
+        // Remove the partial copy, since a full disk may be the cause.
         let _ = fs::remove_dir_all(&partial);
         format!("no backup was made in {}: {error}", out.display())
     })
@@ -38,7 +38,7 @@ pub fn back_up_store(data_dir: &Path, out: &Path) -> Result<(), String> {
 
 fn copy(data_dir: &Path, partial: &Path, out: &Path) -> Result<(), Box<dyn Error>> {
     Embedded::back_up(data_dir, partial)?;
-    // After the store, so that its epoch is not below that of any customer.
+    // Copy the ownership file after the store, so that its epoch is not below that of any customer.
     let (ownership, copied) = (data_dir.join(cluster::solo::FILE), partial.join(cluster::solo::FILE));
     if ownership.exists() {
         fs::copy(ownership, &copied)?;
@@ -50,10 +50,10 @@ fn copy(data_dir: &Path, partial: &Path, out: &Path) -> Result<(), Box<dyn Error
     Ok(File::open(out.join(".."))?.sync_all()?)
 }
 
-/// Before a node serves anybody: holds all sending if it starts from a backup or with `start_paused`, and creates the store's keys.
+/// Runs before a node serves requests. Holds all sending if it starts from a backup or with `start_paused`, and creates the store's keys.
 ///
 /// # Errors
-/// Those of the store; the marker stays until the hold is stored.
+/// The store failed. The marker stays until the hold is stored.
 pub async fn prepare(core: &Core) -> Result<(), NodeError> {
     let marker = core.options.data_dir.join(RESTORED);
     let is_restored = marker.exists();
@@ -66,7 +66,7 @@ pub async fn prepare(core: &Core) -> Result<(), NodeError> {
         fs::remove_file(marker)
             .map_err(|error| NodeError::system("to remove the file `restored`", &error))?;
     }
-    // Every backup must have them: under a new key, links that were sent would fail and messages would get other ids.
+    // Create the keys now, so that every backup has them: under a new key, sent links would fail and messages would get other ids.
     for record in [secret_key::LINKS, secret_key::ADDRESSES, secret_key::CAMPAIGNS] {
         if let Err(error) = SecretKey::new(record).get(&*core.store).await {
             warn!(record, %error, "a key is created when it is first needed");

@@ -1,6 +1,6 @@
 //! Compares each customer of a restored keyspace with the other tables, and repairs the differences if asked to.
 
-use crate::keyspace::Findings;
+use crate::keyspace::KeyspaceReport;
 use actors::serving::shard::due_row;
 use cluster::ShardCount;
 use engine::command::entry::StoredEntry;
@@ -15,9 +15,9 @@ use storage::scylla::ScannedCustomer;
 use storage::{CustomerKey, DueIndex, Fence, Scylla, StoreError, token_range};
 use tokio::task::JoinSet;
 
-/// Token ranges read at once, each with one or two requests in flight.
+/// The number of token ranges read concurrently, each with one or two requests in flight.
 const RANGES: usize = 128;
-/// Unreadable customers that are listed by id.
+/// The maximum number of unreadable customers that are listed by id.
 const IDS_LISTED_MAX: usize = 1_000;
 
 /// One pass over all customers.
@@ -29,26 +29,27 @@ pub(crate) struct CustomerPass {
     /// The epoch under which repairs are written; `None`: nothing is written.
     pub repair_epoch: Option<u64>,
     pub now: Timestamp,
-    /// Gets the number of customers read so far.
+    /// Called with the number of customers read so far.
     pub progress: fn(u64),
-    pub findings: Mutex<Findings>,
+    pub report: Mutex<KeyspaceReport>,
 }
 
 impl CustomerPass {
-    pub async fn run(self) -> Result<Findings, StoreError> {
+    pub async fn run(self) -> Result<KeyspaceReport, StoreError> {
         let pass = Arc::new(self);
-        let tasks: JoinSet<_> = (0..RANGES).map(|part| Arc::clone(&pass).read_range(part)).collect();
+        let tasks: JoinSet<_> =
+            (0..RANGES).map(|range_index| Arc::clone(&pass).read_range(range_index)).collect();
         tasks.join_all().await.into_iter().collect::<Result<(), StoreError>>()?;
-        Ok(std::mem::take(&mut *pass.findings.lock()))
+        Ok(std::mem::take(&mut *pass.report.lock()))
     }
 
-    async fn read_range(self: Arc<Self>, part: usize) -> Result<(), StoreError> {
-        let (mut start, end) = token_range(part, RANGES).into_inner();
+    async fn read_range(self: Arc<Self>, range_index: usize) -> Result<(), StoreError> {
+        let (mut start, end) = token_range(range_index, RANGES).into_inner();
         loop {
             let (page, next) = self.store.scan_restored(start..=end).await?;
-            for found in page {
-                match found {
-                    Ok(found) => Box::pin(self.visit(&found)).await?,
+            for scanned in page {
+                match scanned {
+                    Ok(scanned) => Box::pin(self.check_customer(&scanned)).await?,
                     Err(id) => self.count_unreadable(&id),
                 }
             }
@@ -59,10 +60,10 @@ impl CustomerPass {
         }
     }
 
-    async fn visit(&self, found: &ScannedCustomer) -> Result<(), StoreError> {
-        let snapshot = Snapshot::check_entry(Arc::clone(&found.stored.snapshot)).ok();
-        let Some((id, snapshot)) = CustomerId::new(&found.id).zip(snapshot) else {
-            self.count_unreadable(&found.id);
+    async fn check_customer(&self, scanned: &ScannedCustomer) -> Result<(), StoreError> {
+        let snapshot = Snapshot::check_entry(Arc::clone(&scanned.stored.snapshot)).ok();
+        let Some((id, snapshot)) = CustomerId::new(&scanned.id).zip(snapshot) else {
+            self.count_unreadable(&scanned.id);
             return Ok(());
         };
         let (timer, chain, has_unknown_tags, repaired) = {
@@ -81,7 +82,7 @@ impl CustomerPass {
             }
         };
         let key = CustomerKey { hash: id.hash64(), id: id.to_arc() };
-        let is_chain_broken = match chain.filter(|_| !found.is_rolled_back) {
+        let is_chain_broken = match chain.filter(|_| !scanned.is_rolled_back) {
             Some((last, at_ms)) => !last.is_stored(&*self.store, &key, at_ms).await?,
             None => false,
         };
@@ -91,19 +92,19 @@ impl CustomerPass {
         };
         if let Some(epoch) = self.repair_epoch {
             self.store.put_due(Fence(epoch), missing_timers.clone()).await?;
-            if is_chain_broken || has_unknown_tags || found.is_rolled_back {
-                self.store.rewrite(found, &repaired, epoch).await?;
+            if is_chain_broken || has_unknown_tags || scanned.is_rolled_back {
+                self.store.rewrite(scanned, &repaired, epoch).await?;
             }
         }
-        let mut findings = self.findings.lock();
-        findings.customers += 1;
-        findings.missing_changes += u64::from(found.is_rolled_back);
-        findings.broken_chains += u64::from(is_chain_broken);
-        findings.missing_timers += missing_timers.len() as u64;
-        findings.unknown_tags += u64::from(has_unknown_tags);
-        findings.epochs_too_high += u64::from(found.stored.fence.0 > self.recorded_epoch);
-        findings.highest_epoch = findings.highest_epoch.max(found.stored.fence.0);
-        (self.progress)(findings.customers);
+        let mut report = self.report.lock();
+        report.customers += 1;
+        report.missing_changes += u64::from(scanned.is_rolled_back);
+        report.broken_chains += u64::from(is_chain_broken);
+        report.missing_timers += missing_timers.len() as u64;
+        report.unknown_tags += u64::from(has_unknown_tags);
+        report.epochs_too_high += u64::from(scanned.stored.fence.0 > self.recorded_epoch);
+        report.highest_epoch = report.highest_epoch.max(scanned.stored.fence.0);
+        (self.progress)(report.customers);
         Ok(())
     }
 
@@ -124,10 +125,10 @@ impl CustomerPass {
     }
 
     fn count_unreadable(&self, id: &str) {
-        let mut findings = self.findings.lock();
-        findings.unreadable += 1;
-        if findings.unreadable_ids.len() < IDS_LISTED_MAX {
-            findings.unreadable_ids.push(id.to_owned());
+        let mut report = self.report.lock();
+        report.unreadable += 1;
+        if report.unreadable_ids.len() < IDS_LISTED_MAX {
+            report.unreadable_ids.push(id.to_owned());
         }
     }
 }

@@ -17,10 +17,10 @@ use std::sync::Arc;
 use storage::scylla::{Promotion, Stranded};
 use storage::{Scylla, ScyllaOptions, Store, StoreError};
 
-/// What a keyspace held before any repair. The counts are of customers and aliases.
+/// The state of a keyspace before any repair. The counts cover customers and aliases.
 #[derive(Debug, Default, Serialize)]
-pub struct Findings {
-    /// The readable ones.
+pub struct KeyspaceReport {
+    /// The number of readable entries.
     pub customers: u64,
     pub unreadable: u64,
     pub unreadable_ids: Vec<String>,
@@ -35,7 +35,6 @@ pub struct Findings {
     pub newest_write: Option<Time>,
 }
 
-/// How to recover.
 pub struct RecoveryOptions {
     pub features: &'static [Feature],
     /// All tables are complete up to this time.
@@ -63,12 +62,12 @@ impl Keyspace {
     }
 
     /// Reads all customers, and changes nothing.
-    pub fn check(&self) -> Result<Findings, String> {
+    pub fn check(&self) -> Result<KeyspaceReport, String> {
         run(self.prepare_pass(&run(self.store.last_owner())?)?.run())
     }
 
     /// Repairs a restored keyspace, abandons its cluster and pauses sending.
-    pub fn recover(&self, options: &RecoveryOptions) -> Result<Findings, String> {
+    pub fn recover(&self, options: &RecoveryOptions) -> Result<KeyspaceReport, String> {
         run(self.store.stay_in_one_datacenter())?;
         run(self.store.require_stopped())?;
         self.repair(options, "restored from a backup")
@@ -80,17 +79,21 @@ impl Keyspace {
     }
 
     /// Moves the keyspace, after recovering it if the old data centre is lost. Nodes can start here only after the last step.
-    pub fn promote(&self, plan: &Promotion, options: &RecoveryOptions) -> Result<Option<Findings>, String> {
+    pub fn promote(
+        &self,
+        plan: &Promotion,
+        options: &RecoveryOptions,
+    ) -> Result<Option<KeyspaceReport>, String> {
         run(self.store.require_stopped())?;
-        let mut findings = None;
+        let mut report = None;
         if plan.is_lost {
             run(self.store.drop_datacenter(&plan.from))?;
-            findings = Some(self.repair(options, &format!("data centre {} was lost", plan.from))?);
+            report = Some(self.repair(options, &format!("data centre {} was lost", plan.from))?);
         }
-        run(self.store.promote(plan)).map(|()| findings)
+        run(self.store.promote(plan)).map(|()| report)
     }
 
-    fn repair(&self, options: &RecoveryOptions, reason: &str) -> Result<Findings, String> {
+    fn repair(&self, options: &RecoveryOptions, reason: &str) -> Result<KeyspaceReport, String> {
         let (owner, clock) = (run(self.store.last_owner())?, wall());
         let pass = CustomerPass { repair_epoch: Some(owner.next_epoch), ..self.prepare_pass(&owner)? };
         let store = Arc::clone(&self.store) as Arc<dyn Store>;
@@ -98,20 +101,20 @@ impl Keyspace {
         run(HoldRegistry::new(Arc::clone(&store)).hold_for_recovery(reason, clock()))?;
         run(self.store.reconcile_bodies())?;
         run(self.store.reconcile_fact_logs(options.since.map(|since| since.0.ms())))?;
-        // Before the features, which may give new meanings to the tag numbers that the dictionary has lost.
-        let findings = if options.skips_customers { pass.findings.into_inner() } else { run(pass.run())? };
+        // Run the pass before the features' hooks, which may give new meanings to the tag numbers that the dictionary has lost.
+        let report = if options.skips_customers { pass.report.into_inner() } else { run(pass.run())? };
         for reconcile in options.features.iter().filter_map(|feature| feature.reconcile) {
             run(reconcile(&store, &clock))?;
         }
-        run(self.store.end_recovery(&owner, findings.highest_epoch, clock().ms())).map(|()| findings)
+        run(self.store.end_recovery(&owner, report.highest_epoch, clock().ms())).map(|()| report)
     }
 
     fn prepare_pass(&self, owner: &Stranded) -> Result<CustomerPass, String> {
         let dictionary = run(self.store.newest_dictionary())?.map(|stored| Dictionary::decode(&stored.body));
-        let findings = Findings {
+        let report = KeyspaceReport {
             missing_playbooks: run(self.store.missing_playbooks())?,
             newest_write: run(self.store.newest_write_ms())?.map(|ms| Time(Timestamp::from_ms(ms))),
-            ..Findings::default()
+            ..KeyspaceReport::default()
         };
         Ok(CustomerPass {
             store: Arc::clone(&self.store),
@@ -122,7 +125,7 @@ impl Keyspace {
             repair_epoch: None,
             now: wall()(),
             progress: self.progress,
-            findings: findings.into(),
+            report: report.into(),
         })
     }
 }

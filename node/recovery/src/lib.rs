@@ -1,7 +1,7 @@
-//! Recovery from a backup: making one of an embedded store, starting from one without sending, reconciling a restored
-//! keyspace, and replaying the journal.
+//! Backup and recovery: backing up an embedded store, starting from a backup with sending paused, reconciling a restored keyspace, and
+//! replaying the journal.
 //!
-//! Leaves out writing the journal ([`node_web::journal`]), and reading its files, which `rapport store replay` does.
+//! The journal is written by [`node_web::journal`], and its files are read by `rapport store replay`.
 
 pub mod backup;
 pub mod keyspace;

@@ -1,6 +1,6 @@
 //! `POST /v1/journal/replay`: applies facts again. Each is idempotent, so the journal may begin long before the backup.
 //!
-//! The caller finds the customers of erasures, and leaves out consents that an erasure followed.
+//! The caller resolves erasures to their customers, and omits consents that were followed by an erasure.
 
 use actix_web::{HttpRequest, web};
 use engine::command::journal::{BlocklistEntries, Erasure, Revocation};
@@ -28,10 +28,10 @@ use serde::de::DeserializeOwned;
 use serde_json::Value as Json;
 
 /// Facts in flight. Their order does not matter: consents are ordered by their times, blocklist entries by their versions.
-const FACTS_AT_ONCE: usize = 16;
+const FACTS_IN_FLIGHT_MAX: usize = 16;
 
-/// What a fact changed.
-enum Applied {
+/// The effect of replaying one fact.
+enum ReplayEffect {
     Consents(usize),
     Erased,
     ErasureRequest,
@@ -48,7 +48,7 @@ struct Consent {
     zone_shift_ms: f64,
     #[serde(default)]
     merged: Vec<String>,
-    /// These two quote the text and the id of a STOP, so they can exceed the API's limits.
+    /// `basis` and `source` quote the text and the id of a STOP, so they can exceed the API's limits.
     basis: Option<String>,
     source: Option<String>,
 }
@@ -69,33 +69,33 @@ pub async fn replay(
     if !(1..=LINES_MAX).contains(&lines.len()) {
         return Err(Problem::bad_request("bad_request", format!("lines must hold 1 to {LINES_MAX} facts")));
     }
-    let applying = stream::iter(&lines).map(|line| apply(&core, line, since)).buffered(FACTS_AT_ONCE);
-    let mut answer = JournalAnswer::default();
-    for (index, applied) in applying.collect::<Vec<_>>().await.into_iter().enumerate() {
-        match applied {
-            Ok(Applied::Consents(count)) => answer.consents += count as u64,
-            Ok(Applied::Erased) => answer.erased += 1,
-            Ok(Applied::ErasureRequest) => answer.erasure_requests += 1,
-            Ok(Applied::Revoked) => answer.revoked += 1,
-            Ok(Applied::BlocklistEntries(count)) => answer.blocklist_entries += count as u64,
-            Ok(Applied::Vouchers(count)) => answer.vouchers += count,
-            Ok(Applied::Nothing) => {}
+    let results = stream::iter(&lines).map(|line| apply(&core, line, since)).buffered(FACTS_IN_FLIGHT_MAX);
+    let mut response = JournalAnswer::default();
+    for (index, result) in results.collect::<Vec<_>>().await.into_iter().enumerate() {
+        match result {
+            Ok(ReplayEffect::Consents(count)) => response.consents += count as u64,
+            Ok(ReplayEffect::Erased) => response.erased += 1,
+            Ok(ReplayEffect::ErasureRequest) => response.erasure_requests += 1,
+            Ok(ReplayEffect::Revoked) => response.revoked += 1,
+            Ok(ReplayEffect::BlocklistEntries(count)) => response.blocklist_entries += count as u64,
+            Ok(ReplayEffect::Vouchers(count)) => response.vouchers += count,
+            Ok(ReplayEffect::Nothing) => {}
             Err(problem) if problem.is_transient() => return Err(problem),
             Err(problem) => {
-                answer.rejected.push(RejectedFact { index, detail: problem.to_document().detail })
+                response.rejected.push(RejectedFact { index, detail: problem.to_document().detail })
             }
         }
     }
-    let JournalAnswer { consents, erased, revoked, .. } = answer;
+    let JournalAnswer { consents, erased, revoked, .. } = response;
     audit_change(&request, None, Some(format!("{consents} consents, {erased} erased, {revoked} revoked")));
-    Ok(reply::json(&answer))
+    Ok(reply::json(&response))
 }
 
-async fn apply(core: &Core, line: &str, since: Option<Time>) -> Result<Applied, Problem> {
+async fn apply(core: &Core, line: &str, since: Option<Time>) -> Result<ReplayEffect, Problem> {
     let fact: FactAnswer = serde_json::from_str(line).map_err(unreadable)?;
     let subject = fact.subject.as_deref().map(customer_id).transpose()?;
     match (fact.kind.strip_prefix("rapport."), subject) {
-        (Some("consent"), Some(customer)) => consent(core, &customer, fact).await,
+        (Some("consent"), Some(customer)) => replay_consent(core, &customer, fact).await,
         (Some("erasure"), Some(customer)) => {
             let Erasure { hashes, key_id, .. } = data(&fact)?;
             let key = journal::JournalKey::all(&core.options).into_iter().find(|key| key.id() == key_id);
@@ -106,12 +106,12 @@ async fn apply(core: &Core, line: &str, since: Option<Time>) -> Result<Applied, 
             }
             let is_due = since.is_some_and(|since| fact.time >= since);
             if !is_due && journal::is_erased_since(core, customer.as_str(), fact.time.0).await? {
-                return Ok(Applied::Nothing);
+                return Ok(ReplayEffect::Nothing);
             }
-            erase_customer(core, &customer).await.map(|_| Applied::Erased)
+            erase_customer(core, &customer).await.map(|_| ReplayEffect::Erased)
         }
         (Some("erasure_request"), Some(_)) => {
-            erasure_requests::apply(core, &data(&fact)?).await.map(|()| Applied::ErasureRequest)
+            erasure_requests::apply(core, &data(&fact)?).await.map(|()| ReplayEffect::ErasureRequest)
         }
         (Some("revocation"), _) => {
             let Revocation { token, ends_at } = data(&fact)?;
@@ -119,26 +119,30 @@ async fn apply(core: &Core, line: &str, since: Option<Time>) -> Result<Applied, 
                 Timestamp::parse(&ends_at).ok_or_else(|| unreadable("ends_at is not a valid time"))?;
             let tokens = core.access.list().await?;
             // A token that was created after the backup is unknown here.
-            if !tokens.iter().any(|(known, _)| *known.id == *token && known.is_valid(ends_at)) {
-                return Ok(Applied::Nothing);
+            if !tokens.iter().any(|(existing, _)| *existing.id == *token && existing.is_valid(ends_at)) {
+                return Ok(ReplayEffect::Nothing);
             }
             core.access.revoke(&token).await?;
-            Ok(Applied::Revoked)
+            Ok(ReplayEffect::Revoked)
         }
         (Some("blocklist"), _) => {
             let entries: BlocklistEntries = data(&fact)?;
             Addresses::from_core(core).replay(&entries).await?;
-            Ok(Applied::BlocklistEntries(entries.hashes.len()))
+            Ok(ReplayEffect::BlocklistEntries(entries.hashes.len()))
         }
         (Some("voucher"), _) => {
             let Voucher { pool, code } = data(&fact)?;
-            Ok(Applied::Vouchers(core.state::<VoucherPools>().mark_issued(&pool, &[code]).await?))
+            Ok(ReplayEffect::Vouchers(core.state::<VoucherPools>().mark_issued(&pool, &[code]).await?))
         }
-        _ => Ok(Applied::Nothing),
+        _ => Ok(ReplayEffect::Nothing),
     }
 }
 
-async fn consent(core: &Core, customer: &CustomerId, mut fact: FactAnswer) -> Result<Applied, Problem> {
+async fn replay_consent(
+    core: &Core,
+    customer: &CustomerId,
+    mut fact: FactAnswer,
+) -> Result<ReplayEffect, Problem> {
     let Consent { zone_shift_ms, merged, basis, source } = data(&fact)?;
     let fields = ["purpose", "channel", "state", "text_version", "expires_at"];
     fact.data.retain(|name, _| fields.contains(&name.as_str()));
@@ -149,12 +153,13 @@ async fn consent(core: &Core, customer: &CustomerId, mut fact: FactAnswer) -> Re
         source,
         ..body.into_record(fact.time.0)?
     };
-    let mut noted = record_consents(core, customer, vec![record.clone()], Priority::Event).await?.recorded;
+    let mut recorded_count =
+        record_consents(core, customer, vec![record.clone()], Priority::Event).await?.recorded;
     for id in merged.iter().filter(|_| record.state.is_opt_out()) {
-        noted +=
+        recorded_count +=
             record_consents(core, &customer_id(id)?, vec![record.clone()], Priority::Event).await?.recorded;
     }
-    Ok(Applied::Consents(noted))
+    Ok(ReplayEffect::Consents(recorded_count))
 }
 
 fn data<T: DeserializeOwned>(fact: &FactAnswer) -> Result<T, Problem> {
@@ -165,6 +170,6 @@ fn customer_id(text: &str) -> Result<CustomerId, Problem> {
     CustomerId::new(text).ok_or_else(|| unreadable("it names no valid customer id"))
 }
 
-fn unreadable(why: impl std::fmt::Display) -> Problem {
-    Problem::bad_request("bad_request", format!("not a fact of this journal: {why}"))
+fn unreadable(reason: impl std::fmt::Display) -> Problem {
+    Problem::bad_request("bad_request", format!("not a fact of this journal: {reason}"))
 }

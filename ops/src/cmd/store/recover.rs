@@ -5,7 +5,7 @@ use crate::cmd::flags::optional_time;
 use crate::error::Failure;
 use crate::output::{print, print_json, say};
 use clap::Args;
-use node::{Findings, Keyspace, RecoveryOptions};
+use node::{Keyspace, KeyspaceReport, RecoveryOptions};
 use serde_json::json;
 
 const RECOVERY_STEPS: &str =
@@ -85,7 +85,7 @@ impl RecoverArgs {
         &self,
         keyspace: &str,
         steps: &str,
-        apply: &dyn Fn() -> Result<Option<Findings>, String>,
+        apply: &dyn Fn() -> Result<Option<KeyspaceReport>, String>,
     ) -> Result<(), Failure> {
         let plan = format!("check that no node serves keyspace {keyspace}; {steps}");
         say(&format_args!("plan: {plan}"));
@@ -107,7 +107,7 @@ impl RecoverArgs {
 }
 
 /// Each kind of damage that was found, with its count.
-pub(super) fn damage(found: &Findings) -> Vec<String> {
+pub(super) fn damage(found: &KeyspaceReport) -> Vec<String> {
     let counts = [
         ("unreadable customers", found.unreadable),
         ("customers with a missing change", found.missing_changes),
@@ -122,7 +122,7 @@ pub(super) fn damage(found: &Findings) -> Vec<String> {
     counts.chain(playbooks).chain(found.unreadable_ids.iter().map(|id| format!("unreadable: {id}"))).collect()
 }
 
-pub(super) fn print_findings(found: &Findings) {
+pub(super) fn print_findings(found: &KeyspaceReport) {
     let newest = found.newest_write.map_or_else(|| "none".to_owned(), |at| at.0.to_string());
     print(&format_args!("read {} customers and aliases; newest write: {newest}", found.customers));
     damage(found).iter().for_each(|line| print(line));
