@@ -123,9 +123,9 @@ fn subject(context: &PageContext, form: &Form, created: &[NewAttribute]) -> Tabl
             .values()
             .filter(|tag| tag.derived.is_none() && !active.playbook.is_list_tag(tag.number))
     });
-    let declared = tags.map(|tag| (tag.id.to_string(), FieldKind::of_tag(tag.kind)));
+    let declared = tags.map(|tag| (tag.id.to_string(), FieldKind::from_tag_kind(tag.kind)));
     let declared_fields = declared.chain(created.iter().map(|new| (new.edit.id.clone(), new.kind))).collect();
-    TableSubject { free_fields: declared_fields, ..TableSubject::plain(RowKind::Tags) }
+    TableSubject { declared_fields, ..TableSubject::plain(RowKind::Tags) }
 }
 
 /// `None` if the form has errors.

@@ -228,11 +228,13 @@ fn table_schema(kind: RowKind, core: &Core, query: &ImportQuery, mapping: &Mappi
     let declared_fields = match (kind, &active) {
         (RowKind::Tags, Some(active)) => {
             let tags = active.playbook.tags.values();
-            tags.map(|tag| (tag.id.to_string(), FieldKind::of_tag(tag.kind))).collect()
+            tags.map(|tag| (tag.id.to_string(), FieldKind::from_tag_kind(tag.kind))).collect()
         }
         (RowKind::Events, Some(active)) => {
             let data = active.playbook.events.values().flat_map(|event| &event.data);
-            FieldList::of_events(data.map(|(name, field)| (name.to_string(), FieldKind::of_tag(field.kind))))
+            FieldList::from_event_fields(
+                data.map(|(name, field)| (name.to_string(), FieldKind::from_tag_kind(field.kind))),
+            )
         }
         _ => FieldList::default(),
     };
@@ -246,7 +248,7 @@ fn table_schema(kind: RowKind, core: &Core, query: &ImportQuery, mapping: &Mappi
         RowKind::Aliases => Vec::new(),
         _ => source.into_iter().map(|source| ("source", source)).collect(),
     };
-    TableSubject { kind, free_fields: declared_fields, defaults }
+    TableSubject { kind, declared_fields, defaults }
 }
 
 /// Each customer's lines, with their indexes in the body.

@@ -2,7 +2,7 @@
 
 use serde_json::Value;
 
-/// Cells, one after the other in one text, with one byte between them.
+/// A record's cells, stored in one string with a one-byte separator between them.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Cells {
     text: String,
@@ -10,8 +10,8 @@ pub struct Cells {
 }
 
 impl Cells {
-    /// Cuts a record into its cells; `None` when a quote is opened and never closed. A quote within a cell that does not begin
-    /// with one is a character like others. Blanks before a quote don't count.
+    /// Splits a record into cells. Returns `None` for an unclosed quote. A quote inside an unquoted cell is an ordinary character, and
+    /// spaces before an opening quote are ignored.
     pub fn split(record: &str, separator: char) -> Option<Cells> {
         if separator.is_ascii() && !record.contains('"') {
             let separators = record.bytes().enumerate().filter(|(_, byte)| *byte == separator as u8);
@@ -26,7 +26,7 @@ impl Cells {
         Some(cells)
     }
 
-    /// What follows the first `count` cells of a record.
+    /// The rest of a record after its first `count` cells.
     pub fn after(record: &str, separator: char, count: usize) -> &str {
         let (mut cells, mut rest) = (Cells::default(), record);
         for _ in 0..count {
@@ -38,7 +38,7 @@ impl Cells {
         rest
     }
 
-    /// Takes the cell that the record begins with, and gives what follows its separator, if there is one.
+    /// Consumes the record's first cell, and returns the text after its separator, if there is one. The outer `None` is an unclosed quote.
     fn take_cell<'a>(&mut self, record: &'a str, separator: char) -> Option<Option<&'a str>> {
         let mut rest = record;
         if let Some(quoted) = rest.trim_start_matches(' ').strip_prefix('"') {
@@ -51,49 +51,48 @@ impl Cells {
         Some(end.map(|end| &rest[end + separator.len_utf8()..]))
     }
 
-    /// Takes what stands in quotes, and gives what follows them. Two quotes are one.
+    /// Consumes quoted text, and returns the text after the closing quote. A doubled quote is an escaped quote.
     fn take_quoted<'a>(&mut self, mut rest: &'a str) -> Option<&'a str> {
         loop {
             let end = rest.find('"')?;
             self.text.push_str(&rest[..end]);
             rest = &rest[end + 1..];
             match rest.strip_prefix('"') {
-                Some(more) => rest = more,
+                Some(after_escape) => rest = after_escape,
                 None => return Some(rest),
             }
             self.text.push('"');
         }
     }
 
-    /// How many there are.
     pub fn count(&self) -> usize {
         self.ends.len()
     }
 
-    /// A cell by its place; empty when there is none.
-    pub fn get(&self, place: usize) -> &str {
-        let begin = place.checked_sub(1).and_then(|before| self.ends.get(before)).map_or(0, |end| end + 1);
-        self.ends.get(place).map_or("", |end| &self.text[begin..*end])
+    /// The cell at `index`, or an empty string if there is none.
+    pub fn get(&self, index: usize) -> &str {
+        let begin = index.checked_sub(1).and_then(|before| self.ends.get(before)).map_or(0, |end| end + 1);
+        self.ends.get(index).map_or("", |end| &self.text[begin..*end])
     }
 
     pub fn iter(&self) -> impl Iterator<Item = &str> {
-        (0..self.count()).map(|place| self.get(place))
+        (0..self.count()).map(|index| self.get(index))
     }
 
-    /// How many there are up to the last that is not empty.
+    /// The number of cells, not counting trailing empty ones.
     pub fn filled_width(&self) -> usize {
-        (0..self.count()).rev().find(|place| !self.get(*place).trim().is_empty()).map_or(0, |last| last + 1)
+        (0..self.count()).rev().find(|index| !self.get(*index).trim().is_empty()).map_or(0, |last| last + 1)
     }
 }
 
-/// A cell as it stands in a table: in quotes where it needs them.
+/// Formats a cell for CSV, quoting it if necessary.
 pub fn quoted(cell: &str, separator: char) -> String {
     let needs_quotes =
         cell.contains([separator, '"', '\n', '\r']) || cell.starts_with(' ') || cell.ends_with(' ');
     if needs_quotes { format!("\"{}\"", cell.replace('"', "\"\"")) } else { cell.to_owned() }
 }
 
-/// A JSON array as one line of CSV. Text that a spreadsheet would take for a formula is made text.
+/// A JSON array as one line of CSV. Text that a spreadsheet would treat as a formula is escaped.
 pub fn csv_line(row: &Value) -> String {
     let cell = |value: &Value| match value {
         Value::Null => String::new(),
@@ -103,17 +102,17 @@ pub fn csv_line(row: &Value) -> String {
     Vec::from_iter(row.as_array().into_iter().flatten().map(|value| quoted(&cell(value), ','))).join(",")
 }
 
-/// Puts `'` before every sign that could start a formula. A spreadsheet that expects another separator ignores our quotes, so a cell
+/// Puts `'` before every character that could start a formula. A spreadsheet that expects another separator ignores our quotes, so a cell
 /// may also start after a semicolon, a tab or a line break.
 fn without_formulas(text: &str) -> String {
     let (mut safe, mut is_cell_start) = (String::with_capacity(text.len()), true);
-    for letter in text.chars() {
-        if is_cell_start && "=+-@＝＋－＠".contains(letter) {
+    for ch in text.chars() {
+        if is_cell_start && "=+-@＝＋－＠".contains(ch) {
             safe.push('\'');
         }
-        safe.push(letter);
-        let is_skipped = letter.is_whitespace() || letter == '"';
-        is_cell_start = ";\t\r\n".contains(letter) || is_cell_start && is_skipped;
+        safe.push(ch);
+        let is_skipped = ch.is_whitespace() || ch == '"';
+        is_cell_start = ";\t\r\n".contains(ch) || is_cell_start && is_skipped;
     }
     safe
 }
@@ -125,7 +124,7 @@ mod tests {
     use proptest::test_runner::RngSeed;
 
     #[test]
-    fn a_record_is_cut_where_a_separator_stands_outside_quotes() {
+    fn a_record_is_split_at_unquoted_separators() {
         let check = |record: &str, expected: Option<&[&str]>| {
             let cells = Cells::split(record, ',');
             assert_eq!(
@@ -163,12 +162,12 @@ mod tests {
         #![proptest_config(ProptestConfig { rng_seed: RngSeed::Fixed(1), ..ProptestConfig::with_cases(200) })]
 
         #[test]
-        fn what_is_written_as_a_record_is_read_as_the_same_cells(
+        fn cells_round_trip_through_a_record(
             cells in prop::collection::vec("[a-z ,;\"\n\u{e4}]{0,6}", 1..6),
         ) {
             let record = cells.iter().map(|cell| quoted(cell, ';')).collect::<Vec<_>>().join(";");
-            let read = Cells::split(&record, ';').expect("all quotes are closed");
-            prop_assert_eq!(read.iter().collect::<Vec<_>>(), cells);
+            let parsed = Cells::split(&record, ';').expect("all quotes are closed");
+            prop_assert_eq!(parsed.iter().collect::<Vec<_>>(), cells);
         }
     }
 }

@@ -1,10 +1,10 @@
-//! What the columns of one table become: a line of JSON for each record, as the API takes it.
+//! Maps a table's columns to API fields, and converts each record to a line of JSON.
 
 mod by_position;
 
 use crate::cells::Cells;
 use crate::consent_line::{UTC_ASSUMED, is_opt_out, is_plausible};
-use crate::dates::{DateOrder, DateStyle, WrittenTime};
+use crate::dates::{DateOrder, DateStyle, ParsedTime};
 use crate::fields::{FieldKind, FieldList, RowKind, name_key};
 use crate::first_line::looks_like_value;
 use crate::mapping::{CellType, Column, Empty, Mapping, ValueColumn};
@@ -25,12 +25,12 @@ use std::collections::BTreeSet;
 const ID_COLUMNS: [&str; 8] =
     ["customerid", "msisdn", "phone", "phonenumber", "mobile", "email", "emailaddress", "id"];
 
-/// What a table is about, and what its rows get that they don't say themselves.
+/// The kind of rows in a table, with their available fields and default values.
 #[derive(Clone, Debug)]
 pub struct TableSubject {
     pub kind: RowKind,
     /// Fields that the playbook declares: tags, or the data of events.
-    pub free_fields: FieldList,
+    pub declared_fields: FieldList,
     /// Fields and their values for rows that leave them out.
     pub defaults: Vec<(&'static str, String)>,
 }
@@ -38,35 +38,37 @@ pub struct TableSubject {
 impl TableSubject {
     /// Rows that have only the fields of their kind.
     pub fn plain(kind: RowKind) -> TableSubject {
-        TableSubject { kind, free_fields: FieldList::default(), defaults: Vec::new() }
+        TableSubject { kind, declared_fields: FieldList::default(), defaults: Vec::new() }
     }
 
     /// The field that a column of this name stands for.
     pub fn field(&self, column: &str) -> Option<&str> {
         let id = Some(self.kind.customer_field()).filter(|id| name_key(column) == *id);
-        id.or_else(|| Some(self.free_fields.find(column).or_else(|| own_field(self.kind, column))?.0))
+        id.or_else(|| {
+            Some(self.declared_fields.find(column).or_else(|| built_in_field(self.kind, column))?.0)
+        })
     }
 
-    /// What rows of consents get that don't say it: a list of customers is one of those who said no.
+    /// The defaults for consent rows, which make a plain list of customers a list of marketing opt-outs.
     pub fn opt_out(source: String, at: String) -> Vec<(&'static str, String)> {
-        let said = [("purpose", "marketing"), ("channel", "any"), ("state", "withdrawn")];
-        let said = said.map(|(field, value)| (field, value.to_owned()));
-        said.into_iter().chain([("source", source), ("at", at)]).collect()
+        let defaults = [("purpose", "marketing"), ("channel", "any"), ("state", "withdrawn")];
+        let defaults = defaults.map(|(field, value)| (field, value.to_owned()));
+        defaults.into_iter().chain([("source", source), ("at", at)]).collect()
     }
 }
 
-/// Columns and what becomes of them.
+/// The mapping from a table's columns to fields.
 #[derive(Clone, Debug)]
 pub struct ColumnPlan {
     kind: RowKind,
-    /// The place of the column with the id.
+    /// The index of the id column.
     pub customer: usize,
     /// Columns whose cells are values.
     pub columns: Vec<PlannedColumn>,
-    /// Places of columns without a name: they have to be empty.
+    /// The indexes of columns without a name, which must be empty.
     pub nameless: Vec<usize>,
     defaults: Vec<(&'static str, String)>,
-    truths: TruthWords,
+    booleans: TruthWords,
     zone: Option<TimeZone>,
     /// Rows are lists of values below a header, instead of objects.
     is_by_position: bool,
@@ -75,29 +77,29 @@ pub struct ColumnPlan {
 /// A column whose cells are values.
 #[derive(Clone, Debug)]
 pub struct PlannedColumn {
-    /// Its place in the table.
-    pub place: usize,
-    /// Its name there.
+    /// The column's index in the table.
+    pub index: usize,
+    /// The column's name in the header.
     pub name: String,
     rule: ValueColumn,
-    /// What its cells hold.
+    /// The type of its cells.
     pub kind: FieldKind,
-    part: Part,
-    /// How its numbers are written.
+    section: RowSection,
+    /// The decimal separator of its numbers.
     pub decimal: Decimal,
-    /// How its days are written.
+    /// The format of its dates.
     pub dates: DateStyle,
     /// The order of day and month is unknown, so only unambiguous dates are accepted.
-    pub is_order_open: bool,
-    /// It is no column of the table, but a constant of the mapping.
+    pub is_date_order_unknown: bool,
+    /// Set if this is a constant of the mapping rather than a column of the table.
     constant: Option<Value>,
 }
 
-/// Where in the row's JSON a value stands.
+/// The section of a row's JSON that a value is written to.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Part {
-    /// Beside the customer.
-    Own,
+enum RowSection {
+    /// At the top level, next to the customer.
+    TopLevel,
     /// Under `set`: a tag.
     Set,
     /// Under `data`.
@@ -105,25 +107,25 @@ enum Part {
 }
 
 enum CellValue<'a> {
-    Nothing,
+    Empty,
     Unset,
     Text(Cow<'a, str>),
-    /// A number or a truth, as JSON has it.
-    Bare(Cow<'a, str>),
+    /// A number or boolean, written to JSON without quotes.
+    Literal(Cow<'a, str>),
     Json(&'a Value),
-    Time(WrittenTime),
+    Time(ParsedTime),
 }
 
-/// Why a cell can't be used.
-struct CellFault {
+/// The reason that a cell can't be used.
+struct CellError {
     code: &'static str,
     detail: String,
     tag: Option<Box<str>>,
 }
 
-impl CellFault {
-    fn new(code: &'static str, detail: String) -> CellFault {
-        CellFault { code, detail, tag: None }
+impl CellError {
+    fn new(code: &'static str, detail: String) -> CellError {
+        CellError { code, detail, tag: None }
     }
 }
 
@@ -132,21 +134,21 @@ impl ColumnPlan {
     /// to fix.
     pub fn new(header: &[String], mapping: &Mapping, subject: &TableSubject) -> Result<Self, String> {
         let header: Vec<String> = header.iter().map(|name| mapping.name_of(name).to_owned()).collect();
-        let customer = customer_place(&header, mapping, subject)?;
+        let customer = id_column_index(&header, mapping, subject)?;
         let (mut columns, mut nameless) = (Vec::new(), Vec::new());
-        for (place, name) in header.iter().enumerate().filter(|(place, _)| *place != customer) {
+        for (index, name) in header.iter().enumerate().filter(|(index, _)| *index != customer) {
             let rule = match (name.is_empty(), &mapping.columns) {
                 _ if subject.kind == RowKind::Customers => continue,
                 (true, _) => {
-                    nameless.push(place);
+                    nameless.push(index);
                     continue;
                 }
                 _ if subject.kind == RowKind::Addresses => continue,
                 (_, None) => ValueColumn::of(name),
-                (_, Some(listed)) => match listed.get(name) {
+                (_, Some(mapped_columns)) => match mapped_columns.get(name) {
                     Some(Column::Skip) => continue,
                     Some(Column::Value(rule)) => rule.clone(),
-                    None if own_field(subject.kind, name).is_some() => ValueColumn::of(name),
+                    None if built_in_field(subject.kind, name).is_some() => ValueColumn::of(name),
                     None => {
                         return Err(format!(
                             "column {name} is not in the mapping; add `{name}: {{tag: ...}}` or `{name}: skip`"
@@ -154,13 +156,15 @@ impl ColumnPlan {
                     }
                 },
             };
-            columns.push(PlannedColumn::new(place, name, rule, subject)?);
+            columns.push(PlannedColumn::new(index, name, rule, subject)?);
         }
-        for (field, word) in &mapping.constants {
-            let constant = PlannedColumn::constant(field, word, mapping, subject);
-            columns.push(constant.map_err(|what| format!("constants: {what}"))?);
+        for (field, literal) in &mapping.constants {
+            let constant = PlannedColumn::constant(field, literal, mapping, subject);
+            columns.push(constant.map_err(|error| format!("constants: {error}"))?);
         }
-        if !columns.iter().any(|column| column.part != Part::Own) && subject.kind == RowKind::Tags {
+        if !columns.iter().any(|column| column.section != RowSection::TopLevel)
+            && subject.kind == RowKind::Tags
+        {
             return Err("no column sets a tag; every column except the customer's is a tag, separated by \
                 commas, semicolons or tabs"
                 .to_owned());
@@ -169,13 +173,14 @@ impl ColumnPlan {
             return Err("no column is called alias; the file needs the columns customer and alias".to_owned());
         }
         let mut seen = BTreeSet::new();
-        if let Some(twice) =
-            columns.iter().find(|column| !seen.insert((column.part == Part::Own, &column.rule.target)))
+        if let Some(duplicate) = columns
+            .iter()
+            .find(|column| !seen.insert((column.section == RowSection::TopLevel, &column.rule.target)))
         {
-            let what = if subject.kind == RowKind::Tags { "tag" } else { "field" };
+            let noun = if subject.kind == RowKind::Tags { "tag" } else { "field" };
             return Err(format!(
-                "column {}: another column sets {what} {} already",
-                twice.name, twice.rule.target
+                "column {}: another column sets {noun} {} already",
+                duplicate.name, duplicate.rule.target
             ));
         }
         let has_state = columns.iter().any(|column| column.kind == FieldKind::Consent);
@@ -187,14 +192,14 @@ impl ColumnPlan {
             columns,
             nameless,
             defaults,
-            truths: mapping.truths.clone(),
+            booleans: mapping.truths.clone(),
             zone: mapping.zone.clone(),
             is_by_position: false,
         })
     }
 
-    /// A record as one line of JSON, or why not.
-    pub fn row(&self, line: u64, cells: &Cells, written: String) -> Row {
+    /// Converts a record to one line of JSON, or to a rejection.
+    pub fn row(&self, line: u64, cells: &Cells, raw_record: String) -> Row {
         let customer =
             Some(bare_id(cells.get(self.customer))).filter(|id| !is_no_value(id)).unwrap_or_default();
         if is_total(customer) {
@@ -203,7 +208,11 @@ impl ColumnPlan {
                 self.kind.customer_field()
             );
             let reject = Reject::new(line, "bad_customer", detail);
-            return Row::Rejected(Reject { customer: Some(customer.to_owned()), written, ..reject });
+            return Row::Rejected(Reject {
+                customer: Some(customer.to_owned()),
+                written: raw_record,
+                ..reject
+            });
         }
         let json = match self.is_by_position {
             true => self.write_values(customer, cells),
@@ -211,63 +220,64 @@ impl ColumnPlan {
         };
         let row = match json {
             Ok(json) => ready(line, Some(customer), json),
-            Err(CellFault { code, detail, tag }) => {
+            Err(CellError { code, detail, tag }) => {
                 Row::Rejected(Reject { tag, ..Reject::new(line, code, detail) })
             }
         };
         match row {
-            Row::Ready(row) => Row::Ready(ReadyRow { written: Some(written), ..row }),
+            Row::Ready(row) => Row::Ready(ReadyRow { written: Some(raw_record), ..row }),
             Row::Rejected(reject) => {
                 let customer = Some(customer.to_owned()).filter(|id| !id.is_empty());
-                Row::Rejected(Reject { customer, written, ..reject })
+                Row::Rejected(Reject { customer, written: raw_record, ..reject })
             }
         }
     }
 
-    /// Whether a record is a consent that forbids something. Without a column of states all are.
+    /// Whether a record is an opt-out. In a consent table without a state column, every record is.
     pub fn is_opt_out(&self, cells: &Cells) -> bool {
-        let forbids = |column: &PlannedColumn| match column.read(cells.get(column.place), &self.truths) {
-            Ok(CellValue::Text(state)) => is_opt_out(&state),
-            Ok(CellValue::Json(state)) => state.as_str().is_some_and(is_opt_out),
-            _ => false,
-        };
+        let has_opt_out_state =
+            |column: &PlannedColumn| match column.read(cells.get(column.index), &self.booleans) {
+                Ok(CellValue::Text(state)) => is_opt_out(&state),
+                Ok(CellValue::Json(state)) => state.as_str().is_some_and(is_opt_out),
+                _ => false,
+            };
         let state = || self.columns.iter().find(|column| column.rule.target == "state");
-        self.kind == RowKind::Consents && state().is_none_or(forbids)
+        self.kind == RowKind::Consents && state().is_none_or(has_opt_out_state)
     }
 
-    fn write_row(&self, customer: &str, cells: &Cells) -> Result<Vec<u8>, CellFault> {
+    fn write_row(&self, customer: &str, cells: &Cells) -> Result<Vec<u8>, CellError> {
         let mut row = Vec::with_capacity(64 + 24 * self.columns.len());
         row.push(b'{');
         write_text(&mut row, self.kind.customer_field());
         row.push(b':');
         write_text(&mut row, customer);
         let (mut set, mut data, mut unset) = (Vec::new(), Vec::new(), Vec::new());
-        let (mut given, mut is_grant) = (0_u32, false);
+        let (mut overridden_defaults, mut is_grant) = (0_u32, false);
         for column in &self.columns {
-            let value = column.read(cells.get(column.place), &self.truths);
+            let value = column.read(cells.get(column.index), &self.booleans);
             let is_usable = match &value {
                 Ok(CellValue::Time(time)) => is_plausible(time.as_utc),
                 value => value.is_ok(),
             };
-            // An opt-out is never rejected for a time: it counts like one that has none.
+            // An opt-out is never rejected for an invalid time. It is treated as having no time.
             if !is_usable && column.kind == FieldKind::Time && self.is_opt_out(cells) {
                 continue;
             }
             let value = value?;
-            let part = match column.part {
-                Part::Own => &mut row,
-                Part::Set => &mut set,
-                Part::Data => &mut data,
+            let buffer = match column.section {
+                RowSection::TopLevel => &mut row,
+                RowSection::Set => &mut set,
+                RowSection::Data => &mut data,
             };
-            if matches!(value, CellValue::Nothing) {
+            if matches!(value, CellValue::Empty) {
                 continue;
             }
-            if let Some(place) = self
+            if let Some(index) = self
                 .defaults
                 .iter()
-                .position(|(field, _)| column.part == Part::Own && *field == column.rule.target)
+                .position(|(field, _)| column.section == RowSection::TopLevel && *field == column.rule.target)
             {
-                given |= 1 << place;
+                overridden_defaults |= 1 << index;
             }
             is_grant |= column.kind == FieldKind::Consent
                 && match &value {
@@ -277,41 +287,41 @@ impl ColumnPlan {
                 };
             match value {
                 CellValue::Unset => write_item(&mut unset, |list| write_text(list, &column.rule.target)),
-                CellValue::Bare(value) => {
-                    write_field(part, &column.rule.target, |part| write_bare(part, &value));
+                CellValue::Literal(value) => {
+                    write_field(buffer, &column.rule.target, |buffer| write_literal(buffer, &value));
                 }
                 CellValue::Text(value) => {
-                    write_field(part, &column.rule.target, |part| write_text(part, &value));
+                    write_field(buffer, &column.rule.target, |buffer| write_text(buffer, &value));
                 }
                 CellValue::Json(value) => {
-                    write_field(part, &column.rule.target, |part| write_json(part, value));
+                    write_field(buffer, &column.rule.target, |buffer| write_json(buffer, value));
                 }
                 CellValue::Time(time) => {
-                    write_field(part, &column.rule.target, |part| {
-                        write_text(part, &time_text(time, column.kind, self.zone.as_ref()));
+                    write_field(buffer, &column.rule.target, |buffer| {
+                        write_text(buffer, &time_text(time, column.kind, self.zone.as_ref()));
                     });
-                    let is_said_at = self.kind == RowKind::Consents && column.rule.target == "at";
-                    if is_said_at && !time.has_offset && self.zone.is_none() {
-                        write_field(part, UTC_ASSUMED, |part| write_bare(part, "true"));
+                    let is_consent_time = self.kind == RowKind::Consents && column.rule.target == "at";
+                    if is_consent_time && !time.has_offset && self.zone.is_none() {
+                        write_field(buffer, UTC_ASSUMED, |buffer| write_literal(buffer, "true"));
                     }
                 }
-                CellValue::Nothing => {}
+                CellValue::Empty => {}
             }
         }
-        for (place, (field, value)) in self.defaults.iter().enumerate() {
-            // A yes without a time of its own must not undo a no.
-            let is_left_open = self.kind == RowKind::Consents && *field == "at" && is_grant;
-            if given & (1 << place) == 0 && !is_left_open {
+        for (index, (field, value)) in self.defaults.iter().enumerate() {
+            // A grant without its own time must not get the default time, or it could override an opt-out.
+            let skips_default = self.kind == RowKind::Consents && *field == "at" && is_grant;
+            if overridden_defaults & (1 << index) == 0 && !skips_default {
                 write_field(&mut row, field, |row| write_text(row, value));
             }
         }
-        for (name, part, [open, close]) in
+        for (name, buffer, [open, close]) in
             [("set", set, *b"{}"), ("data", data, *b"{}"), ("unset", unset, *b"[]")]
         {
-            if !part.is_empty() {
+            if !buffer.is_empty() {
                 write_field(&mut row, name, |row| {
                     row.push(open);
-                    row.extend(part);
+                    row.extend(buffer);
                     row.push(close);
                 });
             }
@@ -322,15 +332,15 @@ impl ColumnPlan {
 }
 
 impl PlannedColumn {
-    fn new(place: usize, name: &str, rule: ValueColumn, subject: &TableSubject) -> Result<Self, String> {
+    fn new(index: usize, name: &str, rule: ValueColumn, subject: &TableSubject) -> Result<Self, String> {
         let in_data = rule.target.strip_prefix("data.").filter(|_| subject.kind == RowKind::Events);
-        let free = subject.free_fields.find(in_data.unwrap_or(&rule.target));
-        let own = own_field(subject.kind, &rule.target);
-        // A tag may be called like a field.
-        let (target, kind, part) = match (free, own) {
-            (Some((tag, kind)), _) if subject.kind == RowKind::Tags => (tag, kind, Part::Set),
-            (_, Some((field, kind))) => (field, kind, Part::Own),
-            (Some((field, kind)), None) => (field, kind, Part::Data),
+        let declared = subject.declared_fields.find(in_data.unwrap_or(&rule.target));
+        let built_in = built_in_field(subject.kind, &rule.target);
+        // A tag may have the same name as a built-in field, and then takes precedence.
+        let (target, kind, section) = match (declared, built_in) {
+            (Some((tag, kind)), _) if subject.kind == RowKind::Tags => (tag, kind, RowSection::Set),
+            (_, Some((field, kind))) => (field, kind, RowSection::TopLevel),
+            (Some((field, kind)), None) => (field, kind, RowSection::Data),
             (None, None) => return Err(unknown_column(name, &rule.target, subject)),
         };
         let kind = match rule.kind {
@@ -343,27 +353,32 @@ impl PlannedColumn {
         let rule = ValueColumn { target: target.to_owned(), ..rule };
         let (decimal, dates) = (Decimal::default(), DateStyle::default());
         Ok(PlannedColumn {
-            place,
+            index,
             name: name.to_owned(),
             rule,
             kind,
-            part,
+            section,
             decimal,
             dates,
-            is_order_open: false,
+            is_date_order_unknown: false,
             constant: None,
         })
     }
 
-    /// A constant, read once as the type of its field. It is written as in YAML, however the file writes numbers.
-    fn constant(field: &str, word: &str, mapping: &Mapping, subject: &TableSubject) -> Result<Self, String> {
+    /// A constant, parsed once as the type of its field. It uses YAML's number format, regardless of the file's.
+    fn constant(
+        field: &str,
+        literal: &str,
+        mapping: &Mapping,
+        subject: &TableSubject,
+    ) -> Result<Self, String> {
         let mut column = PlannedColumn::new(0, field, ValueColumn::of(field), subject)?;
         column.dates = mapping.dates.unwrap_or_default();
-        let value = match column.read(word, &mapping.truths).map_err(|fault| fault.detail)? {
+        let value = match column.read(literal, &mapping.truths).map_err(|error| error.detail)? {
             CellValue::Text(text) => Value::from(text),
-            CellValue::Bare(text) => {
+            CellValue::Literal(text) => {
                 let mut json = Vec::new();
-                write_bare(&mut json, &text);
+                write_literal(&mut json, &text);
                 serde_json::from_slice(&json).map_err(|error| format!("{field}: {error}"))?
             }
             CellValue::Time(time) => time_text(time, column.kind, mapping.zone.as_ref()).into(),
@@ -383,25 +398,25 @@ impl PlannedColumn {
     }
 
     /// Whether its cells help infer the date format.
-    pub fn has_days(&self) -> bool {
+    pub fn has_dates(&self) -> bool {
         self.is_parsed() && matches!(self.kind, FieldKind::Time | FieldKind::Day)
     }
 
-    pub fn time(&self, cell: &str) -> Option<WrittenTime> {
-        if self.is_order_open { DateStyle::either(cell) } else { self.dates.parse(cell) }
+    pub fn time(&self, cell: &str) -> Option<ParsedTime> {
+        if self.is_date_order_unknown { DateStyle::parse_unambiguous(cell) } else { self.dates.parse(cell) }
     }
 
-    /// Whether a cell is a number of its type that needs no conversion but for this decimal sign. Most are.
+    /// Whether a cell is a number of the column's type that needs no conversion apart from the decimal separator. This is the common case.
     pub(crate) fn is_canonical(&self, cell: &str, decimal: Decimal) -> bool {
         self.has_numbers() && is_canonical(cell, (self.kind == FieldKind::Number).then_some(decimal))
     }
 
-    /// A cell as a number that is written so.
+    /// Parses a cell as a number with this decimal separator.
     pub fn number<'a>(&self, cell: &'a str, decimal: Decimal) -> Option<Cow<'a, str>> {
         if self.kind == FieldKind::Int { read_whole(cell, decimal) } else { read_number(cell, decimal) }
     }
 
-    fn read<'a>(&'a self, cell: &'a str, truths: &TruthWords) -> Result<CellValue<'a>, CellFault> {
+    fn read<'a>(&'a self, cell: &'a str, booleans: &TruthWords) -> Result<CellValue<'a>, CellError> {
         if let Some(value) = &self.constant {
             return Ok(CellValue::Json(value));
         }
@@ -412,48 +427,48 @@ impl PlannedColumn {
         {
             return Ok(CellValue::Json(value));
         }
-        if self.part == Part::Own && self.rule.target == "alias" && is_no_value(cell) {
-            return Err(CellFault::new(
+        if self.section == RowSection::TopLevel && self.rule.target == "alias" && is_no_value(cell) {
+            return Err(CellError::new(
                 "bad_alias",
                 format!("column {} has no value; fill it in, or remove the row", self.name),
             ));
         }
-        // A text that the mapping asks for is taken as it stands.
+        // If the mapping declares the column as text, null markers are ordinary text.
         let is_empty = match (self.kind, self.rule.kind) {
             (_, CellType::Text) => cell.is_empty(),
             (FieldKind::Text | FieldKind::Id | FieldKind::Consent, _) => is_nothing(cell),
             _ => is_no_value(cell),
         };
         if is_empty {
-            return Ok(if self.rule.empty == Empty::Unset { CellValue::Unset } else { CellValue::Nothing });
+            return Ok(if self.rule.empty == Empty::Unset { CellValue::Unset } else { CellValue::Empty });
         }
         if self.rule.values.is_some() {
             let detail = format!("column {}: `{}` is not in its values", self.name, shown(cell));
-            return Err(CellFault::new("unmapped_value", detail));
+            return Err(CellError::new("unmapped_value", detail));
         }
-        let bare = |value: Option<Cow<'a, str>>| value.map(CellValue::Bare);
+        let literal = |value: Option<Cow<'a, str>>| value.map(CellValue::Literal);
         let value = match self.kind {
             FieldKind::Text => Some(CellValue::Text(cell.into())),
             FieldKind::Id if was_taken_for_number(cell) => {
-                return Err(CellFault::new("id_lost_digits", lost_digits(cell)));
+                return Err(CellError::new("id_lost_digits", lost_digits(cell)));
             }
             FieldKind::Id => Some(CellValue::Text(cell.into())),
-            FieldKind::Consent => Some(CellValue::Text(consent_state(cell, truths).into())),
+            FieldKind::Consent => Some(CellValue::Text(consent_state(cell, booleans).into())),
             FieldKind::Int | FieldKind::Number => {
                 let number = self.number(cell, self.decimal);
-                bare(number.filter(|number| number.parse().is_ok_and(f64::is_finite)))
+                literal(number.filter(|number| number.parse().is_ok_and(f64::is_finite)))
             }
             FieldKind::Bool => {
-                bare(truths.read(cell).map(|truth| if truth { "true" } else { "false" }.into()))
+                literal(booleans.read(cell).map(|flag| if flag { "true" } else { "false" }.into()))
             }
             FieldKind::Time | FieldKind::Day => self.time(cell).map(CellValue::Time),
         };
-        value.ok_or_else(|| self.fault(cell))
+        value.ok_or_else(|| self.parse_error(cell))
     }
 
-    fn fault(&self, cell: &str) -> CellFault {
+    fn parse_error(&self, cell: &str) -> CellError {
         let hint = match (self.kind, self.decimal, self.dates.order) {
-            (FieldKind::Time, ..) if self.is_order_open => {
+            (FieldKind::Time, ..) if self.is_date_order_unknown => {
                 "; specify the date format in the mapping: `dates: DD/MM/YYYY` or `dates: MM/DD/YYYY`"
             }
             (FieldKind::Time | FieldKind::Day, _, DateOrder::DayFirst) => {
@@ -472,30 +487,30 @@ impl PlannedColumn {
             shown(cell),
             self.kind.description()
         );
-        match (self.part, self.kind) {
-            (Part::Own, FieldKind::Time | FieldKind::Day) => CellFault::new("bad_time", detail),
-            (Part::Set, _) if self.rule.kind == CellType::OfTarget => {
+        match (self.section, self.kind) {
+            (RowSection::TopLevel, FieldKind::Time | FieldKind::Day) => CellError::new("bad_time", detail),
+            (RowSection::Set, _) if self.rule.kind == CellType::OfTarget => {
                 let tag = Some(self.rule.target.as_str().into());
-                CellFault { tag, ..CellFault::new("bad_tag_value", detail) }
+                CellError { tag, ..CellError::new("bad_tag_value", detail) }
             }
-            _ => CellFault::new("bad_value", detail),
+            _ => CellError::new("bad_value", detail),
         }
     }
 }
 
-/// A time as a value of the API.
-fn time_text(time: WrittenTime, kind: FieldKind, zone: Option<&TimeZone>) -> String {
+/// Formats a time for the API.
+fn time_text(time: ParsedTime, kind: FieldKind, zone: Option<&TimeZone>) -> String {
     match kind == FieldKind::Day && time.is_date() {
-        true => time.as_utc.to_string().chars().take_while(|letter| *letter != 'T').collect(),
+        true => time.as_utc.to_string().chars().take_while(|ch| *ch != 'T').collect(),
         false => time.in_zone(zone).to_string(),
     }
 }
 
-/// The column with the customer's id: the one that the mapping names, the one that is called so, or else the first.
-fn customer_place(header: &[String], mapping: &Mapping, subject: &TableSubject) -> Result<usize, String> {
-    let at = |name: &str| header.iter().position(|column| column == name);
-    let listed = mapping.columns.iter().flat_map(|columns| columns.keys());
-    if let Some(name) = listed.chain(&mapping.customer).find(|name| at(name).is_none()) {
+/// The index of the id column: the one that the mapping names, the one with the id field's name, or else the first.
+fn id_column_index(header: &[String], mapping: &Mapping, subject: &TableSubject) -> Result<usize, String> {
+    let index_of = |name: &str| header.iter().position(|column| column == name);
+    let mapped_names = mapping.columns.iter().flat_map(|columns| columns.keys());
+    if let Some(name) = mapped_names.chain(&mapping.customer).find(|name| index_of(name).is_none()) {
         let columns = header.join(", ");
         return Err(format!(
             "the mapping names column {name}, which the file does not have; it has {}",
@@ -503,20 +518,21 @@ fn customer_place(header: &[String], mapping: &Mapping, subject: &TableSubject) 
         ));
     }
     if let Some(customer) = &mapping.customer {
-        return Ok(at(customer).unwrap_or_default());
+        return Ok(index_of(customer).unwrap_or_default());
     }
     let field = subject.kind.customer_field();
-    let called_so = |name: &String| [field, "customer"].contains(&name_key(name).as_str());
-    if let Some(place) = header.iter().position(called_so) {
-        return Ok(place);
+    let is_id_name = |name: &String| [field, "customer"].contains(&name_key(name).as_str());
+    if let Some(index) = header.iter().position(is_id_name) {
+        return Ok(index);
     }
     let first = header.first().map_or("", String::as_str);
     let digits = first.bytes().filter(u8::is_ascii_digit).count();
-    let is_known =
-        |name: &String| own_field(subject.kind, name).is_some() || subject.free_fields.find(name).is_some();
+    let is_known = |name: &String| {
+        built_in_field(subject.kind, name).is_some() || subject.declared_fields.find(name).is_some()
+    };
     let is_row =
         digits >= 5 || first.contains('@') || (looks_like_value(first) && !header.iter().any(is_known));
-    // The only column of a list was judged by the lines below it.
+    // For a single-column list, the header was already detected from the lines below it.
     if is_row && mapping.header.is_none() && !(subject.kind.may_be_list() && header.len() == 1) {
         let detail =
             "the file begins with a data row instead of a header; add a first line with the column names";
@@ -524,13 +540,14 @@ fn customer_place(header: &[String], mapping: &Mapping, subject: &TableSubject) 
             "{detail}, such as `{field}`, or say in a mapping `header: false` and `names: [..]`"
         ));
     }
-    let is_of_customers = subject.kind == RowKind::Customers && mapping.columns.is_none();
-    let usual = ID_COLUMNS.iter().find_map(|key| header.iter().position(|name| name_key(name) == *key));
-    if let Some(place) = usual.filter(|_| is_of_customers) {
-        return Ok(place);
+    let is_customer_list = subject.kind == RowKind::Customers && mapping.columns.is_none();
+    let conventional =
+        ID_COLUMNS.iter().find_map(|key| header.iter().position(|name| name_key(name) == *key));
+    if let Some(index) = conventional.filter(|_| is_customer_list) {
+        return Ok(index);
     }
     let has_several = header.iter().filter(|name| !name.is_empty()).count() > 1;
-    if has_several && (is_of_customers || subject.kind == RowKind::Addresses) {
+    if has_several && (is_customer_list || subject.kind == RowKind::Addresses) {
         return Err(format!(
             "no column is called {field}; the file has {}. Rename one, or name the one to read (in a mapping: \
              `customer: NAME`)",
@@ -538,8 +555,8 @@ fn customer_place(header: &[String], mapping: &Mapping, subject: &TableSubject) 
         ));
     }
     if first.is_empty()
-        || own_field(subject.kind, first).is_some()
-        || subject.free_fields.find(first).is_some()
+        || built_in_field(subject.kind, first).is_some()
+        || subject.declared_fields.find(first).is_some()
     {
         return Err(format!(
             "no column is called {field}; rename the one with the customer's id, or name it in a mapping"
@@ -548,15 +565,15 @@ fn customer_place(header: &[String], mapping: &Mapping, subject: &TableSubject) 
     Ok(0)
 }
 
-pub(super) fn own_field(kind: RowKind, name: &str) -> Option<(&'static str, FieldKind)> {
-    kind.own_fields().iter().find(|(field, _)| name_key(field) == name_key(name)).copied()
+pub(super) fn built_in_field(kind: RowKind, name: &str) -> Option<(&'static str, FieldKind)> {
+    kind.built_in_fields().iter().find(|(field, _)| name_key(field) == name_key(name)).copied()
 }
 
 fn unknown_column(column: &str, target: &str, subject: &TableSubject) -> String {
-    let own = subject.kind.own_fields().iter().map(|(field, _)| *field);
-    let near = nearest(target, own.chain(subject.free_fields.names()));
-    let meant = near.map_or_else(|| ".".to_owned(), |near| format!("; did you mean {near}?"));
-    let what = match subject.kind {
+    let built_in = subject.kind.built_in_fields().iter().map(|(field, _)| *field);
+    let closest = nearest(target, built_in.chain(subject.declared_fields.names()));
+    let suggestion = closest.map_or_else(|| ".".to_owned(), |closest| format!("; did you mean {closest}?"));
+    let problem = match subject.kind {
         RowKind::Tags => format!("the active playbook has no tag {target}"),
         RowKind::Events => format!("no event of the active playbook has a field {target}"),
         RowKind::Aliases => format!("an alias has the fields customer, alias and line, and no {target}"),
@@ -567,17 +584,17 @@ fn unknown_column(column: &str, target: &str, subject: &TableSubject) -> String 
             format!("there are several columns; keep only `{}`", subject.kind.customer_field())
         }
     };
-    format!("column {column}: {what}{meant} A mapping can rename or skip it: `{column}: skip`")
+    format!("column {column}: {problem}{suggestion} A mapping can rename or skip it: `{column}: skip`")
 }
 
 fn write_text(json: &mut Vec<u8>, text: &str) {
     serde_json::to_writer(json, text).expect("memory takes all");
 }
 
-/// A truth, or a number without the zeros that JSON does not allow.
-fn write_bare(json: &mut Vec<u8>, text: &str) {
+/// Writes a boolean, or a number without the leading zeros that JSON forbids.
+fn write_literal(json: &mut Vec<u8>, text: &str) {
     match (text.parse::<i64>(), text.parse::<f64>()) {
-        (Ok(whole), _) => write_json(json, &whole.into()),
+        (Ok(integer), _) => write_json(json, &integer.into()),
         (_, Ok(number)) => write_json(json, &number.into()),
         _ => json.extend(text.as_bytes()),
     }
@@ -587,7 +604,7 @@ fn write_json(json: &mut Vec<u8>, value: &Value) {
     serde_json::to_writer(json, value).expect("memory takes all");
 }
 
-/// Writes an item of a list or a map, behind a comma if it is not the first.
+/// Writes an item of a list or a map, preceded by a comma unless it is the first.
 fn write_item(list: &mut Vec<u8>, write: impl FnOnce(&mut Vec<u8>)) {
     if !list.is_empty() {
         list.push(b',');

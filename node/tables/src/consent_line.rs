@@ -1,4 +1,5 @@
-//! A consent as a line of JSON, read as leniently as a row of a table: an opt-out is never lost to the spelling of its time or id.
+//! Normalises a consent given as a line of JSON, as leniently as a table row, so that an opt-out is never rejected for the format of its
+//! time or id.
 
 use crate::dates::DateStyle;
 use crate::mapping::Mapping;
@@ -10,27 +11,27 @@ use serde_json::{Map, Value};
 /// The field that marks an `at` which had no offset and was read as UTC.
 pub const UTC_ASSUMED: &str = "utc_assumed";
 
-/// Whether a state, in the word of the API, forbids something.
+/// Whether a consent state, as the API names it, is an opt-out.
 pub fn is_opt_out(state: &str) -> bool {
     matches!(state, "withdrawn" | "denied")
 }
 
-/// Whether a customer can have said something at this time. Databases and spreadsheets write earlier ones for "no date".
+/// Whether this is a plausible time for a consent. Databases and spreadsheets write earlier ones for "no date".
 pub fn is_plausible(at: Timestamp) -> bool {
     at.ms() > CONSENT_AT_MS_MIN
 }
 
-/// Rewrites the id and the times of a line as the API takes them. An opt-out loses the times that can't be read, and so counts from now.
+/// Normalises the id and the times of a line for the API. Unreadable times of an opt-out are dropped, so that it applies from now.
 pub fn normalize(fields: &mut Map<String, Value>, mapping: &Mapping) {
     if let Some(Value::String(id)) = fields.get_mut("customer") {
         *id = bare_id(id).to_owned();
     }
     let is_opt_out = fields.get("state").and_then(Value::as_str).is_some_and(is_opt_out);
     for field in ["at", "expires_at"] {
-        let Some(written) = fields.get(field) else { continue };
-        let time = written.as_str().and_then(|text| match mapping.dates {
+        let Some(raw) = fields.get(field) else { continue };
+        let time = raw.as_str().and_then(|text| match mapping.dates {
             Some(style) => style.parse(text),
-            None => DateStyle::either(text),
+            None => DateStyle::parse_unambiguous(text),
         });
         match time.filter(|time| is_plausible(time.as_utc)) {
             Some(time) => {

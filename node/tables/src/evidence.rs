@@ -16,50 +16,49 @@ impl Example {
     }
 }
 
-/// What the cells of a column say about two ways to read them.
+/// Evidence from a column's cells for each of two candidate formats.
 #[derive(Clone, Debug, Default)]
 pub struct Evidence {
-    /// The first cell that can only be read in the first way.
+    /// The first cell that parses only in the first format.
     first: Option<Example>,
-    /// The same for the second.
+    /// The first cell that parses only in the second format.
     second: Option<Example>,
-    /// The first cell that is something else in the second way.
+    /// The first cell that parses in both, with different values.
     ambiguous: Option<Example>,
 }
 
-/// What a column's cells leave.
+/// The formats that are consistent with a column's cells.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Verdict {
     First,
     Second,
-    /// Either: every cell is the same in both.
+    /// Both, and every cell has the same value in each.
     Either,
-    /// Either, but some cell is not the same in both.
+    /// Both, but some cell has different values in them.
     Ambiguous,
-    /// Neither: some cells need the first way, others the second.
+    /// Neither: some cells need the first format, others the second.
     Mixed,
 }
 
 impl Evidence {
     /// Records how a cell parses in each format. A cell that fits neither is ignored.
     pub fn add<T: PartialEq>(&mut self, line: u64, cell: &str, first: Option<T>, second: Option<T>) {
-        let place = match (first, second) {
+        let slot = match (first, second) {
             (Some(first), Some(second)) if first != second => &mut self.ambiguous,
             (Some(_), None) => &mut self.first,
             (None, Some(_)) => &mut self.second,
             _ => return,
         };
-        place.get_or_insert_with(|| Example { line, cell: cell.to_owned() });
+        slot.get_or_insert_with(|| Example { line, cell: cell.to_owned() });
     }
 
-    /// Adds what later rows say.
+    /// Merges the evidence of later rows.
     pub fn extend(&mut self, later: Evidence) {
         self.first = self.first.take().or(later.first);
         self.second = self.second.take().or(later.second);
         self.ambiguous = self.ambiguous.take().or(later.ambiguous);
     }
 
-    /// What is left.
     pub fn verdict(&self) -> Verdict {
         match (&self.first, &self.second, &self.ambiguous) {
             (Some(_), Some(_), _) => Verdict::Mixed,
@@ -70,12 +69,12 @@ impl Evidence {
         }
     }
 
-    /// A cell that is something else in the second way.
+    /// A cell that has different values in the two formats.
     pub fn ambiguous(&self) -> Option<&str> {
         self.ambiguous.as_ref().map(|example| example.cell.as_str())
     }
 
-    /// The cells that leave the choice open.
+    /// Describes the cells that make the format ambiguous or mixed.
     pub fn description(&self) -> String {
         let examples = match self.verdict() {
             Verdict::Mixed => [&self.first, &self.second],

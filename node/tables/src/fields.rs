@@ -1,27 +1,27 @@
-//! What rows are about, and which fields they can have.
+//! The kinds of rows, and the fields that each can have.
 
 use playbook::TagKind;
 use playbook::base::case_folding::fold_name;
 use std::collections::{BTreeMap, HashMap};
 
-/// What a file is about.
+/// The kind of rows in a file.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum RowKind {
     /// Values of tags.
     Tags,
-    /// Events; their data are the free fields.
+    /// Events, with the data fields that the playbook declares.
     Events,
     /// Other ids of customers.
     Aliases,
     /// Contacts that another tool made.
     Contacts,
-    /// What customers consented to, or not.
+    /// Consents and opt-outs.
     Consents,
     /// Campaigns of another tool, each with the id of an offer.
     Offers,
     /// A list of voucher codes.
     Codes,
-    /// A list of customers, about whom it says nothing. Other columns are skipped.
+    /// A plain list of customer ids. Other columns are skipped.
     Customers,
     /// Phone numbers or e-mail addresses. Other columns, such as the date of an entry, are skipped.
     Addresses,
@@ -39,17 +39,17 @@ pub enum FieldKind {
     Number,
     /// Yes or no.
     Bool,
-    /// A moment.
+    /// A timestamp.
     Time,
-    /// A date, which is left to the playbook's zone and may stand for a whole day; or a moment.
+    /// A timestamp, or a date that is interpreted in the playbook's zone and may stand for a whole day.
     Day,
-    /// A yes or a no to a purpose.
+    /// A consent state, such as granted or withdrawn.
     Consent,
 }
 
 impl FieldKind {
-    /// Of a tag, or of a field of an event's data.
-    pub fn of_tag(kind: TagKind) -> FieldKind {
+    /// The kind for a tag, or for a field of an event's data.
+    pub fn from_tag_kind(kind: TagKind) -> FieldKind {
         match kind {
             TagKind::Int => FieldKind::Int,
             TagKind::Number => FieldKind::Number,
@@ -59,7 +59,7 @@ impl FieldKind {
         }
     }
 
-    /// What is expected, for people.
+    /// The expected value, for error messages.
     pub fn description(self) -> &'static str {
         match self {
             FieldKind::Text => "a text",
@@ -88,13 +88,13 @@ impl RowKind {
         }
     }
 
-    /// Whether one column is a whole table of the kind. Such lists often come without a header.
+    /// Whether a table of this kind may have just one column. Such lists often come without a header.
     pub fn may_be_list(self) -> bool {
         !matches!(self, RowKind::Tags | RowKind::Events | RowKind::Aliases | RowKind::Contacts)
     }
 
-    /// Fields that every row of the kind can have, beside the customer.
-    pub fn own_fields(self) -> &'static [(&'static str, FieldKind)] {
+    /// The fields that every row of this kind can have, apart from the id.
+    pub fn built_in_fields(self) -> &'static [(&'static str, FieldKind)] {
         use FieldKind::{Consent, Day, Id, Number, Text, Time};
         match self {
             RowKind::Codes | RowKind::Customers | RowKind::Addresses => &[],
@@ -137,34 +137,35 @@ impl RowKind {
     }
 }
 
-/// The form that all spellings of a column's name share: `First Name`, `first_name`.
+/// Normalises a column's name, so that `First Name` and `first_name` compare equal.
 pub fn name_key(name: &str) -> String {
-    fold_name(name).chars().filter(|letter| !matches!(letter, '_' | '-')).collect()
+    fold_name(name).chars().filter(|ch| !matches!(ch, '_' | '-')).collect()
 }
 
-/// Fields by their names, in whatever spelling.
+/// Fields that can be looked up by any spelling of their names.
 #[derive(Clone, Debug, Default)]
 pub struct FieldList {
     kinds: HashMap<String, FieldKind>,
-    /// By the form that all spellings share; `None`: several have it.
-    spelt: HashMap<String, Option<String>>,
+    /// Maps a normalised name to the field's name, or to `None` if several fields share it.
+    names_by_key: HashMap<String, Option<String>>,
 }
 
 impl FieldList {
-    /// A field by its name; of several spellings the one that is written so.
-    pub fn find(&self, written: &str) -> Option<(&str, FieldKind)> {
-        let known = self.kinds.get_key_value(written);
-        let known = known.or_else(|| self.kinds.get_key_value(self.spelt.get(&name_key(written))?.as_ref()?));
-        known.map(|(name, kind)| (name.as_str(), *kind))
+    /// Finds a field by its exact name, or else by an unambiguous normalised name.
+    pub fn find(&self, column: &str) -> Option<(&str, FieldKind)> {
+        let exact = self.kinds.get_key_value(column);
+        let field =
+            exact.or_else(|| self.kinds.get_key_value(self.names_by_key.get(&name_key(column))?.as_ref()?));
+        field.map(|(name, kind)| (name.as_str(), *kind))
     }
 
-    /// Fields of what events carry. One that is a number in one event and a text in another is read as a text.
-    pub fn of_events(fields: impl Iterator<Item = (String, FieldKind)>) -> FieldList {
+    /// Collects the data fields of events. A field whose type differs between events is read as text.
+    pub fn from_event_fields(fields: impl Iterator<Item = (String, FieldKind)>) -> FieldList {
         let mut kinds: BTreeMap<String, FieldKind> = BTreeMap::new();
         for (name, kind) in fields {
-            let known = kinds.entry(name).or_insert(kind);
-            if *known != kind {
-                *known = FieldKind::Text;
+            let existing = kinds.entry(name).or_insert(kind);
+            if *existing != kind {
+                *existing = FieldKind::Text;
             }
         }
         kinds.into_iter().collect()
@@ -180,8 +181,10 @@ impl FromIterator<(String, FieldKind)> for FieldList {
         let mut list = FieldList::default();
         for (name, kind) in fields {
             let is_new = list.kinds.insert(name.clone(), kind).is_none();
-            let spelt = list.spelt.entry(name_key(&name));
-            spelt.and_modify(|known| *known = known.take().filter(|_| !is_new)).or_insert(Some(name));
+            let entry = list.names_by_key.entry(name_key(&name));
+            entry
+                .and_modify(|existing| *existing = existing.take().filter(|_| !is_new))
+                .or_insert(Some(name));
         }
         list
     }

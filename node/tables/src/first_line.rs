@@ -5,12 +5,12 @@
 use crate::words::unwrapped;
 
 /// Words that name a column of ids or codes.
-const WORDS: [&str; 21] = [
+const HEADER_WORDS: [&str; 21] = [
     "id", "ids", "no", "nr", "num", "key", "pin", "tel", "uid", "uuid", "cli", "mdn", "imsi", "iccid",
     "name", "line", "bon", "kod", "sms", "user", "users",
 ];
-/// The same as parts of a word: `Kundennummer`, `customerid`.
-const STEMS: [&str; 36] = [
+/// Substrings that mark a word as such a column name, as in `Kundennummer` or `customerid`.
+const HEADER_STEMS: [&str; 36] = [
     "custom",
     "kund",
     "client",
@@ -59,8 +59,8 @@ pub enum FirstLine {
     Unclear,
 }
 
-/// Judges a cell by itself and by the cells below it.
-pub fn judge(cell: &str, below: &[&str]) -> FirstLine {
+/// Classifies the first cell by its content and by the cells below it.
+pub fn classify(cell: &str, below: &[&str]) -> FirstLine {
     // Joined files repeat their header, and the upper half may hold further titles.
     let below: Vec<&str> = below.iter().copied().filter(|row| *row != cell).collect();
     let rows = &below[below.len() / 2..];
@@ -81,12 +81,12 @@ pub fn judge(cell: &str, below: &[&str]) -> FirstLine {
     }
 }
 
-/// Whether a cell has a digit or an `@`, as ids do and names of columns rarely.
+/// Whether a cell has a digit or an `@`, which is common in ids and rare in column names.
 pub fn looks_like_value(cell: &str) -> bool {
-    cell.contains(|letter: char| letter.is_ascii_digit() || letter == '@')
+    cell.contains(|ch: char| ch.is_ascii_digit() || ch == '@')
 }
 
-/// Whether a cell has several words, one of them of three letters or more and nothing else.
+/// Whether a cell has several words, at least one of which is purely alphabetic with three or more letters.
 pub fn is_prose(cell: &str) -> bool {
     let is_word = |word: &str| {
         let word = word.trim_end_matches([':', ',', '.']);
@@ -98,8 +98,10 @@ pub fn is_prose(cell: &str) -> bool {
 
 /// The words of a cell that could name a column, in lower case.
 fn column_words(cell: &str) -> impl Iterator<Item = String> {
-    let words = cell.split(|letter: char| !letter.is_alphabetic()).map(str::to_lowercase);
-    words.filter(|word| WORDS.contains(&word.as_str()) || STEMS.iter().any(|stem| word.contains(stem)))
+    let words = cell.split(|ch: char| !ch.is_alphabetic()).map(str::to_lowercase);
+    words.filter(|word| {
+        HEADER_WORDS.contains(&word.as_str()) || HEADER_STEMS.iter().any(|stem| word.contains(stem))
+    })
 }
 
 #[cfg(test)]
@@ -107,7 +109,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_first_line_is_judged_by_its_words_and_by_the_lines_below() {
+    fn a_first_line_is_classified_by_its_words_and_the_lines_below() {
         use FirstLine::{Header, Row, Unclear};
         for (lines, expected) in [
             ("A-17|A-18", Row),
@@ -127,7 +129,7 @@ mod tests {
             ("msisdn_e164|4917", Unclear),
         ] {
             let cells: Vec<&str> = lines.split('|').collect();
-            assert_eq!(judge(cells[0], &cells[1..]), expected, "{lines}");
+            assert_eq!(classify(cells[0], &cells[1..]), expected, "{lines}");
         }
     }
 }

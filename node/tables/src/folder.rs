@@ -22,11 +22,12 @@ pub fn reading(source: &FolderSource, playbook: &Playbook) -> Result<(Mapping, T
     }
     let events = playbook.events.iter().filter(|(id, _)| kind.is_none_or(|kind| ***id == **kind));
     let data = events.flat_map(|(_, event)| &event.data);
-    let free_fields =
-        FieldList::of_events(data.map(|(name, field)| (name.to_string(), FieldKind::of_tag(field.kind))));
+    let free_fields = FieldList::from_event_fields(
+        data.map(|(name, field)| (name.to_string(), FieldKind::from_tag_kind(field.kind))),
+    );
     let from = mapping.source.clone().unwrap_or_else(|| source.id.to_string());
     let defaults = vec![("specversion", "1.0".to_owned()), ("source", from), ("id", NO_ID.to_owned())];
-    let subject = TableSubject { kind: RowKind::Events, free_fields, defaults };
+    let subject = TableSubject { kind: RowKind::Events, declared_fields: free_fields, defaults };
     if !mapping.names.is_empty() {
         ColumnPlan::new(&mapping.names, &mapping, &subject)?;
     }

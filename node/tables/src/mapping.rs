@@ -134,7 +134,7 @@ impl Mapping {
                     mapping.decimal = Some(sign.ok_or("decimal: expected \".\" or \",\"")?);
                 }
                 "dates" => {
-                    let style = DateStyle::named(&named("a pattern such as DD.MM.YYYY")?);
+                    let style = DateStyle::from_pattern(&named("a pattern such as DD.MM.YYYY")?);
                     let expected = "dates: expected DD.MM.YYYY, MM/DD/YYYY, YYYY-MM-DD, one of them with YY, or YYYYMMDDHHMMSS";
                     mapping.dates = Some(style.ok_or(expected)?);
                 }

@@ -131,9 +131,10 @@ impl Table {
             column.dates = mapping.dates.unwrap_or_default();
         }
         let numbers = |column: &PlannedColumn| mapping.decimal.is_none() && column.has_numbers();
-        let days = |column: &PlannedColumn| mapping.dates.is_none() && column.has_days();
+        let days = |column: &PlannedColumn| mapping.dates.is_none() && column.has_dates();
         let is_open = |column: &PlannedColumn| numbers(column) || days(column);
-        if self.plan.nameless.is_empty() && !self.plan.columns.iter().any(|it| is_open(it) || it.has_days()) {
+        if self.plan.nameless.is_empty() && !self.plan.columns.iter().any(|it| is_open(it) || it.has_dates())
+        {
             return Ok(());
         }
         let Observations { evidence, has_opt_outs, assumes_utc, undated_opt_out } =
@@ -150,7 +151,10 @@ impl Table {
             match choose(&self.plan.columns, &evidence, days, |_| false).map_err(|open| open.about_days()) {
                 // Opt-outs do not wait for a better mapping.
                 Err(_) if has_opt_outs => {
-                    self.plan.columns.iter_mut().for_each(|column| column.is_order_open = column.has_days());
+                    self.plan
+                        .columns
+                        .iter_mut()
+                        .for_each(|column| column.is_date_order_unknown = column.has_dates());
                     vec![false; chosen.len()]
                 }
                 chosen_days => chosen_days?,
@@ -205,8 +209,8 @@ impl Table {
             }
             let is_opt_out = self.plan.is_opt_out(&cells);
             seen.has_opt_outs |= is_opt_out;
-            for column in self.plan.columns.iter().filter(|column| column.has_days()) {
-                let cell = unwrapped(cells.get(column.place));
+            for column in self.plan.columns.iter().filter(|column| column.has_dates()) {
+                let cell = unwrapped(cells.get(column.index));
                 let month_first = DateStyle { order: DateOrder::MonthFirst, short_years: false };
                 let time = column.time(cell).or_else(|| mapping.dates.unwrap_or(month_first).parse(cell));
                 seen.assumes_utc |= mapping.zone.is_none()
@@ -219,10 +223,10 @@ impl Table {
             }
             for (column, evidence) in self.plan.columns.iter().zip(&mut seen.evidence) {
                 if mapping.decimal.is_none() && column.has_numbers() {
-                    observe_number(column, line, cells.get(column.place), evidence);
-                } else if mapping.dates.is_none() && column.has_days() {
-                    let cell = unwrapped(cells.get(column.place));
-                    let read = |order| DateStyle { order, short_years: false }.read(cell);
+                    observe_number(column, line, cells.get(column.index), evidence);
+                } else if mapping.dates.is_none() && column.has_dates() {
+                    let cell = unwrapped(cells.get(column.index));
+                    let read = |order| DateStyle { order, short_years: false }.parse_utc(cell);
                     evidence.add(line, cell, read(DateOrder::DayFirst), read(DateOrder::MonthFirst));
                 }
             }
@@ -239,13 +243,13 @@ impl fmt::Display for Table {
         if columns.iter().any(|column| column.has_numbers() && column.decimal == Decimal::Comma) {
             f.write_str(", decimal comma")?;
         }
-        if columns.iter().any(|column| column.has_days() && column.dates.order == DateOrder::MonthFirst) {
+        if columns.iter().any(|column| column.has_dates() && column.dates.order == DateOrder::MonthFirst) {
             f.write_str(", months before days")?;
         }
         if self.assumes_utc {
             write!(f, "; {UTC_NOTE}")?;
         }
-        if columns.iter().any(|column| column.is_order_open) {
+        if columns.iter().any(|column| column.is_date_order_unknown) {
             f.write_str("; opt-outs whose day and month could be swapped count from the import (`dates` in a mapping says which is which)")?;
         }
         if let Some(line) = self.undated_opt_out {
@@ -316,7 +320,8 @@ impl OpenColumn<'_> {
     fn about_days(&self) -> TableError {
         let say = "specify the date format in the mapping: `dates: DD/MM/YYYY` or `dates: MM/DD/YYYY`";
         let read = |order| {
-            let at = DateStyle { order, short_years: false }.read(self.evidence.ambiguous()?)?.to_string();
+            let at =
+                DateStyle { order, short_years: false }.parse_utc(self.evidence.ambiguous()?)?.to_string();
             at.split('T').next().map(str::to_owned)
         };
         self.unclear("days", read(DateOrder::DayFirst).zip(read(DateOrder::MonthFirst)), say)
@@ -347,7 +352,7 @@ mod tests {
             ("paid_at", FieldKind::Time),
         ];
         let free_fields = kinds.map(|(name, kind)| (name.to_owned(), kind)).into_iter().collect();
-        TableSubject { kind: RowKind::Tags, free_fields, defaults: Vec::new() }
+        TableSubject { kind: RowKind::Tags, declared_fields: free_fields, defaults: Vec::new() }
     }
 
     /// The customers of a file of tags with their cells; or why it is refused.

@@ -7,7 +7,7 @@ use crate::TableError;
 use crate::cells::{Cells, quoted};
 use crate::fields::RowKind;
 use crate::file_lines::{FileLine, FileLines};
-use crate::first_line::{FirstLine, is_prose, judge, looks_like_value};
+use crate::first_line::{FirstLine, classify, is_prose, looks_like_value};
 use crate::mapping::Mapping;
 use crate::row::Reject;
 use crate::text_form::shown;
@@ -214,7 +214,7 @@ fn header_of_list(
     }
     let mut header = None;
     for (place, cell) in cells.iter().enumerate() {
-        match judge(cell, &cells[place + 1..]) {
+        match classify(cell, &cells[place + 1..]) {
             FirstLine::Header if is_prose(cell) => header = Some(place),
             FirstLine::Header => return Ok(Some(place)),
             // Nothing is stored for a list of customers, and an id too many is not found.
@@ -349,7 +349,7 @@ impl TableReader {
             let is_header = self.form.has_header && first.bytes == self.form.header.as_bytes();
             if first.number > self.form.header_line
                 && !is_header
-                && (first.cut || !first.bytes.iter().all(is_empty))
+                && (first.is_truncated || !first.bytes.iter().all(is_empty))
             {
                 return Ok(Some(match self.is_whole_record(&first.bytes) {
                     true => RawRecord::Line(first),
@@ -381,7 +381,7 @@ impl TableReader {
             quote = quote.after(b"\n", self.form.separator).after(&line.bytes, self.form.separator);
             whole.bytes.push(b'\n');
             whole.bytes.extend(&line.bytes);
-            whole.cut = line.cut;
+            whole.is_truncated = line.is_truncated;
             further.push(line);
         }
         let mut record = self.form.parse_record(&whole);

@@ -106,8 +106,10 @@ pub(super) fn fields(context: &PageContext, upload: &Upload, subject: &TableSubj
     if is_tags && context.may(Right::Draft) {
         fixed.extend(NEW_ATTRIBUTES.map(|(choice, label, _)| (choice, label)));
     }
-    let names =
-        subject.free_fields.names().chain(subject.kind.own_fields().iter().map(|built_in| built_in.0));
+    let names = subject
+        .declared_fields
+        .names()
+        .chain(subject.kind.built_in_fields().iter().map(|built_in| built_in.0));
     let mut targets = Vec::from_iter(names.map(|id| (capitalize(&context.formatter.tag(id)), id)));
     targets.sort_unstable();
     let choices = fixed.iter().copied().chain(targets.iter().map(|(label, id)| (*id, label.as_str())));
@@ -158,7 +160,7 @@ mod tests {
     #[test]
     fn choices_become_a_mapping_with_unused_attribute_ids() {
         let declared_fields = [("age".to_owned(), FieldKind::Int)].into_iter().collect();
-        let subject = TableSubject { free_fields: declared_fields, ..TableSubject::plain(RowKind::Tags) };
+        let subject = TableSubject { declared_fields, ..TableSubject::plain(RowKind::Tags) };
         let upload =
             Upload::from_text("Kunde;Alter;Age;5G ready;Note: x\nc-1;40;old;yes;-\n", &subject).unwrap();
         let form =

@@ -193,7 +193,7 @@ fn parse_time(value: &Value) -> Option<Timestamp> {
         Value::Int(number) => from_number(*number as f64),
         Value::Number(number) => from_number(*number),
         Value::Text(text) => {
-            let from_date = || DateStyle::named("YYYY-MM-DD")?.read(text);
+            let from_date = || DateStyle::from_pattern("YYYY-MM-DD")?.parse_utc(text);
             Timestamp::parse(text).or_else(from_date).or_else(|| from_number(text.parse().ok()?))
         }
         _ => None,

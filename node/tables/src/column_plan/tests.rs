@@ -26,7 +26,7 @@ fn subject(kind: RowKind) -> TableSubject {
         ("t", FieldKind::Text),
     ];
     let free_fields = tags.map(|(name, kind)| (name.to_owned(), kind)).into_iter().collect();
-    TableSubject { kind, free_fields, defaults: Vec::new() }
+    TableSubject { kind, declared_fields: free_fields, defaults: Vec::new() }
 }
 
 fn plan(kind: RowKind, mapping: &str, names: &str) -> Result<ColumnPlan, String> {

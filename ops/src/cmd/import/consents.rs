@@ -86,7 +86,7 @@ pub fn run(args: &ConsentsArgs) -> Result<(), Failure> {
     let of_lines = [("source", source.clone()), ("at", at.to_string())];
     let defaults = TableSubject::opt_out(source, at.to_string());
     let subject =
-        || Ok(TableSubject { kind: RowKind::Consents, free_fields: FieldList::default(), defaults });
+        || Ok(TableSubject { kind: RowKind::Consents, declared_fields: FieldList::default(), defaults });
     let (times, utc_said) = (mapping.clone(), Once::new());
     let read_line = Box::new(move |line, text: &str| {
         read_adjusted(line, text, &of_lines, &|fields| {

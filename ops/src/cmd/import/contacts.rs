@@ -31,7 +31,7 @@ pub fn run(args: &ContactsArgs) -> Result<(), Failure> {
     let defaults: Vec<_> = mapping.source.iter().map(|source| ("source", source.clone())).collect();
     let of_lines = defaults.clone();
     let subject =
-        || Ok(TableSubject { kind: RowKind::Contacts, free_fields: FieldList::default(), defaults });
+        || Ok(TableSubject { kind: RowKind::Contacts, declared_fields: FieldList::default(), defaults });
     let read_line = Box::new(move |line, text: &str| read_with_defaults(line, text, &of_lines));
     let file = OpenedFile::open(&args.file, &mapping, subject, read_line)?;
     send(file, ImportRoute::import("/v1/imports/contacts"), &args.transfer)

@@ -35,7 +35,7 @@ pub fn tags(client: &Client) -> Result<FieldList, CallError> {
 /// What its events carry.
 pub fn event_data(client: &Client) -> Result<FieldList, CallError> {
     let fields = active(client)?.document.events.into_iter().flat_map(|event| event.data);
-    Ok(FieldList::of_events(fields.map(|(name, word)| (name, kind(&word)))))
+    Ok(FieldList::from_event_fields(fields.map(|(name, word)| (name, kind(&word)))))
 }
 
 fn active(client: &Client) -> Result<PlaybookSummary<Document>, CallError> {
@@ -46,5 +46,5 @@ fn kind(word: &str) -> FieldKind {
     // `int?` may be left out.
     let word = word.trim_end_matches('?');
     let kind = TagKind::ALL.into_iter().find(|kind| kind.as_str() == word);
-    kind.map_or(FieldKind::Text, FieldKind::of_tag)
+    kind.map_or(FieldKind::Text, FieldKind::from_tag_kind)
 }

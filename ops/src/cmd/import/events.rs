@@ -43,7 +43,7 @@ pub fn run(args: &EventsArgs) -> Result<(), Failure> {
     let subject = || {
         let free_fields = declared::event_data(&args.transfer.call.open().0)?;
         let defaults = vec![("specversion", "1.0".to_owned()), ("source", source)];
-        Ok(TableSubject { kind: RowKind::Events, free_fields, defaults })
+        Ok(TableSubject { kind: RowKind::Events, declared_fields: free_fields, defaults })
     };
     let mut file = OpenedFile::open(&args.file, &mapping, subject, Box::new(read_event))?;
     say(&file);

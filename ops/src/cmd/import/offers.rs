@@ -52,7 +52,11 @@ pub struct OffersArgs {
 pub fn run(args: &OffersArgs) -> Result<(), Failure> {
     let mapping = args.table.read_mapping()?;
     let subject = || {
-        Ok(TableSubject { kind: RowKind::Offers, free_fields: FieldList::default(), defaults: Vec::new() })
+        Ok(TableSubject {
+            kind: RowKind::Offers,
+            declared_fields: FieldList::default(),
+            defaults: Vec::new(),
+        })
     };
     let read_line = Box::new(|line, text: &str| {
         let offer: Value = serde_json::from_str(text).unwrap_or_default();

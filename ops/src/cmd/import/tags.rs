@@ -103,7 +103,7 @@ fn import(path: &Path, args: &TagsArgs, transfer: &TransferArgs) -> Result<(), F
     let of_lines = defaults.clone();
     let subject = || {
         let free_fields = declared::tags(&transfer.call.open().0)?;
-        Ok(TableSubject { kind: RowKind::Tags, free_fields, defaults })
+        Ok(TableSubject { kind: RowKind::Tags, declared_fields: free_fields, defaults })
     };
     let read_line = Box::new(move |line, text: &str| read_with_defaults(line, text, &of_lines));
     let mut file = OpenedFile::open(path, &mapping, subject, read_line)?;
