@@ -16,12 +16,12 @@ use maud::{Markup, html};
 use node_api::import::ImportAnswer;
 use node_api::url::encode;
 use node_tables::TableError;
+use node_tables::cell_values::bare_id;
 use node_tables::cells::quoted;
 use node_tables::column_plan::TableSubject;
 use node_tables::fields::{FieldKind, RowKind};
 use node_tables::mapping::Mapping;
-use node_tables::table_form::TableRecord;
-use node_tables::words::bare_id;
+use node_tables::table_layout::TableRecord;
 use node_web::access::rights::Right;
 use playbook::Playbook;
 use std::collections::HashSet;
@@ -137,7 +137,7 @@ async fn apply(
     let Columns { mapping, aliases, created } = columns::read(upload, &subject(context, form, &[]), form);
     let (file, parsed, subject) =
         (upload.clone(), Mapping::parse(&mapping), subject(context, form, &created));
-    let check = move || file.table(&parsed.map_err(TableError::Unclear)?, &subject);
+    let check = move || file.table(&parsed.map_err(TableError::Format)?, &subject);
     if !form.is_valid() || run_blocking(form, "", check).await.is_none() {
         return Ok(None);
     }

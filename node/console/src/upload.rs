@@ -13,8 +13,8 @@ use node_tables::TableError;
 use node_tables::column_plan::TableSubject;
 use node_tables::mapping::Mapping;
 use node_tables::table::Table;
-use node_tables::table_form::{TableForm, TableReader, TableRecord};
-use node_tables::text_form::{TextForm, check_unpacked, shown};
+use node_tables::table_layout::{TableLayout, TableReader, TableRecord};
+use node_tables::text_format::{TextFormat, check_decompressed_size, truncate_for_display};
 use std::io::{self, Cursor, Read};
 
 /// Columns that are shown, and can be mapped.
@@ -33,8 +33,8 @@ pub struct Upload {
     pub bytes: Bytes,
     pub first_rows: Vec<Vec<String>>,
     packed: String,
-    text_format: TextForm,
-    layout: TableForm,
+    text_format: TextFormat,
+    layout: TableLayout,
 }
 
 impl Upload {
@@ -44,7 +44,7 @@ impl Upload {
         let uploaded = form.file("file").map(|(_, bytes)| Bytes::copy_from_slice(bytes));
         run_blocking(form, "file", move || match uploaded {
             Some(bytes) => Upload::open(name, pack(&bytes)?, bytes, &subject),
-            None if packed.is_empty() => Err(TableError::Unclear("choose a file".to_owned())),
+            None if packed.is_empty() => Err(TableError::Format("choose a file".to_owned())),
             None => Upload::open(name, packed.clone(), unpack(&packed)?, &subject),
         })
         .await
@@ -56,7 +56,7 @@ impl Upload {
 
     /// Checks the whole file against a mapping.
     pub fn table(&self, mapping: &Mapping, subject: &TableSubject) -> Result<Table, TableError> {
-        Table::find(&|| Ok(self.reader()), self.text_format.clone(), mapping, subject)
+        Table::detect(&|| Ok(self.reader()), self.text_format.clone(), mapping, subject)
     }
 
     pub fn reader(&self) -> Box<dyn Read + Send> {
@@ -91,22 +91,26 @@ impl Upload {
         subject: &TableSubject,
     ) -> Result<Upload, TableError> {
         let reopen = || -> io::Result<Box<dyn Read + Send>> { Ok(Box::new(Cursor::new(bytes.clone()))) };
-        check_unpacked(&reopen, UNPACKED_BYTES_MAX)?;
-        let text_format = TextForm::find(&reopen, None)?;
+        check_decompressed_size(&reopen, UNPACKED_BYTES_MAX)?;
+        let text_format = TextFormat::detect(&reopen, None)?;
         let is_known = |name: &str| subject.field(name).is_some();
-        let layout =
-            TableForm::of_rows(text_format.lines(reopen()?), &Mapping::default(), subject.kind, &is_known)?;
+        let layout = TableLayout::detect_with_mapping(
+            text_format.lines(reopen()?),
+            &Mapping::default(),
+            subject.kind,
+            &is_known,
+        )?;
         let mut upload = Upload { name, bytes, first_rows: Vec::new(), packed, text_format, layout };
         let mut records = upload.records();
         while upload.first_rows.len() < PREVIEW_ROWS
             && let Some(record) = records.next_record()?
         {
             if let TableRecord::Cells { cells, .. } = record {
-                upload.first_rows.push(cells.iter().take(COLUMNS_MAX).map(shown).collect());
+                upload.first_rows.push(cells.iter().take(COLUMNS_MAX).map(truncate_for_display).collect());
             }
         }
         match upload.first_rows.is_empty() {
-            true => Err(TableError::Unclear("the file has no readable row below its header".to_owned())),
+            true => Err(TableError::Format("the file has no readable row below its header".to_owned())),
             false => Ok(upload),
         }
     }
@@ -128,14 +132,13 @@ fn pack(bytes: &[u8]) -> Result<String, TableError> {
     if packed.len() > PACKED_BYTES_MAX {
         let message =
             "the file has over 5 MB even when compressed. Split it, or load it with `rapport import`";
-        return Err(TableError::Unclear(message.to_owned()));
+        return Err(TableError::Format(message.to_owned()));
     }
     Ok(BASE64_URL_SAFE_NO_PAD.encode(packed))
 }
 
 fn unpack(packed: &str) -> Result<Bytes, TableError> {
-    let damaged =
-        || TableError::Unclear("the form's copy of the file is damaged. Choose it again".to_owned());
+    let damaged = || TableError::Format("the form's copy of the file is damaged. Choose it again".to_owned());
     let (packed, mut bytes) = (BASE64_URL_SAFE_NO_PAD.decode(packed).map_err(|_| damaged())?, Vec::new());
     match ZlibDecoder::new(&packed[..]).take(FILE_BYTES_MAX).read_to_end(&mut bytes) {
         Ok(count) if (count as u64) < FILE_BYTES_MAX => Ok(bytes.into()),

@@ -5,7 +5,7 @@
 use crate::import_rows::ImportRows;
 use engine::decision::holds::id_keys;
 use node_delivery::gateway::holds::{CustomerListChunk, HOLDS_POLL_INTERVAL, HoldRegistry};
-use node_tables::words::bare_id;
+use node_tables::cell_values::bare_id;
 use node_web::Core;
 use node_web::error::Problem;
 use playbook::Name;

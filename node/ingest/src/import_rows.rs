@@ -10,7 +10,7 @@ use node_tables::file_lines::FileLines;
 use node_tables::mapping::Mapping;
 use node_tables::row::{Reject, Row};
 use node_tables::table::Table;
-use node_tables::text_form::{TextForm, check_unpacked};
+use node_tables::text_format::{TextFormat, check_decompressed_size};
 use node_web::error::Problem;
 use std::io::{self, Cursor, Read};
 use std::ops::Range;
@@ -52,18 +52,18 @@ impl ImportRows {
     ) -> Result<ImportRows, TableError> {
         if is_ndjson {
             return Ok(ImportRows {
-                rows: json_lines(&TextForm::plain(), body.open()?, Some(body)),
+                rows: json_lines(&TextFormat::plain(), body.open()?, Some(body)),
                 detected_format: None,
             });
         }
         let reopen = || body.open();
-        check_unpacked(&reopen, DISK_BYTES_MAX)?;
-        let text = TextForm::find(&reopen, mapping.encoding)?;
+        check_decompressed_size(&reopen, DISK_BYTES_MAX)?;
+        let text = TextFormat::detect(&reopen, mapping.encoding)?;
         if first_byte(text.lines(body.open()?))? == Some(b'{') {
             let detected_format = Some(format!("{text}, JSON Lines"));
             return Ok(ImportRows { rows: json_lines(&text, body.open()?, Some(body)), detected_format });
         }
-        let table = Table::find(&reopen, text, mapping, schema)?;
+        let table = Table::detect(&reopen, text, mapping, schema)?;
         let bytes = body.open()?;
         Ok(ImportRows::from_table(table, bytes, Some(body)))
     }
@@ -76,8 +76,8 @@ impl ImportRows {
         schema: &TableSubject,
     ) -> Result<ImportRows, TableError> {
         let reopen = || -> io::Result<Box<dyn Read + Send>> { Ok(Box::new(Cursor::new(prefix.clone()))) };
-        let text = TextForm::find(&reopen, mapping.encoding)?;
-        let table = Table::find(&reopen, text, mapping, schema)?;
+        let text = TextFormat::detect(&reopen, mapping.encoding)?;
+        let table = Table::detect(&reopen, text, mapping, schema)?;
         Ok(ImportRows::from_table(table, Box::new(Cursor::new(prefix.clone()).chain(rest)), None))
     }
 
@@ -143,7 +143,7 @@ impl ImportRows {
 
 /// Iterates over the non-blank lines of a buffered JSON Lines body.
 fn json_lines(
-    text: &TextForm,
+    text: &TextFormat,
     bytes: Box<dyn Read + Send>,
     body: Option<Arc<BufferedBody>>,
 ) -> Box<dyn Iterator<Item = RowResult> + Send> {

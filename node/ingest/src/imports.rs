@@ -28,12 +28,12 @@ use node_api::normalisation::UnderstoodWord;
 use node_api::strict;
 use node_delivery::gateway::holds::HoldRegistry;
 use node_runtime::call_error::CallError;
+use node_tables::cell_values::{bare_id, was_converted_to_number};
 use node_tables::column_plan::TableSubject;
 use node_tables::consent_line::{is_opt_out, normalize};
 use node_tables::fields::{FieldKind, FieldList, RowKind};
 use node_tables::mapping::Mapping;
-use node_tables::row::{Reject, lost_digits};
-use node_tables::words::{bare_id, was_taken_for_number};
+use node_tables::row::{Reject, lost_digits_message};
 use node_web::error::Problem;
 use node_web::reply::{self, ApiResult};
 use node_web::{Core, request};
@@ -177,7 +177,7 @@ async fn import_rows(
     let mapping = parse_mapping(query.mapping.as_deref())?;
     let schema = table_schema(kind, core, query, &mapping);
     let is_plain_table = !body.is_ndjson && !body.is_gzip;
-    if is_plain_table && kind != RowKind::Consents && mapping.says_how_it_is_written() {
+    if is_plain_table && kind != RowKind::Consents && mapping.fully_specifies_format() {
         let body = body.into_stream(core).await?;
         let (prefix, rest) = (body.prefix, body.rest);
         let rows = ImportRows::from_stream(&prefix, rest, &mapping, &schema).map_err(unclear_table)?;
@@ -422,8 +422,8 @@ fn consent_command(line: ConsentLine, import: &ConsentLines) -> Result<(Customer
 
 fn parse_customer_id(id: &str) -> Result<CustomerId, BadLine> {
     let invalid = |code, detail| BadLine { customer: Some(id.to_owned()), code, detail };
-    if was_taken_for_number(id) {
-        return Err(invalid("id_lost_digits", lost_digits(id)));
+    if was_converted_to_number(id) {
+        return Err(invalid("id_lost_digits", lost_digits_message(id)));
     }
     let detail = "customer must be 1 to 128 bytes without control characters";
     CustomerId::new(id).ok_or_else(|| invalid("bad_customer_id", detail.into()))

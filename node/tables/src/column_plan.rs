@@ -2,18 +2,19 @@
 
 mod by_position;
 
+use crate::cell_values::{
+    BooleanSpellings, bare_id, clean_cell, consent_state, is_non_text_null, is_null, is_total,
+    was_converted_to_number,
+};
 use crate::cells::Cells;
 use crate::consent_line::{UTC_ASSUMED, is_opt_out, is_plausible};
 use crate::dates::{DateOrder, DateStyle, ParsedTime};
 use crate::fields::{FieldKind, FieldList, RowKind, name_key};
 use crate::first_line::looks_like_value;
 use crate::mapping::{CellType, Column, Empty, Mapping, ValueColumn};
-use crate::numbers::{Decimal, is_canonical, read_number, read_whole};
-use crate::row::{ReadyRow, Reject, Row, lost_digits, ready};
-use crate::text_form::shown;
-use crate::words::{
-    TruthWords, bare_id, consent_state, is_no_value, is_nothing, is_total, unwrapped, was_taken_for_number,
-};
+use crate::numbers::{Decimal, is_canonical, read_integer, read_number};
+use crate::row::{ReadyRow, Reject, Row, lost_digits_message, validated_row};
+use crate::text_format::truncate_for_display;
 use compiler::text::nearest;
 use jiff::tz::TimeZone;
 use serde_json::Value;
@@ -68,7 +69,7 @@ pub struct ColumnPlan {
     /// The indexes of columns without a name, which must be empty.
     pub nameless: Vec<usize>,
     defaults: Vec<(&'static str, String)>,
-    booleans: TruthWords,
+    booleans: BooleanSpellings,
     zone: Option<TimeZone>,
     /// Rows are lists of values below a header, instead of objects.
     is_by_position: bool,
@@ -144,11 +145,11 @@ impl ColumnPlan {
                     continue;
                 }
                 _ if subject.kind == RowKind::Addresses => continue,
-                (_, None) => ValueColumn::of(name),
+                (_, None) => ValueColumn::new(name),
                 (_, Some(mapped_columns)) => match mapped_columns.get(name) {
                     Some(Column::Skip) => continue,
                     Some(Column::Value(rule)) => rule.clone(),
-                    None if built_in_field(subject.kind, name).is_some() => ValueColumn::of(name),
+                    None if built_in_field(subject.kind, name).is_some() => ValueColumn::new(name),
                     None => {
                         return Err(format!(
                             "column {name} is not in the mapping; add `{name}: {{tag: ...}}` or `{name}: skip`"
@@ -192,7 +193,7 @@ impl ColumnPlan {
             columns,
             nameless,
             defaults,
-            booleans: mapping.truths.clone(),
+            booleans: mapping.booleans.clone(),
             zone: mapping.zone.clone(),
             is_by_position: false,
         })
@@ -201,34 +202,30 @@ impl ColumnPlan {
     /// Converts a record to one line of JSON, or to a rejection.
     pub fn row(&self, line: u64, cells: &Cells, raw_record: String) -> Row {
         let customer =
-            Some(bare_id(cells.get(self.customer))).filter(|id| !is_no_value(id)).unwrap_or_default();
+            Some(bare_id(cells.get(self.customer))).filter(|id| !is_non_text_null(id)).unwrap_or_default();
         if is_total(customer) {
             let detail = format!(
                 "`{customer}` is not a valid {}: it looks like a totals row",
                 self.kind.customer_field()
             );
             let reject = Reject::new(line, "bad_customer", detail);
-            return Row::Rejected(Reject {
-                customer: Some(customer.to_owned()),
-                written: raw_record,
-                ..reject
-            });
+            return Row::Rejected(Reject { customer: Some(customer.to_owned()), raw: raw_record, ..reject });
         }
         let json = match self.is_by_position {
             true => self.write_values(customer, cells),
             false => self.write_row(customer, cells),
         };
         let row = match json {
-            Ok(json) => ready(line, Some(customer), json),
+            Ok(json) => validated_row(line, Some(customer), json),
             Err(CellError { code, detail, tag }) => {
                 Row::Rejected(Reject { tag, ..Reject::new(line, code, detail) })
             }
         };
         match row {
-            Row::Ready(row) => Row::Ready(ReadyRow { written: Some(raw_record), ..row }),
+            Row::Ready(row) => Row::Ready(ReadyRow { raw: Some(raw_record), ..row }),
             Row::Rejected(reject) => {
                 let customer = Some(customer.to_owned()).filter(|id| !id.is_empty());
-                Row::Rejected(Reject { customer, written: raw_record, ..reject })
+                Row::Rejected(Reject { customer, raw: raw_record, ..reject })
             }
         }
     }
@@ -344,7 +341,7 @@ impl PlannedColumn {
             (None, None) => return Err(unknown_column(name, &rule.target, subject)),
         };
         let kind = match rule.kind {
-            CellType::OfTarget => kind,
+            CellType::FromTarget => kind,
             CellType::Text => FieldKind::Text,
             CellType::Int => FieldKind::Int,
             CellType::Number => FieldKind::Number,
@@ -372,9 +369,9 @@ impl PlannedColumn {
         mapping: &Mapping,
         subject: &TableSubject,
     ) -> Result<Self, String> {
-        let mut column = PlannedColumn::new(0, field, ValueColumn::of(field), subject)?;
+        let mut column = PlannedColumn::new(0, field, ValueColumn::new(field), subject)?;
         column.dates = mapping.dates.unwrap_or_default();
-        let value = match column.read(literal, &mapping.truths).map_err(|error| error.detail)? {
+        let value = match column.read(literal, &mapping.booleans).map_err(|error| error.detail)? {
             CellValue::Text(text) => Value::from(text),
             CellValue::Literal(text) => {
                 let mut json = Vec::new();
@@ -413,21 +410,21 @@ impl PlannedColumn {
 
     /// Parses a cell as a number with this decimal separator.
     pub fn number<'a>(&self, cell: &'a str, decimal: Decimal) -> Option<Cow<'a, str>> {
-        if self.kind == FieldKind::Int { read_whole(cell, decimal) } else { read_number(cell, decimal) }
+        if self.kind == FieldKind::Int { read_integer(cell, decimal) } else { read_number(cell, decimal) }
     }
 
-    fn read<'a>(&'a self, cell: &'a str, booleans: &TruthWords) -> Result<CellValue<'a>, CellError> {
+    fn read<'a>(&'a self, cell: &'a str, booleans: &BooleanSpellings) -> Result<CellValue<'a>, CellError> {
         if let Some(value) = &self.constant {
             return Ok(CellValue::Json(value));
         }
         let trimmed = cell.trim();
-        let cell = if self.kind == FieldKind::Id { bare_id(cell) } else { unwrapped(cell) };
+        let cell = if self.kind == FieldKind::Id { bare_id(cell) } else { clean_cell(cell) };
         if let Some(values) = &self.rule.values
             && let Some(value) = values.get(trimmed).or_else(|| values.get(cell))
         {
             return Ok(CellValue::Json(value));
         }
-        if self.section == RowSection::TopLevel && self.rule.target == "alias" && is_no_value(cell) {
+        if self.section == RowSection::TopLevel && self.rule.target == "alias" && is_non_text_null(cell) {
             return Err(CellError::new(
                 "bad_alias",
                 format!("column {} has no value; fill it in, or remove the row", self.name),
@@ -436,21 +433,22 @@ impl PlannedColumn {
         // If the mapping declares the column as text, null markers are ordinary text.
         let is_empty = match (self.kind, self.rule.kind) {
             (_, CellType::Text) => cell.is_empty(),
-            (FieldKind::Text | FieldKind::Id | FieldKind::Consent, _) => is_nothing(cell),
-            _ => is_no_value(cell),
+            (FieldKind::Text | FieldKind::Id | FieldKind::Consent, _) => is_null(cell),
+            _ => is_non_text_null(cell),
         };
         if is_empty {
             return Ok(if self.rule.empty == Empty::Unset { CellValue::Unset } else { CellValue::Empty });
         }
         if self.rule.values.is_some() {
-            let detail = format!("column {}: `{}` is not in its values", self.name, shown(cell));
+            let detail =
+                format!("column {}: `{}` is not in its values", self.name, truncate_for_display(cell));
             return Err(CellError::new("unmapped_value", detail));
         }
         let literal = |value: Option<Cow<'a, str>>| value.map(CellValue::Literal);
         let value = match self.kind {
             FieldKind::Text => Some(CellValue::Text(cell.into())),
-            FieldKind::Id if was_taken_for_number(cell) => {
-                return Err(CellError::new("id_lost_digits", lost_digits(cell)));
+            FieldKind::Id if was_converted_to_number(cell) => {
+                return Err(CellError::new("id_lost_digits", lost_digits_message(cell)));
             }
             FieldKind::Id => Some(CellValue::Text(cell.into())),
             FieldKind::Consent => Some(CellValue::Text(consent_state(cell, booleans).into())),
@@ -459,7 +457,7 @@ impl PlannedColumn {
                 literal(number.filter(|number| number.parse().is_ok_and(f64::is_finite)))
             }
             FieldKind::Bool => {
-                literal(booleans.read(cell).map(|flag| if flag { "true" } else { "false" }.into()))
+                literal(booleans.parse(cell).map(|flag| if flag { "true" } else { "false" }.into()))
             }
             FieldKind::Time | FieldKind::Day => self.time(cell).map(CellValue::Time),
         };
@@ -484,12 +482,12 @@ impl PlannedColumn {
         let detail = format!(
             "column {}: `{}` can't be read as {}{hint}",
             self.name,
-            shown(cell),
+            truncate_for_display(cell),
             self.kind.description()
         );
         match (self.section, self.kind) {
             (RowSection::TopLevel, FieldKind::Time | FieldKind::Day) => CellError::new("bad_time", detail),
-            (RowSection::Set, _) if self.rule.kind == CellType::OfTarget => {
+            (RowSection::Set, _) if self.rule.kind == CellType::FromTarget => {
                 let tag = Some(self.rule.target.as_str().into());
                 CellError { tag, ..CellError::new("bad_tag_value", detail) }
             }
@@ -514,7 +512,7 @@ fn id_column_index(header: &[String], mapping: &Mapping, subject: &TableSubject)
         let columns = header.join(", ");
         return Err(format!(
             "the mapping names column {name}, which the file does not have; it has {}",
-            shown(&columns)
+            truncate_for_display(&columns)
         ));
     }
     if let Some(customer) = &mapping.customer {
@@ -551,7 +549,7 @@ fn id_column_index(header: &[String], mapping: &Mapping, subject: &TableSubject)
         return Err(format!(
             "no column is called {field}; the file has {}. Rename one, or name the one to read (in a mapping: \
              `customer: NAME`)",
-            shown(&header.join(", "))
+            truncate_for_display(&header.join(", "))
         ));
     }
     if first.is_empty()

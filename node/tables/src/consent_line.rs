@@ -1,9 +1,9 @@
 //! Normalises a consent given as a line of JSON, as leniently as a table row, so that an opt-out is never rejected for the format of its
 //! time or id.
 
+use crate::cell_values::bare_id;
 use crate::dates::DateStyle;
 use crate::mapping::Mapping;
-use crate::words::bare_id;
 use playbook::Timestamp;
 use playbook::base::consent::CONSENT_AT_MS_MIN;
 use serde_json::{Map, Value};

@@ -1,6 +1,6 @@
 //! Infers which of two formats a column uses. If its cells are ambiguous, the error asks the user with an example.
 
-use crate::text_form::shown;
+use crate::text_format::truncate_for_display;
 
 /// A cell and its line.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -12,7 +12,7 @@ pub struct Example {
 impl Example {
     /// `1.234` in line 7
     fn description(&self) -> String {
-        format!("`{}` in line {}", shown(&self.cell), self.line)
+        format!("`{}` in line {}", truncate_for_display(&self.cell), self.line)
     }
 }
 

@@ -30,7 +30,7 @@ impl FileLine {
     pub fn text(&self) -> Result<&str, Reject> {
         let unreadable = |code, detail| {
             let raw_line = String::from_utf8_lossy(&self.bytes).into_owned();
-            Err(Reject { written: raw_line, ..Reject::new(self.number, code, detail) })
+            Err(Reject { raw: raw_line, ..Reject::new(self.number, code, detail) })
         };
         if self.is_truncated {
             return unreadable("line_too_long", format!("longer than {LINE_BYTES_MAX} bytes"));

@@ -2,7 +2,7 @@
 //!
 //! A wrong guess loses an opt-out or gives a customer the code "Coupon Code", so a line that could be either is reported as such.
 
-use crate::words::unwrapped;
+use crate::cell_values::clean_cell;
 
 /// Words that name a column of ids or codes.
 const HEADER_WORDS: [&str; 21] = [
@@ -92,7 +92,7 @@ pub fn is_prose(cell: &str) -> bool {
         let word = word.trim_end_matches([':', ',', '.']);
         word.chars().count() > 2 && word.chars().all(char::is_alphabetic)
     };
-    let cell = unwrapped(cell);
+    let cell = clean_cell(cell);
     cell.contains(char::is_whitespace) && cell.split_whitespace().any(is_word)
 }
 

@@ -1,4 +1,4 @@
-//! How the files of a playbook's folder sources are read. Leaves out the folder itself.
+//! Parses and validates the mappings of a playbook's folder sources. Does not access the folders.
 
 use crate::column_plan::{ColumnPlan, TableSubject};
 use crate::fields::{FieldKind, FieldList, RowKind};
@@ -6,14 +6,17 @@ use crate::mapping::Mapping;
 use playbook::sources::FolderSource;
 use playbook::{Diagnostic, Playbook, Severity};
 
-/// The id of the event of a row that has none, until the reader of the folder gives it one.
+/// Placeholder event id for a row without one, until the folder reader assigns an id.
 pub const NO_ID: &str = "row-without-id";
 
-/// The mapping of a source, and what its rows can have.
+/// Parses a source's mapping, and returns it with the fields that its rows may have.
 ///
 /// # Errors
-/// What is wrong with the mapping, as far as that shows without a file.
-pub fn reading(source: &FolderSource, playbook: &Playbook) -> Result<(Mapping, TableSubject), String> {
+/// Any mapping error that can be detected without a file.
+pub fn parse_source_mapping(
+    source: &FolderSource,
+    playbook: &Playbook,
+) -> Result<(Mapping, TableSubject), String> {
     let mapping =
         Mapping::parse(&serde_json::to_string(&source.mapping).map_err(|error| error.to_string())?)?;
     let kind = mapping.constants.get("type");
@@ -22,30 +25,33 @@ pub fn reading(source: &FolderSource, playbook: &Playbook) -> Result<(Mapping, T
     }
     let events = playbook.events.iter().filter(|(id, _)| kind.is_none_or(|kind| ***id == **kind));
     let data = events.flat_map(|(_, event)| &event.data);
-    let free_fields = FieldList::from_event_fields(
+    let declared_fields = FieldList::from_event_fields(
         data.map(|(name, field)| (name.to_string(), FieldKind::from_tag_kind(field.kind))),
     );
-    let from = mapping.source.clone().unwrap_or_else(|| source.id.to_string());
-    let defaults = vec![("specversion", "1.0".to_owned()), ("source", from), ("id", NO_ID.to_owned())];
-    let subject = TableSubject { kind: RowKind::Events, declared_fields: free_fields, defaults };
+    let event_source = mapping.source.clone().unwrap_or_else(|| source.id.to_string());
+    let defaults =
+        vec![("specversion", "1.0".to_owned()), ("source", event_source), ("id", NO_ID.to_owned())];
+    let subject = TableSubject { kind: RowKind::Events, declared_fields, defaults };
     if !mapping.names.is_empty() {
         ColumnPlan::new(&mapping.names, &mapping, &subject)?;
     }
     Ok((mapping, subject))
 }
 
-/// The errors in the mappings of a playbook's folder sources. `files` give them their lines.
+/// Validates the mappings of a playbook's folder sources. `files` are used to find the line of each error.
 pub fn check_mappings(playbook: &Playbook, files: &[(String, String)]) -> Vec<Diagnostic> {
     let diagnose = |source: &FolderSource| {
-        let what = format!("mapping of source {}: {}", source.id, reading(source, playbook).err()?);
-        let names_it = |text: &str| text.lines().position(|line| line.contains(&*source.path));
-        let found = files.iter().find_map(|(name, text)| Some((name.clone(), names_it(text)? + 1)));
-        let (file, line) = found.unwrap_or_else(|| ("playbook".to_owned(), 1));
+        let message =
+            format!("mapping of source {}: {}", source.id, parse_source_mapping(source, playbook).err()?);
+        let find_source_line = |text: &str| text.lines().position(|line| line.contains(&*source.path));
+        let location =
+            files.iter().find_map(|(name, text)| Some((name.clone(), find_source_line(text)? + 1)));
+        let (file, line) = location.unwrap_or_else(|| ("playbook".to_owned(), 1));
         Some(Diagnostic {
             severity: Severity::Error,
             file,
             line,
-            message: what,
+            message,
             fix: "correct the mapping".to_owned(),
         })
     };

@@ -3,16 +3,16 @@
 //! Spreadsheets and databases export the same table in many formats. Any unambiguous one is accepted. An ambiguous file is
 //! rejected with both interpretations, and the mapping then selects one.
 //!
-//! Reading order: bytes to lines ([`text_form`], [`file_lines`]), lines to a table ([`cells`], [`table_form`], [`first_line`]),
-//! cell formats ([`words`], [`numbers`], [`dates`]) and their inference ([`evidence`]), the [`mapping`], row conversion
+//! Reading order: bytes to lines ([`text_format`], [`file_lines`]), lines to a table ([`cells`], [`table_layout`], [`first_line`]),
+//! cell formats ([`cell_values`], [`numbers`], [`dates`]) and their inference ([`evidence`]), the [`mapping`], row conversion
 //! ([`fields`], [`column_plan`], [`consent_line`], [`row`]), and the entry point ([`table`]).
 
-pub mod text_form;
+pub mod text_format;
 pub mod file_lines;
 pub mod cells;
-pub mod table_form;
+pub mod table_layout;
 pub mod first_line;
-pub mod words;
+pub mod cell_values;
 pub mod numbers;
 pub mod dates;
 mod evidence;
@@ -26,13 +26,13 @@ pub mod table;
 pub mod folder;
 pub mod list;
 
-/// Why a file is not read.
+/// An error that prevents reading a whole file.
 #[derive(Debug, thiserror::Error)]
 pub enum TableError {
-    /// It can't be read at all, or an archive is broken.
+    /// An I/O error or a corrupt archive.
     #[error("can't continue reading: {0}")]
     Io(#[from] std::io::Error),
     /// The file or the mapping must be changed, as the message describes.
     #[error("{0}")]
-    Unclear(String),
+    Format(String),
 }

@@ -1,9 +1,10 @@
-//! Whether a file may replace a blocklist or an audience. A replacement removes whatever the file does not name, so a wrong or
-//! misread file has to be refused as a whole.
+//! Checks whether a file may replace a blocklist or an audience. A replacement removes every entry missing from the file, so a wrong or
+//! misparsed file must be rejected as a whole.
 
 use crate::fields::RowKind;
 
-/// One address in so many may be invalid. Registers have a few, and refusing them would keep new opt-outs from applying.
+/// One invalid address is tolerated per this many rows. Registers contain a few, and rejecting the file would keep new opt-outs from
+/// applying.
 const ROWS_PER_INVALID_ADDRESS: u64 = 100;
 /// A list of this size is not expected to halve from one file to the next.
 const STABLE_SIZE_MIN: u64 = 20;
@@ -23,7 +24,7 @@ impl ListCounts {
         self.accepted + self.unknown + self.rejected
     }
 
-    /// Checks that these rows may replace a list whose last file had `previous` entries. The error is the reason why not.
+    /// Checks that these rows may replace a list whose last file had `previous` entries.
     pub fn check_replacement(&self, kind: RowKind, previous: Option<u64>) -> Result<(), String> {
         let (ListCounts { accepted, unknown, rejected }, rows) = (*self, self.rows());
         let tolerated = if kind == RowKind::Addresses { rows.div_ceil(ROWS_PER_INVALID_ADDRESS) } else { 0 };
@@ -51,7 +52,7 @@ mod tests {
     use RowKind::{Addresses, Customers};
 
     #[test]
-    fn a_doubtful_file_replaces_nothing() {
+    fn suspicious_file_cannot_replace_a_list() {
         for (kind, [accepted, unknown, rejected], previous, may_replace) in [
             (Customers, [1, 0, 10], None, false),
             (Customers, [999, 0, 1], None, false),

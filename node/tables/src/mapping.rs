@@ -1,13 +1,13 @@
-//! What a mapping file says of a table: how it is written, and what its columns become.
+//! Mapping files, which describe a table's format and the targets of its columns.
 //!
-//! A mapping that lists columns lists all of them: a column nobody thought of is an error before the first row is used, not a tag
-//! nobody wanted. What it leaves out is found in the file. Leaves out how cells become values ([`super::column_plan`]).
+//! A mapping that lists columns must list all of them, so that an unexpected column fails before the first row instead of creating an
+//! unwanted tag. Omitted settings are detected from the file. For cell conversion, see [`super::column_plan`].
 
+use crate::cell_values::BooleanSpellings;
 use crate::dates::DateStyle;
 use crate::fields::name_key;
 use crate::numbers::Decimal;
-use crate::text_form::encoding_named;
-use crate::words::TruthWords;
+use crate::text_format::encoding_by_name;
 use encoding_rs::Encoding;
 use jiff::tz::TimeZone;
 use playbook::base::typed_text::{BOM, Damage, find_damage};
@@ -19,40 +19,39 @@ use std::collections::BTreeMap;
 /// A mapping file.
 #[derive(Clone, Debug, Default)]
 pub struct Mapping {
-    /// The column with the customer's id; `None`: the one that is called so, or else the first.
+    /// The customer id column. Defaults to the column with a matching name, or else the first.
     pub customer: Option<String>,
-    /// Who says so.
+    /// The source recorded with the imported values.
     pub source: Option<String>,
-    /// What becomes of each other column; `None`: each is what its name says.
+    /// The targets of the other columns. If `None`, each column's name is its target.
     pub columns: Option<BTreeMap<String, Column>>,
     /// Fields or tags that have the same value in every row.
     pub constants: BTreeMap<String, String>,
-    /// In which encoding the text is.
     pub encoding: Option<&'static Encoding>,
-    /// What stands between cells.
+    /// The cell delimiter.
     pub separator: Option<char>,
-    /// How numbers are written.
+    /// The decimal separator.
     pub decimal: Option<Decimal>,
-    /// How days are written.
+    /// The date format.
     pub dates: Option<DateStyle>,
-    /// Which words mean yes and no.
-    pub truths: TruthWords,
+    /// The spellings of true and false.
+    pub booleans: BooleanSpellings,
     /// The zone of times without an offset; `None`: UTC.
     pub zone: Option<TimeZone>,
-    /// Whether a line names the columns; `None`: it is found out.
+    /// Whether the table has a header line. Detected if `None`.
     pub header: Option<bool>,
     /// The names of the columns of a table without a header.
     pub names: Vec<String>,
-    /// Which sheet of a workbook.
+    /// The workbook sheet to read.
     pub sheet: Option<String>,
 }
 
-/// What becomes of a column.
+/// The mapping of one column.
 #[derive(Clone, Debug, PartialEq)]
 pub enum Column {
-    /// Left out on purpose.
+    /// The column is ignored.
     Skip,
-    /// Its cells are values of a tag or a field.
+    /// The cells are values of a tag or a field.
     Value(ValueColumn),
 }
 
@@ -61,42 +60,42 @@ pub enum Column {
 pub struct ValueColumn {
     /// The tag's id, or the field.
     pub target: String,
-    /// Words of the table and the values they stand for; a word that is not listed rejects its row.
+    /// Maps cell text to values. A row with unlisted text is rejected.
     pub values: Option<BTreeMap<String, Value>>,
-    /// What an empty cell means.
     pub empty: Empty,
-    /// How a cell is read.
     pub kind: CellType,
 }
 
-/// What an empty cell means.
+/// The handling of empty cells.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Empty {
-    /// Nothing: the tag stays as it is.
+    /// The tag is left unchanged.
     Skip,
     /// The tag is removed.
     Unset,
 }
 
-/// How a mapping wants a cell to be read.
+/// The type that a cell is parsed as.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum CellType {
-    /// As the type of its tag or field.
-    OfTarget,
-    /// As it stands.
+    /// The type of the target tag or field.
+    FromTarget,
+    /// Verbatim text.
     Text,
-    /// A whole number.
     Int,
-    /// Any number.
     Number,
-    /// Yes or no.
     Bool,
 }
 
 impl ValueColumn {
-    /// Cells that are read as their target's type.
-    pub fn of(target: &str) -> ValueColumn {
-        ValueColumn { target: target.to_owned(), values: None, empty: Empty::Skip, kind: CellType::OfTarget }
+    /// Creates a column whose cells are parsed as the target's type.
+    pub fn new(target: &str) -> ValueColumn {
+        ValueColumn {
+            target: target.to_owned(),
+            values: None,
+            empty: Empty::Skip,
+            kind: CellType::FromTarget,
+        }
     }
 }
 
@@ -114,44 +113,45 @@ impl Mapping {
             documents.first().and_then(Yaml::as_mapping).ok_or_else(|| format!("expected some of {KEYS}"))?;
         let mut mapping = Mapping::default();
         for (key, value) in file {
-            let key = word(key).unwrap_or_else(|| "?".to_owned());
-            let named = |what: &str| word(value).ok_or_else(|| format!("{key}: expected {what}"));
+            let key = scalar_string(key).unwrap_or_else(|| "?".to_owned());
+            let require_scalar =
+                |expected: &str| scalar_string(value).ok_or_else(|| format!("{key}: expected {expected}"));
             match key.as_str() {
-                "customer" => mapping.customer = Some(named("a column")?),
-                "source" => mapping.source = Some(named("a name")?),
-                "columns" => mapping.columns = Some(columns(value)?),
-                "constants" => mapping.constants = constants(value)?,
+                "customer" => mapping.customer = Some(require_scalar("a column")?),
+                "source" => mapping.source = Some(require_scalar("a name")?),
+                "columns" => mapping.columns = Some(parse_columns(value)?),
+                "constants" => mapping.constants = parse_constants(value)?,
                 "encoding" => {
-                    let name = named("a name such as windows-1252")?;
+                    let name = require_scalar("a name such as windows-1252")?;
                     let unknown = || {
                         format!("encoding: {name} is unknown; use one such as UTF-8, UTF-16 or windows-1252")
                     };
-                    mapping.encoding = Some(encoding_named(&name).ok_or_else(unknown)?);
+                    mapping.encoding = Some(encoding_by_name(&name).ok_or_else(unknown)?);
                 }
-                "separator" => mapping.separator = Some(separator(&named("a sign")?)?),
+                "separator" => mapping.separator = Some(parse_separator(&require_scalar("a sign")?)?),
                 "decimal" => {
-                    let sign = Decimal::named(&named("\".\" or \",\"")?);
-                    mapping.decimal = Some(sign.ok_or("decimal: expected \".\" or \",\"")?);
+                    let decimal = Decimal::parse(&require_scalar("\".\" or \",\"")?);
+                    mapping.decimal = Some(decimal.ok_or("decimal: expected \".\" or \",\"")?);
                 }
                 "dates" => {
-                    let style = DateStyle::from_pattern(&named("a pattern such as DD.MM.YYYY")?);
+                    let style = DateStyle::from_pattern(&require_scalar("a pattern such as DD.MM.YYYY")?);
                     let expected = "dates: expected DD.MM.YYYY, MM/DD/YYYY, YYYY-MM-DD, one of them with YY, or YYYYMMDDHHMMSS";
                     mapping.dates = Some(style.ok_or(expected)?);
                 }
                 "zone" => {
-                    let name = named("a name such as Europe/Berlin")?;
+                    let name = require_scalar("a name such as Europe/Berlin")?;
                     let unknown =
                         || format!("zone: {name} is unknown; use an IANA name such as Europe/Berlin");
                     mapping.zone = Some(find_zone(&name).ok_or_else(unknown)?);
                 }
                 "header" => {
-                    let truth = TruthWords::default().read(&named("true or false")?);
-                    mapping.header = Some(truth.ok_or("header: expected true or false")?);
+                    let has_header = BooleanSpellings::default().parse(&require_scalar("true or false")?);
+                    mapping.header = Some(has_header.ok_or("header: expected true or false")?);
                 }
-                "names" => mapping.names = words(&key, value)?,
-                "sheet" => mapping.sheet = Some(named("the name of a sheet")?),
-                "yes" => mapping.truths.yes = words(&key, value)?,
-                "no" => mapping.truths.no = words(&key, value)?,
+                "names" => mapping.names = parse_string_list(&key, value)?,
+                "sheet" => mapping.sheet = Some(require_scalar("the name of a sheet")?),
+                "yes" => mapping.booleans.yes = parse_string_list(&key, value)?,
+                "no" => mapping.booleans.no = parse_string_list(&key, value)?,
                 _ => return Err(format!("unknown key {key}; valid keys are {KEYS}")),
             }
         }
@@ -164,47 +164,48 @@ impl Mapping {
         }
     }
 
-    /// The name by which the mapping lists a column of the file, whose spelling may be another.
+    /// Returns the mapping's name for a column, which the file may spell differently.
     pub fn name_of<'a>(&'a self, column: &'a str) -> &'a str {
-        let listed = || self.columns.iter().flat_map(|columns| columns.keys()).chain(&self.customer);
-        let spelt = || listed().find(|name| !column.is_empty() && name_key(name) == name_key(column));
-        listed().find(|name| *name == column).or_else(spelt).map_or(column, String::as_str)
+        let mapped_names = || self.columns.iter().flat_map(|columns| columns.keys()).chain(&self.customer);
+        let find_normalized =
+            || mapped_names().find(|name| !column.is_empty() && name_key(name) == name_key(column));
+        mapped_names().find(|name| *name == column).or_else(find_normalized).map_or(column, String::as_str)
     }
 
-    /// Whether nothing has to be found out about the spelling of a table: its rows can be read as they come.
-    pub fn says_how_it_is_written(&self) -> bool {
+    /// Whether the format needs no detection, so that rows can be streamed.
+    pub fn fully_specifies_format(&self) -> bool {
         self.encoding.is_some() && self.separator.is_some() && self.decimal.is_some() && self.dates.is_some()
     }
 }
 
-fn columns(yaml: &Yaml<'_>) -> Result<BTreeMap<String, Column>, String> {
+fn parse_columns(yaml: &Yaml<'_>) -> Result<BTreeMap<String, Column>, String> {
     let columns = yaml.as_mapping().ok_or("columns: expected `name: {tag: ...}` or `name: skip`")?;
-    let read = |(name, rule): (&Yaml<'_>, &Yaml<'_>)| {
-        let name = word(name).ok_or("columns: expected names of columns")?;
-        let column = column(rule).map_err(|what| format!("column {name}: {what}"))?;
+    let parse_entry = |(name, rule): (&Yaml<'_>, &Yaml<'_>)| {
+        let name = scalar_string(name).ok_or("columns: expected names of columns")?;
+        let column = parse_column(rule).map_err(|error| format!("column {name}: {error}"))?;
         Ok((name, column))
     };
-    columns.iter().map(read).collect()
+    columns.iter().map(parse_entry).collect()
 }
 
-fn constants(yaml: &Yaml<'_>) -> Result<BTreeMap<String, String>, String> {
-    let pair = |(field, value): (&Yaml<'_>, &Yaml<'_>)| word(field).zip(word(value));
+fn parse_constants(yaml: &Yaml<'_>) -> Result<BTreeMap<String, String>, String> {
+    let pair = |(field, value): (&Yaml<'_>, &Yaml<'_>)| scalar_string(field).zip(scalar_string(value));
     let pairs = yaml.as_mapping().and_then(|pairs| pairs.iter().map(pair).collect());
     pairs.ok_or_else(|| "constants: expected `field: value` pairs".to_owned())
 }
 
-fn column(rule: &Yaml<'_>) -> Result<Column, String> {
-    let Yaml::Mapping(parts) = rule else {
-        return match word(rule).as_deref() {
+fn parse_column(rule: &Yaml<'_>) -> Result<Column, String> {
+    let Yaml::Mapping(entries) = rule else {
+        return match scalar_string(rule).as_deref() {
             Some("skip") => Ok(Column::Skip),
             _ => Err("expected `{tag: ...}`, `{field: ...}` or `skip`".to_owned()),
         };
     };
-    let mut column = ValueColumn::of("");
-    for (key, value) in parts {
-        match (word(key).as_deref().unwrap_or("?"), word(value).as_deref()) {
+    let mut column = ValueColumn::new("");
+    for (key, value) in entries {
+        match (scalar_string(key).as_deref().unwrap_or("?"), scalar_string(value).as_deref()) {
             ("tag" | "field", Some(id)) => id.clone_into(&mut column.target),
-            ("values", None) => column.values = Some(words_and_values(value)?),
+            ("values", None) => column.values = Some(parse_value_map(value)?),
             ("empty", Some("skip")) => column.empty = Empty::Skip,
             ("empty", Some("unset")) => column.empty = Empty::Unset,
             ("as", Some("text")) => column.kind = CellType::Text,
@@ -222,38 +223,40 @@ fn column(rule: &Yaml<'_>) -> Result<Column, String> {
     }
 }
 
-fn separator(name: &str) -> Result<char, String> {
+fn parse_separator(name: &str) -> Result<char, String> {
     match name {
         "tab" | "\\t" => return Ok('\t'),
         "comma" => return Ok(','),
         "semicolon" => return Ok(';'),
         _ => {}
     }
-    let mut signs = name.chars();
-    match (signs.next(), signs.next()) {
-        (Some(sign), None) if sign.is_ascii() && !sign.is_alphanumeric() && !"\"\n\r ".contains(sign) => {
-            Ok(sign)
-        }
+    let mut chars = name.chars();
+    match (chars.next(), chars.next()) {
+        (Some(ch), None) if ch.is_ascii() && !ch.is_alphanumeric() && !"\"\n\r ".contains(ch) => Ok(ch),
         _ => Err("separator: expected one character, such as \";\", or tab".to_owned()),
     }
 }
 
-fn words(key: &str, yaml: &Yaml<'_>) -> Result<Vec<String>, String> {
-    let shape = || format!("{key}: expected a list of words, such as [ja, x]");
+fn parse_string_list(key: &str, yaml: &Yaml<'_>) -> Result<Vec<String>, String> {
+    let shape_error = || format!("{key}: expected a list of words, such as [ja, x]");
     match yaml.as_sequence() {
-        Some(list) => list.iter().map(|item| word(item).ok_or_else(shape)).collect(),
-        None => word(yaml).map(|word| vec![word]).ok_or_else(shape),
+        Some(list) => list.iter().map(|item| scalar_string(item).ok_or_else(shape_error)).collect(),
+        None => scalar_string(yaml).map(|text| vec![text]).ok_or_else(shape_error),
     }
 }
 
-fn words_and_values(yaml: &Yaml<'_>) -> Result<BTreeMap<String, Value>, String> {
-    let shape = || "values: expected `word: value` pairs".to_owned();
-    let pairs = yaml.as_mapping().ok_or_else(shape)?.iter();
-    pairs.map(|(key, value)| Ok((word(key).ok_or_else(shape)?, scalar(value).ok_or_else(shape)?))).collect()
+fn parse_value_map(yaml: &Yaml<'_>) -> Result<BTreeMap<String, Value>, String> {
+    let shape_error = || "values: expected `word: value` pairs".to_owned();
+    let pairs = yaml.as_mapping().ok_or_else(shape_error)?.iter();
+    pairs
+        .map(|(key, value)| {
+            Ok((scalar_string(key).ok_or_else(shape_error)?, scalar(value).ok_or_else(shape_error)?))
+        })
+        .collect()
 }
 
-/// A scalar as the word it was meant as, whatever YAML takes it for.
-fn word(yaml: &Yaml<'_>) -> Option<String> {
+/// Returns a scalar as a string, whatever type YAML inferred for it.
+fn scalar_string(yaml: &Yaml<'_>) -> Option<String> {
     match scalar(yaml)? {
         Value::String(text) => Some(text),
         other => Some(other.to_string()),
@@ -271,21 +274,21 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_mapping_may_say_only_how_the_file_is_written() {
+    fn mapping_may_specify_only_the_format() {
         let text =
             "{encoding: cp1252, separator: ;, decimal: ',', dates: DD.MM.YYYY, yes: [ja, 1], no: nein}";
         let mapping = Mapping::parse(text).unwrap();
         assert_eq!(mapping.encoding.map(Encoding::name), Some("windows-1252"));
         assert_eq!((mapping.separator, mapping.decimal), (Some(';'), Some(Decimal::Comma)));
         assert_eq!(
-            mapping.truths,
-            TruthWords { yes: vec!["ja".into(), "1".into()], no: vec!["nein".into()] }
+            mapping.booleans,
+            BooleanSpellings { yes: vec!["ja".into(), "1".into()], no: vec!["nein".into()] }
         );
         assert!(mapping.dates.is_some() && mapping.columns.is_none() && mapping.customer.is_none());
     }
 
     #[test]
-    fn mistakes_are_named() {
+    fn invalid_mappings_get_specific_errors() {
         let check = |text: &str, expected: &str| {
             let error = Mapping::parse(text).unwrap_err();
             assert!(error.contains(expected), "{text}: {error}");

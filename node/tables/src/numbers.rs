@@ -1,10 +1,10 @@
-//! Numbers as people write them: with a point or a comma, groups of thousands, a minus behind, a currency.
+//! Parses localised numbers: decimal point or comma, thousands separators, trailing minus, currency symbols.
 //!
-//! A number is given back as programs write it, so that it loses no digit on the way.
+//! Numbers are returned as normalised strings, so that no precision is lost.
 
 use std::borrow::Cow;
 
-/// What stands before the decimals.
+/// The decimal separator.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum Decimal {
     /// `1,234.50`
@@ -15,17 +15,16 @@ pub enum Decimal {
 }
 
 impl Decimal {
-    /// By its sign.
-    pub fn named(sign: &str) -> Option<Decimal> {
-        match sign {
+    pub fn parse(separator: &str) -> Option<Decimal> {
+        match separator {
             "." => Some(Decimal::Point),
             "," => Some(Decimal::Comma),
             _ => None,
         }
     }
 
-    /// Its sign, and the other one, which groups thousands.
-    fn signs(self) -> (char, char) {
+    /// Returns the decimal separator and the thousands separator.
+    fn separators(self) -> (char, char) {
         match self {
             Decimal::Point => ('.', ','),
             Decimal::Comma => (',', '.'),
@@ -33,20 +32,20 @@ impl Decimal {
     }
 }
 
-/// A number as programs write it; `None` when it is none that is written so.
+/// Normalises a number, or returns `None` if the cell is not a number in this format.
 pub fn read_number(cell: &str, decimal: Decimal) -> Option<Cow<'_, str>> {
     if is_plain(cell, decimal) {
         return Some(Cow::Borrowed(cell));
     }
-    let ascii: String = cell.chars().map(plain_sign).collect();
-    let (negative, text) = without_sign(ascii.trim())?;
-    let (point, group) = decimal.signs();
+    let ascii: String = cell.chars().map(normalize_char).collect();
+    let (negative, text) = split_sign(ascii.trim())?;
+    let (point, group) = decimal.separators();
     let (number, exponent) = match text.split_once(['e', 'E']) {
         Some((number, exponent)) => (number, Some(exponent)),
         None => (text, None),
     };
     let (whole, decimals) = number.split_once(point).unwrap_or((number, ""));
-    let whole_digits = without_groups(whole, group)?;
+    let whole_digits = strip_grouping(whole, group)?;
     let is_exponent = |text: &str| {
         is_digits(text.strip_prefix(['+', '-']).unwrap_or(text)) && whole_digits.len() == whole.len()
     };
@@ -67,32 +66,32 @@ pub fn read_number(cell: &str, decimal: Decimal) -> Option<Cow<'_, str>> {
     Some(Cow::Owned(plain))
 }
 
-/// The same for a whole number.
-pub fn read_whole(cell: &str, decimal: Decimal) -> Option<Cow<'_, str>> {
-    let is_whole = |number: &str| {
+/// Like [`read_number`], but accepts only integers.
+pub fn read_integer(cell: &str, decimal: Decimal) -> Option<Cow<'_, str>> {
+    let is_integer = |number: &str| {
         number.parse::<i64>().is_ok() || number.parse::<f64>().is_ok_and(|number| number.fract() == 0.0)
     };
-    read_number(cell, decimal).filter(|number| is_whole(number))
+    read_number(cell, decimal).filter(|number| is_integer(number))
 }
 
-/// Whether the cell is a number as JSON writes it, but for the decimal sign. Without `decimal`, only a whole number is.
+/// Whether the cell is a JSON number, apart from its decimal separator. Without `decimal`, only integers qualify.
 pub(crate) fn is_canonical(cell: &str, decimal: Option<Decimal>) -> bool {
-    /// A longer one may be beyond the range of a number.
+    /// A longer number may be out of range.
     const BYTES_MAX: usize = 32;
     let digits = cell.strip_prefix('-').unwrap_or(cell).as_bytes();
     let (whole, rest) = digits.split_at(digits.iter().take_while(|byte| byte.is_ascii_digit()).count());
-    let ends_well = match rest {
+    let has_valid_fraction = match rest {
         [] => cell != "-0",
         [_] => false,
-        [sign, decimals @ ..] => {
-            decimal.is_some_and(|decimal| decimal.signs().0 == char::from(*sign))
+        [separator, decimals @ ..] => {
+            decimal.is_some_and(|decimal| decimal.separators().0 == char::from(*separator))
                 && decimals.iter().all(u8::is_ascii_digit)
         }
     };
-    ends_well && cell.len() <= BYTES_MAX && matches!(whole, [_] | [b'1'..=b'9', ..])
+    has_valid_fraction && cell.len() <= BYTES_MAX && matches!(whole, [_] | [b'1'..=b'9', ..])
 }
 
-/// Digits, perhaps with a minus, and with decimals behind a point: most cells are written so.
+/// Detects the common case: digits with an optional minus and decimal point.
 fn is_plain(cell: &str, decimal: Decimal) -> bool {
     let digits = cell.strip_prefix('-').unwrap_or(cell);
     match digits.split_once('.') {
@@ -105,10 +104,10 @@ fn is_digits(text: &str) -> bool {
     !text.is_empty() && text.bytes().all(|byte| byte.is_ascii_digit())
 }
 
-/// Wide letters of Asian keyboards, and the minuses and blanks of typesetters.
-fn plain_sign(sign: char) -> char {
-    match sign {
-        '\u{ff01}'..='\u{ff5e}' => char::from_u32(u32::from(sign) - 0xfee0).unwrap_or(sign),
+/// Maps full-width characters and typographic minus signs, apostrophes and spaces to ASCII.
+fn normalize_char(ch: char) -> char {
+    match ch {
+        '\u{ff01}'..='\u{ff5e}' => char::from_u32(u32::from(ch) - 0xfee0).unwrap_or(ch),
         '\u{2212}' | '\u{2013}' => '-',
         '\u{2019}' => '\'',
         blank if blank.is_whitespace() => ' ',
@@ -116,34 +115,36 @@ fn plain_sign(sign: char) -> char {
     }
 }
 
-/// Whether a number is below zero, and its digits: `-5`, `5-`, `(5)`, `- € 5`.
-fn without_sign(text: &str) -> Option<(bool, &str)> {
-    let without_currency = |text| str::trim_matches(text, |sign: char| " €$£¥".contains(sign));
+/// Returns whether a number is negative, and its digits. Accepts `-5`, `5-`, `(5)` and `- € 5`.
+fn split_sign(text: &str) -> Option<(bool, &str)> {
+    let without_currency = |text| str::trim_matches(text, |ch: char| " €$£¥".contains(ch));
     if let Some(inner) = text.strip_prefix('(') {
         return Some((true, without_currency(inner.strip_suffix(')')?)));
     }
     let text = without_currency(text);
-    let signed = |sign: char| text.strip_prefix(sign).or_else(|| text.strip_suffix(sign));
-    Some(match (signed('-'), signed('+')) {
+    let strip_sign = |sign: char| text.strip_prefix(sign).or_else(|| text.strip_suffix(sign));
+    Some(match (strip_sign('-'), strip_sign('+')) {
         (Some(digits), _) => (true, without_currency(digits)),
         (_, Some(digits)) => (false, without_currency(digits)),
         _ => (false, text),
     })
 }
 
-/// The digits of a whole number, whose thousands may stand in groups; those of India are of two digits but for the last.
-fn without_groups(whole: &str, group: char) -> Option<String> {
-    let Some(sign) = whole.chars().find(|sign| !sign.is_ascii_digit()) else { return Some(whole.to_owned()) };
-    let groups: Vec<&str> = whole.split(sign).collect();
-    let (first, last, between) = (groups[0], groups[groups.len() - 1], &groups[1..groups.len() - 1]);
-    let lengths = |length: usize| between.iter().all(|digits| digits.len() == length);
-    let fits = [group, ' ', '\''].contains(&sign)
+/// Removes thousands separators. Also accepts Indian grouping, where only the last group has three digits.
+fn strip_grouping(whole: &str, group: char) -> Option<String> {
+    let Some(separator) = whole.chars().find(|ch| !ch.is_ascii_digit()) else {
+        return Some(whole.to_owned());
+    };
+    let groups: Vec<&str> = whole.split(separator).collect();
+    let (first, last, middle) = (groups[0], groups[groups.len() - 1], &groups[1..groups.len() - 1]);
+    let middle_has_length = |length: usize| middle.iter().all(|digits| digits.len() == length);
+    let is_valid = [group, ' ', '\''].contains(&separator)
         && groups.iter().all(|digits| is_digits(digits))
         && first.len() <= 3
         && !first.starts_with('0')
         && last.len() == 3
-        && (lengths(3) || (sign == ',' && lengths(2)));
-    fits.then(|| groups.concat())
+        && (middle_has_length(3) || (separator == ',' && middle_has_length(2)));
+    is_valid.then(|| groups.concat())
 }
 
 #[cfg(test)]
@@ -153,7 +154,7 @@ mod tests {
     use proptest::test_runner::RngSeed;
 
     #[test]
-    fn a_number_is_read_as_its_writer_meant_it() {
+    fn localised_numbers_are_normalised() {
         let check = |cell: &str, point: Option<&str>, comma: Option<&str>| {
             assert_eq!(read_number(cell, Decimal::Point).as_deref(), point, "{cell} with a point");
             assert_eq!(read_number(cell, Decimal::Comma).as_deref(), comma, "{cell} with a comma");
@@ -185,27 +186,27 @@ mod tests {
         {
             check(cell, None, None);
         }
-        assert_eq!(read_whole("1.204", Decimal::Comma).as_deref(), Some("1204"));
-        assert_eq!(read_whole("1.204", Decimal::Point), None);
-        assert_eq!(read_whole("12.0", Decimal::Point).as_deref(), Some("12.0"));
+        assert_eq!(read_integer("1.204", Decimal::Comma).as_deref(), Some("1204"));
+        assert_eq!(read_integer("1.204", Decimal::Point), None);
+        assert_eq!(read_integer("12.0", Decimal::Point).as_deref(), Some("12.0"));
     }
 
     proptest! {
         #![proptest_config(ProptestConfig { rng_seed: RngSeed::Fixed(2), ..ProptestConfig::with_cases(300) })]
 
         #[test]
-        fn a_number_with_groups_is_the_number_that_was_written(number in -1_000_000_000_i64..1_000_000_000, cents in 0..100) {
+        fn grouped_numbers_round_trip(number in -1_000_000_000_i64..1_000_000_000, cents in 0..100) {
             let digits = number.unsigned_abs().to_string();
             let mut grouped = String::new();
-            for (place, digit) in digits.chars().enumerate() {
-                if place > 0 && (digits.len() - place) % 3 == 0 {
+            for (index, digit) in digits.chars().enumerate() {
+                if index > 0 && (digits.len() - index) % 3 == 0 {
                     grouped.push('.');
                 }
                 grouped.push(digit);
             }
             let minus = if number < 0 { "-" } else { "" };
-            let read = read_number(&format!("{minus}{grouped},{cents:02}"), Decimal::Comma).map(Cow::into_owned);
-            prop_assert_eq!(read, Some(format!("{minus}{digits}.{cents:02}")));
+            let parsed = read_number(&format!("{minus}{grouped},{cents:02}"), Decimal::Comma).map(Cow::into_owned);
+            prop_assert_eq!(parsed, Some(format!("{minus}{digits}.{cents:02}")));
         }
     }
 }

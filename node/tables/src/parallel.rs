@@ -1,33 +1,33 @@
-//! Parses a table on several threads: one finds the ends of the records, and each takes a batch of them.
+//! Parses a table in parallel: the calling thread finds record boundaries, and each thread processes one batch.
 
-use crate::table_form::{RawRecord, TableReader};
+use crate::table_layout::{RawRecord, TableReader};
 use std::io;
 use std::panic::resume_unwind;
 
-/// The size of a batch: some milliseconds of work, beside which starting a thread costs little.
+/// A few milliseconds of work, enough to amortise spawning a thread.
 const BATCH_BYTES: usize = 512 << 10;
 const BATCH_RECORDS: usize = 2_000;
 
-/// Reads a batch for each thread, and returns what `work` makes of them, in file order. An error follows the records before it. Empty
-/// at the end of the table.
+/// Reads one batch per thread and returns the results of `work` in file order. A read error comes after the records that precede it.
+/// Returns an empty vector at the end of the table.
 pub(crate) fn map_batches<T: Send>(
     reader: &mut TableReader,
     threads: usize,
     work: &(dyn Fn(Vec<RawRecord>) -> T + Sync),
 ) -> Vec<io::Result<T>> {
     std::thread::scope(|scope| {
-        let mut others = Vec::new();
+        let mut workers = Vec::new();
         loop {
             let mut batch = Vec::new();
             let has_more = fill(&mut batch, reader);
-            if matches!(has_more, Ok(true)) && others.len() + 1 < threads {
-                others.push(scope.spawn(move || work(batch)));
+            if matches!(has_more, Ok(true)) && workers.len() + 1 < threads {
+                workers.push(scope.spawn(move || work(batch)));
                 continue;
             }
-            let own = (!batch.is_empty()).then(|| work(batch));
+            let last_result = (!batch.is_empty()).then(|| work(batch));
             let joined =
-                others.into_iter().map(|other| other.join().unwrap_or_else(|why| resume_unwind(why)));
-            return joined.chain(own).map(Ok).chain(has_more.err().map(Err)).collect();
+                workers.into_iter().map(|worker| worker.join().unwrap_or_else(|panic| resume_unwind(panic)));
+            return joined.chain(last_result).map(Ok).chain(has_more.err().map(Err)).collect();
         }
     })
 }

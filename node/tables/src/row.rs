@@ -1,69 +1,66 @@
 //! A row of a file: ready to be used, or rejected with its line and a reason.
 
-use crate::words::was_taken_for_number;
+use crate::cell_values::was_converted_to_number;
 use playbook::base::customer_id::CustomerId;
 
-/// What became of reading one row.
+/// The result of parsing one row.
 #[derive(Debug)]
 pub enum Row {
-    /// It can be used.
     Ready(ReadyRow),
-    /// It can't be read.
     Rejected(Reject),
 }
 
-/// A row that can be used.
+/// A parsed row, ready to import.
 #[derive(Debug)]
 pub struct ReadyRow {
-    /// Its first line in the file.
+    /// The line on which the row starts.
     pub line: u64,
-    /// Whose it is.
     pub customer: CustomerId,
-    /// One line of JSON, without its end.
+    /// One line of JSON, without the line terminator.
     pub json: Vec<u8>,
-    /// The row as it came; `None`: as its JSON.
-    pub written: Option<String>,
+    /// The original text, or `None` if it equals `json`.
+    pub raw: Option<String>,
 }
 
 /// A row that is not applied.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Reject {
-    /// Its first line in the file.
+    /// The line on which the row starts.
     pub line: u64,
-    /// Whose it is, if that could be read.
+    /// The customer id, if it could be read.
     pub customer: Option<String>,
-    /// One word, for programs.
+    /// A machine-readable error code.
     pub code: String,
-    /// What is wrong, for people.
+    /// A human-readable description of the error.
     pub detail: String,
-    /// The row as it came.
-    pub written: String,
-    /// The tag that could not take a value.
+    /// The original text of the row.
+    pub raw: String,
+    /// The tag whose value was invalid.
     pub tag: Option<Box<str>>,
 }
 
 impl Reject {
-    /// A row of which nothing is known but its line.
+    /// Creates a rejection without a customer, original text or tag.
     pub fn new(line: u64, code: &str, detail: impl Into<String>) -> Self {
         let (code, detail) = (code.to_owned(), detail.into());
-        Reject { line, customer: None, code, detail, written: String::new(), tag: None }
+        Reject { line, customer: None, code, detail, raw: String::new(), tag: None }
     }
 }
 
-/// Names the customer, or rejects the row.
-pub fn ready(line: u64, customer: Option<&str>, json: Vec<u8>) -> Row {
+/// Builds a row, which is rejected if the customer id is invalid.
+pub fn validated_row(line: u64, customer: Option<&str>, json: Vec<u8>) -> Row {
     let Some(id) = customer.and_then(CustomerId::new) else {
         let detail = "no customer id of 1 to 128 bytes without control characters";
         return Row::Rejected(Reject::new(line, "bad_customer", detail));
     };
-    match was_taken_for_number(id.as_str()) {
-        true => Row::Rejected(Reject::new(line, "id_lost_digits", lost_digits(id.as_str()))),
-        false => Row::Ready(ReadyRow { line, customer: id, json, written: None }),
+    match was_converted_to_number(id.as_str()) {
+        true => Row::Rejected(Reject::new(line, "id_lost_digits", lost_digits_message(id.as_str()))),
+        false => Row::Ready(ReadyRow { line, customer: id, json, raw: None }),
     }
 }
 
-/// What to do about an id that a spreadsheet or a program took for a number.
-pub fn lost_digits(id: &str) -> String {
+/// The error message for an id that a spreadsheet or program converted to a number.
+pub fn lost_digits_message(id: &str) -> String {
     format!(
         "the id `{id}` was converted to a number and lost its original form; save its column as text, and \
          export it again"

@@ -1,6 +1,7 @@
-//! A table with all that is to be known before its first row: found in one or two readings of the whole file.
+//! Detects a table's format in one or two passes over the whole file, and then yields its rows.
 
 use crate::TableError;
+use crate::cell_values::{clean_cell, is_non_text_null};
 use crate::column_plan::{ColumnPlan, PlannedColumn, TableSubject};
 use crate::consent_line::is_plausible;
 use crate::dates::{DateOrder, DateStyle};
@@ -10,34 +11,32 @@ use crate::mapping::Mapping;
 use crate::numbers::Decimal;
 use crate::parallel::map_batches;
 use crate::row::Row;
-use crate::table_form::{RawRecord, TableForm, TableReader, TableRecord};
-use crate::text_form::{Reopen, TextForm, shown};
-use crate::words::{is_no_value, unwrapped};
+use crate::table_layout::{RawRecord, TableLayout, TableReader, TableRecord};
+use crate::text_format::{Reopen, TextFormat, truncate_for_display};
 use std::fmt;
 use std::io::{self, Read};
 
-/// What a summary says when [`Table::assumes_utc`].
+/// Added to a summary when [`Table::assumes_utc`] is set.
 pub const UTC_NOTE: &str =
     "UTC is assumed for times without an offset (`zone` in a mapping names another zone)";
 
 /// A table, ready to be read.
 #[derive(Clone, Debug)]
 pub struct Table {
-    text: TextForm,
-    /// Where it stands in its file.
-    pub form: TableForm,
+    text: TextFormat,
+    pub layout: TableLayout,
     plan: ColumnPlan,
-    /// Some time has no offset, and the mapping names no zone.
+    /// Whether a timestamp lacks an offset while the mapping specifies no zone.
     pub assumes_utc: bool,
     /// The first line with an opt-out whose time can't be read.
     undated_opt_out: Option<u64>,
     threads: usize,
 }
 
-/// What rows reveal about how the table is written.
+/// Evidence about the table's format, collected from its rows.
 #[derive(Clone, Default)]
 struct Observations {
-    /// For each column of the plan.
+    /// One entry per planned column.
     evidence: Vec<Evidence>,
     has_opt_outs: bool,
     assumes_utc: bool,
@@ -45,47 +44,48 @@ struct Observations {
 }
 
 impl Table {
-    /// Finds out what the mapping leaves open.
+    /// Detects the settings that the mapping omits.
     ///
     /// # Errors
-    /// [`TableError::Unclear`] when the file leaves two readings as well.
-    pub fn find(
+    /// [`TableError::Format`] if the format is invalid or ambiguous.
+    pub fn detect(
         reopen: &Reopen<'_>,
-        text: TextForm,
+        text: TextFormat,
         mapping: &Mapping,
         subject: &TableSubject,
     ) -> Result<Table, TableError> {
-        Table::find_on_threads(1, reopen, text, mapping, subject)
+        Table::detect_parallel(1, reopen, text, mapping, subject)
     }
 
-    /// The same for a table that so many threads parse, now and in [`Table::rows`].
-    pub fn find_on_threads(
+    /// Like [`Table::detect`], but parses on `threads` threads, both here and in [`Table::rows`].
+    pub fn detect_parallel(
         threads: usize,
         reopen: &Reopen<'_>,
-        text: TextForm,
+        text: TextFormat,
         mapping: &Mapping,
         subject: &TableSubject,
     ) -> Result<Table, TableError> {
-        let listed = |name: &str| {
+        let is_mapped = |name: &str| {
             mapping.columns.as_ref().is_some_and(|columns| columns.contains_key(mapping.name_of(name)))
         };
         let is_known = |name: &str| {
-            listed(name)
+            is_mapped(name)
                 || mapping.customer.as_deref() == Some(mapping.name_of(name))
                 || subject.field(name).is_some()
         };
-        let form = TableForm::of_rows(text.lines(reopen()?), mapping, subject.kind, &is_known)?;
+        let layout =
+            TableLayout::detect_with_mapping(text.lines(reopen()?), mapping, subject.kind, &is_known)?;
         let plan =
-            ColumnPlan::new(&form.columns, mapping, subject).map_err(|what| match form.header_line {
-                0 | 1 => TableError::Unclear(what),
-                line => TableError::Unclear(format!("line {line}, which was read as the header: {what}")),
+            ColumnPlan::new(&layout.columns, mapping, subject).map_err(|error| match layout.header_line {
+                0 | 1 => TableError::Format(error),
+                line => TableError::Format(format!("line {line}, which was read as the header: {error}")),
             })?;
-        let mut table = Table { text, form, plan, assumes_utc: false, undated_opt_out: None, threads };
-        table.find_styles(reopen, mapping)?;
+        let mut table = Table { text, layout, plan, assumes_utc: false, undated_opt_out: None, threads };
+        table.detect_formats(reopen, mapping)?;
         Ok(table)
     }
 
-    /// The rows of the same bytes.
+    /// Iterates over the rows. `bytes` must be the content that was used for detection.
     pub fn rows(&self, bytes: Box<dyn Read + Send>) -> impl Iterator<Item = io::Result<Row>> + Send + use<> {
         let (mut records, table) = (self.records(bytes), self.clone());
         let rounds = std::iter::from_fn(move || {
@@ -97,73 +97,78 @@ impl Table {
         rounds.flatten().flat_map(|batch| batch.unwrap_or_else(|error| vec![Err(error)]))
     }
 
-    /// Makes [`Table::rows`] write tags by column position, and returns the line that has to precede them. `None`, and no change, for
-    /// other kinds of rows and for a longer header.
+    /// Makes [`Table::rows`] write tags by column position, and returns the header line that must precede them. Returns `None` and changes
+    /// nothing for other kinds of rows, or if the header exceeds `header_bytes_max`.
     pub fn write_by_position(&mut self, header_bytes_max: usize) -> Option<String> {
         self.plan.write_by_position(header_bytes_max)
     }
 
     /// The name of the column with the id.
     pub fn id_column(&self) -> &str {
-        &self.form.columns[self.plan.customer]
+        &self.layout.columns[self.plan.customer]
     }
 
-    /// Whether its text came in another encoding than UTF-8.
-    pub fn was_translated(&self) -> bool {
-        self.text.is_translated()
+    /// Whether the file's encoding is not UTF-8.
+    pub fn is_transcoded(&self) -> bool {
+        self.text.is_transcoded()
     }
 
     fn row(&self, record: RawRecord) -> Row {
-        match record.parse(&self.form) {
-            TableRecord::Cells { line, cells, written } => self.plan.row(line, &cells, written),
+        match record.parse(&self.layout) {
+            TableRecord::Cells { line, cells, raw } => self.plan.row(line, &cells, raw),
             TableRecord::Unreadable(reject) => Row::Rejected(reject),
         }
     }
 
     fn records(&self, bytes: Box<dyn Read + Send>) -> TableReader {
-        self.form.records(self.text.lines(bytes))
+        self.layout.records(self.text.lines(bytes))
     }
 
     /// Takes number and date formats from the mapping, or infers them from all rows.
-    fn find_styles(&mut self, reopen: &Reopen<'_>, mapping: &Mapping) -> Result<(), TableError> {
+    fn detect_formats(&mut self, reopen: &Reopen<'_>, mapping: &Mapping) -> Result<(), TableError> {
         for column in &mut self.plan.columns {
             column.decimal = mapping.decimal.unwrap_or_default();
             column.dates = mapping.dates.unwrap_or_default();
         }
-        let numbers = |column: &PlannedColumn| mapping.decimal.is_none() && column.has_numbers();
-        let days = |column: &PlannedColumn| mapping.dates.is_none() && column.has_dates();
-        let is_open = |column: &PlannedColumn| numbers(column) || days(column);
-        if self.plan.nameless.is_empty() && !self.plan.columns.iter().any(|it| is_open(it) || it.has_dates())
+        let needs_number_format = |column: &PlannedColumn| mapping.decimal.is_none() && column.has_numbers();
+        let needs_date_format = |column: &PlannedColumn| mapping.dates.is_none() && column.has_dates();
+        let needs_detection =
+            |column: &PlannedColumn| needs_number_format(column) || needs_date_format(column);
+        if self.plan.nameless.is_empty()
+            && !self.plan.columns.iter().any(|column| needs_detection(column) || column.has_dates())
         {
             return Ok(());
         }
         let Observations { evidence, has_opt_outs, assumes_utc, undated_opt_out } =
             self.observe_all(reopen, mapping)?;
         (self.assumes_utc, self.undated_opt_out) = (assumes_utc, undated_opt_out);
-        let separator = self.form.separator;
-        // Where commas separate cells, a point alone stands before decimals.
+        let separator = self.layout.separator;
+        // In a comma-separated file, a lone point is a decimal point.
         let is_point = |evidence: &Evidence| {
             separator == ',' && evidence.ambiguous().is_some_and(|cell| !cell.contains(','))
         };
-        let chosen =
-            choose(&self.plan.columns, &evidence, numbers, is_point).map_err(|open| open.about_numbers())?;
-        let chosen_days =
-            match choose(&self.plan.columns, &evidence, days, |_| false).map_err(|open| open.about_days()) {
-                // Opt-outs do not wait for a better mapping.
-                Err(_) if has_opt_outs => {
-                    self.plan
-                        .columns
-                        .iter_mut()
-                        .for_each(|column| column.is_date_order_unknown = column.has_dates());
-                    vec![false; chosen.len()]
-                }
-                chosen_days => chosen_days?,
-            };
-        for ((column, second), second_day) in self.plan.columns.iter_mut().zip(chosen).zip(chosen_days) {
-            if second {
+        let decimal_choices = choose_formats(&self.plan.columns, &evidence, needs_number_format, is_point)
+            .map_err(|ambiguous| ambiguous.number_error())?;
+        let date_choices = match choose_formats(&self.plan.columns, &evidence, needs_date_format, |_| false)
+            .map_err(|ambiguous| ambiguous.date_error())
+        {
+            // Opt-outs must apply even if the date format is ambiguous.
+            Err(_) if has_opt_outs => {
+                self.plan
+                    .columns
+                    .iter_mut()
+                    .for_each(|column| column.is_date_order_unknown = column.has_dates());
+                vec![false; decimal_choices.len()]
+            }
+            date_choices => date_choices?,
+        };
+        for ((column, is_decimal_comma), is_month_first) in
+            self.plan.columns.iter_mut().zip(decimal_choices).zip(date_choices)
+        {
+            if is_decimal_comma {
                 column.decimal = Decimal::Comma;
             }
-            if second_day {
+            if is_month_first {
                 column.dates.order = DateOrder::MonthFirst;
             }
         }
@@ -172,20 +177,24 @@ impl Table {
 
     fn observe_all(&self, reopen: &Reopen<'_>, mapping: &Mapping) -> Result<Observations, TableError> {
         let evidence = vec![Evidence::default(); self.plan.columns.len()];
-        let mut all = Observations { evidence, ..Observations::default() };
+        let mut merged = Observations { evidence, ..Observations::default() };
         let mut records = self.records(reopen()?);
         loop {
-            let observe = |batch: Vec<RawRecord>| self.observe(batch, mapping, all.clone());
+            let observe = |batch: Vec<RawRecord>| self.observe(batch, mapping, merged.clone());
             let batches = map_batches(&mut records, self.threads, &observe);
             if batches.is_empty() {
-                return Ok(all);
+                return Ok(merged);
             }
-            for seen in batches {
-                let seen = seen??;
-                all.evidence.iter_mut().zip(seen.evidence).for_each(|(known, later)| known.extend(later));
-                all.has_opt_outs |= seen.has_opt_outs;
-                all.assumes_utc |= seen.assumes_utc;
-                all.undated_opt_out = all.undated_opt_out.or(seen.undated_opt_out);
+            for observations in batches {
+                let observations = observations??;
+                merged
+                    .evidence
+                    .iter_mut()
+                    .zip(observations.evidence)
+                    .for_each(|(earlier, later)| earlier.extend(later));
+                merged.has_opt_outs |= observations.has_opt_outs;
+                merged.assumes_utc |= observations.assumes_utc;
+                merged.undated_opt_out = merged.undated_opt_out.or(observations.undated_opt_out);
             }
         }
     }
@@ -194,51 +203,54 @@ impl Table {
         &self,
         batch: Vec<RawRecord>,
         mapping: &Mapping,
-        mut seen: Observations,
+        mut observations: Observations,
     ) -> Result<Observations, TableError> {
         for record in batch {
-            let TableRecord::Cells { line, cells, .. } = record.parse(&self.form) else { continue };
-            if let Some(place) = self.plan.nameless.iter().find(|place| !cells.get(**place).trim().is_empty())
+            let TableRecord::Cells { line, cells, .. } = record.parse(&self.layout) else { continue };
+            if let Some(index) = self.plan.nameless.iter().find(|index| !cells.get(**index).trim().is_empty())
             {
-                let (column, cell) = (place + 1, shown(cells.get(*place)));
+                let (column, cell) = (index + 1, truncate_for_display(cells.get(*index)));
                 let detail = format!(
                     "column {column} has no name, but `{cell}` in line {line}; name it in line {}",
-                    self.form.header_line
+                    self.layout.header_line
                 );
-                return Err(TableError::Unclear(detail));
+                return Err(TableError::Format(detail));
             }
             let is_opt_out = self.plan.is_opt_out(&cells);
-            seen.has_opt_outs |= is_opt_out;
+            observations.has_opt_outs |= is_opt_out;
             for column in self.plan.columns.iter().filter(|column| column.has_dates()) {
-                let cell = unwrapped(cells.get(column.index));
+                let cell = clean_cell(cells.get(column.index));
                 let month_first = DateStyle { order: DateOrder::MonthFirst, short_years: false };
                 let time = column.time(cell).or_else(|| mapping.dates.unwrap_or(month_first).parse(cell));
-                seen.assumes_utc |= mapping.zone.is_none()
+                observations.assumes_utc |= mapping.zone.is_none()
                     && time.is_some_and(|time| {
                         !(time.has_offset || column.kind == FieldKind::Day && time.is_date())
                     });
-                if is_opt_out && !is_no_value(cell) && !time.is_some_and(|time| is_plausible(time.as_utc)) {
-                    seen.undated_opt_out.get_or_insert(line);
+                if is_opt_out
+                    && !is_non_text_null(cell)
+                    && !time.is_some_and(|time| is_plausible(time.as_utc))
+                {
+                    observations.undated_opt_out.get_or_insert(line);
                 }
             }
-            for (column, evidence) in self.plan.columns.iter().zip(&mut seen.evidence) {
+            for (column, evidence) in self.plan.columns.iter().zip(&mut observations.evidence) {
                 if mapping.decimal.is_none() && column.has_numbers() {
                     observe_number(column, line, cells.get(column.index), evidence);
                 } else if mapping.dates.is_none() && column.has_dates() {
-                    let cell = unwrapped(cells.get(column.index));
+                    let cell = clean_cell(cells.get(column.index));
                     let read = |order| DateStyle { order, short_years: false }.parse_utc(cell);
                     evidence.add(line, cell, read(DateOrder::DayFirst), read(DateOrder::MonthFirst));
                 }
             }
         }
-        Ok(seen)
+        Ok(observations)
     }
 }
 
-/// `text in UTF-8, separated by semicolons, decimals behind a comma`
+/// Formats as `text in UTF-8, separated by semicolons, decimal comma`.
 impl fmt::Display for Table {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{}, {}", self.text, self.form)?;
+        write!(f, "{}, {}", self.text, self.layout)?;
         let columns = &self.plan.columns;
         if columns.iter().any(|column| column.has_numbers() && column.decimal == Decimal::Comma) {
             f.write_str(", decimal comma")?;
@@ -260,7 +272,7 @@ impl fmt::Display for Table {
 }
 
 fn observe_number(column: &PlannedColumn, line: u64, cell: &str, evidence: &mut Evidence) {
-    // Most cells are digits alone, or only confirm what is known.
+    // Most cells contain only digits, or confirm the current verdict.
     let is_confirming = match evidence.verdict() {
         Verdict::First => column.is_canonical(cell, Decimal::Point),
         Verdict::Second => column.is_canonical(cell, Decimal::Comma),
@@ -269,69 +281,77 @@ fn observe_number(column: &PlannedColumn, line: u64, cell: &str, evidence: &mut 
     if is_confirming || cell.strip_prefix('-').unwrap_or(cell).bytes().all(|byte| byte.is_ascii_digit()) {
         return;
     }
-    let cell = unwrapped(cell);
+    let cell = clean_cell(cell);
     let read = |decimal| column.number(cell, decimal)?.parse::<f64>().ok();
     evidence.add(line, cell, read(Decimal::Point), read(Decimal::Comma));
 }
 
-/// A column that leaves two readings.
-struct OpenColumn<'a> {
+/// A column whose format is ambiguous or inconsistent.
+struct AmbiguousColumn<'a> {
     column: &'a PlannedColumn,
     evidence: &'a Evidence,
 }
 
-/// Whether each column is written in the second way. One that leaves both is written like the others of its kind, if they agree.
-fn choose<'a>(
+/// Returns, per column, whether it uses the second of two candidate formats. An ambiguous column follows the other columns of its kind, if
+/// they agree.
+fn choose_formats<'a>(
     columns: &'a [PlannedColumn],
     evidence: &'a [Evidence],
-    is_meant: impl Fn(&PlannedColumn) -> bool,
-    is_first: impl Fn(&Evidence) -> bool,
-) -> Result<Vec<bool>, OpenColumn<'a>> {
-    let meant = || columns.iter().zip(evidence).filter(|(column, _)| is_meant(column));
-    let has = |verdict| meant().any(|(_, evidence)| evidence.verdict() == verdict);
-    let common = match (has(Verdict::First), has(Verdict::Second)) {
+    is_relevant: impl Fn(&PlannedColumn) -> bool,
+    defaults_to_first: impl Fn(&Evidence) -> bool,
+) -> Result<Vec<bool>, AmbiguousColumn<'a>> {
+    let relevant_columns = || columns.iter().zip(evidence).filter(|(column, _)| is_relevant(column));
+    let has_verdict = |verdict| relevant_columns().any(|(_, evidence)| evidence.verdict() == verdict);
+    let consensus = match (has_verdict(Verdict::First), has_verdict(Verdict::Second)) {
         (true, false) => Some(false),
         (false, true) => Some(true),
         _ => None,
     };
     let choice = |(column, evidence): (&'a PlannedColumn, &'a Evidence)| match evidence.verdict() {
-        _ if !is_meant(column) => Ok(false),
+        _ if !is_relevant(column) => Ok(false),
         Verdict::First | Verdict::Either => Ok(false),
         Verdict::Second => Ok(true),
-        Verdict::Ambiguous => match common {
+        Verdict::Ambiguous => match consensus {
             Some(second) => Ok(second),
-            None if is_first(evidence) => Ok(false),
-            None => Err(OpenColumn { column, evidence }),
+            None if defaults_to_first(evidence) => Ok(false),
+            None => Err(AmbiguousColumn { column, evidence }),
         },
-        Verdict::Mixed => Err(OpenColumn { column, evidence }),
+        Verdict::Mixed => Err(AmbiguousColumn { column, evidence }),
     };
     columns.iter().zip(evidence).map(choice).collect()
 }
 
-impl OpenColumn<'_> {
-    fn about_numbers(&self) -> TableError {
-        let say = "specify the number format in the mapping: `decimal: \".\"` or `decimal: \",\"`";
+impl AmbiguousColumn<'_> {
+    fn number_error(&self) -> TableError {
+        let hint = "specify the number format in the mapping: `decimal: \".\"` or `decimal: \",\"`";
         let read = |decimal| {
             self.column.number(self.evidence.ambiguous()?, decimal).map(|number| number.into_owned())
         };
-        self.unclear("numbers", read(Decimal::Point).zip(read(Decimal::Comma)), say)
+        self.to_error("numbers", read(Decimal::Point).zip(read(Decimal::Comma)), hint)
     }
 
-    fn about_days(&self) -> TableError {
-        let say = "specify the date format in the mapping: `dates: DD/MM/YYYY` or `dates: MM/DD/YYYY`";
+    fn date_error(&self) -> TableError {
+        let hint = "specify the date format in the mapping: `dates: DD/MM/YYYY` or `dates: MM/DD/YYYY`";
         let read = |order| {
             let at =
                 DateStyle { order, short_years: false }.parse_utc(self.evidence.ambiguous()?)?.to_string();
             at.split('T').next().map(str::to_owned)
         };
-        self.unclear("days", read(DateOrder::DayFirst).zip(read(DateOrder::MonthFirst)), say)
+        self.to_error("days", read(DateOrder::DayFirst).zip(read(DateOrder::MonthFirst)), hint)
     }
 
-    fn unclear(&self, what: &str, readings: Option<(String, String)>, say: &str) -> TableError {
+    fn to_error(
+        &self,
+        value_kind: &str,
+        interpretations: Option<(String, String)>,
+        hint: &str,
+    ) -> TableError {
         let (name, examples) = (&self.column.name, self.evidence.description());
-        TableError::Unclear(match readings.filter(|_| self.evidence.verdict() == Verdict::Ambiguous) {
-            Some((first, second)) => format!("column {name}: {examples} is {first} or {second}; {say}"),
-            None => format!("column {name} has {what} written in two ways, {examples}; correct it, or {say}"),
+        TableError::Format(match interpretations.filter(|_| self.evidence.verdict() == Verdict::Ambiguous) {
+            Some((first, second)) => format!("column {name}: {examples} is {first} or {second}; {hint}"),
+            None => format!(
+                "column {name} has {value_kind} written in two ways, {examples}; correct it, or {hint}"
+            ),
         })
     }
 }
@@ -351,28 +371,28 @@ mod tests {
             ("ends_at", FieldKind::Time),
             ("paid_at", FieldKind::Time),
         ];
-        let free_fields = kinds.map(|(name, kind)| (name.to_owned(), kind)).into_iter().collect();
-        TableSubject { kind: RowKind::Tags, declared_fields: free_fields, defaults: Vec::new() }
+        let declared_fields = kinds.map(|(name, kind)| (name.to_owned(), kind)).into_iter().collect();
+        TableSubject { kind: RowKind::Tags, declared_fields, defaults: Vec::new() }
     }
 
-    /// The customers of a file of tags with their cells; or why it is refused.
+    /// Parses a file of tags into one summary per row, or returns the detection error.
     fn read(file: &str, mapping: &str) -> Result<Vec<String>, String> {
         let reopen = || -> io::Result<Box<dyn Read + Send>> { Ok(Box::new(Cursor::new(file.to_owned()))) };
         let mapping = if mapping.is_empty() { Mapping::default() } else { Mapping::parse(mapping).unwrap() };
-        let table =
-            Table::find(&reopen, TextForm::plain(), &mapping, &tags()).map_err(|error| error.to_string())?;
-        let description = |row: io::Result<Row>| match row.unwrap() {
+        let table = Table::detect(&reopen, TextFormat::plain(), &mapping, &tags())
+            .map_err(|error| error.to_string())?;
+        let describe = |row: io::Result<Row>| match row.unwrap() {
             Row::Ready(row) => {
                 let json: serde_json::Value = serde_json::from_slice(&row.json).unwrap();
                 format!("{} {}", row.customer.as_str(), json["set"])
             }
             Row::Rejected(reject) => format!("{} {}", reject.line, reject.code),
         };
-        Ok(table.rows(reopen().unwrap()).map(description).collect())
+        Ok(table.rows(reopen().unwrap()).map(describe).collect())
     }
 
     #[test]
-    fn a_column_is_read_in_the_one_way_that_fits_all_its_cells() {
+    fn column_uses_the_format_that_fits_all_cells() {
         let check = |file: &str, expected: &[&str]| assert_eq!(read(file, "").unwrap(), expected, "{file}");
         check("customer;bill\nc1;2.345\nc2;2.345,60\n", &[r#"c1 {"bill":2345}"#, r#"c2 {"bill":2345.6}"#]);
         check("customer;bill\nc1;2.345\nc2;0.5\n", &[r#"c1 {"bill":2.345}"#, r#"c2 {"bill":0.5}"#]);
@@ -387,16 +407,16 @@ mod tests {
     }
 
     #[test]
-    fn what_leaves_two_readings_is_refused_with_both_unless_the_mapping_says_which() {
+    fn ambiguous_column_is_rejected_unless_the_mapping_sets_its_format() {
         let check = |file: &str, expected: &[&str], mapping: &str, mapped: &[&str]| {
-            let refused = read(file, "").unwrap_err();
-            assert!(expected.iter().all(|part| refused.contains(part)), "{file}: {refused}");
+            let error = read(file, "").unwrap_err();
+            assert!(expected.iter().all(|part| error.contains(part)), "{file}: {error}");
             assert_eq!(read(file, mapping).unwrap(), mapped, "{file}");
         };
         let bill = "customer;bill\nc1;2.345\n";
-        let description = ["column bill: `2.345` in line 2 is 2.345 or 2345", "decimal: "];
-        check(bill, &description, "decimal: ','", &[r#"c1 {"bill":2345}"#]);
-        check(bill, &description, "decimal: '.'", &[r#"c1 {"bill":2.345}"#]);
+        let expected_error = ["column bill: `2.345` in line 2 is 2.345 or 2345", "decimal: "];
+        check(bill, &expected_error, "decimal: ','", &[r#"c1 {"bill":2345}"#]);
+        check(bill, &expected_error, "decimal: '.'", &[r#"c1 {"bill":2.345}"#]);
         check(
             "customer,bill\nc1,\"2,345\"\n",
             &["is 2345 or 2.345"],
@@ -429,32 +449,32 @@ mod tests {
         };
         let file = format!("customer;name;bill\n{}last;x;0,5", (1..9_000).map(record).collect::<String>());
         let reopen = || -> io::Result<Box<dyn Read + Send>> { Ok(Box::new(Cursor::new(file.clone()))) };
-        let [one, three] = [1, 3].map(|threads| {
+        let [sequential, parallel] = [1, 3].map(|threads| {
             let table =
-                Table::find_on_threads(threads, &reopen, TextForm::plain(), &Mapping::default(), &tags());
+                Table::detect_parallel(threads, &reopen, TextFormat::plain(), &Mapping::default(), &tags());
             let describe = |row: io::Result<Row>| match row.unwrap() {
                 Row::Ready(row) => (row.line, String::from_utf8(row.json).unwrap()),
                 Row::Rejected(reject) => (reject.line, reject.code),
             };
             table.unwrap().rows(reopen().unwrap()).map(describe).collect::<Vec<_>>()
         });
-        assert!(one == three && three.len() == 9_000 && three.is_sorted());
-        assert!(three[0].1.contains("\"bill\":1250"), "{:?}", three[0]);
-        assert_eq!(three[2], (5, "unclosed_quote".to_owned()));
+        assert!(sequential == parallel && parallel.len() == 9_000 && parallel.is_sorted());
+        assert!(parallel[0].1.contains("\"bill\":1250"), "{:?}", parallel[0]);
+        assert_eq!(parallel[2], (5, "unclosed_quote".to_owned()));
     }
 
     #[test]
     fn a_column_without_a_name_has_to_be_empty() {
         assert_eq!(read("customer;name;\nc1;Ida;\n", "").unwrap(), [r#"c1 {"name":"Ida"}"#]);
-        let refused = read("customer;name;\nc1;Ida;x\n", "").unwrap_err();
-        assert!(refused.contains("column 3 has no name, but `x` in line 2"), "{refused}");
+        let error = read("customer;name;\nc1;Ida;x\n", "").unwrap_err();
+        assert!(error.contains("column 3 has no name, but `x` in line 2"), "{error}");
     }
 
     #[test]
-    fn what_was_found_is_one_line() {
+    fn detected_format_is_summarised_in_one_line() {
         let file = "Report\ncustomer;bill\nc1;0,5\n";
         let reopen = || -> io::Result<Box<dyn Read + Send>> { Ok(Box::new(Cursor::new(file))) };
-        let table = Table::find(&reopen, TextForm::plain(), &Mapping::default(), &tags()).unwrap();
+        let table = Table::detect(&reopen, TextFormat::plain(), &Mapping::default(), &tags()).unwrap();
         let expected = "text in UTF-8, separated by semicolons, columns named in line 2, decimal comma";
         assert_eq!(table.to_string(), expected);
     }

@@ -110,15 +110,15 @@ fn parse(upload: &Upload, column: &str) -> Result<IdFile, TableError> {
         }
         if file.ids.len() + file.unreadable.len() > ROWS_MAX {
             let fix = "Upload it in parts, or load it with `rapport import audience`";
-            return Err(TableError::Unclear(format!("the file has more than {ROWS_MAX} rows. {fix}")));
+            return Err(TableError::Format(format!("the file has more than {ROWS_MAX} rows. {fix}")));
         }
     }
     match (file.ids.is_empty(), file.unreadable.first()) {
         (false, _) => Ok(file),
         (_, Some((line, reason))) => {
-            Err(TableError::Unclear(format!("no row can be read. Line {line}: {reason}")))
+            Err(TableError::Format(format!("no row can be read. Line {line}: {reason}")))
         }
-        _ => Err(TableError::Unclear("the file has no rows".to_owned())),
+        _ => Err(TableError::Format("the file has no rows".to_owned())),
     }
 }
 

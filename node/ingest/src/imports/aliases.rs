@@ -11,8 +11,8 @@ use node_api::import::{AliasLine, RejectedLine};
 use node_api::strict;
 use node_runtime::call_error::CallError;
 use node_runtime::routing::id_normalisation::{is_unknown_id, lookup_command};
-use node_tables::row::lost_digits;
-use node_tables::words::was_taken_for_number;
+use node_tables::cell_values::was_converted_to_number;
+use node_tables::row::lost_digits_message;
 use node_web::Core;
 use playbook::Name;
 use playbook::base::command_error::CommandError;
@@ -83,8 +83,8 @@ impl Change for NewAlias {
 
 fn validate(AliasLine { customer, alias, line }: AliasLine) -> Result<(CustomerId, NewAlias), BadLine> {
     let invalid = |code, detail| BadLine { customer: Some(customer.clone()), code, detail };
-    if was_taken_for_number(&alias) {
-        return Err(invalid("id_lost_digits", lost_digits(&alias)));
+    if was_converted_to_number(&alias) {
+        return Err(invalid("id_lost_digits", lost_digits_message(&alias)));
     }
     let detail = "alias must be 1 to 128 bytes without control characters";
     let alias = CustomerId::new(&alias).ok_or_else(|| invalid("bad_alias", detail.to_owned()))?;

@@ -38,7 +38,7 @@ fn row(plan: &ColumnPlan, record: &str) -> String {
     match plan.row(2, &Cells::split(record, ',').unwrap(), record.to_owned()) {
         Row::Ready(row) => String::from_utf8(row.json).unwrap(),
         Row::Rejected(reject) => {
-            assert_eq!(reject.written, record);
+            assert_eq!(reject.raw, record);
             reject.code
         }
     }

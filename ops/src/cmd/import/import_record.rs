@@ -184,7 +184,7 @@ fn content_hash(file: &Path) -> io::Result<String> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use node_tables::row::ready;
+    use node_tables::row::validated_row;
 
     #[test]
     fn a_file_is_sent_again_only_while_its_events_are_known() {
@@ -207,7 +207,7 @@ mod tests {
         let record = begin(EVENT_ID_RETENTION_MS + 1, Again::Refuse).expect("known since then");
 
         let mut busiest = BusiestCustomer::new();
-        (0..=KNOWN_AGAIN_MAX).for_each(|n| busiest.count(&ready(n.into(), Some("ann"), Vec::new())));
+        (0..=KNOWN_AGAIN_MAX).for_each(|n| busiest.count(&validated_row(n.into(), Some("ann"), Vec::new())));
         record.end(&file, &busiest, 1);
         let refused = begin(EVENT_ID_RETENTION_MS + 2, Again::Refuse).expect_err("too many of one customer");
         assert!(refused.to_string().contains("2048 events"), "{refused}");

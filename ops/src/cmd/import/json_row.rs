@@ -1,7 +1,7 @@
 //! A line of JSON as a row: sent as it stands, with what it leaves out.
 
-use node_tables::row::{ReadyRow, Reject, Row, lost_digits, ready};
-use node_tables::words::was_taken_for_number;
+use node_tables::cell_values::was_converted_to_number;
+use node_tables::row::{ReadyRow, Reject, Row, lost_digits_message, validated_row};
 use serde::Deserialize;
 use serde_json::value::RawValue;
 use serde_json::{Map, Value};
@@ -38,7 +38,7 @@ pub fn read_adjusted(
         fields.insert("customer".to_owned(), digits.to_string().into());
     }
     let customer = fields.get("customer").and_then(Value::as_str).map(str::to_owned);
-    written_as(text, ready(line, customer.as_deref(), Value::Object(fields).to_string().into_bytes()))
+    written_as(text, validated_row(line, customer.as_deref(), Value::Object(fields).to_string().into_bytes()))
 }
 
 /// A line that holds one structured CloudEvent; it is sent as it stands.
@@ -49,11 +49,13 @@ pub fn read_event(line: u64, text: &str) -> Row {
         id: Option<String>,
     }
     match serde_json::from_str::<Addressed>(text) {
-        Ok(event) if event.id.as_deref().is_some_and(was_taken_for_number) => {
-            let detail = lost_digits(event.id.as_deref().unwrap_or_default());
+        Ok(event) if event.id.as_deref().is_some_and(was_converted_to_number) => {
+            let detail = lost_digits_message(event.id.as_deref().unwrap_or_default());
             written_as(text, Row::Rejected(Reject::new(line, "id_lost_digits", detail)))
         }
-        Ok(event) => written_as(text, ready(line, event.subject.as_deref(), text.as_bytes().to_vec())),
+        Ok(event) => {
+            written_as(text, validated_row(line, event.subject.as_deref(), text.as_bytes().to_vec()))
+        }
         Err(error) => bad_json(line, text, &error),
     }
 }
@@ -94,9 +96,9 @@ fn bad_json(line: u64, text: &str, error: &serde_json::Error) -> Row {
 /// The row with its text, unless it is sent as that.
 fn written_as(text: &str, row: Row) -> Row {
     match row {
-        Row::Rejected(reject) => Row::Rejected(Reject { written: text.to_owned(), ..reject }),
+        Row::Rejected(reject) => Row::Rejected(Reject { raw: text.to_owned(), ..reject }),
         Row::Ready(row) if row.json != text.as_bytes() => {
-            Row::Ready(ReadyRow { written: Some(text.to_owned()), ..row })
+            Row::Ready(ReadyRow { raw: Some(text.to_owned()), ..row })
         }
         sent => sent,
     }
@@ -112,7 +114,7 @@ mod tests {
         let check = |text: &str, expected: &str| match read_with_defaults(3, text, &defaults) {
             Row::Ready(entry) => assert_eq!(String::from_utf8_lossy(&entry.json), expected),
             Row::Rejected(reject) => {
-                assert_eq!((reject.code.as_str(), reject.written.as_str()), (expected, text));
+                assert_eq!((reject.code.as_str(), reject.raw.as_str()), (expected, text));
             }
         };
         check(

@@ -9,7 +9,7 @@ use node_tables::fields::RowKind;
 use node_tables::first_line::is_prose;
 use node_tables::mapping::Mapping;
 use node_tables::row::{Reject, Row};
-use node_tables::text_form::TextForm;
+use node_tables::text_format::TextFormat;
 use std::path::Path;
 
 /// Opens a list of single values, and says how it is read.
@@ -60,7 +60,7 @@ pub fn read_table_text(path: &Path, lines_max: usize) -> Result<String, Failure>
         _ => return Err(Failure::Usage(format!("{}: expected one table; save it as CSV", path.display()))),
     };
     let unread = |error| file_failure("read", path, &error);
-    let form = TextForm::find(&|| file.read(), None).map_err(|error| table_failure(path, error))?;
+    let form = TextFormat::detect(&|| file.read(), None).map_err(|error| table_failure(path, error))?;
     let (mut lines, mut text) = (form.lines(file.read().map_err(unread)?), String::new());
     for _ in 0..lines_max {
         let Some(line) = lines.next_line().map_err(unread)? else { break };

@@ -12,7 +12,7 @@ use compiler::text::{DiagnosticSink, read_all};
 use node_playbooks::directory::read_directory;
 use node_tables::column_plan::TableSubject;
 use node_tables::fields::{FieldList, RowKind};
-use node_tables::row::{Reject, Row, ready};
+use node_tables::row::{Reject, Row, validated_row};
 use playbook::rules::parse::parse;
 use serde_json::{Value, json};
 use std::collections::BTreeSet;
@@ -60,7 +60,7 @@ pub fn run(args: &OffersArgs) -> Result<(), Failure> {
     };
     let read_line = Box::new(|line, text: &str| {
         let offer: Value = serde_json::from_str(text).unwrap_or_default();
-        ready(line, offer["id"].as_str(), text.as_bytes().to_vec())
+        validated_row(line, offer["id"].as_str(), text.as_bytes().to_vec())
     });
     let mut file = OpenedFile::open(&args.file, &mapping, subject, read_line)?;
     say(&file);

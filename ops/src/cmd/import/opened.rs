@@ -14,8 +14,8 @@ use node_tables::first_line::is_prose;
 use node_tables::mapping::Mapping;
 use node_tables::row::Row;
 use node_tables::table::Table;
-use node_tables::table_form::{REASONS, TableForm, TableRecord};
-use node_tables::text_form::TextForm;
+use node_tables::table_layout::{REJECT_COLUMNS, TableLayout, TableRecord};
+use node_tables::text_format::TextFormat;
 use std::fmt;
 use std::io::{self, Read};
 use std::path::{Path, PathBuf};
@@ -44,9 +44,9 @@ enum Source {
 /// What is in it.
 enum Contents {
     Table(Box<Table>),
-    Lines(TextForm),
+    Lines(TextFormat),
     /// Lines of JSON in a column of a table, as a file of rejected rows may have them.
-    LinesInCells(TextForm, TableForm),
+    LinesInCells(TextFormat, TableLayout),
 }
 
 impl OpenedFile {
@@ -68,12 +68,12 @@ impl OpenedFile {
                 return OpenedFile::of_converted(path, sheets, mapping, &subject()?, read_line);
             }
             Input::Stream(stream) => {
-                let (source, contents) = (Source::Stream(Some(stream)), Contents::Lines(TextForm::plain()));
+                let (source, contents) = (Source::Stream(Some(stream)), Contents::Lines(TextFormat::plain()));
                 return Ok(OpenedFile { path, source, contents, read_line });
             }
         };
         let reopen = || file.read();
-        let text = TextForm::find(&reopen, mapping.encoding).map_err(failure)?;
+        let text = TextFormat::detect(&reopen, mapping.encoding).map_err(failure)?;
         let first = first_line(text.lines(reopen().map_err(|error| failure(error.into()))?));
         let first = first.map_err(|error| failure(error.into()))?;
         if first.starts_with('[') && named_as_lines(&path) {
@@ -86,13 +86,13 @@ impl OpenedFile {
                 return Err(Failure::Usage(what.to_owned()));
             }
             Contents::Lines(text)
-        } else if first.split(',').eq(REASONS.into_iter().chain([ROW])) {
+        } else if first.split(',').eq(REJECT_COLUMNS.into_iter().chain([ROW])) {
             let lines = text.lines(reopen().map_err(|error| failure(error.into()))?);
-            let form = TableForm::find(lines, Some(','), &|name| name == ROW).map_err(failure)?;
+            let form = TableLayout::detect(lines, Some(','), &|name| name == ROW).map_err(failure)?;
             Contents::LinesInCells(text, form)
         } else {
             Contents::Table(Box::new(
-                Table::find_on_threads(core_count(), &reopen, text, mapping, &subject()?).map_err(failure)?,
+                Table::detect_parallel(core_count(), &reopen, text, mapping, &subject()?).map_err(failure)?,
             ))
         };
         Ok(OpenedFile { path, source: Source::Kept(file), contents, read_line })
@@ -111,7 +111,7 @@ impl OpenedFile {
         let is_choice = files.len() > 1;
         for file in files {
             let table =
-                Table::find_on_threads(core_count(), &|| file.read(), TextForm::plain(), &mapping, subject);
+                Table::detect_parallel(core_count(), &|| file.read(), TextFormat::plain(), &mapping, subject);
             match (table, &file.sheet) {
                 (Ok(table), Some(sheet)) if is_choice && has_only_remarks(&file, &table) => {
                     unfit.push(format!("sheet {sheet} is not read: it has remarks and no rows"));
@@ -196,12 +196,12 @@ impl OpenedFile {
     pub fn rejects_form(&self) -> RejectsForm {
         match &self.contents {
             Contents::Table(table) => {
-                let (separator, header) = (table.form.separator, table.form.header.clone());
+                let (separator, header) = (table.layout.separator, table.layout.header.clone());
                 RejectsForm::Table {
                     separator,
                     header,
-                    columns: table.form.columns.clone(),
-                    is_marked: table.was_translated(),
+                    columns: table.layout.columns.clone(),
+                    is_marked: table.is_transcoded(),
                 }
             }
             Contents::Lines(_) | Contents::LinesInCells(..) => RejectsForm::Lines,
@@ -269,7 +269,7 @@ fn named_as_lines(path: &Path) -> bool {
 pub fn table_failure(path: &Path, error: TableError) -> Failure {
     match error {
         TableError::Io(error) => Failure::Failed(format!("can't read {}: {error}", path.display())),
-        TableError::Unclear(what) => Failure::Usage(format!("{}: {what}", path.display())),
+        TableError::Format(what) => Failure::Usage(format!("{}: {what}", path.display())),
     }
 }
 

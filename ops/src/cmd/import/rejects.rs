@@ -6,7 +6,7 @@ use crate::error::{Failure, file_failure};
 use crate::output::say;
 use node_tables::cells::quoted;
 use node_tables::row::Reject;
-use node_tables::table_form::REASONS;
+use node_tables::table_layout::REJECT_COLUMNS;
 use serde_json::json;
 use serde_json::value::RawValue;
 use std::fs::File;
@@ -73,7 +73,7 @@ impl Rejects {
 
     pub fn note(&mut self, reject: &Reject) -> Result<(), Failure> {
         self.count += 1;
-        let Reject { line, customer, code, detail, written, tag: _ } = reject;
+        let Reject { line, customer, code, detail, raw, tag: _ } = reject;
         let told = match &mut self.to {
             To::Stderr => {
                 if self.count <= PRINTED_MAX {
@@ -82,9 +82,9 @@ impl Rejects {
                 return Ok(());
             }
             To::Lines(file) => {
-                let row = match serde_json::from_str::<&RawValue>(written) {
-                    Ok(_) => written.trim().to_owned(),
-                    Err(_) => json!(written).to_string(),
+                let row = match serde_json::from_str::<&RawValue>(raw) {
+                    Ok(_) => raw.trim().to_owned(),
+                    Err(_) => json!(raw).to_string(),
                 };
                 let [customer, code, detail] = [json!(customer), json!(code), json!(detail)];
                 writeln!(
@@ -106,7 +106,7 @@ impl Rejects {
                 let reasons: Vec<String> = reasons.iter().map(|reason| quoted(reason, separator)).collect();
                 // A quote that is open would swallow the rows behind it.
                 let is_record = matches!(self.form, RejectsForm::Table { .. }) && code != "unclosed_quote";
-                let row = if is_record { written.clone() } else { quoted(written, separator) };
+                let row = if is_record { raw.clone() } else { quoted(raw, separator) };
                 writeln!(file, "{}{separator}{row}", reasons.join(&separator.to_string()))
             }
         };
@@ -139,7 +139,8 @@ impl Rejects {
     fn write_header(&mut self) -> Result<(), Failure> {
         let To::Table(file) = &mut self.to else { return Ok(()) };
         let separator = self.form.separator();
-        let reasons = REASONS.iter().filter(|reason| **reason != "customer" || !self.form.has_customer());
+        let reasons =
+            REJECT_COLUMNS.iter().filter(|reason| **reason != "customer" || !self.form.has_customer());
         let header = match &self.form {
             RejectsForm::Lines => super::opened::ROW,
             RejectsForm::Table { header, .. } => header,
@@ -178,7 +179,7 @@ mod tests {
             let mut rejects = Rejects::open(Some(&path), Path::new("rows"), form.clone()).expect("opened");
             let reject = Reject::new(7, "bad_value", "a \"b\", c");
             rejects
-                .note(&Reject { customer: Some("c1".to_owned()), written: written.to_owned(), ..reject })
+                .note(&Reject { customer: Some("c1".to_owned()), raw: written.to_owned(), ..reject })
                 .expect("noted");
             rejects.finish().expect("finished");
             assert_eq!(std::fs::read_to_string(&path).expect("written"), expected);

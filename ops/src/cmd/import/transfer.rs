@@ -234,7 +234,7 @@ impl Bookkeeper<'_> {
             let as_sent =
                 || String::from_utf8_lossy(chunk.lines[row.bytes.clone()].trim_ascii_end()).into_owned();
             let written = row.written.clone().unwrap_or_else(as_sent);
-            self.rejects.note(&Reject { line: row.line, customer, code, detail, written, tag: None })?;
+            self.rejects.note(&Reject { line: row.line, customer, code, detail, raw: written, tag: None })?;
         }
         Ok(())
     }
@@ -246,7 +246,7 @@ impl Chunk {
         self.lines.extend(&entry.json);
         self.lines.push(b'\n');
         let (customer, bytes) = (entry.customer.as_str().to_owned(), begin..self.lines.len());
-        self.rows.push(SentRow { line: entry.line, customer, bytes, written: entry.written });
+        self.rows.push(SentRow { line: entry.line, customer, bytes, written: entry.raw });
     }
 
     fn is_full(&self) -> bool {
@@ -258,7 +258,7 @@ impl Chunk {
 mod tests {
     use super::*;
     use crate::cmd::import::rejects::RejectsForm;
-    use node_tables::row::ready;
+    use node_tables::row::validated_row;
     use std::collections::HashMap;
     use std::sync::Mutex;
 
@@ -267,7 +267,11 @@ mod tests {
             Ok(if line % 100 == 0 {
                 Row::Rejected(Reject::new(line, "bad_json", "broken"))
             } else {
-                ready(line, Some(&format!("c{}", line % 37)), format!("{} {line}", line % 37).into_bytes())
+                validated_row(
+                    line,
+                    Some(&format!("c{}", line % 37)),
+                    format!("{} {line}", line % 37).into_bytes(),
+                )
             })
         })
     }
@@ -293,7 +297,7 @@ mod tests {
             })
         };
         let mut rejects = Rejects::open(None, "rows".as_ref(), RejectsForm::Lines).expect("stderr");
-        let rows = (1..=3).map(|line| Ok(ready(line, Some("c"), format!("row {line}").into_bytes())));
+        let rows = (1..=3).map(|line| Ok(validated_row(line, Some("c"), format!("row {line}").into_bytes())));
         let (counts, ended) = run(rows, &deliver, &mut rejects);
         ended.expect("all sent");
         assert_eq!(counts, RowCounts { rows: 3, changed: 2, unchanged: 0, rejected: 1 });

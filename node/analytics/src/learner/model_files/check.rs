@@ -2,11 +2,11 @@
 
 use super::TranslatedModel;
 use super::trees::{Encoding, Feature};
+use node_tables::cell_values::{BooleanSpellings, clean_cell, is_non_text_null};
 use node_tables::cells::Cells;
 use node_tables::fields::name_key;
-use node_tables::table_form::{TableForm, TableRecord};
-use node_tables::text_form::{TextForm, shown};
-use node_tables::words::{TruthWords, is_no_value, unwrapped};
+use node_tables::table_layout::{TableLayout, TableRecord};
+use node_tables::text_format::{TextFormat, truncate_for_display};
 use playbook::models::{ImportedModel, ModelInput, ModelTree};
 use playbook::{Playbook, Tag, TagKind, TagNumber, TagValue};
 use std::collections::{BTreeMap, HashMap};
@@ -25,9 +25,9 @@ const SCORE_COLUMNS: [&str; 4] = ["score", "expected", "expectedscore", "predict
 /// The table is unreadable, or a score differs. The message then names the worst row.
 pub fn check(model: &TranslatedModel, playbook: &Playbook, table: &str) -> Result<usize, String> {
     let runtime_model = to_runtime_model(model, playbook)?;
-    let lines = || TextForm::plain().lines(Box::new(Cursor::new(table.to_owned())));
+    let lines = || TextFormat::plain().lines(Box::new(Cursor::new(table.to_owned())));
     let is_score = |name: &str| SCORE_COLUMNS.contains(&&*name_key(name));
-    let format = TableForm::find(lines(), None, &is_score).map_err(|error| format!("check: {error}"))?;
+    let format = TableLayout::detect(lines(), None, &is_score).map_err(|error| format!("check: {error}"))?;
     let column_indices: HashMap<String, usize> =
         format.columns.iter().map(|name| name_key(name)).zip(0..).collect();
     let is_input =
@@ -51,7 +51,7 @@ pub fn check(model: &TranslatedModel, playbook: &Playbook, table: &str) -> Resul
         let unreadable = |index: usize| {
             format!(
                 "check: line {line}: `{}` is not a value of {}",
-                shown(cells.get(index)),
+                truncate_for_display(cells.get(index)),
                 format.columns[index]
             )
         };
@@ -137,9 +137,9 @@ impl<'a> Column<'a> {
 
     /// The tag's value, if the row has one. The outer `None` means that the cell can't be parsed.
     fn value(&self, cells: &Cells, playbook: &Playbook) -> Option<Option<TagValue>> {
-        let cell = unwrapped(cells.get(self.index));
+        let cell = clean_cell(cells.get(self.index));
         let parse = |text: &str| ModelInput::new(self.tag, Some(text), &playbook.dictionary)?.equals;
-        let parse_bool = || TruthWords::default().read(cell);
+        let parse_bool = || BooleanSpellings::default().parse(cell);
         let value = match (self.encoding, self.tag.kind) {
             (Some(Encoding::IsMissing(_)), _) => None,
             (_, TagKind::Enum)
@@ -147,7 +147,7 @@ impl<'a> Column<'a> {
             {
                 parse(cell)
             }
-            _ if is_no_value(cell) => None,
+            _ if is_non_text_null(cell) => None,
             (Some(Encoding::OneHot(value)), _) => {
                 if parse_bool()? {
                     parse(value)
@@ -165,5 +165,5 @@ impl<'a> Column<'a> {
 
 /// Parses a machine-written number: no thousands separators, but possibly a decimal comma.
 fn parse_number(cell: &str) -> Option<f64> {
-    unwrapped(cell).replace(',', ".").parse().ok().filter(|number: &f64| number.is_finite())
+    clean_cell(cell).replace(',', ".").parse().ok().filter(|number: &f64| number.is_finite())
 }

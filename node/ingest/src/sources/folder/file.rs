@@ -16,10 +16,10 @@ use actix_web::web;
 use engine::command::event::Event;
 use node_tables::TableError;
 use node_tables::column_plan::TableSubject;
-use node_tables::folder::{NO_ID, reading};
+use node_tables::folder::{NO_ID, parse_source_mapping};
 use node_tables::mapping::Mapping;
 use node_tables::row::Reject;
-use node_tables::text_form::{TextForm, check_unpacked, shown};
+use node_tables::text_format::{TextFormat, check_decompressed_size, truncate_for_display};
 use node_web::Core;
 use playbook::base::customer_id::CustomerId;
 use playbook::sources::FolderSource;
@@ -72,7 +72,7 @@ pub async fn apply(
     let allowlist = &core.outbound.options().allowlist;
     allowlist.usable_path(&format!("{}/{}", source.path, file_name(path))).map_err(Failure::Refused)?;
     let playbook = core.node.require_playbook().map_err(transient)?.playbook;
-    let (mapping, schema) = reading(source, &playbook).map_err(Failure::Refused)?;
+    let (mapping, schema) = parse_source_mapping(source, &playbook).map_err(Failure::Refused)?;
     let owned_path = path.to_owned();
     let (body, created_ms) =
         web::block(move || open(&owned_path, stamp, needs_line_end)).await.map_err(transient)??;
@@ -177,7 +177,7 @@ fn open_checked_rows(
     let Some((prefix, suffix)) = &source.trailer else { return rows(u64::MAX) };
     let (number, line) = last_line(body, mapping).map_err(refused)?;
     let Some(expected) = parse_trailer_count(&line, prefix, suffix) else {
-        let line = shown(&line);
+        let line = truncate_for_display(&line);
         return Err(refused(format!(
             "its last line, `{line}`, is not a trailer like `{prefix}{{count}}{suffix}`"
         )));
@@ -191,9 +191,9 @@ fn open_checked_rows(
 /// The last line that is not blank, and its number.
 fn last_line(body: &BufferedBody, mapping: &Mapping) -> Result<(u64, String), TableError> {
     let reopen = || body.open();
-    check_unpacked(&reopen, DISK_BYTES_MAX)?;
+    check_decompressed_size(&reopen, DISK_BYTES_MAX)?;
     let (mut lines, mut last) =
-        (TextForm::find(&reopen, mapping.encoding)?.lines(reopen()?), (0, Vec::new()));
+        (TextFormat::detect(&reopen, mapping.encoding)?.lines(reopen()?), (0, Vec::new()));
     while let Some(line) = lines.next_line()? {
         if !line.is_blank() {
             last = (line.number, line.bytes);
@@ -299,8 +299,8 @@ async fn apply_events(
 
 /// Writes rejected rows at an offset, overwriting those of an interrupted attempt. Returns the new length. Blocks.
 fn write_rejects(path: &Path, offset: u64, rejected: &[Reject]) -> io::Result<u64> {
-    let line = |Reject { line, code, detail, written, .. }: &Reject| {
-        json!({"line": line, "code": code, "detail": detail, "row": written}).to_string() + "\n"
+    let line = |Reject { line, code, detail, raw, .. }: &Reject| {
+        json!({"line": line, "code": code, "detail": detail, "row": raw}).to_string() + "\n"
     };
     let text: String = rejected.iter().map(line).collect();
     let folder = path.parent().unwrap_or(path);
@@ -319,7 +319,7 @@ fn write_rejects(path: &Path, offset: u64, rejected: &[Reject]) -> io::Result<u6
 
 fn reject(line: &Line, code: &str, detail: String) -> Reject {
     let raw = String::from_utf8_lossy(line.text.as_deref().unwrap_or_default()).into_owned();
-    Reject { written: raw, ..Reject::new(line.index + 1, code, detail) }
+    Reject { raw, ..Reject::new(line.index + 1, code, detail) }
 }
 
 fn file_name(path: &Path) -> String {

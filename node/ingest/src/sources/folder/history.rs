@@ -9,7 +9,7 @@ use crate::import_body::{BufferedBody, DISK_BYTES_MAX, hash_of};
 use actix_web::web;
 use node_runtime::store::kv::Document;
 use node_tables::TableError;
-use node_tables::text_form::{check_unpacked, unpacked};
+use node_tables::text_format::{check_decompressed_size, open_decompressed};
 use node_web::Core;
 use playbook::base::timestamp::HOUR_MS;
 use playbook::sources::FolderSource;
@@ -169,8 +169,8 @@ impl IncomingFile<'_> {
     ) -> Result<T, Failure> {
         let body = Arc::clone(&self.body);
         let read = move || -> Result<T, TableError> {
-            check_unpacked(&|| body.open(), DISK_BYTES_MAX)?;
-            let content = unpacked(&|| body.open())?;
+            check_decompressed_size(&|| body.open(), DISK_BYTES_MAX)?;
+            let content = open_decompressed(&|| body.open())?;
             Ok(read(content)?)
         };
         web::block(read).await.map_err(transient)?.map_err(refused)

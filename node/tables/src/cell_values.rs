@@ -1,15 +1,15 @@
-//! Words that stand for something else in tables: for nothing, for yes and no, for an id that was taken for a number.
+//! Recognises special cell values: null markers, booleans, and ids that were converted to numbers.
 
 use playbook::base::case_folding::is_same_name;
 use playbook::base::typed_text::is_invisible;
 
-/// What databases and spreadsheets write into a cell that has no value.
-const NOTHING: [&str; 13] = [
+/// Null markers of databases and spreadsheets.
+const NULL_MARKERS: [&str; 13] = [
     "NULL", "null", "(null)", "(NULL)", "<null>", "<NULL>", "[NULL]", "\\N", "#N/A", "#NV", "#N/D", "#REF!",
     "#VALUE!",
 ];
-/// The same where a number, a time or a yes or no is expected: as a text, `None` may be a name.
-const NO_VALUE: [&str; 9] = ["NA", "N/A", "n/a", "NaN", "nan", "None", "nil", "-", "#DIV/0!"];
+/// Additional null markers for numbers, times and booleans. In a text column, `None` may be a name.
+const NON_TEXT_NULL_MARKERS: [&str; 9] = ["NA", "N/A", "n/a", "NaN", "nan", "None", "nil", "-", "#DIV/0!"];
 const YES: [&str; 21] = [
     "true",
     "yes",
@@ -55,14 +55,13 @@ const NO: [&str; 19] = [
     "いいえ",
 ];
 
-/// A cell without what was written around its value: blanks, and what keeps a spreadsheet from taking it for a number or a formula,
-/// as in `="0170"` and `'+49170`.
-pub fn unwrapped(cell: &str) -> &str {
+/// Strips whitespace and the escapes that keep a spreadsheet from treating a cell as a number or formula, as in `="0170"` and `'+49170`.
+pub fn clean_cell(cell: &str) -> &str {
     let cell = cell.trim_matches(is_blank);
     let between = |open: &str, close: &str| cell.strip_prefix(open)?.strip_suffix(close);
     let is_numeric = |text: &&str| {
-        text.contains(|letter: char| letter.is_ascii_digit())
-            && text.chars().all(|letter| letter.is_ascii_digit() || "+-.,/() ".contains(letter))
+        text.contains(|ch: char| ch.is_ascii_digit())
+            && text.chars().all(|ch| ch.is_ascii_digit() || "+-.,/() ".contains(ch))
     };
     let inner = between("=\"", "\"").or_else(|| between("=T(\"", "\")"));
     inner
@@ -72,39 +71,39 @@ pub fn unwrapped(cell: &str) -> &str {
 
 /// An id or a code without any of the marks by which export tools protect it from spreadsheets: `'A-17`, `` `0170 ``, `="'A-17'"`.
 pub fn bare_id(cell: &str) -> &str {
-    let mut id = unwrapped(cell);
+    let mut id = clean_cell(cell);
     while let Some(mark) = id.chars().next().filter(|mark| "'\"`´‘’“„=".contains(*mark)) {
         let rest = &id[mark.len_utf8()..];
         // Base64 ends with `=`.
         let closes = |last: char| mark != '=' && (last == mark || "’”“".contains(last));
-        id = unwrapped(rest.strip_suffix(closes).unwrap_or(rest));
+        id = clean_cell(rest.strip_suffix(closes).unwrap_or(rest));
     }
     id
 }
 
-fn is_blank(letter: char) -> bool {
-    letter.is_whitespace() || letter == '\0' || is_invisible(letter)
+fn is_blank(ch: char) -> bool {
+    ch.is_whitespace() || ch == '\0' || is_invisible(ch)
 }
 
-/// Whether a cell has no value, whatever it is about.
-pub fn is_nothing(cell: &str) -> bool {
-    cell.is_empty() || NOTHING.contains(&cell)
+/// Whether a cell is null in a column of any type.
+pub fn is_null(cell: &str) -> bool {
+    cell.is_empty() || NULL_MARKERS.contains(&cell)
 }
 
-/// Whether a cell has no value where a number, a time or a yes or no is expected.
-pub fn is_no_value(cell: &str) -> bool {
-    is_nothing(cell) || NO_VALUE.contains(&cell)
+/// Whether a cell is null in a number, time or boolean column.
+pub fn is_non_text_null(cell: &str) -> bool {
+    is_null(cell) || NON_TEXT_NULL_MARKERS.contains(&cell)
 }
 
-/// Whether the first cell of a row says that sums follow, as spreadsheets have them below a table.
+/// Whether a row's first cell labels it as a spreadsheet's totals row.
 pub fn is_total(cell: &str) -> bool {
     ["total", "totals", "grand total", "sum", "summe", "gesamt", "gesamtsumme", "somme", "suma", "totale"]
         .iter()
-        .any(|word| cell.eq_ignore_ascii_case(word))
+        .any(|label| cell.eq_ignore_ascii_case(label))
 }
 
-/// Whether an id was taken for a number and is no longer what it was: `4.91703E+11`, `49170001.0`, `49,170,001`.
-pub fn was_taken_for_number(id: &str) -> bool {
+/// Whether an id was corrupted by conversion to a number: `4.91703E+11`, `49170001.0`, `49,170,001`.
+pub fn was_converted_to_number(id: &str) -> bool {
     let is_number = |text: &str| !text.is_empty() && text.bytes().all(|byte| byte.is_ascii_digit());
     if !id.starts_with(|first: char| first.is_ascii_digit()) {
         return false;
@@ -125,43 +124,45 @@ pub fn was_taken_for_number(id: &str) -> bool {
     }
 }
 
-/// Which words mean yes, and which no.
+/// The accepted spellings of true and false.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct TruthWords {
-    /// Those that the mapping names; empty: the usual ones.
+pub struct BooleanSpellings {
+    /// The mapping's spellings of true. If empty, the defaults apply.
     pub yes: Vec<String>,
-    /// The same for no.
+    /// The mapping's spellings of false. If empty, the defaults apply.
     pub no: Vec<String>,
 }
 
-impl TruthWords {
-    /// Yes or no; `None` for other words.
-    pub fn read(&self, cell: &str) -> Option<bool> {
+impl BooleanSpellings {
+    pub fn parse(&self, cell: &str) -> Option<bool> {
         if self.yes.is_empty() && self.no.is_empty() {
-            // Comparing in every spelling takes much longer.
-            let is_in = |words: &[&str]| words.iter().any(|word| word.eq_ignore_ascii_case(cell));
-            let is_yes = is_in(&YES);
-            if is_yes || is_in(&NO) {
+            // Fast path: the normalising comparison below is much slower.
+            let is_one_of =
+                |spellings: &[&str]| spellings.iter().any(|spelling| spelling.eq_ignore_ascii_case(cell));
+            let is_yes = is_one_of(&YES);
+            if is_yes || is_one_of(&NO) {
                 return Some(is_yes);
             }
         }
-        let among = |words: &[String]| words.iter().any(|word| is_same_name(word, cell));
-        let usual = |named: &[String], usual: &[&str]| {
-            named.is_empty() && usual.iter().any(|word| *word == cell || is_same_name(word, cell))
+        let matches_any =
+            |spellings: &[String]| spellings.iter().any(|spelling| is_same_name(spelling, cell));
+        let matches_default = |configured: &[String], defaults: &[&str]| {
+            configured.is_empty()
+                && defaults.iter().any(|spelling| *spelling == cell || is_same_name(spelling, cell))
         };
-        match (among(&self.yes), among(&self.no)) {
+        match (matches_any(&self.yes), matches_any(&self.no)) {
             (true, _) => Some(true),
             (_, true) => Some(false),
-            _ if usual(&self.yes, &YES) => Some(true),
-            _ if usual(&self.no, &NO) => Some(false),
+            _ if matches_default(&self.yes, &YES) => Some(true),
+            _ if matches_default(&self.no, &NO) => Some(false),
             _ => None,
         }
     }
 }
 
-/// What a cell says of a consent, in the word of the API: a yes, a no, or as it stands.
-pub fn consent_state<'a>(cell: &'a str, words: &TruthWords) -> &'a str {
-    let is_one_of = |known: &[&str]| known.iter().any(|word| is_same_name(word, cell));
+/// Maps a cell to the API's name for a consent state. Unrecognised text is returned unchanged.
+pub fn consent_state<'a>(cell: &'a str, spellings: &BooleanSpellings) -> &'a str {
+    let is_one_of = |aliases: &[&str]| aliases.iter().any(|alias| is_same_name(alias, cell));
     if let Some(state) =
         ["granted", "denied", "withdrawn", "unknown"].iter().find(|state| is_same_name(state, cell))
     {
@@ -171,7 +172,7 @@ pub fn consent_state<'a>(cell: &'a str, words: &TruthWords) -> &'a str {
     } else if is_one_of(&["opt-in", "opt_in", "optin", "opted-in", "in", "subscribed"]) {
         "granted"
     } else {
-        match words.read(cell) {
+        match spellings.parse(cell) {
             Some(true) => "granted",
             Some(false) => "withdrawn",
             None => cell,
@@ -184,8 +185,8 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_value_is_what_stands_between_blanks_and_marks_of_text() {
-        let check = |cell: &str, expected: &str| assert_eq!(unwrapped(cell), expected, "{cell:?}");
+    fn whitespace_and_spreadsheet_escapes_are_stripped() {
+        let check = |cell: &str, expected: &str| assert_eq!(clean_cell(cell), expected, "{cell:?}");
         check(" Ulm\u{a0}", "Ulm");
         check("=\"0049 170\"", "0049 170");
         check("=\"\"", "");
@@ -197,9 +198,9 @@ mod tests {
     }
 
     #[test]
-    fn an_id_that_was_taken_for_a_number_is_known() {
+    fn id_converted_to_a_number_is_detected() {
         for id in ["4,91703E+11", "4.91703E+11", "4.917030000000e+11", "5E+12", "49170001.0", "49,170,001"] {
-            assert!(was_taken_for_number(id), "{id}");
+            assert!(was_converted_to_number(id), "{id}");
         }
         for id in [
             "491703",
@@ -215,33 +216,34 @@ mod tests {
             "12,345,67",
             "",
         ] {
-            assert!(!was_taken_for_number(id), "{id}");
+            assert!(!was_converted_to_number(id), "{id}");
         }
     }
 
     #[test]
-    fn yes_and_no_are_read_in_the_words_of_the_file() {
-        let check = |words: &TruthWords, cell: &str, expected: Option<bool>| {
-            assert_eq!(words.read(cell), expected, "{cell}");
+    fn booleans_use_default_or_configured_spellings() {
+        let check = |spellings: &BooleanSpellings, cell: &str, expected: Option<bool>| {
+            assert_eq!(spellings.parse(cell), expected, "{cell}");
         };
-        let usual = TruthWords::default();
+        let defaults = BooleanSpellings::default();
         for (cell, expected) in
             [("TRUE", true), ("Ja", true), ("1", true), ("nein", false), ("0", false), ("N", false)]
         {
-            check(&usual, cell, Some(expected));
+            check(&defaults, cell, Some(expected));
         }
-        check(&usual, "2", None);
-        let named = TruthWords { yes: vec!["aktiv".into()], no: vec!["1".into()] };
-        check(&named, "Aktiv", Some(true));
-        check(&named, "1", Some(false));
-        check(&named, "ja", None);
-        check(&named, "no", None);
+        check(&defaults, "2", None);
+        let configured = BooleanSpellings { yes: vec!["aktiv".into()], no: vec!["1".into()] };
+        check(&configured, "Aktiv", Some(true));
+        check(&configured, "1", Some(false));
+        check(&configured, "ja", None);
+        check(&configured, "no", None);
     }
 
     #[test]
-    fn a_consent_is_read_from_the_words_of_other_tools() {
-        let check =
-            |cell: &str, expected: &str| assert_eq!(consent_state(cell, &TruthWords::default()), expected);
+    fn consent_aliases_are_recognised() {
+        let check = |cell: &str, expected: &str| {
+            assert_eq!(consent_state(cell, &BooleanSpellings::default()), expected)
+        };
         check("Opt-out", "withdrawn");
         check("DENIED", "denied");
         check("no", "withdrawn");
