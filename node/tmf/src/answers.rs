@@ -1,4 +1,4 @@
-//! How resources are answered: one, a new one, a list or a page of it, and errors with `code` and `reason`.
+//! Builds TMF responses: single resources, lists, pages, and errors with `code` and `reason`.
 
 use super::ids::ROOT;
 use super::query::ResourceQuery;
@@ -17,26 +17,30 @@ use playbook::Timestamp;
 use serde_json::{Map, Value as Json, json};
 use std::collections::HashSet;
 
-const TOTAL: HeaderName = HeaderName::from_static("x-total-count");
-const OF_PAGE: HeaderName = HeaderName::from_static("x-result-count");
+const TOTAL_COUNT: HeaderName = HeaderName::from_static("x-total-count");
+const RESULT_COUNT: HeaderName = HeaderName::from_static("x-result-count");
 /// Maximum length of a page URL in a response.
-const ADDRESS_BYTES_MAX: usize = 2_000;
+const URL_BYTES_MAX: usize = 2_000;
 
-pub fn one(resource: &Json, query: &ResourceQuery) -> JsonResponse<Json> {
+pub fn single(resource: &Json, query: &ResourceQuery) -> JsonResponse<Json> {
     reply::json(&filter::select_fields(resource, query))
 }
 
-/// A resource in full or in part, if there is one of this kind and id.
-pub fn found(resource: Option<&Json>, query: &ResourceQuery, (kind, id): (&str, &str)) -> ApiResult<Json> {
-    resource.map(|resource| one(resource, query)).ok_or_else(|| missing(kind, id))
+/// Responds with the selected fields of the resource, or with 404 if it is `None`.
+pub fn single_or_not_found(
+    resource: Option<&Json>,
+    query: &ResourceQuery,
+    (kind, id): (&str, &str),
+) -> ApiResult<Json> {
+    resource.map(|resource| single(resource, query)).ok_or_else(|| not_found(kind, id))
 }
 
-/// A resource that was made.
+/// Responds with 201 and the resource's location.
 pub fn created(resource: &Json) -> JsonResponse<Json> {
     let mut response = reply::json(resource);
     *response.http.status_mut() = StatusCode::CREATED;
-    if let Some(place) = resource["href"].as_str().and_then(|href| HeaderValue::from_str(href).ok()) {
-        response.http.headers_mut().insert(LOCATION, place);
+    if let Some(location) = resource["href"].as_str().and_then(|href| HeaderValue::from_str(href).ok()) {
+        response.http.headers_mut().insert(LOCATION, location);
     }
     response
 }
@@ -45,19 +49,19 @@ pub fn created(resource: &Json) -> JsonResponse<Json> {
 pub fn changed(resource: &Json, patch: &Map<String, Json>, may_read: bool) -> JsonResponse<Json> {
     let is_visible = |name: &String| may_read || name == "id" || name == "href" || patch.contains_key(name);
     let attributes = resource.as_object().into_iter().flatten().filter(|(name, _)| is_visible(name));
-    let returned: Map<String, Json> = attributes.map(|(name, value)| (name.clone(), value.clone())).collect();
-    reply::json(&Json::Object(returned))
+    let visible: Map<String, Json> = attributes.map(|(name, value)| (name.clone(), value.clone())).collect();
+    reply::json(&Json::Object(visible))
 }
 
-/// Those of the resources that the query asks for, each once.
+/// Deduplicates the resources by id, and responds with those that the query selects.
 pub fn list(request: &HttpRequest, query: &ResourceQuery, mut resources: Vec<Json>) -> JsonResponse<[Json]> {
     let mut ids = HashSet::new();
-    resources.retain(|one| ids.insert(one["id"].to_string()));
-    let (returned, total) = filter::page(resources, query);
-    page(request, query, &returned, total)
+    resources.retain(|resource| ids.insert(resource["id"].to_string()));
+    let (selected, total) = filter::page(resources, query);
+    page(request, query, &selected, total)
 }
 
-/// A page of a list that has so many resources. 206 says that there are more, to a client that asks for pages.
+/// Responds with one page of `total` resources. The status is 206 if the client requested paging and there are more.
 pub fn page(
     request: &HttpRequest,
     query: &ResourceQuery,
@@ -66,8 +70,8 @@ pub fn page(
 ) -> JsonResponse<[Json]> {
     let mut response = reply::json(page);
     let headers = response.http.headers_mut();
-    headers.insert(TOTAL, total.into());
-    headers.insert(OF_PAGE, page.len().into());
+    headers.insert(TOTAL_COUNT, total.into());
+    headers.insert(RESULT_COUNT, page.len().into());
     if query.is_paged && page.len() < total {
         if let Some(links) = links(request, query, total) {
             headers.insert(LINK, links);
@@ -77,19 +81,22 @@ pub fn page(
     response
 }
 
-/// Where the other pages are.
+/// Builds the `Link` header for the other pages.
 fn links(request: &HttpRequest, query: &ResourceQuery, total: usize) -> Option<HeaderValue> {
-    let others = request.query_string().split('&');
-    let others: Vec<&str> =
-        others.filter(|part| !part.starts_with("offset=") && !part.starts_with("limit=")).collect();
+    let other_params = request.query_string().split('&');
+    let other_params: Vec<&str> =
+        other_params.filter(|part| !part.starts_with("offset=") && !part.starts_with("limit=")).collect();
     let limit = query.limit.max(1);
     let page = |relation: &str, offset: usize| {
         let paging = [format!("offset={offset}"), format!("limit={limit}")];
-        let parts =
-            others.iter().copied().chain(paging.iter().map(String::as_str)).filter(|part| !part.is_empty());
-        let address =
+        let parts = other_params
+            .iter()
+            .copied()
+            .chain(paging.iter().map(String::as_str))
+            .filter(|part| !part.is_empty());
+        let url =
             format!("{}{}?{}", ids::origin(request), request.path(), parts.collect::<Vec<_>>().join("&"));
-        format!("<{address}>; rel=\"{relation}\"")
+        format!("<{url}>; rel=\"{relation}\"")
     };
     let last = total.saturating_sub(1) / limit * limit;
     let mut links = vec![page("first", 0), page("last", last)];
@@ -100,15 +107,15 @@ fn links(request: &HttpRequest, query: &ResourceQuery, total: usize) -> Option<H
         links.push(page("next", query.offset + limit));
     }
     let text = links.join(", ");
-    HeaderValue::from_str(&text).ok().filter(|_| text.len() < ADDRESS_BYTES_MAX * links.len())
+    HeaderValue::from_str(&text).ok().filter(|_| text.len() < URL_BYTES_MAX * links.len())
 }
 
-/// The id of a notification, and when it happened.
+/// Parses the id and time of a notification.
 ///
 /// # Errors
-/// 400 `bad_request` without an id: the same notification again would count twice.
-pub fn event_of(received: &Map<String, Json>) -> Result<(String, Option<Timestamp>), Problem> {
-    let text = |name: &str| received.get(name).and_then(Json::as_str);
+/// 400 `bad_request` without an id, since a redelivery would count twice.
+pub fn parse_event(notification: &Map<String, Json>) -> Result<(String, Option<Timestamp>), Problem> {
+    let text = |name: &str| notification.get(name).and_then(Json::as_str);
     let Some(id) =
         text("eventId").or_else(|| text("id")).filter(|id| !id.is_empty() && id.len() < ID_BYTES_MAX - 8)
     else {
@@ -129,33 +136,33 @@ pub fn event_of(received: &Map<String, Json>) -> Result<(String, Option<Timestam
     Ok((id.to_owned(), at))
 }
 
-/// The same of a notification about one resource of a kind, and that resource. Without a time it has happened now.
+/// Like [`parse_event`], but also returns the event's resource of type `kind`. The time defaults to `now`.
 ///
 /// # Errors
-/// 400 `bad_request`; 422 `time_in_future`, since all that follows would be late.
-pub fn event_about(
-    received: &Map<String, Json>,
+/// 400 `bad_request`; 422 `time_in_future`, since all later events would count as stale.
+pub fn parse_resource_event(
+    notification: &Map<String, Json>,
     kind: &str,
     now: Timestamp,
 ) -> Result<(String, Timestamp, Map<String, Json>), Problem> {
-    let (id, at) = event_of(received)?;
+    let (id, at) = parse_event(notification)?;
     let at = at.unwrap_or(now);
     check_timestamp("eventTime", at.max(now), now)?;
-    match received.get("event").and_then(|event| event.get(kind)?.as_object()) {
+    match notification.get("event").and_then(|event| event.get(kind)?.as_object()) {
         Some(resource) => Ok((id, at, resource.clone())),
         None => Err(Problem::bad_request("bad_request", format!("event.{kind} is missing: an object"))),
     }
 }
 
-/// A notification was taken.
-pub fn received(event_id: &str) -> JsonResponse<Json> {
+/// Acknowledges a notification.
+pub fn acknowledge(event_id: &str) -> JsonResponse<Json> {
     let mut response = reply::json(&json!({"id": event_id, "callback": ""}));
     *response.http.status_mut() = StatusCode::CREATED;
     response
 }
 
-/// Errors to clients of these routes have the attributes that they look for, beside our own.
-pub fn with_reason(response: ServiceResponse<BoxBody>) -> ServiceResponse<BoxBody> {
+/// Converts error responses of TMF routes to the format that TMF clients expect.
+pub fn convert_error_response(response: ServiceResponse<BoxBody>) -> ServiceResponse<BoxBody> {
     let is_problem = response.status().is_client_error() || response.status().is_server_error();
     if !is_problem || !response.request().path().starts_with(ROOT) {
         return response;
@@ -166,13 +173,13 @@ pub fn with_reason(response: ServiceResponse<BoxBody>) -> ServiceResponse<BoxBod
         Ok(bytes) => bytes,
         Err(body) => return ServiceResponse::new(request, head.set_body(body)),
     };
-    let returned =
+    let error =
         serde_json::from_slice(&body).ok().and_then(|problem: Json| tmf_error(&problem, head.status()));
-    let body = match returned {
-        Some(returned) => {
+    let body = match error {
+        Some(error) => {
             head.headers_mut().insert(CONTENT_TYPE, HeaderValue::from_static("application/json"));
             head.headers_mut().remove(CONTENT_LENGTH);
-            Bytes::from(returned.to_string())
+            Bytes::from(error.to_string())
         }
         None => body,
     };
@@ -184,7 +191,6 @@ fn tmf_error(problem: &Json, status: StatusCode) -> Option<Json> {
     Some(json!({"code": code, "reason": detail, "status": status.as_u16().to_string(), "@type": "Error"}))
 }
 
-/// There is no such resource.
-pub fn missing(what: &str, id: &str) -> Problem {
-    Problem::not_found("unknown_resource", format!("there is no {what} {id}"))
+pub fn not_found(kind: &str, id: &str) -> Problem {
+    Problem::not_found("unknown_resource", format!("there is no {kind} {id}"))
 }

@@ -86,7 +86,7 @@ pub async fn show(
     query: ResourceQuery,
     IdPath(id): IdPath,
 ) -> ApiResult<Json> {
-    answers::found(find(&request, &core, &caller, &id).await?.as_ref(), &query, (KIND, &id))
+    answers::single_or_not_found(find(&request, &core, &caller, &id).await?.as_ref(), &query, (KIND, &id))
 }
 
 /// `GET /tmf-api/customerManagement/v4/customer`: those that a query names, or those that were changed last from here.
@@ -129,7 +129,7 @@ pub async fn update(
     body: Body<Map<String, Json>>,
 ) -> ApiResult<Json> {
     let patch = body.read(&core).await?;
-    let (party, known) = load(&core, &id).await?.ok_or_else(|| answers::missing(KIND, &id))?;
+    let (party, known) = load(&core, &id).await?.ok_or_else(|| answers::not_found(KIND, &id))?;
     let kept = known.as_ref().map_or_else(|| of_nothing(&request, &id), |known| known.body.clone());
     let after = merged(kept.clone(), &patch);
     check_size(&after)?;
@@ -155,7 +155,7 @@ pub async fn update(
 /// `DELETE /tmf-api/customerManagement/v4/customer/{id}`: erases the customer, for good.
 pub async fn remove(request: HttpRequest, core: web::Data<Core>, IdPath(id): IdPath) -> Result<(), Problem> {
     let (Some(customer), Some(_)) = (CustomerId::new(&id), load(&core, &id).await?) else {
-        return Err(answers::missing(KIND, &id));
+        return Err(answers::not_found(KIND, &id));
     };
     erase_customer(&core, &customer).await?;
     let gone = of_nothing(&request, &id);

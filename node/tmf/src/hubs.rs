@@ -29,7 +29,7 @@ pub async fn create(
     let body = body.read(&core).await?;
     let known = hubs::event_types(&api);
     if known.is_empty() {
-        return Err(super::answers::missing("API", &api));
+        return Err(super::answers::not_found("API", &api));
     }
     let callback = ids::address_in(&body, "callback")?;
     let query = body.get("query").and_then(Json::as_str).filter(|query| !query.trim().is_empty());
@@ -68,7 +68,7 @@ pub async fn remove(
     IdPath(id): IdPath,
 ) -> Result<(), Problem> {
     let hub = hubs::remove(&*core.store, Some(&api), &id).await?;
-    let hub = hub.ok_or_else(|| super::answers::missing("hub", &id))?;
+    let hub = hub.ok_or_else(|| super::answers::not_found("hub", &id))?;
     audit_subject(&request, format!("hub to {}", hub.address()));
     Ok(())
 }
@@ -79,7 +79,7 @@ pub async fn remove(
 /// 404 `unknown_resource` for another API, those of the store.
 pub async fn list(core: web::Data<Core>, ApiPath(api): ApiPath) -> ApiResult<Vec<Json>> {
     if hubs::event_types(&api).is_empty() {
-        return Err(super::answers::missing("API", &api));
+        return Err(super::answers::not_found("API", &api));
     }
     let own = hubs::all(&*core.store).await?.into_iter().filter(|hub| hub.api == api);
     let resource = |hub: Hub| json!({"id": hub.id, "callback": hub.address(), "query": format!("eventType={}", hub.event_types.join(","))});

@@ -86,7 +86,7 @@ pub async fn list(request: HttpRequest, core: web::Data<Core>, query: ResourceQu
 
 /// `GET /tmf-api/productCatalogManagement/v4/importJob/{id}`
 pub async fn show(core: web::Data<Core>, query: ResourceQuery, IdPath(id): IdPath) -> ApiResult<Json> {
-    Ok(answers::one(&find(&core, &id).await?, &query))
+    Ok(answers::single(&find(&core, &id).await?, &query))
 }
 
 /// `DELETE /tmf-api/productCatalogManagement/v4/importJob/{id}`: what it took stays.
@@ -102,7 +102,8 @@ pub async fn remove(core: web::Data<Core>, IdPath(id): IdPath) -> Result<(), Pro
 }
 
 async fn find(core: &Core, id: &str) -> Result<Json, Problem> {
-    let kept = IMPORT_JOBS.first(core, &[nobody(id)], id).await?.ok_or_else(|| answers::missing(KIND, id))?;
+    let kept =
+        IMPORT_JOBS.first(core, &[nobody(id)], id).await?.ok_or_else(|| answers::not_found(KIND, id))?;
     Ok(as_of((core.clock)(), kept))
 }
 
@@ -161,8 +162,11 @@ async fn import(core: &Core, url: String, progress: &mut JobProgress) -> Result<
     progress.errors = std::mem::take(&mut file.errors);
     while let Some(part) = file.next_batch() {
         let named: Vec<_> = part.iter().map(|change| (change.kind.as_str(), change.id.clone())).collect();
-        let outcomes =
-            core.state::<Playbooks>().catalogue().apply_changes(part, catalogue::terms(core).await?).await?;
+        let outcomes = core
+            .state::<Playbooks>()
+            .catalogue()
+            .apply_changes(part, catalogue::load_change_context(core).await?)
+            .await?;
         for ((kind, id), outcome) in named.into_iter().zip(outcomes) {
             match outcome {
                 Ok(made) if made.before == made.after => progress.unchanged += 1,

@@ -37,7 +37,7 @@ pub const FEATURE: Feature = Feature {
     routes: routes::TMF_ROUTES,
     is_described: false,
     customer_from_path: ids::customer_in,
-    map_response: Some(answers::with_reason),
+    map_response: Some(answers::convert_error_response),
     init: |setup| {
         setup.states.insert(resource_store::Listings::default());
         setup.states.insert(upgrade::ResourceUpgrade(RowMigration::new("upgraded/tmf")));

@@ -118,7 +118,7 @@ pub async fn show(
     query: ResourceQuery,
     IdPath(id): IdPath,
 ) -> ApiResult<Json> {
-    answers::found(find(&request, &core, &id).await?.as_ref(), &query, (KIND, &id))
+    answers::single_or_not_found(find(&request, &core, &id).await?.as_ref(), &query, (KIND, &id))
 }
 
 /// `GET /tmf-api/communicationManagement/v4/communicationMessage`: those of a customer, by whomever; or the latest of other tools.
@@ -179,7 +179,7 @@ pub async fn update(
         let (Some(before), Some((customer, contact_id))) =
             (find(&request, &core, &id).await?, ids::owner(&id))
         else {
-            return Err(answers::missing(KIND, &id));
+            return Err(answers::not_found(KIND, &id));
         };
         if let Some(name) = patch.keys().find(|name| *name != "state") {
             let detail = format!("{name} can't be changed: only the state of a recorded contact can change");
@@ -207,7 +207,7 @@ pub async fn remove(
 ) -> Result<(), Problem> {
     let stored = load(&core, &id).await?;
     let Some(message) = joined(&request, &stored) else {
-        find(&request, &core, &id).await?.ok_or_else(|| answers::missing(KIND, &id))?;
+        find(&request, &core, &id).await?.ok_or_else(|| answers::not_found(KIND, &id))?;
         let detail =
             "the contact has happened and counts; it ends with its retention, or when the customer is erased";
         return Err(Problem::conflict("read_only", detail));

@@ -70,7 +70,7 @@ pub async fn update(
 ) -> ApiResult<Json> {
     let patch = body.read(&core).await?;
     let (Some(customer), Some(_)) = (customer_of(&id), find(&request, &core, &id).await?) else {
-        return Err(answers::missing(KIND, &id));
+        return Err(answers::not_found(KIND, &id));
     };
     let kept = PRIVACY.first(&core, &Party::of(&core, &customer).await?.ids, NAME).await?;
     let kept = kept.map_or_else(|| json!({}), |kept| kept.body);
@@ -80,10 +80,10 @@ pub async fn update(
         let others = kept[CHARACTERISTICS].as_array().into_iter().flatten().filter(|one| !is_named(one));
         submitted.insert(CHARACTERISTICS.into(), others.chain(changed).cloned().collect());
     }
-    let Json::Object(whole) = merged(kept, &submitted) else { return Err(answers::missing(KIND, &id)) };
+    let Json::Object(whole) = merged(kept, &submitted) else { return Err(answers::not_found(KIND, &id)) };
     let mut profile = note(&request, &core, &customer, &patch, whole).await?;
     if caller.has_right(Right::SeeCustomer) {
-        return Ok(answers::one(
+        return Ok(answers::single(
             &find(&request, &core, &id).await?.unwrap_or(profile),
             &ResourceQuery::default(),
         ));
@@ -103,7 +103,7 @@ pub async fn show(
     query: ResourceQuery,
     IdPath(id): IdPath,
 ) -> ApiResult<Json> {
-    answers::found(find(&request, &core, &id).await?.as_ref(), &query, (KIND, &id))
+    answers::single_or_not_found(find(&request, &core, &id).await?.as_ref(), &query, (KIND, &id))
 }
 
 /// `GET /tmf-api/privacyManagement/v4/partyPrivacyProfile`: that of a customer, or those that were changed last from here.
@@ -132,7 +132,7 @@ pub async fn list(
 /// `DELETE /tmf-api/privacyManagement/v4/partyPrivacyProfile/{id}`: withdraws everything that was granted. Each no stays.
 pub async fn remove(request: HttpRequest, core: web::Data<Core>, IdPath(id): IdPath) -> Result<(), Problem> {
     let (Some(customer), Some(_)) = (customer_of(&id), find(&request, &core, &id).await?) else {
-        return Err(answers::missing(KIND, &id));
+        return Err(answers::not_found(KIND, &id));
     };
     withdraw(&core, &customer, None).await?;
     Ok(())
@@ -240,8 +240,8 @@ pub async fn show_specification(
     IdPath(id): IdPath,
 ) -> ApiResult<Json> {
     match id {
-        id if id == SPECIFICATION => Ok(answers::one(&specification(&request, &core)?, &query)),
-        id => Err(answers::missing("partyPrivacyProfileSpecification", &id)),
+        id if id == SPECIFICATION => Ok(answers::single(&specification(&request, &core)?, &query)),
+        id => Err(answers::not_found("partyPrivacyProfileSpecification", &id)),
     }
 }
 

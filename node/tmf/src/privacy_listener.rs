@@ -25,19 +25,19 @@ pub async fn listen(
     let is_deletion = match name.strip_prefix(KIND) {
         Some("CreateEvent" | "AttributeValueChangeEvent" | "StatusChangeEvent") => false,
         Some("DeleteEvent") => true,
-        _ => return Err(answers::missing("listener", &name)),
+        _ => return Err(answers::not_found("listener", &name)),
     };
     let mut received = body.read(&core).await?;
     let now = (core.clock)();
     // An event may carry an opt-out, so one from the future counts as of now.
-    if answers::event_of(&received)?.1.is_some_and(|at| at > now) {
+    if answers::parse_event(&received)?.1.is_some_and(|at| at > now) {
         received.remove("eventTime");
     }
-    let (event_id, at, said) = answers::event_about(&received, KIND, now)?;
+    let (event_id, at, said) = answers::parse_resource_event(&received, KIND, now)?;
     let customer = party_of(&said)?;
     match is_deletion || has_ended_status(&said) {
         true => withdraw(&core, &customer, Some(at)).await?,
         false => record_profile(&core, &customer, &said, &said, Some(at)).await?,
     }
-    Ok(answers::received(&event_id))
+    Ok(answers::acknowledge(&event_id))
 }

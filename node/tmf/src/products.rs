@@ -89,7 +89,7 @@ pub async fn update(
 ) -> ApiResult<Json> {
     let patch = body.read(&core).await?;
     let known = find(&request, &core, &id).await?.filter(Resource::exists);
-    let product = merged(known.as_ref().ok_or_else(|| answers::missing(KIND, &id))?.body.clone(), &patch);
+    let product = merged(known.as_ref().ok_or_else(|| answers::not_found(KIND, &id))?.body.clone(), &patch);
     let product = note(&request, &core, ProductNews { product, known, ..ProductNews::default() }).await?;
     Ok(answers::changed(&product, &patch, caller.has_right(Right::SeeCustomer)))
 }
@@ -97,7 +97,7 @@ pub async fn update(
 /// `DELETE /tmf-api/productInventory/v4/product/{id}`: the customer has it no longer.
 pub async fn remove(request: HttpRequest, core: web::Data<Core>, IdPath(id): IdPath) -> Result<(), Problem> {
     let known = find(&request, &core, &id).await?.filter(Resource::exists);
-    let product = known.as_ref().ok_or_else(|| answers::missing(KIND, &id))?.body.clone();
+    let product = known.as_ref().ok_or_else(|| answers::not_found(KIND, &id))?.body.clone();
     note(&request, &core, ProductNews { product, known, is_deletion: true, ..ProductNews::default() })
         .await?;
     Ok(())
@@ -111,7 +111,7 @@ pub async fn show(
     IdPath(id): IdPath,
 ) -> ApiResult<Json> {
     let known = find(&request, &core, &id).await?.filter(Resource::exists);
-    answers::found(known.as_ref().map(|known| &known.body), &query, (KIND, &id))
+    answers::single_or_not_found(known.as_ref().map(|known| &known.body), &query, (KIND, &id))
 }
 
 /// `GET /tmf-api/productInventory/v4/product`: a customer's products, or the most recently reported ones.
@@ -152,10 +152,10 @@ pub async fn listen(
         | "productStateChangeEvent"
         | "productBatchEvent" => false,
         "productDeleteEvent" => true,
-        _ => return Err(answers::missing("listener", &kind)),
+        _ => return Err(answers::not_found("listener", &kind)),
     };
     let received = body.read(&core).await?;
-    let (event_id, at) = answers::event_of(&received)?;
+    let (event_id, at) = answers::parse_event(&received)?;
     let products = match received.get("event").and_then(|event| event.get("product")) {
         Some(Json::Array(several)) if several.len() <= BATCH_MAX => several.clone(),
         Some(one @ Json::Object(_)) => vec![one.clone()],
@@ -184,7 +184,7 @@ pub async fn listen(
             ProductNews { event_id: Some(format!("{event_id}-{place}")), at, product, known, is_deletion };
         note(&request, &core, news).await?;
     }
-    Ok(answers::received(&event_id))
+    Ok(answers::acknowledge(&event_id))
 }
 
 /// Applies what is said of a product, unless it is a repeat or late. Returns the product.

@@ -85,8 +85,8 @@ pub async fn show(
     IdPath(id): IdPath,
 ) -> ApiResult<Json> {
     match find(&request, &core, &id).await? {
-        Some(resource) => Ok(answers::one(&resource, &query)),
-        None => Err(answers::missing("queryProductRecommendation", &id)),
+        Some(resource) => Ok(answers::single(&resource, &query)),
+        None => Err(answers::not_found("queryProductRecommendation", &id)),
     }
 }
 
