@@ -3,10 +3,10 @@
 //! For validation, see [`node_playbooks::catalogue::change`]; for rendering, [`super::offerings`].
 
 use super::ids::IdPath;
-use super::news::ResourceNews;
+use super::notifications::ResourceChange;
 use super::offerings::{CatalogueView, collection};
 use super::query::ResourceQuery;
-use super::{answers, ids};
+use super::{ids, responses};
 use actix_web::{HttpRequest, web};
 use node_facts::hubs::CHANGES;
 use node_playbooks::Playbooks;
@@ -35,7 +35,7 @@ pub async fn list(
 ) -> ApiResult<[Json]> {
     let view = CatalogueView::load(&request, &core, parse_kind(&kind)?).await?;
     let ((page, total), query) = core.blocking_pool.run(move || (view.page(&query), query)).await?;
-    Ok(answers::page(&request, &query, &page, total))
+    Ok(responses::page(&request, &query, &page, total))
 }
 
 /// `GET /tmf-api/productCatalogManagement/v4/{kind}/{id}`
@@ -48,7 +48,7 @@ pub async fn show(
 ) -> ApiResult<Json> {
     let (kind, id) = (parse_kind(&kind)?, id?.0);
     let view = CatalogueView::load(&request, &core, kind).await?;
-    answers::single_or_not_found(view.find(&id).as_ref(), &query, (kind.as_str(), &id))
+    responses::single_or_not_found(view.find(&id).as_ref(), &query, (kind.as_str(), &id))
 }
 
 /// `POST /tmf-api/productCatalogManagement/v4/{kind}`. A body with an id replaces the existing resource, so the call is idempotent.
@@ -60,9 +60,9 @@ pub async fn create(
 ) -> ApiResult<Json> {
     let kind = parse_kind(&kind)?;
     let attributes = body.read(&core).await?;
-    let id = parse_body_id(&attributes)?.map_or_else(|| ids::fresh("c").map(Name::from), Ok)?;
+    let id = parse_body_id(&attributes)?.map_or_else(|| ids::generate("c").map(Name::from), Ok)?;
     let change = CatalogueChange { kind, id, edit: ResourceEdit::Replace(attributes), event: None };
-    Ok(answers::created(&apply_change(&request, &core, change).await?))
+    Ok(responses::created(&apply_change(&request, &core, change).await?))
 }
 
 /// `PATCH /tmf-api/productCatalogManagement/v4/{kind}/{id}`
@@ -105,11 +105,11 @@ pub async fn listen(
         Some((ResourceKind::parse(name.strip_suffix("Event")?.strip_suffix(action)?)?, action))
     };
     let Some((kind, action)) = CHANGES.into_iter().find_map(parse_name) else {
-        return Err(answers::not_found("listener", &name));
+        return Err(responses::not_found("listener", &name));
     };
     let notification = body.read(&core).await?;
     let (event_id, at, attributes) =
-        answers::parse_resource_event(&notification, kind.as_str(), (core.clock)())?;
+        responses::parse_resource_event(&notification, kind.as_str(), (core.clock)())?;
     let Some(id) = parse_body_id(&attributes)? else {
         return Err(Problem::bad_request("bad_request", format!("event.{}.id is missing", kind.as_str())));
     };
@@ -120,7 +120,7 @@ pub async fn listen(
     };
     apply_change(&request, &core, CatalogueChange { kind, id, edit, event: Some((event_id.clone(), at)) })
         .await?;
-    Ok(answers::acknowledge(&event_id))
+    Ok(responses::acknowledge(&event_id))
 }
 
 /// Loads the time, playbook and approval requirement that apply to a catalogue change.
@@ -151,10 +151,10 @@ async fn apply_change(request: &HttpRequest, core: &Core, change: CatalogueChang
         refusal => refusal_to_problem(kind, &id, &refusal),
     })?;
     let [before, after] =
-        [applied.before, applied.after].map(|version| version.map(|resource| view.addressed(resource)));
+        [applied.before, applied.after].map(|version| version.map(|resource| view.with_href(resource)));
     let (before, after) = (before.as_ref(), after.as_ref());
     audit_change(request, before.map(|_| id.to_string()), after.map(|_| id.to_string()));
-    ResourceNews { collection: &collection(kind), customers: &[], before, after }.notify(core).await;
+    ResourceChange { collection: &collection(kind), customers: &[], before, after }.notify(core).await;
     Ok(current.or_else(|| after.cloned()).unwrap_or_default())
 }
 
@@ -162,7 +162,7 @@ fn refusal_to_problem(kind: ResourceKind, id: &str, refusal: &ChangeRefusal) -> 
     let detail = format!("{} {id}: {refusal}", kind.as_str());
     match refusal {
         ChangeRefusal::Invalid(_) => Problem::bad_request("bad_request", detail),
-        ChangeRefusal::NotFound => answers::not_found(kind.as_str(), id),
+        ChangeRefusal::NotFound => responses::not_found(kind.as_str(), id),
         ChangeRefusal::OwnedByPlaybook => Problem::conflict("read_only", detail),
         ChangeRefusal::NeedsApproval => Problem::conflict("not_approved", detail),
     }

@@ -1,14 +1,14 @@
 //! TMF629 `customer`: a customer's tags, as characteristics.
 //!
-//! The id is the customer's here too. Name and party stay as their client sent them; tags are the customer's own, and what the playbook
-//! has no tag for is passed over. Leaves out accounts and credit.
+//! The resource id is the customer id. Name and party are stored as sent. Characteristics that the playbook declares as tags go to the
+//! customer's state, and the others have no effect. Accounts and credit are not supported.
 
 use super::ids::IdPath;
-use super::news::ResourceNews;
+use super::notifications::ResourceChange;
 use super::party::Party;
 use super::query::ResourceQuery;
 use super::resource_store::{CUSTOMERS, Resource, check_size};
-use super::{answers, ids};
+use super::{ids, responses};
 use actix_web::{HttpRequest, web};
 use engine::command::tags::TagPatch;
 use node_api::customer::CustomerAnswer;
@@ -31,18 +31,18 @@ use serde_json::{Map, Value as Json, json};
 
 const COLLECTION: &str = "customerManagement/v4/customer";
 const KIND: &str = "customer";
-/// A customer has one such resource.
+/// The resource name is fixed, since each customer has only one.
 pub const NAME: &str = KIND;
 const TAGS: &str = "characteristic";
-/// Written beside the tags.
+/// The source recorded with the tags.
 const SOURCE: &str = "tmf629";
-/// Customers of a list that names none.
+/// The maximum length of a list that is not filtered by customer.
 const LATEST_MAX: usize = 100;
 
 /// `POST /tmf-api/customerManagement/v4/customer`. Without an `id`, the party's id is the customer's. A known customer is replaced.
 ///
 /// # Errors
-/// 400 `bad_request`, `bad_customer_id`, those of the request and the call, and a refusal of the customer's.
+/// 400 `bad_request` or `bad_customer_id`, or an error from updating the customer.
 pub async fn create(
     request: HttpRequest,
     core: web::Data<Core>,
@@ -52,30 +52,30 @@ pub async fn create(
     if body.get("name").and_then(Json::as_str).is_none_or(str::is_empty) {
         return Err(Problem::bad_request("bad_request", "name is missing: a text"));
     }
-    let Some(party) = ids::party(body.get("engagedParty"), "engagedParty")? else {
+    let Some(party) = ids::parse_party(body.get("engagedParty"), "engagedParty")? else {
         return Err(Problem::bad_request(
             "bad_request",
             "engagedParty.id is missing: it identifies the customer",
         ));
     };
-    let customer = ids::party(Some(&Json::Object(body.clone())), KIND)?.unwrap_or(party);
+    let customer = ids::parse_party(Some(&Json::Object(body.clone())), KIND)?.unwrap_or(party);
     check_size(&body)?;
-    let party = Party::of(&core, &customer).await?;
-    let known = CUSTOMERS.first(&core, &party.ids, NAME).await?;
-    note_characteristics(&core, &customer, &body).await?;
+    let party = Party::resolve(&core, &customer).await?;
+    let existing = CUSTOMERS.first(&core, &party.ids, NAME).await?;
+    apply_characteristics(&core, &customer, &body).await?;
     body.insert("id".into(), json!(customer.as_str()));
     body.insert("href".into(), json!(ids::href(&request, COLLECTION, customer.as_str())));
     body.entry("@type").or_insert_with(|| json!("Customer"));
     let body = Json::Object(body);
-    keep(&core, &party, body.clone(), known.as_ref()).await?;
-    let news = ResourceNews {
+    store_resource(&core, &party, body.clone(), existing.as_ref()).await?;
+    let change = ResourceChange {
         collection: COLLECTION,
         customers: &[party.holder()],
         before: None,
         after: Some(&body),
     };
-    news.notify_as(&core, if known.is_some() { "AttributeValueChange" } else { "Create" }).await;
-    Ok(answers::created(&body))
+    change.notify_as(&core, if existing.is_some() { "AttributeValueChange" } else { "Create" }).await;
+    Ok(responses::created(&body))
 }
 
 /// `GET /tmf-api/customerManagement/v4/customer/{id}`
@@ -86,41 +86,42 @@ pub async fn show(
     query: ResourceQuery,
     IdPath(id): IdPath,
 ) -> ApiResult<Json> {
-    answers::single_or_not_found(find(&request, &core, &caller, &id).await?.as_ref(), &query, (KIND, &id))
+    responses::single_or_not_found(find(&request, &core, &caller, &id).await?.as_ref(), &query, (KIND, &id))
 }
 
-/// `GET /tmf-api/customerManagement/v4/customer`: those that a query names, or those that were changed last from here.
+/// `GET /tmf-api/customerManagement/v4/customer`: the requested customers, or those most recently changed through this API.
 pub async fn list(
     request: HttpRequest,
     core: web::Data<Core>,
     caller: Caller,
     mut query: ResourceQuery,
 ) -> ApiResult<[Json]> {
-    let mut named = query.wanted("id").to_vec();
-    if named.is_empty() {
+    let mut customer_ids = query.wanted("id").to_vec();
+    if customer_ids.is_empty() {
         let mut stored = Vec::new();
         match query.take_parties(&["engagedParty.id"])? {
             Some(parties) => {
                 for party in &parties {
                     stored.extend(CUSTOMERS.find(&core, party.as_str(), NAME).await?);
-                    named.push(party.as_str().to_owned());
+                    customer_ids.push(party.as_str().to_owned());
                 }
             }
             None => stored = CUSTOMERS.latest(&core, LATEST_MAX).await?,
         }
-        named.extend(stored.iter().filter_map(|one| one.body["id"].as_str()).map(str::to_owned));
+        customer_ids
+            .extend(stored.iter().filter_map(|resource| resource.body["id"].as_str()).map(str::to_owned));
     }
     let mut customers = Vec::new();
-    for id in named {
+    for id in customer_ids {
         customers.extend(find(&request, &core, &caller, &id).await?);
     }
-    Ok(answers::list(&request, &query, customers))
+    Ok(responses::list(&request, &query, customers))
 }
 
-/// `PATCH /tmf-api/customerManagement/v4/customer/{id}`. Tags that are not named stay as they are; null unsets one.
+/// `PATCH /tmf-api/customerManagement/v4/customer/{id}`. Omitted tags are unchanged, and null unsets a tag.
 ///
 /// # Errors
-/// 404 `unknown_resource`, those of the request and the call, and a refusal of the customer's.
+/// 404 `unknown_resource`, or an error from updating the customer.
 pub async fn update(
     request: HttpRequest,
     core: web::Data<Core>,
@@ -129,16 +130,17 @@ pub async fn update(
     body: Body<Map<String, Json>>,
 ) -> ApiResult<Json> {
     let patch = body.read(&core).await?;
-    let (party, known) = load(&core, &id).await?.ok_or_else(|| answers::not_found(KIND, &id))?;
-    let kept = known.as_ref().map_or_else(|| of_nothing(&request, &id), |known| known.body.clone());
-    let after = merged(kept.clone(), &patch);
+    let (party, existing) = load(&core, &id).await?.ok_or_else(|| responses::not_found(KIND, &id))?;
+    let before =
+        existing.as_ref().map_or_else(|| default_resource(&request, &id), |existing| existing.body.clone());
+    let after = merged(before.clone(), &patch);
     check_size(&after)?;
-    note_characteristics(&core, &party.view.customer, &patch).await?;
-    keep(&core, &party, after.clone(), known.as_ref()).await?;
-    ResourceNews {
+    apply_characteristics(&core, &party.view.customer, &patch).await?;
+    store_resource(&core, &party, after.clone(), existing.as_ref()).await?;
+    ResourceChange {
         collection: COLLECTION,
         customers: &[party.holder()],
-        before: Some(&kept),
+        before: Some(&before),
         after: Some(&after),
     }
     .notify(&core)
@@ -146,33 +148,33 @@ pub async fn update(
     match caller.has_right(Right::SeeCustomer) {
         true => {
             let current = find(&request, &core, &caller, &id).await?.unwrap_or(after);
-            Ok(answers::changed(&current, &patch, true))
+            Ok(responses::changed(&current, &patch, true))
         }
-        false => Ok(answers::changed(&after, &patch, false)),
+        false => Ok(responses::changed(&after, &patch, false)),
     }
 }
 
-/// `DELETE /tmf-api/customerManagement/v4/customer/{id}`: erases the customer, for good.
+/// `DELETE /tmf-api/customerManagement/v4/customer/{id}`: erases the customer permanently.
 pub async fn remove(request: HttpRequest, core: web::Data<Core>, IdPath(id): IdPath) -> Result<(), Problem> {
     let (Some(customer), Some(_)) = (CustomerId::new(&id), load(&core, &id).await?) else {
-        return Err(answers::not_found(KIND, &id));
+        return Err(responses::not_found(KIND, &id));
     };
     erase_customer(&core, &customer).await?;
-    let gone = of_nothing(&request, &id);
-    ResourceNews { collection: COLLECTION, customers: &[], before: Some(&gone), after: None }
+    let deleted = default_resource(&request, &id);
+    ResourceChange { collection: COLLECTION, customers: &[], before: Some(&deleted), after: None }
         .notify(&core)
         .await;
     Ok(())
 }
 
-/// The entry of the index by party, for a customer whose id is not its party's.
-pub fn index_of(customer: &Json) -> Option<String> {
-    let party = ids::party(customer.get("engagedParty"), "engagedParty").ok()??;
+/// Returns the key in the party index, if the customer's id differs from its party's.
+pub fn party_index_key(customer: &Json) -> Option<String> {
+    let party = ids::parse_party(customer.get("engagedParty"), "engagedParty").ok()??;
     (customer["id"] != party.as_str()).then(|| digest(party.as_str()))
 }
 
-/// Sets the tags that the playbook has.
-async fn note_characteristics(
+/// Sets or unsets the characteristics that the playbook declares as tags.
+async fn apply_characteristics(
     core: &Core,
     customer: &CustomerId,
     body: &Map<String, Json>,
@@ -184,16 +186,16 @@ async fn note_characteristics(
     };
     let playbook = core.node.require_playbook()?.playbook;
     let mut patch = TagPatch { source: SOURCE.to_owned(), as_of: None, set: Vec::new(), unset: Vec::new() };
-    for (place, one) in characteristics.iter().enumerate() {
-        let Some(name) = one["name"].as_str() else {
-            return Err(Problem::bad_request("bad_request", format!("{TAGS}[{place}].name is missing")));
+    for (index, characteristic) in characteristics.iter().enumerate() {
+        let Some(name) = characteristic["name"].as_str() else {
+            return Err(Problem::bad_request("bad_request", format!("{TAGS}[{index}].name is missing")));
         };
         let Some(tag) = playbook.tag(name).map(|tag| tag.id.to_string()) else { continue };
-        if patch.unset.contains(&tag) || patch.set.iter().any(|(known, _)| *known == tag) {
-            let detail = format!("{TAGS}[{place}]: {tag} is named twice; keep one");
+        if patch.unset.contains(&tag) || patch.set.iter().any(|(existing, _)| *existing == tag) {
+            let detail = format!("{TAGS}[{index}]: {tag} is named twice; keep one");
             return Err(Problem::bad_request("bad_request", detail));
         }
-        match strict::read::<EventData>(one["value"].to_string().as_bytes())?.0 {
+        match strict::read::<EventData>(characteristic["value"].to_string().as_bytes())?.0 {
             Value::Null => patch.unset.push(tag),
             value => patch.set.push((tag, value)),
         }
@@ -204,29 +206,36 @@ async fn note_characteristics(
     Ok(())
 }
 
-/// Tags are the customer's own, so they are not kept a second time.
-async fn keep(core: &Core, party: &Party, mut body: Json, known: Option<&Resource>) -> Result<(), Problem> {
+/// Stores the resource without its tags, which are already in the customer's state.
+async fn store_resource(
+    core: &Core,
+    party: &Party,
+    mut body: Json,
+    existing: Option<&Resource>,
+) -> Result<(), Problem> {
     let playbook = core.node.require_playbook()?.playbook;
     if let Some(characteristics) = body.get_mut(TAGS).and_then(Json::as_array_mut) {
-        characteristics.retain(|one| one["name"].as_str().is_none_or(|name| playbook.tag(name).is_none()));
+        characteristics.retain(|characteristic| {
+            characteristic["name"].as_str().is_none_or(|name| playbook.tag(name).is_none())
+        });
     }
     let (holder, index) =
-        (known.map_or_else(|| party.holder(), |known| known.holder.clone()), index_of(&body));
+        (existing.map_or_else(|| party.holder(), |existing| existing.holder.clone()), party_index_key(&body));
     CUSTOMERS
-        .put(core, Resource { index, ..Resource::new(holder, NAME, (core.clock)().ms(), body) }, known)
+        .put(core, Resource { index, ..Resource::new(holder, NAME, (core.clock)().ms(), body) }, existing)
         .await
 }
 
-/// A customer and its stored resource; `None`: nothing is known of it.
+/// Loads a customer and its stored resource. Returns `None` for an unknown customer.
 async fn load(core: &Core, id: &str) -> Result<Option<(Party, Option<Resource>)>, Problem> {
     let Some(customer) = CustomerId::new(id) else { return Ok(None) };
-    let party = Party::of(core, &customer).await?;
-    let known = CUSTOMERS.first(core, &party.ids, NAME).await?;
-    Ok((known.is_some() || party.revision > 0).then_some((party, known)))
+    let party = Party::resolve(core, &customer).await?;
+    let existing = CUSTOMERS.first(core, &party.ids, NAME).await?;
+    Ok((existing.is_some() || party.revision > 0).then_some((party, existing)))
 }
 
-/// A customer of whom only tags are known.
-fn of_nothing(request: &HttpRequest, id: &str) -> Json {
+/// Builds a minimal resource for a customer who has no stored one.
+fn default_resource(request: &HttpRequest, id: &str) -> Json {
     json!({
         "id": id,
         "href": ids::href(request, COLLECTION, id),
@@ -242,20 +251,20 @@ async fn find(
     caller: &Caller,
     id: &str,
 ) -> Result<Option<Json>, Problem> {
-    let Some((party, known)) = load(core, id).await? else { return Ok(None) };
+    let Some((party, existing)) = load(core, id).await? else { return Ok(None) };
     let mask = TagMask::new(caller.clone(), core.node.playbook().map(|active| active.playbook));
-    let answer = mask.apply(CustomerAnswer::from_view(&party.view, party.revision));
-    let mut resource = known.map_or_else(|| of_nothing(request, id), |known| known.body);
+    let masked = mask.apply(CustomerAnswer::from_view(&party.view, party.revision));
+    let mut resource = existing.map_or_else(|| default_resource(request, id), |existing| existing.body);
     (resource["id"], resource["href"]) = (json!(id), json!(ids::href(request, COLLECTION, id)));
-    let others: Vec<Json> = resource[TAGS].as_array().cloned().unwrap_or_default();
-    let tags = answer.tags.iter().filter(|(_, tag)| tag.hidden != Some(true));
-    let tags =
-        tags.map(|(name, tag)| json!({"name": name, "valueType": kind_of(&tag.value), "value": tag.value}));
-    resource[TAGS] = tags.chain(others).collect();
+    let stored_characteristics: Vec<Json> = resource[TAGS].as_array().cloned().unwrap_or_default();
+    let tags = masked.tags.iter().filter(|(_, tag)| tag.hidden != Some(true));
+    let tags = tags
+        .map(|(name, tag)| json!({"name": name, "valueType": value_type(&tag.value), "value": tag.value}));
+    resource[TAGS] = tags.chain(stored_characteristics).collect();
     Ok(Some(resource))
 }
 
-fn kind_of(value: &Json) -> &'static str {
+fn value_type(value: &Json) -> &'static str {
     match value {
         Json::Number(_) => "number",
         Json::Bool(_) => "boolean",

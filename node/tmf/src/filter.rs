@@ -5,86 +5,89 @@ use playbook::Timestamp;
 use serde_json::{Map, Value as Json};
 use std::cmp::Ordering;
 
-/// The page that is asked for, and how many resources there are on all pages. Of the others no more than needed stay in memory.
+/// Returns the requested page and the total number of matches. Memory use is bounded by the query's offset and limit.
 pub fn page(resources: impl IntoIterator<Item = Json>, query: &ResourceQuery) -> (Vec<Json>, usize) {
     let end = query.offset.saturating_add(query.limit);
-    let keep_first = |found: &mut Vec<Json>| {
-        found.sort_by(|a, b| {
-            query.order.iter().fold(Ordering::Equal, |so_far, key| so_far.then(by(key, a, b)))
+    let sort_and_truncate = |matches: &mut Vec<Json>| {
+        matches.sort_by(|a, b| {
+            query.order.iter().fold(Ordering::Equal, |ordering, key| ordering.then(compare_by_key(key, a, b)))
         });
-        found.truncate(end);
+        matches.truncate(end);
     };
-    let (mut found, mut total) = (Vec::new(), 0);
-    for one in
-        resources.into_iter().filter(|one| query.conditions.iter().all(|condition| holds(condition, one)))
+    let (mut matches, mut total) = (Vec::new(), 0);
+    for resource in resources
+        .into_iter()
+        .filter(|resource| query.conditions.iter().all(|condition| matches_condition(condition, resource)))
     {
         total += 1;
-        found.push(one);
-        if found.len() / 2 > end {
-            keep_first(&mut found);
+        matches.push(resource);
+        if matches.len() / 2 > end {
+            sort_and_truncate(&mut matches);
         }
     }
-    keep_first(&mut found);
-    (found.iter().skip(query.offset).map(|one| select_fields(one, query)).collect(), total)
+    sort_and_truncate(&mut matches);
+    (matches.iter().skip(query.offset).map(|resource| select_fields(resource, query)).collect(), total)
 }
 
 /// Keeps only the requested attributes, plus `id` and `href`.
 pub fn select_fields(resource: &Json, query: &ResourceQuery) -> Json {
     let Some(fields) = &query.fields else { return resource.clone() };
-    let always = [["id".to_owned()], ["href".to_owned()]];
+    let mandatory = [["id".to_owned()], ["href".to_owned()]];
     let paths: Vec<&[String]> =
-        always.iter().map(|path| &path[..]).chain(fields.iter().map(|path| &path[..])).collect();
-    keep(resource, &paths)
+        mandatory.iter().map(|path| &path[..]).chain(fields.iter().map(|path| &path[..])).collect();
+    project(resource, &paths)
 }
 
-fn keep(json: &Json, paths: &[&[String]]) -> Json {
+fn project(json: &Json, paths: &[&[String]]) -> Json {
     match json {
         Json::Object(attributes) => {
-            let kept = attributes.iter().filter_map(|(name, value)| {
-                let below: Vec<&[String]> =
+            let selected = attributes.iter().filter_map(|(name, value)| {
+                let subpaths: Vec<&[String]> =
                     paths.iter().filter(|path| path.first() == Some(name)).map(|path| &path[1..]).collect();
-                let is_whole = below.iter().any(|rest| rest.is_empty());
-                match below.is_empty() {
+                let is_whole = subpaths.iter().any(|rest| rest.is_empty());
+                match subpaths.is_empty() {
                     true => None,
                     false if is_whole => Some((name.clone(), value.clone())),
-                    false => Some((name.clone(), keep(value, &below))),
+                    false => Some((name.clone(), project(value, &subpaths))),
                 }
             });
-            Json::Object(kept.collect::<Map<_, _>>())
+            Json::Object(selected.collect::<Map<_, _>>())
         }
-        Json::Array(items) => Json::Array(items.iter().map(|item| keep(item, paths)).collect()),
+        Json::Array(items) => Json::Array(items.iter().map(|item| project(item, paths)).collect()),
         other => other.clone(),
     }
 }
 
-fn holds(condition: &Condition, resource: &Json) -> bool {
-    let mut found = Vec::new();
-    collect(resource, &condition.path, &mut found);
-    found.iter().any(|value| condition.values.iter().any(|wanted| fits(value, condition.comparison, wanted)))
+fn matches_condition(condition: &Condition, resource: &Json) -> bool {
+    let mut values = Vec::new();
+    collect_values(resource, &condition.path, &mut values);
+    values
+        .iter()
+        .any(|value| condition.values.iter().any(|operand| satisfies(value, condition.comparison, operand)))
 }
 
-/// Every value of an attribute: there are several below a list.
-fn collect<'a>(json: &'a Json, path: &[String], found: &mut Vec<&'a Json>) {
+/// Collects the values at `path`, descending into every element of an array.
+fn collect_values<'a>(json: &'a Json, path: &[String], values: &mut Vec<&'a Json>) {
     match (json, path) {
-        (Json::Array(items), _) => items.iter().for_each(|item| collect(item, path, found)),
+        (Json::Array(items), _) => items.iter().for_each(|item| collect_values(item, path, values)),
         (Json::Object(attributes), [name, rest @ ..]) => {
             if let Some(value) = attributes.get(name) {
-                collect(value, rest, found);
+                collect_values(value, rest, values);
             }
         }
-        (value, []) => found.push(value),
+        (value, []) => values.push(value),
         _ => {}
     }
 }
 
-fn first<'a>(resource: &'a Json, path: &[String]) -> Option<&'a Json> {
-    let mut found = Vec::new();
-    collect(resource, path, &mut found);
-    found.first().copied()
+fn first_value<'a>(resource: &'a Json, path: &[String]) -> Option<&'a Json> {
+    let mut values = Vec::new();
+    collect_values(resource, path, &mut values);
+    values.first().copied()
 }
 
-fn fits(value: &Json, comparison: Comparison, wanted: &str) -> bool {
-    let order = compare(value, wanted);
+fn satisfies(value: &Json, comparison: Comparison, operand: &str) -> bool {
+    let order = compare(value, operand);
     match comparison {
         Comparison::Equal => order == Some(Ordering::Equal),
         Comparison::Greater => order == Some(Ordering::Greater),
@@ -94,22 +97,22 @@ fn fits(value: &Json, comparison: Comparison, wanted: &str) -> bool {
     }
 }
 
-/// As moments or numbers, where both are some; else letter by letter.
-fn compare(value: &Json, wanted: &str) -> Option<Ordering> {
+/// Compares as timestamps, numbers or booleans where both sides parse as such, and other strings lexicographically.
+fn compare(value: &Json, operand: &str) -> Option<Ordering> {
     match value {
-        Json::String(text) => match (Timestamp::parse(text), Timestamp::parse(wanted)) {
-            (Some(at), Some(wanted)) => Some(at.cmp(&wanted)),
-            _ => Some(text.as_str().cmp(wanted)),
+        Json::String(text) => match (Timestamp::parse(text), Timestamp::parse(operand)) {
+            (Some(at), Some(operand)) => Some(at.cmp(&operand)),
+            _ => Some(text.as_str().cmp(operand)),
         },
-        Json::Number(number) => number.as_f64()?.partial_cmp(&wanted.parse().ok()?),
-        Json::Bool(truth) => Some(truth.cmp(&wanted.parse().ok()?)),
+        Json::Number(number) => number.as_f64()?.partial_cmp(&operand.parse().ok()?),
+        Json::Bool(flag) => Some(flag.cmp(&operand.parse().ok()?)),
         _ => None,
     }
 }
 
-/// What lacks the attribute comes last.
-fn by(key: &SortKey, a: &Json, b: &Json) -> Ordering {
-    let (a, b) = (first(a, &key.path), first(b, &key.path));
+/// Resources without the attribute sort last.
+fn compare_by_key(key: &SortKey, a: &Json, b: &Json) -> Ordering {
+    let (a, b) = (first_value(a, &key.path), first_value(b, &key.path));
     let (Some(a), Some(b)) = (a, b) else { return b.is_some().cmp(&a.is_some()) };
     let other = b.as_str().map_or_else(|| b.to_string(), str::to_owned);
     let order = compare(a, &other).unwrap_or(Ordering::Equal);
@@ -130,10 +133,10 @@ mod tests {
     }
 
     #[test]
-    fn a_list_has_what_the_query_asks_for_in_its_order() {
+    fn list_is_filtered_and_sorted_by_the_query() {
         let check = |query: &str, expected: &str| {
-            let (found, _) = page(resources(), &ResourceQuery::read(query).unwrap());
-            let ids: String = found.iter().map(|one| one["id"].as_str().unwrap()).collect();
+            let (matches, _) = page(resources(), &ResourceQuery::read(query).unwrap());
+            let ids: String = matches.iter().map(|resource| resource["id"].as_str().unwrap()).collect();
             assert_eq!(ids, expected, "{query}");
         };
         check("", "abc");

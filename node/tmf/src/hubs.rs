@@ -19,7 +19,7 @@ path_parameter!(ApiPath, "api", "the API");
 /// `POST /tmf-api/{api}/v4/hub`
 ///
 /// # Errors
-/// 400 `bad_request`, 403 `host_not_allowed`, 409 `too_many_hubs`, 404 `unknown_resource` for another API, those of the request and the store.
+/// 400 `bad_request`, 403 `host_not_allowed`, 409 `too_many_hubs`, or 404 `unknown_resource` for an unknown API.
 pub async fn create(
     request: HttpRequest,
     core: web::Data<Core>,
@@ -27,17 +27,17 @@ pub async fn create(
     body: Body<Map<String, Json>>,
 ) -> ApiResult<Json> {
     let body = body.read(&core).await?;
-    let known = hubs::event_types(&api);
-    if known.is_empty() {
-        return Err(super::answers::not_found("API", &api));
+    let supported = hubs::event_types(&api);
+    if supported.is_empty() {
+        return Err(super::responses::not_found("API", &api));
     }
-    let callback = ids::address_in(&body, "callback")?;
+    let callback = ids::require_url(&body, "callback")?;
     let query = body.get("query").and_then(Json::as_str).filter(|query| !query.trim().is_empty());
     let hub = Hub {
-        id: ids::fresh("h")?,
+        id: ids::generate("h")?,
         slot: 0,
         api: api.clone(),
-        event_types: chosen(query, known)?,
+        event_types: parse_event_types(query, supported)?,
         callback: callback.to_owned(),
         origin: ids::origin(&request),
         since: None,
@@ -48,14 +48,14 @@ pub async fn create(
         let detail = format!("there are {HUBS_MAX} hubs already; delete one that nobody needs");
         return Err(Problem::conflict("too_many_hubs", detail));
     };
-    let mut answer = json!({"id": hub.id, "callback": hub.callback});
+    let mut resource = json!({"id": hub.id, "callback": hub.callback});
     if let Some(query) = query {
-        answer["query"] = json!(query);
+        resource["query"] = json!(query);
     }
-    let mut response = reply::json(&answer);
+    let mut response = reply::json(&resource);
     *response.http.status_mut() = StatusCode::CREATED;
-    if let Ok(place) = HeaderValue::from_str(&ids::href(&request, &format!("{api}/v4/hub"), &hub.id)) {
-        response.http.headers_mut().insert(LOCATION, place);
+    if let Ok(location) = HeaderValue::from_str(&ids::href(&request, &format!("{api}/v4/hub"), &hub.id)) {
+        response.http.headers_mut().insert(LOCATION, location);
     }
     Ok(response)
 }
@@ -68,7 +68,7 @@ pub async fn remove(
     IdPath(id): IdPath,
 ) -> Result<(), Problem> {
     let hub = hubs::remove(&*core.store, Some(&api), &id).await?;
-    let hub = hub.ok_or_else(|| super::answers::not_found("hub", &id))?;
+    let hub = hub.ok_or_else(|| super::responses::not_found("hub", &id))?;
     audit_subject(&request, format!("hub to {}", hub.address()));
     Ok(())
 }
@@ -76,27 +76,28 @@ pub async fn remove(
 /// `GET /tmf-api/{api}/v4/hub`
 ///
 /// # Errors
-/// 404 `unknown_resource` for another API, those of the store.
+/// 404 `unknown_resource` for an unknown API.
 pub async fn list(core: web::Data<Core>, ApiPath(api): ApiPath) -> ApiResult<Vec<Json>> {
     if hubs::event_types(&api).is_empty() {
-        return Err(super::answers::not_found("API", &api));
+        return Err(super::responses::not_found("API", &api));
     }
-    let own = hubs::all(&*core.store).await?.into_iter().filter(|hub| hub.api == api);
+    let api_hubs = hubs::all(&*core.store).await?.into_iter().filter(|hub| hub.api == api);
     let resource = |hub: Hub| json!({"id": hub.id, "callback": hub.address(), "query": format!("eventType={}", hub.event_types.join(","))});
-    Ok(reply::json(&own.map(resource).collect::<Vec<_>>()))
+    Ok(reply::json(&api_hubs.map(resource).collect::<Vec<_>>()))
 }
 
-/// The events that a query names. Any other condition is refused: it would not be heeded.
-fn chosen(query: Option<&str>, known: Vec<String>) -> Result<Vec<String>, Problem> {
-    let Some(query) = query else { return Ok(known) };
-    let words = query.split(|letter: char| !letter.is_alphanumeric());
-    let named = words.filter(|word| !["", "eventType"].contains(word));
-    let chosen: Option<Vec<String>> =
-        named.map(|word| known.iter().find(|name| name.eq_ignore_ascii_case(word)).cloned()).collect();
-    chosen.filter(|chosen| !chosen.is_empty()).ok_or_else(|| {
+/// Parses the event types in a query. Other conditions are rejected, because they would be silently ignored.
+fn parse_event_types(query: Option<&str>, supported: Vec<String>) -> Result<Vec<String>, Problem> {
+    let Some(query) = query else { return Ok(supported) };
+    let tokens = query.split(|ch: char| !ch.is_alphanumeric());
+    let requested = tokens.filter(|token| !["", "eventType"].contains(token));
+    let selected: Option<Vec<String>> = requested
+        .map(|token| supported.iter().find(|name| name.eq_ignore_ascii_case(token)).cloned())
+        .collect();
+    selected.filter(|selected| !selected.is_empty()).ok_or_else(|| {
         Problem::bad_request(
             "bad_request",
-            format!("query must be eventType= and some of {}", known.join(",")),
+            format!("query must be eventType= and some of {}", supported.join(",")),
         )
     })
 }

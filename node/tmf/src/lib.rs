@@ -1,23 +1,23 @@
 //! `/tmf-api`: customers, offers and decisions through the TM Forum Open APIs, version 4.
 //!
 //! Each resource has a module that adapts it to the operations behind `/v1`, with the same permissions, masking and errors. They
-//! share [`routes`], [`ids`], list queries ([`query`], [`filter`]), responses ([`answers`]), hub notifications ([`news`]), and
+//! share [`routes`], [`ids`], list queries ([`query`], [`filter`]), responses ([`responses`]), hub notifications ([`notifications`]), and
 //! the storage of resources as sent ([`resource_store`], [`party`]).
 
 mod routes;
 mod ids;
 mod query;
 mod filter;
-mod answers;
+mod responses;
 mod resource_store;
 mod party;
 mod upgrade;
-mod news;
+mod notifications;
 mod recommended_item;
 mod recommendations;
 mod reported_message;
 mod messages;
-mod consent_words;
+mod consent_mapping;
 mod privacy;
 mod privacy_listener;
 mod customers;
@@ -36,8 +36,8 @@ use node_web::personal_rows::RowMigration;
 pub const FEATURE: Feature = Feature {
     routes: routes::TMF_ROUTES,
     is_described: false,
-    customer_from_path: ids::customer_in,
-    map_response: Some(answers::convert_error_response),
+    customer_from_path: ids::customer_from_path,
+    map_response: Some(responses::convert_error_response),
     init: |setup| {
         setup.states.insert(resource_store::Listings::default());
         setup.states.insert(upgrade::ResourceUpgrade(RowMigration::new("upgraded/tmf")));
@@ -50,6 +50,6 @@ pub const FEATURE: Feature = Feature {
     },
     erase: Some(|core, ids| Box::pin(party::erase(core, ids))),
     export: Some(("tmf", |core, ids| Box::pin(party::export(core, ids)))),
-    transfer_rows: Some(|core, ids| Box::pin(ownership::hand_over(core, ids))),
+    transfer_rows: Some(|core, ids| Box::pin(ownership::transfer_products(core, ids))),
     ..Feature::NONE
 };

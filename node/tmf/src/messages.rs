@@ -1,15 +1,15 @@
-//! TMF681 `communicationMessage`: what was sent to customers, by whomever.
+//! TMF681 `communicationMessage`: messages sent to customers by Rapport or by other tools.
 //!
-//! A message that another tool posts is a contact of each receiver: it counts in caps and keeps our own marketing away. The resource of a
-//! message of ours is its contact; it moves on by receipts. Leaves out sending: nobody can have a message sent here.
+//! An external message is recorded as a contact for each receiver, so it counts against caps and can suppress Rapport's marketing.
+//! Rapport's own messages are rendered from their contacts and change state through receipts. This API cannot send messages.
 
 use super::ids::IdPath;
-use super::news::ResourceNews;
+use super::notifications::ResourceChange;
 use super::party::Party;
 use super::query::ResourceQuery;
 use super::reported_message::{Part, contact_id, fingerprints, holder_at, note_contact, parts, sent_at};
 use super::resource_store::{LATEST_MAX, MESSAGES, OF_HOLDER_MAX, Resource, check_size, is_customer};
-use super::{answers, ids};
+use super::{ids, responses};
 use actix_web::{HttpRequest, web};
 use node_api::customer::ContactAnswer;
 use node_api::merge_patch::merged;
@@ -31,19 +31,18 @@ use serde_json::{Map, Value as Json, json};
 
 const COLLECTION: &str = "communicationManagement/v4/communicationMessage";
 const KIND: &str = "communicationMessage";
-/// Attributes that a message needs.
-const NEEDED: [&str; 4] = ["content", "messageType", "receiver", "sender"];
+const REQUIRED_ATTRIBUTES: [&str; 4] = ["content", "messageType", "receiver", "sender"];
 const STATES: [&str; 5] = ["initial", "inProgress", "completed", "cancelled", "failed"];
-/// Contacts of one customer that a list has at most.
-const OF_CUSTOMER_MAX: usize = 500;
-/// What the ids of other tools' contacts begin with.
-const EXTERNAL: &str = "x-";
+/// The maximum number of contacts listed per customer.
+const CONTACTS_PER_CUSTOMER_MAX: usize = 500;
+/// The id prefix of contacts made by other tools.
+const EXTERNAL_PREFIX: &str = "x-";
 
-/// `POST /tmf-api/communicationManagement/v4/communicationMessage`: another tool has sent a message, or will.
+/// `POST /tmf-api/communicationManagement/v4/communicationMessage`: records a message that another tool has sent or will send. Repeated
+/// reports count once, whatever their state.
 ///
 /// # Errors
-/// 400 `bad_request` for what is missing, those of the request and the calls, and a refusal of a customer's. Sent again, the same message
-/// counts once, in whatever state.
+/// 400 `bad_request` for a missing attribute, or an error from updating a customer.
 pub async fn create(
     request: HttpRequest,
     core: web::Data<Core>,
@@ -51,7 +50,8 @@ pub async fn create(
     body: Body<Map<String, Json>>,
 ) -> ApiResult<Json> {
     let mut message = body.read(&core).await?;
-    if let Some(name) = NEEDED.iter().find(|name| message.get(**name).is_none_or(Json::is_null)) {
+    if let Some(name) = REQUIRED_ATTRIBUTES.iter().find(|name| message.get(**name).is_none_or(Json::is_null))
+    {
         return Err(Problem::bad_request("bad_request", format!("{name} is missing")));
     }
     for name in ["content", "messageType"] {
@@ -63,47 +63,49 @@ pub async fn create(
     message.entry("state").or_insert_with(|| json!("completed"));
     message.entry("@type").or_insert_with(|| json!("CommunicationMessage"));
     let mut message = Json::Object(message);
-    let (fingerprint, untimed) = fingerprints(&message, (core.clock)());
+    let (fingerprint, untimed_fingerprint) = fingerprints(&message, (core.clock)());
     let name = contact_id(&message, &fingerprint);
     let parts = parts(&core, &message, &name).await?;
-    let stored = repeated(&core, &message, &parts, &name, untimed).await?;
+    let stored = find_duplicate(&core, &message, &parts, &name, untimed_fingerprint).await?;
     let Some(first) = stored.first().filter(|first| first.exists()) else {
-        let change = Change {
+        let change = MessageChange {
             name: &name,
             fingerprint: Some(&fingerprint),
             stored: &stored,
             parts,
             is_new_state: false,
         };
-        return Ok(answers::created(&change.apply(&request, &core, &caller, message).await?));
+        return Ok(responses::created(&change.apply(&request, &core, &caller, message).await?));
     };
     if is_final(&first.body) && !is_final(&message) {
-        // The report is late.
+        // Ignore a stale report.
         message = first.body.clone();
     }
     let is_new_state = first.body["state"] != message["state"];
-    let change = Change::of(&stored, is_new_state);
-    Ok(answers::created(&change.apply(&request, &core, &caller, message).await?))
+    let change = MessageChange::from_stored(&stored, is_new_state);
+    Ok(responses::created(&change.apply(&request, &core, &caller, message).await?))
 }
 
-/// What is stored of a message that was reported before: under the id that it was given, under its name, or without its time.
-async fn repeated(
+/// Loads an earlier report of the same message: by its assigned id, by its name, or by its fingerprint without a send time.
+async fn find_duplicate(
     core: &Core,
     message: &Json,
     parts: &[Part],
     name: &str,
-    untimed: Option<String>,
+    untimed_fingerprint: Option<String>,
 ) -> Result<Vec<Resource>, Problem> {
-    if let Some(id) = message["id"].as_str().filter(|id| id.contains(EXTERNAL)) {
+    if let Some(id) = message["id"].as_str().filter(|id| id.contains(EXTERNAL_PREFIX)) {
         let stored = load(core, id).await?;
         if stored.first().is_some_and(Resource::exists) {
             return Ok(stored);
         }
     }
-    let id = |name: &str| id_of(parts.iter().map(|part| &part.holder), name);
+    let id = |name: &str| message_id(parts.iter().map(|part| &part.holder), name);
     let stored = load(core, &id(name)).await?;
-    let Some(untimed) = untimed.filter(|_| stored.is_empty()) else { return Ok(stored) };
-    let stored = load(core, &id(&contact_id(message, &untimed))).await?;
+    let Some(untimed_fingerprint) = untimed_fingerprint.filter(|_| stored.is_empty()) else {
+        return Ok(stored);
+    };
+    let stored = load(core, &id(&contact_id(message, &untimed_fingerprint))).await?;
     let is_same = |first: &Resource| match sent_at(&first.body) {
         Some(at) => Some(at) == sent_at(message),
         None => first.exists() && !is_final(&first.body),
@@ -118,41 +120,42 @@ pub async fn show(
     query: ResourceQuery,
     IdPath(id): IdPath,
 ) -> ApiResult<Json> {
-    answers::single_or_not_found(find(&request, &core, &id).await?.as_ref(), &query, (KIND, &id))
+    responses::single_or_not_found(find(&request, &core, &id).await?.as_ref(), &query, (KIND, &id))
 }
 
-/// `GET /tmf-api/communicationManagement/v4/communicationMessage`: those of a customer, by whomever; or the latest of other tools.
+/// `GET /tmf-api/communicationManagement/v4/communicationMessage`: a customer's messages from all senders, or the latest external messages.
 pub async fn list(
     request: HttpRequest,
     core: web::Data<Core>,
     mut query: ResourceQuery,
 ) -> ApiResult<[Json]> {
-    let mut found = Vec::new();
+    let mut messages = Vec::new();
     if !query.wanted("id").is_empty() {
         for id in query.wanted("id") {
-            found.extend(find(&request, &core, id).await?);
+            messages.extend(find(&request, &core, id).await?);
         }
     } else if let Some(parties) = query.take_parties(&["receiver.party.id", "receiver.id"])? {
         for customer in &parties {
-            found.extend(of_customer(&request, &core, customer).await?);
+            messages.extend(list_for_customer(&request, &core, customer).await?);
         }
     } else if let Some(addresses) = query.take_parties(&["receiver.phoneNumber", "receiver.email"])? {
         for address in &addresses {
-            found.extend(of_customer(&request, &core, &holder_at(&core, address.as_str()).await?).await?);
+            messages.extend(
+                list_for_customer(&request, &core, &holder_at(&core, address.as_str()).await?).await?,
+            );
         }
     } else {
         for first in MESSAGES.latest(&core, LATEST_MAX).await? {
-            found.extend(joined(&request, &with_other_parts(&core, first).await?));
+            messages.extend(join_parts(&request, &with_other_parts(&core, first).await?));
         }
     }
-    Ok(answers::list(&request, &query, found))
+    Ok(responses::list(&request, &query, messages))
 }
 
 /// `PATCH /tmf-api/communicationManagement/v4/communicationMessage/{id}`: a receipt, or a change of another tool's message.
 ///
 /// # Errors
-/// 404 `unknown_resource`, 409 `read_only` for more than the state of a message of ours, those of the request and the call, and a refusal
-/// of the customer's.
+/// 404 `unknown_resource`, or 409 `read_only` for a change to anything but the state of a message that Rapport sent.
 pub async fn update(
     request: HttpRequest,
     core: web::Data<Core>,
@@ -161,15 +164,16 @@ pub async fn update(
     body: Body<Map<String, Json>>,
 ) -> ApiResult<Json> {
     let patch = body.read(&core).await?;
-    if patch.get("state").is_some_and(|state| !STATES.iter().any(|known| state == known)) {
+    if patch.get("state").is_some_and(|state| !STATES.iter().any(|valid| state == valid)) {
         return Err(Problem::bad_request(
             "bad_request",
             format!("state must be one of {}", STATES.join(", ")),
         ));
     }
     let stored = load(&core, &id).await?;
-    let after = if let Some(before) = joined(&request, &stored) {
-        let (after, mut change) = (merged(before, &patch), Change::of(&stored, patch.contains_key("state")));
+    let after = if let Some(before) = join_parts(&request, &stored) {
+        let (after, mut change) =
+            (merged(before, &patch), MessageChange::from_stored(&stored, patch.contains_key("state")));
         check_size(&after)?;
         if patch.contains_key("receiver") {
             change.parts = parts(&core, &after, change.name).await?;
@@ -177,9 +181,9 @@ pub async fn update(
         change.apply(&request, &core, &caller, after).await?
     } else {
         let (Some(before), Some((customer, contact_id))) =
-            (find(&request, &core, &id).await?, ids::owner(&id))
+            (find(&request, &core, &id).await?, ids::split_resource_id(&id))
         else {
-            return Err(answers::not_found(KIND, &id));
+            return Err(responses::not_found(KIND, &id));
         };
         if let Some(name) = patch.keys().find(|name| *name != "state") {
             let detail = format!("{name} can't be changed: only the state of a recorded contact can change");
@@ -191,14 +195,14 @@ pub async fn update(
         }
         after
     };
-    Ok(answers::changed(&after, &patch, caller.has_right(Right::SeeCustomer)))
+    Ok(responses::changed(&after, &patch, caller.has_right(Right::SeeCustomer)))
 }
 
-/// `DELETE /tmf-api/communicationManagement/v4/communicationMessage/{id}`: another tool's message is not listed any more. The contact
-/// counts on if it has happened; one that was still to come is cancelled.
+/// `DELETE /tmf-api/communicationManagement/v4/communicationMessage/{id}`: removes an external message from lists. A past contact still
+/// counts, and a scheduled one is cancelled.
 ///
 /// # Errors
-/// 404 `unknown_resource`, 409 `read_only` for what is only a contact, those of the store and the call.
+/// 404 `unknown_resource`, or 409 `read_only` for a contact without a stored message.
 pub async fn remove(
     request: HttpRequest,
     core: web::Data<Core>,
@@ -206,8 +210,8 @@ pub async fn remove(
     IdPath(id): IdPath,
 ) -> Result<(), Problem> {
     let stored = load(&core, &id).await?;
-    let Some(message) = joined(&request, &stored) else {
-        find(&request, &core, &id).await?.ok_or_else(|| answers::not_found(KIND, &id))?;
+    let Some(message) = join_parts(&request, &stored) else {
+        find(&request, &core, &id).await?.ok_or_else(|| responses::not_found(KIND, &id))?;
         let detail =
             "the contact has happened and counts; it ends with its retention, or when the customer is erased";
         return Err(Problem::conflict("read_only", detail));
@@ -219,22 +223,22 @@ pub async fn remove(
             continue;
         }
         if sent_at(&message).is_some_and(|at| at > (core.clock)()) {
-            report_if_contact(&core, &caller, &part.holder, &part.name, &json!("cancelled")).await?;
+            report_state_if_known(&core, &caller, &part.holder, &part.name, &json!("cancelled")).await?;
         }
-        // Its contact is still there, and is not to be listed in its place.
+        // The tombstone keeps the remaining contact from being listed instead of the message.
         let deleted = Resource::new(part.holder.clone(), &part.name, part.at_ms, Json::Null);
         MESSAGES.stage(&core, &mut writes, deleted, Some(part));
     }
     MESSAGES.commit(&core, writes).await?;
     let customers: Vec<CustomerId> = stored.into_iter().map(|part| part.holder).collect();
-    ResourceNews { collection: COLLECTION, customers: &customers, before: Some(&message), after: None }
+    ResourceChange { collection: COLLECTION, customers: &customers, before: Some(&message), after: None }
         .notify(&core)
         .await;
     Ok(())
 }
 
-/// A new state of another tool's message.
-struct Change<'a> {
+/// The creation or update of an external message.
+struct MessageChange<'a> {
     name: &'a str,
     /// `None` for a message that an earlier release stored.
     fingerprint: Option<&'a str>,
@@ -244,15 +248,15 @@ struct Change<'a> {
     is_new_state: bool,
 }
 
-impl<'a> Change<'a> {
+impl<'a> MessageChange<'a> {
     /// A change of a stored message that keeps its receivers.
-    fn of(stored: &'a [Resource], is_new_state: bool) -> Self {
-        let part = |one: &Resource| Part {
-            holder: one.holder.clone(),
-            receivers: one.body["receiver"].as_array().cloned().unwrap_or_default(),
+    fn from_stored(stored: &'a [Resource], is_new_state: bool) -> Self {
+        let part = |resource: &Resource| Part {
+            holder: resource.holder.clone(),
+            receivers: resource.body["receiver"].as_array().cloned().unwrap_or_default(),
         };
         let (name, fingerprint) = (&*stored[0].name, stored[0].fingerprint.as_deref());
-        Change { name, fingerprint, stored, parts: stored.iter().map(part).collect(), is_new_state }
+        MessageChange { name, fingerprint, stored, parts: stored.iter().map(part).collect(), is_new_state }
     }
 
     /// Brings the receivers' contacts up to date, stores the message, and returns it.
@@ -263,36 +267,40 @@ impl<'a> Change<'a> {
         caller: &Caller,
         message: Json,
     ) -> Result<Json, Problem> {
-        let before = |holder: &CustomerId| self.stored.iter().find(|one| one.holder == *holder);
-        let fingerprint =
-            self.fingerprint.filter(|one| has_left(&message) && contact_id(&message, one) == self.name);
+        let stored_part =
+            |holder: &CustomerId| self.stored.iter().find(|resource| resource.holder == *holder);
+        let fingerprint = self
+            .fingerprint
+            .filter(|candidate| counts_as_contact(&message) && contact_id(&message, candidate) == self.name);
         for Part { holder, .. } in self.parts.iter().filter(|part| is_customer(&part.holder)) {
-            if let Some(fingerprint) =
-                fingerprint.filter(|_| before(holder).is_none_or(|one| !has_left(&one.body)))
+            if let Some(fingerprint) = fingerprint
+                .filter(|_| stored_part(holder).is_none_or(|resource| !counts_as_contact(&resource.body)))
             {
                 note_contact(core, &message, fingerprint, holder).await?;
             }
             if self.is_new_state {
-                report_if_contact(core, caller, holder, self.name, &message["state"]).await?;
+                report_state_if_known(core, caller, holder, self.name, &message["state"]).await?;
             }
         }
         let (after, mut writes) =
             (self.resources(&message, (core.clock)().ms()), writes_after(core, self.stored));
-        for gone in self.stored.iter().filter(|one| after.iter().all(|part| part.holder != one.holder)) {
-            MESSAGES.stage_removal(&mut writes, gone);
+        for removed in
+            self.stored.iter().filter(|resource| after.iter().all(|part| part.holder != resource.holder))
+        {
+            MESSAGES.stage_removal(&mut writes, removed);
         }
         for part in &after {
-            MESSAGES.stage(core, &mut writes, part.clone(), before(&part.holder));
+            MESSAGES.stage(core, &mut writes, part.clone(), stored_part(&part.holder));
         }
         MESSAGES.commit(core, writes).await?;
         let (mut before, message) =
-            (joined(request, self.stored), joined(request, &after).unwrap_or_default());
+            (join_parts(request, self.stored), join_parts(request, &after).unwrap_or_default());
         let customers: Vec<CustomerId> = after.into_iter().map(|part| part.holder).collect();
         if let Some(before) = before.as_mut().filter(|_| customers.iter().any(is_customer)) {
             // State changes of a contact are notified through its facts.
             before["state"] = message["state"].clone();
         }
-        ResourceNews {
+        ResourceChange {
             collection: COLLECTION,
             customers: &customers,
             before: before.as_ref(),
@@ -305,7 +313,8 @@ impl<'a> Change<'a> {
 
     /// One resource for each part. The id names a receiver, so it is not stored.
     fn resources(&self, message: &Json, at_ms: i64) -> Vec<Resource> {
-        let is_in_id = self.parts.len() == 1 && id_of([&self.parts[0].holder], self.name) != self.name;
+        let id_contains_holder =
+            self.parts.len() == 1 && message_id([&self.parts[0].holder], self.name) != self.name;
         let is_common = |name: &str| !["id", "href", "receiver"].contains(&name);
         let common = message.as_object().into_iter().flatten().filter(|(name, _)| is_common(name));
         let common: Json = common.map(|(name, value)| (name.clone(), value.clone())).collect();
@@ -313,7 +322,7 @@ impl<'a> Change<'a> {
             let mut body = common.clone();
             body["receiver"] = json!(receivers);
             let (index, fingerprint) =
-                ((!is_in_id).then(|| digest(self.name)), self.fingerprint.map(str::to_owned));
+                ((!id_contains_holder).then(|| digest(self.name)), self.fingerprint.map(str::to_owned));
             Resource { part, index, fingerprint, ..Resource::new(holder.clone(), self.name, at_ms, body) }
         };
         self.parts.iter().enumerate().map(resource).collect()
@@ -321,7 +330,7 @@ impl<'a> Change<'a> {
 }
 
 /// Adds a message that an earlier release stored for these customers.
-pub async fn stage_released(
+pub async fn stage_legacy(
     core: &Core,
     writes: &mut RowWrites<'_>,
     old: Resource,
@@ -333,13 +342,13 @@ pub async fn stage_released(
             Err(problem) if problem.is_transient() || problem.status().is_server_error() => {
                 return Err(problem);
             }
-            // Earlier releases took receivers that are refused today.
+            // Earlier releases accepted receivers that are now invalid.
             parts => parts.unwrap_or_else(|_| {
                 let receivers = old.body["receiver"].as_array().cloned().unwrap_or_default();
                 vec![Part { holder: old.holder.clone(), receivers }]
             }),
         };
-        Change { name: &old.name, fingerprint: None, stored: &[], parts, is_new_state: false }
+        MessageChange { name: &old.name, fingerprint: None, stored: &[], parts, is_new_state: false }
             .resources(&old.body, old.at_ms)
     } else {
         customers.into_iter().map(|holder| Resource { holder, ..old.clone() }).collect()
@@ -352,13 +361,13 @@ pub async fn stage_released(
 
 /// Messages are kept as long as contacts.
 fn writes_after<'a>(core: &'a Core, stored: &[Resource]) -> RowWrites<'a> {
-    let mut writes = RowWrites::new(core, stored.iter().map(|one| one.version).max().unwrap_or(0));
+    let mut writes = RowWrites::new(core, stored.iter().map(|resource| resource.version).max().unwrap_or(0));
     writes.expires_at_ms = Some((core.clock)().ms() + i64::from(core.options.contact_rows_days) * 86_400_000);
     writes
 }
 
-/// What never left is no contact.
-fn has_left(message: &Json) -> bool {
+/// Whether the message counts as a contact. A deleted, cancelled or failed one does not.
+fn counts_as_contact(message: &Json) -> bool {
     !message.is_null() && !matches!(message["state"].as_str(), Some("cancelled" | "failed"))
 }
 
@@ -366,7 +375,7 @@ fn is_final(message: &Json) -> bool {
     matches!(message["state"].as_str(), Some("completed" | "cancelled" | "failed"))
 }
 
-/// Gives a contact the receipt that a state stands for, if it stands for one.
+/// Records the receipt that corresponds to a message state, if any.
 async fn report_state(
     core: &Core,
     caller: &Caller,
@@ -384,8 +393,8 @@ async fn report_state(
     Box::pin(record_response(core, caller, customer, report.into_response()?)).await.map(drop)
 }
 
-/// The same for a message that may never have left, or that no cap counts any more.
-async fn report_if_contact(
+/// Like [`report_state`], but ignores an unknown contact: the message may never have been sent, or may no longer count against any cap.
+async fn report_state_if_known(
     core: &Core,
     caller: &Caller,
     customer: &CustomerId,
@@ -394,35 +403,37 @@ async fn report_if_contact(
 ) -> Result<(), Problem> {
     match report_state(core, caller, customer, contact_id, state).await {
         Err(problem) if problem.code() == "unknown_contact" => Ok(()),
-        reported => reported,
+        result => result,
     }
 }
 
 /// The id of a message: that of its first customer's contact, if it has one.
-fn id_of<'a>(holders: impl IntoIterator<Item = &'a CustomerId>, name: &str) -> String {
+fn message_id<'a>(holders: impl IntoIterator<Item = &'a CustomerId>, name: &str) -> String {
     let customer =
-        holders.into_iter().find(|holder| is_customer(holder)).filter(|_| name.starts_with(EXTERNAL));
-    customer.map_or_else(|| name.to_owned(), |customer| ids::of_customer(customer, name))
+        holders.into_iter().find(|holder| is_customer(holder)).filter(|_| name.starts_with(EXTERNAL_PREFIX));
+    customer.map_or_else(|| name.to_owned(), |customer| ids::resource_id(customer, name))
 }
 
-/// The stored parts of another tool's message. Of a deleted one, only the part that the id names.
+/// Loads the parts of an external message. For a deleted message, returns only the part that the id refers to.
 async fn load(core: &Core, id: &str) -> Result<Vec<Resource>, Problem> {
-    let Some((customer, name)) = ids::owner(id) else { return MESSAGES.find(core, id, id).await };
-    match MESSAGES.first(core, &Party::of(core, &customer).await?.ids, name).await? {
-        Some(own) => with_other_parts(core, own).await,
+    let Some((customer, name)) = ids::split_resource_id(id) else { return MESSAGES.find(core, id, id).await };
+    match MESSAGES.first(core, &Party::resolve(core, &customer).await?.ids, name).await? {
+        Some(part) => with_other_parts(core, part).await,
         None => Ok(Vec::new()),
     }
 }
 
-async fn with_other_parts(core: &Core, own: Resource) -> Result<Vec<Resource>, Problem> {
-    let all = if own.index.is_some() { MESSAGES.find(core, &own.name, &own.name).await? } else { Vec::new() };
-    Ok(if all.is_empty() { vec![own] } else { all })
+async fn with_other_parts(core: &Core, part: Resource) -> Result<Vec<Resource>, Problem> {
+    let all =
+        if part.index.is_some() { MESSAGES.find(core, &part.name, &part.name).await? } else { Vec::new() };
+    Ok(if all.is_empty() { vec![part] } else { all })
 }
 
-/// The message that these are parts of; `None`: there is none, or it was deleted.
-fn joined(request: &HttpRequest, parts: &[Resource]) -> Option<Json> {
+/// Reassembles a message from its parts. Returns `None` if there are none or the message was deleted.
+fn join_parts(request: &HttpRequest, parts: &[Resource]) -> Option<Json> {
     let first = parts.first().filter(|first| first.exists())?;
-    let (mut message, id) = (first.body.clone(), id_of(parts.iter().map(|part| &part.holder), &first.name));
+    let (mut message, id) =
+        (first.body.clone(), message_id(parts.iter().map(|part| &part.holder), &first.name));
     message["receiver"] =
         parts.iter().filter_map(|part| part.body["receiver"].as_array()).flatten().cloned().collect();
     (message["href"], message["id"]) = (json!(ids::href(request, COLLECTION, &id)), json!(id));
@@ -431,41 +442,41 @@ fn joined(request: &HttpRequest, parts: &[Resource]) -> Option<Json> {
 
 async fn find(request: &HttpRequest, core: &Core, id: &str) -> Result<Option<Json>, Problem> {
     let stored = load(core, id).await?;
-    let Some((customer, name)) = ids::owner(id).filter(|_| stored.is_empty()) else {
-        return Ok(joined(request, &stored));
+    let Some((customer, name)) = ids::split_resource_id(id).filter(|_| stored.is_empty()) else {
+        return Ok(join_parts(request, &stored));
     };
-    let contacts = contacts_of(core, &Party::of(core, &customer).await?).await?;
+    let contacts = load_contacts(core, &Party::resolve(core, &customer).await?).await?;
     Ok(contacts
         .iter()
-        .find(|one| one.contact_id == name)
-        .map(|one| of_contact_alone(request, &customer, one)))
+        .find(|contact| contact.contact_id == name)
+        .map(|contact| message_from_contact(request, &customer, contact)))
 }
 
-/// All messages to a customer, newest first. Those of other tools are as they were sent, with this customer as their only receiver.
-async fn of_customer(
+/// Lists all messages to a customer, newest first. External messages appear as reported, but with this customer as the only receiver.
+async fn list_for_customer(
     request: &HttpRequest,
     core: &Core,
     customer: &CustomerId,
 ) -> Result<Vec<Json>, Problem> {
-    let party = Party::of(core, customer).await?;
+    let party = Party::resolve(core, customer).await?;
     let stored = MESSAGES.of_holders(core, &party.ids, OF_HOLDER_MAX).await?;
     let mut messages = Vec::new();
-    for contact in contacts_of(core, &party).await? {
-        if stored.iter().all(|one| one.name != contact.contact_id) {
-            messages.push((contact.at.0.ms(), of_contact_alone(request, customer, &contact)));
+    for contact in load_contacts(core, &party).await? {
+        if stored.iter().all(|resource| resource.name != contact.contact_id) {
+            messages.push((contact.at.0.ms(), message_from_contact(request, customer, &contact)));
         }
     }
-    for one in &stored {
-        let at_ms = sent_at(&one.body).map_or(one.at_ms, |at| at.ms());
-        messages.extend(joined(request, std::slice::from_ref(one)).map(|message| (at_ms, message)));
+    for resource in &stored {
+        let at_ms = sent_at(&resource.body).map_or(resource.at_ms, |at| at.ms());
+        messages.extend(join_parts(request, std::slice::from_ref(resource)).map(|message| (at_ms, message)));
     }
     messages.sort_by_key(|(at_ms, _)| -at_ms);
     Ok(messages.into_iter().map(|(_, message)| message).collect())
 }
 
 /// The latest outbound contacts.
-async fn contacts_of(core: &Core, party: &Party) -> Result<Vec<ContactAnswer>, Problem> {
-    let page = storage::Page { rows_max: OF_CUSTOMER_MAX, ..first_page() };
+async fn load_contacts(core: &Core, party: &Party) -> Result<Vec<ContactAnswer>, Problem> {
+    let page = storage::Page { rows_max: CONTACTS_PER_CUSTOMER_MAX, ..first_page() };
     let rows = CustomerRows::from_view(&party.view).contacts(&*core.store, &page).await?.rows;
     let mut contacts = Vec::with_capacity(rows.len());
     for row in &rows {
@@ -476,15 +487,16 @@ async fn contacts_of(core: &Core, party: &Party) -> Result<Vec<ContactAnswer>, P
     Ok(contacts)
 }
 
-fn of_contact_alone(request: &HttpRequest, customer: &CustomerId, contact: &ContactAnswer) -> Json {
-    let id = ids::of_customer(customer, &contact.contact_id);
-    let is_ours = !contact.contact_id.starts_with(EXTERNAL);
+fn message_from_contact(request: &HttpRequest, customer: &CustomerId, contact: &ContactAnswer) -> Json {
+    let id = ids::resource_id(customer, &contact.contact_id);
+    let is_ours = !contact.contact_id.starts_with(EXTERNAL_PREFIX);
     let content = contact.text.as_ref().or(contact.title.as_ref()).unwrap_or(&contact.offer);
     let mut characteristics = vec![
         json!({"name": "productOfferingId", "value": contact.offer}),
         json!({"name": "purpose", "value": contact.purpose}),
     ];
-    characteristics.extend(contact.answer.iter().map(|answer| json!({"name": "answer", "value": answer})));
+    characteristics
+        .extend(contact.answer.iter().map(|response| json!({"name": "answer", "value": response})));
     json!({
         "id": id,
         "href": ids::href(request, COLLECTION, &id),

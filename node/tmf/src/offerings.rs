@@ -1,7 +1,7 @@
-//! The one catalogue as TMF620 reads it: what clients have sent, and behind it the offers of the playbook with their prices, and their
-//! families and groups as specifications and categories.
+//! The TMF620 view of the catalogue: resources submitted by clients, followed by the playbook's offers and prices. Offer families and
+//! groups appear as specifications and categories.
 //!
-//! Leaves out how it is changed ([`super::catalogue`]).
+//! For changes, see [`super::catalogue`].
 
 use super::query::ResourceQuery;
 use super::{filter, ids};
@@ -21,42 +21,49 @@ use serde_json::{Value as Json, json};
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-/// Where offers are.
+/// The collection path of offerings.
 pub const COLLECTION: &str = "productCatalogManagement/v4/productOffering";
 
-/// The resources of one kind at one moment.
+/// A snapshot of the resources of one kind.
 pub struct CatalogueView {
     kind: ResourceKind,
-    edition: Arc<CatalogueVersion>,
+    catalogue: Arc<CatalogueVersion>,
     playbook: Arc<Playbook>,
-    /// How the address of each begins.
-    address: String,
+    href_prefix: String,
     /// When the playbook was activated.
-    since: Timestamp,
+    activated_at: Timestamp,
     now: Timestamp,
 }
 
 impl CatalogueView {
-    /// With everything that was acknowledged.
+    /// Loads a view that includes all acknowledged changes.
     pub async fn load(request: &HttpRequest, core: &Core, kind: ResourceKind) -> Result<Self, Problem> {
         Ok(CatalogueView {
             kind,
             playbook: core.node.require_playbook()?.playbook,
-            edition: core.state::<Playbooks>().catalogue().latest().await?,
-            address: ids::href(request, &collection(kind), ""),
-            since: Timestamp::from_ms(core.store.activations().await?.pop().map_or(0, |last| last.at_ms)),
+            catalogue: core.state::<Playbooks>().catalogue().latest().await?,
+            href_prefix: ids::href(request, &collection(kind), ""),
+            activated_at: Timestamp::from_ms(
+                core.store.activations().await?.pop().map_or(0, |last| last.at_ms),
+            ),
             now: (core.clock)(),
         })
     }
 
-    /// The page that a query asks for, and how many there are on all pages.
+    /// Returns the requested page and the total number of matches.
     pub fn page(&self, query: &ResourceQuery) -> (Vec<Json>, usize) {
-        let sent =
-            self.edition.entries(self.kind).map(|entry| &entry.id).filter(|id| self.sent(id).is_some());
-        let written: BTreeSet<&Name> = self.written_ids().filter(|id| self.sent(id).is_none()).collect();
-        let wanted = query.wanted("id");
-        let is_wanted = |id: &&Name| wanted.is_empty() || wanted.iter().any(|one| **one == ***id);
-        let all: Vec<&Name> = sent.chain(written).filter(is_wanted).collect();
+        let submitted_ids = self
+            .catalogue
+            .entries(self.kind)
+            .map(|entry| &entry.id)
+            .filter(|id| self.submitted_entry(id).is_some());
+        let playbook_ids: BTreeSet<&Name> =
+            self.playbook_resource_ids().filter(|id| self.submitted_entry(id).is_none()).collect();
+        let requested_ids = query.wanted("id");
+        let is_requested = |id: &&Name| {
+            requested_ids.is_empty() || requested_ids.iter().any(|requested| **requested == ***id)
+        };
+        let all: Vec<&Name> = submitted_ids.chain(playbook_ids).filter(is_requested).collect();
         if query.conditions.is_empty() && query.order.is_empty() {
             let page = all.iter().skip(query.offset).take(query.limit);
             return (page.map(|id| filter::select_fields(&self.resource(id), query)).collect(), all.len());
@@ -65,22 +72,23 @@ impl CatalogueView {
     }
 
     pub fn find(&self, id: &str) -> Option<Json> {
-        (self.sent(id).is_some() || self.written_ids().any(|known| **known == *id)).then(|| self.resource(id))
+        (self.submitted_entry(id).is_some()
+            || self.playbook_resource_ids().any(|playbook_id| **playbook_id == *id))
+        .then(|| self.resource(id))
     }
 
-    /// A resource with its address.
-    pub fn addressed(&self, mut resource: Json) -> Json {
+    pub fn with_href(&self, mut resource: Json) -> Json {
         let id = percent_encoded(resource["id"].as_str().unwrap_or_default());
-        resource["href"] = json!(format!("{}{id}", self.address));
+        resource["href"] = json!(format!("{}{id}", self.href_prefix));
         resource
     }
 
-    fn sent(&self, id: &str) -> Option<&CatalogueEntry> {
-        let is_taken_over = self.kind == ResourceKind::Offering && self.playbook.declares_offer(id);
-        self.edition.entry(self.kind, id).filter(|entry| entry.body.is_some() && !is_taken_over)
+    fn submitted_entry(&self, id: &str) -> Option<&CatalogueEntry> {
+        let is_overridden = self.kind == ResourceKind::Offering && self.playbook.declares_offer(id);
+        self.catalogue.entry(self.kind, id).filter(|entry| entry.body.is_some() && !is_overridden)
     }
 
-    fn written_ids(&self) -> impl Iterator<Item = &Name> {
+    fn playbook_resource_ids(&self) -> impl Iterator<Item = &Name> {
         let offers = self
             .playbook
             .offers
@@ -95,36 +103,36 @@ impl CatalogueView {
         ids.flatten()
     }
 
-    /// Of an id that is known.
+    /// Renders a resource, which must exist.
     fn resource(&self, id: &str) -> Json {
-        let Some(entry) = self.sent(id) else { return self.addressed(self.written(id)) };
+        let Some(entry) = self.submitted_entry(id) else { return self.with_href(self.playbook_resource(id)) };
         let mut resource = entry.resource().unwrap_or_default();
         if self.kind == ResourceKind::Offering {
             resource[DECISIONING] = self.decisioning(entry);
         }
-        self.addressed(resource)
+        self.with_href(resource)
     }
 
-    /// What this node's decisions make of an offering.
+    /// Reports whether this node uses an offering in decisions.
     fn decisioning(&self, entry: &CatalogueEntry) -> Json {
-        let (added, is_known) = (
+        let (added, is_applied) = (
             &self.playbook.catalogue_offers,
             parse_catalogue_version(&self.playbook.id) >= Some(entry.version),
         );
         let (state, reason) = match added.rejected.get(&entry.id) {
             _ if !entry.is_on_sale && !added.accepted.contains(&entry.id) => ("notOnSale", None),
-            _ if !is_known => ("pending", None),
+            _ if !is_applied => ("pending", None),
             Some(reason) => ("leftOut", Some(reason)),
             None => ("inForce", None),
         };
-        let mut told = json!({"source": "catalogue", "state": state});
+        let mut status = json!({"source": "catalogue", "state": state});
         if let Some(reason) = reason {
-            told["reason"] = json!(reason);
+            status["reason"] = json!(reason);
         }
-        told
+        status
     }
 
-    fn written(&self, id: &str) -> Json {
+    fn playbook_resource(&self, id: &str) -> Json {
         let mut resource = match (self.kind, self.playbook.offer(id)) {
             (ResourceKind::Offering, Some(offer)) => self.offering(offer),
             (ResourceKind::Price, Some(offer)) => json!({
@@ -136,7 +144,7 @@ impl CatalogueView {
             _ => json!({"name": id, "lifecycleStatus": "Active"}),
         };
         resource["id"] = json!(id);
-        resource["lastUpdate"] = json!(Time(self.since));
+        resource["lastUpdate"] = json!(Time(self.activated_at));
         resource["version"] = json!(authored_id(&self.playbook.id));
         resource["@type"] = json!(type_name(self.kind.as_str()));
         resource
@@ -167,7 +175,7 @@ impl CatalogueView {
     }
 }
 
-/// Where the resources of a kind are.
+/// Returns the collection path of a resource kind.
 pub fn collection(kind: ResourceKind) -> String {
     format!("{}/v4/{}", ids::CATALOGUE, kind.as_str())
 }

@@ -1,4 +1,4 @@
-//! Turns a change of a product into events of the playbook, which say what a customer owns and which tags move.
+//! Converts product changes to playbook events, which update a customer's owned offerings and tags.
 //!
 //! A customer owns an offering, and may have several products of it. So each product that is in use has a small row under its
 //! offering, sorted by status, and an event says whether another product keeps the offering owned.
@@ -21,40 +21,41 @@ use serde_json::{Value as Json, json};
 use storage::{RowRange, customer_partition};
 
 /// The type of the playbook's event.
-const EVENT: &str = "tmf637.product";
-/// Statuses by rank. All others rank as the first.
-const RANKED: [&str; 4] = ["terminated", "suspended", "pendingTerminate", "active"];
+const EVENT_TYPE: &str = "tmf637.product";
+/// Statuses in ascending rank. Unlisted statuses rank lowest.
+const STATUSES_BY_RANK: [&str; 4] = ["terminated", "suspended", "pendingTerminate", "active"];
 /// The key of the row with the time of the latest change among an offering's products. It sorts after their rows.
-const CHANGED: &str = "~";
-/// The offering of a product that names none.
+const LAST_CHANGE_KEY: &str = "~";
+/// The placeholder id for a product without an offering.
 pub const NO_OFFERING: &str = "none";
 
-/// What a change means for one offering of one customer.
+/// The effect of a change on one offering of one customer.
 struct Effect<'a> {
     party: &'a Party,
     resource: &'a Resource,
     offering: &'a str,
     status: &'a str,
-    /// The product whose price and term the event has.
-    terms: &'a Json,
+    /// The product that supplies the event's price and term.
+    pricing_product: &'a Json,
     event_id: String,
 }
 
 /// A customer's other products of an offering.
 #[derive(Default, PartialEq)]
-struct Others {
-    /// The keys of those with the highest ranks, the highest first.
+struct SiblingProducts {
+    /// The row keys of the highest-ranked products, in descending order.
     keys: Vec<String>,
     changed_ms: i64,
 }
 
-/// Whose a product is: the party that is its customer, else the first.
+/// Returns a product's owner: the related party with the role `customer`, or else the first.
 pub fn customer_of(product: &Json) -> Result<Option<CustomerId>, Problem> {
     let parties = product.get("relatedParty");
     let is_customer =
         |party: &&Json| party["role"].as_str().is_some_and(|role| role.eq_ignore_ascii_case("customer"));
-    let named = parties.and_then(Json::as_array).and_then(|parties| parties.iter().find(is_customer));
-    ids::party(named.or(parties), "relatedParty")
+    let customer_party =
+        parties.and_then(Json::as_array).and_then(|parties| parties.iter().find(is_customer));
+    ids::parse_party(customer_party.or(parties), "relatedParty")
 }
 
 pub fn offering_of(product: &Json) -> Option<&str> {
@@ -69,8 +70,8 @@ pub fn has_ended(product: &Json) -> bool {
 /// Applies a change to the customers, and then stores it. `owner` is the customer of `after`, and `product` its body even if deleted.
 ///
 /// # Errors
-/// 422 for an event that is refused, 503 `unavailable` for one that has to come again, those of the store.
-pub async fn change(
+/// 422 if the event is rejected, or 503 `unavailable` if it must be retried.
+pub async fn apply_change(
     core: &Core,
     mut writes: RowWrites<'_>,
     (before, after): (Option<&Resource>, &Resource),
@@ -80,37 +81,39 @@ pub async fn change(
     let mut effects = Vec::new();
     if let (Some(party), Some(offering)) = (owner, offering_of(product)) {
         let (status, event_id) = (status_of(product), event_id.to_owned());
-        effects.push(Effect { party, resource: after, offering, status, terms: product, event_id });
+        effects.push(Effect { party, resource: after, offering, status, pricing_product: product, event_id });
     }
     let previous_owner;
     if let Some(before) = before.filter(|before| is_customer(&before.holder) && !has_ended(&before.body))
         && let Some(offering) = offering_of(&before.body)
     {
-        let (status, event_id) = (RANKED[0], format!("{event_id}-l"));
+        let (status, event_id) = (STATUSES_BY_RANK[0], format!("{event_id}-l"));
         match owner.filter(|owner| owner.ids.contains(&before.holder)) {
             Some(_) if offering_of(product) == Some(offering) => {}
-            // With the new terms, so that a playbook refuses both events or neither.
+            // Use the new product's price and term, so that the playbook rejects both events or neither.
             Some(party) => {
                 effects.insert(
                     0,
-                    Effect { party, resource: before, offering, status, terms: product, event_id },
+                    Effect { party, resource: before, offering, status, pricing_product: product, event_id },
                 );
             }
             None => {
-                previous_owner = Party::of(core, &before.holder).await?;
-                let (party, terms) = (&previous_owner, &before.body);
-                effects.push(Effect { party, resource: before, offering, status, terms, event_id });
+                previous_owner = Party::resolve(core, &before.holder).await?;
+                let (party, pricing_product) = (&previous_owner, &before.body);
+                effects.push(Effect { party, resource: before, offering, status, pricing_product, event_id });
             }
         }
     }
-    let mut seen = Vec::new();
+    let mut observed = Vec::new();
     for effect in &effects {
-        let mut others = effect.others(core).await?;
-        others.changed_ms = others.changed_ms.max(after.at_ms);
-        effect.send(core, &effect.event_id, effect.status, Timestamp::from_ms(after.at_ms), &others).await?;
-        seen.push(others);
+        let mut siblings = effect.load_siblings(core).await?;
+        siblings.changed_ms = siblings.changed_ms.max(after.at_ms);
+        effect
+            .send(core, &effect.event_id, effect.status, Timestamp::from_ms(after.at_ms), &siblings)
+            .await?;
+        observed.push(siblings);
     }
-    let (old_row, new_row) = (before.and_then(row_of), row_of(after));
+    let (old_row, new_row) = (before.and_then(in_use_row), in_use_row(after));
     if let Some((holder, key)) = old_row.filter(|old| Some(old) != new_row.as_ref()) {
         writes.put(holder, key, Vec::new());
     }
@@ -119,34 +122,40 @@ pub async fn change(
     if let Some((holder, key)) = new_row {
         writes.put(holder, key, vec![1]);
     }
-    for (effect, others) in effects.iter().zip(&seen) {
-        writes.put(&effect.resource.holder, prefix(effect.offering) + CHANGED, encode(&others.changed_ms));
+    for (effect, siblings) in effects.iter().zip(&observed) {
+        writes.put(
+            &effect.resource.holder,
+            prefix(effect.offering) + LAST_CHANGE_KEY,
+            encode(&siblings.changed_ms),
+        );
     }
     PRODUCTS.commit(core, writes).await?;
-    for (effect, seen) in effects.iter().zip(&seen) {
-        effect.repair(core, seen).await?;
+    for (effect, observed) in effects.iter().zip(&observed) {
+        effect.repair(core, observed).await?;
     }
     Ok(())
 }
 
 /// Adds the rows under its offering for a product that an earlier release stored.
-pub fn stage_released(writes: &mut RowWrites<'_>, product: &Resource) {
-    if let Some((holder, key)) = row_of(product) {
+pub fn stage_legacy(writes: &mut RowWrites<'_>, product: &Resource) {
+    if let Some((holder, key)) = in_use_row(product) {
         writes.put(holder, key, vec![1]);
     }
     if let Some(offering) = offering_of(&product.body).filter(|_| is_customer(&product.holder)) {
-        writes.put(&product.holder, prefix(offering) + CHANGED, encode(&product.at_ms));
+        writes.put(&product.holder, prefix(offering) + LAST_CHANGE_KEY, encode(&product.at_ms));
     }
 }
 
-/// Hands the products of an id that ends, the first of `ids`, to its customer, the second.
-pub async fn hand_over(core: &Core, ids: &[CustomerId]) -> Result<(), Problem> {
+/// Transfers the products of `ids[0]`, an id that is being retired, to its customer `ids[1]`.
+pub async fn transfer_products(core: &Core, ids: &[CustomerId]) -> Result<(), Problem> {
     let [_, customer] = ids else { return Ok(()) };
-    for before in PRODUCTS.of_holders(core, &ids[..1], usize::MAX).await?.iter().filter(|one| one.exists()) {
+    for before in
+        PRODUCTS.of_holders(core, &ids[..1], usize::MAX).await?.iter().filter(|product| product.exists())
+    {
         let mut after = Resource { holder: customer.clone(), ..before.clone() };
         after.body["relatedParty"] = json!([ids::reference(customer)]);
         let mut writes = RowWrites::new(core, before.version);
-        if let Some((holder, key)) = row_of(&after) {
+        if let Some((holder, key)) = in_use_row(&after) {
             writes.put(holder, key, vec![1]);
         }
         PRODUCTS.stage(core, &mut writes, after, Some(before));
@@ -156,8 +165,9 @@ pub async fn hand_over(core: &Core, ids: &[CustomerId]) -> Result<(), Problem> {
 }
 
 impl Effect<'_> {
-    async fn others(&self, core: &Core) -> Result<Others, Problem> {
-        let (from, own, mut others) = (prefix(self.offering), digest(&self.resource.name), Others::default());
+    async fn load_siblings(&self, core: &Core) -> Result<SiblingProducts, Problem> {
+        let (from, own_digest, mut siblings) =
+            (prefix(self.offering), digest(&self.resource.name), SiblingProducts::default());
         let to = format!("{from}\u{7f}");
         for id in &self.party.ids {
             let partition = customer_partition(id.as_str());
@@ -165,78 +175,80 @@ impl Effect<'_> {
                 RowRange { partition: &partition, from: &from, to: Some(&to), descending: true, limit: 4 };
             for row in core.store.rows(range, (core.clock)().ms()).await? {
                 match &row.key[from.len()..] {
-                    CHANGED => others.changed_ms = others.changed_ms.max(decode(&row)?),
-                    key if key.ends_with(&own) => {}
-                    key => others.keys.push(key.to_owned()),
+                    LAST_CHANGE_KEY => siblings.changed_ms = siblings.changed_ms.max(decode(&row)?),
+                    key if key.ends_with(&own_digest) => {}
+                    key => siblings.keys.push(key.to_owned()),
                 }
             }
         }
-        others.keys.sort_unstable_by(|a, b| b.cmp(a));
-        others.keys.truncate(2);
-        Ok(others)
+        siblings.keys.sort_unstable_by(|a, b| b.cmp(a));
+        siblings.keys.truncate(2);
+        Ok(siblings)
     }
 
-    /// Two changes of one offering at once may each have missed the other. At least one of them sees the other afterwards.
-    async fn repair(&self, core: &Core, seen: &Others) -> Result<(), Problem> {
-        let others = self.others(core).await?;
-        let best = others.rank().max(rank(self.status));
-        // This change disowned nothing, and the products that still have rows may be in the middle of ending.
-        let is_left_to_others = best > 0 && seen.rank() > rank(self.status);
-        if others.keys == seen.keys || is_left_to_others {
+    /// Corrects ownership after concurrent changes to one offering. Each may have missed the other, but at least one sees both after
+    /// committing.
+    async fn repair(&self, core: &Core, observed: &SiblingProducts) -> Result<(), Problem> {
+        let siblings = self.load_siblings(core).await?;
+        let best = siblings.rank().max(rank(self.status));
+        // This change did not end the ownership, and the remaining products may be terminating concurrently.
+        let defers_to_siblings = best > 0 && observed.rank() > rank(self.status);
+        if siblings.keys == observed.keys || defers_to_siblings {
             return Ok(());
         }
-        let owned = Party::of(core, &self.resource.holder).await?.view.products;
+        let owned = Party::resolve(core, &self.resource.holder).await?.view.products;
         if owned.iter().any(|name| **name == *self.offering) == (best > 0) {
             return Ok(());
         }
-        self.send(core, &format!("{}-r", self.event_id), RANKED[best], (core.clock)(), &others).await
+        self.send(core, &format!("{}-r", self.event_id), STATUSES_BY_RANK[best], (core.clock)(), &siblings)
+            .await
     }
 
-    /// The event has offering, status, first price and end of the first term.
+    /// Applies an event with the offering, the status, the first price and the end of the first term.
     async fn send(
         &self,
         core: &Core,
         id: &str,
         status: &str,
         at: Timestamp,
-        others: &Others,
+        siblings: &SiblingProducts,
     ) -> Result<(), Problem> {
-        let inventory = json!({"still_owned": others.rank() > rank(status), "as_of": others.changed_ms});
+        let inventory = json!({"still_owned": siblings.rank() > rank(status), "as_of": siblings.changed_ms});
         let mut data = json!({"offer": self.offering, "status": status, (INVENTORY): inventory});
-        let amount = |kind: &str| self.terms["productPrice"][0]["price"][kind]["value"].as_f64();
+        let amount = |kind: &str| self.pricing_product["productPrice"][0]["price"][kind]["value"].as_f64();
         if let Some(price) = amount("taxIncludedAmount").or_else(|| amount("dutyFreeAmount")) {
             data["price"] = json!(price);
         }
-        if let Some(end) = self.terms["productTerm"][0]["validFor"].get("endDateTime") {
+        if let Some(end) = self.pricing_product["productTerm"][0]["validFor"].get("endDateTime") {
             data["ends_at"] = end.clone();
         }
         let data = strict::read::<EventData>(data.to_string().as_bytes())?.0;
         let event = Event {
             id: id.to_owned().into(),
             source: "tmf637".into(),
-            kind: EVENT.into(),
+            kind: EVENT_TYPE.into(),
             at: Some(at),
             data,
         };
         match apply_each(core, vec![(self.party.view.customer.clone(), event)]).await.0.into_iter().next() {
             Some(EventStatus::Accepted | EventStatus::Duplicate) | None => Ok(()),
-            Some(EventStatus::Refused(unfit)) => Err(Problem::invalid(unfit.code, unfit.detail)),
-            Some(EventStatus::Retry(why)) => {
-                let detail = format!("retry the call: {why}");
+            Some(EventStatus::Refused(rejection)) => Err(Problem::invalid(rejection.code, rejection.detail)),
+            Some(EventStatus::Retry(reason)) => {
+                let detail = format!("retry the call: {reason}");
                 Err(Problem::new(StatusCode::SERVICE_UNAVAILABLE, "unavailable", detail))
             }
         }
     }
 }
 
-impl Others {
+impl SiblingProducts {
     fn rank(&self) -> usize {
         self.keys.first().and_then(|key| key.get(..1)?.parse().ok()).unwrap_or(0)
     }
 }
 
 /// Holder and key of a product's row under its offering, if it is in use.
-fn row_of(product: &Resource) -> Option<(&CustomerId, String)> {
+fn in_use_row(product: &Resource) -> Option<(&CustomerId, String)> {
     let (offering, rank) = (offering_of(&product.body)?, rank(status_of(&product.body)));
     let key = format!("{}{rank}{}", prefix(offering), digest(&product.name));
     (rank > 0 && is_customer(&product.holder)).then_some((&product.holder, key))
@@ -247,9 +259,9 @@ fn prefix(offering: &str) -> String {
 }
 
 fn status_of(product: &Json) -> &str {
-    product["status"].as_str().map_or(RANKED[0], str::trim)
+    product["status"].as_str().map_or(STATUSES_BY_RANK[0], str::trim)
 }
 
 fn rank(status: &str) -> usize {
-    RANKED.iter().position(|ranked| *ranked == status).unwrap_or(0)
+    STATUSES_BY_RANK.iter().position(|ranked| *ranked == status).unwrap_or(0)
 }

@@ -3,15 +3,15 @@
 //! A profile is the customer's consents, a characteristic each: its name is a channel, or a use such as `Profiling`. What the playbook has
 //! no word for is kept as it was said, and permits nothing. Leaves out agreements, and how consents are weighed.
 
-use super::consent_words::{
-    CHARACTERISTICS, SOURCE, as_it_stands, as_of, characteristic, has_ended, meaning, records, same_name,
-    time_of,
+use super::consent_mapping::{
+    CHARACTERISTICS, SOURCE, consent_scope, expire_grants, has_ended, parse_consents, same_name,
+    to_characteristic, validity_bound, with_current_consents,
 };
 use super::ids::IdPath;
 use super::party::Party;
 use super::query::ResourceQuery;
 use super::resource_store::{PRIVACY, Resource, check_size};
-use super::{answers, ids};
+use super::{ids, responses};
 use actix_web::{HttpRequest, web};
 use node_api::merge_patch::merged;
 use node_api::time::Time;
@@ -57,7 +57,7 @@ pub async fn create(
     }
     let customer = party_of(&submitted)?;
     let profile = note(&request, &core, &customer, &submitted, submitted.clone()).await?;
-    Ok(answers::created(&profile))
+    Ok(responses::created(&profile))
 }
 
 /// `PATCH /tmf-api/privacyManagement/v4/partyPrivacyProfile/{id}`: characteristics that are not named stay as they are.
@@ -70,9 +70,9 @@ pub async fn update(
 ) -> ApiResult<Json> {
     let patch = body.read(&core).await?;
     let (Some(customer), Some(_)) = (customer_of(&id), find(&request, &core, &id).await?) else {
-        return Err(answers::not_found(KIND, &id));
+        return Err(responses::not_found(KIND, &id));
     };
-    let kept = PRIVACY.first(&core, &Party::of(&core, &customer).await?.ids, NAME).await?;
+    let kept = PRIVACY.first(&core, &Party::resolve(&core, &customer).await?.ids, NAME).await?;
     let kept = kept.map_or_else(|| json!({}), |kept| kept.body);
     let mut submitted = patch.clone();
     if let Some(changed) = patch.get(CHARACTERISTICS).and_then(Json::as_array) {
@@ -80,10 +80,10 @@ pub async fn update(
         let others = kept[CHARACTERISTICS].as_array().into_iter().flatten().filter(|one| !is_named(one));
         submitted.insert(CHARACTERISTICS.into(), others.chain(changed).cloned().collect());
     }
-    let Json::Object(whole) = merged(kept, &submitted) else { return Err(answers::not_found(KIND, &id)) };
+    let Json::Object(whole) = merged(kept, &submitted) else { return Err(responses::not_found(KIND, &id)) };
     let mut profile = note(&request, &core, &customer, &patch, whole).await?;
     if caller.has_right(Right::SeeCustomer) {
-        return Ok(answers::single(
+        return Ok(responses::single(
             &find(&request, &core, &id).await?.unwrap_or(profile),
             &ResourceQuery::default(),
         ));
@@ -93,7 +93,7 @@ pub async fn update(
         characteristics
             .retain(|one| submitted.into_iter().flatten().any(|other| other["name"] == one["name"]));
     }
-    Ok(answers::changed(&profile, &patch, false))
+    Ok(responses::changed(&profile, &patch, false))
 }
 
 /// `GET /tmf-api/privacyManagement/v4/partyPrivacyProfile/{id}`
@@ -103,7 +103,7 @@ pub async fn show(
     query: ResourceQuery,
     IdPath(id): IdPath,
 ) -> ApiResult<Json> {
-    answers::single_or_not_found(find(&request, &core, &id).await?.as_ref(), &query, (KIND, &id))
+    responses::single_or_not_found(find(&request, &core, &id).await?.as_ref(), &query, (KIND, &id))
 }
 
 /// `GET /tmf-api/privacyManagement/v4/partyPrivacyProfile`: that of a customer, or those that were changed last from here.
@@ -115,7 +115,7 @@ pub async fn list(
     let mut named = query.wanted("id").to_vec();
     if named.is_empty() {
         named = match query.take_parties(&["applicableForParty.id", "agreedByParty.id"])? {
-            Some(parties) => parties.iter().map(|party| ids::of_customer(party, NAME)).collect(),
+            Some(parties) => parties.iter().map(|party| ids::resource_id(party, NAME)).collect(),
             None => {
                 let latest = PRIVACY.latest(&core, LATEST_MAX).await?;
                 latest.iter().filter_map(|one| one.body["id"].as_str()).map(str::to_owned).collect()
@@ -126,13 +126,13 @@ pub async fn list(
     for id in named {
         profiles.extend(find(&request, &core, &id).await?);
     }
-    Ok(answers::list(&request, &query, profiles))
+    Ok(responses::list(&request, &query, profiles))
 }
 
 /// `DELETE /tmf-api/privacyManagement/v4/partyPrivacyProfile/{id}`: withdraws everything that was granted. Each no stays.
 pub async fn remove(request: HttpRequest, core: web::Data<Core>, IdPath(id): IdPath) -> Result<(), Problem> {
     let (Some(customer), Some(_)) = (customer_of(&id), find(&request, &core, &id).await?) else {
-        return Err(answers::not_found(KIND, &id));
+        return Err(responses::not_found(KIND, &id));
     };
     withdraw(&core, &customer, None).await?;
     Ok(())
@@ -148,7 +148,7 @@ pub(super) async fn withdraw(
     if !records.is_empty() {
         record_consents(core, customer, records, Priority::Event).await?;
     }
-    let stored = PRIVACY.get(core, &Party::of(core, customer).await?.ids, NAME).await?;
+    let stored = PRIVACY.get(core, &Party::resolve(core, customer).await?.ids, NAME).await?;
     PRIVACY.remove(core, &stored).await
 }
 
@@ -187,12 +187,12 @@ pub(super) async fn record_profile(
     at: Option<Timestamp>,
 ) -> Result<(), Problem> {
     let (playbook, now) = (core.node.require_playbook()?.playbook, (core.clock)());
-    let mut records = records(core, &playbook.vocabulary, submitted)?;
+    let mut records = parse_consents(core, &playbook.vocabulary, submitted)?;
     for opt_out in records.iter_mut().filter(|record| record.state.is_opt_out()) {
         // Not from the start of the profile: a grant may have come in between.
         opt_out.at = at.unwrap_or(now);
     }
-    match time_of(whole, "endDateTime")?.map(|end| end.0) {
+    match validity_bound(whole, "endDateTime")?.map(|end| end.0) {
         _ if has_ended(whole, now) => {
             for record in &mut records {
                 (record.state, record.at, record.expires_at) =
@@ -229,7 +229,7 @@ pub async fn specifications(
     core: web::Data<Core>,
     query: ResourceQuery,
 ) -> ApiResult<[Json]> {
-    Ok(answers::list(&request, &query, vec![specification(&request, &core)?]))
+    Ok(responses::list(&request, &query, vec![specification(&request, &core)?]))
 }
 
 /// `GET /tmf-api/privacyManagement/v4/partyPrivacyProfileSpecification/{id}`
@@ -240,8 +240,8 @@ pub async fn show_specification(
     IdPath(id): IdPath,
 ) -> ApiResult<Json> {
     match id {
-        id if id == SPECIFICATION => Ok(answers::single(&specification(&request, &core)?, &query)),
-        id => Err(answers::not_found("partyPrivacyProfileSpecification", &id)),
+        id if id == SPECIFICATION => Ok(responses::single(&specification(&request, &core)?, &query)),
+        id => Err(responses::not_found("partyPrivacyProfileSpecification", &id)),
     }
 }
 
@@ -274,7 +274,7 @@ fn specification(request: &HttpRequest, core: &Core) -> Result<Json, Problem> {
 /// Whose consents a profile holds.
 pub(super) fn party_of(submitted: &Map<String, Json>) -> Result<CustomerId, Problem> {
     let about = submitted.get("applicableForParty").filter(|party| party.get("id").is_some());
-    let party = ids::party(about.or(submitted.get("agreedByParty")), "agreedByParty")?;
+    let party = ids::parse_party(about.or(submitted.get("agreedByParty")), "agreedByParty")?;
     let party = party.or_else(|| customer_of(submitted.get("id")?.as_str()?));
     party.ok_or_else(|| {
         Problem::bad_request("bad_request", "agreedByParty.id is missing: it identifies the customer")
@@ -282,7 +282,7 @@ pub(super) fn party_of(submitted: &Map<String, Json>) -> Result<CustomerId, Prob
 }
 
 fn customer_of(id: &str) -> Option<CustomerId> {
-    ids::owner(id).filter(|(_, name)| *name == NAME).map(|(customer, _)| customer)
+    ids::split_resource_id(id).filter(|(_, name)| *name == NAME).map(|(customer, _)| customer)
 }
 
 /// Hides consents that a deletion withdrew.
@@ -301,7 +301,7 @@ async fn note(
     let playbook = core.node.require_playbook()?.playbook;
     check_size(&whole)?;
     record_profile(core, customer, submitted, &whole, None).await?;
-    let id = ids::of_customer(customer, NAME);
+    let id = ids::resource_id(customer, NAME);
     whole.insert("href".into(), json!(ids::href(request, COLLECTION, &id)));
     whole.insert("id".into(), json!(id));
     for (name, made) in [
@@ -314,15 +314,15 @@ async fn note(
         whole.entry(name).or_insert(made);
     }
     let profile = Json::Object(whole);
-    let party = Party::of(core, customer).await?;
+    let party = Party::resolve(core, customer).await?;
     let known = PRIVACY.first(core, &party.ids, NAME).await?;
     let holder = known.as_ref().map_or_else(|| party.holder(), |known| known.holder.clone());
     PRIVACY
         .put(core, Resource::new(holder, NAME, (core.clock)().ms(), profile.clone()), known.as_ref())
         .await?;
     // A yes may come late, and a no stands.
-    let records = as_of((core.clock)(), party.view.consents);
-    Ok(as_it_stands(profile, &playbook.vocabulary, &records))
+    let records = expire_grants((core.clock)(), party.view.consents);
+    Ok(with_current_consents(profile, &playbook.vocabulary, &records))
 }
 
 /// The consents that no characteristic of the profile speaks of, and those of a customer without a profile.
@@ -330,8 +330,8 @@ async fn find(request: &HttpRequest, core: &Core, id: &str) -> Result<Option<Jso
     let Some(customer) = customer_of(id) else { return Ok(None) };
     let playbook = core.node.require_playbook()?.playbook;
     let words = &playbook.vocabulary;
-    let Party { ids: holders, view, .. } = Party::of(core, &customer).await?;
-    let records = as_of((core.clock)(), view.consents);
+    let Party { ids: holders, view, .. } = Party::resolve(core, &customer).await?;
+    let records = expire_grants((core.clock)(), view.consents);
     let records: Vec<ConsentRecord> = records.into_iter().filter(is_visible).collect();
     let kept = PRIVACY.first(core, &holders, NAME).await?.map(|kept| kept.body);
     if records.is_empty() && kept.is_none() {
@@ -347,16 +347,16 @@ async fn find(request: &HttpRequest, core: &Core, id: &str) -> Result<Option<Jso
             "@type": "PartyPrivacyProfile",
         })
     });
-    let mut profile = as_it_stands(profile, words, &records);
+    let mut profile = with_current_consents(profile, words, &records);
     profile["id"] = json!(id);
     profile["href"] = json!(ids::href(request, COLLECTION, id));
     let submitted: Vec<Json> = profile[CHARACTERISTICS].as_array().cloned().unwrap_or_default();
     let is_said = |record: &&ConsentRecord| {
         submitted
             .iter()
-            .any(|one| meaning(words, one) == Some((record.purpose.clone(), record.channel.clone())))
+            .any(|one| consent_scope(words, one) == Some((record.purpose.clone(), record.channel.clone())))
     };
-    let others = records.iter().filter(|record| !is_said(record)).map(characteristic);
+    let others = records.iter().filter(|record| !is_said(record)).map(to_characteristic);
     profile[CHARACTERISTICS] = submitted.iter().cloned().chain(others).collect();
     Ok(Some(profile))
 }

@@ -3,10 +3,10 @@
 //! A denial therefore dates from the event's time, but a grant only from the profile's `validFor.startDateTime`, so that no event
 //! overrides a later opt-out made elsewhere.
 
-use super::answers;
-use super::consent_words::has_ended_status;
+use super::consent_mapping::has_ended_status;
 use super::ids::IdPath;
 use super::privacy::{KIND, party_of, record_profile, withdraw};
+use super::responses;
 use actix_web::web;
 use node_web::Core;
 use node_web::reply::ApiResult;
@@ -25,19 +25,19 @@ pub async fn listen(
     let is_deletion = match name.strip_prefix(KIND) {
         Some("CreateEvent" | "AttributeValueChangeEvent" | "StatusChangeEvent") => false,
         Some("DeleteEvent") => true,
-        _ => return Err(answers::not_found("listener", &name)),
+        _ => return Err(responses::not_found("listener", &name)),
     };
     let mut received = body.read(&core).await?;
     let now = (core.clock)();
     // An event may carry an opt-out, so one from the future counts as of now.
-    if answers::parse_event(&received)?.1.is_some_and(|at| at > now) {
+    if responses::parse_event(&received)?.1.is_some_and(|at| at > now) {
         received.remove("eventTime");
     }
-    let (event_id, at, said) = answers::parse_resource_event(&received, KIND, now)?;
+    let (event_id, at, said) = responses::parse_resource_event(&received, KIND, now)?;
     let customer = party_of(&said)?;
     match is_deletion || has_ended_status(&said) {
         true => withdraw(&core, &customer, Some(at)).await?,
         false => record_profile(&core, &customer, &said, &said, Some(at)).await?,
     }
-    Ok(answers::acknowledge(&event_id))
+    Ok(responses::acknowledge(&event_id))
 }

@@ -4,12 +4,12 @@
 //! reaches its customers as [events of the playbook](super::ownership). Leaves out orders.
 
 use super::ids::IdPath;
-use super::news::ResourceNews;
+use super::notifications::ResourceChange;
 use super::ownership::{self, NO_OFFERING, customer_of, has_ended, offering_of};
 use super::party::Party;
 use super::query::ResourceQuery;
 use super::resource_store::{LATEST_MAX, OF_HOLDER_MAX, PRODUCTS, Resource, check_size, is_customer, nobody};
-use super::{answers, ids, offerings};
+use super::{ids, offerings, responses};
 use actix_web::{HttpRequest, web};
 use engine::command::tags::check_timestamp;
 use node_api::merge_patch::merged;
@@ -76,7 +76,7 @@ pub async fn create(
     };
     let news = ProductNews { product: product.into(), known, ..ProductNews::default() };
     let product = note(&request, &core, news).await?;
-    Ok(answers::created(&product))
+    Ok(responses::created(&product))
 }
 
 /// `PATCH /tmf-api/productInventory/v4/product/{id}`
@@ -89,15 +89,15 @@ pub async fn update(
 ) -> ApiResult<Json> {
     let patch = body.read(&core).await?;
     let known = find(&request, &core, &id).await?.filter(Resource::exists);
-    let product = merged(known.as_ref().ok_or_else(|| answers::not_found(KIND, &id))?.body.clone(), &patch);
+    let product = merged(known.as_ref().ok_or_else(|| responses::not_found(KIND, &id))?.body.clone(), &patch);
     let product = note(&request, &core, ProductNews { product, known, ..ProductNews::default() }).await?;
-    Ok(answers::changed(&product, &patch, caller.has_right(Right::SeeCustomer)))
+    Ok(responses::changed(&product, &patch, caller.has_right(Right::SeeCustomer)))
 }
 
 /// `DELETE /tmf-api/productInventory/v4/product/{id}`: the customer has it no longer.
 pub async fn remove(request: HttpRequest, core: web::Data<Core>, IdPath(id): IdPath) -> Result<(), Problem> {
     let known = find(&request, &core, &id).await?.filter(Resource::exists);
-    let product = known.as_ref().ok_or_else(|| answers::not_found(KIND, &id))?.body.clone();
+    let product = known.as_ref().ok_or_else(|| responses::not_found(KIND, &id))?.body.clone();
     note(&request, &core, ProductNews { product, known, is_deletion: true, ..ProductNews::default() })
         .await?;
     Ok(())
@@ -111,7 +111,7 @@ pub async fn show(
     IdPath(id): IdPath,
 ) -> ApiResult<Json> {
     let known = find(&request, &core, &id).await?.filter(Resource::exists);
-    answers::single_or_not_found(known.as_ref().map(|known| &known.body), &query, (KIND, &id))
+    responses::single_or_not_found(known.as_ref().map(|known| &known.body), &query, (KIND, &id))
 }
 
 /// `GET /tmf-api/productInventory/v4/product`: a customer's products, or the most recently reported ones.
@@ -127,13 +127,13 @@ pub async fn list(
         }
     } else if let Some(parties) = query.take_parties(&["relatedParty.id"])? {
         for customer in &parties {
-            found.extend(of_customer(&request, &core, &Party::of(&core, customer).await?).await?);
+            found.extend(of_customer(&request, &core, &Party::resolve(&core, customer).await?).await?);
         }
     } else {
         found = PRODUCTS.latest(&core, LATEST_MAX).await?;
     }
     let products = found.into_iter().filter(Resource::exists).map(|one| one.body).collect();
-    Ok(answers::list(&request, &query, products))
+    Ok(responses::list(&request, &query, products))
 }
 
 /// `POST /tmf-api/productInventory/v4/listener/{event}`: the same again, or late, changes nothing more.
@@ -152,10 +152,10 @@ pub async fn listen(
         | "productStateChangeEvent"
         | "productBatchEvent" => false,
         "productDeleteEvent" => true,
-        _ => return Err(answers::not_found("listener", &kind)),
+        _ => return Err(responses::not_found("listener", &kind)),
     };
     let received = body.read(&core).await?;
-    let (event_id, at) = answers::parse_event(&received)?;
+    let (event_id, at) = responses::parse_event(&received)?;
     let products = match received.get("event").and_then(|event| event.get("product")) {
         Some(Json::Array(several)) if several.len() <= BATCH_MAX => several.clone(),
         Some(one @ Json::Object(_)) => vec![one.clone()],
@@ -184,7 +184,7 @@ pub async fn listen(
             ProductNews { event_id: Some(format!("{event_id}-{place}")), at, product, known, is_deletion };
         note(&request, &core, news).await?;
     }
-    Ok(answers::acknowledge(&event_id))
+    Ok(responses::acknowledge(&event_id))
 }
 
 /// Applies what is said of a product, unless it is a repeat or late. Returns the product.
@@ -213,7 +213,7 @@ async fn note(request: &HttpRequest, core: &Core, news: ProductNews) -> Result<J
             fingerprint = Some(digest);
             id
         }
-        (None, None, None) => ids::fresh("p")?,
+        (None, None, None) => ids::generate("p")?,
     };
     let mut events = known.as_ref().map(|known| known.events.clone()).unwrap_or_default();
     let event = event_id.as_deref().map(|id| digest(id)[..16].to_owned());
@@ -251,8 +251,8 @@ async fn note(request: &HttpRequest, core: &Core, news: ProductNews) -> Result<J
         Resource { index, fingerprint, events, is_partial, ..Resource::new(holder, &id, at_ms, body) };
     let mut writes = RowWrites::new(core, known.as_ref().map_or(0, |known| known.version));
     writes.expires_at_ms = is_deletion.then_some(now.ms() + DELETED_MS);
-    let event_id = event_id.map_or_else(|| ids::fresh("e"), Ok)?;
-    Box::pin(ownership::change(
+    let event_id = event_id.map_or_else(|| ids::generate("e"), Ok)?;
+    Box::pin(ownership::apply_change(
         core,
         writes,
         (known.as_ref(), &after),
@@ -262,7 +262,7 @@ async fn note(request: &HttpRequest, core: &Core, news: ProductNews) -> Result<J
     .await?;
     let before = known.as_ref().filter(|known| known.exists()).map(|known| &known.body);
     let (before, reported) = if is_deletion { (Some(&product), None) } else { (before, Some(&product)) };
-    ResourceNews { collection: COLLECTION, customers: &[after.holder], before, after: reported }
+    ResourceChange { collection: COLLECTION, customers: &[after.holder], before, after: reported }
         .notify(core)
         .await;
     Ok(product)
@@ -274,7 +274,7 @@ async fn owner_of(core: &Core, product: &Json, known: Option<&Resource>) -> Resu
     let is_same =
         |known: &&Resource| customer_of(&known.body).is_ok_and(|before| before.as_ref() == Some(&named));
     let holder = known.filter(is_same).map(|known| &known.holder).filter(|holder| is_customer(holder));
-    Party::of(core, holder.unwrap_or(&named)).await.map(Some)
+    Party::resolve(core, holder.unwrap_or(&named)).await.map(Some)
 }
 
 /// The id of a product that came without one, its fingerprint, and what is stored of it.
@@ -291,7 +291,7 @@ async fn identify(
     let mut known = stored(core, &id).await?;
     if known.as_ref().is_some_and(|known| known.exists() && !owner.ids.contains(&known.holder)) {
         // The first product of this description has gone to somebody else.
-        (id, known) = (own_id(&owner.holder(), &ids::fresh(offering)?), None);
+        (id, known) = (own_id(&owner.holder(), &ids::generate(offering)?), None);
     }
     if known.is_none() {
         // It may be stored under another of the customer's ids, or by an earlier release. And an ending may say less than the start did.
@@ -332,7 +332,7 @@ fn fill_in(request: &HttpRequest, product: &mut Json, id: &str, owner: Option<&P
 
 /// The last point parts customer and product, so a product has none.
 fn own_id(customer: &CustomerId, product: &str) -> String {
-    ids::of_customer(customer, &product.replace('.', "~"))
+    ids::resource_id(customer, &product.replace('.', "~"))
 }
 
 async fn stored(core: &Core, id: &str) -> Result<Option<Resource>, Problem> {
@@ -342,7 +342,9 @@ async fn stored(core: &Core, id: &str) -> Result<Option<Resource>, Problem> {
 /// A product, which may have been deleted. `CUSTOMER.OFFERING` also stands for a product of that offering that came without an id.
 async fn find(request: &HttpRequest, core: &Core, id: &str) -> Result<Option<Resource>, Problem> {
     let known = stored(core, id).await?;
-    let Some((customer, _)) = ids::owner(id).filter(|_| !known.as_ref().is_some_and(Resource::exists)) else {
+    let Some((customer, _)) =
+        ids::split_resource_id(id).filter(|_| !known.as_ref().is_some_and(Resource::exists))
+    else {
         return Ok(known);
     };
     let is_meant = |one: &Resource| {
@@ -350,7 +352,7 @@ async fn find(request: &HttpRequest, core: &Core, id: &str) -> Result<Option<Res
             && !has_ended(&one.body)
             && offering_of(&one.body).is_some_and(|offering| own_id(&customer, offering) == id)
     };
-    let products = of_customer(request, core, &Party::of(core, &customer).await?).await?;
+    let products = of_customer(request, core, &Party::resolve(core, &customer).await?).await?;
     Ok(products.into_iter().find(is_meant).or(known))
 }
 

@@ -7,7 +7,7 @@ use super::ids::IdPath;
 use super::query::ResourceQuery;
 use super::recommended_item::recommended_items;
 use super::resource_store::{RECOMMENDATIONS, Resource, check_size, is_customer, nobody};
-use super::{answers, ids};
+use super::{ids, responses};
 use actix_web::{HttpRequest, rt, web};
 use engine::decision::Decision;
 use engine::decision::log::LoggedDecision;
@@ -60,7 +60,7 @@ pub async fn create(
 ) -> ApiResult<Json> {
     let mut asked = body.read(&core).await?;
     asked.retain(|name, value| !ANSWERED.contains(&name.as_str()) && !value.is_null());
-    let customer = ids::party(asked.get("relatedParty"), "relatedParty")?;
+    let customer = ids::parse_party(asked.get("relatedParty"), "relatedParty")?;
     if customer.is_none() && asked.get("relatedParty").is_some_and(|party| *party != json!([])) {
         let detail =
             "relatedParty.id is missing: send the customer's id, or no relatedParty for an unknown visitor";
@@ -74,7 +74,7 @@ pub async fn create(
     let taken = request_decision(&core, &customer, question).await?;
     let resource = resource(&request, &core, &customer, &taken.decision, &asked);
     note_latest(&core, &taken.customer, &taken.decision.decision_id);
-    Ok(answers::created(&resource))
+    Ok(responses::created(&resource))
 }
 
 /// `GET /tmf-api/recommendationManagement/v4/queryProductRecommendation/{id}`
@@ -85,8 +85,8 @@ pub async fn show(
     IdPath(id): IdPath,
 ) -> ApiResult<Json> {
     match find(&request, &core, &id).await? {
-        Some(resource) => Ok(answers::single(&resource, &query)),
-        None => Err(answers::not_found("queryProductRecommendation", &id)),
+        Some(resource) => Ok(responses::single(&resource, &query)),
+        None => Err(responses::not_found("queryProductRecommendation", &id)),
     }
 }
 
@@ -107,11 +107,11 @@ pub async fn list(
         }
     } else {
         for (holder, name) in RECOMMENDATIONS.latest_names(&core, LATEST_MAX).await? {
-            let id = if is_customer(&holder) { ids::of_customer(&holder, &name) } else { name };
+            let id = if is_customer(&holder) { ids::resource_id(&holder, &name) } else { name };
             found.extend(find(&request, &core, &id).await?);
         }
     }
-    Ok(answers::list(&request, &query, found))
+    Ok(responses::list(&request, &query, found))
 }
 
 async fn about_nobody(
@@ -141,7 +141,7 @@ async fn about_nobody(
         None,
     );
     RECOMMENDATIONS.commit(core, writes).await?;
-    Ok(answers::created(&resource))
+    Ok(responses::created(&resource))
 }
 
 /// The decision stands in its customer's log; the list only has to know where.
@@ -162,7 +162,7 @@ fn expiring_writes(core: &Core) -> RowWrites<'_> {
 }
 
 async fn find(request: &HttpRequest, core: &Core, id: &str) -> Result<Option<Json>, Problem> {
-    let Some((customer, decision_id)) = ids::owner(id) else {
+    let Some((customer, decision_id)) = ids::split_resource_id(id) else {
         return Ok(RECOMMENDATIONS.first(core, &[nobody(id)], id).await?.map(|kept| kept.body));
     };
     let (_, view) = load_view(core, &customer).await?;
@@ -249,7 +249,7 @@ fn resource(
         core,
         TagMask::from_request(request, core).mask_decision(DecisionAnswer::new(customer, decision)),
     );
-    let id = ids::of_customer(customer, &answer.decision_id);
+    let id = ids::resource_id(customer, &answer.decision_id);
     let mut resource = asked.clone();
     resource.insert("href".into(), json!(ids::href(request, COLLECTION, &id)));
     resource.insert("id".into(), json!(id));

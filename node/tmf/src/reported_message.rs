@@ -55,9 +55,9 @@ pub async fn parts(core: &Core, message: &Json, name: &str) -> Result<Vec<Part>,
     let address_of = |receiver: &Json| fields.iter().find_map(|field| text(&receiver[*field]));
     let (mut named, mut unnamed) = (Vec::<(Receiver, Vec<Json>)>::new(), Vec::new());
     for receiver in receivers {
-        let id = match ids::party(receiver.get("party"), "receiver.party")? {
+        let id = match ids::parse_party(receiver.get("party"), "receiver.party")? {
             Some(id) => Some(id),
-            None => ids::party(Some(receiver), "receiver")?,
+            None => ids::parse_party(Some(receiver), "receiver")?,
         };
         let Some(who) = id.map(Receiver::Id).or_else(|| address_of(receiver).map(Receiver::Address)) else {
             unnamed.push(receiver.clone());
@@ -91,7 +91,7 @@ pub async fn parts(core: &Core, message: &Json, name: &str) -> Result<Vec<Part>,
 async fn holder_of(core: &Core, who: &Receiver, address: Option<String>) -> Result<CustomerId, Problem> {
     let party = match who {
         Receiver::Address(address) => return holder_at(core, address).await,
-        Receiver::Id(id) => Party::of(core, id).await?,
+        Receiver::Id(id) => Party::resolve(core, id).await?,
     };
     // The tool's own id for a receiver may be unknown here while the address is known.
     if let Some(address) = address.filter(|_| party.revision == 0) {
@@ -108,7 +108,7 @@ pub async fn holder_at(core: &Core, address: &str) -> Result<CustomerId, Problem
     let playbook = core.node.require_playbook()?.playbook;
     let (address, _) = playbook.normalize_address(address);
     match find_customer_by_address(core, &address, &playbook).await? {
-        Some(customer) => Ok(Party::of(core, &customer).await?.holder()),
+        Some(customer) => Ok(Party::resolve(core, &customer).await?.holder()),
         None => Ok(nobody(&address)),
     }
 }

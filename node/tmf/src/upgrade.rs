@@ -1,6 +1,6 @@
 //! Moves the resources that earlier releases kept in 32 shared documents of each kind into rows.
 
-use super::party::{Party, spelled};
+use super::party::{Party, normalize_id};
 use super::resource_store::{ALL, CUSTOMERS, MESSAGES, PRIVACY, PRODUCTS, Resource, ResourceStore, nobody};
 use super::{customers, ids, messages, ownership, privacy};
 use futures_util::future::try_join_all;
@@ -47,7 +47,7 @@ async fn upgrade(core: &Core) -> Result<(), Problem> {
             document(number).delete().await?;
         }
     }
-    Ok(notices::upgrade(core, &|id| spelled(core, id)).await?)
+    Ok(notices::upgrade(core, &|id| normalize_id(core, id)).await?)
 }
 
 async fn move_resource(core: &Core, kind: ResourceStore, old: OldResource) -> Result<(), Problem> {
@@ -56,22 +56,23 @@ async fn move_resource(core: &Core, kind: ResourceStore, old: OldResource) -> Re
     writes.version = old.at_ms.saturating_mul(1_000).clamp(1, writes.version);
     let mut holders = Vec::new();
     for customer in &old.customers {
-        holders.push(Party::of(core, customer).await?.holder());
+        holders.push(Party::resolve(core, customer).await?.holder());
     }
     let holder = holders.first().cloned().unwrap_or_else(|| nobody(&old.id));
-    let name = ids::owner(&old.id).map_or(&*old.id, |(_, name)| name);
+    let name = ids::split_resource_id(&old.id).map_or(&*old.id, |(_, name)| name);
     let mut resource = Resource::new(holder, name, old.at_ms, old.body);
     match kind {
         MESSAGES => {
-            messages::stage_released(core, &mut writes, resource, holders).await?;
+            messages::stage_legacy(core, &mut writes, resource, holders).await?;
             return kind.commit(core, writes).await;
         }
         PRODUCTS => {
             (resource.name, resource.index) = (old.id.clone(), Some(digest(&old.id)));
-            ownership::stage_released(&mut writes, &resource);
+            ownership::stage_legacy(&mut writes, &resource);
         }
         CUSTOMERS => {
-            (resource.name, resource.index) = (customers::NAME.into(), customers::index_of(&resource.body));
+            (resource.name, resource.index) =
+                (customers::NAME.into(), customers::party_index_key(&resource.body));
         }
         PRIVACY => resource.name = privacy::NAME.into(),
         _ => {}

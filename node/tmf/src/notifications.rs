@@ -14,22 +14,22 @@ use playbook::base::customer_id::CustomerId;
 use serde_json::Value as Json;
 use tracing::warn;
 
-/// What the APIs call the state of a resource.
-const STATES: [&str; 3] = ["status", "state", "lifecycleStatus"];
+/// The attributes that hold a resource's state in the various APIs.
+const STATE_ATTRIBUTES: [&str; 3] = ["status", "state", "lifecycleStatus"];
 
-/// What became of a resource.
-pub struct ResourceNews<'a> {
-    /// Where it is: `productInventory/v4/product`.
+/// The creation, update or deletion of a resource.
+pub struct ResourceChange<'a> {
+    /// The collection path, such as `productInventory/v4/product`.
     pub collection: &'a str,
     /// The customers concerned.
     pub customers: &'a [CustomerId],
-    /// `None`: it is new.
+    /// `None` for a creation.
     pub before: Option<&'a Json>,
-    /// `None`: it was deleted.
+    /// `None` for a deletion.
     pub after: Option<&'a Json>,
 }
 
-impl ResourceNews<'_> {
+impl ResourceChange<'_> {
     /// Notifies the hubs if anything changed.
     pub async fn notify(&self, core: &Core) {
         let (before, after) = match (self.before, self.after) {
@@ -37,42 +37,44 @@ impl ResourceNews<'_> {
             (_, None) => return self.notify_as(core, "Delete").await,
             (Some(before), Some(after)) => (before, after),
         };
-        let names = [before, after].into_iter().filter_map(Json::as_object).flat_map(|all| all.keys());
+        let names =
+            [before, after].into_iter().filter_map(Json::as_object).flat_map(|attributes| attributes.keys());
         let differs = |name: &&str| !["href", "lastUpdate"].contains(name) && before[name] != after[name];
         let (states, others): (Vec<&str>, Vec<&str>) =
-            names.map(String::as_str).filter(differs).partition(|name| STATES.contains(name));
-        for (changed, what) in [(others, "AttributeValueChange"), (states, "StateChange")] {
+            names.map(String::as_str).filter(differs).partition(|name| STATE_ATTRIBUTES.contains(name));
+        for (changed, action) in [(others, "AttributeValueChange"), (states, "StateChange")] {
             if !changed.is_empty() {
-                self.notify_as(core, what).await;
+                self.notify_as(core, action).await;
             }
         }
     }
 
     /// Notifies with this event type. The change is already applied, so failures are not returned.
-    pub async fn notify_as(&self, core: &Core, what: &str) {
-        if let Err(error) = Box::pin(self.keep(core, what)).await {
+    pub async fn notify_as(&self, core: &Core, action: &str) {
+        if let Err(error) = Box::pin(self.enqueue(core, action)).await {
             warn!(collection = self.collection, %error, "could not notify hubs of a change");
         }
     }
 
-    async fn keep(&self, core: &Core, what: &str) -> Result<(), Problem> {
+    async fn enqueue(&self, core: &Core, action: &str) -> Result<(), Problem> {
         let (Some((api, kind)), Some(resource)) =
             (self.collection.split_once("/v4/"), self.after.or(self.before))
         else {
             return Ok(());
         };
-        let event_type = format!("{}{what}Event", type_name(kind));
-        let is_told =
-            |name: &str| api == ids::CATALOGUE || ["id", "href"].contains(&name) || STATES.contains(&name);
+        let event_type = format!("{}{action}Event", type_name(kind));
+        let is_visible = |name: &str| {
+            api == ids::CATALOGUE || ["id", "href"].contains(&name) || STATE_ATTRIBUTES.contains(&name)
+        };
         for hub in hubs::all(&*core.store).await?.iter().filter(|hub| hub.event_types.contains(&event_type)) {
-            let told = resource.as_object().into_iter().flatten().filter(|(name, _)| is_told(name));
-            let told: Json = told.map(|(name, value)| (name.clone(), value.clone())).collect();
-            let (id, at) = (ids::fresh("e")?, (core.clock)());
+            let payload = resource.as_object().into_iter().flatten().filter(|(name, _)| is_visible(name));
+            let payload: Json = payload.map(|(name, value)| (name.clone(), value.clone())).collect();
+            let (id, at) = (ids::generate("e")?, (core.clock)());
             let notice = HubNotice {
                 hub: hub.id.clone(),
                 resource: resource["id"].as_str().unwrap_or_default().to_owned(),
                 customers: self.customers.to_vec(),
-                json: notification((&id, at), &event_type, (kind, &told)).to_string(),
+                json: notification((&id, at), &event_type, (kind, &payload)).to_string(),
                 id,
                 at,
             };
