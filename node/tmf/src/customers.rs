@@ -96,7 +96,7 @@ pub async fn list(
     caller: Caller,
     mut query: ResourceQuery,
 ) -> ApiResult<[Json]> {
-    let mut customer_ids = query.wanted("id").to_vec();
+    let mut customer_ids = query.filter_values("id").to_vec();
     if customer_ids.is_empty() {
         let mut stored = Vec::new();
         match query.take_parties(&["engagedParty.id"])? {

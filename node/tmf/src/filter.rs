@@ -116,7 +116,7 @@ fn compare_by_key(key: &SortKey, a: &Json, b: &Json) -> Ordering {
     let (Some(a), Some(b)) = (a, b) else { return b.is_some().cmp(&a.is_some()) };
     let other = b.as_str().map_or_else(|| b.to_string(), str::to_owned);
     let order = compare(a, &other).unwrap_or(Ordering::Equal);
-    if key.descends { order.reverse() } else { order }
+    if key.descending { order.reverse() } else { order }
 }
 
 #[cfg(test)]
@@ -135,7 +135,7 @@ mod tests {
     #[test]
     fn list_is_filtered_and_sorted_by_the_query() {
         let check = |query: &str, expected: &str| {
-            let (matches, _) = page(resources(), &ResourceQuery::read(query).unwrap());
+            let (matches, _) = page(resources(), &ResourceQuery::parse(query).unwrap());
             let ids: String = matches.iter().map(|resource| resource["id"].as_str().unwrap()).collect();
             assert_eq!(ids, expected, "{query}");
         };
@@ -158,7 +158,7 @@ mod tests {
     fn only_selected_attributes_are_returned_with_id_and_href() {
         let check = |query: &str, expected: Json| {
             assert_eq!(
-                select_fields(&resources()[0], &ResourceQuery::read(query).unwrap()),
+                select_fields(&resources()[0], &ResourceQuery::parse(query).unwrap()),
                 expected,
                 "{query}"
             );

@@ -39,7 +39,7 @@ pub const FEATURE: Feature = Feature {
     customer_from_path: ids::customer_from_path,
     map_response: Some(responses::convert_error_response),
     init: |setup| {
-        setup.states.insert(resource_store::Listings::default());
+        setup.states.insert(resource_store::LatestLists::default());
         setup.states.insert(upgrade::ResourceUpgrade(RowMigration::new("upgraded/tmf")));
         Ok(())
     },

@@ -7,8 +7,12 @@ use super::ids::IdPath;
 use super::notifications::ResourceChange;
 use super::party::Party;
 use super::query::ResourceQuery;
-use super::reported_message::{Part, contact_id, fingerprints, holder_at, note_contact, parts, sent_at};
-use super::resource_store::{LATEST_MAX, MESSAGES, OF_HOLDER_MAX, Resource, check_size, is_customer};
+use super::reported_message::{
+    MessagePart, contact_id, fingerprints, holder_for_address, record_contact, sent_at, split_by_holder,
+};
+use super::resource_store::{
+    LATEST_MAX, MESSAGES, RESOURCES_PER_HOLDER_MAX, Resource, check_size, is_customer,
+};
 use super::{ids, responses};
 use actix_web::{HttpRequest, web};
 use node_api::customer::ContactAnswer;
@@ -65,7 +69,7 @@ pub async fn create(
     let mut message = Json::Object(message);
     let (fingerprint, untimed_fingerprint) = fingerprints(&message, (core.clock)());
     let name = contact_id(&message, &fingerprint);
-    let parts = parts(&core, &message, &name).await?;
+    let parts = split_by_holder(&core, &message, &name).await?;
     let stored = find_duplicate(&core, &message, &parts, &name, untimed_fingerprint).await?;
     let Some(first) = stored.first().filter(|first| first.exists()) else {
         let change = MessageChange {
@@ -90,7 +94,7 @@ pub async fn create(
 async fn find_duplicate(
     core: &Core,
     message: &Json,
-    parts: &[Part],
+    parts: &[MessagePart],
     name: &str,
     untimed_fingerprint: Option<String>,
 ) -> Result<Vec<Resource>, Problem> {
@@ -130,8 +134,8 @@ pub async fn list(
     mut query: ResourceQuery,
 ) -> ApiResult<[Json]> {
     let mut messages = Vec::new();
-    if !query.wanted("id").is_empty() {
-        for id in query.wanted("id") {
+    if !query.filter_values("id").is_empty() {
+        for id in query.filter_values("id") {
             messages.extend(find(&request, &core, id).await?);
         }
     } else if let Some(parties) = query.take_parties(&["receiver.party.id", "receiver.id"])? {
@@ -141,7 +145,8 @@ pub async fn list(
     } else if let Some(addresses) = query.take_parties(&["receiver.phoneNumber", "receiver.email"])? {
         for address in &addresses {
             messages.extend(
-                list_for_customer(&request, &core, &holder_at(&core, address.as_str()).await?).await?,
+                list_for_customer(&request, &core, &holder_for_address(&core, address.as_str()).await?)
+                    .await?,
             );
         }
     } else {
@@ -176,7 +181,7 @@ pub async fn update(
             (merged(before, &patch), MessageChange::from_stored(&stored, patch.contains_key("state")));
         check_size(&after)?;
         if patch.contains_key("receiver") {
-            change.parts = parts(&core, &after, change.name).await?;
+            change.parts = split_by_holder(&core, &after, change.name).await?;
         }
         change.apply(&request, &core, &caller, after).await?
     } else {
@@ -243,7 +248,7 @@ struct MessageChange<'a> {
     /// `None` for a message that an earlier release stored.
     fingerprint: Option<&'a str>,
     stored: &'a [Resource],
-    parts: Vec<Part>,
+    parts: Vec<MessagePart>,
     /// Whether the contacts get a receipt.
     is_new_state: bool,
 }
@@ -251,7 +256,7 @@ struct MessageChange<'a> {
 impl<'a> MessageChange<'a> {
     /// A change of a stored message that keeps its receivers.
     fn from_stored(stored: &'a [Resource], is_new_state: bool) -> Self {
-        let part = |resource: &Resource| Part {
+        let part = |resource: &Resource| MessagePart {
             holder: resource.holder.clone(),
             receivers: resource.body["receiver"].as_array().cloned().unwrap_or_default(),
         };
@@ -272,11 +277,11 @@ impl<'a> MessageChange<'a> {
         let fingerprint = self
             .fingerprint
             .filter(|candidate| counts_as_contact(&message) && contact_id(&message, candidate) == self.name);
-        for Part { holder, .. } in self.parts.iter().filter(|part| is_customer(&part.holder)) {
+        for MessagePart { holder, .. } in self.parts.iter().filter(|part| is_customer(&part.holder)) {
             if let Some(fingerprint) = fingerprint
                 .filter(|_| stored_part(holder).is_none_or(|resource| !counts_as_contact(&resource.body)))
             {
-                note_contact(core, &message, fingerprint, holder).await?;
+                record_contact(core, &message, fingerprint, holder).await?;
             }
             if self.is_new_state {
                 report_state_if_known(core, caller, holder, self.name, &message["state"]).await?;
@@ -318,7 +323,7 @@ impl<'a> MessageChange<'a> {
         let is_common = |name: &str| !["id", "href", "receiver"].contains(&name);
         let common = message.as_object().into_iter().flatten().filter(|(name, _)| is_common(name));
         let common: Json = common.map(|(name, value)| (name.clone(), value.clone())).collect();
-        let resource = |(part, Part { holder, receivers }): (usize, &Part)| {
+        let resource = |(part, MessagePart { holder, receivers }): (usize, &MessagePart)| {
             let mut body = common.clone();
             body["receiver"] = json!(receivers);
             let (index, fingerprint) =
@@ -338,14 +343,14 @@ pub async fn stage_legacy(
 ) -> Result<(), Problem> {
     writes.expires_at_ms = writes_after(core, &[]).expires_at_ms;
     let resources = if old.exists() {
-        let parts = match parts(core, &old.body, &old.name).await {
+        let parts = match split_by_holder(core, &old.body, &old.name).await {
             Err(problem) if problem.is_transient() || problem.status().is_server_error() => {
                 return Err(problem);
             }
             // Earlier releases accepted receivers that are now invalid.
             parts => parts.unwrap_or_else(|_| {
                 let receivers = old.body["receiver"].as_array().cloned().unwrap_or_default();
-                vec![Part { holder: old.holder.clone(), receivers }]
+                vec![MessagePart { holder: old.holder.clone(), receivers }]
             }),
         };
         MessageChange { name: &old.name, fingerprint: None, stored: &[], parts, is_new_state: false }
@@ -459,7 +464,7 @@ async fn list_for_customer(
     customer: &CustomerId,
 ) -> Result<Vec<Json>, Problem> {
     let party = Party::resolve(core, customer).await?;
-    let stored = MESSAGES.of_holders(core, &party.ids, OF_HOLDER_MAX).await?;
+    let stored = MESSAGES.list_for_holders(core, &party.ids, RESOURCES_PER_HOLDER_MAX).await?;
     let mut messages = Vec::new();
     for contact in load_contacts(core, &party).await? {
         if stored.iter().all(|resource| resource.name != contact.contact_id) {

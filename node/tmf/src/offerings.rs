@@ -59,7 +59,7 @@ impl CatalogueView {
             .filter(|id| self.submitted_entry(id).is_some());
         let playbook_ids: BTreeSet<&Name> =
             self.playbook_resource_ids().filter(|id| self.submitted_entry(id).is_none()).collect();
-        let requested_ids = query.wanted("id");
+        let requested_ids = query.filter_values("id");
         let is_requested = |id: &&Name| {
             requested_ids.is_empty() || requested_ids.iter().any(|requested| **requested == ***id)
         };

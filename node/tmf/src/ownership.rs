@@ -149,8 +149,11 @@ pub fn stage_legacy(writes: &mut RowWrites<'_>, product: &Resource) {
 /// Transfers the products of `ids[0]`, an id that is being retired, to its customer `ids[1]`.
 pub async fn transfer_products(core: &Core, ids: &[CustomerId]) -> Result<(), Problem> {
     let [_, customer] = ids else { return Ok(()) };
-    for before in
-        PRODUCTS.of_holders(core, &ids[..1], usize::MAX).await?.iter().filter(|product| product.exists())
+    for before in PRODUCTS
+        .list_for_holders(core, &ids[..1], usize::MAX)
+        .await?
+        .iter()
+        .filter(|product| product.exists())
     {
         let mut after = Resource { holder: customer.clone(), ..before.clone() };
         after.body["relatedParty"] = json!([ids::reference(customer)]);

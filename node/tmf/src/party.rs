@@ -1,6 +1,6 @@
 //! Resolves a party to all customer ids that may hold its resources, and erases and exports those resources.
 
-use super::resource_store::{ALL, nobody};
+use super::resource_store::{ALL, placeholder_holder};
 use super::upgrade::ensure_upgraded;
 use engine::command::view::CustomerView;
 use node_delivery::addresses::customer_addresses;
@@ -60,7 +60,7 @@ pub async fn erase(core: &Core, ids: &[CustomerId]) -> Result<(), Problem> {
 pub async fn export(core: &Core, ids: &[CustomerId]) -> Result<Json, Problem> {
     let (holders, mut kinds) = ([ids, &address_holders(core, ids).await?].concat(), Map::new());
     for kind in ALL {
-        let resources = kind.of_holders(core, &holders, usize::MAX).await?;
+        let resources = kind.list_for_holders(core, &holders, usize::MAX).await?;
         let bodies: Vec<Json> =
             resources.into_iter().map(|resource| resource.body).filter(|body| !body.is_null()).collect();
         if !bodies.is_empty() {
@@ -78,5 +78,5 @@ async fn address_holders(core: &Core, ids: &[CustomerId]) -> Result<Vec<Customer
     }
     addresses.sort_unstable();
     addresses.dedup();
-    Ok(addresses.iter().map(|address| nobody(address)).collect())
+    Ok(addresses.iter().map(|address| placeholder_holder(address)).collect())
 }

@@ -1,7 +1,7 @@
-//! TMF644 `partyPrivacyProfile`: what a customer consented to.
+//! TMF644 `partyPrivacyProfile`: a customer's consents.
 //!
-//! A profile is the customer's consents, a characteristic each: its name is a channel, or a use such as `Profiling`. What the playbook has
-//! no word for is kept as it was said, and permits nothing. Leaves out agreements, and how consents are weighed.
+//! Each consent is a characteristic, named after a channel or a purpose such as `Profiling`. Characteristics outside the playbook's
+//! vocabulary are stored as sent and permit nothing. Agreements and consent evaluation are not handled here.
 
 use super::consent_mapping::{
     CHARACTERISTICS, SOURCE, consent_scope, expire_grants, has_ended, parse_consents, same_name,
@@ -31,19 +31,19 @@ use serde_json::{Map, Value as Json, json};
 const COLLECTION: &str = "privacyManagement/v4/partyPrivacyProfile";
 pub(super) const KIND: &str = "partyPrivacyProfile";
 const SPECIFICATIONS: &str = "privacyManagement/v4/partyPrivacyProfileSpecification";
-/// The one specification there is.
+/// The id of the only specification.
 const SPECIFICATION: &str = "marketing-consent";
-/// A customer has one profile.
+/// The resource name is fixed, since each customer has one profile.
 pub(super) const NAME: &str = "consent";
 /// Marks withdrawals caused by deleting a profile, which responses omit.
-const DELETED: &str = "tmf644-deleted";
-/// Profiles of a list that names no customer.
+const DELETION_SOURCE: &str = "tmf644-deleted";
+/// The maximum length of a list that is not filtered by customer.
 const LATEST_MAX: usize = 100;
 
 /// `POST /tmf-api/privacyManagement/v4/partyPrivacyProfile`
 ///
 /// # Errors
-/// 400 `bad_request`, `bad_consents`, `bad_customer_id`, those of the request and the call, and a refusal of the customer's.
+/// 400 `bad_request`, `bad_consents` or `bad_customer_id`, or an error from updating the customer.
 pub async fn create(
     request: HttpRequest,
     core: web::Data<Core>,
@@ -56,11 +56,11 @@ pub async fn create(
         }
     }
     let customer = party_of(&submitted)?;
-    let profile = note(&request, &core, &customer, &submitted, submitted.clone()).await?;
+    let profile = save_profile(&request, &core, &customer, &submitted, submitted.clone()).await?;
     Ok(responses::created(&profile))
 }
 
-/// `PATCH /tmf-api/privacyManagement/v4/partyPrivacyProfile/{id}`: characteristics that are not named stay as they are.
+/// `PATCH /tmf-api/privacyManagement/v4/partyPrivacyProfile/{id}`. Omitted characteristics are unchanged.
 pub async fn update(
     request: HttpRequest,
     core: web::Data<Core>,
@@ -72,16 +72,23 @@ pub async fn update(
     let (Some(customer), Some(_)) = (customer_of(&id), find(&request, &core, &id).await?) else {
         return Err(responses::not_found(KIND, &id));
     };
-    let kept = PRIVACY.first(&core, &Party::resolve(&core, &customer).await?.ids, NAME).await?;
-    let kept = kept.map_or_else(|| json!({}), |kept| kept.body);
+    let stored = PRIVACY.first(&core, &Party::resolve(&core, &customer).await?.ids, NAME).await?;
+    let stored = stored.map_or_else(|| json!({}), |stored| stored.body);
     let mut submitted = patch.clone();
     if let Some(changed) = patch.get(CHARACTERISTICS).and_then(Json::as_array) {
-        let is_named = |one: &&Json| changed.iter().any(|other| same_name(other, one));
-        let others = kept[CHARACTERISTICS].as_array().into_iter().flatten().filter(|one| !is_named(one));
-        submitted.insert(CHARACTERISTICS.into(), others.chain(changed).cloned().collect());
+        let is_patched =
+            |characteristic: &&Json| changed.iter().any(|other| same_name(other, characteristic));
+        let unchanged = stored[CHARACTERISTICS]
+            .as_array()
+            .into_iter()
+            .flatten()
+            .filter(|characteristic| !is_patched(characteristic));
+        submitted.insert(CHARACTERISTICS.into(), unchanged.chain(changed).cloned().collect());
     }
-    let Json::Object(whole) = merged(kept, &submitted) else { return Err(responses::not_found(KIND, &id)) };
-    let mut profile = note(&request, &core, &customer, &patch, whole).await?;
+    let Json::Object(full_profile) = merged(stored, &submitted) else {
+        return Err(responses::not_found(KIND, &id));
+    };
+    let mut profile = save_profile(&request, &core, &customer, &patch, full_profile).await?;
     if caller.has_right(Right::SeeCustomer) {
         return Ok(responses::single(
             &find(&request, &core, &id).await?.unwrap_or(profile),
@@ -90,8 +97,9 @@ pub async fn update(
     }
     if let Some(characteristics) = profile.get_mut(CHARACTERISTICS).and_then(Json::as_array_mut) {
         let submitted = patch.get(CHARACTERISTICS).and_then(Json::as_array);
-        characteristics
-            .retain(|one| submitted.into_iter().flatten().any(|other| other["name"] == one["name"]));
+        characteristics.retain(|characteristic| {
+            submitted.into_iter().flatten().any(|other| other["name"] == characteristic["name"])
+        });
     }
     Ok(responses::changed(&profile, &patch, false))
 }
@@ -106,30 +114,30 @@ pub async fn show(
     responses::single_or_not_found(find(&request, &core, &id).await?.as_ref(), &query, (KIND, &id))
 }
 
-/// `GET /tmf-api/privacyManagement/v4/partyPrivacyProfile`: that of a customer, or those that were changed last from here.
+/// `GET /tmf-api/privacyManagement/v4/partyPrivacyProfile`: a customer's profile, or the profiles most recently changed through this API.
 pub async fn list(
     request: HttpRequest,
     core: web::Data<Core>,
     mut query: ResourceQuery,
 ) -> ApiResult<[Json]> {
-    let mut named = query.wanted("id").to_vec();
-    if named.is_empty() {
-        named = match query.take_parties(&["applicableForParty.id", "agreedByParty.id"])? {
+    let mut profile_ids = query.filter_values("id").to_vec();
+    if profile_ids.is_empty() {
+        profile_ids = match query.take_parties(&["applicableForParty.id", "agreedByParty.id"])? {
             Some(parties) => parties.iter().map(|party| ids::resource_id(party, NAME)).collect(),
             None => {
                 let latest = PRIVACY.latest(&core, LATEST_MAX).await?;
-                latest.iter().filter_map(|one| one.body["id"].as_str()).map(str::to_owned).collect()
+                latest.iter().filter_map(|resource| resource.body["id"].as_str()).map(str::to_owned).collect()
             }
         };
     }
     let mut profiles = Vec::new();
-    for id in named {
+    for id in profile_ids {
         profiles.extend(find(&request, &core, &id).await?);
     }
     Ok(responses::list(&request, &query, profiles))
 }
 
-/// `DELETE /tmf-api/privacyManagement/v4/partyPrivacyProfile/{id}`: withdraws everything that was granted. Each no stays.
+/// `DELETE /tmf-api/privacyManagement/v4/partyPrivacyProfile/{id}`: withdraws all grants. Opt-outs remain in effect.
 pub async fn remove(request: HttpRequest, core: web::Data<Core>, IdPath(id): IdPath) -> Result<(), Problem> {
     let (Some(customer), Some(_)) = (customer_of(&id), find(&request, &core, &id).await?) else {
         return Err(responses::not_found(KIND, &id));
@@ -138,13 +146,13 @@ pub async fn remove(request: HttpRequest, core: web::Data<Core>, IdPath(id): IdP
     Ok(())
 }
 
-/// Withdraws what was said up to a time, and forgets the profile; `None`: all of it.
+/// Withdraws the consents recorded up to `until` (all if `None`), and deletes the stored profile.
 pub(super) async fn withdraw(
     core: &Core,
     customer: &CustomerId,
     until: Option<Timestamp>,
 ) -> Result<(), Problem> {
-    let records = withdrawals(core, customer, until, DELETED).await?;
+    let records = withdrawals(core, customer, until, DELETION_SOURCE).await?;
     if !records.is_empty() {
         record_consents(core, customer, records, Priority::Event).await?;
     }
@@ -152,7 +160,7 @@ pub(super) async fn withdraw(
     PRIVACY.remove(core, &stored).await
 }
 
-/// The records that end what was said up to a time, and what a default basis permits.
+/// Builds withdrawals for the consents recorded up to `until`, and for purposes with a default lawful basis.
 async fn withdrawals(
     core: &Core,
     customer: &CustomerId,
@@ -161,39 +169,42 @@ async fn withdrawals(
 ) -> Result<Vec<ConsentRecord>, Problem> {
     let at = until.unwrap_or_else(&*core.clock);
     let (playbook, (_, view)) = (core.node.require_playbook()?.playbook, load_view(core, customer).await?);
-    let is_meant = |record: &&ConsentRecord| {
+    let is_affected = |record: &&ConsentRecord| {
         // A deletion hides the opt-outs too.
-        let needs_ending =
-            if source == DELETED { is_visible(record) } else { record.state == ConsentState::Granted };
-        needs_ending && until.is_none_or(|until| record.at <= until)
+        let needs_withdrawal = if source == DELETION_SOURCE {
+            is_visible(record)
+        } else {
+            record.state == ConsentState::Granted
+        };
+        needs_withdrawal && until.is_none_or(|until| record.at <= until)
     };
-    let ended = |record: &ConsentRecord| {
+    let to_withdrawal = |record: &ConsentRecord| {
         ConsentRecord::withdrawal(&record.purpose, &record.channel, source, at.max(record.at.plus_ms(1)))
     };
-    let by_default = playbook
+    let default_withdrawals = playbook
         .default_bases
         .0
         .iter()
         .map(|(purpose, _)| ConsentRecord::withdrawal(purpose, ANY_CHANNEL, source, at));
-    Ok(view.consents.iter().filter(is_meant).map(ended).chain(by_default).collect())
+    Ok(view.consents.iter().filter(is_affected).map(to_withdrawal).chain(default_withdrawals).collect())
 }
 
-/// Records what a create, a patch or an event says. `whole` is the profile with that applied, and `at` the time of an event.
+/// Records the consents of a create, patch or event. `full_profile` has `submitted` already applied, and `at` is the event's time.
 pub(super) async fn record_profile(
     core: &Core,
     customer: &CustomerId,
     submitted: &Map<String, Json>,
-    whole: &Map<String, Json>,
+    full_profile: &Map<String, Json>,
     at: Option<Timestamp>,
 ) -> Result<(), Problem> {
     let (playbook, now) = (core.node.require_playbook()?.playbook, (core.clock)());
     let mut records = parse_consents(core, &playbook.vocabulary, submitted)?;
     for opt_out in records.iter_mut().filter(|record| record.state.is_opt_out()) {
-        // Not from the start of the profile: a grant may have come in between.
+        // Do not backdate to the profile's start: a grant may have been recorded since.
         opt_out.at = at.unwrap_or(now);
     }
-    match validity_bound(whole, "endDateTime")?.map(|end| end.0) {
-        _ if has_ended(whole, now) => {
+    match validity_bound(full_profile, "endDateTime")?.map(|end| end.0) {
+        _ if has_ended(full_profile, now) => {
             for record in &mut records {
                 (record.state, record.at, record.expires_at) =
                     (ConsentState::Denied, at.unwrap_or(now), None);
@@ -203,14 +214,14 @@ pub(super) async fn record_profile(
         Some(end) => {
             records
                 .iter_mut()
-                .filter(|one| one.state == ConsentState::Granted)
-                .for_each(|one| one.expires_at = Some(end));
-            // Of two grants of one time, the one that ends sooner counts.
-            let lasts_longer = |one: &ConsentRecord| {
-                one.state == ConsentState::Granted
-                    && one.at < end
-                    && one.expires_at.is_none_or(|own| own > end)
-                    && at.is_none_or(|at| one.at <= at)
+                .filter(|record| record.state == ConsentState::Granted)
+                .for_each(|record| record.expires_at = Some(end));
+            // Between two grants with the same timestamp, the earlier expiry wins.
+            let lasts_longer = |record: &ConsentRecord| {
+                record.state == ConsentState::Granted
+                    && record.at < end
+                    && record.expires_at.is_none_or(|expiry| expiry > end)
+                    && at.is_none_or(|at| record.at <= at)
             };
             let grants = load_view(core, customer).await?.1.consents.into_iter().filter(lasts_longer);
             records.extend(grants.map(|grant| ConsentRecord { expires_at: Some(end), ..grant }));
@@ -245,10 +256,10 @@ pub async fn show_specification(
     }
 }
 
-/// What can be consented to: each channel and each use of the playbook.
+/// Builds the specification, which lists each channel and purpose of the playbook.
 fn specification(request: &HttpRequest, core: &Core) -> Result<Json, Problem> {
     let playbook = core.node.require_playbook()?.playbook;
-    let words = &playbook.vocabulary;
+    let vocabulary = &playbook.vocabulary;
     let characteristic = |name: &str, purpose: &str| {
         json!({
             "name": name,
@@ -258,23 +269,23 @@ fn specification(request: &HttpRequest, core: &Core) -> Result<Json, Problem> {
             "partyPrivacyProfileSpecCharacteristicValue": [{"value": "Yes"}, {"value": "No"}],
         })
     };
-    let channels = words.channels.iter().map(|channel| characteristic(channel, MARKETING));
-    let uses = words.purposes.iter().map(|purpose| characteristic(purpose, purpose));
+    let channels = vocabulary.channels.iter().map(|channel| characteristic(channel, MARKETING));
+    let purposes = vocabulary.purposes.iter().map(|purpose| characteristic(purpose, purpose));
     Ok(json!({
         "id": SPECIFICATION,
         "href": ids::href(request, SPECIFICATIONS, SPECIFICATION),
         "name": "Consent to marketing, by channel, and to other uses",
         "status": "active",
         "version": "1",
-        "partyPrivacyProfileSpecCharacteristic": channels.chain(uses).collect::<Vec<_>>(),
+        "partyPrivacyProfileSpecCharacteristic": channels.chain(purposes).collect::<Vec<_>>(),
         "@type": "PartyPrivacyProfileSpecification",
     }))
 }
 
-/// Whose consents a profile holds.
+/// Returns the customer that a profile applies to.
 pub(super) fn party_of(submitted: &Map<String, Json>) -> Result<CustomerId, Problem> {
-    let about = submitted.get("applicableForParty").filter(|party| party.get("id").is_some());
-    let party = ids::parse_party(about.or(submitted.get("agreedByParty")), "agreedByParty")?;
+    let applicable_party = submitted.get("applicableForParty").filter(|party| party.get("id").is_some());
+    let party = ids::parse_party(applicable_party.or(submitted.get("agreedByParty")), "agreedByParty")?;
     let party = party.or_else(|| customer_of(submitted.get("id")?.as_str()?));
     party.ok_or_else(|| {
         Problem::bad_request("bad_request", "agreedByParty.id is missing: it identifies the customer")
@@ -287,76 +298,77 @@ fn customer_of(id: &str) -> Option<CustomerId> {
 
 /// Hides consents that a deletion withdrew.
 fn is_visible(record: &ConsentRecord) -> bool {
-    record.state != ConsentState::Unknown && record.source.as_deref() != Some(DELETED)
+    record.state != ConsentState::Unknown && record.source.as_deref() != Some(DELETION_SOURCE)
 }
 
 /// Records the consents and stores the profile as sent. Returns its current state.
-async fn note(
+async fn save_profile(
     request: &HttpRequest,
     core: &Core,
     customer: &CustomerId,
     submitted: &Map<String, Json>,
-    mut whole: Map<String, Json>,
+    mut full_profile: Map<String, Json>,
 ) -> Result<Json, Problem> {
     let playbook = core.node.require_playbook()?.playbook;
-    check_size(&whole)?;
-    record_profile(core, customer, submitted, &whole, None).await?;
+    check_size(&full_profile)?;
+    record_profile(core, customer, submitted, &full_profile, None).await?;
     let id = ids::resource_id(customer, NAME);
-    whole.insert("href".into(), json!(ids::href(request, COLLECTION, &id)));
-    whole.insert("id".into(), json!(id));
-    for (name, made) in [
+    full_profile.insert("href".into(), json!(ids::href(request, COLLECTION, &id)));
+    full_profile.insert("id".into(), json!(id));
+    for (name, default_value) in [
         ("agreedByParty", ids::reference(customer)),
         ("partyPrivacyProfileSpecification", json!({"id": SPECIFICATION})),
         ("creationDate", json!(Time((core.clock)()))),
         ("status", json!("agreed")),
         ("@type", json!("PartyPrivacyProfile")),
     ] {
-        whole.entry(name).or_insert(made);
+        full_profile.entry(name).or_insert(default_value);
     }
-    let profile = Json::Object(whole);
+    let profile = Json::Object(full_profile);
     let party = Party::resolve(core, customer).await?;
-    let known = PRIVACY.first(core, &party.ids, NAME).await?;
-    let holder = known.as_ref().map_or_else(|| party.holder(), |known| known.holder.clone());
+    let existing = PRIVACY.first(core, &party.ids, NAME).await?;
+    let holder = existing.as_ref().map_or_else(|| party.holder(), |existing| existing.holder.clone());
     PRIVACY
-        .put(core, Resource::new(holder, NAME, (core.clock)().ms(), profile.clone()), known.as_ref())
+        .put(core, Resource::new(holder, NAME, (core.clock)().ms(), profile.clone()), existing.as_ref())
         .await?;
-    // A yes may come late, and a no stands.
+    // Respond with the effective consents: a stale grant does not override an opt-out.
     let records = expire_grants((core.clock)(), party.view.consents);
     Ok(with_current_consents(profile, &playbook.vocabulary, &records))
 }
 
-/// The consents that no characteristic of the profile speaks of, and those of a customer without a profile.
+/// Loads a profile and appends the consents that it does not list. A customer with consents but no profile gets a default one.
 async fn find(request: &HttpRequest, core: &Core, id: &str) -> Result<Option<Json>, Problem> {
     let Some(customer) = customer_of(id) else { return Ok(None) };
     let playbook = core.node.require_playbook()?.playbook;
-    let words = &playbook.vocabulary;
+    let vocabulary = &playbook.vocabulary;
     let Party { ids: holders, view, .. } = Party::resolve(core, &customer).await?;
     let records = expire_grants((core.clock)(), view.consents);
     let records: Vec<ConsentRecord> = records.into_iter().filter(is_visible).collect();
-    let kept = PRIVACY.first(core, &holders, NAME).await?.map(|kept| kept.body);
-    if records.is_empty() && kept.is_none() {
+    let stored = PRIVACY.first(core, &holders, NAME).await?.map(|stored| stored.body);
+    if records.is_empty() && stored.is_none() {
         return Ok(None);
     }
-    let since = records.iter().map(|record| record.at).min().unwrap_or_else(&*core.clock);
-    let profile = kept.unwrap_or_else(|| {
+    let created_at = records.iter().map(|record| record.at).min().unwrap_or_else(&*core.clock);
+    let profile = stored.unwrap_or_else(|| {
         json!({
             "agreedByParty": ids::reference(&customer),
             "partyPrivacyProfileSpecification": {"id": SPECIFICATION},
-            "creationDate": Time(since),
+            "creationDate": Time(created_at),
             "status": "agreed",
             "@type": "PartyPrivacyProfile",
         })
     });
-    let mut profile = with_current_consents(profile, words, &records);
+    let mut profile = with_current_consents(profile, vocabulary, &records);
     profile["id"] = json!(id);
     profile["href"] = json!(ids::href(request, COLLECTION, id));
     let submitted: Vec<Json> = profile[CHARACTERISTICS].as_array().cloned().unwrap_or_default();
-    let is_said = |record: &&ConsentRecord| {
-        submitted
-            .iter()
-            .any(|one| consent_scope(words, one) == Some((record.purpose.clone(), record.channel.clone())))
+    let is_listed = |record: &&ConsentRecord| {
+        submitted.iter().any(|characteristic| {
+            consent_scope(vocabulary, characteristic)
+                == Some((record.purpose.clone(), record.channel.clone()))
+        })
     };
-    let others = records.iter().filter(|record| !is_said(record)).map(to_characteristic);
-    profile[CHARACTERISTICS] = submitted.iter().cloned().chain(others).collect();
+    let unlisted = records.iter().filter(|record| !is_listed(record)).map(to_characteristic);
+    profile[CHARACTERISTICS] = submitted.iter().cloned().chain(unlisted).collect();
     Ok(Some(profile))
 }

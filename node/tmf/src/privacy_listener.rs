@@ -16,7 +16,7 @@ use serde_json::{Map, Value as Json};
 /// `POST /tmf-api/privacyManagement/v4/listener/{event}`
 ///
 /// # Errors
-/// 404 `unknown_resource` for another event, and those of [`super::privacy::create`].
+/// 404 `unknown_resource` for an unknown event type, and the errors of [`super::privacy::create`].
 pub async fn listen(
     core: web::Data<Core>,
     IdPath(name): IdPath,
@@ -27,17 +27,17 @@ pub async fn listen(
         Some("DeleteEvent") => true,
         _ => return Err(responses::not_found("listener", &name)),
     };
-    let mut received = body.read(&core).await?;
+    let mut notification = body.read(&core).await?;
     let now = (core.clock)();
-    // An event may carry an opt-out, so one from the future counts as of now.
-    if responses::parse_event(&received)?.1.is_some_and(|at| at > now) {
-        received.remove("eventTime");
+    // An event may carry an opt-out, so a future time is clamped to now instead of rejected.
+    if responses::parse_event(&notification)?.1.is_some_and(|at| at > now) {
+        notification.remove("eventTime");
     }
-    let (event_id, at, said) = responses::parse_resource_event(&received, KIND, now)?;
-    let customer = party_of(&said)?;
-    match is_deletion || has_ended_status(&said) {
+    let (event_id, at, profile) = responses::parse_resource_event(&notification, KIND, now)?;
+    let customer = party_of(&profile)?;
+    match is_deletion || has_ended_status(&profile) {
         true => withdraw(&core, &customer, Some(at)).await?,
-        false => record_profile(&core, &customer, &said, &said, Some(at)).await?,
+        false => record_profile(&core, &customer, &profile, &profile, Some(at)).await?,
     }
     Ok(responses::acknowledge(&event_id))
 }

@@ -1,14 +1,16 @@
-//! TMF637 `product`: what customers own.
+//! TMF637 `product`: the products that customers own.
 //!
-//! An inventory reports products by requests, or by events to the listeners. The resource stays as the inventory sent it, and each change
-//! reaches its customers as [events of the playbook](super::ownership). Leaves out orders.
+//! An inventory reports products through requests or listener events. The resource is stored as sent, and each change is applied to its
+//! customers as [playbook events](super::ownership). Orders are not supported.
 
 use super::ids::IdPath;
 use super::notifications::ResourceChange;
 use super::ownership::{self, NO_OFFERING, customer_of, has_ended, offering_of};
 use super::party::Party;
 use super::query::ResourceQuery;
-use super::resource_store::{LATEST_MAX, OF_HOLDER_MAX, PRODUCTS, Resource, check_size, is_customer, nobody};
+use super::resource_store::{
+    LATEST_MAX, PRODUCTS, RESOURCES_PER_HOLDER_MAX, Resource, check_size, is_customer, placeholder_holder,
+};
 use super::{ids, offerings, responses};
 use actix_web::{HttpRequest, web};
 use engine::command::tags::check_timestamp;
@@ -36,27 +38,27 @@ const STATES: [&str; 8] = [
     "suspended",
     "aborted",
 ];
-/// Products of one event of a listener.
+/// The maximum number of products per listener event.
 const BATCH_MAX: usize = 500;
 
-/// Events of one product that are recognised when they come again. Older ones are recognised by their time.
+/// The number of event ids kept per product for deduplication. Older duplicates are detected by their time.
 const EVENTS_MAX: usize = 8;
-/// Products of a customer among which one without an id is looked for, when its digest does not find it.
-const IDENTIFIED_MAX: usize = 200;
+/// The number of a customer's products that are searched for one without an id, if the fingerprint lookup fails.
+const MATCH_CANDIDATES_MAX: usize = 200;
 /// How long a deleted product is remembered, so that a late event does not bring it back.
-const DELETED_MS: i64 = 30 * 86_400_000;
-/// What may differ between two POSTs of one product that has no id.
-const LIFECYCLE: [&str; 4] = ["status", "terminationDate", "id", "href"];
+const TOMBSTONE_TTL_MS: i64 = 30 * 86_400_000;
+/// Attributes that may differ between two POSTs of the same product without an id.
+const LIFECYCLE_ATTRIBUTES: [&str; 4] = ["status", "terminationDate", "id", "href"];
 
-/// What an inventory says of a product.
+/// A product change reported by an inventory.
 #[derive(Default)]
-struct ProductNews {
-    /// The listener's event; `None`: a request.
+struct ProductUpdate {
+    /// The listener event's id, or `None` for a direct request.
     event_id: Option<String>,
     at: Option<Timestamp>,
     /// The whole product.
     product: Json,
-    known: Option<Resource>,
+    existing: Option<Resource>,
     is_deletion: bool,
 }
 
@@ -70,12 +72,12 @@ pub async fn create(
     body: Body<Map<String, Json>>,
 ) -> ApiResult<Json> {
     let product = body.read(&core).await?;
-    let known = match product.get("id").and_then(Json::as_str) {
-        Some(id) => stored(&core, id).await?,
+    let existing = match product.get("id").and_then(Json::as_str) {
+        Some(id) => load_stored(&core, id).await?,
         None => None,
     };
-    let news = ProductNews { product: product.into(), known, ..ProductNews::default() };
-    let product = note(&request, &core, news).await?;
+    let product_update = ProductUpdate { product: product.into(), existing, ..ProductUpdate::default() };
+    let product = apply_update(&request, &core, product_update).await?;
     Ok(responses::created(&product))
 }
 
@@ -88,18 +90,25 @@ pub async fn update(
     body: Body<Map<String, Json>>,
 ) -> ApiResult<Json> {
     let patch = body.read(&core).await?;
-    let known = find(&request, &core, &id).await?.filter(Resource::exists);
-    let product = merged(known.as_ref().ok_or_else(|| responses::not_found(KIND, &id))?.body.clone(), &patch);
-    let product = note(&request, &core, ProductNews { product, known, ..ProductNews::default() }).await?;
+    let existing = find(&request, &core, &id).await?.filter(Resource::exists);
+    let product =
+        merged(existing.as_ref().ok_or_else(|| responses::not_found(KIND, &id))?.body.clone(), &patch);
+    let product =
+        apply_update(&request, &core, ProductUpdate { product, existing, ..ProductUpdate::default() })
+            .await?;
     Ok(responses::changed(&product, &patch, caller.has_right(Right::SeeCustomer)))
 }
 
-/// `DELETE /tmf-api/productInventory/v4/product/{id}`: the customer has it no longer.
+/// `DELETE /tmf-api/productInventory/v4/product/{id}`: terminates and deletes the product.
 pub async fn remove(request: HttpRequest, core: web::Data<Core>, IdPath(id): IdPath) -> Result<(), Problem> {
-    let known = find(&request, &core, &id).await?.filter(Resource::exists);
-    let product = known.as_ref().ok_or_else(|| responses::not_found(KIND, &id))?.body.clone();
-    note(&request, &core, ProductNews { product, known, is_deletion: true, ..ProductNews::default() })
-        .await?;
+    let existing = find(&request, &core, &id).await?.filter(Resource::exists);
+    let product = existing.as_ref().ok_or_else(|| responses::not_found(KIND, &id))?.body.clone();
+    apply_update(
+        &request,
+        &core,
+        ProductUpdate { product, existing, is_deletion: true, ..ProductUpdate::default() },
+    )
+    .await?;
     Ok(())
 }
 
@@ -110,8 +119,8 @@ pub async fn show(
     query: ResourceQuery,
     IdPath(id): IdPath,
 ) -> ApiResult<Json> {
-    let known = find(&request, &core, &id).await?.filter(Resource::exists);
-    responses::single_or_not_found(known.as_ref().map(|known| &known.body), &query, (KIND, &id))
+    let existing = find(&request, &core, &id).await?.filter(Resource::exists);
+    responses::single_or_not_found(existing.as_ref().map(|existing| &existing.body), &query, (KIND, &id))
 }
 
 /// `GET /tmf-api/productInventory/v4/product`: a customer's products, or the most recently reported ones.
@@ -120,26 +129,27 @@ pub async fn list(
     core: web::Data<Core>,
     mut query: ResourceQuery,
 ) -> ApiResult<[Json]> {
-    let mut found = Vec::new();
-    if !query.wanted("id").is_empty() {
-        for id in query.wanted("id") {
-            found.extend(find(&request, &core, id).await?);
+    let mut resources = Vec::new();
+    if !query.filter_values("id").is_empty() {
+        for id in query.filter_values("id") {
+            resources.extend(find(&request, &core, id).await?);
         }
     } else if let Some(parties) = query.take_parties(&["relatedParty.id"])? {
         for customer in &parties {
-            found.extend(of_customer(&request, &core, &Party::resolve(&core, customer).await?).await?);
+            resources
+                .extend(list_for_customer(&request, &core, &Party::resolve(&core, customer).await?).await?);
         }
     } else {
-        found = PRODUCTS.latest(&core, LATEST_MAX).await?;
+        resources = PRODUCTS.latest(&core, LATEST_MAX).await?;
     }
-    let products = found.into_iter().filter(Resource::exists).map(|one| one.body).collect();
+    let products = resources.into_iter().filter(Resource::exists).map(|resource| resource.body).collect();
     Ok(responses::list(&request, &query, products))
 }
 
-/// `POST /tmf-api/productInventory/v4/listener/{event}`: the same again, or late, changes nothing more.
+/// `POST /tmf-api/productInventory/v4/listener/{event}`. Duplicate and stale events are ignored.
 ///
 /// # Errors
-/// 404 `unknown_resource` for another event, and those of [`create`].
+/// 404 `unknown_resource` for an unknown event type, and the errors of [`create`].
 pub async fn listen(
     request: HttpRequest,
     core: web::Data<Core>,
@@ -154,42 +164,51 @@ pub async fn listen(
         "productDeleteEvent" => true,
         _ => return Err(responses::not_found("listener", &kind)),
     };
-    let received = body.read(&core).await?;
-    let (event_id, at) = responses::parse_event(&received)?;
-    let products = match received.get("event").and_then(|event| event.get("product")) {
-        Some(Json::Array(several)) if several.len() <= BATCH_MAX => several.clone(),
-        Some(one @ Json::Object(_)) => vec![one.clone()],
+    let notification = body.read(&core).await?;
+    let (event_id, at) = responses::parse_event(&notification)?;
+    let products = match notification.get("event").and_then(|event| event.get("product")) {
+        Some(Json::Array(products)) if products.len() <= BATCH_MAX => products.clone(),
+        Some(product @ Json::Object(_)) => vec![product.clone()],
         _ => {
             let detail = format!("event.product is missing: a product, or a list of at most {BATCH_MAX}");
             return Err(Problem::bad_request("bad_request", detail));
         }
     };
-    for (place, product) in products.into_iter().enumerate() {
+    for (index, product) in products.into_iter().enumerate() {
         let Json::Object(reported) = product else {
             return Err(Problem::bad_request(
                 "bad_request",
-                format!("event.product[{place}] is not a product"),
+                format!("event.product[{index}] is not a product"),
             ));
         };
-        let known = match reported.get("id").and_then(Json::as_str) {
+        let existing = match reported.get("id").and_then(Json::as_str) {
             Some(id) => find(&request, &core, id).await?,
             None => None,
         };
-        let before = known.as_ref().filter(|known| known.exists());
+        let before = existing.as_ref().filter(|existing| existing.exists());
         let mut product = merged(before.map_or_else(|| json!({}), |before| before.body.clone()), &reported);
         if let Some(id) = reported.get("id") {
             product["id"] = id.clone();
         }
-        let news =
-            ProductNews { event_id: Some(format!("{event_id}-{place}")), at, product, known, is_deletion };
-        note(&request, &core, news).await?;
+        let product_update = ProductUpdate {
+            event_id: Some(format!("{event_id}-{index}")),
+            at,
+            product,
+            existing,
+            is_deletion,
+        };
+        apply_update(&request, &core, product_update).await?;
     }
     Ok(responses::acknowledge(&event_id))
 }
 
-/// Applies what is said of a product, unless it is a repeat or late. Returns the product.
-async fn note(request: &HttpRequest, core: &Core, news: ProductNews) -> Result<Json, Problem> {
-    let ProductNews { event_id, mut at, mut product, mut known, is_deletion } = news;
+/// Applies an update unless it is a duplicate or stale. Returns the product.
+async fn apply_update(
+    request: &HttpRequest,
+    core: &Core,
+    product_update: ProductUpdate,
+) -> Result<Json, Problem> {
+    let ProductUpdate { event_id, mut at, mut product, mut existing, is_deletion } = product_update;
     let now = (core.clock)();
     if is_deletion {
         product["status"] = json!("terminated");
@@ -202,65 +221,66 @@ async fn note(request: &HttpRequest, core: &Core, news: ProductNews) -> Result<J
     }
     check_size(&product)?;
     check_timestamp("eventTime", at.unwrap_or(now).max(now), now)?;
-    let owner = owner_of(core, &product, known.as_ref()).await?;
-    let mut fingerprint = known.as_ref().and_then(|known| known.fingerprint.clone());
-    let id = match (&known, product["id"].as_str(), &owner) {
-        (Some(known), ..) => known.name.clone(),
+    let owner = resolve_owner(core, &product, existing.as_ref()).await?;
+    let mut fingerprint = existing.as_ref().and_then(|existing| existing.fingerprint.clone());
+    let id = match (&existing, product["id"].as_str(), &owner) {
+        (Some(existing), ..) => existing.name.clone(),
         (None, Some(id), _) => id.to_owned(),
         (None, None, Some(owner)) => {
             let (id, digest);
-            (id, digest, known) = identify(core, owner, &product).await?;
+            (id, digest, existing) = identify(core, owner, &product).await?;
             fingerprint = Some(digest);
             id
         }
         (None, None, None) => ids::generate("p")?,
     };
-    let mut events = known.as_ref().map(|known| known.events.clone()).unwrap_or_default();
+    let mut events = existing.as_ref().map(|existing| existing.events.clone()).unwrap_or_default();
     let event = event_id.as_deref().map(|id| digest(id)[..16].to_owned());
     if event.as_ref().is_some_and(|event| events.contains(event)) {
         return Ok(product);
     }
     events.extend(event);
     events.drain(..events.len().saturating_sub(EVENTS_MAX));
-    if let Some(newer) = known.as_ref().filter(|known| at.is_some_and(|at| at.ms() < known.at_ms)) {
+    if let Some(newer) = existing.as_ref().filter(|existing| at.is_some_and(|at| at.ms() < existing.at_ms)) {
         if !newer.is_partial || !newer.exists() || is_deletion {
             return Ok(product);
         }
-        // A change of status has overtaken the event that says whose product it is.
+        // A status change arrived before this older event, which identifies the owner.
         (product["status"], at) = (newer.body["status"].clone(), Some(Timestamp::from_ms(newer.at_ms)));
     }
-    if let Some(known) =
-        known.as_ref().filter(|known| owner.as_ref().is_none_or(|owner| !owner.ids.contains(&known.holder)))
-        && ["none", known.holder.as_str()].iter().any(|id| product["billingAccount"] == json!({"id": id}))
+    if let Some(existing) = existing
+        .as_ref()
+        .filter(|existing| owner.as_ref().is_none_or(|owner| !owner.ids.contains(&existing.holder)))
+        && ["none", existing.holder.as_str()].iter().any(|id| product["billingAccount"] == json!({"id": id}))
     {
         // The account was filled in for the previous owner.
         product["billingAccount"] = Json::Null;
     }
-    fill_in(request, &mut product, &id, owner.as_ref());
-    let holder = match (&owner, &known) {
-        (Some(owner), Some(known)) if owner.ids.contains(&known.holder) => known.holder.clone(),
+    fill_defaults(request, &mut product, &id, owner.as_ref());
+    let holder = match (&owner, &existing) {
+        (Some(owner), Some(existing)) if owner.ids.contains(&existing.holder) => existing.holder.clone(),
         (Some(owner), _) => owner.holder(),
-        (None, _) => nobody(&id),
+        (None, _) => placeholder_holder(&id),
     };
-    let at_ms = at.unwrap_or(now).ms().max(known.as_ref().map_or(i64::MIN, |known| known.at_ms));
+    let at_ms = at.unwrap_or(now).ms().max(existing.as_ref().map_or(i64::MIN, |existing| existing.at_ms));
     let is_partial =
-        event_id.is_some() && owner.is_none() && known.as_ref().is_none_or(|known| known.is_partial);
+        event_id.is_some() && owner.is_none() && existing.as_ref().is_none_or(|existing| existing.is_partial);
     let body = if is_deletion { Json::Null } else { product.clone() };
     let index = Some(digest(&id));
     let after =
         Resource { index, fingerprint, events, is_partial, ..Resource::new(holder, &id, at_ms, body) };
-    let mut writes = RowWrites::new(core, known.as_ref().map_or(0, |known| known.version));
-    writes.expires_at_ms = is_deletion.then_some(now.ms() + DELETED_MS);
+    let mut writes = RowWrites::new(core, existing.as_ref().map_or(0, |existing| existing.version));
+    writes.expires_at_ms = is_deletion.then_some(now.ms() + TOMBSTONE_TTL_MS);
     let event_id = event_id.map_or_else(|| ids::generate("e"), Ok)?;
     Box::pin(ownership::apply_change(
         core,
         writes,
-        (known.as_ref(), &after),
+        (existing.as_ref(), &after),
         (owner.as_ref(), &product),
         &event_id,
     ))
     .await?;
-    let before = known.as_ref().filter(|known| known.exists()).map(|known| &known.body);
+    let before = existing.as_ref().filter(|existing| existing.exists()).map(|existing| &existing.body);
     let (before, reported) = if is_deletion { (Some(&product), None) } else { (before, Some(&product)) };
     ResourceChange { collection: COLLECTION, customers: &[after.holder], before, after: reported }
         .notify(core)
@@ -268,55 +288,69 @@ async fn note(request: &HttpRequest, core: &Core, news: ProductNews) -> Result<J
     Ok(product)
 }
 
-/// Whose a product is. While it names the same party as before, it stays with its holder.
-async fn owner_of(core: &Core, product: &Json, known: Option<&Resource>) -> Result<Option<Party>, Problem> {
-    let Some(named) = customer_of(product)? else { return Ok(None) };
-    let is_same =
-        |known: &&Resource| customer_of(&known.body).is_ok_and(|before| before.as_ref() == Some(&named));
-    let holder = known.filter(is_same).map(|known| &known.holder).filter(|holder| is_customer(holder));
-    Party::resolve(core, holder.unwrap_or(&named)).await.map(Some)
+/// Resolves a product's owner. The holder is unchanged as long as the product refers to the same party.
+async fn resolve_owner(
+    core: &Core,
+    product: &Json,
+    existing: Option<&Resource>,
+) -> Result<Option<Party>, Problem> {
+    let Some(party_id) = customer_of(product)? else { return Ok(None) };
+    let is_same = |existing: &&Resource| {
+        customer_of(&existing.body).is_ok_and(|before| before.as_ref() == Some(&party_id))
+    };
+    let holder =
+        existing.filter(is_same).map(|existing| &existing.holder).filter(|holder| is_customer(holder));
+    Party::resolve(core, holder.unwrap_or(&party_id)).await.map(Some)
 }
 
-/// The id of a product that came without one, its fingerprint, and what is stored of it.
+/// Finds or assigns the id of a product submitted without one. Also returns its fingerprint and stored resource.
 async fn identify(
     core: &Core,
     owner: &Party,
     product: &Json,
 ) -> Result<(String, String, Option<Resource>), Problem> {
-    let is_compared = |name: &str| !LIFECYCLE.contains(&name) && name != "relatedParty";
-    let said = || product.as_object().into_iter().flatten().filter(|(name, _)| is_compared(name));
-    let fingerprint = ids::fingerprint(said());
+    let is_compared = |name: &str| !LIFECYCLE_ATTRIBUTES.contains(&name) && name != "relatedParty";
+    let identifying_attributes =
+        || product.as_object().into_iter().flatten().filter(|(name, _)| is_compared(name));
+    let fingerprint = ids::fingerprint(identifying_attributes());
     let offering = offering_of(product).unwrap_or(KIND);
-    let mut id = own_id(&owner.holder(), &format!("{offering}-{}", &fingerprint[..16]));
-    let mut known = stored(core, &id).await?;
-    if known.as_ref().is_some_and(|known| known.exists() && !owner.ids.contains(&known.holder)) {
-        // The first product of this description has gone to somebody else.
-        (id, known) = (own_id(&owner.holder(), &ids::generate(offering)?), None);
+    let mut id = product_id(&owner.holder(), &format!("{offering}-{}", &fingerprint[..16]));
+    let mut existing = load_stored(core, &id).await?;
+    if existing.as_ref().is_some_and(|existing| existing.exists() && !owner.ids.contains(&existing.holder)) {
+        // The earlier product with this fingerprint has moved to another customer.
+        (id, existing) = (product_id(&owner.holder(), &ids::generate(offering)?), None);
     }
-    if known.is_none() {
-        // It may be stored under another of the customer's ids, or by an earlier release. And an ending may say less than the start did.
-        let released_id = customer_of(product)?.map(|named| own_id(&named, offering));
-        let is_meant = |one: &Resource| {
-            let may_say_less = match one.fingerprint {
-                Some(_) => has_ended(product) && !has_ended(&one.body),
-                None => released_id.as_ref() == Some(&one.name),
+    if existing.is_none() {
+        // The product may be stored under another of the customer's ids, or by an earlier release. A termination may also have fewer
+        // attributes than the original.
+        let legacy_id = customer_of(product)?.map(|party_id| product_id(&party_id, offering));
+        let is_match = |candidate: &Resource| {
+            let allows_partial_match = match candidate.fingerprint {
+                Some(_) => has_ended(product) && !has_ended(&candidate.body),
+                None => legacy_id.as_ref() == Some(&candidate.name),
             };
-            one.fingerprint.as_ref() == Some(&fingerprint)
-                || may_say_less && said().all(|(name, value)| one.body[name] == *value)
+            candidate.fingerprint.as_ref() == Some(&fingerprint)
+                || allows_partial_match
+                    && identifying_attributes().all(|(name, value)| candidate.body[name] == *value)
         };
-        known = PRODUCTS.of_holders(core, &owner.ids, IDENTIFIED_MAX).await?.into_iter().find(is_meant);
+        existing = PRODUCTS
+            .list_for_holders(core, &owner.ids, MATCH_CANDIDATES_MAX)
+            .await?
+            .into_iter()
+            .find(is_match);
     }
-    let (id, stored) =
-        known.as_ref().map_or((id, None), |known| (known.name.clone(), known.fingerprint.clone()));
-    Ok((id, stored.unwrap_or(fingerprint), known))
+    let (id, stored_fingerprint) = existing
+        .as_ref()
+        .map_or((id, None), |existing| (existing.name.clone(), existing.fingerprint.clone()));
+    Ok((id, stored_fingerprint.unwrap_or(fingerprint), existing))
 }
 
 /// Adds the attributes that every product has.
-fn fill_in(request: &HttpRequest, product: &mut Json, id: &str, owner: Option<&Party>) {
+fn fill_defaults(request: &HttpRequest, product: &mut Json, id: &str, owner: Option<&Party>) {
     product["href"] = json!(ids::href(request, COLLECTION, id));
     product["id"] = json!(id);
     let account = owner.map_or("none", |owner| owner.ids[0].as_str());
-    for (name, made) in [
+    for (name, default_value) in [
         ("billingAccount", json!({"id": account})),
         ("productCharacteristic", json!([])),
         ("productPrice", json!([])),
@@ -325,51 +359,58 @@ fn fill_in(request: &HttpRequest, product: &mut Json, id: &str, owner: Option<&P
         ("@type", json!("Product")),
     ] {
         if product[name].is_null() {
-            product[name] = made;
+            product[name] = default_value;
         }
     }
 }
 
-/// The last point parts customer and product, so a product has none.
-fn own_id(customer: &CustomerId, product: &str) -> String {
+/// The last dot separates customer and product, so dots in the product name are replaced.
+fn product_id(customer: &CustomerId, product: &str) -> String {
     ids::resource_id(customer, &product.replace('.', "~"))
 }
 
-async fn stored(core: &Core, id: &str) -> Result<Option<Resource>, Problem> {
+async fn load_stored(core: &Core, id: &str) -> Result<Option<Resource>, Problem> {
     Ok(PRODUCTS.find(core, id, id).await?.into_iter().next())
 }
 
 /// A product, which may have been deleted. `CUSTOMER.OFFERING` also stands for a product of that offering that came without an id.
 async fn find(request: &HttpRequest, core: &Core, id: &str) -> Result<Option<Resource>, Problem> {
-    let known = stored(core, id).await?;
+    let existing = load_stored(core, id).await?;
     let Some((customer, _)) =
-        ids::split_resource_id(id).filter(|_| !known.as_ref().is_some_and(Resource::exists))
+        ids::split_resource_id(id).filter(|_| !existing.as_ref().is_some_and(Resource::exists))
     else {
-        return Ok(known);
+        return Ok(existing);
     };
-    let is_meant = |one: &Resource| {
-        (one.version == 0 || one.fingerprint.is_some())
-            && !has_ended(&one.body)
-            && offering_of(&one.body).is_some_and(|offering| own_id(&customer, offering) == id)
+    let is_match = |candidate: &Resource| {
+        (candidate.version == 0 || candidate.fingerprint.is_some())
+            && !has_ended(&candidate.body)
+            && offering_of(&candidate.body).is_some_and(|offering| product_id(&customer, offering) == id)
     };
-    let products = of_customer(request, core, &Party::resolve(core, &customer).await?).await?;
-    Ok(products.into_iter().find(is_meant).or(known))
+    let products = list_for_customer(request, core, &Party::resolve(core, &customer).await?).await?;
+    Ok(products.into_iter().find(is_match).or(existing))
 }
 
-/// What the inventory has reported of a customer, and what else the customer owns.
-async fn of_customer(request: &HttpRequest, core: &Core, party: &Party) -> Result<Vec<Resource>, Problem> {
+/// Lists a customer's reported products, plus a generated one for each other offering that the customer owns.
+async fn list_for_customer(
+    request: &HttpRequest,
+    core: &Core,
+    party: &Party,
+) -> Result<Vec<Resource>, Problem> {
     let (customer, view) = (&party.holder(), &party.view);
-    let mut products = PRODUCTS.of_holders(core, &party.ids, OF_HOLDER_MAX).await?;
+    let mut products = PRODUCTS.list_for_holders(core, &party.ids, RESOURCES_PER_HOLDER_MAX).await?;
     let active = core.node.playbook();
     let currency = active.as_ref().map_or("EUR", |active| &*active.playbook.tenant.currency);
     for name in &view.products {
-        if products.iter().any(|known| offering_of(&known.body) == Some(&**name) && !has_ended(&known.body)) {
+        if products
+            .iter()
+            .any(|existing| offering_of(&existing.body) == Some(&**name) && !has_ended(&existing.body))
+        {
             continue;
         }
         let offer = active.as_ref().and_then(|active| active.playbook.offer(name));
         let price =
             offer.and_then(|offer| offer.price).map(|price| offerings::product_price(price, currency));
-        let id = own_id(customer, name);
+        let id = product_id(customer, name);
         let body = json!({
             "id": id,
             "href": ids::href(request, COLLECTION, &id),
@@ -382,7 +423,7 @@ async fn of_customer(request: &HttpRequest, core: &Core, party: &Party) -> Resul
             "productPrice": price.into_iter().collect::<Vec<_>>(),
             "@type": "Product",
         });
-        products.retain(|known| known.name != id);
+        products.retain(|existing| existing.name != id);
         products.push(Resource::new(customer.clone(), &id, i64::MIN, body));
     }
     Ok(products)

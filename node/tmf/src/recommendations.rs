@@ -6,7 +6,7 @@
 use super::ids::IdPath;
 use super::query::ResourceQuery;
 use super::recommended_item::recommended_items;
-use super::resource_store::{RECOMMENDATIONS, Resource, check_size, is_customer, nobody};
+use super::resource_store::{RECOMMENDATIONS, Resource, check_size, is_customer, placeholder_holder};
 use super::{ids, responses};
 use actix_web::{HttpRequest, rt, web};
 use engine::decision::Decision;
@@ -35,45 +35,45 @@ use serde_json::{Map, Value as Json, json};
 use std::collections::BTreeMap;
 
 const COLLECTION: &str = "recommendationManagement/v4/queryProductRecommendation";
-/// Where the question stands in the decision's context, and so in its log.
-const QUESTION: &str = "tmf";
-/// What the answer says, whatever the question said of it.
-const ANSWERED: [&str; 5] = ["id", "href", "state", "validFor", "recommendationItem"];
+/// The key of the TMF request in the decision's context, and therefore in the decision log.
+const CONTEXT_KEY: &str = "tmf";
+/// Attributes that the response sets, and that are dropped from the request.
+const RESPONSE_ATTRIBUTES: [&str; 5] = ["id", "href", "state", "validFor", "recommendationItem"];
 /// Always included, because clients expect them.
-const LISTS: [&str; 3] = ["category", "productOrderItem", "shoppingCartItem"];
-/// Decisions of one customer that a list has at most.
-const OF_CUSTOMER_MAX: usize = 100;
-/// Customers whose latest decisions a list has that names none.
+const LIST_ATTRIBUTES: [&str; 3] = ["category", "productOrderItem", "shoppingCartItem"];
+/// The maximum number of decisions listed per customer.
+const DECISIONS_PER_CUSTOMER_MAX: usize = 100;
+/// The maximum length of a list that is not filtered by customer.
 const LATEST_MAX: usize = 100;
-/// How long a recommendation stays in that list, and one for nobody is kept.
-const KEPT_MS: i64 = 7 * 86_400_000;
+/// The retention of anonymous recommendations and of entries in the list of latest recommendations.
+const RETENTION_MS: i64 = 7 * 86_400_000;
 
 /// `POST /tmf-api/recommendationManagement/v4/queryProductRecommendation`
 ///
 /// # Errors
-/// 400 `bad_request` for a party without an id, those of the request, the call, and a refusal of the customer's.
+/// 400 `bad_request` for a party without an id, or an error from the decision.
 pub async fn create(
     request: HttpRequest,
     core: web::Data<Core>,
     caller: Caller,
     body: Body<Map<String, Json>>,
 ) -> ApiResult<Json> {
-    let mut asked = body.read(&core).await?;
-    asked.retain(|name, value| !ANSWERED.contains(&name.as_str()) && !value.is_null());
-    let customer = ids::parse_party(asked.get("relatedParty"), "relatedParty")?;
-    if customer.is_none() && asked.get("relatedParty").is_some_and(|party| *party != json!([])) {
+    let mut attributes = body.read(&core).await?;
+    attributes.retain(|name, value| !RESPONSE_ATTRIBUTES.contains(&name.as_str()) && !value.is_null());
+    let customer = ids::parse_party(attributes.get("relatedParty"), "relatedParty")?;
+    if customer.is_none() && attributes.get("relatedParty").is_some_and(|party| *party != json!([])) {
         let detail =
             "relatedParty.id is missing: send the customer's id, or no relatedParty for an unknown visitor";
         return Err(Problem::bad_request("bad_request", detail));
     }
-    let question = question(&core, &asked)?;
-    require_channel(&caller, &question.channel)?;
+    let decision_request = to_decision_request(&core, &attributes)?;
+    require_channel(&caller, &decision_request.channel)?;
     let Some(customer) = customer else {
-        return about_nobody(&request, &core, &asked, question).await;
+        return recommend_for_visitor(&request, &core, &attributes, decision_request).await;
     };
-    let taken = request_decision(&core, &customer, question).await?;
-    let resource = resource(&request, &core, &customer, &taken.decision, &asked);
-    note_latest(&core, &taken.customer, &taken.decision.decision_id);
+    let outcome = request_decision(&core, &customer, decision_request).await?;
+    let resource = render_resource(&request, &core, &customer, &outcome.decision, &attributes);
+    add_to_latest(&core, &outcome.customer, &outcome.decision.decision_id);
     Ok(responses::created(&resource))
 }
 
@@ -90,42 +90,42 @@ pub async fn show(
     }
 }
 
-/// `GET /tmf-api/recommendationManagement/v4/queryProductRecommendation`: those of a customer, or the latest.
+/// `GET /tmf-api/recommendationManagement/v4/queryProductRecommendation`: a customer's recommendations, or the latest ones.
 pub async fn list(
     request: HttpRequest,
     core: web::Data<Core>,
     mut query: ResourceQuery,
 ) -> ApiResult<[Json]> {
-    let mut found = Vec::new();
-    if !query.wanted("id").is_empty() {
-        for id in query.wanted("id") {
-            found.extend(find(&request, &core, id).await?);
+    let mut resources = Vec::new();
+    if !query.filter_values("id").is_empty() {
+        for id in query.filter_values("id") {
+            resources.extend(find(&request, &core, id).await?);
         }
     } else if let Some(parties) = query.take_parties(&["relatedParty.id"])? {
         for customer in &parties {
-            found.extend(of_customer(&request, &core, customer).await?);
+            resources.extend(list_for_customer(&request, &core, customer).await?);
         }
     } else {
         for (holder, name) in RECOMMENDATIONS.latest_names(&core, LATEST_MAX).await? {
             let id = if is_customer(&holder) { ids::resource_id(&holder, &name) } else { name };
-            found.extend(find(&request, &core, &id).await?);
+            resources.extend(find(&request, &core, &id).await?);
         }
     }
-    Ok(responses::list(&request, &query, found))
+    Ok(responses::list(&request, &query, resources))
 }
 
-async fn about_nobody(
+async fn recommend_for_visitor(
     request: &HttpRequest,
     core: &Core,
-    asked: &Map<String, Json>,
-    question: DecisionRequest,
+    attributes: &Map<String, Json>,
+    decision_request: DecisionRequest,
 ) -> ApiResult<Json> {
     let name = node_web::access::token::new_id().map_err(|error| Problem::internal("internal", error))?;
     let visitor = CustomerId::new(&format!("nobody-{name}"))
         .ok_or_else(|| Problem::internal("internal", "a bad id"))?;
-    let (_, _, looked) = dry_run_in_turn(core, &visitor, question).await?;
-    let mut resource = resource(request, core, &visitor, &looked.decision, asked);
-    // Nobody remembers it, so it has no customer's log to lead to.
+    let (_, _, preview) = dry_run_in_turn(core, &visitor, decision_request).await?;
+    let mut resource = render_resource(request, core, &visitor, &preview.decision, attributes);
+    // A dry run is not logged, so the id cannot point into a customer's log.
     let id = name.replacen("t-", "look-", 1);
     resource["href"] = json!(ids::href(request, COLLECTION, &id));
     resource["id"] = json!(id);
@@ -137,135 +137,143 @@ async fn about_nobody(
     RECOMMENDATIONS.stage(
         core,
         &mut writes,
-        Resource::new(nobody(&id), &id, (core.clock)().ms(), resource.clone()),
+        Resource::new(placeholder_holder(&id), &id, (core.clock)().ms(), resource.clone()),
         None,
     );
     RECOMMENDATIONS.commit(core, writes).await?;
     Ok(responses::created(&resource))
 }
 
-/// The decision stands in its customer's log; the list only has to know where.
-fn note_latest(core: &web::Data<Core>, customer: &CustomerId, decision_id: &str) {
+/// Adds a reference to the logged decision to the list of latest recommendations.
+fn add_to_latest(core: &web::Data<Core>, customer: &CustomerId, decision_id: &str) {
     let (core, customer, decision_id) = (core.clone(), customer.clone(), decision_id.to_owned());
-    // No decision waits for this, and a list that lacks one is all that can come of a failure.
+    // Best effort, off the decision path: a failure only leaves the entry out of the list.
     rt::spawn(async move {
         let mut writes = expiring_writes(&core);
-        RECOMMENDATIONS.stage_listing(&core, &mut writes, &customer, &decision_id);
+        RECOMMENDATIONS.stage_latest_entry(&core, &mut writes, &customer, &decision_id);
         let _ = RECOMMENDATIONS.commit(&core, writes).await;
     });
 }
 
 fn expiring_writes(core: &Core) -> RowWrites<'_> {
     let mut writes = RowWrites::new(core, 0);
-    writes.expires_at_ms = Some((core.clock)().ms() + KEPT_MS);
+    writes.expires_at_ms = Some((core.clock)().ms() + RETENTION_MS);
     writes
 }
 
 async fn find(request: &HttpRequest, core: &Core, id: &str) -> Result<Option<Json>, Problem> {
     let Some((customer, decision_id)) = ids::split_resource_id(id) else {
-        return Ok(RECOMMENDATIONS.first(core, &[nobody(id)], id).await?.map(|kept| kept.body));
+        return Ok(RECOMMENDATIONS
+            .first(core, &[placeholder_holder(id)], id)
+            .await?
+            .map(|stored| stored.body));
     };
     let (_, view) = load_view(core, &customer).await?;
     match find_decision(core, &CustomerRows::from_view(&view), decision_id).await {
-        Ok((_, logged)) => Ok(Some(of_log(request, core, &customer, &logged))),
+        Ok((_, logged)) => Ok(Some(resource_from_log(request, core, &customer, &logged))),
         Err(problem) if problem.status().is_client_error() && !problem.is_transient() => Ok(None),
         Err(problem) => Err(problem),
     }
 }
 
-async fn of_customer(
+async fn list_for_customer(
     request: &HttpRequest,
     core: &Core,
     customer: &CustomerId,
 ) -> Result<Vec<Json>, Problem> {
     let (_, view) = load_view(core, customer).await?;
-    let page = storage::Page { rows_max: OF_CUSTOMER_MAX, ..first_page() };
+    let page = storage::Page { rows_max: DECISIONS_PER_CUSTOMER_MAX, ..first_page() };
     let rows = CustomerRows::from_view(&view).decisions(&*core.store, &page).await?.rows;
     Ok(read_decisions(core, &rows)
         .await?
         .iter()
-        .map(|logged| of_log(request, core, customer, logged))
+        .map(|logged| resource_from_log(request, core, customer, logged))
         .collect())
 }
 
-fn of_log(request: &HttpRequest, core: &Core, customer: &CustomerId, logged: &LoggedDecision) -> Json {
-    let asked = match logged.request.context.at(QUESTION).map(value::to_json) {
-        Some(Json::Object(asked)) => asked,
+fn resource_from_log(
+    request: &HttpRequest,
+    core: &Core,
+    customer: &CustomerId,
+    logged: &LoggedDecision,
+) -> Json {
+    let attributes = match logged.request.context.at(CONTEXT_KEY).map(value::to_json) {
+        Some(Json::Object(attributes)) => attributes,
         _ => Map::new(),
     };
-    resource(request, core, customer, &logged.decision, &asked)
+    render_resource(request, core, customer, &logged.decision, &attributes)
 }
 
-/// The question in our words.
-fn question(core: &Core, asked: &Map<String, Json>) -> Result<DecisionRequest, Problem> {
+fn to_decision_request(core: &Core, attributes: &Map<String, Json>) -> Result<DecisionRequest, Problem> {
     let playbook = core.node.require_playbook()?.playbook;
     let first = |list: &str, attribute: &str| -> Option<Name> {
-        Some(asked.get(list)?.get(0)?.get(attribute)?.as_str()?.into())
+        Some(attributes.get(list)?.get(0)?.get(attribute)?.as_str()?.into())
     };
-    let inbound = || {
+    let first_inbound_channel = || {
         let mut channels = playbook.channels.iter();
         channels
             .find(|(_, channel)| channel.inbound_only && !channel.orders_only)
             .map(|(name, _)| name.clone())
     };
-    let channel = first("channel", "id").or_else(|| first("channel", "name")).or_else(inbound);
-    let mut context = BTreeMap::from([(QUESTION.to_owned(), value_of(&Json::Object(asked.clone()))?)]);
-    if let Some(place) = asked.get("place").and_then(|place| place.get("id")) {
-        context.insert("place".to_owned(), value_of(place)?);
+    let channel = first("channel", "id").or_else(|| first("channel", "name")).or_else(first_inbound_channel);
+    let mut context =
+        BTreeMap::from([(CONTEXT_KEY.to_owned(), to_context_value(&Json::Object(attributes.clone()))?)]);
+    if let Some(place) = attributes.get("place").and_then(|place| place.get("id")) {
+        context.insert("place".to_owned(), to_context_value(place)?);
     }
-    let question = DecisionQuestion {
+    let body = DecisionQuestion {
         channel: channel.unwrap_or_else(|| "app".into()),
         context: Some(context.into()),
         ..DecisionQuestion::default()
     };
-    let categories: Vec<&str> = asked
+    let categories: Vec<&str> = attributes
         .get("category")
         .and_then(Json::as_array)
         .into_iter()
         .flatten()
         .filter_map(|category| category["id"].as_str().or(category["name"].as_str()))
         .collect();
-    let is_of_category = |offer: &&playbook::offer::Offer| {
+    let is_in_category = |offer: &&playbook::offer::Offer| {
         categories.iter().any(|id| *id == &*offer.family || *id == &*offer.group)
     };
     let offers: Vec<Name> =
-        playbook.offers.iter().filter(is_of_category).map(|offer| offer.id.clone()).collect();
-    let about = (!categories.is_empty()).then_some(OfferFilter::Offers(offers));
-    Ok(DecisionRequest { offer_filter: about, ..question.into_request()? })
+        playbook.offers.iter().filter(is_in_category).map(|offer| offer.id.clone()).collect();
+    let offer_filter = (!categories.is_empty()).then_some(OfferFilter::Offers(offers));
+    Ok(DecisionRequest { offer_filter, ..body.into_request()? })
 }
 
-fn value_of(json: &Json) -> Result<Value, Problem> {
+fn to_context_value(json: &Json) -> Result<Value, Problem> {
     Ok(strict::read::<EventData>(json.to_string().as_bytes())?.0)
 }
 
-fn resource(
+fn render_resource(
     request: &HttpRequest,
     core: &Core,
     customer: &CustomerId,
     decision: &Decision,
-    asked: &Map<String, Json>,
+    attributes: &Map<String, Json>,
 ) -> Json {
-    let answer = with_titles(
+    let response = with_titles(
         core,
         TagMask::from_request(request, core).mask_decision(DecisionAnswer::new(customer, decision)),
     );
-    let id = ids::resource_id(customer, &answer.decision_id);
-    let mut resource = asked.clone();
+    let id = ids::resource_id(customer, &response.decision_id);
+    let mut resource = attributes.clone();
     resource.insert("href".into(), json!(ids::href(request, COLLECTION, &id)));
     resource.insert("id".into(), json!(id));
     resource.insert("state".into(), json!("done"));
     let lifetime = json!({"startDateTime": Time(decision.at), "endDateTime": Time(decision.expires_at)});
     resource.insert("validFor".into(), lifetime);
-    for (name, made) in [
+    for (name, default_value) in [
         ("relatedParty", ids::reference(customer)),
-        ("channel", json!([{"id": answer.channel, "name": answer.channel}])),
+        ("channel", json!([{"id": response.channel, "name": response.channel}])),
         ("@type", json!("QueryProductRecommendation")),
     ]
     .into_iter()
-    .chain(LISTS.map(|name| (name, json!([]))))
+    .chain(LIST_ATTRIBUTES.map(|name| (name, json!([]))))
     {
-        resource.entry(name).or_insert(made);
+        resource.entry(name).or_insert(default_value);
     }
-    resource.insert("recommendationItem".into(), recommended_items(request, core, &answer).into());
+    resource.insert("recommendationItem".into(), recommended_items(request, core, &response).into());
     Json::Object(resource)
 }

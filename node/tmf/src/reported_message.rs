@@ -1,8 +1,8 @@
-//! A message that another tool reports: whom it is for, and the contact that it is for each of them.
+//! Resolves the receivers of an externally reported message, and records a contact for each.
 
 use super::ids;
 use super::party::Party;
-use super::resource_store::{is_customer, nobody};
+use super::resource_store::{is_customer, placeholder_holder};
 use engine::command::external_contact::external_contact_id;
 use node_api::external_contact::ContactReport;
 use node_api::time::Time;
@@ -17,34 +17,34 @@ use playbook::base::customer_id::CustomerId;
 use playbook::base::timestamp::DAY_MS;
 use serde_json::Value as Json;
 
-/// Customers and addresses of one message: each is a turn.
+/// The maximum number of customers and addresses per message. Each costs a turn.
 const RECEIVERS_MAX: usize = 100;
-/// What may differ between two reports of one message.
-const LIFECYCLE: [&str; 8] =
+/// Attributes that may differ between two reports of the same message.
+const LIFECYCLE_ATTRIBUTES: [&str; 8] =
     ["state", "status", "sendTime", "sendTimeComplete", "scheduledSendTime", "tryTimes", "href", "@type"];
-/// What is compared when the tool gives the message an id.
-const IDENTIFYING: [&str; 5] = ["id", "content", "messageType", "receiver", "sender"];
+/// The attributes that are fingerprinted if the tool supplies a message id.
+const IDENTIFYING_ATTRIBUTES: [&str; 5] = ["id", "content", "messageType", "receiver", "sender"];
 
-/// The receivers of a message that one holder stores. Nobody stores those of others, so that an erasure takes them all.
-pub struct Part {
-    /// A customer, or [`nobody`] for an address of no known customer.
+/// The receivers stored under one holder. No holder stores another's receivers, so that erasing a customer removes every copy.
+pub struct MessagePart {
+    /// A customer, or a placeholder from [`placeholder_holder`] if the address matches no customer.
     pub holder: CustomerId,
-    /// As they were sent.
+    /// The receivers as submitted.
     pub receivers: Vec<Json>,
 }
 
-/// A receiver, as a message names it.
+/// The identity of a receiver.
 #[derive(PartialEq, Eq)]
 enum Receiver {
     Id(CustomerId),
     Address(String),
 }
 
-/// Splits a message's receivers by holder: at least one part. `name` names the holder of a message that is for nobody.
+/// Splits a message's receivers by holder into at least one part. If no receiver is identified, the holder is derived from `name`.
 ///
 /// # Errors
-/// 400 `bad_request`, `bad_customer_id`; 413 `body_too_large` for too many; those of the calls.
-pub async fn parts(core: &Core, message: &Json, name: &str) -> Result<Vec<Part>, Problem> {
+/// 400 `bad_request` or `bad_customer_id`; 413 `body_too_large` for too many receivers.
+pub async fn split_by_holder(core: &Core, message: &Json, name: &str) -> Result<Vec<MessagePart>, Problem> {
     let Some(receivers) = message["receiver"].as_array() else {
         return Err(Problem::bad_request("bad_request", "receiver must be a list"));
     };
@@ -52,50 +52,55 @@ pub async fn parts(core: &Core, message: &Json, name: &str) -> Result<Vec<Part>,
         .as_str()
         .is_some_and(|kind| ["email", "mail"].iter().any(|mail| is_same_name(kind, mail)));
     let fields = if is_mail { ["email", "phoneNumber"] } else { ["phoneNumber", "email"] };
-    let address_of = |receiver: &Json| fields.iter().find_map(|field| text(&receiver[*field]));
-    let (mut named, mut unnamed) = (Vec::<(Receiver, Vec<Json>)>::new(), Vec::new());
+    let address_of = |receiver: &Json| fields.iter().find_map(|field| non_blank_string(&receiver[*field]));
+    let (mut identified, mut unidentified) = (Vec::<(Receiver, Vec<Json>)>::new(), Vec::new());
     for receiver in receivers {
         let id = match ids::parse_party(receiver.get("party"), "receiver.party")? {
             Some(id) => Some(id),
             None => ids::parse_party(Some(receiver), "receiver")?,
         };
-        let Some(who) = id.map(Receiver::Id).or_else(|| address_of(receiver).map(Receiver::Address)) else {
-            unnamed.push(receiver.clone());
+        let Some(identity) = id.map(Receiver::Id).or_else(|| address_of(receiver).map(Receiver::Address))
+        else {
+            unidentified.push(receiver.clone());
             continue;
         };
-        match named.iter_mut().find(|(known, _)| *known == who) {
-            Some((_, theirs)) => theirs.push(receiver.clone()),
-            None => named.push((who, vec![receiver.clone()])),
+        match identified.iter_mut().find(|(existing, _)| *existing == identity) {
+            Some((_, group)) => group.push(receiver.clone()),
+            None => identified.push((identity, vec![receiver.clone()])),
         }
-        if named.len() > RECEIVERS_MAX {
+        if identified.len() > RECEIVERS_MAX {
             let detail =
                 format!("receiver names more than {RECEIVERS_MAX} customers; send the message in parts");
             return Err(Problem::too_large("body_too_large", detail));
         }
     }
-    let mut parts: Vec<Part> = Vec::new();
-    for (who, receivers) in named {
-        let holder = holder_of(core, &who, address_of(&receivers[0])).await?;
+    let mut parts: Vec<MessagePart> = Vec::new();
+    for (identity, receivers) in identified {
+        let holder = resolve_holder(core, &identity, address_of(&receivers[0])).await?;
         match parts.iter_mut().find(|part| part.holder == holder) {
             Some(part) => part.receivers.extend(receivers),
-            None => parts.push(Part { holder, receivers }),
+            None => parts.push(MessagePart { holder, receivers }),
         }
     }
     match parts.first_mut() {
-        Some(first) => first.receivers.extend(unnamed),
-        None => parts.push(Part { holder: nobody(name), receivers: unnamed }),
+        Some(first) => first.receivers.extend(unidentified),
+        None => parts.push(MessagePart { holder: placeholder_holder(name), receivers: unidentified }),
     }
     Ok(parts)
 }
 
-async fn holder_of(core: &Core, who: &Receiver, address: Option<String>) -> Result<CustomerId, Problem> {
-    let party = match who {
-        Receiver::Address(address) => return holder_at(core, address).await,
+async fn resolve_holder(
+    core: &Core,
+    identity: &Receiver,
+    address: Option<String>,
+) -> Result<CustomerId, Problem> {
+    let party = match identity {
+        Receiver::Address(address) => return holder_for_address(core, address).await,
         Receiver::Id(id) => Party::resolve(core, id).await?,
     };
     // The tool's own id for a receiver may be unknown here while the address is known.
     if let Some(address) = address.filter(|_| party.revision == 0) {
-        let holder = holder_at(core, &address).await?;
+        let holder = holder_for_address(core, &address).await?;
         if is_customer(&holder) {
             return Ok(holder);
         }
@@ -103,49 +108,49 @@ async fn holder_of(core: &Core, who: &Receiver, address: Option<String>) -> Resu
     Ok(party.holder())
 }
 
-/// The customer last sent to at an address or who has it as an id, else the address's own holder.
-pub async fn holder_at(core: &Core, address: &str) -> Result<CustomerId, Problem> {
+/// Returns the customer who was last contacted at an address or has it as an id, or else a placeholder for the address.
+pub async fn holder_for_address(core: &Core, address: &str) -> Result<CustomerId, Problem> {
     let playbook = core.node.require_playbook()?.playbook;
     let (address, _) = playbook.normalize_address(address);
     match find_customer_by_address(core, &address, &playbook).await? {
         Some(customer) => Ok(Party::resolve(core, &customer).await?.holder()),
-        None => Ok(nobody(&address)),
+        None => Ok(placeholder_holder(&address)),
     }
 }
 
 /// The fingerprints that a message may be stored under: its own, and the one it had if it was first reported without its time.
 ///
-/// A message without an id or a time may be a new one on another day.
+/// Without an id or a time, an identical message on another day counts as new.
 pub fn fingerprints(message: &Json, now: Timestamp) -> (String, Option<String>) {
     let attributes = || message.as_object().into_iter().flatten();
     if !message["id"].is_null() {
         return (
-            ids::fingerprint(attributes().filter(|(name, _)| IDENTIFYING.contains(&name.as_str()))),
+            ids::fingerprint(
+                attributes().filter(|(name, _)| IDENTIFYING_ATTRIBUTES.contains(&name.as_str())),
+            ),
             None,
         );
     }
-    let at = |time: String| {
-        let lasting = attributes().filter(|(name, _)| !LIFECYCLE.contains(&name.as_str()));
-        digest(&format!("{} {time}", ids::fingerprint(lasting)))
+    let with_time = |time: String| {
+        let stable_attributes =
+            attributes().filter(|(name, _)| !LIFECYCLE_ATTRIBUTES.contains(&name.as_str()));
+        digest(&format!("{} {time}", ids::fingerprint(stable_attributes)))
     };
-    let on_day = |time: Timestamp| at((time.ms() / DAY_MS).to_string());
+    let on_day = |time: Timestamp| with_time((time.ms() / DAY_MS).to_string());
     match ["scheduledSendTime", "sendTime"].iter().find_map(|name| Timestamp::parse(message[*name].as_str()?))
     {
-        Some(time) => (at(time.to_string()), Some(on_day(time))),
+        Some(time) => (with_time(time.to_string()), Some(on_day(time))),
         None => (on_day(now), None),
     }
 }
 
-/// The id of the contact that a message with this fingerprint is for each of its receivers.
+/// The id of the contact recorded for each receiver of a message with this fingerprint.
 pub fn contact_id(message: &Json, fingerprint: &str) -> String {
     external_contact_id(&source(message), fingerprint)
 }
 
-/// Notes the contact with a receiver, once.
-///
-/// # Errors
-/// Those of the call, and a refusal of the customer's.
-pub async fn note_contact(
+/// Records the contact with a receiver. Idempotent.
+pub async fn record_contact(
     core: &Core,
     message: &Json,
     fingerprint: &str,
@@ -153,7 +158,12 @@ pub async fn note_contact(
 ) -> Result<(), Problem> {
     let now = (core.clock)();
     let characteristic = |name: &str| {
-        text(&message["characteristic"].as_array()?.iter().find(|one| one["name"] == name)?["value"])
+        non_blank_string(
+            &message["characteristic"]
+                .as_array()?
+                .iter()
+                .find(|characteristic| characteristic["name"] == name)?["value"],
+        )
     };
     let report = ContactReport {
         source: source(message).into(),
@@ -165,7 +175,7 @@ pub async fn note_contact(
             .into(),
         channel: message["messageType"].as_str().unwrap_or_default().into(),
         purpose: characteristic("purpose").map(Into::into),
-        // A contact that is still to come keeps others away from now on.
+        // A scheduled contact counts against caps from now on.
         at: Time(sent_at(message).unwrap_or(now).min(now)),
         line: None,
     };
@@ -173,12 +183,12 @@ pub async fn note_contact(
 }
 
 fn source(message: &Json) -> String {
-    text(&message["sender"]["id"])
-        .or_else(|| text(&message["sender"]["name"]))
+    non_blank_string(&message["sender"]["id"])
+        .or_else(|| non_blank_string(&message["sender"]["name"]))
         .unwrap_or_else(|| "tmf681".into())
 }
 
-fn text(json: &Json) -> Option<String> {
+fn non_blank_string(json: &Json) -> Option<String> {
     json.as_str().filter(|text| !text.trim().is_empty()).map(str::to_owned)
 }
 

@@ -1,8 +1,8 @@
-//! Resources as their clients sent them: what a customer's state has no place for, such as a name or a serial number.
+//! Stores resources as submitted, including data that the customer's state does not model, such as names and serial numbers.
 //!
-//! A resource is a row of its customer's partition, and so is erased with the customer. One that belongs to nobody has a
-//! [made-up holder](nobody). Two kinds of shared rows lead to it: an index, where its id does not name the customer, and the
-//! list of the latest resources of its kind.
+//! A resource is a row in the partition of its *holder*, normally a customer, and so is erased with the customer. A resource without a
+//! customer has a placeholder holder ([`placeholder_holder`]). Two kinds of shared rows point to resources: an index for ids that do not
+//! contain the customer, and a list of the latest resources of each kind.
 
 use super::upgrade::ensure_upgraded;
 use actors::serving::rate_limiter::RateLimiter;
@@ -20,71 +20,70 @@ use std::time::Duration;
 use storage::{Row, RowRange, customer_partition};
 
 const RESOURCE_BYTES_MAX: usize = 64 << 10;
-/// Resources of one kind that a list has of one holder.
-pub const OF_HOLDER_MAX: usize = 10_000;
-/// Entries that a list of the latest resources keeps at least, and holders of one entry of an index at most.
+/// The maximum number of resources of one kind listed per holder.
+pub const RESOURCES_PER_HOLDER_MAX: usize = 10_000;
+/// The minimum number of entries retained in a list of latest resources, and the maximum number of holders per index entry.
 pub const LATEST_MAX: usize = 1_000;
-/// Such a list is one partition, so a node adds at most this many entries a second to it, after a burst of 5,000.
-const LISTED_PER_SECOND: u32 = 10;
-const LISTED_BURST: Duration = Duration::from_secs(500);
-const READS_AT_ONCE: usize = 32;
-const NOBODY: &str = "tmf-nobody:";
+/// That list is a single partition, so a node adds at most this many entries per second, after a burst of 5,000.
+const LATEST_ENTRIES_PER_SECOND: u32 = 10;
+const LATEST_ENTRIES_BURST: Duration = Duration::from_secs(500);
+const CONCURRENT_READS: usize = 32;
+const PLACEHOLDER_PREFIX: &str = "tmf-nobody:";
 
 /// The resources of one kind.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct ResourceStore(pub &'static str);
 
-/// Recommendations for nobody. Those for customers are in their decision logs.
+/// Anonymous recommendations. Recommendations for customers are in their decision logs.
 pub const RECOMMENDATIONS: ResourceStore = ResourceStore("recommendations");
 /// Messages that other tools have sent.
 pub const MESSAGES: ResourceStore = ResourceStore("messages");
 pub const PRIVACY: ResourceStore = ResourceStore("privacy");
-/// Customers as their masters know them.
+/// Customer resources from master data systems.
 pub const CUSTOMERS: ResourceStore = ResourceStore("customers");
-/// Products of customers.
 pub const PRODUCTS: ResourceStore = ResourceStore("products");
-/// Imports of the catalogue.
+/// Catalogue import jobs.
 pub const IMPORT_JOBS: ResourceStore = ResourceStore("import-jobs");
 pub const ALL: [ResourceStore; 6] = [RECOMMENDATIONS, MESSAGES, PRIVACY, CUSTOMERS, PRODUCTS, IMPORT_JOBS];
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct Resource {
-    /// In whose partition it is.
+    /// The owner of the partition that stores the resource.
     pub holder: CustomerId,
     /// Unique among the holder's resources of its kind.
     pub name: String,
-    /// Since when it is so.
+    /// The time of the last change.
     pub at_ms: i64,
-    /// As its client sent it; null: it was deleted.
+    /// The resource as submitted, or null for a tombstone.
     pub body: Json,
-    /// The digest under which an index leads to it.
+    /// The digest under which the resource is indexed.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub index: Option<String>,
     /// The digest by which a repeated POST is recognised.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub fingerprint: Option<String>,
-    /// Digests of the latest events that were applied to it.
+    /// Digests of the most recently applied event ids.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub events: Vec<String>,
-    /// Whether only events about it have come so far, and none of them named its customer.
+    /// Whether the resource is known only from events that did not identify its customer.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub is_partial: bool,
-    /// Its place among the parts of a resource that has several holders.
+    /// The index of this part, for a resource that is split across holders.
     #[serde(default)]
     pub part: usize,
-    /// Its key in the list of the latest resources.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub listed: Option<String>,
-    /// The version of its row.
+    /// The key in the list of latest resources.
+    #[serde(rename = "listed", default, skip_serializing_if = "Option::is_none")]
+    pub latest_key: Option<String>,
+    /// The row version.
     #[serde(skip)]
     pub version: i64,
 }
 
 impl Resource {
-    /// One without an index.
+    /// Creates an unindexed resource.
     pub fn new(holder: CustomerId, name: &str, at_ms: i64, body: Json) -> Self {
         let (name, events) = (name.to_owned(), Vec::new());
-        let (index, fingerprint, listed) = (None, None, None);
+        let (index, fingerprint, latest_key) = (None, None, None);
         Resource {
             holder,
             name,
@@ -95,29 +94,29 @@ impl Resource {
             events,
             is_partial: false,
             part: 0,
-            listed,
+            latest_key,
             version: 0,
         }
     }
 
-    /// Whether it has not been deleted.
+    /// Returns `false` for a tombstone.
     pub fn exists(&self) -> bool {
         !self.body.is_null()
     }
 
-    fn of_row(row: &Row) -> Result<Self, Problem> {
+    fn from_row(row: &Row) -> Result<Self, Problem> {
         Ok(Resource { version: row.version, ..decode(row)? })
     }
 }
 
-/// The holder of what belongs to no known customer, by a name such as an address.
-pub fn nobody(name: &str) -> CustomerId {
-    CustomerId::new(&format!("{NOBODY}{}", digest(name))).expect("a short id")
+/// Derives a holder for a resource without a known customer from a name, such as an address.
+pub fn placeholder_holder(name: &str) -> CustomerId {
+    CustomerId::new(&format!("{PLACEHOLDER_PREFIX}{}", digest(name))).expect("a short id")
 }
 
-/// Whether a holder is not made up.
+/// Whether a holder is a customer rather than a placeholder.
 pub fn is_customer(holder: &CustomerId) -> bool {
-    !holder.as_str().starts_with(NOBODY)
+    !holder.as_str().starts_with(PLACEHOLDER_PREFIX)
 }
 
 /// Refuses a resource that is too large to store. Called before it has any effect.
@@ -129,26 +128,25 @@ pub fn check_size(resource: &impl Serialize) -> Result<(), Problem> {
     Err(Problem::too_large("body_too_large", detail))
 }
 
-/// What this node has added to the lists of the latest resources, in the order of [`ALL`].
+/// This node's state for each list of latest resources, in the order of [`ALL`].
 #[derive(Default)]
-pub struct Listings([Mutex<Listing>; ALL.len()]);
+pub struct LatestLists([Mutex<LatestListState>; ALL.len()]);
 
-struct Listing {
+struct LatestListState {
     limiter: RateLimiter,
-    /// Entries added since the version `mark`.
+    /// Entries added since `trim_version`.
     count: usize,
-    mark: i64,
+    trim_version: i64,
 }
 
-impl Default for Listing {
+impl Default for LatestListState {
     fn default() -> Self {
-        Listing { limiter: RateLimiter::full(LISTED_BURST), count: 0, mark: 0 }
+        LatestListState { limiter: RateLimiter::full(LATEST_ENTRIES_BURST), count: 0, trim_version: 0 }
     }
 }
 
-/// Every method fails with the errors of the store.
 impl ResourceStore {
-    /// The resources of this name that these holders have, in their order.
+    /// Loads the resource with this name from each holder, in the order of `holders`.
     pub async fn get(
         self,
         core: &Core,
@@ -159,12 +157,13 @@ impl ResourceStore {
         let key = self.key(name);
         let partitions: Vec<String> = holders.iter().map(|id| customer_partition(id.as_str())).collect();
         let mut rows = Vec::new();
-        for partitions in partitions.chunks(READS_AT_ONCE) {
-            let reads =
-                partitions.iter().map(|one| core.store.rows(RowRange::one(one, &key), (core.clock)().ms()));
+        for partitions in partitions.chunks(CONCURRENT_READS) {
+            let reads = partitions
+                .iter()
+                .map(|partition| core.store.rows(RowRange::one(partition, &key), (core.clock)().ms()));
             rows.extend(try_join_all(reads).await?.into_iter().flatten());
         }
-        partial::collect(rows.iter().map(Resource::of_row))
+        partial::collect(rows.iter().map(Resource::from_row))
     }
 
     pub async fn first(
@@ -179,48 +178,48 @@ impl ResourceStore {
     /// The resources of this name whose [`Resource::index`] is the digest of `indexed`: by part, and then newest first.
     pub async fn find(self, core: &Core, indexed: &str, name: &str) -> Result<Vec<Resource>, Problem> {
         ensure_upgraded(core).await?;
-        let rows = read_prefix(core, &self.index(&digest(indexed)), "", LATEST_MAX).await?;
+        let rows = read_prefix(core, &self.index_partition(&digest(indexed)), "", LATEST_MAX).await?;
         let holders: Vec<CustomerId> = partial::collect(rows.iter().map(decode))?;
-        let mut found = self.get(core, &holders, name).await?;
-        found.sort_by_key(|one| (one.part, -one.version));
-        Ok(found)
+        let mut resources = self.get(core, &holders, name).await?;
+        resources.sort_by_key(|resource| (resource.part, -resource.version));
+        Ok(resources)
     }
 
-    /// The resources of these holders, at most `limit` of each, newest first. Deleted ones are among them.
-    pub async fn of_holders(
+    /// Lists at most `limit` resources per holder, newest first, including tombstones.
+    pub async fn list_for_holders(
         self,
         core: &Core,
         holders: &[CustomerId],
         limit: usize,
     ) -> Result<Vec<Resource>, Problem> {
         ensure_upgraded(core).await?;
-        let (prefix, mut all) = (format!("tmf/{}/", self.0), Vec::new());
+        let (prefix, mut resources) = (format!("tmf/{}/", self.0), Vec::new());
         for holder in holders {
             for row in read_prefix(core, &customer_partition(holder.as_str()), &prefix, limit).await? {
-                all.extend(partial::skip_unreadable(Resource::of_row(&row))?);
+                resources.extend(partial::skip_unreadable(Resource::from_row(&row))?);
             }
         }
-        all.sort_by_key(|one| -one.version);
-        Ok(all)
+        resources.sort_by_key(|resource| -resource.version);
+        Ok(resources)
     }
 
     /// Holder and name of the resources that were written last, newest first.
     pub async fn latest_names(self, core: &Core, limit: usize) -> Result<Vec<(CustomerId, String)>, Problem> {
         ensure_upgraded(core).await?;
-        let rows = read_prefix(core, &self.list(), "", limit).await?;
+        let rows = read_prefix(core, &self.latest_partition(), "", limit).await?;
         Ok(partial::collect(rows.iter().map(decode))?)
     }
 
     pub async fn latest(self, core: &Core, limit: usize) -> Result<Vec<Resource>, Problem> {
-        let mut all = Vec::new();
-        for names in self.latest_names(core, limit).await?.chunks(READS_AT_ONCE) {
+        let mut resources = Vec::new();
+        for names in self.latest_names(core, limit).await?.chunks(CONCURRENT_READS) {
             let reads = names.iter().map(|(holder, name)| self.first(core, from_ref(holder), name));
-            all.extend(try_join_all(reads).await?.into_iter().flatten().filter(Resource::exists));
+            resources.extend(try_join_all(reads).await?.into_iter().flatten().filter(Resource::exists));
         }
-        Ok(all)
+        Ok(resources)
     }
 
-    /// Stores a resource in the place of `before`.
+    /// Stores a resource, replacing `before`.
     pub async fn put(
         self,
         core: &Core,
@@ -233,14 +232,15 @@ impl ResourceStore {
     }
 
     pub async fn remove(self, core: &Core, resources: &[Resource]) -> Result<(), Problem> {
-        let mut writes = RowWrites::new(core, resources.iter().map(|one| one.version).max().unwrap_or(0));
+        let mut writes =
+            RowWrites::new(core, resources.iter().map(|resource| resource.version).max().unwrap_or(0));
         for resource in resources {
             self.stage_removal(&mut writes, resource);
         }
         self.commit(core, writes).await
     }
 
-    /// [`ResourceStore::put`] as a part of other writes.
+    /// Like [`ResourceStore::put`], but adds to a write batch.
     pub fn stage(
         self,
         core: &Core,
@@ -253,63 +253,69 @@ impl ResourceStore {
         }
         let before = before.filter(|before| before.holder == resource.holder);
         let is_listable = resource.exists() && resource.part == 0;
-        resource.listed =
-            is_listable.then(|| self.stage_listing(core, writes, &resource.holder, &resource.name)).flatten();
+        resource.latest_key = is_listable
+            .then(|| self.stage_latest_entry(core, writes, &resource.holder, &resource.name))
+            .flatten();
         if let Some(before) = before {
-            if is_listable && resource.listed.is_none() {
-                resource.listed.clone_from(&before.listed);
+            if is_listable && resource.latest_key.is_none() {
+                resource.latest_key.clone_from(&before.latest_key);
             }
             let index = before.index.as_ref().filter(|_| before.index != resource.index);
-            let listed = before.listed.as_ref().filter(|_| before.listed != resource.listed);
-            self.stage_unlinking(writes, &before.holder, index, listed);
+            let latest_key = before.latest_key.as_ref().filter(|_| before.latest_key != resource.latest_key);
+            self.stage_unlinking(writes, &before.holder, index, latest_key);
         }
         let holder = &resource.holder;
         if let Some(index) = &resource.index {
-            writes.put_shared(from_ref(holder), &self.index(index), &digest(holder.as_str()), encode(holder));
+            writes.put_shared(
+                from_ref(holder),
+                &self.index_partition(index),
+                &digest(holder.as_str()),
+                encode(holder),
+            );
         }
         writes.put(holder, self.key(&resource.name), encode(&resource));
     }
 
-    /// [`ResourceStore::remove`] as a part of other writes.
+    /// Like [`ResourceStore::remove`], but adds to a write batch.
     pub fn stage_removal(self, writes: &mut RowWrites<'_>, resource: &Resource) {
-        self.stage_unlinking(writes, &resource.holder, resource.index.as_ref(), resource.listed.as_ref());
+        self.stage_unlinking(writes, &resource.holder, resource.index.as_ref(), resource.latest_key.as_ref());
         writes.delete_last(&resource.holder, self.key(&resource.name));
     }
 
-    /// Adds an entry to the list of the latest resources, and returns its key; `None`: this node has added too many.
-    pub fn stage_listing(
+    /// Adds an entry to the list of latest resources. Returns its key, or `None` if this node is over the rate limit.
+    pub fn stage_latest_entry(
         self,
         core: &Core,
         writes: &mut RowWrites<'_>,
         holder: &CustomerId,
         name: &str,
     ) -> Option<String> {
-        let (mut listing, now) =
-            (self.listing(core), Duration::from_millis((core.clock)().ms().unsigned_abs()));
-        if !listing.limiter.try_acquire(now, LISTED_PER_SECOND).is_allowed {
+        let (mut list_state, now) =
+            (self.latest_list_state(core), Duration::from_millis((core.clock)().ms().unsigned_abs()));
+        if !list_state.limiter.try_acquire(now, LATEST_ENTRIES_PER_SECOND).is_allowed {
             return None;
         }
-        listing.count += 1;
+        list_state.count += 1;
         let entry = digest(&format!("{}\n{name}", holder.as_str()));
         let key = format!("{:016x}{}", i64::MAX - writes.version, &entry[..8]);
-        writes.put_shared(from_ref(holder), &self.list(), &key, encode(&(holder, name)));
+        writes.put_shared(from_ref(holder), &self.latest_partition(), &key, encode(&(holder, name)));
         Some(key)
     }
 
-    /// Commits staged writes, and now and then deletes the old entries of the list.
+    /// Commits staged writes, and periodically trims the list of latest resources.
     pub async fn commit(self, core: &Core, writes: RowWrites<'_>) -> Result<(), Problem> {
         let version = writes.version;
         writes.commit().await?;
-        let old = {
-            let mut listing = self.listing(core);
-            if listing.count < LATEST_MAX {
+        let previous_trim_version = {
+            let mut list_state = self.latest_list_state(core);
+            if list_state.count < LATEST_MAX {
                 return Ok(());
             }
-            listing.count = 0;
-            std::mem::replace(&mut listing.mark, version)
+            list_state.count = 0;
+            std::mem::replace(&mut list_state.trim_version, version)
         };
-        if old > 0 {
-            core.store.delete_partition(&self.list(), old).await?;
+        if previous_trim_version > 0 {
+            core.store.delete_partition(&self.latest_partition(), previous_trim_version).await?;
         }
         Ok(())
     }
@@ -319,30 +325,35 @@ impl ResourceStore {
         writes: &mut RowWrites<'_>,
         holder: &CustomerId,
         index: Option<&String>,
-        listed: Option<&String>,
+        latest_key: Option<&String>,
     ) {
         if let Some(index) = index {
-            writes.put_shared(from_ref(holder), &self.index(index), &digest(holder.as_str()), Vec::new());
+            writes.put_shared(
+                from_ref(holder),
+                &self.index_partition(index),
+                &digest(holder.as_str()),
+                Vec::new(),
+            );
         }
-        if let Some(listed) = listed {
-            writes.put_shared(from_ref(holder), &self.list(), listed, Vec::new());
+        if let Some(latest_key) = latest_key {
+            writes.put_shared(from_ref(holder), &self.latest_partition(), latest_key, Vec::new());
         }
     }
 
-    fn listing(self, core: &Core) -> MutexGuard<'_, Listing> {
-        let place = ALL.iter().position(|kind| *kind == self).expect("one of all kinds");
-        core.state::<Listings>().0[place].lock()
+    fn latest_list_state(self, core: &Core) -> MutexGuard<'_, LatestListState> {
+        let index = ALL.iter().position(|kind| *kind == self).expect("one of all kinds");
+        core.state::<LatestLists>().0[index].lock()
     }
 
     fn key(self, name: &str) -> String {
         format!("tmf/{}/{}", self.0, digest(name))
     }
 
-    fn index(self, digest: &str) -> String {
+    fn index_partition(self, digest: &str) -> String {
         format!("tmf/{}/{digest}", self.0)
     }
 
-    fn list(self) -> String {
+    fn latest_partition(self) -> String {
         format!("tmf/latest/{}", self.0)
     }
 }

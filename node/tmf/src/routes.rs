@@ -1,4 +1,5 @@
-//! The routes of the TM Forum's APIs, as [`node_web::routes`] has its own. Their shapes are in the official descriptions, and not in ours.
+//! The route table of the TM Forum APIs, analogous to [`node_web::routes`]. Their schemas are in the official specifications, not in
+//! Rapport's OpenAPI document.
 
 use super::{
     catalogue, customers, hubs, import_jobs, messages, privacy, privacy_listener, products, recommendations,
@@ -7,7 +8,8 @@ use node_web::limits::{BodyLimit, ByteLimit, Limits};
 use node_web::route;
 use node_web::routes::Route;
 
-/// Stored resources have at most 64 KiB, so fewer values and items than this. Each id in a query can cost a turn, and a page has 1,000.
+/// A stored resource is at most 64 KiB, which keeps it within the body limits. Query items are limited to the page size, since each id can
+/// cost a turn.
 const LIMITS: Limits = Limits {
     body: BodyLimit::Json { bytes: ByteLimit::Body, values_max: 64 << 10, items_max: 10_000 },
     query_items_max: 1_000,
@@ -100,7 +102,7 @@ pub const TMF_ROUTES: &[Route] = collections! {
         Get => hubs::list, Operate, "listListeners", "List the hubs of an API.";
         Delete "/{id}" => hubs::remove, Operate, "unregisterListener", "Unregister a listener.";
     }
-    // Last, since `{kind}` would stand for the paths above too.
+    // Must be last, since `{kind}` also matches the paths above.
     "/tmf-api/productCatalogManagement/v4/{kind}" {
         Post => catalogue::create, Publish, "createInCatalogue",
             "Add an offering, a price, a specification or a category.";

@@ -1,7 +1,9 @@
 //! Moves the resources that earlier releases kept in 32 shared documents of each kind into rows.
 
 use super::party::{Party, normalize_id};
-use super::resource_store::{ALL, CUSTOMERS, MESSAGES, PRIVACY, PRODUCTS, Resource, ResourceStore, nobody};
+use super::resource_store::{
+    ALL, CUSTOMERS, MESSAGES, PRIVACY, PRODUCTS, Resource, ResourceStore, placeholder_holder,
+};
 use super::{customers, ids, messages, ownership, privacy};
 use futures_util::future::try_join_all;
 use node_facts::notices;
@@ -17,26 +19,23 @@ use serde_json::Value as Json;
 pub struct ResourceUpgrade(pub RowMigration);
 
 #[derive(PartialEq, Serialize, Deserialize)]
-struct OldResource {
+struct LegacyResource {
     id: String,
     at_ms: i64,
     customers: Vec<CustomerId>,
     body: Json,
 }
 
-/// Returns when they have been moved.
-///
-/// # Errors
-/// Those of the store and of calls to customers.
+/// Waits until the legacy resources have been migrated.
 pub async fn ensure_upgraded(core: &Core) -> Result<(), Problem> {
-    // Boxed: every read of a resource would carry room for it.
+    // Boxed to keep the futures of resource reads small.
     Box::pin(core.state::<ResourceUpgrade>().0.ensure(core, |core| Box::pin(upgrade(core)))).await
 }
 
 async fn upgrade(core: &Core) -> Result<(), Problem> {
     for kind in ALL {
         let document = |number: usize| {
-            Document::<Vec<OldResource>>::new(&*core.store, &format!("tmf-{}-{number}", kind.0))
+            Document::<Vec<LegacyResource>>::new(&*core.store, &format!("tmf-{}-{number}", kind.0))
         };
         let documents = try_join_all((0..32).map(|number| document(number).get())).await?;
         for (number, resources) in documents.into_iter().enumerate() {
@@ -50,15 +49,15 @@ async fn upgrade(core: &Core) -> Result<(), Problem> {
     Ok(notices::upgrade(core, &|id| normalize_id(core, id)).await?)
 }
 
-async fn move_resource(core: &Core, kind: ResourceStore, old: OldResource) -> Result<(), Problem> {
+async fn move_resource(core: &Core, kind: ResourceStore, old: LegacyResource) -> Result<(), Problem> {
     let mut writes = RowWrites::new(core, 0);
-    // Older than any change or erasure since, so that repeating this undoes none.
+    // Use a version older than any later change or erasure, so that a repeated migration cannot undo them.
     writes.version = old.at_ms.saturating_mul(1_000).clamp(1, writes.version);
     let mut holders = Vec::new();
     for customer in &old.customers {
         holders.push(Party::resolve(core, customer).await?.holder());
     }
-    let holder = holders.first().cloned().unwrap_or_else(|| nobody(&old.id));
+    let holder = holders.first().cloned().unwrap_or_else(|| placeholder_holder(&old.id));
     let name = ids::split_resource_id(&old.id).map_or(&*old.id, |(_, name)| name);
     let mut resource = Resource::new(holder, name, old.at_ms, old.body);
     match kind {
@@ -81,7 +80,7 @@ async fn move_resource(core: &Core, kind: ResourceStore, old: OldResource) -> Re
         kind.stage(core, &mut writes, resource, None);
     } else {
         // A recommendation for a customer, which is in the decision log.
-        kind.stage_listing(core, &mut writes, &resource.holder, name);
+        kind.stage_latest_entry(core, &mut writes, &resource.holder, name);
     }
     kind.commit(core, writes).await
 }
