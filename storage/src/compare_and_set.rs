@@ -2,70 +2,84 @@
 
 use crate::{Fence, StoreError};
 
-/// What a store knows of a customer before a write.
+/// A customer's stored version before a write.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum StoredVersion {
-    /// Never written, as far as the store remembers.
-    Nothing,
+    /// The store has no trace of the customer.
+    Absent,
     /// Erased under this fence.
     Erased(Fence),
-    /// Saved.
-    Customer { fence: Fence, revision: u64 },
+    Customer {
+        fence: Fence,
+        revision: u64,
+    },
 }
 
 impl StoredVersion {
     fn fence(self) -> Fence {
         match self {
-            StoredVersion::Nothing => Fence(0),
+            StoredVersion::Absent => Fence(0),
             StoredVersion::Erased(fence) | StoredVersion::Customer { fence, .. } => fence,
         }
     }
 
     fn revision(self) -> u64 {
         match self {
-            StoredVersion::Nothing | StoredVersion::Erased(_) => 0,
+            StoredVersion::Absent | StoredVersion::Erased(_) => 0,
             StoredVersion::Customer { revision, .. } => revision,
         }
     }
 }
 
 /// A save must directly follow the stored revision.
-pub(crate) fn admit_save(stored: StoredVersion, ours: Fence, revision: u64) -> Result<(), StoreError> {
-    admit_fence(stored.fence(), ours)?;
+pub(crate) fn validate_save(
+    stored: StoredVersion,
+    writer_fence: Fence,
+    revision: u64,
+) -> Result<(), StoreError> {
+    validate_fence(stored.fence(), writer_fence)?;
     let Some(expected) = revision.checked_sub(1) else {
         return Err(StoreError::Unavailable("a save makes revision 1 or a later one, never 0".into()));
     };
-    admit_revision(stored, expected)
+    validate_revision(stored, expected)
 }
 
 /// A restore requires that the customer is absent or already at `revision`.
-pub(crate) fn admit_restore(stored: StoredVersion, ours: Fence, revision: u64) -> Result<(), StoreError> {
-    admit_fence(stored.fence(), ours)?;
+pub(crate) fn validate_restore(
+    stored: StoredVersion,
+    writer_fence: Fence,
+    revision: u64,
+) -> Result<(), StoreError> {
+    validate_fence(stored.fence(), writer_fence)?;
     match stored.revision() == revision {
         true => Ok(()),
-        false => admit_revision(stored, 0),
+        false => validate_revision(stored, 0),
     }
 }
 
 /// An erasure must match the stored revision, unless the customer is absent.
-pub(crate) fn admit_erase(stored: StoredVersion, ours: Fence, revision: u64) -> Result<(), StoreError> {
-    admit_fence(stored.fence(), ours)?;
+pub(crate) fn validate_erase(
+    stored: StoredVersion,
+    writer_fence: Fence,
+    revision: u64,
+) -> Result<(), StoreError> {
+    validate_fence(stored.fence(), writer_fence)?;
     match stored {
-        StoredVersion::Nothing | StoredVersion::Erased(_) => Ok(()),
-        StoredVersion::Customer { .. } => admit_revision(stored, revision),
+        StoredVersion::Absent | StoredVersion::Erased(_) => Ok(()),
+        StoredVersion::Customer { .. } => validate_revision(stored, revision),
     }
 }
 
 /// Rejects a fence older than the stored one.
-pub(crate) fn admit_fence(stored: Fence, ours: Fence) -> Result<(), StoreError> {
-    match ours < stored {
-        true => Err(StoreError::Fenced { stored, ours }),
+pub(crate) fn validate_fence(stored: Fence, writer_fence: Fence) -> Result<(), StoreError> {
+    match writer_fence < stored {
+        true => Err(StoreError::Fenced { stored, ours: writer_fence }),
         false => Ok(()),
     }
 }
 
 /// Appending an activation requires that exactly `expected` are stored.
-pub(crate) fn admit_activation(stored: u64, expected: u64) -> Result<(), StoreError> {
+pub(crate) fn validate_activation(stored: u64, expected: u64) -> Result<(), StoreError> {
     match stored == expected {
         true => Ok(()),
         false => Err(StoreError::Conflict { stored, expected }),
@@ -73,14 +87,14 @@ pub(crate) fn admit_activation(stored: u64, expected: u64) -> Result<(), StoreEr
 }
 
 /// A document's new version must directly follow the stored one.
-pub(crate) fn admit_next(stored: u64, next: u64) -> Result<(), StoreError> {
+pub(crate) fn validate_next_version(stored: u64, next: u64) -> Result<(), StoreError> {
     match next.checked_sub(1) == Some(stored) {
         true => Ok(()),
         false => Err(StoreError::Conflict { stored, expected: next.saturating_sub(1) }),
     }
 }
 
-fn admit_revision(stored: StoredVersion, expected: u64) -> Result<(), StoreError> {
+fn validate_revision(stored: StoredVersion, expected: u64) -> Result<(), StoreError> {
     match stored.revision() == expected {
         true => Ok(()),
         false => Err(StoreError::Conflict { stored: stored.revision(), expected }),
@@ -95,13 +109,13 @@ mod tests {
 
     #[track_caller]
     fn check_save(stored: StoredVersion, fence: u64, revision: u64, expected: &Result<(), StoreError>) {
-        assert_eq!(&admit_save(stored, Fence(fence), revision), expected);
+        assert_eq!(&validate_save(stored, Fence(fence), revision), expected);
     }
 
     #[test]
     fn a_save_follows_the_stored_revision_directly() {
-        check_save(StoredVersion::Nothing, 0, 1, &Ok(()));
-        check_save(StoredVersion::Nothing, 0, 2, &Err(StoreError::Conflict { stored: 0, expected: 1 }));
+        check_save(StoredVersion::Absent, 0, 1, &Ok(()));
+        check_save(StoredVersion::Absent, 0, 2, &Err(StoreError::Conflict { stored: 0, expected: 1 }));
         check_save(SAVED, 5, 4, &Ok(()));
         check_save(SAVED, 6, 4, &Ok(()));
         check_save(SAVED, 5, 3, &Err(StoreError::Conflict { stored: 3, expected: 2 }));
@@ -109,8 +123,8 @@ mod tests {
     }
 
     #[test]
-    fn a_lower_fence_is_refused_before_revisions_are_looked_at() {
-        let fenced = |ours| Err(StoreError::Fenced { stored: Fence(5), ours: Fence(ours) });
+    fn fence_is_checked_before_revision() {
+        let fenced = |writer_fence| Err(StoreError::Fenced { stored: Fence(5), ours: Fence(writer_fence) });
         check_save(SAVED, 4, 4, &fenced(4));
         check_save(SAVED, 4, 9, &fenced(4));
         check_save(StoredVersion::Erased(Fence(5)), 4, 1, &fenced(4));
@@ -119,16 +133,16 @@ mod tests {
 
     #[test]
     fn revision_zero_is_never_saved() {
-        assert!(matches!(admit_save(StoredVersion::Nothing, Fence(1), 0), Err(StoreError::Unavailable(_))));
+        assert!(matches!(validate_save(StoredVersion::Absent, Fence(1), 0), Err(StoreError::Unavailable(_))));
     }
 
     #[test]
-    fn an_erasure_needs_the_revision_read_unless_nobody_is_there() {
-        assert_eq!(admit_erase(SAVED, Fence(5), 3), Ok(()));
-        assert_eq!(admit_erase(SAVED, Fence(5), 2), Err(StoreError::Conflict { stored: 3, expected: 2 }));
-        assert_eq!(admit_erase(StoredVersion::Nothing, Fence(0), 7), Ok(()));
+    fn erasure_requires_matching_revision_unless_customer_is_absent() {
+        assert_eq!(validate_erase(SAVED, Fence(5), 3), Ok(()));
+        assert_eq!(validate_erase(SAVED, Fence(5), 2), Err(StoreError::Conflict { stored: 3, expected: 2 }));
+        assert_eq!(validate_erase(StoredVersion::Absent, Fence(0), 7), Ok(()));
         assert!(matches!(
-            admit_erase(StoredVersion::Erased(Fence(5)), Fence(4), 0),
+            validate_erase(StoredVersion::Erased(Fence(5)), Fence(4), 0),
             Err(StoreError::Fenced { .. })
         ));
     }

@@ -1,8 +1,7 @@
 //! The conformance suite for stores and their wrappers.
 //!
-//! Each check takes an empty store and panics if the rule in its name is violated. All stores pass the common checks;
-//! compare-and-set stores also pass the comparisons. Store-specific guarantees, such as surviving a restart, are tested
-//! elsewhere.
+//! Each check takes an empty store and panics if the rule in its name is violated. All stores pass the common checks; compare-and-set
+//! stores also pass the compare-and-set checks. Store-specific guarantees, such as surviving a restart, are tested elsewhere.
 
 mod customers;
 mod comparisons;
@@ -28,13 +27,13 @@ use std::sync::Arc;
 
 type SharedStore = Arc<dyn Store>;
 
-pub type Checking = Pin<Box<dyn Future<Output = ()> + Send>>;
+pub type CheckFuture = Pin<Box<dyn Future<Output = ()> + Send>>;
 
-/// One rule, and the code that tries to break it.
+/// A named conformance check.
 pub struct Check {
     pub name: &'static str,
-    /// Panics when the given empty store breaks it.
-    pub run: fn(SharedStore) -> Checking,
+    /// Takes an empty store, and panics if the store violates the rule.
+    pub run: fn(SharedStore) -> CheckFuture,
 }
 
 macro_rules! checks {
@@ -43,8 +42,8 @@ macro_rules! checks {
     };
 }
 
-/// The rules of every store.
-pub fn common() -> Vec<Check> {
+/// The checks that every store must pass.
+pub fn common_checks() -> Vec<Check> {
     checks![
         customers::a_save_is_read_back_whole,
         customers::an_unknown_customer_is_nobody,
@@ -110,8 +109,8 @@ pub fn common() -> Vec<Check> {
     ]
 }
 
-/// The rules of stores that compare before they write.
-pub fn comparisons() -> Vec<Check> {
+/// The additional checks for compare-and-set stores.
+pub fn compare_and_set_checks() -> Vec<Check> {
     checks![
         comparisons::a_save_replaces_the_revision_before_it_and_nothing_else,
         comparisons::a_refused_save_changes_nothing,
@@ -128,12 +127,11 @@ pub fn comparisons() -> Vec<Check> {
     ]
 }
 
-/// Runs every check on a store of its own, for stores that compare. Panics at the first rule broken, after printing its
-/// name.
-pub async fn keeps_the_contract(mut fresh: impl FnMut() -> Arc<dyn Store>) {
-    for check in common().into_iter().chain(comparisons()) {
+/// Runs every check on a new compare-and-set store, printing its name first. Panics at the first failure.
+pub async fn run_all_checks(mut new_store: impl FnMut() -> Arc<dyn Store>) {
+    for check in common_checks().into_iter().chain(compare_and_set_checks()) {
         println!("contract: {}", check.name);
-        (check.run)(fresh()).await;
+        (check.run)(new_store()).await;
     }
 }
 
@@ -157,7 +155,7 @@ pub async fn all_facts(
 
 /// An embedded store in a temporary directory. Keep the directory's guard while using the store.
 #[cfg(feature = "test-util")]
-pub fn scratch(options: EmbeddedOptions) -> Result<(tempfile::TempDir, Embedded), StoreError> {
+pub fn temp_store(options: EmbeddedOptions) -> Result<(tempfile::TempDir, Embedded), StoreError> {
     let dir = tempfile::tempdir().map_err(|error| StoreError::Unavailable(format!("no scratch: {error}")))?;
     let store = Embedded::open(dir.path(), options)?;
     Ok((dir, store))

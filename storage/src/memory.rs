@@ -1,7 +1,8 @@
 //! An in-memory store for tests: ordered maps behind one mutex. It never reports that it is busy.
 
 use crate::compare_and_set::{
-    StoredVersion, admit_activation, admit_erase, admit_next, admit_restore, admit_save,
+    StoredVersion, validate_activation, validate_erase, validate_next_version, validate_restore,
+    validate_save,
 };
 use crate::decision_chain;
 use crate::key_value::{ChangeListener, scan_start};
@@ -77,12 +78,12 @@ impl Tables {
                 StoredVersion::Customer { fence: kept.stored.fence, revision: kept.stored.revision }
             }
             (None, Some(fence)) => StoredVersion::Erased(*fence),
-            (None, None) => StoredVersion::Nothing,
+            (None, None) => StoredVersion::Absent,
         }
     }
 
     fn save(&mut self, save: Save) -> Result<(), StoreError> {
-        admit_save(self.stored(&save.customer), save.fence, save.revision)?;
+        validate_save(self.stored(&save.customer), save.fence, save.revision)?;
         if let Some(facts) = &save.facts {
             self.add_facts(&save.customer.id, facts);
         }
@@ -138,7 +139,7 @@ impl Tables {
     }
 
     fn restore(&mut self, save: Save) -> Result<(), StoreError> {
-        admit_restore(self.stored(&save.customer), save.fence, save.revision)?;
+        validate_restore(self.stored(&save.customer), save.fence, save.revision)?;
         self.put(save);
         Ok(())
     }
@@ -165,7 +166,7 @@ impl Tables {
     }
 
     fn erase(&mut self, customer: &CustomerKey, fence: Fence, revision: u64) -> Result<Erasure, StoreError> {
-        admit_erase(self.stored(customer), fence, revision)?;
+        validate_erase(self.stored(customer), fence, revision)?;
         let erased = self.erased.entry(customer.hash).or_insert(fence);
         *erased = fence.max(*erased);
         for turn in self.facts.values_mut().filter(|turn| turn.customer.as_ref() == Some(&customer.id)) {
@@ -182,7 +183,10 @@ impl Tables {
     }
 
     fn put_dictionary(&mut self, dictionary: StoredDictionary) -> Result<(), StoreError> {
-        admit_next(self.dictionary.as_ref().map_or(0, |stored| stored.version), dictionary.version)?;
+        validate_next_version(
+            self.dictionary.as_ref().map_or(0, |stored| stored.version),
+            dictionary.version,
+        )?;
         self.dictionary = Some(dictionary);
         Ok(())
     }
@@ -351,7 +355,7 @@ impl PlaybookStore for Memory {
         if !tables.playbooks.contains_key(&activation.playbook_id) {
             return Err(StoreError::Unavailable("only a stored playbook can become active".into()));
         }
-        admit_activation(tables.activations.len() as u64, expected_count)?;
+        validate_activation(tables.activations.len() as u64, expected_count)?;
         tables.activations.push(activation);
         Ok(())
     }

@@ -10,7 +10,8 @@ use super::prepared::prepared;
 use super::schema::{PROBE, slots};
 use super::writer::{Write, WriteOutcome};
 use crate::compare_and_set::{
-    StoredVersion, admit_activation, admit_erase, admit_next, admit_restore, admit_save,
+    StoredVersion, validate_activation, validate_erase, validate_next_version, validate_restore,
+    validate_save,
 };
 use crate::{
     Activation, CustomerKey, DueRow, Erasure, Fence, PlaybookRow, Save, StoreError, StoredDictionary,
@@ -93,8 +94,8 @@ impl WriterStatements<'_> {
     /// Outer error: SQLite's, the transaction is to be given up. Inner error: the refusal of this write alone.
     pub(super) fn apply(&mut self, write: &Write) -> Result<Result<WriteOutcome, StoreError>> {
         match write {
-            Write::Save(save) => self.save(save, admit_save),
-            Write::Restore(save) => self.save(save, admit_restore),
+            Write::Save(save) => self.save(save, validate_save),
+            Write::Restore(save) => self.save(save, validate_restore),
             Write::Erase { customer, fence, revision } => self.erase(customer, *fence, *revision),
             Write::PutPlaybook(row) => self.put_playbook(row),
             Write::Activate { activation, expected_count } => self.activate(activation, *expected_count),
@@ -178,7 +179,7 @@ impl WriterStatements<'_> {
             StoredVersion::Customer { .. } => {
                 self.changes.save(key, place.latest, save)?;
             }
-            StoredVersion::Nothing | StoredVersion::Erased(_) => {
+            StoredVersion::Absent | StoredVersion::Erased(_) => {
                 self.insert.execute(params![key, &*save.customer.id, fence, revision, &save.snapshot[..]])?;
             }
         }
@@ -209,7 +210,7 @@ impl WriterStatements<'_> {
         revision: u64,
     ) -> Result<Result<WriteOutcome, StoreError>> {
         let place = self.find(customer)?;
-        if let Err(refusal) = admit_erase(place.stored, fence, revision) {
+        if let Err(refusal) = validate_erase(place.stored, fence, revision) {
             return Ok(Err(refusal));
         }
         self.put_tombstone.execute(params![customer.hash as i64, fence.0 as i64, revision as i64])?;
@@ -255,8 +256,7 @@ impl WriterStatements<'_> {
         drop(rows);
         let erased =
             self.find_tombstone.query_row([customer.hash as i64], |row| row.get::<_, i64>(0)).optional()?;
-        let stored =
-            erased.map_or(StoredVersion::Nothing, |fence| StoredVersion::Erased(Fence(fence as u64)));
+        let stored = erased.map_or(StoredVersion::Absent, |fence| StoredVersion::Erased(Fence(fence as u64)));
         Ok(CustomerSlot { key: (free <= last).then_some(free), stored, latest: None })
     }
 
@@ -271,7 +271,7 @@ impl WriterStatements<'_> {
         expected_count: u64,
     ) -> Result<Result<WriteOutcome, StoreError>> {
         let stored = self.count_activations.query_row([], |row| row.get::<_, i64>(0))?;
-        if let Err(refusal) = admit_activation(stored as u64, expected_count) {
+        if let Err(refusal) = validate_activation(stored as u64, expected_count) {
             return Ok(Err(refusal));
         }
         match self.activate.execute(params![activation.playbook_id, activation.at_ms])? {
@@ -282,7 +282,9 @@ impl WriterStatements<'_> {
 
     fn put_dictionary(&mut self, dictionary: &StoredDictionary) -> Result<Result<WriteOutcome, StoreError>> {
         let stored = self.find_dictionary.query_row([], |row| row.get::<_, i64>(0)).optional()?;
-        if let Err(refusal) = admit_next(stored.map_or(0, |version| version as u64), dictionary.version) {
+        if let Err(refusal) =
+            validate_next_version(stored.map_or(0, |version| version as u64), dictionary.version)
+        {
             return Ok(Err(refusal));
         }
         self.put_dictionary.execute(params![dictionary.version as i64, &dictionary.body[..]])?;

@@ -103,7 +103,7 @@ async fn run_rules(
     let listing =
         format!("SELECT table_name FROM system_schema.tables WHERE keyspace_name = '{}'", link.keyspace);
     let tables: Vec<(String,)> = link.select(&listing, None).await?;
-    for rule in contract::common() {
+    for rule in contract::common_checks() {
         let store = Box::pin(Scylla::connect(scratch.clone())).await?;
         let mut task = tokio::spawn((rule.run)(Arc::new(store)));
         let failure = match timeout(RULE_TIME_MAX, &mut task).await {

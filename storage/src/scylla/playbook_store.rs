@@ -4,7 +4,7 @@
 //! which a retry overwrites.
 
 use super::{Scylla, outcome};
-use crate::compare_and_set::{admit_activation, admit_next};
+use crate::compare_and_set::{validate_activation, validate_next_version};
 use crate::{Activation, PlaybookRow, PlaybookStore, StoreError, StoredDictionary};
 use async_trait::async_trait;
 
@@ -76,7 +76,7 @@ impl Scylla {
         }
         // Numbers have no gap: the row of the next number is free as long as nobody has noted another.
         let stored_count = async || Ok(self.all_activations().await?.len() as u64);
-        admit_activation(stored_count().await?, expected_count)?;
+        validate_activation(stored_count().await?, expected_count)?;
         let values = (expected_count as i64 + 1, &*activation.playbook_id, activation.at_ms);
         match self.link.compare_and_set(&self.statements.put_activation, values).await? {
             true => Ok(()),
@@ -101,7 +101,7 @@ impl Scylla {
 
     async fn put_next_dictionary(&self, version: u64, body: &[u8]) -> Result<(), StoreError> {
         let stored = self.dictionary_head().await?.map_or(0, |(version, ..)| version as u64);
-        admit_next(stored, version)?;
+        validate_next_version(stored, version)?;
         let body_id = dictionary_id(version, body);
         let pieces = self.put_body(&body_id, body).await?;
         let next = version as i64;

@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 use std::path::Path;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
-use storage::contract::{customer, save, scratch};
+use storage::contract::{customer, save, temp_store};
 use storage::{CustomerStore, Embedded, EmbeddedOptions, Fence, Save, StoreError};
 use tempfile::TempDir;
 use xxhash_rust::xxh3::{xxh3_64_with_seed, xxh3_128};
@@ -58,7 +58,7 @@ fn change_count(dir: &TempDir) -> i64 {
 }
 
 async fn busy(changes_bytes_max: usize, revisions: u64) -> (TempDir, Embedded) {
-    let (dir, store) = scratch(options(changes_bytes_max)).unwrap();
+    let (dir, store) = temp_store(options(changes_bytes_max)).unwrap();
     for revision in 1..=revisions {
         let saved = join_all((0..CUSTOMERS).map(|n| store.save(turn(n, revision, 0)))).await;
         assert!(saved.iter().all(Result::is_ok), "{saved:?}");
@@ -99,7 +99,7 @@ fn steps() -> impl Strategy<Value = Vec<Step>> {
 }
 
 async fn play(steps: Vec<Step>, options: EmbeddedOptions) {
-    let (mut dir, mut store) = scratch(options).unwrap();
+    let (mut dir, mut store) = temp_store(options).unwrap();
     let mut expected = BTreeMap::<u64, Save>::new();
     for step in steps {
         match step {
@@ -205,7 +205,7 @@ async fn a_missing_delta_is_reported_and_not_skipped() {
 #[tokio::test]
 async fn readers_beside_folding_never_fall_behind_what_was_acknowledged() {
     const LAST: u64 = 500;
-    let (_dir, store) = scratch(options(3_500)).unwrap();
+    let (_dir, store) = temp_store(options(3_500)).unwrap();
     store.save(turn(0, 1, 0)).await.unwrap();
     let acknowledged = AtomicU64::new(1);
     let write = async {

@@ -3,7 +3,7 @@
 use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
-use storage::contract::{customer, save, scratch};
+use storage::contract::{customer, save, temp_store};
 use storage::decision_chain::CHAIN_GRACE_MS;
 use storage::{
     ContactRow, CustomerStore, DecisionLog, DecisionRow, Embedded, EmbeddedOptions, Erasure, FactRow, Fence,
@@ -44,7 +44,7 @@ async fn revision_of(store: &Embedded, n: u64) -> Option<u64> {
 
 #[tokio::test]
 async fn a_reopened_store_knows_everything_whether_closed_or_dropped() {
-    let (dir, store) = scratch(EmbeddedOptions::default()).unwrap();
+    let (dir, store) = temp_store(EmbeddedOptions::default()).unwrap();
     for n in 0..50 {
         store.save(with_rows(n, 1)).await.unwrap();
     }
@@ -69,7 +69,7 @@ async fn a_reopened_store_knows_everything_whether_closed_or_dropped() {
 async fn an_acknowledged_save_is_in_the_files_of_a_process_that_stops_dead() {
     // Not quiet for long enough to be checkpointed while the files are copied.
     let options = EmbeddedOptions { idle_after_ms: 600_000, ..EmbeddedOptions::default() };
-    let (dir, store) = scratch(options).unwrap();
+    let (dir, store) = temp_store(options).unwrap();
     let mut saves = JoinSet::new();
     let store = Arc::new(store);
     for n in 0..200 {
@@ -90,7 +90,7 @@ async fn an_acknowledged_save_is_in_the_files_of_a_process_that_stops_dead() {
 
 #[tokio::test]
 async fn an_erased_id_is_in_no_file() {
-    let (dir, store) = scratch(EmbeddedOptions::default()).unwrap();
+    let (dir, store) = temp_store(EmbeddedOptions::default()).unwrap();
     for revision in 1..=3 {
         for n in 100..140 {
             store.save(with_rows(n, revision)).await.unwrap();
@@ -111,7 +111,7 @@ async fn an_erased_id_is_in_no_file() {
 #[tokio::test]
 async fn an_erased_id_is_in_no_file_after_compaction() {
     const CUSTOMERS: std::ops::Range<u64> = 100_000..104_000;
-    let (dir, store) = scratch(EmbeddedOptions::default()).unwrap();
+    let (dir, store) = temp_store(EmbeddedOptions::default()).unwrap();
     let store = Arc::new(store);
     for revision in 1..=6 {
         for first in CUSTOMERS.step_by(100) {
@@ -167,7 +167,7 @@ fn traces(dir: &Path, erased: &[u64]) -> Vec<u64> {
 async fn an_erased_id_is_in_no_file_after_an_online_rewrite() {
     const CUSTOMERS: std::ops::Range<u64> = 100_000..101_000;
     let erased: Vec<u64> = CUSTOMERS.step_by(3).collect();
-    let (dir, store) = scratch(EmbeddedOptions::default()).unwrap();
+    let (dir, store) = temp_store(EmbeddedOptions::default()).unwrap();
     let store = Arc::new(store);
     assert!(!store.may_hold_traces());
     for revision in 1..=4 {
@@ -213,7 +213,7 @@ async fn an_erased_id_is_in_no_file_after_an_online_rewrite() {
 
 #[tokio::test]
 async fn a_copy_that_compacting_left_unfinished_is_removed_and_nothing_is_lost() {
-    let (dir, store) = scratch(EmbeddedOptions::default()).unwrap();
+    let (dir, store) = temp_store(EmbeddedOptions::default()).unwrap();
     store.save(save(&customer(1), 1, 1)).await.unwrap();
     drop(store);
     let copy = dir.path().join("store.db.new");
@@ -237,7 +237,7 @@ fn compacting_names_a_directory_without_a_store_and_leaves_nothing_there() {
 
 #[tokio::test]
 async fn a_tombstone_lasts_until_the_store_is_opened_again() {
-    let (dir, store) = scratch(EmbeddedOptions::default()).unwrap();
+    let (dir, store) = temp_store(EmbeddedOptions::default()).unwrap();
     store.save(save(&customer(1), 5, 1)).await.unwrap();
     store.erase(&customer(1), Fence(5), 1).await.unwrap();
     let refused = Err(StoreError::Fenced { stored: Fence(5), ours: Fence(4) });
@@ -249,7 +249,7 @@ async fn a_tombstone_lasts_until_the_store_is_opened_again() {
 
 #[tokio::test]
 async fn a_second_open_fails_and_names_the_directory() {
-    let (dir, _store) = scratch(EmbeddedOptions::default()).unwrap();
+    let (dir, _store) = temp_store(EmbeddedOptions::default()).unwrap();
     let Err(StoreError::Unavailable(text)) = Embedded::open(dir.path(), EmbeddedOptions::default()) else {
         panic!("opened twice")
     };
@@ -259,7 +259,7 @@ async fn a_second_open_fails_and_names_the_directory() {
 #[tokio::test]
 async fn a_full_queue_answers_busy_and_loses_nothing_it_took() {
     let options = EmbeddedOptions { waiting_writes_max: 4, group_max: 2, ..EmbeddedOptions::default() };
-    let (_dir, store) = scratch(options).unwrap();
+    let (_dir, store) = temp_store(options).unwrap();
     let store = Arc::new(store);
     let mut saves = JoinSet::new();
     for n in 0..400 {
@@ -276,7 +276,7 @@ async fn a_full_queue_answers_busy_and_loses_nothing_it_took() {
 
 #[tokio::test]
 async fn too_many_customers_with_one_hash_are_refused_and_the_others_kept() {
-    let (_dir, store) = scratch(EmbeddedOptions::default()).unwrap();
+    let (_dir, store) = temp_store(EmbeddedOptions::default()).unwrap();
     let alike = |n: u64| {
         let mut turn = save(&customer(n), 1, 1);
         turn.customer.hash = u64::MAX;
@@ -308,7 +308,7 @@ async fn the_log_stays_bounded_under_load_and_empties_when_idle() {
         idle_after_ms: 50,
         ..EmbeddedOptions::default()
     };
-    let (dir, store) = scratch(options).unwrap();
+    let (dir, store) = temp_store(options).unwrap();
     let store = Arc::new(store);
     let mut longest = 0;
     for revision in 1..=30 {
@@ -329,7 +329,7 @@ async fn the_log_stays_bounded_under_load_and_empties_when_idle() {
 
 #[tokio::test]
 async fn the_log_is_used_again_long_before_its_bound() {
-    let (dir, store) = scratch(EmbeddedOptions::default()).unwrap();
+    let (dir, store) = temp_store(EmbeddedOptions::default()).unwrap();
     for revision in 1..=4_000 {
         store.save(save(&customer(0), 1, revision)).await.unwrap();
     }
@@ -361,7 +361,7 @@ async fn no_write_waits_for_a_reader_and_the_log_empties_when_the_reader_ends() 
         idle_after_ms: 50,
         ..EmbeddedOptions::default()
     };
-    let (dir, store) = scratch(options).unwrap();
+    let (dir, store) = temp_store(options).unwrap();
     store.save(save(&customer(0), 1, 1)).await.unwrap();
     let reader = outside_reader(dir.path());
     // A writer that waited for the reader would take seconds for each of these.
@@ -379,7 +379,8 @@ async fn no_write_waits_for_a_reader_and_the_log_empties_when_the_reader_ends() 
 
 #[tokio::test]
 async fn an_erasure_beside_a_reader_says_that_copies_may_be_left_until_the_reader_ends() {
-    let (dir, store) = scratch(EmbeddedOptions { idle_after_ms: 50, ..EmbeddedOptions::default() }).unwrap();
+    let (dir, store) =
+        temp_store(EmbeddedOptions { idle_after_ms: 50, ..EmbeddedOptions::default() }).unwrap();
     store.save(with_rows(117, 1)).await.unwrap();
     let reader = outside_reader(dir.path());
     let erased = store.erase(&customer(117), Fence(1), 1).await;
@@ -395,7 +396,7 @@ async fn an_erasure_beside_a_reader_says_that_copies_may_be_left_until_the_reade
 
 #[tokio::test]
 async fn a_full_store_rejects_writes_up_front_and_still_erases() {
-    let (dir, store) = scratch(EmbeddedOptions::default()).unwrap();
+    let (dir, store) = temp_store(EmbeddedOptions::default()).unwrap();
     store.save(with_rows(1, 1)).await.unwrap();
     store.check_writes().await.unwrap();
     drop(store);
@@ -419,7 +420,7 @@ fn rows_in_file(dir: &Path) -> [i64; 3] {
 #[tokio::test]
 async fn rows_that_are_past_leave_the_file_a_bounded_step_at_a_time() {
     const CUSTOMERS: u64 = 700;
-    let (dir, store) = scratch(EmbeddedOptions::default()).unwrap();
+    let (dir, store) = temp_store(EmbeddedOptions::default()).unwrap();
     let store = Arc::new(store);
     for revision in 1..=3 {
         let mut saves = JoinSet::new();
@@ -465,7 +466,7 @@ async fn rows_that_are_past_leave_the_file_a_bounded_step_at_a_time() {
 
 #[tokio::test]
 async fn decisions_from_before_an_upgrade_are_read_replaced_forgotten_and_erased_with_the_others() {
-    let (dir, store) = scratch(EmbeddedOptions::default()).unwrap();
+    let (dir, store) = temp_store(EmbeddedOptions::default()).unwrap();
     for revision in 1..=3 {
         for n in [117, 118] {
             store.save(with_rows(n, revision)).await.unwrap();
@@ -513,7 +514,7 @@ async fn decisions_from_before_an_upgrade_are_read_replaced_forgotten_and_erased
 #[tokio::test]
 async fn totals_are_purged_two_weeks_after_their_windows() {
     use storage::{TOTAL_KEPT_MS, TotalLease, TotalStore};
-    let (_dir, store) = scratch(EmbeddedOptions::default()).unwrap();
+    let (_dir, store) = temp_store(EmbeddedOptions::default()).unwrap();
     let ended = (0..300).map(|home| format!("home/{home}@0-1000"));
     let names: Vec<String> = ended.chain(["home/1@1000-2000".to_owned(), "stock-1@".to_owned()]).collect();
     let leases =
@@ -528,7 +529,7 @@ async fn totals_are_purged_two_weeks_after_their_windows() {
 
 #[tokio::test]
 async fn inputs_leave_the_file_when_they_expire_and_with_their_customer() {
-    let (dir, store) = scratch(EmbeddedOptions::default()).unwrap();
+    let (dir, store) = temp_store(EmbeddedOptions::default()).unwrap();
     for (n, at_ms) in [(1, 5), (2, 1 << 40), (3, 1 << 40)] {
         let link = storage::decision_chain::ChainLink { chain_ms: at_ms, serial: 0, index: 0 };
         let row = DecisionRow { decision_id: format!("d{n}"), at_ms, body: link.body(at_ms, b"aA", 1) };

@@ -3,7 +3,7 @@
 use proptest::prelude::*;
 use std::collections::BTreeMap;
 use std::sync::Arc;
-use storage::contract::scratch;
+use storage::contract::temp_store;
 use storage::{
     ContactRow, CustomerKey, DecisionRow, EmbeddedOptions, Erasure, Fence, Memory, Page, PlanRow, Save,
     Store, StoreError,
@@ -204,7 +204,7 @@ proptest! {
 
     #[test]
     fn the_embedded_store_answers_as_the_model(steps in prop::collection::vec(step(), 1..120)) {
-        let (_dir, store) = scratch(EmbeddedOptions::default()).unwrap();
+        let (_dir, store) = temp_store(EmbeddedOptions::default()).unwrap();
         run(&store, &steps);
     }
 
