@@ -18,11 +18,11 @@ use std::sync::Arc;
 pub struct CustomerKey {
     /// Stable 64-bit hash of the id.
     pub hash: u64,
-    /// The customer's id as the outside names it, 1 to 128 bytes.
+    /// The external customer id, 1 to 128 bytes.
     pub id: Arc<str>,
 }
 
-/// The epoch as storage sees it.
+/// A fencing token: the epoch of the shard's owner.
 ///
 /// A write that carries a smaller fence than the customer was last written with comes from a former owner and is
 /// refused.
@@ -46,7 +46,7 @@ pub struct Save {
     pub customer: CustomerKey,
     /// The owner's epoch.
     pub fence: Fence,
-    /// The revision this save makes. It replaces `revision - 1` and nothing else; 1 means "not there before".
+    /// The new revision, which may replace only `revision - 1`. Revision 1 creates the customer.
     pub revision: u64,
     /// The encoded customer after the turn.
     pub snapshot: Arc<[u8]>,
@@ -55,9 +55,8 @@ pub struct Save {
     pub before: Option<StoredCustomer>,
     /// Contacts that the turn made or changed; a row replaces the one with the same `contact_id`.
     pub contacts: Vec<ContactRow>,
-    /// Decisions that the turn took.
     pub decisions: Vec<DecisionRow>,
-    /// What the turn enters in the ledger of issued plans. Entries are added and never changed: no id is given twice.
+    /// New entries for the ledger of issued plans. The ledger is append-only, and ids are never reused.
     pub plans: Vec<PlanRow>,
     /// The turn's entry in the outbound event log, if any.
     pub facts: Option<FactRow>,
@@ -67,7 +66,7 @@ pub struct Save {
 pub struct ContactRow {
     /// Unique within the customer.
     pub contact_id: String,
-    /// When it was reserved, milliseconds since 1970 in UTC. Never another time for the same contact.
+    /// The reservation time, in Unix milliseconds. Must not change for a given contact.
     pub at_ms: i64,
     /// The encoded contact.
     pub body: Arc<[u8]>,
@@ -77,9 +76,9 @@ pub struct ContactRow {
 pub struct DecisionRow {
     /// Unique within the customer.
     pub decision_id: String,
-    /// When it was taken, milliseconds since 1970 in UTC.
+    /// The decision time, in Unix milliseconds.
     pub at_ms: i64,
-    /// As read: the encoded decision with everything needed to replay it. As saved, it may be a link of a
+    /// The encoded decision. Reads return everything needed to replay it, while the stored form may be a link of a
     /// [chain](crate::decision_chain).
     pub body: Arc<[u8]>,
 }
@@ -107,10 +106,10 @@ pub struct Erasure {
     pub plans: u64,
 }
 
-/// A range of tokens. A token is a store's own hash of a customer's id, so customers lie evenly over all of `i64`.
+/// A range of tokens. A token is a store-specific hash of a customer id, distributed uniformly over `i64`.
 pub type TokenRange = RangeInclusive<i64>;
 
-/// Part `part` of `parts` equal ranges that cover all tokens.
+/// Splits the token space into `parts` equal ranges, and returns the one at index `part`.
 ///
 /// # Panics
 /// If `parts` is 0.
@@ -129,13 +128,13 @@ impl ScanCursor {
         &self.0
     }
 
-    /// Its token; `None` for text that no store wrote.
+    /// Returns the token, or `None` if the cursor is malformed.
     pub fn token(&self) -> Option<i64> {
         self.0.parse().ok()
     }
 
-    /// The share of all customers that lies before it, between 0 and 1.
-    pub fn share(&self) -> Option<f64> {
+    /// The fraction of the token space before the cursor, from 0 to 1.
+    pub fn progress(&self) -> Option<f64> {
         Some((self.token()? as f64 - i64::MIN as f64) / 2f64.powi(64))
     }
 }
@@ -150,7 +149,7 @@ impl From<String> for ScanCursor {
 /// One page of a scan.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct CustomerPage {
-    /// Ids and what is stored under them. May be empty before the end.
+    /// Customer ids with their states. May be empty even if more pages follow.
     pub customers: Vec<(Arc<str>, StoredCustomer)>,
     /// The cursor of the next page; `None` after the last.
     pub next: Option<ScanCursor>,
@@ -167,12 +166,12 @@ pub trait CustomerStore: Send + Sync {
     async fn load(&self, customer: &CustomerKey) -> Result<Option<StoredCustomer>, StoreError>;
 
     /// A read-only load, which is safe while the owner writes.
-    async fn load_to_show(&self, customer: &CustomerKey) -> Result<Option<StoredCustomer>, StoreError> {
+    async fn load_read_only(&self, customer: &CustomerKey) -> Result<Option<StoredCustomer>, StoreError> {
         self.load(customer).await
     }
 
-    /// Makes one turn durable, all or nothing. When it answers `Ok`, the turn survives the loss of the process and of
-    /// power, unless a newer owner has written: see the module's text for what stores promise then.
+    /// Saves one turn atomically. After `Ok`, the turn survives a crash or power loss, unless a newer owner has written (see the module
+    /// documentation).
     ///
     /// Errors: [`Fenced`](crate::StoreError::Fenced) when a newer owner has written,
     /// [`Conflict`](crate::StoreError::Conflict) when the stored revision is not `revision - 1`,
@@ -189,7 +188,7 @@ pub trait CustomerStore: Send + Sync {
         fence: Fence,
         stored: &StoredCustomer,
     ) -> Result<(), StoreError> {
-        let _nothing_to_do = (customer, fence, stored);
+        let _unused = (customer, fence, stored);
         Ok(())
     }
 
@@ -197,13 +196,13 @@ pub trait CustomerStore: Send + Sync {
     /// change it. A no-op in compare-and-set stores.
     ///
     /// Errors: as [`save`](Self::save).
-    async fn make_certain(
+    async fn finalize_state(
         &self,
         customer: &CustomerKey,
         fence: Fence,
         stored: Option<&StoredCustomer>,
     ) -> Result<(), StoreError> {
-        let _nothing_to_do = (customer, fence, stored);
+        let _unused = (customer, fence, stored);
         Ok(())
     }
 
@@ -212,26 +211,26 @@ pub trait CustomerStore: Send + Sync {
     /// Errors: [`Conflict`](crate::StoreError::Conflict) if a different state is stored; otherwise as [`save`](Self::save).
     async fn restore(&self, save: Save) -> Result<(), StoreError>;
 
-    /// Removes the customer and every row of it. The same fencing as [`save`](Self::save): `revision` is the one
-    /// the caller read. Afterwards no read finds anything of the customer; a store says itself what may be left in its
-    /// files until they are compacted. Erasing a customer that is not there is `Ok` with zero counts. A former owner
-    /// can neither bring the customer back nor erase its successor.
+    /// Removes the customer and all its rows, fenced like [`save`](Self::save). `revision` is the one that the caller read.
+    ///
+    /// No later read returns the customer's data; each store documents what may remain on disk until compaction. Erasing an absent customer
+    /// succeeds with zero counts. A former owner can neither resurrect the customer nor erase a newer owner's state.
     async fn erase(&self, customer: &CustomerKey, fence: Fence, revision: u64)
     -> Result<Erasure, StoreError>;
 
     /// Up to `rows_max` customers of a range, in token order. Following `next` visits each customer exactly once; those added or
     /// erased during the scan may be missed.
     async fn scan(&self, tokens: TokenRange, rows_max: usize) -> Result<CustomerPage, StoreError> {
-        let _not_by_this_store = (tokens, rows_max);
+        let _unused = (tokens, rows_max);
         Err(StoreError::Unavailable("this store can't be scanned".into()))
     }
 
-    /// [`scan`](Self::scan) of all tokens after a place (`None`: from the beginning).
+    /// Scans all tokens after a cursor, or from the start if it is `None`.
     async fn scan_all(&self, after: Option<ScanCursor>, rows_max: usize) -> Result<CustomerPage, StoreError> {
         self.scan_range(i64::MIN..=i64::MAX, after, rows_max).await
     }
 
-    /// The same within a range.
+    /// Like [`scan_all`](Self::scan_all), but within a token range.
     async fn scan_range(
         &self,
         tokens: TokenRange,
@@ -239,7 +238,7 @@ pub trait CustomerStore: Send + Sync {
         rows_max: usize,
     ) -> Result<CustomerPage, StoreError> {
         let (first, last) = tokens.into_inner();
-        match after.map(|place| place.token()) {
+        match after.map(|cursor| cursor.token()) {
             None => self.scan(first..=last, rows_max).await,
             Some(Some(token)) if token < last => self.scan(first.max(token + 1)..=last, rows_max).await,
             Some(Some(_)) => Ok(CustomerPage { customers: Vec::new(), next: None }),

@@ -1,30 +1,29 @@
 //! Decisions that are stored as differences from earlier ones.
 //!
-//! A chain is a few rows of one customer, close in time. The stored body of each is a [`ChainLink`] and a frame, which is opaque
-//! here. Reads return a row with the frames of its chain up to it, so that callers see rows that stand alone. Any other
-//! body is returned as it is.
+//! A chain is a few rows of one customer that are close in time. Each stored body is a [`ChainLink`] followed by an opaque frame. Reads
+//! prepend the chain's earlier frames, so callers get self-contained rows. Unchained bodies are returned unchanged.
 //!
 //! A frame ends with the decision's inputs, which may expire before the rest. Reads then return a zero byte in their place.
 
-use crate::delta::{put, take};
+use crate::delta::{read_varint, write_varint};
 use crate::{CustomerKey, DecisionLog, DecisionRow, Page, RowsBefore, StoreError};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-/// How long a store keeps a decision after it has expired, because a later one of its chain may need it: the 14 days that a
-/// chain may span, and one for a late purge round.
+/// How long a store retains an expired decision, because a later decision in its chain may depend on it: the 14 days that a chain may span,
+/// plus one day for a late purge.
 pub const CHAIN_GRACE_MS: i64 = 15 * 86_400_000;
 
-/// No MessagePack value begins with 0xc1, so no row of the first releases does.
+/// Marks a chained body. No MessagePack value starts with 0xc1, so rows of the first releases never do.
 const MARKER: u8 = 0xc1;
-/// The byte after it: whether the frame has inputs, whose position then follows the link.
-const UNDIVIDED: u8 = 1;
+/// The layout byte after the marker. With `WITH_INPUTS`, the offset of the inputs follows the link.
+const WITHOUT_INPUTS: u8 = 1;
 const WITH_INPUTS: u8 = 2;
 const EXPIRED_INPUTS: &[u8] = &[0];
-/// Rows asked for at once when a chain is completed.
-const ROWS_AT_ONCE: usize = 100;
+/// The page size for fetching the missing rows of a chain.
+const FETCH_PAGE_ROWS: usize = 100;
 
-/// Where a row stands in its chain.
+/// A row's chain and its position in it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct ChainLink {
     /// The time of the chain's first row. No row of the chain is earlier than the one before it.
@@ -36,13 +35,13 @@ pub struct ChainLink {
 }
 
 impl ChainLink {
-    /// The body to store for a row at `at_ms`. The inputs are `frame[inputs_at..]`.
-    pub fn body(self, at_ms: i64, frame: &[u8], inputs_at: usize) -> Arc<[u8]> {
+    /// Encodes the stored body of a row at `at_ms`. The inputs are `frame[inputs_at..]`.
+    pub fn encode_body(self, at_ms: i64, frame: &[u8], inputs_at: usize) -> Arc<[u8]> {
         let (mut body, has_inputs) = (Vec::with_capacity(frame.len() + 20), inputs_at < frame.len());
-        body.extend([MARKER, if has_inputs { WITH_INPUTS } else { UNDIVIDED }]);
+        body.extend([MARKER, if has_inputs { WITH_INPUTS } else { WITHOUT_INPUTS }]);
         let link = [at_ms.abs_diff(self.chain_ms), self.serial, self.index.into()];
         for number in link.into_iter().chain(has_inputs.then_some(inputs_at as u64)) {
-            put(&mut body, number);
+            write_varint(&mut body, number);
         }
         body.extend_from_slice(frame);
         body.into()
@@ -57,20 +56,21 @@ impl ChainLink {
     ) -> Result<bool, StoreError> {
         let page = Page { from_ms: self.chain_ms, to_ms: at_ms + 1, after: None, rows_max: usize::MAX };
         let rows = log.stored_decisions(customer, page).await?;
-        let links: Vec<ChainLink> = rows.iter().filter_map(|row| Some(ChainLink::of(row)?.0)).collect();
+        let links: Vec<ChainLink> = rows.iter().filter_map(|row| Some(ChainLink::parse(row)?.0)).collect();
         Ok((0..=self.index).all(|index| links.contains(&ChainLink { index, ..self })))
     }
 
-    /// The link and the frame of a stored row; `None` for one that stands alone.
-    pub(crate) fn of(row: &DecisionRow) -> Option<(ChainLink, Frame<'_>)> {
-        let (&[MARKER, layout @ (UNDIVIDED | WITH_INPUTS)], mut rest) = row.body.split_first_chunk::<2>()?
+    /// Parses a stored row into its link and frame. Returns `None` for an unchained row.
+    pub(crate) fn parse(row: &DecisionRow) -> Option<(ChainLink, Frame<'_>)> {
+        let (&[MARKER, layout @ (WITHOUT_INPUTS | WITH_INPUTS)], mut rest) =
+            row.body.split_first_chunk::<2>()?
         else {
             return None;
         };
-        let chain_ms = row.at_ms.checked_sub_unsigned(take(&mut rest)?)?;
-        let (serial, index) = (take(&mut rest)?, u8::try_from(take(&mut rest)?).ok()?);
+        let chain_ms = row.at_ms.checked_sub_unsigned(read_varint(&mut rest)?)?;
+        let (serial, index) = (read_varint(&mut rest)?, u8::try_from(read_varint(&mut rest)?).ok()?);
         let inputs_at =
-            if layout == WITH_INPUTS { usize::try_from(take(&mut rest)?).ok()? } else { rest.len() };
+            if layout == WITH_INPUTS { usize::try_from(read_varint(&mut rest)?).ok()? } else { rest.len() };
         let (result, inputs) = rest.split_at_checked(inputs_at)?;
         Some((
             ChainLink { chain_ms, serial, index },
@@ -81,7 +81,7 @@ impl ChainLink {
 
 pub(crate) struct Frame<'a> {
     result: &'a [u8],
-    /// `None`: the frame is undivided.
+    /// `None` if the frame has no separate inputs section.
     inputs: Option<&'a [u8]>,
 }
 
@@ -97,37 +97,37 @@ impl DecisionRow {
         !self.body.is_empty()
     }
 
-    /// A stored body up to its inputs, and those. A store that keeps them apart concatenates the two when it reads.
+    /// Splits a stored body where its inputs start. A store that keeps the parts separately concatenates them on read.
     pub fn split_inputs(&self) -> (&[u8], &[u8]) {
-        let inputs = ChainLink::of(self).and_then(|(_, frame)| frame.inputs);
+        let inputs = ChainLink::parse(self).and_then(|(_, frame)| frame.inputs);
         self.body.split_at(self.body.len() - inputs.map_or(0, <[u8]>::len))
     }
 }
 
-/// A page of decisions that stand alone.
+/// Reads a page of self-contained decisions.
 pub(crate) async fn read_page(
     log: &dyn DecisionLog,
     customer: &CustomerKey,
     page: Page,
-    expired: RowsBefore,
+    cutoffs: RowsBefore,
 ) -> Result<Vec<DecisionRow>, StoreError> {
-    let rows = log.stored_decisions(customer, page.since(expired.decisions_ms)).await?;
-    complete(log, customer, rows, expired).await
+    let rows = log.stored_decisions(customer, page.since(cutoffs.decisions_ms)).await?;
+    resolve_chains(log, customer, rows, cutoffs).await
 }
 
-/// Gives each of some stored rows the frames that it builds on.
+/// Prepends to each row the frames that it depends on.
 ///
-/// A row whose chain has lost an earlier one stays, so that paging goes on, but is not [available](DecisionRow::is_available).
-pub(crate) async fn complete(
+/// A row with a missing predecessor is kept so that paging can continue, but is not [available](DecisionRow::is_available).
+pub(crate) async fn resolve_chains(
     log: &dyn DecisionLog,
     customer: &CustomerKey,
     rows: Vec<DecisionRow>,
-    expired: RowsBefore,
+    cutoffs: RowsBefore,
 ) -> Result<Vec<DecisionRow>, StoreError> {
-    let frame = |row: &DecisionRow| ChainLink::of(row).map(|(link, _)| (link, row.clone()));
+    let frame = |row: &DecisionRow| ChainLink::parse(row).map(|(link, _)| (link, row.clone()));
     let mut frames: BTreeMap<_, _> = rows.iter().filter_map(frame).collect();
     let mut ranges = Vec::new();
-    for (link, at_ms) in rows.iter().filter_map(|row| Some((ChainLink::of(row)?.0, row.at_ms))) {
+    for (link, at_ms) in rows.iter().filter_map(|row| Some((ChainLink::parse(row)?.0, row.at_ms))) {
         if (0..link.index).any(|index| !frames.contains_key(&ChainLink { index, ..link })) {
             ranges.push((link.chain_ms, at_ms));
         }
@@ -138,24 +138,24 @@ pub(crate) async fn complete(
         from_ms,
         to_ms,
         after: None,
-        rows_max: ROWS_AT_ONCE,
+        rows_max: FETCH_PAGE_ROWS,
     });
-    while let Some(asked) = page {
-        let found = log.stored_decisions(customer, asked.clone()).await?;
-        frames.extend(found.iter().filter_map(frame));
-        let last = found.last().filter(|_| found.len() >= ROWS_AT_ONCE);
-        page = last.map(|last| Page { after: Some((last.at_ms, last.decision_id.clone())), ..asked });
+    while let Some(request) = page {
+        let fetched = log.stored_decisions(customer, request.clone()).await?;
+        frames.extend(fetched.iter().filter_map(frame));
+        let last = fetched.last().filter(|_| fetched.len() >= FETCH_PAGE_ROWS);
+        page = last.map(|last| Page { after: Some((last.at_ms, last.decision_id.clone())), ..request });
     }
-    Ok(rows.into_iter().map(|row| join(row, &frames, expired)).collect())
+    Ok(rows.into_iter().map(|row| join(row, &frames, cutoffs)).collect())
 }
 
-fn join(row: DecisionRow, frames: &BTreeMap<ChainLink, DecisionRow>, expired: RowsBefore) -> DecisionRow {
-    let Some((link, _)) = ChainLink::of(&row) else { return row };
-    let frame = |index| Some(ChainLink::of(frames.get(&ChainLink { index, ..link })?)?.1);
+fn join(row: DecisionRow, frames: &BTreeMap<ChainLink, DecisionRow>, cutoffs: RowsBefore) -> DecisionRow {
+    let Some((link, _)) = ChainLink::parse(&row) else { return row };
+    let frame = |index| Some(ChainLink::parse(frames.get(&ChainLink { index, ..link })?)?.1);
     let Some(chain) = (0..=link.index).map(frame).collect::<Option<Vec<_>>>() else {
         return DecisionRow { body: Arc::default(), ..row };
     };
-    let is_expired = row.at_ms < expired.inputs_ms || chain.iter().any(Frame::lacks_inputs);
+    let is_expired = row.at_ms < cutoffs.inputs_ms || chain.iter().any(Frame::lacks_inputs);
     let mut body = Vec::new();
     for Frame { result, inputs } in chain {
         body.extend_from_slice(result);

@@ -5,23 +5,22 @@
 use crate::{ContactRow, CustomerKey, DecisionRow, Forgotten, PlanRow, RowsBefore, StoreError};
 use async_trait::async_trait;
 
-/// Which rows to read, newest first.
+/// A page request for rows in descending time order.
 #[derive(Clone, Debug)]
 pub struct Page {
-    /// Only rows at or after this, milliseconds since 1970 in UTC.
+    /// The inclusive lower bound, in Unix milliseconds.
     pub from_ms: i64,
-    /// Only rows before this.
+    /// The exclusive upper bound.
     pub to_ms: i64,
-    /// Only rows that sort after this one: `(at_ms, id)` of the last row of the page before.
+    /// The cursor: `(at_ms, id)` of the previous page's last row.
     pub after: Option<(i64, String)>,
-    /// At most this many rows.
     pub rows_max: usize,
 }
 
 impl Page {
     /// Excludes expired rows from the page.
-    pub(crate) fn since(self, before_ms: i64) -> Page {
-        Page { from_ms: self.from_ms.max(before_ms), ..self }
+    pub(crate) fn since(self, cutoff_ms: i64) -> Page {
+        Page { from_ms: self.from_ms.max(cutoff_ms), ..self }
     }
 }
 
@@ -38,10 +37,10 @@ pub trait DecisionLog: Send + Sync {
         page: Page,
     ) -> Result<Vec<DecisionRow>, StoreError>;
 
-    /// Decisions, newest first; equal times by descending id. Each body stands alone ([`crate::decision_chain`]).
+    /// Decisions, newest first; equal times by descending id. Each body is self-contained ([`crate::decision_chain`]).
     async fn decisions(&self, customer: &CustomerKey, page: Page) -> Result<Vec<DecisionRow>, StoreError>;
 
-    /// One decision of a customer, whose body stands alone.
+    /// Reads one decision, with a self-contained body.
     async fn decision(
         &self,
         customer: &CustomerKey,
@@ -53,5 +52,5 @@ pub trait DecisionLog: Send + Sync {
 
     /// Advances the retention cutoffs, hiding older rows at once, and deletes one batch of them. Cutoffs never move back. They
     /// are not persisted, so call this again after opening.
-    async fn forget(&self, before: RowsBefore) -> Result<Forgotten, StoreError>;
+    async fn purge_expired(&self, cutoffs: RowsBefore) -> Result<Forgotten, StoreError>;
 }

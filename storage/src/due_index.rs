@@ -27,20 +27,21 @@ pub trait DueIndex: Send + Sync {
     /// Removes rows of one shard, ignoring missing ones. A former owner cannot remove a later owner's rows.
     async fn remove_due(&self, fence: Fence, rows: Vec<DueRow>) -> Result<(), StoreError>;
 
-    /// Lets a store remove rows of one shard with a later request that it makes anyway, at the latest when the shard is read. They may
-    /// survive a crash. Returns those that the caller has to remove itself.
+    /// Lets the store piggyback the removal of one shard's rows on a later request, at the latest the next read of the shard. The rows may
+    /// survive a crash. Returns the rows that the caller must remove itself.
     fn defer_due_removal(&self, _fence: Fence, rows: Vec<DueRow>) -> Vec<DueRow> {
         rows
     }
 
-    /// What is due in a shard before `until_ms`, the oldest first, at most `rows_max`. Fewer than that: there are no more.
+    /// Returns up to `rows_max` timers of a shard that are due before `until_ms`, oldest first. A shorter result means that there are no
+    /// more.
     async fn due(&self, shard: u32, until_ms: i64, rows_max: usize) -> Result<Vec<DueRow>, StoreError>;
 
-    /// All rows of a shard, for a reader that need not own it. [`due`](Self::due) is for the owner, since it may tidy up.
+    /// Reads all rows of a shard without owning it. Only the owner may call [`due`](Self::due), which may also write to clean up.
     async fn peek_due(&self, shard: u32) -> Result<Vec<DueRow>, StoreError> {
         self.due(shard, i64::MAX, usize::MAX).await
     }
 
-    /// The next `limit` shards after `after` that may have rows, in an order of the store's own. An empty page is the end.
+    /// Lists up to `limit` shards after `after` that may have rows, in a store-specific order. An empty page marks the end.
     async fn due_shards(&self, after: Option<u32>, limit: usize) -> Result<Vec<u32>, StoreError>;
 }

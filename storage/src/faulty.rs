@@ -256,7 +256,7 @@ forward! {
         fn load(customer: &CustomerKey) -> Option<StoredCustomer> => Load, customer;
         fn take_over(customer: &CustomerKey, fence: Fence, stored: &StoredCustomer) -> ()
             => TakeOver, customer, fence;
-        fn make_certain(customer: &CustomerKey, fence: Fence, stored: Option<&StoredCustomer>) -> ()
+        fn finalize_state(customer: &CustomerKey, fence: Fence, stored: Option<&StoredCustomer>) -> ()
             => MakeCertain, customer, fence;
         fn erase(customer: &CustomerKey, fence: Fence, revision: u64) -> Erasure => Erase, customer, fence;
     }
@@ -291,7 +291,7 @@ forward! {
         fn decisions(customer: &CustomerKey, page: Page) -> Vec<DecisionRow> => Decisions, customer;
         fn decision(customer: &CustomerKey, decision_id: &str) -> Option<DecisionRow> => Decision, customer;
         fn plans(customer: &CustomerKey, page: Page) -> Vec<PlanRow> => Plans, customer;
-        fn forget(before: RowsBefore) -> Forgotten => Forget;
+        fn purge_expired(before: RowsBefore) -> Forgotten => Forget;
     }
 }
 

@@ -300,7 +300,9 @@ impl DecisionLog for Memory {
             let found = rows.rev().find(|((at_ms, id), _)| id == decision_id && *at_ms >= before_ms);
             found.map(|((at_ms, id), body)| decision_row(*at_ms, id, body))
         });
-        Ok(decision_chain::complete(self, customer, Vec::from_iter(found), self.horizon.now()).await?.pop())
+        Ok(decision_chain::resolve_chains(self, customer, Vec::from_iter(found), self.horizon.now())
+            .await?
+            .pop())
     }
 
     async fn plans(&self, customer: &CustomerKey, page: Page) -> Result<Vec<PlanRow>, StoreError> {
@@ -310,7 +312,7 @@ impl DecisionLog for Memory {
         Ok(kept.map_or(Vec::new(), |kept| page_of(&kept.plans, &page, plan_row)))
     }
 
-    async fn forget(&self, before: RowsBefore) -> Result<Forgotten, StoreError> {
+    async fn purge_expired(&self, before: RowsBefore) -> Result<Forgotten, StoreError> {
         let before = self.horizon.raise(before);
         let mut tables = self.tables();
         tables.records.retain(|_, record| !record.is_expired(before.records_ms));

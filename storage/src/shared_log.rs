@@ -197,7 +197,7 @@ pub trait LogCluster {
     /// The node that does the work with this key.
     fn owner(&self, key: &str) -> String;
 
-    /// Has the customer's owner [make certain](crate::CustomerStore::make_certain) what is stored. Returns whether it did.
+    /// Has the customer's owner [make certain](crate::CustomerStore::finalize_state) what is stored. Returns whether it did.
     fn make_certain<'a>(&'a self, customer: &'a str) -> Pin<Box<dyn Future<Output = bool> + 'a>>;
 }
 

@@ -137,10 +137,10 @@ async fn decisions_replay_after_failed_saves_retention_and_a_transfer() {
     let decisions_ms = answered[37].0;
     let before =
         RowsBefore { contacts_ms: 0, decisions_ms, inputs_ms: 0, plans_ms: 0, facts_ms: 0, records_ms: 0 };
-    assert!(stored.forget(before).await.expect("purged").decisions > 0);
+    assert!(stored.purge_expired(before).await.expect("purged").decisions > 0);
     let copy: Arc<dyn Store> = Arc::new(Memory::default());
     storage::transfer::copy(&*stored, &*copy, &NobodyDue, 0, |_| {}).await.expect("copied");
-    copy.forget(before).await.expect("purged");
+    copy.purge_expired(before).await.expect("purged");
 
     let active = PlaybookState::new(playbook, start);
     for store in [stored, copy] {

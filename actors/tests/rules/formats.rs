@@ -76,8 +76,8 @@ fn rows(subject: &Subject) -> Vec<(&'static str, Vec<u8>)> {
         ("packed contacts", packed),
         ("plan row", LedgerEntry::Cancelled(cancelled).to_row()),
         ("decision row", subject.logged.last().unwrap().encode()),
-        ("chain link", link.body(5_000, b"frame", 5).to_vec()),
-        ("chain link with inputs", link.body(5_000, b"frame", 3).to_vec()),
+        ("chain link", link.encode_body(5_000, b"frame", 5).to_vec()),
+        ("chain link with inputs", link.encode_body(5_000, b"frame", 3).to_vec()),
         ("dictionary", subject.active.playbook.dictionary.encode()),
         ("alias version", vec![ALIAS_VERSION]),
     ]

@@ -75,7 +75,7 @@ async fn what_rules_need_outlives_the_rows() {
         facts_ms: i64::MAX,
         records_ms: 0,
     };
-    let gone = first.store.forget(all).await.expect("let go");
+    let gone = first.store.purge_expired(all).await.expect("let go");
     assert!(gone.contacts == 4 && gone.decisions >= 6, "{gone:?}");
     let ann = crate::fixture::id("ann");
     let key = CustomerKey { hash: ann.hash64(), id: ann.to_arc() };

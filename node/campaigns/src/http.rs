@@ -389,7 +389,7 @@ async fn to_response(
             (Some(1.0), if run.round == 1 { run.counts.scanned } else { 0 })
         }
         (None, Some(cursor)) if run.progress == 0.0 => {
-            (ScanCursor::from(cursor.clone()).share(), run.round_scanned)
+            (ScanCursor::from(cursor.clone()).progress(), run.round_scanned)
         }
         (None, _) => (Some(run.progress), 0),
     };

@@ -46,7 +46,7 @@ pub async fn scan(
     loop {
         let (page_scanned, next) = read_page(cursor).await?;
         (scanned, cursor) = (scanned + page_scanned as u64, next);
-        let share = cursor.as_deref().map_or(Some(1.0), |cursor| parse_store_cursor(cursor).ok()?.share());
+        let share = cursor.as_deref().map_or(Some(1.0), |cursor| parse_store_cursor(cursor).ok()?.progress());
         if cursor.is_none() || !should_continue(started.elapsed(), time_budget, share) {
             return Ok((SampleCoverage { scanned, share }, cursor));
         }

@@ -304,7 +304,7 @@ mod tests {
     #[tokio::test]
     async fn expired_facts_are_a_gap_only_after_a_checkpoint() {
         let store = store().await;
-        store.forget(RowsBefore { facts_ms: 4, ..RowsBefore::default() }).await.unwrap();
+        store.purge_expired(RowsBefore { facts_ms: 4, ..RowsBefore::default() }).await.unwrap();
         for (from, has_gap) in [(None, false), (Some(offset_at(1, 0)), true), (Some(offset_at(3, 0)), false)]
         {
             let mut consumer = Consumer::new("test", Checkpoint::at(from));

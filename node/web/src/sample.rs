@@ -38,7 +38,7 @@ pub async fn fold_for<T: Send + 'static>(
 ) -> Result<(T, Option<f64>), Problem> {
     let (started, now) = (Instant::now(), (core.clock)());
     let mut after: Option<ScanCursor> = None;
-    while should_continue(started.elapsed(), sample_time, after.as_ref().and_then(ScanCursor::share)) {
+    while should_continue(started.elapsed(), sample_time, after.as_ref().and_then(ScanCursor::progress)) {
         let playbook = Arc::clone(playbook);
         let visit = move |state: &mut T, mut customer: Customer| {
             customer.refresh(&playbook, now);
@@ -49,7 +49,7 @@ pub async fn fold_for<T: Send + 'static>(
         let Some(next) = next else { return Ok((state, Some(1.0))) };
         after = Some(next.into());
     }
-    Ok((state, after.and_then(|cursor| cursor.share())))
+    Ok((state, after.and_then(|cursor| cursor.progress())))
 }
 
 /// Whether a sample that has covered this share of all customers reads another page.

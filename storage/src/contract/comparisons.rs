@@ -1,24 +1,24 @@
 //! Writes that compare-and-set stores must reject.
 
 use super::SharedStore;
-use super::customers::{check_stored, saved_up_to};
+use super::customers::{check_stored, save_revisions};
 use super::samples::{contact, customer, decision, plan, save};
 use crate::{Erasure, Fence, Page, StoreError};
 
 const ALL: Page = Page { from_ms: i64::MIN, to_ms: i64::MAX, after: None, rows_max: 1000 };
 
-fn fenced<T>(stored: u64, ours: u64) -> Result<T, StoreError> {
-    Err(StoreError::Fenced { stored: Fence(stored), ours: Fence(ours) })
+fn fenced<T>(stored: u64, writer_fence: u64) -> Result<T, StoreError> {
+    Err(StoreError::Fenced { stored: Fence(stored), ours: Fence(writer_fence) })
 }
 
 fn conflict<T>(stored: u64, expected: u64) -> Result<T, StoreError> {
     Err(StoreError::Conflict { stored, expected })
 }
 
-pub(super) async fn a_save_replaces_the_revision_before_it_and_nothing_else(store: SharedStore) {
+pub(super) async fn save_requires_the_preceding_revision(store: SharedStore) {
     let customer = customer(1);
     assert_eq!(store.save(save(&customer, 1, 2)).await, conflict(0, 1));
-    saved_up_to(&store, &customer, 1, 3).await;
+    save_revisions(&store, &customer, 1, 3).await;
     for (revision, expected) in [(1, 0), (3, 2), (5, 4)] {
         assert_eq!(store.save(save(&customer, 1, revision)).await, conflict(3, expected));
     }
@@ -28,9 +28,9 @@ pub(super) async fn a_save_replaces_the_revision_before_it_and_nothing_else(stor
 
 pub(super) async fn a_refused_save_changes_nothing(store: SharedStore) {
     let customer = customer(1);
-    let mut kept = save(&customer, 5, 1);
-    kept.contacts = vec![contact("c1", 10, "kept")];
-    assert_eq!(store.save(kept).await, Ok(()));
+    let mut initial = save(&customer, 5, 1);
+    initial.contacts = vec![contact("c1", 10, "kept")];
+    assert_eq!(store.save(initial).await, Ok(()));
     for (fence, revision) in [(4, 2), (5, 1), (5, 7)] {
         let mut refused = save(&customer, fence, revision);
         refused.contacts = vec![contact("c1", 10, "changed"), contact("c2", 11, "new")];
@@ -44,7 +44,7 @@ pub(super) async fn a_refused_save_changes_nothing(store: SharedStore) {
 
 pub(super) async fn a_lower_fence_is_refused(store: SharedStore) {
     let customer = customer(1);
-    saved_up_to(&store, &customer, 5, 1).await;
+    save_revisions(&store, &customer, 5, 1).await;
     assert_eq!(store.save(save(&customer, 4, 2)).await, fenced(5, 4));
     assert_eq!(store.save(save(&customer, 4, 9)).await, fenced(5, 4));
     check_stored(&store, &customer, 5, 1).await;
@@ -52,7 +52,7 @@ pub(super) async fn a_lower_fence_is_refused(store: SharedStore) {
 
 pub(super) async fn a_former_owner_is_refused_after_an_erasure(store: SharedStore) {
     let customer = customer(1);
-    saved_up_to(&store, &customer, 4, 2).await;
+    save_revisions(&store, &customer, 4, 2).await;
     assert_eq!(store.erase(&customer, Fence(5), 2).await.map(|erasure| erasure.snapshots), Ok(1));
     assert_eq!(store.save(save(&customer, 4, 3)).await, fenced(5, 4));
     assert_eq!(store.save(save(&customer, 4, 1)).await, fenced(5, 4));
@@ -64,12 +64,12 @@ pub(super) async fn a_former_owner_is_refused_after_an_erasure(store: SharedStor
 
 pub(super) async fn a_former_owner_cannot_erase_its_successors_customer(store: SharedStore) {
     let customer = customer(1);
-    saved_up_to(&store, &customer, 5, 2).await;
+    save_revisions(&store, &customer, 5, 2).await;
     assert_eq!(store.erase(&customer, Fence(4), 2).await, fenced(5, 4));
     check_stored(&store, &customer, 5, 2).await;
 }
 
-pub(super) async fn erasing_nobody_keeps_former_owners_out(store: SharedStore) {
+pub(super) async fn erasing_an_absent_customer_fences_former_owners(store: SharedStore) {
     let customer = customer(1);
     assert_eq!(store.erase(&customer, Fence(3), 0).await, Ok(Erasure::default()));
     assert_eq!(store.erase(&customer, Fence(3), 0).await, Ok(Erasure::default()));
@@ -79,14 +79,14 @@ pub(super) async fn erasing_nobody_keeps_former_owners_out(store: SharedStore) {
 
 pub(super) async fn an_erasure_needs_the_revision_that_was_read(store: SharedStore) {
     let customer = customer(1);
-    saved_up_to(&store, &customer, 1, 1).await;
+    save_revisions(&store, &customer, 1, 1).await;
     assert_eq!(store.erase(&customer, Fence(1), 7).await, conflict(1, 7));
     assert_eq!(store.erase(&customer, Fence(1), 1).await.map(|erasure| erasure.snapshots), Ok(1));
     assert_eq!(store.save(save(&customer, 1, 2)).await, conflict(0, 1));
     assert_eq!(store.save(save(&customer, 1, 1)).await, Ok(()));
 }
 
-pub(super) async fn a_contacts_row_moves_with_its_time(store: SharedStore) {
+pub(super) async fn contact_saved_with_a_new_time_replaces_its_row(store: SharedStore) {
     let mut turn = save(&customer(1), 1, 1);
     turn.contacts = vec![contact("c1", 20, "reserved")];
     assert_eq!(store.save(turn).await, Ok(()));
@@ -96,7 +96,7 @@ pub(super) async fn a_contacts_row_moves_with_its_time(store: SharedStore) {
     assert_eq!(store.contacts(&customer(1), ALL).await, Ok(vec![contact("c1", 5, "moved")]));
 }
 
-pub(super) async fn an_entry_of_the_ledger_is_never_replaced(store: SharedStore) {
+pub(super) async fn ledger_entries_are_immutable(store: SharedStore) {
     for (revision, body) in [(1, "issued"), (2, "something else")] {
         let mut turn = save(&customer(1), 1, revision);
         turn.plans = vec![plan("p1", 20, body)];

@@ -1,4 +1,4 @@
-//! Tables by id.
+//! Storing, reading and deleting evidence tables.
 
 use super::SharedStore;
 use super::samples::bytes;

@@ -5,11 +5,11 @@ use super::{SharedStore, all_facts};
 use crate::{CustomerKey, FactPlace, FactRow, Fence, OwnerCheck, RowsBefore, Save, StoredFacts};
 
 fn turn(customer: &CustomerKey, fence: u64, revision: u64, at_ms: i64) -> Save {
-    let told = format!("{} {revision}", customer.id);
+    let text = format!("{} {revision}", customer.id);
     let facts = FactRow {
         at_ms,
-        personal: bytes(&format!("ids of {told}")),
-        body: bytes(&told),
+        personal: bytes(&format!("ids of {text}")),
+        body: bytes(&text),
         owner: OwnerCheck::always(),
     };
     Save { facts: Some(facts), ..save(customer, fence, revision) }
@@ -23,7 +23,7 @@ pub(super) async fn facts_are_read_in_the_order_of_the_turns(store: SharedStore)
     let mut expected = Vec::new();
     for revision in 1..=4 {
         for n in 1..=3 {
-            // Clocks step back now and then.
+            // Simulate a clock that moves backwards.
             let at_ms = 1000 - revision as i64;
             store.save(turn(&customer(n), 1, revision, at_ms)).await.unwrap_or_else(|e| panic!("{e}"));
             expected.push(format!("{} {revision}", customer(n).id));
@@ -39,12 +39,12 @@ pub(super) async fn facts_are_read_in_the_order_of_the_turns(store: SharedStore)
     assert_eq!(all_facts(&*store, Some(all[11].place), 2).await, [], "from the end");
 }
 
-pub(super) async fn facts_of_a_customer_keep_their_order_over_owners(store: SharedStore) {
+pub(super) async fn facts_stay_ordered_across_owners(store: SharedStore) {
     let mut expected = Vec::new();
     for revision in 1..=6 {
         // Each owner's clock is behind that of the one before.
-        let one = turn(&customer(1), revision, revision, 1_000_000 - 1000 * revision as i64);
-        store.save(one).await.unwrap_or_else(|e| panic!("{e}"));
+        let next_turn = turn(&customer(1), revision, revision, 1_000_000 - 1000 * revision as i64);
+        store.save(next_turn).await.unwrap_or_else(|e| panic!("{e}"));
         expected.push(format!("customer-1 {revision}"));
     }
     assert_eq!(describe(&all_facts(&*store, None, 4).await), expected);
@@ -58,7 +58,7 @@ pub(super) async fn a_refused_turn_publishes_no_facts(store: SharedStore) {
     assert_eq!(describe(&all_facts(&*store, None, 9).await), ["customer-1 1", "customer-1 2"]);
 }
 
-pub(super) async fn facts_of_an_erased_customer_name_nobody(store: SharedStore) {
+pub(super) async fn erasure_anonymises_facts(store: SharedStore) {
     for n in [1, 2] {
         for revision in [1, 2] {
             store.save(turn(&customer(n), 1, revision, 5)).await.unwrap_or_else(|e| panic!("{e}"));
@@ -66,34 +66,34 @@ pub(super) async fn facts_of_an_erased_customer_name_nobody(store: SharedStore) 
     }
     let before = all_facts(&*store, None, 9).await;
     store.erase(&customer(1), Fence(1), 2).await.unwrap_or_else(|e| panic!("{e}"));
-    // The same id is a new customer's.
+    // Reusing the id creates a new customer.
     store.save(turn(&customer(1), 1, 1, 6)).await.unwrap_or_else(|e| panic!("{e}"));
     let after = all_facts(&*store, None, 9).await;
-    let of = async |n, before, turns_max| {
+    let facts_of = async |n, before, turns_max| {
         store.facts_of(&customer(n), before, turns_max).await.unwrap_or_else(|e| panic!("{e}"))
     };
-    assert_eq!(of(1, None, 9).await, after[4..], "only the new customer's");
-    assert_eq!(of(2, None, 1).await, after[3..4], "newest first");
-    assert_eq!(of(2, Some(after[3].place), 9).await, after[2..3]);
-    let whose: Vec<_> = after.iter().map(|turn| turn.customer.as_deref()).collect();
-    let (one, two) = (customer(1).id, customer(2).id);
-    assert_eq!(whose, [None, None, Some(&*two), Some(&*two), Some(&*one)]);
+    assert_eq!(facts_of(1, None, 9).await, after[4..], "only the new customer's");
+    assert_eq!(facts_of(2, None, 1).await, after[3..4], "newest first");
+    assert_eq!(facts_of(2, Some(after[3].place), 9).await, after[2..3]);
+    let customer_ids: Vec<_> = after.iter().map(|turn| turn.customer.as_deref()).collect();
+    let (first_id, second_id) = (customer(1).id, customer(2).id);
+    assert_eq!(customer_ids, [None, None, Some(&*second_id), Some(&*second_id), Some(&*first_id)]);
     assert!(after[..2].iter().all(|turn| turn.personal.is_empty()));
     assert_eq!(after[2..4], before[2..]);
     assert_eq!((after[0].place, &after[0].body), (before[0].place, &before[0].body));
 }
 
-pub(super) async fn restored_facts_stand_where_they_stood(store: SharedStore) {
+pub(super) async fn restored_facts_keep_their_offsets(store: SharedStore) {
     let turns =
         [(5_000_000, 0, Some("a")), (5_000_001, 2, None), (7_000_000, 0, Some("b")), (8_000_000, 2, None)];
-    let turns = turns.map(|(at_us, log, whose)| StoredFacts {
+    let turns = turns.map(|(at_us, log, customer_id)| StoredFacts {
         place: FactPlace { at_us, log },
-        customer: whose.map(Into::into),
-        personal: bytes(whose.unwrap_or_default()),
+        customer: customer_id.map(Into::into),
+        personal: bytes(customer_id.unwrap_or_default()),
         body: bytes("happened"),
     });
-    for part in [&turns[..2], &turns[..], &turns[..]] {
-        store.restore_facts(part.to_vec()).await.unwrap_or_else(|e| panic!("{e}"));
+    for batch in [&turns[..2], &turns[..], &turns[..]] {
+        store.restore_facts(batch.to_vec()).await.unwrap_or_else(|e| panic!("{e}"));
     }
     assert_eq!(all_facts(&*store, None, 2).await, turns);
     let before_second = FactPlace { at_us: 5_000_001, log: 1 };
@@ -115,16 +115,16 @@ pub(super) async fn restored_facts_stand_where_they_stood(store: SharedStore) {
     }
 }
 
-/// Of stores that know the time only from their callers.
+/// Only for stores that have no clock of their own and expire facts at the caller's cutoff.
 pub(super) async fn a_reader_that_missed_expired_facts_sees_a_gap(store: SharedStore) {
     for revision in 1..=4 {
-        let one = turn(&customer(1), 1, revision, 10 * revision as i64);
-        store.save(one).await.unwrap_or_else(|e| panic!("{e}"));
+        let next_turn = turn(&customer(1), 1, revision, 10 * revision as i64);
+        store.save(next_turn).await.unwrap_or_else(|e| panic!("{e}"));
     }
     let all = all_facts(&*store, None, 9).await;
     let expiry = RowsBefore { facts_ms: 30, ..RowsBefore::default() };
-    let gone = store.forget(expiry).await.unwrap_or_else(|e| panic!("{e}"));
-    assert_eq!(gone.facts, 2);
+    let purged = store.purge_expired(expiry).await.unwrap_or_else(|e| panic!("{e}"));
+    assert_eq!(purged.facts, 2);
     assert_eq!(all_facts(&*store, None, 9).await, all[2..], "a new reader misses nothing");
     let page = async |after: FactPlace| store.facts(Some(after), 9).await.unwrap_or_else(|e| panic!("{e}"));
     assert!(page(all[0].place).await.has_gap);

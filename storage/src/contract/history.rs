@@ -46,7 +46,7 @@ pub(super) async fn pages_follow_each_other_without_gap_or_repeat(store: SharedS
     }
 }
 
-pub(super) async fn a_page_keeps_to_its_times(store: SharedStore) {
+pub(super) async fn page_respects_its_time_range(store: SharedStore) {
     let newest_first = with_thirty_contacts(&store).await;
     for (from_ms, to_ms) in [(-50, 50), (0, 10), (0, 0), (10, 0), (-9, 11), (i64::MIN, 0)] {
         for after in
@@ -55,8 +55,8 @@ pub(super) async fn a_page_keeps_to_its_times(store: SharedStore) {
             let follows = |row: &ContactRow| {
                 after.as_ref().is_none_or(|(at_ms, id)| (row.at_ms, &row.contact_id) < (*at_ms, id))
             };
-            let wanted = |row: &&ContactRow| row.at_ms >= from_ms && row.at_ms < to_ms && follows(row);
-            let expected: Vec<_> = newest_first.iter().filter(wanted).cloned().collect();
+            let is_in_page = |row: &&ContactRow| row.at_ms >= from_ms && row.at_ms < to_ms && follows(row);
+            let expected: Vec<_> = newest_first.iter().filter(is_in_page).cloned().collect();
             let page = Page { from_ms, to_ms, after: after.clone(), rows_max: 100 };
             assert_eq!(store.contacts(&customer(1), page.clone()).await, Ok(expected), "{page:?}");
         }
@@ -106,7 +106,7 @@ pub(super) async fn a_ledger_is_read_newest_first_in_pages(store: SharedStore) {
     for (revision, batch) in rows.chunks(4).enumerate() {
         let mut turn = save(&customer(1), 1, revision as u64 + 1);
         turn.plans = batch.to_vec();
-        // A row of another kind with the same place is another row.
+        // A contact with the same time and id must not collide with the ledger entry.
         turn.contacts = vec![contact("p1", 0, "no plan")];
         assert_eq!(store.save(turn).await, Ok(()));
     }
@@ -126,8 +126,8 @@ pub(super) async fn a_ledger_is_read_newest_first_in_pages(store: SharedStore) {
     assert_eq!(store.plans(&customer(2), ALL).await, Ok(vec![]));
 }
 
-/// Three customers with rows of every kind at 10, 20 and 30.
-async fn three_with_rows(store: &SharedStore) {
+/// Saves three customers, each with rows of every kind at times 10, 20 and 30.
+async fn seed_customers(store: &SharedStore) {
     for n in 1..=3 {
         let mut turn = save(&customer(n), 1, 1);
         for at_ms in [10, 20, 30] {
@@ -139,11 +139,11 @@ async fn three_with_rows(store: &SharedStore) {
     }
 }
 
-/// Lets go of rows until there is nothing more to look at; how many there were.
-async fn let_go(store: &SharedStore, before: RowsBefore) -> Forgotten {
+/// Runs purge steps to completion, and returns the total counts.
+async fn purge_all(store: &SharedStore, cutoffs: RowsBefore) -> Forgotten {
     let mut sum = Forgotten::default();
     for _ in 0..1000 {
-        let step = store.forget(before).await.expect("a step");
+        let step = store.purge_expired(cutoffs).await.expect("a step");
         sum.contacts += step.contacts;
         sum.decisions += step.decisions;
         sum.plans += step.plans;
@@ -154,8 +154,8 @@ async fn let_go(store: &SharedStore, before: RowsBefore) -> Forgotten {
     panic!("there is always more");
 }
 
-/// The times of what is found of a customer: contacts, decisions, plans.
-async fn found(store: &SharedStore, n: u64) -> [Vec<i64>; 3] {
+/// Returns the timestamps of a customer's contacts, decisions and plans.
+async fn row_times(store: &SharedStore, n: u64) -> [Vec<i64>; 3] {
     let contacts = store.contacts(&customer(n), ALL).await.unwrap_or_default();
     let decisions = store.decisions(&customer(n), ALL).await.unwrap_or_default();
     let plans = store.plans(&customer(n), ALL).await.unwrap_or_default();
@@ -166,12 +166,12 @@ async fn found(store: &SharedStore, n: u64) -> [Vec<i64>; 3] {
     ]
 }
 
-pub(super) async fn what_is_past_is_found_no_more_and_the_rest_is_as_it_was(store: SharedStore) {
-    three_with_rows(&store).await;
-    let before = RowsBefore { contacts_ms: 20, decisions_ms: 21, plans_ms: 10, ..RowsBefore::default() };
-    let_go(&store, before).await;
+pub(super) async fn purge_removes_only_expired_rows(store: SharedStore) {
+    seed_customers(&store).await;
+    let cutoffs = RowsBefore { contacts_ms: 20, decisions_ms: 21, plans_ms: 10, ..RowsBefore::default() };
+    purge_all(&store, cutoffs).await;
     for n in 1..=3 {
-        assert_eq!(found(&store, n).await, [vec![30, 20], vec![30], vec![30, 20, 10]], "customer {n}");
+        assert_eq!(row_times(&store, n).await, [vec![30, 20], vec![30], vec![30, 20, 10]], "customer {n}");
         assert_eq!(store.decision(&customer(n), "d20").await, Ok(None));
         assert_eq!(store.decision(&customer(n), "d30").await, Ok(Some(decision("d30", 30))));
         let stored = store.load(&customer(n)).await.ok().flatten();
@@ -181,9 +181,9 @@ pub(super) async fn what_is_past_is_found_no_more_and_the_rest_is_as_it_was(stor
     assert_eq!(store.contacts(&customer(1), page).await.map(|rows| rows.len()), Ok(1));
 }
 
-pub(super) async fn what_was_let_go_never_comes_back(store: SharedStore) {
-    three_with_rows(&store).await;
-    let all = |ms: i64| RowsBefore {
+pub(super) async fn expired_rows_never_reappear(store: SharedStore) {
+    seed_customers(&store).await;
+    let cutoffs_at = |ms: i64| RowsBefore {
         contacts_ms: ms,
         decisions_ms: ms,
         inputs_ms: 0,
@@ -191,26 +191,26 @@ pub(super) async fn what_was_let_go_never_comes_back(store: SharedStore) {
         facts_ms: ms,
         records_ms: 0,
     };
-    let_go(&store, all(25)).await;
-    let_go(&store, all(5)).await;
+    purge_all(&store, cutoffs_at(25)).await;
+    purge_all(&store, cutoffs_at(5)).await;
     let mut late = save(&customer(1), 1, 2);
     late.contacts = vec![contact("late", 24, "told late"), contact("new", 40, "sent")];
     assert_eq!(store.save(late).await, Ok(()));
-    assert_eq!(found(&store, 1).await, [vec![40, 30], vec![30], vec![30]]);
+    assert_eq!(row_times(&store, 1).await, [vec![40, 30], vec![30], vec![30]]);
     let erased = store.erase(&customer(2), crate::Fence(1), 1).await;
     assert_eq!(erased.map(|erased| erased.snapshots), Ok(1));
-    assert_eq!(found(&store, 2).await, [const { Vec::<i64>::new() }; 3]);
+    assert_eq!(row_times(&store, 2).await, [const { Vec::<i64>::new() }; 3]);
 }
 
 pub(super) async fn a_decision_keeps_its_chain_when_earlier_ones_expire(store: SharedStore) {
-    // Ids fall, and two decisions share a millisecond, so that the order of rows is not that of the chain.
+    // Ids descend and two decisions share a millisecond, so row order differs from chain order.
     for (index, (id, at_ms)) in (0..).zip([("z", 10), ("y", 20), ("x", 20), ("w", 30)]) {
-        let body = ChainLink { chain_ms: 10, serial: 0, index }.body(at_ms, id.as_bytes(), id.len());
+        let body = ChainLink { chain_ms: 10, serial: 0, index }.encode_body(at_ms, id.as_bytes(), id.len());
         let mut turn = save(&customer(1), 1, u64::from(index) + 1);
         turn.decisions = vec![DecisionRow { decision_id: id.into(), at_ms, body }];
         assert_eq!(store.save(turn).await, Ok(()));
     }
-    let_go(&store, RowsBefore { decisions_ms: 15, ..RowsBefore::default() }).await;
+    purge_all(&store, RowsBefore { decisions_ms: 15, ..RowsBefore::default() }).await;
     let bodies = |rows: Vec<DecisionRow>| rows.iter().map(|row| row.body.to_vec()).collect::<Vec<_>>();
     let expected = [b"zyxw".to_vec(), b"zy".to_vec(), b"zyx".to_vec()];
     for rows_max in 1..=4 {
@@ -226,7 +226,7 @@ pub(super) async fn a_decision_keeps_its_chain_when_earlier_ones_expire(store: S
     // The chain lacks its fifth row, and another chain its first.
     for (revision, id, serial, index) in [(5, "v", 0, 5), (6, "u", 1, 1)] {
         let mut turn = save(&customer(1), 1, revision);
-        let body = ChainLink { chain_ms: 10, serial, index }.body(40, b"x", 1);
+        let body = ChainLink { chain_ms: 10, serial, index }.encode_body(40, b"x", 1);
         turn.decisions = vec![DecisionRow { decision_id: id.into(), at_ms: 40, body }];
         assert_eq!(store.save(turn).await, Ok(()));
     }
@@ -238,7 +238,7 @@ pub(super) async fn the_inputs_of_a_decision_expire_before_its_result(store: Sha
     // Capitals are inputs. The chain begins with a frame of an earlier release.
     for (index, frame) in (0..).zip(["a", "bB", "cC"]) {
         let at_ms = 10 + i64::from(index);
-        let body = ChainLink { chain_ms: 10, serial: 0, index }.body(at_ms, frame.as_bytes(), 1);
+        let body = ChainLink { chain_ms: 10, serial: 0, index }.encode_body(at_ms, frame.as_bytes(), 1);
         let mut turn = save(&customer(1), 1, u64::from(index) + 1);
         turn.decisions = vec![DecisionRow { decision_id: frame.into(), at_ms, body }];
         assert_eq!(store.save(turn).await, Ok(()));
@@ -246,7 +246,7 @@ pub(super) async fn the_inputs_of_a_decision_expire_before_its_result(store: Sha
     for (inputs_ms, expected) in
         [(0, ["abBcC", "abB", "a"]), (12, ["abBcC", "ab\0", "a"]), (1 << 40, ["ab\0c\0", "ab\0", "a"])]
     {
-        let_go(&store, RowsBefore { inputs_ms, ..RowsBefore::default() }).await;
+        purge_all(&store, RowsBefore { inputs_ms, ..RowsBefore::default() }).await;
         let rows = store.decisions(&customer(1), ALL).await.expect("readable");
         assert_eq!(rows.iter().map(|row| &row.body[..]).collect::<Vec<_>>(), expected.map(str::as_bytes));
         assert_eq!(store.decision(&customer(1), "cC").await, Ok(rows.first().cloned()));

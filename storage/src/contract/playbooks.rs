@@ -1,4 +1,4 @@
-//! Playbooks, which was active when, and the tag dictionary.
+//! Playbooks, their activation history, and the tag dictionary.
 
 use super::SharedStore;
 use super::samples::bytes;
@@ -26,19 +26,19 @@ pub(super) async fn activations_are_kept_in_order(store: SharedStore) {
         assert_eq!(store.put_playbook(playbook(id, 1)).await, Ok(()));
     }
     assert_eq!(store.activations().await, Ok(vec![]));
-    let noted = [activation("p1", 20), activation("p2", 30), activation("p1", 10)];
-    for (expected_count, activation) in (0..).zip(noted.clone()) {
+    let history = [activation("p1", 20), activation("p2", 30), activation("p1", 10)];
+    for (expected_count, activation) in (0..).zip(history.clone()) {
         assert_eq!(store.activate(activation, expected_count).await, Ok(()));
     }
-    assert_eq!(store.activations().await, Ok(noted.to_vec()));
+    assert_eq!(store.activations().await, Ok(history.to_vec()));
 }
 
-pub(super) async fn nothing_is_activated_behind_what_the_caller_has_not_seen(store: SharedStore) {
+pub(super) async fn activation_requires_the_expected_count(store: SharedStore) {
     assert_eq!(store.put_playbook(playbook("p1", 1)).await, Ok(()));
     assert_eq!(store.activate(activation("p1", 20), 0).await, Ok(()));
     for expected in [0, 2] {
-        let refused = store.activate(activation("p1", 30), expected).await;
-        assert_eq!(refused, Err(StoreError::Conflict { stored: 1, expected }));
+        let result = store.activate(activation("p1", 30), expected).await;
+        assert_eq!(result, Err(StoreError::Conflict { stored: 1, expected }));
     }
     assert_eq!(store.activations().await, Ok(vec![activation("p1", 20)]));
 }

@@ -1,4 +1,4 @@
-//! Many callers at once.
+//! Concurrent saves.
 
 use super::SharedStore;
 use super::samples::{customer, save};
@@ -18,7 +18,7 @@ pub(super) async fn many_customers_are_saved_at_once(store: SharedStore) {
     }
     for n in 0..CUSTOMERS {
         let stored = store.load(&customer(n)).await;
-        let snapshot = stored.map(|found| found.map(|found| found.snapshot));
+        let snapshot = stored.map(|loaded| loaded.map(|loaded| loaded.snapshot));
         assert_eq!(snapshot, Ok(Some(save(&customer(n), 1, 2).snapshot)));
     }
 }
@@ -33,29 +33,29 @@ pub(super) async fn one_of_many_racers_wins(store: SharedStore) {
             saves.spawn(async move { (turn.snapshot.clone(), store.save(turn).await) });
         }
         let outcomes = saves.join_all().await;
-        let lost = Err(StoreError::Conflict { stored: revision, expected: revision - 1 });
-        assert_eq!(outcomes.iter().filter(|(_, outcome)| *outcome == lost).count() as u64, RACERS - 1);
-        let won: Vec<_> = outcomes.iter().filter(|(_, outcome)| outcome.is_ok()).collect();
-        assert_eq!(won.len(), 1);
+        let conflict = Err(StoreError::Conflict { stored: revision, expected: revision - 1 });
+        assert_eq!(outcomes.iter().filter(|(_, outcome)| *outcome == conflict).count() as u64, RACERS - 1);
+        let winners: Vec<_> = outcomes.iter().filter(|(_, outcome)| outcome.is_ok()).collect();
+        assert_eq!(winners.len(), 1);
         let stored = store.load(&customer(1)).await;
-        assert_eq!(stored.map(|found| found.map(|found| found.snapshot)), Ok(Some(won[0].0.clone())));
+        assert_eq!(stored.map(|loaded| loaded.map(|loaded| loaded.snapshot)), Ok(Some(winners[0].0.clone())));
     }
 }
 
-/// Asked for in order without waiting in between: a store that groups writes must not reorder a customer's.
+/// Saves are submitted in order without awaiting each. A store that batches writes must not reorder one customer's saves.
 pub(super) async fn turns_of_one_customer_keep_their_order(store: SharedStore) {
     const TURNS: u64 = 50;
     let turns = (1..=TURNS).map(|revision| store.save(save(&customer(1), 1, revision)));
     let turns: Vec<_> = turns.map(tokio::task::unconstrained).collect();
-    for outcome in in_order(turns).await {
+    for outcome in join_in_order(turns).await {
         assert_eq!(outcome, Ok(()));
     }
     let stored = store.load(&customer(1)).await;
-    assert_eq!(stored.map(|found| found.map(|found| found.revision)), Ok(Some(TURNS)));
+    assert_eq!(stored.map(|loaded| loaded.map(|loaded| loaded.revision)), Ok(Some(TURNS)));
 }
 
-/// Starts all before it waits for any, in their order.
-async fn in_order<F: Future + Unpin>(mut futures: Vec<F>) -> Vec<F::Output> {
+/// Polls all futures concurrently, always in order, and returns their outputs.
+async fn join_in_order<F: Future + Unpin>(mut futures: Vec<F>) -> Vec<F::Output> {
     let mut outcomes: Vec<Option<F::Output>> = futures.iter().map(|_| None).collect();
     std::future::poll_fn(|cx| {
         for (future, outcome) in futures.iter_mut().zip(&mut outcomes) {

@@ -23,9 +23,9 @@ pub(super) async fn a_record_changes_only_from_the_expected_value(store: SharedS
 }
 
 pub(super) async fn a_scan_returns_the_keys_with_its_prefix_in_order(store: SharedStore) {
-    let wanted: Vec<String> = (10..50).map(|n| format!("/a/k{n}")).chain(["/a/kü".to_owned()]).collect();
+    let matching: Vec<String> = (10..50).map(|n| format!("/a/k{n}")).chain(["/a/kü".to_owned()]).collect();
     let others = ["/a/j", "/a/l", "/ab/k1", "/a", "a/k1", "flat"].map(str::to_owned);
-    for key in wanted.iter().chain(&others).chain([&"/a/k2".to_owned()]) {
+    for key in matching.iter().chain(&others).chain([&"/a/k2".to_owned()]) {
         assert_eq!(store.compare_and_set(key, None, "v").await, Ok(true));
     }
     assert_eq!(store.compare_and_delete("/a/k2", "v").await, Ok(true));
@@ -42,8 +42,8 @@ pub(super) async fn a_scan_returns_the_keys_with_its_prefix_in_order(store: Shar
         }
         found
     };
-    assert_eq!(scan("/a/k").await, wanted);
-    let (mut found, mut all) = (scan("").await, [&wanted[..], &others[..]].concat());
+    assert_eq!(scan("/a/k").await, matching);
+    let (mut found, mut all) = (scan("").await, [&matching[..], &others[..]].concat());
     found.sort();
     all.sort();
     assert_eq!(found, all);
@@ -74,8 +74,8 @@ pub(super) async fn expired_records_are_purged(store: SharedStore) {
             Ok(true)
         );
     }
-    let before = RowsBefore { records_ms: 10, ..RowsBefore::default() };
-    assert!(store.forget(before).await.is_ok());
+    let cutoffs = RowsBefore { records_ms: 10, ..RowsBefore::default() };
+    assert!(store.purge_expired(cutoffs).await.is_ok());
     assert_eq!(all_keys(&*store, "").await, Ok(vec!["b".to_owned(), "c".to_owned()]));
 }
 

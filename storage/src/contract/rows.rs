@@ -7,7 +7,7 @@ fn row(key: &str, version: i64, value: &str) -> Row {
     Row { partition: "p".into(), key: key.into(), version, value: value.into(), expires_at_ms: None }
 }
 
-pub(super) async fn the_highest_version_of_a_row_stays(store: SharedStore) {
+pub(super) async fn highest_row_version_wins(store: SharedStore) {
     let check = async |written: Row, expected: Vec<Row>| {
         assert_eq!(store.write_rows(vec![written.clone()], 0).await, Ok(()));
         assert_eq!(store.rows(RowRange::all("p"), 0).await, Ok(expected), "after {written:?}");
@@ -50,7 +50,7 @@ pub(super) async fn a_range_is_read_in_both_directions_without_expired_rows(stor
     assert_eq!(keys(RowRange::one("p", "c"), HOUR_MS).await, "c", "a write replaces the expiry");
 }
 
-pub(super) async fn a_scan_meets_every_partition_once(store: SharedStore) {
+pub(super) async fn scan_visits_every_partition_once(store: SharedStore) {
     let partitions: Vec<String> = (10..50).map(|n| format!("p{n}")).collect();
     let rows =
         |partition: &String| ["a", "b"].map(|key| Row { partition: partition.clone(), ..row(key, 1, "x") });

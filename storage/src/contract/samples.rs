@@ -1,9 +1,9 @@
-//! Customers, saves and rows to check with.
+//! Fixtures for the conformance checks.
 
 use crate::{ContactRow, CustomerKey, DecisionRow, Fence, PlanRow, Save};
 use std::sync::Arc;
 
-/// Customer number `n`, with a hash that spreads as a real one does.
+/// Returns the key of customer `n`, with a well-distributed hash.
 pub fn customer(n: u64) -> CustomerKey {
     // The multiplier is odd, so different numbers have different hashes.
     CustomerKey { hash: n.wrapping_mul(0x9e37_79b9_7f4a_7c15), id: format!("customer-{n}").into() }

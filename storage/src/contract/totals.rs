@@ -1,4 +1,4 @@
-//! Totals: granted up to their limit, however many ask at once, and what is given back is granted again.
+//! Totals never exceed their limit, even under concurrency, and released units can be granted again.
 
 use super::SharedStore;
 use crate::{StoreError, TotalLease};
@@ -8,8 +8,8 @@ fn lease(name: &str, units: u64, limit: u64) -> TotalLease {
     TotalLease { name: name.into(), units, limit }
 }
 
-async fn check(store: &SharedStore, asked: TotalLease, expected: u64) {
-    assert_eq!(store.lease_total(asked.clone()).await, Ok(expected), "{asked:?}");
+async fn check(store: &SharedStore, request: TotalLease, expected: u64) {
+    assert_eq!(store.lease_total(request.clone()).await, Ok(expected), "{request:?}");
 }
 
 pub(super) async fn a_total_is_granted_up_to_its_limit(store: SharedStore) {
@@ -22,7 +22,7 @@ pub(super) async fn a_total_is_granted_up_to_its_limit(store: SharedStore) {
     assert_eq!(store.granted_total("phones").await, Ok(10));
 }
 
-pub(super) async fn units_given_back_are_granted_again(store: SharedStore) {
+pub(super) async fn released_units_are_granted_again(store: SharedStore) {
     check(&store, lease("phones", 10, 10), 10).await;
     assert_eq!(store.give_back_total("phones", 3).await, Ok(()));
     assert_eq!(store.granted_total("phones").await, Ok(7));
@@ -48,23 +48,23 @@ pub(super) async fn a_limit_may_change_while_a_total_is_in_use(store: SharedStor
     assert_eq!(store.granted_total("budget").await, Ok(16));
 }
 
-pub(super) async fn leases_at_once_never_grant_more_than_there_is(store: SharedStore) {
-    let asking = (0..64).map(|n| {
+pub(super) async fn concurrent_leases_never_exceed_the_limit(store: SharedStore) {
+    let tasks = (0..64).map(|n| {
         let store = Arc::clone(&store);
         tokio::spawn(async move { store.lease_total(lease("phones", 1 + n % 3, 50)).await })
     });
-    let (mut granted, mut is_certain) = (0, true);
-    for asked in asking.collect::<Vec<_>>() {
-        match asked.await.expect("a lease does not panic") {
+    let (mut granted, mut all_outcomes_known) = (0, true);
+    for task in tasks.collect::<Vec<_>>() {
+        match task.await.expect("a lease does not panic") {
             Ok(units) => granted += units,
             Err(StoreError::Busy { .. } | StoreError::Unavailable(_)) => {}
-            // Servers that have much to do give up on some of so many.
-            Err(StoreError::MaybeApplied(_)) => is_certain = false,
+            // A loaded server may time out under this much contention.
+            Err(StoreError::MaybeApplied(_)) => all_outcomes_known = false,
             Err(error) => panic!("{error}"),
         }
     }
     assert!((1..=50).contains(&granted), "{granted} granted");
     let total = store.granted_total("phones").await.expect("a total");
     assert!((granted..=50).contains(&total), "{total} of which {granted} are known to be granted");
-    assert!(total == granted || !is_certain, "{total} noted and {granted} granted");
+    assert!(total == granted || !all_outcomes_known, "{total} recorded and {granted} granted");
 }

@@ -131,7 +131,9 @@ impl DecisionLog for Embedded {
         let (key, decision_id) = (customer.clone(), decision_id.to_owned());
         let found = self.read(move |reader| reader.decision(&key, &decision_id)).await?;
         let found = found.filter(|row| row.at_ms >= self.horizon.now().decisions_ms);
-        Ok(decision_chain::complete(self, customer, Vec::from_iter(found), self.horizon.now()).await?.pop())
+        Ok(decision_chain::resolve_chains(self, customer, Vec::from_iter(found), self.horizon.now())
+            .await?
+            .pop())
     }
 
     async fn plans(&self, customer: &CustomerKey, page: Page) -> Result<Vec<PlanRow>, StoreError> {
@@ -139,7 +141,7 @@ impl DecisionLog for Embedded {
         self.read(move |reader| reader.plans(&customer, &page)).await
     }
 
-    async fn forget(&self, before: RowsBefore) -> Result<Forgotten, StoreError> {
+    async fn purge_expired(&self, before: RowsBefore) -> Result<Forgotten, StoreError> {
         let before = self.horizon.raise(before);
         match self.write(Write::Forget(before)).await? {
             WriteOutcome::Forgotten(forgotten) => Ok(forgotten),

@@ -183,7 +183,7 @@ impl Scylla {
         for row in rows {
             // The rows of a chain expire together.
             let grace_ms =
-                ChainLink::of(row).map_or(0, |(link, _)| CHAIN_GRACE_MS - (row.at_ms - link.chain_ms));
+                ChainLink::parse(row).map_or(0, |(link, _)| CHAIN_GRACE_MS - (row.at_ms - link.chain_ms));
             let ttl_s = self.chain_ttl_s(self.options.decision_row_ttl_s, grace_ms);
             let (key, place) = (&*row.decision_id, row.at_ms.to_le_bytes().to_vec());
             writes.push_row(table, (timestamp, ttl_s), (id, RowKind::DecisionPlace, 0, key), place);
@@ -529,7 +529,7 @@ impl CustomerStore for Scylla {
         Ok(self.load_customer(customer).await?.map(|(stored, _)| stored))
     }
 
-    async fn load_to_show(&self, customer: &CustomerKey) -> Result<Option<StoredCustomer>, StoreError> {
+    async fn load_read_only(&self, customer: &CustomerKey) -> Result<Option<StoredCustomer>, StoreError> {
         Ok(self.find_customer(customer).await?.map(|(stored, _)| stored))
     }
 
@@ -555,7 +555,7 @@ impl CustomerStore for Scylla {
     }
 
     /// Of somebody who is not there a first write may still be on its way: an erasure keeps it out.
-    async fn make_certain(
+    async fn finalize_state(
         &self,
         customer: &CustomerKey,
         fence: Fence,

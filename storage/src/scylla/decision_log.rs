@@ -67,7 +67,7 @@ impl Scylla {
         let stored_ms = self.horizon.now().stored_inputs_ms();
         let mut lacking: Vec<&mut DecisionRow> =
             rows.iter_mut().filter(|row| row.at_ms >= stored_ms).collect();
-        lacking.retain(|row| ChainLink::of(row).is_some_and(|(_, frame)| frame.lacks_inputs()));
+        lacking.retain(|row| ChainLink::parse(row).is_some_and(|(_, frame)| frame.lacks_inputs()));
         let (Some(newest), Some(oldest)) = (lacking.first(), lacking.last()) else { return Ok(rows) };
         let page = Page {
             from_ms: oldest.at_ms,
@@ -212,7 +212,9 @@ impl Scylla {
             if at_ms >= self.horizon.now().decisions_ms && !dead.covers(timestamp) {
                 let row = DecisionRow { decision_id: decision_id.to_owned(), at_ms, body: body.into() };
                 let rows = self.with_inputs(customer, vec![row]).await?;
-                return Ok(decision_chain::complete(self, customer, rows, self.horizon.now()).await?.pop());
+                return Ok(decision_chain::resolve_chains(self, customer, rows, self.horizon.now())
+                    .await?
+                    .pop());
             }
         }
         Ok(None)
@@ -259,7 +261,7 @@ impl DecisionLog for Scylla {
     }
 
     /// The servers remove rows by themselves when their time to live is over.
-    async fn forget(&self, before: RowsBefore) -> Result<Forgotten, StoreError> {
+    async fn purge_expired(&self, before: RowsBefore) -> Result<Forgotten, StoreError> {
         self.horizon.raise(before);
         Ok(Forgotten::default())
     }

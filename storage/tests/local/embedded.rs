@@ -445,7 +445,7 @@ async fn rows_that_are_past_leave_the_file_a_bounded_step_at_a_time() {
     };
     let (mut sum, mut steps) = (Forgotten::default(), 0);
     loop {
-        let step = store.forget(before).await.unwrap();
+        let step = store.purge_expired(before).await.unwrap();
         assert!(step.contacts <= 3 * 256 && step.decisions <= 3 * 256, "one step removed {step:?}");
         sum.contacts += step.contacts;
         sum.decisions += step.decisions;
@@ -457,7 +457,7 @@ async fn rows_that_are_past_leave_the_file_a_bounded_step_at_a_time() {
     let rows = CUSTOMERS;
     assert_eq!((sum.contacts, sum.decisions, sum.plans), (2 * rows, rows + 2_000, 0));
     assert!((6..40).contains(&steps), "{steps} steps");
-    let again = store.forget(before).await.unwrap();
+    let again = store.purge_expired(before).await.unwrap();
     assert_eq!((again.contacts, again.decisions), (0, 0), "a new round finds nothing more at its beginning");
     store.close().unwrap();
     let rows = i64::try_from(rows).unwrap();
@@ -506,7 +506,7 @@ async fn decisions_from_before_an_upgrade_are_read_replaced_forgotten_and_erased
         facts_ms: i64::MIN,
         records_ms: 0,
     };
-    assert_eq!(store.forget(before).await.unwrap().decisions, 2);
+    assert_eq!(store.purge_expired(before).await.unwrap().decisions, 2);
     assert_eq!(store.erase(&customer(117), Fence(1), 4).await.unwrap().decisions, 3);
     assert_eq!(files_with(dir.path(), "customer-117"), Vec::<String>::new());
 }
@@ -523,7 +523,7 @@ async fn totals_are_purged_two_weeks_after_their_windows() {
     let records_ms = 1_000 + TOTAL_KEPT_MS;
     let before =
         RowsBefore { contacts_ms: 0, decisions_ms: 0, inputs_ms: 0, plans_ms: 0, facts_ms: 0, records_ms };
-    while store.forget(before).await.unwrap().has_more {}
+    while store.purge_expired(before).await.unwrap().has_more {}
     assert_eq!(store.totals().await.unwrap(), [(names[300].clone(), 1), (names[301].clone(), 1)]);
 }
 
@@ -532,7 +532,8 @@ async fn inputs_leave_the_file_when_they_expire_and_with_their_customer() {
     let (dir, store) = temp_store(EmbeddedOptions::default()).unwrap();
     for (n, at_ms) in [(1, 5), (2, 1 << 40), (3, 1 << 40)] {
         let link = storage::decision_chain::ChainLink { chain_ms: at_ms, serial: 0, index: 0 };
-        let row = DecisionRow { decision_id: format!("d{n}"), at_ms, body: link.body(at_ms, b"aA", 1) };
+        let row =
+            DecisionRow { decision_id: format!("d{n}"), at_ms, body: link.encode_body(at_ms, b"aA", 1) };
         store.save(Save { decisions: vec![row], ..save(&customer(n), 1, 1) }).await.unwrap();
     }
     let before = RowsBefore {
@@ -543,7 +544,7 @@ async fn inputs_leave_the_file_when_they_expire_and_with_their_customer() {
         facts_ms: 0,
         records_ms: 0,
     };
-    store.forget(before).await.unwrap();
+    store.purge_expired(before).await.unwrap();
     assert_eq!(store.erase(&customer(2), Fence(1), 1).await.unwrap().decisions, 1);
     drop(store);
     let file = rusqlite::Connection::open(dir.path().join("store.db")).unwrap();

@@ -13,7 +13,7 @@ const DAY_MS: i64 = 86_400_000;
 
 fn turn(revision: u64, id: &str, index: u8) -> Save {
     let at_ms = DAY_MS * (1 + i64::from(index));
-    let body = ChainLink { chain_ms: DAY_MS, serial: 0, index }.body(at_ms, id.as_bytes(), 1);
+    let body = ChainLink { chain_ms: DAY_MS, serial: 0, index }.encode_body(at_ms, id.as_bytes(), 1);
     Save {
         decisions: vec![DecisionRow { decision_id: id.into(), at_ms, body }],
         ..save(&customer(1), 3, revision)

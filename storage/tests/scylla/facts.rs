@@ -51,7 +51,7 @@ impl LogCluster for Node<'_> {
             let key = CustomerKey { hash: 0, id: customer.into() };
             match self.store.load(&key).await.unwrap() {
                 Some(stored) => self.store.take_over(&key, Fence(2), &stored).await.unwrap(),
-                None => self.store.make_certain(&key, Fence(2), None).await.unwrap(),
+                None => self.store.finalize_state(&key, Fence(2), None).await.unwrap(),
             }
             self.certain_count.set(self.certain_count.get() + 1);
             true

@@ -332,7 +332,7 @@ impl Shard {
     ) -> Result<(), TurnError> {
         let key = customer_key(&call.customer);
         let store = self.shared.store_for(call.priority);
-        let request = store.make_certain(&key, self.fence(), active.stored.as_ref());
+        let request = store.finalize_state(&key, self.fence(), active.stored.as_ref());
         match with_store_timeout(call.deadline, request).await {
             Some(result) => result.map_err(|error| as_not_applied(to_turn_error(error, self.id.0))),
             None => {
@@ -477,7 +477,7 @@ pub fn decision_rows(outcome: &Outcome) -> Vec<DecisionRow> {
     let row = |(logged, frame): (&LoggedDecision, &Frame)| {
         let link = ChainLink { chain_ms: frame.chain_ms, serial: frame.chain_serial, index: frame.index };
         let (decision_id, at_ms) = (logged.decision.decision_id.clone(), logged.decision.at.ms());
-        DecisionRow { decision_id, at_ms, body: link.body(at_ms, &frame.bytes, frame.inputs_at) }
+        DecisionRow { decision_id, at_ms, body: link.encode_body(at_ms, &frame.bytes, frame.inputs_at) }
     };
     outcome.decisions.iter().zip(&outcome.frames).map(row).collect()
 }

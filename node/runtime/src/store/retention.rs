@@ -35,7 +35,7 @@ pub fn cutoffs_at(options: &NodeOptions, now: Timestamp) -> RowsBefore {
 
 /// Sets the expiry cutoffs of a newly opened store, which hides expired rows even before it can purge them.
 pub async fn set_cutoffs(store: &dyn Store, options: &NodeOptions, now: Timestamp) -> Result<(), StoreError> {
-    match store.forget(cutoffs_at(options, now)).await {
+    match store.purge_expired(cutoffs_at(options, now)).await {
         Err(error @ StoreError::Unavailable(_)) => {
             warn!(%error, "could not purge expired rows");
             Ok(())
@@ -51,7 +51,7 @@ pub(super) fn start_job(jobs: &Jobs, store: &NodeStore, options: NodeOptions, cl
     jobs.on_every_node(Job::periodic("retention", PURGE_INTERVAL), async move |_| {
         let mut removed = 0;
         loop {
-            let step = store.forget(cutoffs_at(&options, clock())).await?;
+            let step = store.purge_expired(cutoffs_at(&options, clock())).await?;
             metrics::count_purged_rows(&step);
             removed += step.contacts + step.decisions + step.plans + step.facts;
             if !step.has_more {

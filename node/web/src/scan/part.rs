@@ -242,7 +242,7 @@ impl Checkpoint {
 
     /// The share of its range that has been read.
     pub fn progress(&self, part_count: usize) -> f64 {
-        match self.cursor.clone().and_then(|cursor| ScanCursor::from(cursor).share()) {
+        match self.cursor.clone().and_then(|cursor| ScanCursor::from(cursor).progress()) {
             _ if self.is_at_end => 1.0,
             Some(share) => (share * part_count as f64 - self.number as f64).clamp(0.0, 1.0),
             None => 0.0,

@@ -59,7 +59,7 @@ fn sample(client: &Client, args: &CampaignRunArgs) -> Result<(ReachPage, Option<
         let page = page?;
         sums.add(&page, EXAMPLES_MAX);
         if let Some(cursor) = page.next_cursor.as_ref().filter(|_| stopwatch.elapsed() >= SAMPLE_TIME) {
-            return Ok((sums, parse_store_cursor(cursor).ok().and_then(|place| place.share())));
+            return Ok((sums, parse_store_cursor(cursor).ok().and_then(|place| place.progress())));
         }
     }
     Ok((sums, Some(1.0)))
