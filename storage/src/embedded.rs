@@ -6,7 +6,7 @@
 //!
 //! SQLite's `secure_delete` zeroes deleted data, but not the stale copies that rebuilding a page leaves in its unused space.
 //! Erased data can remain there until the page is rebuilt or the file is rewritten, online by [`Embedded::rewrite`] or offline by
-//! [`Embedded::compact`]. [`Embedded::may_hold_traces`] tracks this.
+//! [`Embedded::compact`]. [`Embedded::may_contain_erased_data`] tracks this.
 
 mod directory;
 mod disk;
@@ -33,7 +33,7 @@ use disk::Disk;
 use erasure_marker::ErasureMarker;
 use latest::LatestStates;
 use parking_lot::Mutex;
-use queue::{Queue, Urgency};
+use queue::{CallPriority, Queue};
 use readers::{QueuedRead, Reader};
 use rusqlite::Connection;
 use statements::WriterStatements;
@@ -46,23 +46,23 @@ use writer::{QueuedWrite, Write};
 /// The SQLite store. Dropping it finishes queued writes and closes it.
 pub struct Embedded {
     /// The priority of calls through this handle.
-    urgency: Urgency,
+    priority: CallPriority,
     writes: Arc<Queue<QueuedWrite>>,
     reads: Arc<Queue<QueuedRead>>,
     checkpoints: Arc<Checkpoints>,
-    horizon: Arc<Horizon>,
+    retention: Arc<Horizon>,
     listener: ChangeListener,
     marker: Arc<ErasureMarker>,
     disk: Arc<Disk>,
-    /// The main file.
+    /// The main database file.
     file: PathBuf,
-    /// Only the handle that opened the store has them, and closes it.
+    /// Set only in the handle that opened the store, which also closes it.
     threads: Mutex<Option<StoreThreads>>,
 }
 
-/// What compacting did to the store's main file.
+/// The size of the database file before and after compaction.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Compacted {
+pub struct CompactionStats {
     pub before_bytes: u64,
     pub after_bytes: u64,
 }
@@ -70,8 +70,8 @@ pub struct Compacted {
 /// The page cache size during compaction.
 const COMPACTING_CACHE_BYTES: usize = 64 << 20;
 
-/// Moves everything from the write-ahead log into the file.
-fn empty_log(conn: &Connection, file: &Path) -> Result<(), StoreError> {
+/// Checkpoints and truncates the write-ahead log.
+fn truncate_wal(conn: &Connection, file: &Path) -> Result<(), StoreError> {
     let is_busy = conn.query_row("pragma wal_checkpoint(truncate)", [], |row| row.get::<_, bool>(0));
     match is_busy.map_err(|error| schema::not_applied(&error))? {
         false => Ok(()),
@@ -86,7 +86,7 @@ struct StoreThreads {
     writer: JoinHandle<()>,
     readers: Vec<JoinHandle<()>>,
     checkpoint: JoinHandle<Result<(), StoreError>>,
-    /// Outlives the connections: to close a file ends all locks that the process has on it.
+    /// Must outlive the connections: closing any descriptor of a file releases all of the process's POSIX locks on it.
     _main_file: Arc<File>,
     /// Dropped last.
     _directory: Directory,
@@ -95,16 +95,15 @@ struct StoreThreads {
 impl Embedded {
     /// Opens the store in `dir`, creating it if need be.
     ///
-    /// Errors: [`Unavailable`](StoreError::Unavailable) when the directory cannot be used or another process has
-    /// it open; [`Corrupt`](StoreError::Corrupt) when what is there is no store of ours or comes from a newer
-    /// program. Both name the directory.
+    /// Errors: [`Unavailable`](StoreError::Unavailable) if the directory is unusable or open in another process;
+    /// [`Corrupt`](StoreError::Corrupt) if it holds another application's database or one from a newer release. Both include the path.
     pub fn open(dir: &Path, options: EmbeddedOptions) -> Result<Embedded, StoreError> {
         options.check()?;
-        let directory = Directory::hold(dir)?;
+        let directory = Directory::lock(dir)?;
         let file = directory.file();
         let writer = schema::connect_writer(&file, options.cache_bytes)?;
-        sweep(&writer).map_err(|error| schema::not_applied(&error))?;
-        let readers = (0..options.reader_count).map(|_| reader(&file)).collect::<Result<Vec<_>, _>>()?;
+        clean_up_on_open(&writer).map_err(|error| schema::not_applied(&error))?;
+        let readers = (0..options.reader_count).map(|_| open_reader(&file)).collect::<Result<Vec<_>, _>>()?;
         let checkpointer = schema::connect_checkpointer(&file)?;
         Embedded::start(directory, writer, readers, checkpointer, &options)
     }
@@ -113,19 +112,19 @@ impl Embedded {
     /// the store's size, time in proportion, and constant memory. Safe to interrupt.
     ///
     /// Errors: as [`open`](Self::open); also [`Unavailable`](StoreError::Unavailable) if there is no store or the disk is full.
-    pub fn compact(dir: &Path) -> Result<Compacted, StoreError> {
-        let nothing = || StoreError::Unavailable(format!("{}: there is no store", dir.display()));
+    pub fn compact(dir: &Path) -> Result<CompactionStats, StoreError> {
+        let no_store = || StoreError::Unavailable(format!("{}: there is no store", dir.display()));
         if !dir.join(directory::FILE).is_file() {
-            return Err(nothing());
+            return Err(no_store());
         }
-        let directory = Directory::hold(dir)?;
+        let directory = Directory::lock(dir)?;
         let file = directory.file();
-        let size = || std::fs::metadata(&file).map(|found| found.len()).map_err(|_| nothing());
+        let size = || std::fs::metadata(&file).map(|metadata| metadata.len()).map_err(|_| no_store());
         let before_bytes = size()?;
         let conn = schema::connect_writer(&file, COMPACTING_CACHE_BYTES)?;
-        // What the log holds would be written over the new file.
-        empty_log(&conn, &file)?;
-        let copy = directory.copy();
+        // Otherwise the old log would be replayed onto the new file.
+        truncate_wal(&conn, &file)?;
+        let copy = directory.copy_path();
         let Some(name) = copy.to_str() else {
             return Err(StoreError::Unavailable(format!("{}: the path must be UTF-8", copy.display())));
         };
@@ -136,14 +135,14 @@ impl Embedded {
             schema::not_applied(&error)
         })?;
         conn.close().map_err(|(_, error)| schema::not_applied(&error))?;
-        directory.replace_by_copy()?;
-        let cleared = ErasureMarker::of(dir).clear();
+        directory.replace_with_copy()?;
+        let cleared = ErasureMarker::new(dir).clear();
         cleared.map_err(|error| StoreError::Unavailable(format!("{}: {error}", dir.display())))?;
-        Ok(Compacted { before_bytes, after_bytes: size()? })
+        Ok(CompactionStats { before_bytes, after_bytes: size()? })
     }
 
-    /// Copies the store in `dir`, open in another process or not, into the directory `to`: all of one moment, without unused space.
-    /// Writes go on meanwhile, and the write-ahead log grows until the copy is done.
+    /// Writes a consistent, compacted copy of the store in `dir` to the directory `to`. The store may be open in another process: writes
+    /// continue, and the write-ahead log grows until the copy is done.
     ///
     /// Errors: [`Unavailable`](StoreError::Unavailable) when there is no store, or the copy can't be written.
     pub fn back_up(dir: &Path, to: &Path) -> Result<(), StoreError> {
@@ -151,8 +150,8 @@ impl Embedded {
         if !file.is_file() {
             return Err(StoreError::Unavailable(format!("{}: there is no store", dir.display())));
         }
-        let target = Directory::hold(to)?;
-        let copy = target.copy();
+        let target = Directory::lock(to)?;
+        let copy = target.copy_path();
         let Some(name) = copy.to_str() else {
             return Err(StoreError::Unavailable(format!("{}: the path must be UTF-8", copy.display())));
         };
@@ -162,20 +161,20 @@ impl Embedded {
                 conn.execute("vacuum into ?1", [name])
             });
         copied.map_err(|error| schema::unusable(&file, &error))?;
-        target.replace_by_copy()
+        target.replace_with_copy()
     }
 
-    /// Whether bytes of an erased customer may be left in the file. The answer outlives a restart.
-    pub fn may_hold_traces(&self) -> bool {
+    /// Whether an erased customer's bytes may remain in the file. Persists across restarts.
+    pub fn may_contain_erased_data(&self) -> bool {
         self.marker.is_set()
     }
 
-    /// The size of the main file, bytes.
+    /// The size of the main database file.
     ///
-    /// Errors: [`Unavailable`](StoreError::Unavailable) when the disk does not say.
+    /// Errors: [`Unavailable`](StoreError::Unavailable) if the file's metadata cannot be read.
     pub fn file_bytes(&self) -> Result<u64, StoreError> {
-        let found = std::fs::metadata(&self.file).map(|found| found.len());
-        found.map_err(|error| StoreError::Unavailable(format!("{}: {error}", self.file.display())))
+        let size = std::fs::metadata(&self.file).map(|metadata| metadata.len());
+        size.map_err(|error| StoreError::Unavailable(format!("{}: {error}", self.file.display())))
     }
 
     /// Rewrites the open store's file, removing all traces of erased customers. Blocks other writes for about a second per 150
@@ -187,21 +186,21 @@ impl Embedded {
         self.write(Write::Rewrite).await.map(drop)
     }
 
-    /// Whether the store takes writes now: asks the disk, and tries it after a write that failed.
+    /// Checks that the store accepts writes: tests the free space, and makes a probe write if the last write failed.
     ///
-    /// Errors: [`Unavailable`](StoreError::Unavailable), with the directory and what to do.
+    /// Errors: [`Unavailable`](StoreError::Unavailable), with the directory and a remedy.
     pub async fn check_writes(&self) -> Result<(), StoreError> {
         self.write(Write::Probe).await.map(drop)
     }
 
-    /// Another handle on this store.
-    fn with_urgency(&self, urgency: Urgency) -> Embedded {
+    /// Returns another handle to this store.
+    fn with_priority(&self, priority: CallPriority) -> Embedded {
         Embedded {
-            urgency,
+            priority,
             writes: self.writes.clone(),
             reads: self.reads.clone(),
             checkpoints: self.checkpoints.clone(),
-            horizon: self.horizon.clone(),
+            retention: self.retention.clone(),
             listener: self.listener.clone(),
             marker: self.marker.clone(),
             disk: self.disk.clone(),
@@ -218,20 +217,20 @@ impl Embedded {
         options: &EmbeddedOptions,
     ) -> Result<Embedded, StoreError> {
         let store = Embedded {
-            urgency: Urgency::Awaited,
+            priority: CallPriority::Interactive,
             writes: Arc::new(Queue::new(options.waiting_writes_max)),
             reads: Arc::new(Queue::new(options.waiting_reads_max)),
             checkpoints: Arc::new(Checkpoints::new(options)),
-            horizon: Arc::default(),
+            retention: Arc::default(),
             listener: ChangeListener::default(),
-            marker: Arc::new(ErasureMarker::of(directory.path())),
-            disk: Arc::new(Disk::of(directory.path(), options.free_bytes_min)),
+            marker: Arc::new(ErasureMarker::new(directory.path())),
+            disk: Arc::new(Disk::new(directory.path(), options.free_bytes_min)),
             file: directory.file(),
             threads: Mutex::new(None),
         };
         // If a thread fails to start, stop those already started.
         let threads = store.spawn_all(directory, writer, readers, checkpointer, options);
-        let threads = threads.inspect_err(|_| store.end_threads())?;
+        let threads = threads.inspect_err(|_| store.stop_threads())?;
         *store.threads.lock() = Some(threads);
         Ok(store)
     }
@@ -244,22 +243,22 @@ impl Embedded {
         checkpointer: Connection,
         options: &EmbeddedOptions,
     ) -> Result<StoreThreads, StoreError> {
-        let unopened = |error| StoreError::Unavailable(format!("{}: {error}", self.file.display()));
-        let main_file = Arc::new(File::open(&self.file).map_err(unopened)?);
+        let open_error = |error| StoreError::Unavailable(format!("{}: {error}", self.file.display()));
+        let main_file = Arc::new(File::open(&self.file).map_err(open_error)?);
         let latest = Arc::<LatestStates>::default();
         let writer = self.spawn_writer(writer, latest.clone(), *options)?;
-        let (checkpoints, flushed) = (self.checkpoints.clone(), main_file.clone());
+        let (checkpoints, file_to_sync) = (self.checkpoints.clone(), main_file.clone());
         let checkpoint =
-            spawn("storage-checkpoint", move || checkpoint::run(&checkpointer, &flushed, &checkpoints))?;
-        let serve = |conn: Connection| {
+            spawn("storage-checkpoint", move || checkpoint::run(&checkpointer, &file_to_sync, &checkpoints))?;
+        let spawn_reader = |conn: Connection| {
             let (reads, latest) = (self.reads.clone(), latest.clone());
             spawn("storage-reader", move || readers::run(&conn, &latest, &reads))
         };
-        let readers = readers.into_iter().map(serve).collect::<Result<_, _>>()?;
+        let readers = readers.into_iter().map(spawn_reader).collect::<Result<_, _>>()?;
         Ok(StoreThreads { writer, readers, checkpoint, _main_file: main_file, _directory: directory })
     }
 
-    /// Returns when the writer has read the changes that a crash left: no reader is there before.
+    /// Returns once the writer has replayed any deltas left by a crash. Readers must not start before that.
     fn spawn_writer(
         &self,
         conn: Connection,
@@ -268,44 +267,45 @@ impl Embedded {
     ) -> Result<JoinHandle<()>, StoreError> {
         let (writes, checkpoints) = (self.writes.clone(), self.checkpoints.clone());
         let (marker, disk) = (self.marker.clone(), self.disk.clone());
-        let (tell, told) = mpsc::sync_channel(1);
+        let (ready_tx, ready_rx) = mpsc::sync_channel(1);
         let writer = spawn("storage-writer", move || {
             let prepared = WriterStatements::prepare(&conn, &latest, options.changes_bytes_max);
-            match prepared.and_then(|mut statements| statements.changes.make_certain().map(|()| statements)) {
+            match prepared.and_then(|mut statements| statements.changes.ensure_synced().map(|()| statements))
+            {
                 Ok(statements) => {
-                    drop(tell.send(Ok(())));
+                    drop(ready_tx.send(Ok(())));
                     writer::run(&conn, statements, &writes, &checkpoints, &marker, &disk, options.group_max);
                 }
-                Err(error) => drop(tell.send(Err(error))),
+                Err(error) => drop(ready_tx.send(Err(error))),
             }
         })?;
         let started =
-            told.recv().map_err(|_| StoreError::Unavailable("the writer could not start".into()))?;
+            ready_rx.recv().map_err(|_| StoreError::Unavailable("the writer could not start".into()))?;
         started.map(|()| writer).map_err(|error| schema::unusable(&self.file, &error))
     }
 
-    fn end_threads(&self) {
+    fn stop_threads(&self) {
         self.writes.close();
         self.reads.close();
         self.checkpoints.close();
     }
 
-    /// Finishes every waiting call, empties the write-ahead log, ends the threads and lets go of the directory.
-    /// Later calls are answered as unavailable; closing again does nothing. Blocks: not for an async task.
+    /// Completes all queued calls, truncates the write-ahead log, joins the threads and unlocks the directory. Later calls fail as
+    /// unavailable. Idempotent. Blocks, so do not call it from an async task.
     ///
-    /// Errors: the log could not be emptied. Nothing acknowledged is lost, the next opening finishes the work.
+    /// Errors: the log could not be truncated. No acknowledged write is lost, and the next open finishes the work.
     pub fn close(&self) -> Result<(), StoreError> {
         let Some(threads) = self.threads.lock().take() else {
             return Ok(());
         };
-        let died = |_| StoreError::Unavailable("a thread of the store had panicked".into());
+        let panic_error = |_| StoreError::Unavailable("a thread of the store had panicked".into());
         self.writes.close();
-        let writer = threads.writer.join().map_err(died);
+        let writer = threads.writer.join().map_err(panic_error);
         self.reads.close();
         let readers: Result<Vec<()>, _> =
-            threads.readers.into_iter().map(|r| r.join().map_err(died)).collect();
+            threads.readers.into_iter().map(|handle| handle.join().map_err(panic_error)).collect();
         self.checkpoints.close();
-        let checkpoint = threads.checkpoint.join().map_err(died);
+        let checkpoint = threads.checkpoint.join().map_err(panic_error);
         writer.and(readers.map(drop)).and(checkpoint?)
     }
 }
@@ -318,14 +318,14 @@ impl Drop for Embedded {
     }
 }
 
-/// Tombstones end here: the directory is ours alone, so no former owner is left to be refused. Emptying the log
-/// finishes an erasure that a crash cut short.
-fn sweep(conn: &Connection) -> rusqlite::Result<()> {
+/// Deletes tombstones, since the directory lock rules out former owners. Also truncates the log, which completes any erasure that a crash
+/// interrupted.
+fn clean_up_on_open(conn: &Connection) -> rusqlite::Result<()> {
     conn.execute("delete from tombstones", [])?;
     conn.query_row("pragma wal_checkpoint(truncate)", [], |_| Ok(()))
 }
 
-fn reader(file: &Path) -> Result<Connection, StoreError> {
+fn open_reader(file: &Path) -> Result<Connection, StoreError> {
     let conn = schema::connect_reader(file)?;
     Reader::prepare(&conn, &LatestStates::default()).map_err(|error| schema::not_applied(&error))?;
     Ok(conn)

@@ -38,7 +38,7 @@ pub use customer_store::{
 };
 pub use decision_log::{DecisionLog, Page};
 pub use due_index::{DueIndex, DueRow};
-pub use embedded::{Compacted, Embedded};
+pub use embedded::{CompactionStats, Embedded};
 pub use error::StoreError;
 pub use evidence_store::EvidenceStore;
 pub use fact_log::{FactLog, FactPage, FactPlace, FactRow, LogInfo, OwnerCheck, StoredFacts};

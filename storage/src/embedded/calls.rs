@@ -1,7 +1,7 @@
 //! Implements the store contracts by queueing each call for `writer` or `readers`.
 
 use super::Embedded;
-use super::queue::{PutError, Urgency};
+use super::queue::{CallPriority, PutError};
 use super::readers::Reader;
 use super::schema::not_applied;
 use super::writer::{QueuedWrite, Write, WriteOutcome};
@@ -23,41 +23,41 @@ const PARTITIONS_PER_WRITE: usize = 500;
 
 impl Embedded {
     pub(super) async fn write(&self, write: Write) -> Result<WriteOutcome, StoreError> {
-        let (answer, answered) = oneshot::channel();
+        let (reply_tx, reply_rx) = oneshot::channel();
         self.writes
-            .put(QueuedWrite { write, answer }, self.urgency)
-            .map_err(|refused| refusal(&refused, self.writes.waiting_max()))?;
-        answered.await.unwrap_or_else(|_| Err(StoreError::MaybeApplied("the writer has ended".into())))
+            .put(QueuedWrite { write, answer: reply_tx }, self.priority)
+            .map_err(|error| queue_error(&error, self.writes.waiting_max()))?;
+        reply_rx.await.unwrap_or_else(|_| Err(StoreError::MaybeApplied("the writer has ended".into())))
     }
 
     async fn read<T: Send + 'static>(
         &self,
         read: impl FnOnce(&mut Reader<'_>) -> rusqlite::Result<T> + Send + 'static,
     ) -> Result<T, StoreError> {
-        self.read_as(self.urgency, read).await
+        self.read_with_priority(self.priority, read).await
     }
 
-    /// A caller that has gone away is not read for.
-    async fn read_as<T: Send + 'static>(
+    /// Skips the read if the caller has dropped its future.
+    async fn read_with_priority<T: Send + 'static>(
         &self,
-        urgency: Urgency,
+        priority: CallPriority,
         read: impl FnOnce(&mut Reader<'_>) -> rusqlite::Result<T> + Send + 'static,
     ) -> Result<T, StoreError> {
-        let (answer, answered) = oneshot::channel();
+        let (reply_tx, reply_rx) = oneshot::channel();
         let call = move |reader: &mut Reader<'_>| {
-            if !answer.is_closed() {
-                let _ = answer.send(read(reader).map_err(|error| not_applied(&error)));
+            if !reply_tx.is_closed() {
+                let _ = reply_tx.send(read(reader).map_err(|error| not_applied(&error)));
             }
         };
         self.reads
-            .put(Box::new(call), urgency)
-            .map_err(|refused| refusal(&refused, self.reads.waiting_max()))?;
-        answered.await.unwrap_or_else(|_| Err(StoreError::Unavailable("a reader has ended".into())))
+            .put(Box::new(call), priority)
+            .map_err(|error| queue_error(&error, self.reads.waiting_max()))?;
+        reply_rx.await.unwrap_or_else(|_| Err(StoreError::Unavailable("a reader has ended".into())))
     }
 }
 
-fn refusal(refused: &PutError, waiting_max: usize) -> StoreError {
-    match refused {
+fn queue_error(error: &PutError, waiting_max: usize) -> StoreError {
+    match error {
         PutError::Full => {
             metrics::count_refusal();
             StoreError::Busy { waiting_max }
@@ -69,11 +69,11 @@ fn refusal(refused: &PutError, waiting_max: usize) -> StoreError {
 #[async_trait]
 impl CustomerStore for Embedded {
     fn for_bulk(&self) -> Option<Arc<dyn Store>> {
-        Some(Arc::new(self.with_urgency(Urgency::Bulk)))
+        Some(Arc::new(self.with_priority(CallPriority::Bulk)))
     }
 
     async fn scan(&self, tokens: TokenRange, rows_max: usize) -> Result<CustomerPage, StoreError> {
-        self.read_as(Urgency::Bulk, move |reader| reader.scan(tokens, rows_max)).await
+        self.read_with_priority(CallPriority::Bulk, move |reader| reader.scan(tokens, rows_max)).await
     }
 
     async fn load(&self, customer: &CustomerKey) -> Result<Option<StoredCustomer>, StoreError> {
@@ -106,12 +106,12 @@ impl CustomerStore for Embedded {
 #[async_trait]
 impl DecisionLog for Embedded {
     async fn contacts(&self, customer: &CustomerKey, page: Page) -> Result<Vec<ContactRow>, StoreError> {
-        let (customer, page) = (customer.clone(), page.since(self.horizon.now().contacts_ms));
+        let (customer, page) = (customer.clone(), page.since(self.retention.now().contacts_ms));
         self.read(move |reader| reader.contacts(&customer, &page)).await
     }
 
     async fn decisions(&self, customer: &CustomerKey, page: Page) -> Result<Vec<DecisionRow>, StoreError> {
-        decision_chain::read_page(self, customer, page, self.horizon.now()).await
+        decision_chain::read_page(self, customer, page, self.retention.now()).await
     }
 
     async fn stored_decisions(
@@ -119,7 +119,7 @@ impl DecisionLog for Embedded {
         customer: &CustomerKey,
         page: Page,
     ) -> Result<Vec<DecisionRow>, StoreError> {
-        let (customer, page) = (customer.clone(), page.since(self.horizon.now().stored_decisions_ms()));
+        let (customer, page) = (customer.clone(), page.since(self.retention.now().stored_decisions_ms()));
         self.read(move |reader| reader.decisions(&customer, &page)).await
     }
 
@@ -129,22 +129,22 @@ impl DecisionLog for Embedded {
         decision_id: &str,
     ) -> Result<Option<DecisionRow>, StoreError> {
         let (key, decision_id) = (customer.clone(), decision_id.to_owned());
-        let found = self.read(move |reader| reader.decision(&key, &decision_id)).await?;
-        let found = found.filter(|row| row.at_ms >= self.horizon.now().decisions_ms);
-        Ok(decision_chain::resolve_chains(self, customer, Vec::from_iter(found), self.horizon.now())
+        let decision = self.read(move |reader| reader.decision(&key, &decision_id)).await?;
+        let decision = decision.filter(|row| row.at_ms >= self.retention.now().decisions_ms);
+        Ok(decision_chain::resolve_chains(self, customer, Vec::from_iter(decision), self.retention.now())
             .await?
             .pop())
     }
 
     async fn plans(&self, customer: &CustomerKey, page: Page) -> Result<Vec<PlanRow>, StoreError> {
-        let (customer, page) = (customer.clone(), page.since(self.horizon.now().plans_ms));
+        let (customer, page) = (customer.clone(), page.since(self.retention.now().plans_ms));
         self.read(move |reader| reader.plans(&customer, &page)).await
     }
 
-    async fn purge_expired(&self, before: RowsBefore) -> Result<Forgotten, StoreError> {
-        let before = self.horizon.raise(before);
-        match self.write(Write::Forget(before)).await? {
-            WriteOutcome::Forgotten(forgotten) => Ok(forgotten),
+    async fn purge_expired(&self, cutoffs: RowsBefore) -> Result<Forgotten, StoreError> {
+        let cutoffs = self.retention.raise(cutoffs);
+        match self.write(Write::Forget(cutoffs)).await? {
+            WriteOutcome::Forgotten(progress) => Ok(progress),
             _ => Ok(Forgotten::default()),
         }
     }
@@ -215,8 +215,11 @@ impl EvidenceStore for Embedded {
 #[async_trait]
 impl FactLog for Embedded {
     async fn facts(&self, after: Option<FactPlace>, turns_max: usize) -> Result<FactPage, StoreError> {
-        let before_ms = self.horizon.now().facts_ms;
-        self.read_as(Urgency::Bulk, move |reader| reader.facts.page(after, before_ms, turns_max)).await
+        let before_ms = self.retention.now().facts_ms;
+        self.read_with_priority(CallPriority::Bulk, move |reader| {
+            reader.facts.page(after, before_ms, turns_max)
+        })
+        .await
     }
 
     async fn facts_of_log(
@@ -225,15 +228,15 @@ impl FactLog for Embedded {
         after_us: Option<i64>,
         turns_max: usize,
     ) -> Result<FactPage, StoreError> {
-        let before_ms = self.horizon.now().facts_ms;
-        self.read_as(Urgency::Bulk, move |reader| {
+        let before_ms = self.retention.now().facts_ms;
+        self.read_with_priority(CallPriority::Bulk, move |reader| {
             reader.facts.page_of_log(log, after_us, before_ms, turns_max)
         })
         .await
     }
 
     async fn fact_logs(&self) -> Result<Vec<LogInfo>, StoreError> {
-        self.read_as(Urgency::Bulk, |reader| reader.facts.logs()).await
+        self.read_with_priority(CallPriority::Bulk, |reader| reader.facts.logs()).await
     }
 
     async fn facts_of(
@@ -242,9 +245,12 @@ impl FactLog for Embedded {
         before: Option<FactPlace>,
         turns_max: usize,
     ) -> Result<Vec<StoredFacts>, StoreError> {
-        let (id, from_us) = (customer.id.clone(), self.horizon.now().facts_ms.saturating_mul(1000));
-        let span = from_us..before.map_or(i64::MAX, |place| place.at_us);
-        self.read_as(Urgency::Bulk, move |reader| reader.facts.of_customer(&id, span, turns_max)).await
+        let (id, from_us) = (customer.id.clone(), self.retention.now().facts_ms.saturating_mul(1000));
+        let span = from_us..before.map_or(i64::MAX, |offset| offset.at_us);
+        self.read_with_priority(CallPriority::Bulk, move |reader| {
+            reader.facts.by_customer(&id, span, turns_max)
+        })
+        .await
     }
 
     async fn restore_facts(&self, turns: Vec<StoredFacts>) -> Result<(), StoreError> {
@@ -300,7 +306,7 @@ impl DueIndex for Embedded {
     }
 
     async fn due_shards(&self, after: Option<u32>, limit: usize) -> Result<Vec<u32>, StoreError> {
-        self.read_as(Urgency::Bulk, move |reader| reader.due_shards(after, limit)).await
+        self.read_with_priority(CallPriority::Bulk, move |reader| reader.due_shards(after, limit)).await
     }
 }
 
@@ -337,10 +343,10 @@ impl RowStore for Embedded {
     }
 
     async fn write_rows(&self, mut rows: Vec<Row>, _: i64) -> Result<(), StoreError> {
-        // In partition order, so that the rows of one page are written together; in parts, so that turns are saved in between.
+        // Sorted by partition so that each page is written once, and chunked so that turns can be saved in between.
         let groups: Vec<&[Row]> = crate::row_store::atomic_groups(&mut rows).collect();
-        for part in groups.chunks(PARTITIONS_PER_WRITE) {
-            self.write(Write::Rows(part.concat())).await?;
+        for chunk in groups.chunks(PARTITIONS_PER_WRITE) {
+            self.write(Write::Rows(chunk.concat())).await?;
         }
         Ok(())
     }
@@ -351,6 +357,7 @@ impl RowStore for Embedded {
 
     async fn scan_partitions(&self, after: Option<&str>, limit: usize) -> Result<Vec<String>, StoreError> {
         let after = after.unwrap_or_default().to_owned();
-        self.read_as(Urgency::Bulk, move |reader| reader.partitions_after(&after, limit)).await
+        self.read_with_priority(CallPriority::Bulk, move |reader| reader.partitions_after(&after, limit))
+            .await
     }
 }

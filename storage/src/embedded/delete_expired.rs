@@ -7,12 +7,12 @@ use super::facts::FactPurge;
 use crate::{Forgotten, RowsBefore};
 use rusqlite::{Connection, OptionalExtension, Result, Row, Statement, params};
 
-/// Customers looked at in one step, of each kind of rows: a few milliseconds, in which other writes wait.
-const LOOKS_MAX: usize = 128;
-/// Rows removed at once: decisions are kilobytes.
+/// Customers examined per table and step. This blocks other writes for a few milliseconds.
+const CUSTOMERS_PER_STEP: usize = 128;
+/// Rows deleted per statement. Kept small because decisions are kilobytes each.
 const ROWS_MAX: usize = 256;
 
-/// Where the removal stands. A step that is rolled back may leave rows behind, which the next round meets.
+/// The purge's statements and cursors. Rows skipped because a step was rolled back are found in the next round.
 pub(super) struct Purge<'c> {
     contacts: TablePurge<'c>,
     decisions: TablePurge<'c>,
@@ -28,7 +28,7 @@ pub(super) struct Purge<'c> {
 struct TablePurge<'c> {
     next: Statement<'c>,
     remove: Statement<'c>,
-    /// The customer to look at next; `None`: looked through.
+    /// The next customer key to examine, or `None` once the round is complete.
     from: Option<i64>,
 }
 
@@ -55,8 +55,8 @@ impl<'c> Purge<'c> {
         })
     }
 
-    /// One step; the one after the last begins at the first customer again.
-    pub fn step(&mut self, before: RowsBefore) -> Result<Forgotten> {
+    /// Runs one step. After a complete round, starts again from the first customer.
+    pub fn step(&mut self, cutoffs: RowsBefore) -> Result<Forgotten> {
         let tables = [&mut self.contacts, &mut self.decisions, &mut self.older_decisions, &mut self.plans];
         if tables.iter().all(|table| table.from.is_none()) && self.totals.after.is_none() {
             self.totals.after = Some(String::new());
@@ -64,15 +64,15 @@ impl<'c> Purge<'c> {
                 table.from = Some(i64::MIN);
             }
         }
-        let (contacts, contacts_left) = self.contacts.step(before.contacts_ms)?;
-        let (decisions, decisions_left) = self.decisions.step(before.stored_decisions_ms())?;
-        let (older, older_left) = self.older_decisions.step(before.decisions_ms)?;
-        let (plans, plans_left) = self.plans.step(before.plans_ms)?;
-        let (facts, facts_left) = self.facts.step(before.facts_ms)?;
-        let totals_left = self.totals.step(before.records_ms)?;
-        let inputs_left = self.inputs.execute([before.stored_inputs_ms()])? == ROWS_MAX;
-        let records_left = self.records.execute([before.records_ms])? == ROWS_MAX;
-        let rows_left = self.plain_rows.execute([before.records_ms])? == ROWS_MAX;
+        let (contacts, contacts_left) = self.contacts.step(cutoffs.contacts_ms)?;
+        let (decisions, decisions_left) = self.decisions.step(cutoffs.stored_decisions_ms())?;
+        let (older, older_left) = self.older_decisions.step(cutoffs.decisions_ms)?;
+        let (plans, plans_left) = self.plans.step(cutoffs.plans_ms)?;
+        let (facts, facts_left) = self.facts.step(cutoffs.facts_ms)?;
+        let totals_left = self.totals.step(cutoffs.records_ms)?;
+        let inputs_left = self.inputs.execute([cutoffs.stored_inputs_ms()])? == ROWS_MAX;
+        let records_left = self.records.execute([cutoffs.records_ms])? == ROWS_MAX;
+        let rows_left = self.plain_rows.execute([cutoffs.records_ms])? == ROWS_MAX;
         let has_more = contacts_left
             || decisions_left
             || inputs_left
@@ -101,7 +101,7 @@ impl<'c> TotalPurge<'c> {
         Ok(TotalPurge { names: conn.prepare(&names)?, remove, after: None })
     }
 
-    /// Whether there are names left to look at.
+    /// Returns whether more names remain.
     fn step(&mut self, now_ms: i64) -> Result<bool> {
         let Some(after) = self.after.take() else { return Ok(false) };
         let mut names: Vec<String> =
@@ -131,22 +131,22 @@ impl<'c> TablePurge<'c> {
         })
     }
 
-    /// How many rows went, and whether there are customers left to look at.
+    /// Returns the number of deleted rows, and whether more customers remain.
     fn step(&mut self, before_ms: i64) -> Result<(u64, bool)> {
         let mut removed = 0;
-        for _ in 0..LOOKS_MAX {
+        for _ in 0..CUSTOMERS_PER_STEP {
             let Some(from) = self.from else { break };
-            let place = |row: &Row<'_>| Ok((row.get::<_, i64>(0)?, row.get::<_, i64>(1)?));
-            let Some((customer, oldest_ms)) = self.next.query_row([from], place).optional()? else {
+            let key_and_time = |row: &Row<'_>| Ok((row.get::<_, i64>(0)?, row.get::<_, i64>(1)?));
+            let Some((customer, oldest_ms)) = self.next.query_row([from], key_and_time).optional()? else {
                 self.from = None;
                 break;
             };
-            let some = match oldest_ms < before_ms {
+            let deleted = match oldest_ms < before_ms {
                 true => self.remove.execute(params![customer, before_ms])?,
                 false => 0,
             };
-            removed += some as u64;
-            if some == ROWS_MAX {
+            removed += deleted as u64;
+            if deleted == ROWS_MAX {
                 self.from = Some(customer);
                 break;
             }

@@ -9,24 +9,24 @@ use std::path::{Path, PathBuf};
 
 /// The database's file name.
 pub(super) const FILE: &str = "store.db";
-/// A copy of the database that is being written. One that was interrupted goes when the directory is held again.
+/// An in-progress copy of the database. A leftover one is deleted when the directory is next locked.
 const COPY: &str = "store.db.new";
 
 pub(super) struct Directory {
     path: PathBuf,
-    /// Locked as long as it is open; the operating system lets go of it even when the process is killed.
+    /// Holds the lock while open. The operating system releases it even if the process is killed.
     _lock: File,
 }
 
 impl Directory {
     /// Creates the directory if need be and locks it.
-    pub(super) fn hold(path: &Path) -> Result<Directory, StoreError> {
-        let unusable = |what: &str, error: &dyn std::fmt::Display| {
-            StoreError::Unavailable(format!("{}: cannot {what}: {error}", path.display()))
+    pub(super) fn lock(path: &Path) -> Result<Directory, StoreError> {
+        let io_error = |action: &str, error: &dyn std::fmt::Display| {
+            StoreError::Unavailable(format!("{}: cannot {action}: {error}", path.display()))
         };
-        std::fs::create_dir_all(path).map_err(|error| unusable("create the directory", &error))?;
+        std::fs::create_dir_all(path).map_err(|error| io_error("create the directory", &error))?;
         let lock = File::options().create(true).truncate(false).write(true).open(path.join("lock"));
-        let lock = lock.map_err(|error| unusable("create the lock file in it", &error))?;
+        let lock = lock.map_err(|error| io_error("create the lock file in it", &error))?;
         match lock.try_lock() {
             Ok(()) => {}
             Err(TryLockError::WouldBlock) => {
@@ -35,15 +35,15 @@ impl Directory {
                     path.display()
                 )));
             }
-            Err(TryLockError::Error(error)) => return Err(unusable("lock it", &error)),
+            Err(TryLockError::Error(error)) => return Err(io_error("lock it", &error)),
         }
         match std::fs::remove_file(path.join(COPY)) {
             Err(error) if error.kind() != ErrorKind::NotFound => {
-                return Err(unusable("remove an unfinished copy from it", &error));
+                return Err(io_error("remove an unfinished copy from it", &error));
             }
             _ => {}
         }
-        sync_entry(path).map_err(|error| unusable("flush it", &error))?;
+        sync_entry(path).map_err(|error| io_error("flush it", &error))?;
         Ok(Directory { path: path.to_owned(), _lock: lock })
     }
 
@@ -55,16 +55,15 @@ impl Directory {
         self.path.join(FILE)
     }
 
-    /// Where a copy of the database is written.
-    pub(super) fn copy(&self) -> PathBuf {
+    pub(super) fn copy_path(&self) -> PathBuf {
         self.path.join(COPY)
     }
 
-    /// Puts the copy in the place of the database. Nobody may have the database open, and its log must be empty.
-    pub(super) fn replace_by_copy(&self) -> Result<(), StoreError> {
-        let replaced = File::open(self.copy())
+    /// Replaces the database with the copy. The database must be closed and its log empty.
+    pub(super) fn replace_with_copy(&self) -> Result<(), StoreError> {
+        let replaced = File::open(self.copy_path())
             .and_then(|copy| copy.sync_all())
-            .and_then(|()| std::fs::rename(self.copy(), self.file()))
+            .and_then(|()| std::fs::rename(self.copy_path(), self.file()))
             .and_then(|()| File::open(&self.path)?.sync_all());
         replaced.map_err(|error| {
             StoreError::Unavailable(format!("{}: cannot be replaced: {error}", self.file().display()))
@@ -86,22 +85,22 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_second_opener_is_refused_by_name_until_the_first_lets_go() {
+    fn directory_lock_is_exclusive_until_dropped() {
         let dir = tempfile::tempdir().unwrap();
         let path = dir.path().join("new").join("store");
-        let first = Directory::hold(&path).unwrap();
-        let Err(StoreError::Unavailable(text)) = Directory::hold(&path) else { panic!("opened twice") };
+        let first = Directory::lock(&path).unwrap();
+        let Err(StoreError::Unavailable(text)) = Directory::lock(&path) else { panic!("opened twice") };
         assert!(text.contains("already open") && text.contains("store"), "{text}");
         drop(first);
-        Directory::hold(&path).unwrap();
+        Directory::lock(&path).unwrap();
     }
 
     #[test]
-    fn a_directory_that_cannot_be_made_is_named() {
+    fn creation_error_includes_the_path() {
         let dir = tempfile::tempdir().unwrap();
         let path = dir.path().join("file");
         std::fs::write(&path, "in the way").unwrap();
-        let Err(StoreError::Unavailable(text)) = Directory::hold(&path) else { panic!("opened a file") };
+        let Err(StoreError::Unavailable(text)) = Directory::lock(&path) else { panic!("opened a file") };
         assert!(text.contains("cannot create the directory"), "{text}");
     }
 }

@@ -8,41 +8,40 @@ use std::sync::atomic::{AtomicBool, Ordering};
 
 const FILE: &str = "erased";
 
-/// The note, as it is in the directory.
+/// The marker file, with a cached flag for whether it exists.
 pub(super) struct ErasureMarker {
     dir: PathBuf,
-    noted: AtomicBool,
+    exists: AtomicBool,
 }
 
 impl ErasureMarker {
-    /// As the directory says.
-    pub fn of(dir: &Path) -> ErasureMarker {
-        ErasureMarker { dir: dir.to_owned(), noted: AtomicBool::new(dir.join(FILE).exists()) }
+    pub fn new(dir: &Path) -> ErasureMarker {
+        ErasureMarker { dir: dir.to_owned(), exists: AtomicBool::new(dir.join(FILE).exists()) }
     }
 
-    /// Something was erased.
+    /// Durably creates the marker after an erasure.
     pub fn set(&self) -> std::io::Result<()> {
-        if !self.noted.load(Ordering::Acquire) {
+        if !self.exists.load(Ordering::Acquire) {
             File::create(self.dir.join(FILE))?.sync_all()?;
             File::open(&self.dir)?.sync_all()?;
-            self.noted.store(true, Ordering::Release);
+            self.exists.store(true, Ordering::Release);
         }
         Ok(())
     }
 
-    /// Nothing of what was erased is left.
+    /// Removes the marker once no erased data remains.
     pub fn clear(&self) -> std::io::Result<()> {
         match std::fs::remove_file(self.dir.join(FILE)) {
             Err(error) if error.kind() != std::io::ErrorKind::NotFound => Err(error),
             _ => {
-                self.noted.store(false, Ordering::Release);
+                self.exists.store(false, Ordering::Release);
                 Ok(())
             }
         }
     }
 
-    /// Whether traces may be left.
+    /// Whether erased data may remain in the database file.
     pub fn is_set(&self) -> bool {
-        self.noted.load(Ordering::Acquire)
+        self.exists.load(Ordering::Acquire)
     }
 }

@@ -8,31 +8,31 @@ use rusqlite::{Connection, OptionalExtension, Result, Row, Statement, params};
 use std::ops::Range;
 use std::sync::Arc;
 
-/// Rows removed at once.
+/// Rows deleted per purge step.
 const PURGED_MAX: usize = 256;
 
-/// The writer's statements about facts.
+/// The writer's prepared statements for facts.
 pub(super) struct FactStatements<'c> {
     put: Statement<'c>,
-    make_anonymous: Statement<'c>,
-    /// The last place given. A turn that is rolled back leaves a gap.
+    anonymize: Statement<'c>,
+    /// The last assigned offset. A rolled-back turn leaves a gap.
     last: i64,
 }
 
 impl<'c> FactStatements<'c> {
     pub fn prepare(conn: &'c Connection) -> Result<FactStatements<'c>> {
-        let last = "select max(coalesce((select max(place) from facts), 0), coalesce((select last from facts_expired), 0))";
+        let last_offset_sql = "select max(coalesce((select max(place) from facts), 0), coalesce((select last from facts_expired), 0))";
         Ok(FactStatements {
             put: conn.prepare(
                 "insert or ignore into facts(place, customer, personal, body, log) values(?1,?2,?3,?4,?5)",
             )?,
-            make_anonymous: conn
+            anonymize: conn
                 .prepare("update facts set customer = null, personal = null where customer = ?1")?,
-            last: conn.query_row(last, [], |row| row.get(0))?,
+            last: conn.query_row(last_offset_sql, [], |row| row.get(0))?,
         })
     }
 
-    /// Adds the facts of a turn behind all others.
+    /// Appends a turn's facts to the log.
     pub fn add(&mut self, customer: &str, facts: &FactRow) -> Result<()> {
         self.last = facts.at_ms.saturating_mul(1000).max(self.last + 1);
         self.put.execute(params![self.last, customer, &facts.personal[..], &facts.body[..], 0]).map(drop)
@@ -54,22 +54,22 @@ impl<'c> FactStatements<'c> {
         Ok(())
     }
 
-    /// What a customer did stays counted; who it was is gone.
-    pub fn make_anonymous(&mut self, customer: &str) -> Result<()> {
-        self.make_anonymous.execute([customer]).map(drop)
+    /// Removes the customer's identity from its facts, which remain for reporting.
+    pub fn anonymize(&mut self, customer: &str) -> Result<()> {
+        self.anonymize.execute([customer]).map(drop)
     }
 }
 
-/// A reader's statements about facts.
+/// A reader's prepared statements for facts.
 pub(super) struct FactReader<'c> {
     page: Statement<'c>,
-    /// Of log 0, and of another.
-    own_page: Statement<'c>,
+    /// Reads log 0. `imported_page` reads the other logs.
+    local_page: Statement<'c>,
     imported_page: Statement<'c>,
     next_log: Statement<'c>,
     last_of_log: Statement<'c>,
     last: Statement<'c>,
-    of_customer: Statement<'c>,
+    by_customer: Statement<'c>,
     expired: Statement<'c>,
 }
 
@@ -81,14 +81,14 @@ impl<'c> FactReader<'c> {
         };
         Ok(FactReader {
             page: page("place >= ?1 and (place > ?1 or log > ?2)")?,
-            own_page: page("place > ?1 and log = ?2")?,
+            local_page: page("place > ?1 and log = ?2")?,
             // `log > 0` lets SQLite use the partial index.
             imported_page: page("place > ?1 and log = ?2 and log > 0")?,
             next_log: conn.prepare("select min(log) from facts where log > ?1 and log > 0")?,
             last_of_log: conn
                 .prepare("select coalesce(max(place), 0) from facts where log = ?1 and log > 0")?,
             last: conn.prepare("select coalesce(max(place), 0) from facts")?,
-            of_customer: conn.prepare(
+            by_customer: conn.prepare(
                 "select place, customer, personal, body, log from facts where customer = ?1 and place >= ?2 and place < ?3
                  order by place desc limit ?4",
             )?,
@@ -99,31 +99,35 @@ impl<'c> FactReader<'c> {
         })
     }
 
-    /// A customer's facts at these places, newest first.
-    pub fn of_customer(
+    /// Reads a customer's facts within an offset range, newest first.
+    pub fn by_customer(
         &mut self,
         customer: &str,
-        places: Range<i64>,
+        offsets: Range<i64>,
         turns_max: usize,
     ) -> Result<Vec<StoredFacts>> {
         let limit = i64::try_from(turns_max).unwrap_or(i64::MAX);
-        self.of_customer.query_map(params![customer, places.start, places.end, limit], stored)?.collect()
+        self.by_customer
+            .query_map(params![customer, offsets.start, offsets.end, limit], facts_from_row)?
+            .collect()
     }
 
-    /// What follows a place, without what has expired by `before_ms`.
+    /// Reads the facts after an offset, skipping those older than `before_ms`.
     pub fn page(&mut self, after: Option<FactPlace>, before_ms: i64, turns_max: usize) -> Result<FactPage> {
-        let horizon = before_ms.saturating_mul(1000);
-        let first = FactPlace { at_us: horizon.saturating_sub(1), log: u32::MAX };
+        let cutoff_us = before_ms.saturating_mul(1000);
+        let first = FactPlace { at_us: cutoff_us.saturating_sub(1), log: u32::MAX };
         let from = after.map_or(first, |after| after.max(first));
         let limit = i64::try_from(turns_max).unwrap_or(i64::MAX);
-        let turns =
-            self.page.query_map(params![from.at_us, from.log, limit], stored)?.collect::<Result<Vec<_>>>()?;
-        let has_gap = self.has_gap(after.map(|place| place.at_us), horizon)?;
+        let turns = self
+            .page
+            .query_map(params![from.at_us, from.log, limit], facts_from_row)?
+            .collect::<Result<Vec<_>>>()?;
+        let has_gap = self.has_gap(after.map(|offset| offset.at_us), cutoff_us)?;
         let next = turns.last().map(|last| last.place).or(after).unwrap_or_default();
         Ok(FactPage { turns, next, has_gap, watermark_us: None })
     }
 
-    /// The same in one log.
+    /// Like [`Self::page`], but for a single log.
     pub fn page_of_log(
         &mut self,
         log: u32,
@@ -131,12 +135,13 @@ impl<'c> FactReader<'c> {
         before_ms: i64,
         turns_max: usize,
     ) -> Result<FactPage> {
-        let (horizon, last_us) = (before_ms.saturating_mul(1000), self.last_us(log)?);
-        let from_us = after_us.unwrap_or(0).max(horizon.saturating_sub(1));
-        let page = if log == 0 { &mut self.own_page } else { &mut self.imported_page };
+        let (cutoff_us, last_us) = (before_ms.saturating_mul(1000), self.last_us(log)?);
+        let from_us = after_us.unwrap_or(0).max(cutoff_us.saturating_sub(1));
+        let page = if log == 0 { &mut self.local_page } else { &mut self.imported_page };
         let limit = i64::try_from(turns_max).unwrap_or(i64::MAX);
-        let turns = page.query_map(params![from_us, log, limit], stored)?.collect::<Result<Vec<_>>>()?;
-        let has_gap = (log == 0 || after_us < Some(last_us)) && self.has_gap(after_us, horizon)?;
+        let turns =
+            page.query_map(params![from_us, log, limit], facts_from_row)?.collect::<Result<Vec<_>>>()?;
+        let has_gap = (log == 0 || after_us < Some(last_us)) && self.has_gap(after_us, cutoff_us)?;
         let read_us = turns.last().map(|last| last.place.at_us).or(after_us).unwrap_or(0);
         let at_us = if turns.len() < turns_max { read_us.max(last_us) } else { read_us };
         Ok(FactPage { turns, next: FactPlace { at_us, log }, has_gap, watermark_us: None })
@@ -151,7 +156,7 @@ impl<'c> FactReader<'c> {
         Ok(logs)
     }
 
-    /// For log 0 the last place of all logs: its next fact comes after that.
+    /// Returns a log's last offset. For log 0 this is the maximum over all logs, since its next fact is appended after that.
     fn last_us(&mut self, log: u32) -> Result<i64> {
         match log {
             0 => self.last.query_row([], |row| row.get(0)),
@@ -159,14 +164,14 @@ impl<'c> FactReader<'c> {
         }
     }
 
-    /// Asked after the page was read: what expires in between is reported as missing, and not passed over.
-    fn has_gap(&mut self, after_us: Option<i64>, horizon: i64) -> Result<bool> {
-        let expired: i64 = self.expired.query_row([horizon], |row| row.get(0))?;
+    /// Call this after reading the page, so that facts expiring in between are reported as a gap instead of silently skipped.
+    fn has_gap(&mut self, after_us: Option<i64>, cutoff_us: i64) -> Result<bool> {
+        let expired: i64 = self.expired.query_row([cutoff_us], |row| row.get(0))?;
         Ok(after_us.is_some_and(|after_us| after_us < expired))
     }
 }
 
-fn stored(row: &Row<'_>) -> Result<StoredFacts> {
+fn facts_from_row(row: &Row<'_>) -> Result<StoredFacts> {
     let customer: Option<String> = row.get(1)?;
     let personal: Option<Vec<u8>> = row.get(2)?;
     Ok(StoredFacts {
@@ -177,11 +182,11 @@ fn stored(row: &Row<'_>) -> Result<StoredFacts> {
     })
 }
 
-/// Removes facts that have expired, the oldest first, and keeps in mind up to where.
+/// Deletes expired facts, oldest first, and records the last deleted offset.
 pub(super) struct FactPurge<'c> {
     last_expired: Statement<'c>,
     remove: Statement<'c>,
-    note: Statement<'c>,
+    record_expired: Statement<'c>,
 }
 
 impl<'c> FactPurge<'c> {
@@ -191,16 +196,16 @@ impl<'c> FactPurge<'c> {
                 "select max(place) from (select place from facts where place < ?1 order by place limit {PURGED_MAX})"
             ))?,
             remove: conn.prepare("delete from facts where place <= ?1")?,
-            note: conn.prepare("insert or replace into facts_expired(one, last) values(1, ?1)")?,
+            record_expired: conn.prepare("insert or replace into facts_expired(one, last) values(1, ?1)")?,
         })
     }
 
-    /// How many went, and whether there may be more.
+    /// Returns the number of deleted facts, and whether more may remain.
     pub fn step(&mut self, before_ms: i64) -> Result<(u64, bool)> {
-        let horizon = before_ms.saturating_mul(1000);
-        let last = self.last_expired.query_row([horizon], |row| row.get::<_, Option<i64>>(0)).optional()?;
+        let cutoff_us = before_ms.saturating_mul(1000);
+        let last = self.last_expired.query_row([cutoff_us], |row| row.get::<_, Option<i64>>(0)).optional()?;
         let Some(last) = last.flatten() else { return Ok((0, false)) };
-        self.note.execute([last])?;
+        self.record_expired.execute([last])?;
         let removed = self.remove.execute([last])?;
         Ok((removed as u64, removed >= PURGED_MAX))
     }

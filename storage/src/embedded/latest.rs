@@ -8,50 +8,50 @@ use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::ops::RangeInclusive;
 use std::sync::Arc;
 
-/// What a state takes beside its snapshot, about.
-const BESIDE_BYTES: usize = 180;
+/// The approximate memory use of a state, excluding its snapshot.
+const OVERHEAD_BYTES: usize = 180;
 
-/// A customer's row with all its changes.
+/// A customer's row with all its deltas applied.
 #[derive(Clone)]
 pub(super) struct LatestState {
     pub id: Arc<str>,
     pub stored: StoredCustomer,
-    /// The number of the first change that the row lacks.
-    pub since: i64,
+    /// The number of the first delta not yet folded into the row.
+    pub first_delta: i64,
 }
 
 impl LatestState {
     fn bytes(&self) -> usize {
-        self.stored.snapshot.len() + BESIDE_BYTES
+        self.stored.snapshot.len() + OVERHEAD_BYTES
     }
 }
 
-/// By the keys of their rows.
+/// The latest states by row key.
 #[derive(Default)]
 pub(super) struct LatestStates {
     states: Mutex<StatesByKey>,
-    ended: Condvar,
+    transaction_ended: Condvar,
 }
 
 #[derive(Default)]
 struct StatesByKey {
     committed: HashMap<i64, LatestState>,
-    /// The keys of the committed, in order. Most saves leave them as they are.
+    /// The keys of `committed`, sorted. Kept separately because most saves do not change them.
     keys: BTreeSet<i64>,
-    /// Of the open transaction. `None`: the row says it all.
+    /// The open transaction's updates. `None` means that the row is up to date.
     staged: BTreeMap<i64, Option<LatestState>>,
     committed_bytes: usize,
     transaction_count: u64,
-    is_awaited: bool,
+    has_waiters: bool,
 }
 
 impl StatesByKey {
     fn put(&mut self, key: i64, state: LatestState) -> Option<LatestState> {
-        let before = self.committed.insert(key, state);
-        if before.is_none() {
+        let previous = self.committed.insert(key, state);
+        if previous.is_none() {
             self.keys.insert(key);
         }
-        before
+        previous
     }
 
     fn remove(&mut self, key: i64) -> Option<LatestState> {
@@ -61,31 +61,32 @@ impl StatesByKey {
 }
 
 impl LatestStates {
-    /// For readers: the first committed states among these keys. A transaction that changes one is waited for, since its other rows
-    /// may be seen already.
+    /// Returns up to `count_max` committed states in a key range, for readers. Waits for an open transaction that touches the range, since
+    /// its other rows may already be visible.
     pub fn committed(&self, keys: RangeInclusive<i64>, count_max: usize) -> Vec<(i64, LatestState)> {
         let mut states = self.states();
         if states.staged.range(keys.clone()).next().is_some() {
-            let open = states.transaction_count;
-            states.is_awaited = true;
-            self.ended.wait_while(&mut states, |states| states.transaction_count == open);
+            let open_transaction = states.transaction_count;
+            states.has_waiters = true;
+            self.transaction_ended
+                .wait_while(&mut states, |states| states.transaction_count == open_transaction);
         }
         states.keys.range(keys).take(count_max).map(|key| (*key, states.committed[key].clone())).collect()
     }
 
-    /// For the writer: as its transaction has left it.
+    /// Returns a state including staged updates, for the writer.
     pub fn get(&self, key: i64) -> Option<LatestState> {
         let states = self.states();
         states.staged.get(&key).map_or_else(|| states.committed.get(&key).cloned(), Clone::clone)
     }
 
-    /// What will hold once the transaction is committed.
+    /// Stages an update, which takes effect on commit.
     pub fn stage(&self, key: i64, state: Option<LatestState>) {
         self.states().staged.insert(key, state);
     }
 
-    /// Stages that every row says it all.
-    pub fn stage_none(&self) {
+    /// Stages the removal of all states.
+    pub fn stage_clear(&self) {
         let mut states = self.states();
         states.staged = states.keys.iter().map(|key| (*key, None)).collect();
     }
@@ -94,11 +95,11 @@ impl LatestStates {
         let mut states = self.states();
         for (key, state) in std::mem::take(&mut states.staged) {
             states.committed_bytes += state.as_ref().map_or(0, LatestState::bytes);
-            let before = match state {
+            let previous = match state {
                 Some(state) => states.put(key, state),
                 None => states.remove(key),
             };
-            states.committed_bytes -= before.as_ref().map_or(0, LatestState::bytes);
+            states.committed_bytes -= previous.as_ref().map_or(0, LatestState::bytes);
         }
         self.end_transaction(states);
     }
@@ -115,12 +116,11 @@ impl LatestStates {
 
     fn end_transaction(&self, mut states: MutexGuard<'_, StatesByKey>) {
         states.transaction_count += 1;
-        if std::mem::take(&mut states.is_awaited) {
-            self.ended.notify_all();
+        if std::mem::take(&mut states.has_waiters) {
+            self.transaction_ended.notify_all();
         }
     }
 
-    /// Nothing that can panic runs under the lock, so a poisoned state is still whole.
     fn states(&self) -> MutexGuard<'_, StatesByKey> {
         self.states.lock()
     }

@@ -5,7 +5,7 @@
 use super::facts::FactReader;
 use super::latest::LatestStates;
 use super::prepared::prepared;
-use super::queue::{AbandonAtEnd, Queue};
+use super::queue::{AbandonOnDrop, Queue};
 use super::schema::slots;
 use super::statements::RECORD;
 use crate::{
@@ -24,7 +24,7 @@ pub(super) type QueuedRead = Box<dyn for<'c> FnOnce(&mut Reader<'c>) + Send>;
 
 /// Serves reads until the queue is closed and empty.
 pub(super) fn run(conn: &Connection, latest: &LatestStates, queue: &Queue<QueuedRead>) {
-    let _abandon = AbandonAtEnd(queue);
+    let _abandon = AbandonOnDrop(queue);
     let mut reader = match Reader::prepare(conn, latest) {
         Ok(reader) => reader,
         Err(error) => return error!(%error, "a reader could not start"),

@@ -214,7 +214,7 @@ impl WriterStatements<'_> {
             return Ok(Err(refusal));
         }
         self.put_tombstone.execute(params![customer.hash as i64, fence.0 as i64, revision as i64])?;
-        self.facts.make_anonymous(&customer.id)?;
+        self.facts.anonymize(&customer.id)?;
         let (StoredVersion::Customer { .. }, Some(key)) = (place.stored, place.key) else {
             return Ok(Ok(WriteOutcome::Erased(Erasure::default())));
         };

@@ -7,7 +7,7 @@
 use super::checkpoint::Checkpoints;
 use super::disk::Disk;
 use super::erasure_marker::ErasureMarker;
-use super::queue::{AbandonAtEnd, Queue};
+use super::queue::{AbandonOnDrop, Queue};
 use super::schema::{PAGE_BYTES, not_applied};
 use super::statements::WriterStatements;
 use crate::Row;
@@ -165,7 +165,7 @@ pub(super) fn run(
     disk: &Disk,
     group_max: usize,
 ) {
-    let _abandon = AbandonAtEnd(queue);
+    let _abandon = AbandonOnDrop(queue);
     while let Some((mut group, left)) = queue.take(group_max) {
         metrics::set_waiting(left);
         let is_rewrite = |waiting: &mut QueuedWrite| matches!(waiting.write, Write::Rewrite);
@@ -187,7 +187,7 @@ pub(super) fn run(
         }
         if callers >= GATHERED_MIN {
             let count = callers.min(GATHERED_MAX).min(group_max);
-            queue.gather(count, (GATHERING_PER_CALLER * count as u32).clamp(GATHERING.0, GATHERING.1));
+            queue.wait_for_len(count, (GATHERING_PER_CALLER * count as u32).clamp(GATHERING.0, GATHERING.1));
         }
     }
     // In a closed store the rows say it all.
@@ -237,7 +237,7 @@ fn rewrite(
     }
     for waiting in asked {
         match &outcome {
-            Ok(()) => checkpoints.answer_when_empty(waiting.answer, WriteOutcome::Written),
+            Ok(()) => checkpoints.reply_after_truncation(waiting.answer, WriteOutcome::Written),
             Err(error) => drop(waiting.answer.send(Err(not_applied(error)))),
         }
     }
@@ -290,7 +290,7 @@ fn commit(
     for (waiting, answer) in group.into_iter().zip(answers) {
         match answer {
             Ok(done @ WriteOutcome::Erased(_)) => match marker.set() {
-                Ok(()) => checkpoints.answer_when_empty(waiting.answer, done),
+                Ok(()) => checkpoints.reply_after_truncation(waiting.answer, done),
                 Err(error) => {
                     let unknown = StoreError::MaybeApplied(format!("erased, but not recorded: {error}"));
                     told.push((waiting.answer, Err(unknown)));
@@ -380,7 +380,7 @@ fn try_commit(
 ) -> Result<Vec<WriteResult>, CommitError> {
     let _rollback = RollbackUnlessCommitted(conn);
     statements.begin.execute([]).map_err(CommitError::Before)?;
-    statements.changes.make_certain().map_err(CommitError::Before)?;
+    statements.changes.ensure_synced().map_err(CommitError::Before)?;
     let answers = group
         .iter()
         .map(|write| statements.apply(write))
@@ -450,7 +450,7 @@ mod tests {
         let latest = LatestStates::default();
         let mut statements = WriterStatements::prepare(&conn, &latest, 1 << 20).unwrap();
         let group: Vec<&Write> = group.iter().collect();
-        let answers = commit_group(&conn, &mut statements, &group, &Disk::of(dir.path(), 0));
+        let answers = commit_group(&conn, &mut statements, &group, &Disk::new(dir.path(), 0));
         drop(statements);
         (answers, conn.query_row("select count(*) from customers", [], |row| row.get(0)).unwrap())
     }

@@ -169,7 +169,7 @@ async fn an_erased_id_is_in_no_file_after_an_online_rewrite() {
     let erased: Vec<u64> = CUSTOMERS.step_by(3).collect();
     let (dir, store) = temp_store(EmbeddedOptions::default()).unwrap();
     let store = Arc::new(store);
-    assert!(!store.may_hold_traces());
+    assert!(!store.may_contain_erased_data());
     for revision in 1..=4 {
         let mut saves = JoinSet::new();
         for n in CUSTOMERS {
@@ -186,10 +186,10 @@ async fn an_erased_id_is_in_no_file_after_an_online_rewrite() {
         erasures.spawn(async move { store.erase(&customer(n), Fence(1), 4).await });
     }
     assert!(erasures.join_all().await.iter().all(Result::is_ok));
-    assert!(store.may_hold_traces(), "noted");
+    assert!(store.may_contain_erased_data(), "noted");
     drop(store);
     let store = Arc::new(Embedded::open(dir.path(), EmbeddedOptions::default()).unwrap());
-    assert!(store.may_hold_traces(), "noted over a restart");
+    assert!(store.may_contain_erased_data(), "noted over a restart");
     // Rewrite during concurrent reads and writes.
     let other = customer(100_001);
     let (written, saved, read) =
@@ -197,7 +197,7 @@ async fn an_erased_id_is_in_no_file_after_an_online_rewrite() {
     assert_eq!((written, saved), (Ok(()), Ok(())));
     assert!(read.unwrap().is_some());
     assert_eq!(traces(dir.path(), &erased), Vec::<u64>::new());
-    assert!(!store.may_hold_traces() && store.file_bytes().unwrap() > 0);
+    assert!(!store.may_contain_erased_data() && store.file_bytes().unwrap() > 0);
     for n in CUSTOMERS {
         let there = store.load(&customer(n)).await.unwrap().map(|stored| stored.revision);
         assert_eq!(there, (n % 3 != CUSTOMERS.start % 3).then_some(4), "customer {n}");
@@ -205,10 +205,10 @@ async fn an_erased_id_is_in_no_file_after_an_online_rewrite() {
     assert_eq!(revision_of(&store, 7).await, Some(1));
     assert_eq!(store.save(save(&customer(7), 1, 2)).await, Ok(()), "statements go on");
     store.erase(&customer(100_001), Fence(1), 4).await.unwrap();
-    assert!(store.may_hold_traces(), "the next erasure is noted again");
+    assert!(store.may_contain_erased_data(), "the next erasure is noted again");
     store.close().unwrap();
     Embedded::compact(dir.path()).unwrap();
-    assert!(!Embedded::open(dir.path(), EmbeddedOptions::default()).unwrap().may_hold_traces());
+    assert!(!Embedded::open(dir.path(), EmbeddedOptions::default()).unwrap().may_contain_erased_data());
 }
 
 #[tokio::test]

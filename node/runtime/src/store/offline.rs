@@ -70,7 +70,7 @@ pub fn run_store_contract(
 ///
 /// # Errors
 /// There is no store, a node has it open, or the disk is full. The message names the directory.
-pub fn compact_store(data_dir: &Path) -> Result<storage::Compacted, String> {
+pub fn compact_store(data_dir: &Path) -> Result<storage::CompactionStats, String> {
     Embedded::compact(data_dir).map_err(|error| error.to_string())
 }
 

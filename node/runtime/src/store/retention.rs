@@ -73,8 +73,8 @@ pub(super) fn start_job(jobs: &Jobs, store: &NodeStore, options: NodeOptions, cl
 /// Rewrites the store's file when customers were erased since the last time, unless the file is so large that
 /// other writes would wait too long.
 async fn wipe_erased(store: &Embedded, bytes_max: u64) {
-    metrics::set_erased_data_remains(store.may_hold_traces());
-    if !store.may_hold_traces() {
+    metrics::set_erased_data_remains(store.may_contain_erased_data());
+    if !store.may_contain_erased_data() {
         return;
     }
     let result = match store.file_bytes() {
@@ -89,7 +89,7 @@ async fn wipe_erased(store: &Embedded, bytes_max: u64) {
         Ok(_) => store.rewrite().await,
         Err(error) => Err(error),
     };
-    metrics::set_erased_data_remains(store.may_hold_traces());
+    metrics::set_erased_data_remains(store.may_contain_erased_data());
     match result {
         Ok(()) => info!("rewrote the store: no data of erased customers is left in it"),
         Err(error) => warn!(%error, "could not rewrite the store after erasures"),
