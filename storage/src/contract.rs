@@ -21,7 +21,7 @@ pub use samples::{customer, save};
 
 #[cfg(feature = "test-util")]
 use crate::{Embedded, EmbeddedOptions, StoreError};
-use crate::{FactPlace, Store, StoredFacts};
+use crate::{FactOffset, Store, StoredFacts};
 use std::pin::Pin;
 use std::sync::Arc;
 
@@ -138,7 +138,7 @@ pub async fn run_all_checks(mut new_store: impl FnMut() -> Arc<dyn Store>) {
 /// Reads all facts after an offset, in pages of `turns_max` turns. Panics on a store error.
 pub async fn all_facts(
     store: &dyn Store,
-    mut after: Option<FactPlace>,
+    mut after: Option<FactOffset>,
     turns_max: usize,
 ) -> Vec<StoredFacts> {
     let mut all = Vec::new();

@@ -73,7 +73,7 @@ const COMPACTING_CACHE_BYTES: usize = 64 << 20;
 /// Checkpoints and truncates the write-ahead log.
 fn truncate_wal(conn: &Connection, file: &Path) -> Result<(), StoreError> {
     let is_busy = conn.query_row("pragma wal_checkpoint(truncate)", [], |row| row.get::<_, bool>(0));
-    match is_busy.map_err(|error| schema::not_applied(&error))? {
+    match is_busy.map_err(|error| schema::to_store_error(&error))? {
         false => Ok(()),
         true => Err(StoreError::Unavailable(format!(
             "{}: another program is reading it; stop it first",
@@ -102,7 +102,7 @@ impl Embedded {
         let directory = Directory::lock(dir)?;
         let file = directory.file();
         let writer = schema::connect_writer(&file, options.cache_bytes)?;
-        clean_up_on_open(&writer).map_err(|error| schema::not_applied(&error))?;
+        clean_up_on_open(&writer).map_err(|error| schema::to_store_error(&error))?;
         let readers = (0..options.reader_count).map(|_| open_reader(&file)).collect::<Result<Vec<_>, _>>()?;
         let checkpointer = schema::connect_checkpointer(&file)?;
         Embedded::start(directory, writer, readers, checkpointer, &options)
@@ -132,9 +132,9 @@ impl Embedded {
         copied.map_err(|error| {
             // The next open would remove it, but a full disk needs the space now.
             let _ = std::fs::remove_file(&copy);
-            schema::not_applied(&error)
+            schema::to_store_error(&error)
         })?;
-        conn.close().map_err(|(_, error)| schema::not_applied(&error))?;
+        conn.close().map_err(|(_, error)| schema::to_store_error(&error))?;
         directory.replace_with_copy()?;
         let cleared = ErasureMarker::new(dir).clear();
         cleared.map_err(|error| StoreError::Unavailable(format!("{}: {error}", dir.display())))?;
@@ -160,7 +160,7 @@ impl Embedded {
                 conn.busy_timeout(schema::BUSY_TIMEOUT)?;
                 conn.execute("vacuum into ?1", [name])
             });
-        copied.map_err(|error| schema::unusable(&file, &error))?;
+        copied.map_err(|error| schema::open_error(&file, &error))?;
         target.replace_with_copy()
     }
 
@@ -281,7 +281,7 @@ impl Embedded {
         })?;
         let started =
             ready_rx.recv().map_err(|_| StoreError::Unavailable("the writer could not start".into()))?;
-        started.map(|()| writer).map_err(|error| schema::unusable(&self.file, &error))
+        started.map(|()| writer).map_err(|error| schema::open_error(&self.file, &error))
     }
 
     fn stop_threads(&self) {
@@ -327,7 +327,7 @@ fn clean_up_on_open(conn: &Connection) -> rusqlite::Result<()> {
 
 fn open_reader(file: &Path) -> Result<Connection, StoreError> {
     let conn = schema::connect_reader(file)?;
-    Reader::prepare(&conn, &LatestStates::default()).map_err(|error| schema::not_applied(&error))?;
+    Reader::prepare(&conn, &LatestStates::default()).map_err(|error| schema::to_store_error(&error))?;
     Ok(conn)
 }
 

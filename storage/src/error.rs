@@ -32,7 +32,7 @@ pub enum StoreError {
     /// Certainly not applied: the store cannot be reached or refused the request. The caller may try again.
     #[error("the store is unavailable: {0}")]
     Unavailable(String),
-    /// What is stored cannot be understood. Trying again will not help; an operator has to look.
+    /// The stored data cannot be decoded. Retrying will not help; an operator must intervene.
     #[error("the store contains unreadable data: {0}")]
     Corrupt(String),
 }

@@ -19,18 +19,18 @@ use std::sync::Arc;
 pub struct OwnerCheck(Arc<dyn Fn() -> bool + Send + Sync>);
 
 impl OwnerCheck {
-    /// A shard that may pass to others.
-    pub fn new(holds: impl Fn() -> bool + Send + Sync + 'static) -> OwnerCheck {
-        OwnerCheck(Arc::new(holds))
+    /// Creates a check for a shard whose owner can change.
+    pub fn new(is_owner: impl Fn() -> bool + Send + Sync + 'static) -> OwnerCheck {
+        OwnerCheck(Arc::new(is_owner))
     }
 
-    /// A shard that nobody else can get.
+    /// Creates a check that always passes, for a shard whose owner cannot change.
     pub fn always() -> OwnerCheck {
         OwnerCheck::new(|| true)
     }
 
-    /// Whether no other owner can have read the customer before now.
-    pub fn holds(&self) -> bool {
+    /// Whether the writer still owns the shard, so that no other owner can have read the customer yet.
+    pub fn is_owner(&self) -> bool {
         (self.0)()
     }
 }
@@ -50,20 +50,20 @@ pub struct FactRow {
     pub personal: Arc<[u8]>,
     /// The non-identifying part.
     pub body: Arc<[u8]>,
-    /// Whether the turn is still the owner's when it is written.
+    /// Confirms after the write that the writer still owns the shard.
     pub owner: OwnerCheck,
 }
 
 /// A turn's offset in the merged fact logs.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Default)]
-pub struct FactPlace {
-    /// Microseconds since 1970 in UTC, or a little more: no two turns of a log have the same.
+pub struct FactOffset {
+    /// Unix microseconds, incremented where needed to be unique within a log.
     pub at_us: i64,
     /// The log, where a store has several.
     pub log: u32,
 }
 
-impl FactPlace {
+impl FactOffset {
     /// Converts this merged offset to the offset reached in one log.
     pub fn position_in(self, log: u32) -> i64 {
         self.at_us.saturating_sub(i64::from(log > self.log))
@@ -73,40 +73,40 @@ impl FactPlace {
 /// The facts of one turn, as read.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct StoredFacts {
-    pub place: FactPlace,
-    /// Whose they are; `None`: of a customer who was erased.
+    pub offset: FactOffset,
+    /// `None` if the customer was erased.
     pub customer: Option<Arc<str>>,
     /// As written; empty once the customer was erased.
     pub personal: Arc<[u8]>,
     pub body: Arc<[u8]>,
 }
 
-/// Some facts, oldest first.
+/// A page of facts, oldest first.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct FactPage {
     pub turns: Vec<StoredFacts>,
     /// The offset to resume from. All facts up to it have been returned.
-    pub next: FactPlace,
-    /// Facts after the place asked for have expired: the reader has missed some.
+    pub next: FactOffset,
+    /// Whether the reader missed facts after the requested offset because they expired.
     pub has_gap: bool,
-    /// The time from which facts are not readable yet, in microseconds; `None`: all that were written are.
+    /// The time from which facts are not readable yet, in microseconds. `None` if all written facts are readable.
     pub watermark_us: Option<i64>,
 }
 
-/// One log. Logs do not end: one that a node has left is taken by the next node that needs one.
+/// A log's status. Logs never end: a released log is reused by the next node that needs one.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct LogInfo {
     pub log: u32,
     /// The node that writes or recovers it.
     pub writer: Option<String>,
-    /// A consumer at this place has read all that the log has so far.
+    /// The offset at which a consumer has caught up.
     pub last_us: i64,
-    /// As in a [`FactPage`].
+    /// See [`FactPage::watermark_us`].
     pub watermark_us: Option<i64>,
 }
 
 impl LogInfo {
-    /// The key by which work on a log is placed on a node.
+    /// The placement key that assigns a log's work to a node.
     pub fn key(log: u32) -> String {
         format!("log:{log}")
     }
@@ -122,9 +122,9 @@ impl LogInfo {
 pub trait FactLog: Send + Sync {
     /// Up to `turns_max` turns after an offset (`None`: from the oldest retained). An empty page means that no more are readable
     /// yet.
-    async fn facts(&self, after: Option<FactPlace>, turns_max: usize) -> Result<FactPage, StoreError>;
+    async fn facts(&self, after: Option<FactOffset>, turns_max: usize) -> Result<FactPage, StoreError>;
 
-    /// The same in one log. What lies up to a place of a log never changes, but for erasure and expiry.
+    /// Like [`facts`](Self::facts), but for a single log. Facts up to a returned offset never change, except by erasure and expiry.
     async fn facts_of_log(
         &self,
         log: u32,
@@ -132,21 +132,21 @@ pub trait FactLog: Send + Sync {
         turns_max: usize,
     ) -> Result<FactPage, StoreError>;
 
-    /// All logs, by number. What other nodes have done shows within seconds.
+    /// Lists all logs by number. Changes by other nodes appear within seconds.
     async fn fact_logs(&self) -> Result<Vec<LogInfo>, StoreError>;
 
-    /// The facts of one customer before a place, newest first, of `turns_max` turns at most. An empty page is the end.
-    async fn facts_of(
+    /// Reads up to `turns_max` turns of one customer before an offset, newest first. An empty page marks the end.
+    async fn customer_facts(
         &self,
         customer: &CustomerKey,
-        before: Option<FactPlace>,
+        before: Option<FactOffset>,
         turns_max: usize,
     ) -> Result<Vec<StoredFacts>, StoreError>;
 
     /// Inserts facts from another store at their original logs and offsets. Idempotent. For offline stores only.
     async fn restore_facts(&self, turns: Vec<StoredFacts>) -> Result<(), StoreError>;
 
-    /// The upkeep of the logs; `None`: this store needs none.
+    /// The maintenance interface of per-node logs, or `None` if this store has none.
     fn shared_log(&self) -> Option<SharedLog<'_>> {
         None
     }

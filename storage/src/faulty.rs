@@ -6,7 +6,7 @@
 use crate::key_value::ChangeListener;
 use crate::{
     Activation, ContactRow, CustomerKey, CustomerPage, CustomerStore, DecisionLog, DecisionRow, DueIndex,
-    DueRow, Erasure, EvidenceStore, FactLog, FactPage, FactPlace, Fence, Forgotten, KeyValueStore, Page,
+    DueRow, Erasure, EvidenceStore, FactLog, FactOffset, FactPage, Fence, Forgotten, KeyValueStore, Page,
     PlanRow, PlaybookRow, PlaybookStore, Record, RecordWrite, RowsBefore, Save, Store, StoreError,
     StoredCustomer, StoredDictionary, StoredFacts, TokenRange, TotalLease, TotalStore,
 };
@@ -23,14 +23,14 @@ pub enum Operation {
     Save,
     Restore,
     TakeOver,
-    MakeCertain,
+    FinalizeState,
     Scan,
     Erase,
     Contacts,
     Decisions,
     Decision,
     Plans,
-    Forget,
+    PurgeExpired,
     PutPlaybook,
     Playbook,
     Playbooks,
@@ -39,7 +39,7 @@ pub enum Operation {
     PutDictionary,
     Dictionary,
     LeaseTotal,
-    GiveBackTotal,
+    ReleaseTotal,
     GrantedTotal,
     Totals,
     ShardEvidence,
@@ -62,45 +62,44 @@ pub enum Operation {
     ScanPartitions,
 }
 
-/// One call, as the closure of [`Faulty::decide_by`] sees it.
+/// One call, as the closure of [`Faulty::set_fault_policy`] sees it.
 #[derive(Clone, Copy, Debug)]
 pub struct Call<'a> {
     pub operation: Operation,
-    /// Of whom; `None` for playbooks, the dictionary and records.
+    /// `None` for calls without a customer, such as those for playbooks and records.
     pub customer: Option<&'a CustomerKey>,
     /// The fence of a save or an erasure.
     pub fence: Option<Fence>,
 }
 
-/// What goes wrong with one call.
+/// The fault injected into one call.
 #[derive(Clone, Debug)]
 pub enum Fault {
-    /// Nothing goes wrong: lets a script skip calls.
+    /// No fault. Lets a script skip calls.
     Pass,
     /// Fails with this error, not applied.
     FailBefore(StoreError),
-    /// Applied, then answered with [`StoreError::MaybeApplied`]. A refused write stays refused but the caller
-    /// does not learn of it.
+    /// Runs the call, but returns [`StoreError::MaybeApplied`] whatever its result.
     ApplyThenUnknown,
-    /// Not applied, and answered with [`StoreError::MaybeApplied`]: the other half of not knowing.
+    /// Skips the call, and returns [`StoreError::MaybeApplied`].
     SkipThenUnknown,
     Busy,
-    /// Waits at the gate, then is applied.
+    /// Waits at the gate, and then runs the call.
     HoldBefore(Gate),
-    /// Is applied, then waits at the gate with its answer.
+    /// Runs the call, and then waits at the gate before returning.
     HoldAfter(Gate),
 }
 
-/// Where held calls wait until the test lets them go.
+/// Blocks calls until the test releases them.
 #[derive(Clone, Debug)]
 pub struct Gate {
     arrived: Arc<Semaphore>,
-    passes: Arc<Semaphore>,
+    permits: Arc<Semaphore>,
 }
 
 impl Default for Gate {
     fn default() -> Self {
-        Gate { arrived: Arc::new(Semaphore::new(0)), passes: Arc::new(Semaphore::new(0)) }
+        Gate { arrived: Arc::new(Semaphore::new(0)), permits: Arc::new(Semaphore::new(0)) }
     }
 }
 
@@ -110,32 +109,32 @@ impl Gate {
         Gate::default()
     }
 
-    /// Waits until one more call has come to the gate. Does not let it go.
-    pub async fn arrival(&self) {
+    /// Waits until another call reaches the gate, without releasing it.
+    pub async fn wait_for_arrival(&self) {
         if let Ok(arrival) = self.arrived.acquire().await {
             arrival.forget();
         }
     }
 
-    /// Lets one call go, the one waiting longest or the next to come.
+    /// Releases the longest-waiting call, or else the next to arrive.
     pub fn release(&self) {
-        self.passes.add_permits(1);
+        self.permits.add_permits(1);
     }
 
-    /// Lets every call go, now and later.
+    /// Releases all current and future calls.
     pub fn open(&self) {
-        self.passes.close();
+        self.permits.close();
     }
 
     async fn pass(&self) {
         self.arrived.add_permits(1);
-        if let Ok(pass) = self.passes.acquire().await {
-            pass.forget();
+        if let Ok(permit) = self.permits.acquire().await {
+            permit.forget();
         }
     }
 }
 
-type Decide = dyn FnMut(&Call<'_>) -> Fault + Send;
+type FaultPolicy = dyn FnMut(&Call<'_>) -> Fault + Send;
 
 /// Wraps a store and fails on demand.
 pub struct Faulty {
@@ -147,40 +146,40 @@ pub struct Faulty {
 #[derive(Default)]
 struct Script {
     queued: BTreeMap<Operation, VecDeque<Fault>>,
-    decide: Option<Box<Decide>>,
-    seen: BTreeMap<Operation, u64>,
+    policy: Option<Box<FaultPolicy>>,
+    call_counts: BTreeMap<Operation, u64>,
     rows_scanned: usize,
 }
 
 impl Faulty {
-    /// Wraps `inner`; nothing fails until asked for.
+    /// Wraps `inner`, initially without faults.
     pub fn new(inner: Arc<dyn Store>) -> Faulty {
         Faulty { inner, script: Mutex::default(), listener: ChangeListener::default() }
     }
 
-    /// The next call of `operation` that has no fault queued yet suffers `fault`.
+    /// Queues a fault for `operation`. Each call consumes one, in order.
     pub fn queue(&self, operation: Operation, fault: Fault) {
         self.script().queued.entry(operation).or_default().push_back(fault);
     }
 
-    /// Calls without a queued fault suffer what `decide` says, from now on.
-    pub fn decide_by(&self, decide: impl FnMut(&Call<'_>) -> Fault + Send + 'static) {
-        self.script().decide = Some(Box::new(decide));
+    /// Sets the closure that chooses a fault for calls without a queued one.
+    pub fn set_fault_policy(&self, policy: impl FnMut(&Call<'_>) -> Fault + Send + 'static) {
+        self.script().policy = Some(Box::new(policy));
     }
 
-    /// Forgets every fault not yet used.
+    /// Clears the queued faults and the policy.
     pub fn heal(&self) {
         let mut script = self.script();
         script.queued.clear();
-        script.decide = None;
+        script.policy = None;
     }
 
-    /// How many calls of `operation` came, whatever became of them.
+    /// The number of calls of `operation`, including failed ones.
     pub fn calls(&self, operation: Operation) -> u64 {
-        self.script().seen.get(&operation).copied().unwrap_or(0)
+        self.script().call_counts.get(&operation).copied().unwrap_or(0)
     }
 
-    /// How many customers scans have read.
+    /// The number of customers that scans have returned.
     pub fn rows_scanned(&self) -> usize {
         self.script().rows_scanned
     }
@@ -189,25 +188,25 @@ impl Faulty {
         self.script.lock()
     }
 
-    fn fault(&self, call: &Call<'_>) -> Fault {
+    fn next_fault(&self, call: &Call<'_>) -> Fault {
         let mut script = self.script();
-        *script.seen.entry(call.operation).or_default() += 1;
+        *script.call_counts.entry(call.operation).or_default() += 1;
         if let Some(fault) = script.queued.get_mut(&call.operation).and_then(VecDeque::pop_front) {
             return fault;
         }
-        script.decide.as_mut().map_or(Fault::Pass, |decide| decide(call))
+        script.policy.as_mut().map_or(Fault::Pass, |policy| policy(call))
     }
 
-    async fn suffer<T>(
+    async fn run_with_fault<T>(
         &self,
         call: Call<'_>,
         inner: impl Future<Output = Result<T, StoreError>>,
     ) -> Result<T, StoreError> {
-        match self.fault(&call) {
+        match self.next_fault(&call) {
             Fault::Pass => inner.await,
             Fault::FailBefore(error) => Err(error),
             Fault::ApplyThenUnknown => {
-                let _unseen = inner.await;
+                let _discarded = inner.await;
                 Err(StoreError::MaybeApplied("scripted fault".into()))
             }
             Fault::SkipThenUnknown => Err(StoreError::MaybeApplied("scripted fault".into())),
@@ -217,16 +216,16 @@ impl Faulty {
                 inner.await
             }
             Fault::HoldAfter(gate) => {
-                let answer = inner.await;
+                let result = inner.await;
                 gate.pass().await;
-                answer
+                result
             }
         }
     }
 }
 
-/// Implements a store trait. Each listed method calls the inner store under the fault of its operation, with the fields of
-/// [`Call`] that follow it. Methods that do more come after the list.
+/// Implements a store trait by forwarding each listed method to the inner store, with fault injection. After `=>` come the operation and
+/// the [`Call`] fields to set. Hand-written methods follow the list.
 macro_rules! forward {
     (
         impl $store:ident {$(
@@ -237,9 +236,9 @@ macro_rules! forward {
         #[async_trait]
         impl $store for Faulty {
             $(async fn $method(&self, $($argument: $type),*) -> Result<$output, StoreError> {
-                let call = of_all(Operation::$operation);
+                let call = call_for(Operation::$operation);
                 $(let call = Call { $field: Some($field), ..call };)*
-                self.suffer(call, self.inner.$method($($argument),*)).await
+                self.run_with_fault(call, self.inner.$method($($argument),*)).await
             })+
 
             $($others)*
@@ -247,7 +246,7 @@ macro_rules! forward {
     };
 }
 
-fn of_all<'a>(operation: Operation) -> Call<'a> {
+fn call_for<'a>(operation: Operation) -> Call<'a> {
     Call { operation, customer: None, fence: None }
 }
 
@@ -257,7 +256,7 @@ forward! {
         fn take_over(customer: &CustomerKey, fence: Fence, stored: &StoredCustomer) -> ()
             => TakeOver, customer, fence;
         fn finalize_state(customer: &CustomerKey, fence: Fence, stored: Option<&StoredCustomer>) -> ()
-            => MakeCertain, customer, fence;
+            => FinalizeState, customer, fence;
         fn erase(customer: &CustomerKey, fence: Fence, revision: u64) -> Erasure => Erase, customer, fence;
     }
 
@@ -268,19 +267,19 @@ forward! {
             self.script().rows_scanned += page.customers.len();
             Ok(page)
         };
-        self.suffer(call, counted).await
+        self.run_with_fault(call, counted).await
     }
 
     async fn save(&self, save: Save) -> Result<(), StoreError> {
         let (customer, fence) = (save.customer.clone(), save.fence);
         let call = Call { operation: Operation::Save, customer: Some(&customer), fence: Some(fence) };
-        self.suffer(call, self.inner.save(save)).await
+        self.run_with_fault(call, self.inner.save(save)).await
     }
 
     async fn restore(&self, save: Save) -> Result<(), StoreError> {
         let (customer, fence) = (save.customer.clone(), save.fence);
         let call = Call { operation: Operation::Restore, customer: Some(&customer), fence: Some(fence) };
-        self.suffer(call, self.inner.restore(save)).await
+        self.run_with_fault(call, self.inner.restore(save)).await
     }
 }
 
@@ -291,7 +290,7 @@ forward! {
         fn decisions(customer: &CustomerKey, page: Page) -> Vec<DecisionRow> => Decisions, customer;
         fn decision(customer: &CustomerKey, decision_id: &str) -> Option<DecisionRow> => Decision, customer;
         fn plans(customer: &CustomerKey, page: Page) -> Vec<PlanRow> => Plans, customer;
-        fn purge_expired(before: RowsBefore) -> Forgotten => Forget;
+        fn purge_expired(cutoffs: RowsBefore) -> Forgotten => PurgeExpired;
     }
 }
 
@@ -320,14 +319,14 @@ forward! {
 
 forward! {
     impl FactLog {
-        fn facts(after: Option<FactPlace>, turns_max: usize) -> FactPage => Facts;
-        fn facts_of(customer: &CustomerKey, before: Option<FactPlace>, turns_max: usize) -> Vec<StoredFacts>
+        fn facts(after: Option<FactOffset>, turns_max: usize) -> FactPage => Facts;
+        fn customer_facts(customer: &CustomerKey, before: Option<FactOffset>, turns_max: usize) -> Vec<StoredFacts>
             => Facts, customer;
         fn restore_facts(turns: Vec<StoredFacts>) -> () => RestoreFacts;
         fn facts_of_log(log: u32, after_us: Option<i64>, turns_max: usize) -> FactPage => Facts;
     }
 
-    /// Never fails: a shared store answers it from memory.
+    /// No fault is injected, because a shared store serves this from memory.
     async fn fact_logs(&self) -> Result<Vec<crate::LogInfo>, StoreError> {
         self.inner.fact_logs().await
     }
@@ -344,8 +343,8 @@ forward! {
     }
 
     async fn write_record(&self, write: RecordWrite<'_>) -> Result<bool, StoreError> {
-        let written = self.suffer(of_all(Operation::WriteRecord), self.inner.write_record(write));
-        self.listener.notify(write.key, written.await)
+        let pending_write = self.run_with_fault(call_for(Operation::WriteRecord), self.inner.write_record(write));
+        self.listener.notify(write.key, pending_write.await)
     }
 
     fn on_record_change(&self, listener: Box<dyn Fn(&str) + Send + Sync>) {
@@ -366,7 +365,7 @@ forward! {
 forward! {
     impl TotalStore {
         fn lease_total(lease: TotalLease) -> u64 => LeaseTotal;
-        fn give_back_total(name: &str, units: u64) -> () => GiveBackTotal;
+        fn give_back_total(name: &str, units: u64) -> () => ReleaseTotal;
         fn granted_total(name: &str) -> u64 => GrantedTotal;
         fn totals() -> Vec<(String, u64)> => Totals;
     }
@@ -410,7 +409,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn each_fault_hits_one_call_and_leaves_what_it_says() {
+    async fn each_fault_affects_one_call_as_documented() {
         let store = Faulty::new(Arc::new(Memory::new()));
         for (fault, applied) in [
             (Fault::FailBefore(StoreError::Unavailable("no".into())), false),
@@ -428,7 +427,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn a_held_call_goes_when_the_gate_lets_it() {
+    async fn held_call_proceeds_when_released() {
         let store = Arc::new(Faulty::new(Arc::new(Memory::new())));
         let (before, after) = (Gate::new(), Gate::new());
         store.queue(Operation::Save, Fault::HoldBefore(before.clone()));
@@ -436,7 +435,7 @@ mod tests {
         for (gate, revision, seen_while_held) in [(before, 1, 0), (after, 2, 2)] {
             let saver = store.clone();
             let held = tokio::spawn(async move { saver.save(save(revision)).await });
-            gate.arrival().await;
+            gate.wait_for_arrival().await;
             assert_eq!(stored_revision(&store).await, seen_while_held);
             assert!(!held.is_finished());
             gate.release();
@@ -447,7 +446,7 @@ mod tests {
     #[tokio::test]
     async fn a_closure_chooses_by_call_until_healed() {
         let store = Faulty::new(Arc::new(Memory::new()));
-        store.decide_by(|call| match call.fence {
+        store.set_fault_policy(|call| match call.fence {
             Some(Fence(1)) => Fault::Busy,
             _ => Fault::Pass,
         });

@@ -25,7 +25,7 @@ pub(crate) fn release_needed(record: Option<&str>) -> String {
 }
 /// Attempts of [`update`]. The pause after each grows by a millisecond, to 1.2 s in total.
 pub const UPDATE_ATTEMPTS_MAX: u64 = 50;
-/// Keys that [`all_keys`] reads at once.
+/// The page size of [`all_keys`].
 const KEYS_PER_PAGE: usize = 256;
 
 /// A stored value.
@@ -43,12 +43,13 @@ impl Record {
     }
 }
 
-/// A time to live. The embedded store removes expired records in [`forget`](crate::DecisionLog::forget), CQL servers by themselves.
+/// A time to live. The embedded store deletes expired records in [`DecisionLog::purge_expired`](crate::DecisionLog::purge_expired); CQL
+/// servers do so automatically.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Ttl {
     /// The current time, milliseconds since 1970 in UTC.
     pub now_ms: i64,
-    /// How long the record lives from then on.
+    /// The record's lifetime from `now_ms`.
     pub duration_ms: i64,
 }
 
@@ -76,18 +77,19 @@ pub trait KeyValueStore: Send + Sync {
     /// The record under a key. Linearizable: it also settles a write whose outcome was unknown.
     async fn record(&self, key: &str) -> Result<Option<Record>, StoreError>;
 
-    /// The same without consensus, for polling. It shows every acknowledged write, and may miss one whose outcome was unknown.
+    /// Like [`record`](Self::record) but without consensus, for polling. Sees every acknowledged write, but may miss one whose outcome was
+    /// unknown.
     async fn peek_record(&self, key: &str) -> Result<Option<Record>, StoreError> {
         self.record(key).await
     }
 
-    /// Applies a write if the expected value is stored, and returns whether it did. Of concurrent writers one succeeds.
+    /// Applies a write if the expected value is stored, and returns whether it did. Only one of several concurrent writers succeeds.
     async fn write_record(&self, write: RecordWrite<'_>) -> Result<bool, StoreError>;
 
     /// The next `limit` keys with a prefix after the key `after`, in byte order. An empty page is the end.
     ///
-    /// The prefix names a collection (`/collection/` or longer); others are refused. Only the empty prefix is allowed too: it reads
-    /// the whole table in an order of the store's own, and is not for serving requests.
+    /// The prefix must start with `/collection/` or be empty. An empty prefix scans the whole table in a store-specific order, and is not
+    /// for the request path.
     async fn scan_keys(
         &self,
         prefix: &str,
@@ -121,7 +123,7 @@ pub trait KeyValueStore: Send + Sync {
     }
 }
 
-/// What [`update`] does with a record.
+/// The action that [`update`] applies to a record.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Change {
     /// Writes nothing.
@@ -134,8 +136,8 @@ pub enum Change {
 /// Decides on a change from the current value. An error ends the update without a write.
 pub type Edit<'a> = dyn FnMut(Option<&str>) -> Result<Change, StoreError> + Send + 'a;
 
-/// Read-modify-write: the one compare-and-set loop. `edit` is called again after each conflict. With a `ttl`, an expired record
-/// counts as missing, and a write restarts the TTL.
+/// Updates a record in a compare-and-set loop, calling `edit` again after each conflict. With a `ttl`, an expired record counts as missing,
+/// and a write restarts the TTL.
 ///
 /// After a write with an unknown outcome the record is read again. The new value counts as success, and the old one is retried.
 ///
@@ -166,10 +168,10 @@ pub async fn update(
         match store.write_record(RecordWrite { key, expected, value, ttl }).await {
             Ok(true) => return Ok(()),
             Ok(false) => {}
-            Err(unknown @ StoreError::MaybeApplied(_)) => match store.value(key).await {
-                Ok(found) if found.as_deref() == expected => {}
-                Ok(found) if found.as_deref() == value => return Ok(()),
-                _ => return Err(unknown),
+            Err(error @ StoreError::MaybeApplied(_)) => match store.value(key).await {
+                Ok(current) if current.as_deref() == expected => {}
+                Ok(current) if current.as_deref() == value => return Ok(()),
+                _ => return Err(error),
             },
             Err(error) => return Err(error),
         }
@@ -248,14 +250,14 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
-    async fn an_unknown_outcome_that_another_writer_hides_is_reported_and_not_repeated() {
+    async fn unknown_outcome_followed_by_another_write_is_not_retried() {
         let inner = Arc::new(Memory::new());
         let (store, gate) = (Faulty::new(inner.clone()), Gate::new());
         store.queue(Operation::WriteRecord, Fault::ApplyThenUnknown);
         store.queue(Operation::Record, Fault::Pass);
         store.queue(Operation::Record, Fault::HoldBefore(gate.clone()));
         let other = async {
-            gate.arrival().await;
+            gate.wait_for_arrival().await;
             assert_eq!(inner.compare_and_set("k", Some("x"), "xy").await, Ok(true));
             gate.open();
         };
@@ -267,7 +269,7 @@ mod tests {
     #[tokio::test(start_paused = true)]
     async fn retries_are_bounded() {
         let store = Faulty::new(Arc::new(Memory::new()));
-        store.decide_by(|call| match call.operation {
+        store.set_fault_policy(|call| match call.operation {
             Operation::WriteRecord => Fault::SkipThenUnknown,
             _ => Fault::Pass,
         });

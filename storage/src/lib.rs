@@ -41,7 +41,7 @@ pub use due_index::{DueIndex, DueRow};
 pub use embedded::{CompactionStats, Embedded};
 pub use error::StoreError;
 pub use evidence_store::EvidenceStore;
-pub use fact_log::{FactLog, FactPage, FactPlace, FactRow, LogInfo, OwnerCheck, StoredFacts};
+pub use fact_log::{FactLog, FactOffset, FactPage, FactRow, LogInfo, OwnerCheck, StoredFacts};
 #[cfg(feature = "test-util")]
 pub use faulty::Faulty;
 pub use key_value::{KeyValueStore, Record, RecordWrite, Ttl};

@@ -9,7 +9,7 @@ use crate::key_value::{ChangeListener, scan_start};
 use crate::retention::Horizon;
 use crate::{
     Activation, ContactRow, CustomerKey, CustomerPage, CustomerStore, DecisionLog, DecisionRow, DueIndex,
-    DueRow, Erasure, EvidenceStore, FactLog, FactPage, FactPlace, FactRow, Fence, Forgotten, KeyValueStore,
+    DueRow, Erasure, EvidenceStore, FactLog, FactOffset, FactPage, FactRow, Fence, Forgotten, KeyValueStore,
     LogInfo, Page, PlanRow, PlaybookRow, PlaybookStore, Record, RecordWrite, RowsBefore, Save, ScanCursor,
     StoreError, StoredCustomer, StoredDictionary, StoredFacts, TokenRange, TotalLease, TotalStore, grantable,
 };
@@ -40,7 +40,7 @@ struct Tables {
     totals: BTreeMap<String, u64>,
     evidence_tables: BTreeMap<String, Arc<[u8]>>,
     due: BTreeSet<DueRow>,
-    facts: BTreeMap<FactPlace, StoredFacts>,
+    facts: BTreeMap<FactOffset, StoredFacts>,
     /// The last place in each log that has had facts.
     fact_logs: BTreeMap<u32, i64>,
     /// The last place given to facts, and the last that has expired.
@@ -94,25 +94,25 @@ impl Tables {
     fn add_facts(&mut self, customer: &Arc<str>, facts: &FactRow) {
         let at_us = facts.at_ms.saturating_mul(1000).max(self.last_fact + 1);
         let FactRow { personal, body, .. } = facts.clone();
-        let place = FactPlace { at_us, log: 0 };
-        self.put_facts(StoredFacts { place, customer: Some(Arc::clone(customer)), personal, body });
+        let place = FactOffset { at_us, log: 0 };
+        self.put_facts(StoredFacts { offset: place, customer: Some(Arc::clone(customer)), personal, body });
     }
 
     fn put_facts(&mut self, turn: StoredFacts) {
-        let last_us = self.fact_logs.entry(turn.place.log).or_default();
-        (*last_us, self.last_fact) = (turn.place.at_us.max(*last_us), turn.place.at_us.max(self.last_fact));
-        self.facts.entry(turn.place).or_insert(turn);
+        let last_us = self.fact_logs.entry(turn.offset.log).or_default();
+        (*last_us, self.last_fact) = (turn.offset.at_us.max(*last_us), turn.offset.at_us.max(self.last_fact));
+        self.facts.entry(turn.offset).or_insert(turn);
     }
 
     /// Of one log, or of all.
     fn facts(
         &self,
         log: Option<u32>,
-        after: Option<FactPlace>,
+        after: Option<FactOffset>,
         before_ms: i64,
         turns_max: usize,
     ) -> FactPage {
-        let horizon = FactPlace { at_us: before_ms.saturating_mul(1000), log: 0 };
+        let horizon = FactOffset { at_us: before_ms.saturating_mul(1000), log: 0 };
         let from = after.map_or(Bound::Unbounded, Bound::Excluded);
         let hidden = self.facts.range(..horizon).next_back().map_or(0, |(place, _)| place.at_us);
         let last_us = log.map_or(self.last_fact, |log| self.fact_logs.get(&log).copied().unwrap_or(0));
@@ -121,7 +121,7 @@ impl Tables {
             self.facts.range((from, Bound::Unbounded)).take_while(|(place, _)| place.at_us <= last_us);
         let kept = later.filter(|(place, _)| **place >= horizon && log.is_none_or(|log| log == place.log));
         let turns: Vec<_> = kept.take(turns_max).map(|(_, turn)| turn.clone()).collect();
-        let next = turns.last().map(|last| last.place).or(after).unwrap_or_default();
+        let next = turns.last().map(|last| last.offset).or(after).unwrap_or_default();
         FactPage {
             turns,
             next,
@@ -131,7 +131,7 @@ impl Tables {
     }
 
     fn remove_facts(&mut self, before_ms: i64) -> u64 {
-        let kept = self.facts.split_off(&FactPlace { at_us: before_ms.saturating_mul(1000), log: 0 });
+        let kept = self.facts.split_off(&FactOffset { at_us: before_ms.saturating_mul(1000), log: 0 });
         let removed = std::mem::replace(&mut self.facts, kept);
         self.last_expired_fact =
             removed.keys().next_back().map_or(self.last_expired_fact, |place| place.at_us);
@@ -398,7 +398,7 @@ impl EvidenceStore for Memory {
 
 #[async_trait]
 impl FactLog for Memory {
-    async fn facts(&self, after: Option<FactPlace>, turns_max: usize) -> Result<FactPage, StoreError> {
+    async fn facts(&self, after: Option<FactOffset>, turns_max: usize) -> Result<FactPage, StoreError> {
         Ok(self.tables().facts(None, after, self.horizon.now().facts_ms, turns_max))
     }
 
@@ -408,7 +408,7 @@ impl FactLog for Memory {
         after_us: Option<i64>,
         turns_max: usize,
     ) -> Result<FactPage, StoreError> {
-        let after = after_us.map(|at_us| FactPlace { at_us, log });
+        let after = after_us.map(|at_us| FactOffset { at_us, log });
         Ok(self.tables().facts(Some(log), after, self.horizon.now().facts_ms, turns_max))
     }
 
@@ -419,16 +419,16 @@ impl FactLog for Memory {
         Ok(logs.collect())
     }
 
-    async fn facts_of(
+    async fn customer_facts(
         &self,
         customer: &CustomerKey,
-        before: Option<FactPlace>,
+        before: Option<FactOffset>,
         turns_max: usize,
     ) -> Result<Vec<StoredFacts>, StoreError> {
         let horizon_us = self.horizon.now().facts_ms.saturating_mul(1000);
         let tables = self.tables();
-        let earlier = tables.facts.range(..before.unwrap_or(FactPlace { at_us: i64::MAX, log: 0 })).rev();
-        let kept = earlier.map(|(_, turn)| turn).take_while(|turn| turn.place.at_us >= horizon_us);
+        let earlier = tables.facts.range(..before.unwrap_or(FactOffset { at_us: i64::MAX, log: 0 })).rev();
+        let kept = earlier.map(|(_, turn)| turn).take_while(|turn| turn.offset.at_us >= horizon_us);
         Ok(kept
             .filter(|turn| turn.customer.as_ref() == Some(&customer.id))
             .take(turns_max)

@@ -13,7 +13,7 @@ mod writer;
 
 pub use writer::PendingFacts;
 
-use crate::{FactPlace, StoreError, StoredFacts};
+use crate::{FactOffset, StoreError, StoredFacts};
 use async_trait::async_trait;
 use directory::Directory;
 use parking_lot::{Mutex, MutexGuard};
@@ -184,7 +184,7 @@ pub trait LogStore: Send + Sync {
     async fn truncate_log(&self, log: u32, term: u32, after: Segment) -> Result<(), StoreError>;
 
     /// Whether the turn that was announced at this place is part of the customer. May take several requests.
-    async fn has_happened(&self, customer: &Arc<str>, place: FactPlace) -> Result<bool, StoreError>;
+    async fn has_happened(&self, customer: &Arc<str>, place: FactOffset) -> Result<bool, StoreError>;
 }
 
 /// A node's view of its cluster.

@@ -103,8 +103,8 @@ async fn copy_facts(from: &dyn Store, to: &dyn Store, copied: &mut Copied) -> Re
         after = Some(page.next);
         // Two logs may have used the same microsecond, which the embedded store holds once.
         for turn in &mut page.turns {
-            last_us = turn.place.at_us.max(last_us + 1);
-            turn.place.at_us = last_us;
+            last_us = turn.offset.at_us.max(last_us + 1);
+            turn.offset.at_us = last_us;
         }
         to.restore_facts(page.turns).await?;
     }
@@ -231,9 +231,9 @@ async fn copy_partition(
 
 async fn copy_evidence(from: &dyn Store, to: &dyn Store, copied: &mut Copied) -> Result<(), StoreError> {
     // Only a store that no node of this release has started on has these.
-    for part in 0..crate::evidence_store::RELEASED_PARTS {
+    for part in 0..crate::evidence_store::LEGACY_PARTS {
         for (index, value) in from.shard_evidence(part).await?.into_iter().enumerate() {
-            let partition = crate::evidence_store::released_partition(part);
+            let partition = crate::evidence_store::legacy_counts_partition(part);
             let row =
                 crate::Row { partition, key: index.to_string(), version: 1, value, expires_at_ms: None };
             to.write_rows(vec![row], 0).await?;

@@ -13,7 +13,7 @@ use std::pin::Pin;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 use storage::shared_log::{LogCluster, PUBLISH_EVERY, SETTLE_EVERY, Stage};
-use storage::{FactPlace, FactRow, Fence, OwnerCheck, StoreError};
+use storage::{FactOffset, FactRow, Fence, OwnerCheck, StoreError};
 use store::{Count, Process, SharedWorld};
 use tokio::task::{JoinSet, LocalSet};
 use tokio::time::sleep;
@@ -217,7 +217,7 @@ struct Cluster {
     /// The mean time between two turns of a node, in milliseconds.
     load: Arc<Mutex<Option<u64>>>,
     /// What the reader of all logs has read.
-    followed: Arc<Mutex<Vec<(FactPlace, u8)>>>,
+    followed: Arc<Mutex<Vec<(FactOffset, u8)>>>,
     follower: JoinSet<()>,
 }
 
@@ -276,7 +276,7 @@ impl Cluster {
     }
 
     /// The recount: the turns that the customers have, by place.
-    fn happened(&self) -> Vec<(FactPlace, u8)> {
+    fn happened(&self) -> Vec<(FactOffset, u8)> {
         let mut turns: Vec<_> =
             self.world.get().customers.values().flat_map(|customer| customer.turns.clone()).collect();
         turns.sort_unstable();
@@ -373,11 +373,11 @@ async fn count(process: &Process, known: &mut BTreeMap<u32, Count>) -> Result<()
 }
 
 /// Reads all logs in order, as a feed does.
-async fn follow(process: Arc<Process>, followed: Arc<Mutex<Vec<(FactPlace, u8)>>>) {
+async fn follow(process: Arc<Process>, followed: Arc<Mutex<Vec<(FactOffset, u8)>>>) {
     let mut after = None;
     loop {
         if let Ok(page) = process.log().read_all(after, 2_000).await {
-            followed.lock().unwrap().extend(page.turns.iter().map(|turn| (turn.place, turn.body[0])));
+            followed.lock().unwrap().extend(page.turns.iter().map(|turn| (turn.offset, turn.body[0])));
             after = Some(page.next);
         }
         sleep(SECOND).await;

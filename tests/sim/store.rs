@@ -304,7 +304,7 @@ impl EvidenceStore for Client {
 
 #[async_trait]
 impl FactLog for Client {
-    async fn facts(&self, _: Option<FactPlace>, _: usize) -> Result<FactPage, StoreError> {
+    async fn facts(&self, _: Option<FactOffset>, _: usize) -> Result<FactPage, StoreError> {
         Ok(Default::default())
     }
 
@@ -316,10 +316,10 @@ impl FactLog for Client {
         Ok(Default::default())
     }
 
-    async fn facts_of(
+    async fn customer_facts(
         &self,
         _: &CustomerKey,
-        _: Option<FactPlace>,
+        _: Option<FactOffset>,
         _: usize,
     ) -> Result<Vec<StoredFacts>, StoreError> {
         Ok(Default::default())

@@ -7,7 +7,7 @@ use learning::{EvidenceTable, OutcomeCounts};
 use playbook::base::timestamp::Timestamp;
 use playbook::base::unreadable::Unreadable;
 use std::sync::Arc;
-use storage::evidence_store::{RELEASED_PARTS, released_counts};
+use storage::evidence_store::{LEGACY_PARTS, legacy_counts};
 use storage::{Store, StoreError};
 
 /// The key of the record that holds the id of the latest table.
@@ -59,8 +59,8 @@ pub async fn load_evidence_table_with_base(
 /// The sum of the counts that an earlier release stored for each shard.
 pub async fn sum_legacy_counts(store: &dyn Store) -> Result<OutcomeCounts, StoreError> {
     let mut total = OutcomeCounts::default();
-    for part in 0..RELEASED_PARTS {
-        for counts in released_counts(store, part).await? {
+    for part in 0..LEGACY_PARTS {
+        for counts in legacy_counts(store, part).await? {
             total.merge(&OutcomeCounts::decode(&counts).map_err(|error| corrupt(&error))?);
         }
     }

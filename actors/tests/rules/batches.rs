@@ -92,7 +92,7 @@ proptest! {
 #[actix::test]
 async fn a_turn_that_fails_fails_alone() {
     let bench = bench();
-    bench.store.decide_by(|call| match (call.operation, call.customer) {
+    bench.store.set_fault_policy(|call| match (call.operation, call.customer) {
         (Operation::Save, Some(key)) if &*key.id == "c3" => unavailable(),
         (Operation::Save, Some(key)) if &*key.id == "c5" => Fault::ApplyThenUnknown,
         _ => Fault::Pass,

@@ -148,7 +148,7 @@ async fn a_region_reads_memory_then_the_store_and_waits_for_neither_for_long() {
     bench.store.queue(Operation::Save, Fault::HoldBefore(gate.clone()));
     let held = bench.call("ann", usage("e1"));
     let asked = async {
-        gate.arrival().await;
+        gate.wait_for_arrival().await;
         let answer = fall_back_within(&bench, "ann", 10_000).await;
         gate.release();
         answer

@@ -245,7 +245,7 @@ async fn hold(node: &Node, gate: &Gate) -> tokio::task::JoinHandle<Result<CallRe
             })
             .await
     });
-    gate.arrival().await;
+    gate.wait_for_arrival().await;
     turn
 }
 

@@ -63,9 +63,9 @@ async fn a_failed_lease_is_an_error_to_retry_and_never_used_up() {
     let faults =
         [Fault::Busy, Fault::SkipThenUnknown, Fault::FailBefore(StoreError::Unavailable("off".into()))];
     for (customer, fault) in (0..).zip(faults) {
-        store.decide_by(
-            move |call| if call.operation == Operation::LeaseTotal { fault.clone() } else { Fault::Pass },
-        );
+        store.set_fault_policy(move |call| {
+            if call.operation == Operation::LeaseTotal { fault.clone() } else { Fault::Pass }
+        });
         let failed = decide(&region, customer).await;
         assert!(matches!(&failed, Err(TurnError::Unavailable(why)) if why.contains("stock")), "{failed:?}");
         store.heal();
@@ -91,7 +91,7 @@ async fn spare_units_follow_demand_and_an_idle_node_returns_them() {
     sleep(Duration::from_secs(12)).await;
     assert_eq!(store.granted_total("stock@").await, Ok(200));
     let calls = || {
-        [Operation::LeaseTotal, Operation::GiveBackTotal, Operation::GrantedTotal]
+        [Operation::LeaseTotal, Operation::ReleaseTotal, Operation::GrantedTotal]
             .map(|kind| store.calls(kind))
     };
     let before = calls();

@@ -205,7 +205,7 @@ async fn a_stuck_timer_blocks_no_other() {
     let gate = Gate::new();
     bench.store.queue(Operation::Load, Fault::HoldBefore(gate.clone()));
     let others_are_woken = async {
-        gate.arrival().await;
+        gate.wait_for_arrival().await;
         bench.wait(60_000);
         bench.leaves(&[bench.row("ann", noon())]).await;
         gate.open();

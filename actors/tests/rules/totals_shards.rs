@@ -103,9 +103,9 @@ impl World {
     /// From now on some calls to the store fail, applied or not.
     fn begin_faults(&self) {
         let (mut draws, percent) = (self.draws.clone(), self.faults_percent);
-        self.faulty.decide_by(move |call| {
+        self.faulty.set_fault_policy(move |call| {
             let counted =
-                matches!(call.operation, Operation::Save | Operation::LeaseTotal | Operation::GiveBackTotal);
+                matches!(call.operation, Operation::Save | Operation::LeaseTotal | Operation::ReleaseTotal);
             match draws.below(100) {
                 drawn if !counted || drawn >= percent => Fault::Pass,
                 drawn if drawn % 4 == 0 => Fault::ApplyThenUnknown,
@@ -119,7 +119,7 @@ impl World {
     /// The next node takes over. After a crash nothing was given back.
     async fn take_over(&mut self, crash: Option<StoreError>) {
         match crash {
-            Some(error) => self.faulty.decide_by(move |_| Fault::FailBefore(error.clone())),
+            Some(error) => self.faulty.set_fault_policy(move |_| Fault::FailBefore(error.clone())),
             None => self.faulty.heal(),
         }
         assert_eq!(self.region.drain(5_000).await, 0);

@@ -170,7 +170,7 @@ async fn commands_queued_behind_a_failed_save_are_reported_as_not_started() {
     let gate = storage::faulty::Gate::new();
     bench.store.queue(Operation::Save, Fault::HoldBefore(gate.clone()));
     let behind = async {
-        gate.arrival().await;
+        gate.wait_for_arrival().await;
         tokio::join!(bench.record("ann", "e2"), bench.record("bob", "e1"))
     };
     let (first, (second, other)) = tokio::join!(bench.call_within(1_500, "ann", usage("e1")), behind);
@@ -191,7 +191,7 @@ async fn without_a_lease_nothing_is_acknowledged() {
     bench.store.queue(Operation::Save, Fault::HoldBefore(gate.clone()));
     let heard = bench.record("ann", "e1");
     let lost = async {
-        gate.arrival().await;
+        gate.wait_for_arrival().await;
         bench.ownership.lease().give_up();
         gate.release();
     };
@@ -226,7 +226,7 @@ async fn one_customers_queue_is_bounded_and_the_others_are_served() {
     bench.store.queue(Operation::Save, Fault::HoldBefore(gate.clone()));
     let flood = join_all((0..20).map(|n| bench.call("ann", usage(&format!("e{n}")))));
     let open = async {
-        gate.arrival().await;
+        gate.wait_for_arrival().await;
         assert!(bench.record("bob", "e1").await.is_ok());
         gate.release();
     };
@@ -281,7 +281,7 @@ async fn draining_finishes_in_flight_calls_and_accepts_no_more() {
     let gate = storage::faulty::Gate::new();
     bench.store.queue(Operation::Save, Fault::HoldBefore(gate.clone()));
     let drain = async {
-        gate.arrival().await;
+        gate.wait_for_arrival().await;
         gate.release();
         bench.region.drain(5_000).await
     };

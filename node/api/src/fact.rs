@@ -12,7 +12,7 @@ use playbook::{Name, Timestamp};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use serde_json::Value as Json;
-use storage::{FactPlace, StoredFacts};
+use storage::{FactOffset, StoredFacts};
 
 /// The default page size, in lines.
 pub const FACTS_PAGE: u64 = 1_000;
@@ -72,7 +72,7 @@ pub struct FactAnswer {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Default)]
 pub struct FactPosition {
     /// The offset of the last turn that was read.
-    turn: FactPlace,
+    turn: FactOffset,
     /// The number of that turn's facts that were read; 0 means all.
     facts_read: usize,
 }
@@ -131,7 +131,7 @@ impl FactFilter {
 
 impl FactPosition {
     /// The position after all facts of `turn` and earlier turns.
-    pub fn after_turn(turn: FactPlace) -> Self {
+    pub fn after_turn(turn: FactOffset) -> Self {
         FactPosition { turn, facts_read: 0 }
     }
 
@@ -155,7 +155,7 @@ impl FactPosition {
             let at_us = i64::from_str_radix(parts.next()?, 16).ok()?;
             let log = u32::from_str_radix(parts.next()?, 16).ok()?;
             let facts_read = usize::from_str_radix(parts.next()?, 16).ok()?;
-            let position = FactPosition { turn: FactPlace { at_us, log }, facts_read };
+            let position = FactPosition { turn: FactOffset { at_us, log }, facts_read };
             (position.encode() == text).then_some(position)
         };
         try_parse().ok_or_else(|| {
@@ -164,11 +164,11 @@ impl FactPosition {
     }
 
     /// The offset after which the store resumes. If the last turn was only partly read, it is included again.
-    pub fn after(self) -> FactPlace {
+    pub fn after(self) -> FactOffset {
         match (self.facts_read, self.turn) {
             (0, turn) => turn,
-            (_, FactPlace { at_us, log: 0 }) => FactPlace { at_us: at_us - 1, log: u32::MAX },
-            (_, FactPlace { at_us, log }) => FactPlace { at_us, log: log - 1 },
+            (_, FactOffset { at_us, log: 0 }) => FactOffset { at_us: at_us - 1, log: u32::MAX },
+            (_, FactOffset { at_us, log }) => FactOffset { at_us, log: log - 1 },
         }
     }
 }
@@ -181,7 +181,7 @@ pub fn fact_lines(
     lines_max: usize,
 ) -> Result<Vec<FactAnswer>, Unreadable> {
     let facts: Vec<DecodedFact<serde_json::Map<String, Json>>> = decode(&turn.body, &turn.personal)?;
-    let facts_read = from.filter(|from| from.turn == turn.place).map_or(0, |from| from.facts_read);
+    let facts_read = from.filter(|from| from.turn == turn.offset).map_or(0, |from| from.facts_read);
     let count = facts.len();
     let to_line = |(index, fact): (usize, DecodedFact<serde_json::Map<String, Json>>)| {
         let mut data = fact.body;
@@ -189,7 +189,7 @@ pub fn fact_lines(
         let facts_read = if index + 1 == count { 0 } else { index + 1 };
         FactAnswer {
             specversion: "1.0".into(),
-            id: format!("{:x}.{:x}.{index:x}", turn.place.at_us, turn.place.log),
+            id: format!("{:x}.{:x}.{index:x}", turn.offset.at_us, turn.offset.log),
             source: "rapport".into(),
             kind: format!("{TYPE_PREFIX}{}", fact.kind),
             subject: turn
@@ -198,7 +198,7 @@ pub fn fact_lines(
                 .filter(|_| !JOURNAL_KINDS.contains(&&*fact.kind))
                 .map(str::to_owned),
             time: Time(fact.at),
-            position: FactPosition { turn: turn.place, facts_read }.encode(),
+            position: FactPosition { turn: turn.offset, facts_read }.encode(),
             revision: None,
             data,
         }
@@ -223,7 +223,7 @@ mod tests {
         let facts = [(FactKind::Decision, "a"), (FactKind::Contact, "b"), (FactKind::Contact, "c")];
         let (body, personal) = encode(&facts.map(|(kind, label)| fact(kind, label)));
         let (body, personal) = (body.into(), personal.into());
-        StoredFacts { place: FactPlace { at_us, log }, customer: Some("c".into()), personal, body }
+        StoredFacts { offset: FactOffset { at_us, log }, customer: Some("c".into()), personal, body }
     }
 
     fn summarise(lines: &[FactAnswer]) -> Vec<&str> {
@@ -239,7 +239,7 @@ mod tests {
             assert_eq!(summarise(&lines), ["a", "b", "c"]);
             for (index, line) in lines.iter().enumerate() {
                 let position = FactPosition::parse(&line.position).expect("a valid position");
-                let is_read_again = position.after() < turn.place;
+                let is_read_again = position.after() < turn.offset;
                 assert_eq!(is_read_again, index < 2, "{position:?}");
                 if is_read_again {
                     let rest = fact_lines(&turn, Some(position), &all, 9).expect("readable");
@@ -261,7 +261,7 @@ mod tests {
 
     #[test]
     fn invalid_position_is_rejected() {
-        let valid = FactPosition { turn: FactPlace { at_us: 1_766_000_000_000_000, log: 2 }, facts_read: 1 };
+        let valid = FactPosition { turn: FactOffset { at_us: 1_766_000_000_000_000, log: 2 }, facts_read: 1 };
         assert_eq!(FactPosition::parse(&valid.encode()), Ok(valid));
         for invalid in
             ["", "0", "1.2.3.4", "zz", &valid.encode().replace('.', "-"), &format!("{}0", valid.encode())]

@@ -30,7 +30,7 @@ use node_web::reply;
 use node_web::reply::ReplyOrigin;
 use playbook::base::customer_id::CustomerId;
 use serde::Serialize;
-use storage::{FactPlace, Page};
+use storage::{FactOffset, Page};
 
 /// The number of turns whose facts are read per request.
 const TURNS_PER_READ: usize = 100;
@@ -96,7 +96,7 @@ enum NextSection {
     Contacts(Page),
     Decisions { page: Page, has_rows: bool },
     Plans,
-    Facts { before: Option<FactPlace>, is_first: bool },
+    Facts { before: Option<FactOffset>, is_first: bool },
     Done,
 }
 
@@ -149,18 +149,18 @@ impl ExportStream {
     /// The next facts, or the end of the document.
     async fn next_facts(
         &mut self,
-        mut before: Option<FactPlace>,
+        mut before: Option<FactOffset>,
         is_first: bool,
     ) -> Result<(String, NextSection), Problem> {
         while let Some(id) = self.pending_fact_ids.last() {
-            let turns = self.core.store.facts_of(&storage_key(id), before, TURNS_PER_READ).await?;
+            let turns = self.core.store.customer_facts(&storage_key(id), before, TURNS_PER_READ).await?;
             let mut facts = Vec::new();
             for turn in &turns {
                 for fact in fact_lines(turn, None, &FactFilter::from_names(&[]), usize::MAX)?.iter().rev() {
                     facts.push(json(fact)?);
                 }
             }
-            before = turns.last().map(|last| last.place);
+            before = turns.last().map(|last| last.offset);
             if !facts.is_empty() {
                 let text = format!("{}{}", if is_first { "" } else { "," }, facts.join(","));
                 return Ok((text, NextSection::Facts { before, is_first: false }));

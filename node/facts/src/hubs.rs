@@ -14,7 +14,7 @@ use playbook::base::timestamp::Timestamp;
 use playbook::{Destination, Feed};
 use serde::{Deserialize, Serialize};
 use serde_json::{Value as Json, json};
-use storage::{FactPlace, Store, StoreError};
+use storage::{FactOffset, Store, StoreError};
 
 /// Bounded, because each hub is a sender that occasionally needs a thread on one of the nodes.
 pub const HUBS_MAX: usize = 32;
@@ -121,7 +121,7 @@ impl Hub {
 
     /// Where its feed resumes. The stored position may be that of an earlier hub in the same slot.
     pub fn resume_at(&self, stored: Option<FactPosition>) -> Option<FactPosition> {
-        let since = self.since.map(|since| FactPlace { at_us: since.ms() * 1_000, log: 0 });
+        let since = self.since.map(|since| FactOffset { at_us: since.ms() * 1_000, log: 0 });
         if since > stored.map(FactPosition::after) { since.map(FactPosition::after_turn) } else { stored }
     }
 
@@ -221,7 +221,7 @@ mod tests {
     #[tokio::test]
     async fn a_new_hub_gets_no_facts_from_before_its_registration() {
         let added = add(&Memory::new(), hub(), Timestamp::from_ms(5)).await.unwrap().unwrap();
-        let at = |at_us| Some(FactPosition::after_turn(FactPlace { at_us, log: 0 }));
+        let at = |at_us| Some(FactPosition::after_turn(FactOffset { at_us, log: 0 }));
         assert_eq!(
             [None, at(1), at(9_000)].map(|stored| added.resume_at(stored)),
             [at(5_000), at(5_000), at(9_000)]

@@ -8,7 +8,7 @@ use node_runtime::jobs::JobContext;
 use playbook::Timestamp;
 use playbook::base::unreadable::Unreadable;
 use std::sync::Arc;
-use storage::{FactPlace, Store, StoreError};
+use storage::{FactOffset, Store, StoreError};
 
 /// A watermark that is older than this has stalled. Ordinarily it is half a second old.
 const STALLED_AFTER_MS: i64 = 5_000;
@@ -122,7 +122,7 @@ impl FactReader {
         }
         if *consumer.checkpoint() != start_checkpoint {
             let log_position =
-                self.log.zip(consumer.position_us()).map(|(log, at_us)| FactPlace { at_us, log });
+                self.log.zip(consumer.position_us()).map(|(log, at_us)| FactOffset { at_us, log });
             self.position = log_position.or(consumer.checkpoint().offset()).map(FactPosition::after_turn);
         }
         Ok(facts)

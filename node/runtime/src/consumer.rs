@@ -15,7 +15,7 @@ use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
-use storage::{FactPlace, LogInfo, Store, StoreError, StoredFacts};
+use storage::{FactOffset, LogInfo, Store, StoreError, StoredFacts};
 use tracing::warn;
 
 /// Runs an instance of a job for each log that this node consumes, with the log's number.
@@ -58,18 +58,18 @@ pub async fn log_consumers(store: &dyn Store, router: &Router) -> Result<Vec<(u3
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(try_from = "StoredCheckpoint", into = "StoredCheckpoint")]
 pub struct Checkpoint {
-    all_logs: Option<FactPlace>,
-    ahead: BTreeMap<u32, FactPlace>,
+    all_logs: Option<FactOffset>,
+    ahead: BTreeMap<u32, FactOffset>,
 }
 
 impl Checkpoint {
     /// A checkpoint at which all logs are consumed up to and including `offset`.
-    pub fn at(offset: Option<FactPlace>) -> Self {
+    pub fn at(offset: Option<FactOffset>) -> Self {
         Checkpoint { all_logs: offset, ahead: BTreeMap::new() }
     }
 
     /// The offset up to which all logs are consumed.
-    pub fn offset(&self) -> Option<FactPlace> {
+    pub fn offset(&self) -> Option<FactOffset> {
         self.all_logs
     }
 
@@ -79,19 +79,19 @@ impl Checkpoint {
     }
 
     /// Whether the turn at `offset` has been consumed.
-    pub fn covers(&self, offset: FactPlace) -> bool {
+    pub fn covers(&self, offset: FactOffset) -> bool {
         Some(offset) <= self.all_logs.max(self.ahead.get(&offset.log).copied())
     }
 
     /// Records that the offset's log is consumed up to it.
-    pub fn advance_log(&mut self, offset: FactPlace) {
+    pub fn advance_log(&mut self, offset: FactOffset) {
         if !self.covers(offset) {
             self.ahead.insert(offset.log, offset);
         }
     }
 
     /// Records that all logs are consumed up to `offset`.
-    pub fn advance_all(&mut self, offset: FactPlace) {
+    pub fn advance_all(&mut self, offset: FactOffset) {
         self.all_logs = self.all_logs.max(Some(offset));
         self.ahead.retain(|_, ahead| *ahead > offset);
     }
@@ -120,7 +120,7 @@ impl TryFrom<StoredCheckpoint> for Checkpoint {
                 .map_err(|_| format!("{position:?} is not a valid position"))?
                 .after();
             match index {
-                0 => checkpoint.all_logs = Some(offset).filter(|offset| *offset != FactPlace::default()),
+                0 => checkpoint.all_logs = Some(offset).filter(|offset| *offset != FactOffset::default()),
                 _ => checkpoint.advance_log(offset),
             }
         }
@@ -149,7 +149,7 @@ impl Consumer {
 
     /// A consumer of one log that resumes after `after_us`, or starts at the oldest retained fact.
     pub fn for_log(name: &'static str, log: u32, after_us: Option<i64>) -> Self {
-        let ahead = after_us.map(|at_us| (log, FactPlace { at_us, log })).into_iter().collect();
+        let ahead = after_us.map(|at_us| (log, FactOffset { at_us, log })).into_iter().collect();
         Consumer { log: Some(log), ..Consumer::new(name, Checkpoint { all_logs: None, ahead }) }
     }
 
@@ -213,11 +213,11 @@ impl Consumer {
             };
             let is_at_end = page.turns.is_empty();
             if let Some((job, clock)) = &self.reporting {
-                let oldest_us = page.turns.first().map(|turn| turn.place.at_us).or(page.watermark_us);
+                let oldest_us = page.turns.first().map(|turn| turn.offset.at_us).or(page.watermark_us);
                 let lag_ms = oldest_us.map_or(0, |oldest_us| clock().ms() - oldest_us / 1_000);
                 job.report_lag(Duration::from_millis(u64::try_from(lag_ms).unwrap_or(0)));
             }
-            page.turns.retain(|turn| !self.checkpoint.covers(turn.place));
+            page.turns.retain(|turn| !self.checkpoint.covers(turn.offset));
             (self.has_gap, self.watermark_us) = (self.has_gap || page.has_gap, page.watermark_us);
             match self.log {
                 // An empty log has no offset to advance to.
@@ -237,13 +237,13 @@ mod tests {
     use super::*;
     use storage::{DecisionLog, FactLog, Memory, RowsBefore};
 
-    fn offset_at(at_ms: i64, log: u32) -> FactPlace {
-        FactPlace { at_us: at_ms * 1_000, log }
+    fn offset_at(at_ms: i64, log: u32) -> FactOffset {
+        FactOffset { at_us: at_ms * 1_000, log }
     }
 
     async fn store() -> Memory {
         let turn = |at_ms| StoredFacts {
-            place: offset_at(at_ms, 0),
+            offset: offset_at(at_ms, 0),
             customer: None,
             personal: [].into(),
             body: [].into(),
@@ -254,7 +254,7 @@ mod tests {
     }
 
     fn times(turns: &[StoredFacts]) -> Vec<i64> {
-        turns.iter().map(|turn| turn.place.at_us / 1_000).collect()
+        turns.iter().map(|turn| turn.offset.at_us / 1_000).collect()
     }
 
     #[test]
@@ -287,8 +287,9 @@ mod tests {
     async fn a_consumer_of_one_log_resumes_from_a_checkpoint_of_all_logs() {
         let store = store().await;
         let first = store.facts(None, 9).await.unwrap().turns;
-        let other =
-            first.into_iter().map(|turn| StoredFacts { place: FactPlace { log: 2, ..turn.place }, ..turn });
+        let other = first
+            .into_iter()
+            .map(|turn| StoredFacts { offset: FactOffset { log: 2, ..turn.offset }, ..turn });
         store.restore_facts(other.collect()).await.unwrap();
         let checkpoint = Checkpoint::at(Some(offset_at(3, 1)));
         for (log, expected) in [(0, &[4, 5][..]), (2, &[3, 4, 5])] {

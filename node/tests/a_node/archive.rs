@@ -172,7 +172,7 @@ fn an_awaited_event_is_not_consumed_while_the_version_cannot_be_read() {
     setup.send_event("ann", "begin");
     setup.publish(&playbook(1, ON_PAYMENT));
     setup.restart();
-    setup.faults.decide_by(|call| match call.operation {
+    setup.faults.set_fault_policy(|call| match call.operation {
         Operation::Rows => Fault::FailBefore(StoreError::Unavailable("down".into())),
         _ => Fault::Pass,
     });

@@ -67,7 +67,7 @@ fn a_run_waits_for_a_hold_on_its_channel_its_offer_or_itself_and_drops_nobody() 
 fn a_run_retries_customers_whom_a_failing_store_kept_out() {
     let tenant = with_customers(DAY, 20);
     let failures = std::sync::atomic::AtomicUsize::new(0);
-    tenant.nodes[0].store.decide_by(move |call| match call.operation {
+    tenant.nodes[0].store.set_fault_policy(move |call| match call.operation {
         Operation::Save if failures.fetch_add(1, std::sync::atomic::Ordering::Relaxed) < 15 => {
             Fault::FailBefore(StoreError::Unavailable("a test".into()))
         }
@@ -422,7 +422,7 @@ fn run_while_nodes_come_and_go(round: usize) {
                 tenant.network.isolate(&TestCluster::peer_address(2));
                 tenant.nodes[2]
                     .store
-                    .decide_by(|_| Fault::FailBefore(StoreError::Unavailable("killed".into())));
+                    .set_fault_policy(|_| Fault::FailBefore(StoreError::Unavailable("killed".into())));
                 let others = || {
                     (0..tenant.nodes.len())
                         .filter(|node| *node != 2)

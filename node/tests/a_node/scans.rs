@@ -106,7 +106,7 @@ impl Cluster {
     /// Has a node's scans wait at a gate before each page.
     fn hold_pages(&self, number: usize, gate: &Gate) {
         let gate = gate.clone();
-        self.nodes[number].store.decide_by(move |call| match call.operation {
+        self.nodes[number].store.set_fault_policy(move |call| match call.operation {
             Operation::Scan => Fault::HoldBefore(gate.clone()),
             _ => Fault::Pass,
         });
@@ -198,7 +198,7 @@ fn count_while_nodes_come_and_go(round: usize) {
                 cluster.network.isolate(&TestCluster::peer_address(2));
                 cluster.nodes[2]
                     .store
-                    .decide_by(|_| Fault::FailBefore(StoreError::Unavailable("killed".into())));
+                    .set_fault_policy(|_| Fault::FailBefore(StoreError::Unavailable("killed".into())));
                 wait_until("the others have its shards", || {
                     (0..cluster.nodes.len()).filter(|n| *n != 2).map(|n| cluster.owned(n)).sum::<u64>()
                         == SHARDS

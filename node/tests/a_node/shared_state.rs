@@ -102,7 +102,7 @@ fn nobody_is_refused_while_a_tenth_of_a_stock_is_left_and_a_unit_takes_a_tenth_o
     assert_eq!(count(&clients, 200..2_700, is_shown), 2_500);
     let sold = 2_700 + count(&clients, 2_700..3_100, is_shown);
     cluster.stop().unwrap();
-    let calls = [Operation::LeaseTotal, Operation::GiveBackTotal, Operation::GrantedTotal];
+    let calls = [Operation::LeaseTotal, Operation::ReleaseTotal, Operation::GrantedTotal];
     let calls: u64 = calls.iter().map(|kind| store.calls(*kind)).sum();
     println!("{sold} units sold with {calls} calls");
     // Over CQL a call is one Paxos request, and another for each conflict.

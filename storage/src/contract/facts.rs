@@ -2,7 +2,7 @@
 
 use super::samples::{bytes, customer, save};
 use super::{SharedStore, all_facts};
-use crate::{CustomerKey, FactPlace, FactRow, Fence, OwnerCheck, RowsBefore, Save, StoredFacts};
+use crate::{CustomerKey, FactOffset, FactRow, Fence, OwnerCheck, RowsBefore, Save, StoredFacts};
 
 fn turn(customer: &CustomerKey, fence: u64, revision: u64, at_ms: i64) -> Save {
     let text = format!("{} {revision}", customer.id);
@@ -35,8 +35,8 @@ pub(super) async fn facts_are_read_in_the_order_of_the_turns(store: SharedStore)
     assert_eq!(all[0].customer.as_deref(), Some(&*customer(1).id));
     assert_eq!(all[0].personal, bytes("ids of customer-1 1"));
     assert_eq!(all_facts(&*store, None, 5).await, all, "page by page");
-    assert_eq!(all_facts(&*store, Some(all[6].place), 2).await, all[7..], "from a place");
-    assert_eq!(all_facts(&*store, Some(all[11].place), 2).await, [], "from the end");
+    assert_eq!(all_facts(&*store, Some(all[6].offset), 2).await, all[7..], "from a place");
+    assert_eq!(all_facts(&*store, Some(all[11].offset), 2).await, [], "from the end");
 }
 
 pub(super) async fn facts_stay_ordered_across_owners(store: SharedStore) {
@@ -70,24 +70,24 @@ pub(super) async fn erasure_anonymises_facts(store: SharedStore) {
     store.save(turn(&customer(1), 1, 1, 6)).await.unwrap_or_else(|e| panic!("{e}"));
     let after = all_facts(&*store, None, 9).await;
     let facts_of = async |n, before, turns_max| {
-        store.facts_of(&customer(n), before, turns_max).await.unwrap_or_else(|e| panic!("{e}"))
+        store.customer_facts(&customer(n), before, turns_max).await.unwrap_or_else(|e| panic!("{e}"))
     };
     assert_eq!(facts_of(1, None, 9).await, after[4..], "only the new customer's");
     assert_eq!(facts_of(2, None, 1).await, after[3..4], "newest first");
-    assert_eq!(facts_of(2, Some(after[3].place), 9).await, after[2..3]);
+    assert_eq!(facts_of(2, Some(after[3].offset), 9).await, after[2..3]);
     let customer_ids: Vec<_> = after.iter().map(|turn| turn.customer.as_deref()).collect();
     let (first_id, second_id) = (customer(1).id, customer(2).id);
     assert_eq!(customer_ids, [None, None, Some(&*second_id), Some(&*second_id), Some(&*first_id)]);
     assert!(after[..2].iter().all(|turn| turn.personal.is_empty()));
     assert_eq!(after[2..4], before[2..]);
-    assert_eq!((after[0].place, &after[0].body), (before[0].place, &before[0].body));
+    assert_eq!((after[0].offset, &after[0].body), (before[0].offset, &before[0].body));
 }
 
 pub(super) async fn restored_facts_keep_their_offsets(store: SharedStore) {
     let turns =
         [(5_000_000, 0, Some("a")), (5_000_001, 2, None), (7_000_000, 0, Some("b")), (8_000_000, 2, None)];
     let turns = turns.map(|(at_us, log, customer_id)| StoredFacts {
-        place: FactPlace { at_us, log },
+        offset: FactOffset { at_us, log },
         customer: customer_id.map(Into::into),
         personal: bytes(customer_id.unwrap_or_default()),
         body: bytes("happened"),
@@ -96,7 +96,7 @@ pub(super) async fn restored_facts_keep_their_offsets(store: SharedStore) {
         store.restore_facts(batch.to_vec()).await.unwrap_or_else(|e| panic!("{e}"));
     }
     assert_eq!(all_facts(&*store, None, 2).await, turns);
-    let before_second = FactPlace { at_us: 5_000_001, log: 1 };
+    let before_second = FactOffset { at_us: 5_000_001, log: 1 };
     assert_eq!(all_facts(&*store, Some(before_second), 9).await, turns[1..]);
     store.save(turn(&customer(1), 1, 1, 1)).await.unwrap_or_else(|e| panic!("{e}"));
     let all = all_facts(&*store, None, 2).await;
@@ -106,7 +106,7 @@ pub(super) async fn restored_facts_keep_their_offsets(store: SharedStore) {
     assert_eq!(logs.iter().map(|info| info.log).collect::<Vec<_>>(), [0, 2]);
     for info in logs {
         let mut after_us = None;
-        for expected in all.iter().filter(|turn| turn.place.log == info.log).map(Some).chain([None]) {
+        for expected in all.iter().filter(|turn| turn.offset.log == info.log).map(Some).chain([None]) {
             let page = store.facts_of_log(info.log, after_us, 1).await.unwrap_or_else(|e| panic!("{e}"));
             assert_eq!((page.turns.first(), page.has_gap), (expected, false));
             after_us = Some(page.next.at_us);
@@ -126,7 +126,7 @@ pub(super) async fn a_reader_that_missed_expired_facts_sees_a_gap(store: SharedS
     let purged = store.purge_expired(expiry).await.unwrap_or_else(|e| panic!("{e}"));
     assert_eq!(purged.facts, 2);
     assert_eq!(all_facts(&*store, None, 9).await, all[2..], "a new reader misses nothing");
-    let page = async |after: FactPlace| store.facts(Some(after), 9).await.unwrap_or_else(|e| panic!("{e}"));
-    assert!(page(all[0].place).await.has_gap);
-    assert!(!page(all[1].place).await.has_gap && !page(all[3].place).await.has_gap);
+    let page = async |after: FactOffset| store.facts(Some(after), 9).await.unwrap_or_else(|e| panic!("{e}"));
+    assert!(page(all[0].offset).await.has_gap);
+    assert!(!page(all[1].offset).await.has_gap && !page(all[3].offset).await.has_gap);
 }

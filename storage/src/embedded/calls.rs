@@ -3,13 +3,13 @@
 use super::Embedded;
 use super::queue::{CallPriority, PutError};
 use super::readers::Reader;
-use super::schema::not_applied;
+use super::schema::to_store_error;
 use super::writer::{QueuedWrite, Write, WriteOutcome};
 use crate::decision_chain;
 use crate::key_value::scan_start;
 use crate::{
     Activation, ContactRow, CustomerKey, CustomerPage, CustomerStore, DecisionLog, DecisionRow, DueIndex,
-    DueRow, Erasure, EvidenceStore, FactLog, FactPage, FactPlace, Fence, Forgotten, KeyValueStore, LogInfo,
+    DueRow, Erasure, EvidenceStore, FactLog, FactOffset, FactPage, Fence, Forgotten, KeyValueStore, LogInfo,
     Page, PlanRow, PlaybookRow, PlaybookStore, Record, RecordWrite, RowsBefore, Save, Store, StoreError,
     StoredCustomer, StoredDictionary, StoredFacts, TokenRange, TotalLease, TotalStore, metrics,
 };
@@ -25,7 +25,7 @@ impl Embedded {
     pub(super) async fn write(&self, write: Write) -> Result<WriteOutcome, StoreError> {
         let (reply_tx, reply_rx) = oneshot::channel();
         self.writes
-            .put(QueuedWrite { write, answer: reply_tx }, self.priority)
+            .put(QueuedWrite { write, reply: reply_tx }, self.priority)
             .map_err(|error| queue_error(&error, self.writes.waiting_max()))?;
         reply_rx.await.unwrap_or_else(|_| Err(StoreError::MaybeApplied("the writer has ended".into())))
     }
@@ -46,7 +46,7 @@ impl Embedded {
         let (reply_tx, reply_rx) = oneshot::channel();
         let call = move |reader: &mut Reader<'_>| {
             if !reply_tx.is_closed() {
-                let _ = reply_tx.send(read(reader).map_err(|error| not_applied(&error)));
+                let _ = reply_tx.send(read(reader).map_err(|error| to_store_error(&error)));
             }
         };
         self.reads
@@ -143,8 +143,8 @@ impl DecisionLog for Embedded {
 
     async fn purge_expired(&self, cutoffs: RowsBefore) -> Result<Forgotten, StoreError> {
         let cutoffs = self.retention.raise(cutoffs);
-        match self.write(Write::Forget(cutoffs)).await? {
-            WriteOutcome::Forgotten(progress) => Ok(progress),
+        match self.write(Write::PurgeExpired(cutoffs)).await? {
+            WriteOutcome::Purged(progress) => Ok(progress),
             _ => Ok(Forgotten::default()),
         }
     }
@@ -214,7 +214,7 @@ impl EvidenceStore for Embedded {
 
 #[async_trait]
 impl FactLog for Embedded {
-    async fn facts(&self, after: Option<FactPlace>, turns_max: usize) -> Result<FactPage, StoreError> {
+    async fn facts(&self, after: Option<FactOffset>, turns_max: usize) -> Result<FactPage, StoreError> {
         let before_ms = self.retention.now().facts_ms;
         self.read_with_priority(CallPriority::Bulk, move |reader| {
             reader.facts.page(after, before_ms, turns_max)
@@ -239,10 +239,10 @@ impl FactLog for Embedded {
         self.read_with_priority(CallPriority::Bulk, |reader| reader.facts.logs()).await
     }
 
-    async fn facts_of(
+    async fn customer_facts(
         &self,
         customer: &CustomerKey,
-        before: Option<FactPlace>,
+        before: Option<FactOffset>,
         turns_max: usize,
     ) -> Result<Vec<StoredFacts>, StoreError> {
         let (id, from_us) = (customer.id.clone(), self.retention.now().facts_ms.saturating_mul(1000));
@@ -320,7 +320,7 @@ impl TotalStore for Embedded {
     }
 
     async fn give_back_total(&self, name: &str, units: u64) -> Result<(), StoreError> {
-        let write = Write::GiveBackTotal { name: name.to_owned(), units };
+        let write = Write::ReleaseTotal { name: name.to_owned(), units };
         self.write(write).await.map(drop)
     }
 

@@ -3,7 +3,7 @@
 //! There is one writer and its commits are visible at once, so no fact appears behind a reader. It writes log 0; other logs come
 //! from imports.
 
-use crate::{FactPage, FactPlace, FactRow, LogInfo, StoredFacts};
+use crate::{FactOffset, FactPage, FactRow, LogInfo, StoredFacts};
 use rusqlite::{Connection, OptionalExtension, Result, Row, Statement, params};
 use std::ops::Range;
 use std::sync::Arc;
@@ -43,13 +43,13 @@ impl<'c> FactStatements<'c> {
             let (customer, personal) = (turn.customer.as_deref(), &turn.personal[..]);
             let personal = customer.map(|_| personal);
             self.put.execute(params![
-                turn.place.at_us,
+                turn.offset.at_us,
                 customer,
                 personal,
                 &turn.body[..],
-                turn.place.log
+                turn.offset.log
             ])?;
-            self.last = self.last.max(turn.place.at_us);
+            self.last = self.last.max(turn.offset.at_us);
         }
         Ok(())
     }
@@ -113,9 +113,9 @@ impl<'c> FactReader<'c> {
     }
 
     /// Reads the facts after an offset, skipping those older than `before_ms`.
-    pub fn page(&mut self, after: Option<FactPlace>, before_ms: i64, turns_max: usize) -> Result<FactPage> {
+    pub fn page(&mut self, after: Option<FactOffset>, before_ms: i64, turns_max: usize) -> Result<FactPage> {
         let cutoff_us = before_ms.saturating_mul(1000);
-        let first = FactPlace { at_us: cutoff_us.saturating_sub(1), log: u32::MAX };
+        let first = FactOffset { at_us: cutoff_us.saturating_sub(1), log: u32::MAX };
         let from = after.map_or(first, |after| after.max(first));
         let limit = i64::try_from(turns_max).unwrap_or(i64::MAX);
         let turns = self
@@ -123,7 +123,7 @@ impl<'c> FactReader<'c> {
             .query_map(params![from.at_us, from.log, limit], facts_from_row)?
             .collect::<Result<Vec<_>>>()?;
         let has_gap = self.has_gap(after.map(|offset| offset.at_us), cutoff_us)?;
-        let next = turns.last().map(|last| last.place).or(after).unwrap_or_default();
+        let next = turns.last().map(|last| last.offset).or(after).unwrap_or_default();
         Ok(FactPage { turns, next, has_gap, watermark_us: None })
     }
 
@@ -142,9 +142,9 @@ impl<'c> FactReader<'c> {
         let turns =
             page.query_map(params![from_us, log, limit], facts_from_row)?.collect::<Result<Vec<_>>>()?;
         let has_gap = (log == 0 || after_us < Some(last_us)) && self.has_gap(after_us, cutoff_us)?;
-        let read_us = turns.last().map(|last| last.place.at_us).or(after_us).unwrap_or(0);
+        let read_us = turns.last().map(|last| last.offset.at_us).or(after_us).unwrap_or(0);
         let at_us = if turns.len() < turns_max { read_us.max(last_us) } else { read_us };
-        Ok(FactPage { turns, next: FactPlace { at_us, log }, has_gap, watermark_us: None })
+        Ok(FactPage { turns, next: FactOffset { at_us, log }, has_gap, watermark_us: None })
     }
 
     pub fn logs(&mut self) -> Result<Vec<LogInfo>> {
@@ -175,7 +175,7 @@ fn facts_from_row(row: &Row<'_>) -> Result<StoredFacts> {
     let customer: Option<String> = row.get(1)?;
     let personal: Option<Vec<u8>> = row.get(2)?;
     Ok(StoredFacts {
-        place: FactPlace { at_us: row.get(0)?, log: row.get(4)? },
+        offset: FactOffset { at_us: row.get(0)?, log: row.get(4)? },
         customer: customer.map(Arc::from),
         personal: personal.unwrap_or_default().into(),
         body: Arc::from(row.get_ref(3)?.as_blob()?),

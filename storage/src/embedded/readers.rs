@@ -19,7 +19,7 @@ use tracing::error;
 const PLAIN_ROWS: &str = "select key, version, value, expires_at_ms from plain_rows
     where part = ?1 and key >= ?2 and key < ?3 and (expires_at_ms is null or expires_at_ms > ?4) order by key";
 
-/// One call, with its answer's way back inside.
+/// A read that sends its own reply.
 pub(super) type QueuedRead = Box<dyn for<'c> FnOnce(&mut Reader<'c>) + Send>;
 
 /// Serves reads until the queue is closed and empty.
@@ -84,7 +84,7 @@ pub(super) const DECISION: &str = "select at_ms, id, body from all_decisions
 const INPUTS: &str = "select body from decision_inputs
     where customer = (select key from customers where key between ?1 and ?2 and id = ?3) and at_ms = ?4 and id = ?5";
 
-/// A page of `contacts`, `all_decisions` or `plans`; the row value after `<` lets the key do the paging.
+/// The query for a page of `contacts`, `all_decisions` or `plans`. The row-value comparison lets SQLite page by index.
 pub(super) fn page_sql(table: &str) -> String {
     format!(
         "select at_ms, id, body from {table}
@@ -123,23 +123,23 @@ impl Reader<'_> {
             Ok((row.get::<_, i64>(0)?, Arc::<str>::from(row.get_ref(1)?.as_str()?), stored))
         };
         let latest = self.latest.committed(from..=to, rows_max);
-        // Of rows beyond it is not known whether they are behind.
-        let known_to = latest.last().filter(|_| latest.len() == rows_max).map(|(key, _)| *key);
+        // Rows past this key may have deltas that were not fetched.
+        let last_checked_key = latest.last().filter(|_| latest.len() == rows_max).map(|(key, _)| *key);
         let limit = i64::try_from(rows_max).unwrap_or(i64::MAX);
-        let rows = self.scan.query_map([from, known_to.unwrap_or(to), limit], row)?;
+        let rows = self.scan.query_map([from, last_checked_key.unwrap_or(to), limit], row)?;
         let mut rows: Vec<_> = rows.collect::<Result<_>>()?;
         for (key, state) in latest {
-            if let Ok(place) = rows.binary_search_by_key(&key, |(key, ..)| *key) {
-                rows[place] = (key, state.id, state.stored);
+            if let Ok(index) = rows.binary_search_by_key(&key, |(key, ..)| *key) {
+                rows[index] = (key, state.id, state.stored);
             }
         }
         let last = rows.last().filter(|_| rows.len() == rows_max).map(|(key, ..)| *key);
-        let next = last.or(known_to).map(|key| ScanCursor(key.to_string()));
+        let next = last.or(last_checked_key).map(|key| ScanCursor(key.to_string()));
         Ok(CustomerPage { customers: rows.into_iter().map(|(_, id, stored)| (id, stored)).collect(), next })
     }
 
     pub(super) fn contacts(&mut self, customer: &CustomerKey, page: &Page) -> Result<Vec<ContactRow>> {
-        rows_of(&mut self.contacts, customer, page, |at_ms, contact_id, body| ContactRow {
+        query_page(&mut self.contacts, customer, page, |at_ms, contact_id, body| ContactRow {
             contact_id,
             at_ms,
             body,
@@ -147,7 +147,7 @@ impl Reader<'_> {
     }
 
     pub(super) fn decisions(&mut self, customer: &CustomerKey, page: &Page) -> Result<Vec<DecisionRow>> {
-        let rows = rows_of(&mut self.decisions, customer, page, |at_ms, decision_id, body| DecisionRow {
+        let rows = query_page(&mut self.decisions, customer, page, |at_ms, decision_id, body| DecisionRow {
             decision_id,
             at_ms,
             body,
@@ -164,21 +164,21 @@ impl Reader<'_> {
         let row = |row: &Row<'_>| {
             Ok(DecisionRow { at_ms: row.get(0)?, decision_id: row.get(1)?, body: bytes(row, 2)? })
         };
-        let found =
+        let decision =
             self.decision.query_row(params![first, last, &*customer.id, decision_id], row).optional()?;
-        found.map(|row| self.with_inputs(customer, row)).transpose()
+        decision.map(|row| self.with_inputs(customer, row)).transpose()
     }
 
     fn with_inputs(&mut self, customer: &CustomerKey, row: DecisionRow) -> Result<DecisionRow> {
         let (first, last) = slots(customer.hash);
         let key = params![first, last, &*customer.id, row.at_ms, row.decision_id];
         let inputs: Vec<u8> =
-            self.inputs.query_row(key, |found| found.get(0)).optional()?.unwrap_or_default();
+            self.inputs.query_row(key, |inputs_row| inputs_row.get(0)).optional()?.unwrap_or_default();
         Ok(DecisionRow { body: [&row.body[..], &inputs[..]].concat().into(), ..row })
     }
 
     pub(super) fn plans(&mut self, customer: &CustomerKey, page: &Page) -> Result<Vec<PlanRow>> {
-        rows_of(&mut self.plans, customer, page, |at_ms, entry_id, body| PlanRow { entry_id, at_ms, body })
+        query_page(&mut self.plans, customer, page, |at_ms, entry_id, body| PlanRow { entry_id, at_ms, body })
     }
 
     pub(super) fn playbook(&mut self, id: &str) -> Result<Option<PlaybookRow>> {
@@ -198,7 +198,7 @@ impl Reader<'_> {
     }
 
     pub(super) fn evidence(&mut self, part: u32) -> Result<Vec<Vec<u8>>> {
-        self.evidence.query_map([crate::evidence_store::RELEASED_PARTS, part], |row| row.get(0))?.collect()
+        self.evidence.query_map([crate::evidence_store::LEGACY_PARTS, part], |row| row.get(0))?.collect()
     }
 
     pub(super) fn due(&mut self, shard: u32, until_ms: i64, rows_max: usize) -> Result<Vec<DueRow>> {
@@ -280,11 +280,11 @@ impl Reader<'_> {
 }
 
 /// One page: starts before `to_ms` or after the cursor, whichever is older.
-fn rows_of<R>(
+fn query_page<R>(
     statement: &mut Statement<'_>,
     customer: &CustomerKey,
     page: &Page,
-    make: impl Fn(i64, String, Arc<[u8]>) -> R,
+    build_row: impl Fn(i64, String, Arc<[u8]>) -> R,
 ) -> Result<Vec<R>> {
     let (first, last) = slots(customer.hash);
     // No id is smaller than the empty one: (to_ms, "") lies before every row at to_ms.
@@ -292,7 +292,8 @@ fn rows_of<R>(
     let start = page.after.as_ref().map_or(start, |(at_ms, id)| start.min((*at_ms, id.as_str())));
     let rows_max = i64::try_from(page.rows_max).unwrap_or(i64::MAX);
     let arguments = params![first, last, &*customer.id, page.from_ms, start.0, start.1, rows_max];
-    let rows = statement.query_map(arguments, |row| Ok(make(row.get(0)?, row.get(1)?, bytes(row, 2)?)))?;
+    let rows =
+        statement.query_map(arguments, |row| Ok(build_row(row.get(0)?, row.get(1)?, bytes(row, 2)?)))?;
     rows.collect()
 }
 

@@ -10,9 +10,8 @@ use rusqlite::{Connection, ErrorCode, OpenFlags};
 use std::path::Path;
 use std::time::Duration;
 
-/// The layout this program writes: one step after the other. An older file takes the steps it lacks when it is opened; one with more
-/// comes from a newer program and is refused.
-const VERSION: i64 = STEPS.len() as i64;
+/// The schema version of this release. An older file is migrated on open, and a newer one is rejected.
+const VERSION: i64 = MIGRATIONS.len() as i64;
 
 /// "Rapp" in ASCII. Identifies Rapport's database files.
 const APPLICATION_ID: i64 = 0x5261_7070;
@@ -23,23 +22,23 @@ pub(super) const PAGE_BYTES: u64 = 8192;
 /// Readers drop their cache with every commit they see, so more than one query's pages would be wasted.
 const READER_CACHE_BYTES: usize = 2 << 20;
 
-/// The writer and the checkpoints take turns by themselves; this is for an operator's own `sqlite3` session that writes.
+/// Only matters for external writers such as an operator's `sqlite3` session. The writer and checkpoint threads coordinate directly.
 pub(super) const BUSY_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// How long a checkpoint waits for readers while the writer waits for it: long enough for statements of ours.
-const READER_PATIENCE: Duration = Duration::from_millis(20);
+/// How long a checkpoint waits for readers while the writer is paused. Long enough for Rapport's own statements.
+const CHECKPOINT_BUSY_TIMEOUT: Duration = Duration::from_millis(20);
 
-/// From nothing to layout 1, from 1 to 2, and so on. A step is never changed once files have taken it.
-const STEPS: [&str; 10] = [
+/// Entry `n` migrates schema version `n` to `n + 1`. Never change a released migration.
+const MIGRATIONS: [&str; 10] = [
     CUSTOMERS_AND_PLAYBOOKS,
     EVIDENCE_TOTALS_AND_TIMERS,
     PLANS,
     FACTS,
     CHANGES,
-    DECISIONS_AS_THEY_COME,
+    DECISIONS_IN_INSERT_ORDER,
     RECORDS,
     PLAIN_ROWS,
-    LOGS_OF_FACTS,
+    FACT_LOGS,
     DECISION_INPUTS,
 ];
 
@@ -76,7 +75,7 @@ create table plans(
     primary key(customer, at_ms, id)) strict, without rowid;
 ";
 
-/// A step, though older programs could do without: they would erase a customer and leave its facts.
+/// Although additive, this raises the version: older releases would erase a customer but leave its facts.
 const FACTS: &str = "
 create table facts(place integer primary key, customer text, personal blob, body blob not null) strict;
 create index facts_by_customer on facts(customer) where customer is not null;
@@ -90,9 +89,9 @@ create table changes(
     body blob not null) strict;
 ";
 
-/// A tree without row ids keeps a part of each row in its inner pages: with kilobytes in a row it is deep, and every fourth row splits a
-/// page. The step reads no row, however many there are: they stay where they are until they expire.
-const DECISIONS_AS_THEY_COME: &str = "
+/// Moves new decisions to a rowid table. A `without rowid` tree stores part of each row in its inner pages, so with kilobyte rows it is
+/// deep and every fourth insert splits a page. The migration reads no rows: existing ones stay in the old table until they expire.
+const DECISIONS_IN_INSERT_ORDER: &str = "
 alter table decisions rename to older_decisions;
 create table decisions(
     customer integer not null, at_ms integer not null, id text not null, body blob not null) strict;
@@ -114,8 +113,9 @@ create trigger delete_decision_inputs after delete on decisions begin
 end;
 ";
 
-/// Notes become key-value records; an empty one stood for a deleted one, and recent events are a copy of a running node's memory.
-/// The holds, whose table older programs created outside any step, become a record: hexadecimal is version 1 of their document.
+/// Converts the `notes` table to key-value records. Drops empty values, which marked deletions, and recent events, which only mirrored a
+/// running node's memory. The `holds` table, which older releases created outside any migration, becomes a record; its hex encoding is
+/// version 1 of that document.
 const RECORDS: &str = "
 alter table notes rename to records;
 alter table records rename column name to key;
@@ -136,18 +136,18 @@ create index plain_rows_by_expiry on plain_rows(expires_at_ms) where expires_at_
 ";
 
 /// Imported facts keep their log, because consumers store their positions by log.
-const LOGS_OF_FACTS: &str = "
+const FACT_LOGS: &str = "
 alter table facts add column log integer not null default 0;
 create index facts_by_log on facts(log, place) where log > 0;
 ";
 
-/// Writes a page of the file as it is: the version of the layout again. A test compares the two numbers.
+/// A write that changes nothing: it sets the current schema version again. A test checks the number against [`VERSION`].
 pub(super) const PROBE: &str = "pragma user_version = 10";
 
-/// How many customers can share a hash (all but its low three bits). Even two are not expected in a lifetime.
+/// The number of customers whose hashes may collide, ignoring the low three bits. Even one collision is very unlikely.
 const SLOTS: i64 = 8;
 
-/// The keys a customer with this hash may have, first and last.
+/// Returns the inclusive range of row keys for a hash.
 pub(super) fn slots(hash: u64) -> (i64, i64) {
     let first = (hash as i64) & !(SLOTS - 1);
     (first, first + SLOTS - 1)
@@ -155,22 +155,22 @@ pub(super) fn slots(hash: u64) -> (i64, i64) {
 
 /// Opens the connection that creates, migrates and writes.
 pub(super) fn connect_writer(file: &Path, cache_bytes: usize) -> Result<Connection, StoreError> {
-    let conn = connect(file, cache_bytes).map_err(|error| unusable(file, &error))?;
-    prepare(&conn, file)?;
+    let conn = connect(file, cache_bytes).map_err(|error| open_error(file, &error))?;
+    ensure_schema(&conn, file)?;
     Ok(conn)
 }
 
 /// Opens a connection that only reads.
 pub(super) fn connect_reader(file: &Path) -> Result<Connection, StoreError> {
-    let conn = connect(file, READER_CACHE_BYTES).map_err(|error| unusable(file, &error))?;
-    conn.pragma_update(None, "query_only", true).map_err(|error| unusable(file, &error))?;
+    let conn = connect(file, READER_CACHE_BYTES).map_err(|error| open_error(file, &error))?;
+    conn.pragma_update(None, "query_only", true).map_err(|error| open_error(file, &error))?;
     Ok(conn)
 }
 
 /// Opens the connection that checkpoints.
 pub(super) fn connect_checkpointer(file: &Path) -> Result<Connection, StoreError> {
-    let conn = connect(file, READER_CACHE_BYTES).map_err(|error| unusable(file, &error))?;
-    conn.busy_timeout(READER_PATIENCE).map_err(|error| unusable(file, &error))?;
+    let conn = connect(file, READER_CACHE_BYTES).map_err(|error| open_error(file, &error))?;
+    conn.busy_timeout(CHECKPOINT_BUSY_TIMEOUT).map_err(|error| open_error(file, &error))?;
     Ok(conn)
 }
 
@@ -191,16 +191,15 @@ fn connect(file: &Path, cache_bytes: usize) -> rusqlite::Result<Connection> {
     Ok(conn)
 }
 
-/// Creates the tables in a new file, or those that an older program did not know; refuses a file that is not ours or newer
-/// than this program.
-fn prepare(conn: &Connection, file: &Path) -> Result<(), StoreError> {
+/// Creates or migrates the schema. Rejects a file from another application or a newer release.
+fn ensure_schema(conn: &Connection, file: &Path) -> Result<(), StoreError> {
     let read = |name: &str| conn.pragma_query_value(None, name, |row| row.get::<_, i64>(0));
     let (version, application) = read("user_version")
         .and_then(|version| Ok((version, read("application_id")?)))
-        .map_err(|error| unusable(file, &error))?;
-    let is_empty = table_count(conn).map_err(|error| unusable(file, &error))? == 0;
+        .map_err(|error| open_error(file, &error))?;
+    let is_empty = table_count(conn).map_err(|error| open_error(file, &error))? == 0;
     if is_empty && version == 0 {
-        return take_steps(conn, 0).map_err(|error| unusable(file, &error));
+        return migrate(conn, 0).map_err(|error| open_error(file, &error));
     }
     if application != APPLICATION_ID {
         return Err(StoreError::Corrupt(format!("{} is a database of another program", file.display())));
@@ -214,34 +213,34 @@ fn prepare(conn: &Connection, file: &Path) -> Result<(), StoreError> {
             release_needed(record.as_deref())
         )));
     }
-    take_steps(conn, version).map_err(|error| unusable(file, &error))
+    migrate(conn, version).map_err(|error| open_error(file, &error))
 }
 
 fn table_count(conn: &Connection) -> rusqlite::Result<i64> {
     conn.query_row("select count(*) from sqlite_schema", [], |row| row.get(0))
 }
 
-/// In one transaction: a crash leaves the layout before or the one after.
-fn take_steps(conn: &Connection, from: i64) -> rusqlite::Result<()> {
+/// Runs in one transaction, so a crash leaves either the old schema or the new one.
+fn migrate(conn: &Connection, from: i64) -> rusqlite::Result<()> {
     if from == VERSION {
         return Ok(());
     }
-    let steps = STEPS[from as usize..].concat();
+    let steps = MIGRATIONS[from as usize..].concat();
     conn.execute_batch(&format!(
         "begin immediate; {steps} pragma application_id = {APPLICATION_ID}; pragma user_version = {VERSION}; commit;"
     ))
 }
 
-/// Why a file cannot be opened, with the file's name.
-pub(super) fn unusable(file: &Path, error: &rusqlite::Error) -> StoreError {
-    match not_applied(error) {
+/// Converts an error from opening a file, adding the path.
+pub(super) fn open_error(file: &Path, error: &rusqlite::Error) -> StoreError {
+    match to_store_error(error) {
         StoreError::Corrupt(text) => StoreError::Corrupt(format!("{}: {text}", file.display())),
         other => StoreError::Unavailable(format!("{}: {other}", file.display())),
     }
 }
 
-/// An error of SQLite before anything was committed.
-pub(super) fn not_applied(error: &rusqlite::Error) -> StoreError {
+/// Converts an SQLite error that occurred before anything was committed.
+pub(super) fn to_store_error(error: &rusqlite::Error) -> StoreError {
     use rusqlite::Error::{FromSqlConversionFailure, IntegralValueOutOfRange, InvalidColumnType};
     match (error, error.sqlite_error_code()) {
         (_, Some(ErrorCode::DatabaseCorrupt | ErrorCode::NotADatabase)) => {
@@ -260,11 +259,11 @@ mod tests {
     use crate::embedded::readers::{DECISION, page_sql};
 
     #[track_caller]
-    fn check_refused(spoil: &str, expected: &str) {
+    fn check_refused(setup_sql: &str, expected: &str) {
         let dir = tempfile::tempdir().unwrap();
         let file = dir.path().join("store.db");
         drop(connect_writer(&file, 1 << 20).unwrap());
-        Connection::open(&file).unwrap().execute_batch(spoil).unwrap();
+        Connection::open(&file).unwrap().execute_batch(setup_sql).unwrap();
         let Err(StoreError::Corrupt(text)) = connect_writer(&file, 1 << 20) else {
             panic!("opened: {expected}")
         };
@@ -272,15 +271,15 @@ mod tests {
     }
 
     #[test]
-    fn a_file_of_a_newer_program_or_another_one_is_refused_by_name() {
+    fn newer_or_foreign_file_is_rejected_with_its_path() {
         let newer = VERSION + 1;
-        let told = format!("schema version {newer}, this program knows {VERSION}");
-        check_refused(&format!("pragma user_version = {newer}"), &told);
+        let message = format!("schema version {newer}, this program knows {VERSION}");
+        check_refused(&format!("pragma user_version = {newer}"), &message);
         check_refused("pragma application_id = 77", "another program");
     }
 
     #[test]
-    fn a_file_of_an_older_program_takes_the_steps_it_lacks() {
+    fn older_file_is_migrated() {
         let dir = tempfile::tempdir().unwrap();
         let (old, new) = (dir.path().join("old.db"), dir.path().join("new.db"));
         let first = connect(&old, 1 << 20).unwrap();
@@ -293,15 +292,16 @@ mod tests {
         drop(first);
         let tables = |file: &Path| -> Vec<String> {
             let conn = connect_writer(file, 1 << 20).unwrap();
-            let mut all =
+            let mut statement =
                 conn.prepare("select sql from sqlite_schema where sql is not null order by 1").unwrap();
-            all.query_map([], |row| row.get(0)).unwrap().map(Result::unwrap).collect()
+            statement.query_map([], |row| row.get(0)).unwrap().map(Result::unwrap).collect()
         };
         assert_eq!(tables(&old), tables(&new));
         assert_eq!(tables(&old), tables(&old), "opened again, there is nothing to do");
-        let kept = Connection::open(&old).unwrap();
-        let kept: i64 = kept.query_row("select count(*) from playbooks", [], |row| row.get(0)).unwrap();
-        assert_eq!(kept, 1);
+        let conn = Connection::open(&old).unwrap();
+        let playbook_count: i64 =
+            conn.query_row("select count(*) from playbooks", [], |row| row.get(0)).unwrap();
+        assert_eq!(playbook_count, 1);
     }
 
     #[test]
@@ -313,16 +313,16 @@ mod tests {
         {
             let dir = tempfile::tempdir().unwrap();
             let file = dir.path().join("store.db");
-            let released = format!(
+            let legacy_sql = format!(
                 "{} {notes} pragma application_id = {APPLICATION_ID}; pragma user_version = {version};
                  create table holds(one integer primary key check(one = 1), version integer not null, body blob not null) strict;
                  insert into holds values(1, 4, x'91a0');",
-                STEPS[..version].concat()
+                MIGRATIONS[..version].concat()
             );
-            connect(&file, 1 << 20).unwrap().execute_batch(&released).unwrap();
+            connect(&file, 1 << 20).unwrap().execute_batch(&legacy_sql).unwrap();
             let conn = connect_writer(&file, 1 << 20).unwrap();
-            let mut all = conn.prepare("select key, value from records order by key").unwrap();
-            let found: Vec<(String, String)> = all
+            let mut statement = conn.prepare("select key, value from records order by key").unwrap();
+            let found: Vec<(String, String)> = statement
                 .query_map([], |row| Ok((row.get(0)?, row.get(1)?)))
                 .unwrap()
                 .map(Result::unwrap)
@@ -332,7 +332,7 @@ mod tests {
     }
 
     #[test]
-    fn decisions_of_both_tables_are_found_in_order_without_a_look_at_others() {
+    fn decisions_of_both_tables_are_read_in_order_without_a_scan() {
         let dir = tempfile::tempdir().unwrap();
         let conn = connect_writer(&dir.path().join("store.db"), 1 << 20).unwrap();
         for query in [&page_sql("all_decisions"), DECISION] {
@@ -349,7 +349,7 @@ mod tests {
     }
 
     #[test]
-    fn a_file_that_is_no_database_is_refused_by_name() {
+    fn non_database_file_is_rejected_with_its_path() {
         let dir = tempfile::tempdir().unwrap();
         let file = dir.path().join("store.db");
         std::fs::write(&file, "not a database, surely, and longer than any header".repeat(99)).unwrap();

@@ -60,7 +60,7 @@ prepared! {
         delete_partition = "delete from plain_rows where part = ?1 and version <= ?2";
         find_total = "select granted from totals where name = ?1";
         put_total = "insert or replace into totals(name, granted) values(?1,?2)";
-        give_back_total = "update totals set granted = max(0, granted - ?2) where name = ?1";
+        release_total = "update totals set granted = max(0, granted - ?2) where name = ?1";
         delete_shard_evidence = "delete from evidence";
         put_due = "insert or ignore into due(shard, at_ms, customer, key) values(?1,?2,?3,?4)";
         remove_due = "delete from due where shard = ?1 and at_ms = ?2 and customer = ?3 and key = ?4";
@@ -71,27 +71,27 @@ prepared! {
     }
 }
 
-/// Whether a snapshot of this fence and revision may follow what is stored.
-type Admit = fn(StoredVersion, Fence, u64) -> std::result::Result<(), StoreError>;
+/// Checks a write's fence and revision against the stored version.
+type VersionCheck = fn(StoredVersion, Fence, u64) -> std::result::Result<(), StoreError>;
 
-/// Where a customer is, or would go.
+/// A customer's existing row, or the free slot for a new one.
 struct CustomerSlot {
-    /// `None` when nobody is there and every key of the hash is taken.
+    /// `None` if the customer is absent and all slots for its hash are taken.
     key: Option<i64>,
     stored: StoredVersion,
-    /// Where the row is behind.
+    /// Set if the row has unfolded deltas.
     latest: Option<LatestState>,
 }
 
 impl CustomerSlot {
-    fn behind(key: i64, state: LatestState) -> CustomerSlot {
+    fn from_latest(key: i64, state: LatestState) -> CustomerSlot {
         let stored = StoredVersion::Customer { fence: state.stored.fence, revision: state.stored.revision };
         CustomerSlot { key: Some(key), stored, latest: Some(state) }
     }
 }
 
 impl WriterStatements<'_> {
-    /// Outer error: SQLite's, the transaction is to be given up. Inner error: the refusal of this write alone.
+    /// The outer error is from SQLite and aborts the transaction. The inner error rejects only this write.
     pub(super) fn apply(&mut self, write: &Write) -> Result<Result<WriteOutcome, StoreError>> {
         match write {
             Write::Save(save) => self.save(save, validate_save),
@@ -120,9 +120,9 @@ impl WriterStatements<'_> {
                 Ok(Ok(WriteOutcome::Written))
             }
             Write::LeaseTotal(lease) => self.lease_total(lease),
-            Write::GiveBackTotal { name, units } => {
+            Write::ReleaseTotal { name, units } => {
                 let units = i64::try_from(*units).unwrap_or(i64::MAX);
-                self.give_back_total.execute(params![name, units])?;
+                self.release_total.execute(params![name, units])?;
                 Ok(Ok(WriteOutcome::Written))
             }
             Write::DeleteShardEvidence => {
@@ -132,7 +132,7 @@ impl WriterStatements<'_> {
             Write::Record { key, expected, record } => {
                 let stored: Option<String> = self.record.query_row([key], |row| row.get(0)).optional()?;
                 match record {
-                    _ if stored != *expected => return Ok(Ok(WriteOutcome::Kept)),
+                    _ if stored != *expected => return Ok(Ok(WriteOutcome::Mismatch)),
                     Some(record) => {
                         self.put_record.execute(params![key, record.value, record.expires_at_ms])?
                     }
@@ -144,8 +144,8 @@ impl WriterStatements<'_> {
                 self.facts.restore(turns)?;
                 Ok(Ok(WriteOutcome::Written))
             }
-            Write::PutDue(rows) => change_due(&mut self.put_due, rows),
-            Write::RemoveDue(rows) => change_due(&mut self.remove_due, rows),
+            Write::PutDue(rows) => execute_for_timers(&mut self.put_due, rows),
+            Write::RemoveDue(rows) => execute_for_timers(&mut self.remove_due, rows),
             Write::PutEvidenceTable { id, body } => {
                 self.put_evidence_table.execute(params![id, &body[..]])?;
                 Ok(Ok(WriteOutcome::Written))
@@ -156,28 +156,28 @@ impl WriterStatements<'_> {
             }
             Write::Fold { rows_max } => self.changes.fold(*rows_max).map(|()| Ok(WriteOutcome::Written)),
             Write::Probe => self.probe.execute([]).map(|_| Ok(WriteOutcome::Written)),
-            Write::Forget(before) => Ok(Ok(WriteOutcome::Forgotten(self.purge.step(*before)?))),
+            Write::PurgeExpired(cutoffs) => Ok(Ok(WriteOutcome::Purged(self.purge.step(*cutoffs)?))),
             Write::Rewrite => Ok(Err(StoreError::Unavailable("the file is rewritten automatically".into()))),
         }
     }
 
-    /// Pages of the file, those that only the log holds included.
+    /// The database's page count, including pages that are only in the log.
     pub(super) fn page_count(&mut self) -> Result<u64> {
         self.page_count.query_row([], |row| row.get::<_, i64>(0)).map(|count| count.max(0) as u64)
     }
 
-    fn save(&mut self, save: &Save, admit: Admit) -> Result<Result<WriteOutcome, StoreError>> {
-        let place = self.find(&save.customer)?;
-        if let Err(refusal) = admit(place.stored, save.fence, save.revision) {
-            return Ok(Err(refusal));
+    fn save(&mut self, save: &Save, check_version: VersionCheck) -> Result<Result<WriteOutcome, StoreError>> {
+        let slot = self.find(&save.customer)?;
+        if let Err(error) = check_version(slot.stored, save.fence, save.revision) {
+            return Ok(Err(error));
         }
-        let Some(key) = place.key else {
+        let Some(key) = slot.key else {
             return Ok(Err(StoreError::Unavailable("too many customers share one hash".into())));
         };
         let (fence, revision) = (save.fence.0 as i64, save.revision as i64);
-        match place.stored {
+        match slot.stored {
             StoredVersion::Customer { .. } => {
-                self.changes.save(key, place.latest, save)?;
+                self.changes.save(key, slot.latest, save)?;
             }
             StoredVersion::Absent | StoredVersion::Erased(_) => {
                 self.insert.execute(params![key, &*save.customer.id, fence, revision, &save.snapshot[..]])?;
@@ -202,20 +202,20 @@ impl WriterStatements<'_> {
         Ok(Ok(WriteOutcome::Written))
     }
 
-    /// Leaves a tombstone even where nobody was: a former owner may still have its first save under way.
+    /// Writes a tombstone even for an absent customer, whose first save by a former owner may still be in flight.
     fn erase(
         &mut self,
         customer: &CustomerKey,
         fence: Fence,
         revision: u64,
     ) -> Result<Result<WriteOutcome, StoreError>> {
-        let place = self.find(customer)?;
-        if let Err(refusal) = validate_erase(place.stored, fence, revision) {
-            return Ok(Err(refusal));
+        let slot = self.find(customer)?;
+        if let Err(error) = validate_erase(slot.stored, fence, revision) {
+            return Ok(Err(error));
         }
         self.put_tombstone.execute(params![customer.hash as i64, fence.0 as i64, revision as i64])?;
         self.facts.anonymize(&customer.id)?;
-        let (StoredVersion::Customer { .. }, Some(key)) = (place.stored, place.key) else {
+        let (StoredVersion::Customer { .. }, Some(key)) = (slot.stored, slot.key) else {
             return Ok(Ok(WriteOutcome::Erased(Erasure::default())));
         };
         self.changes.erase(key)?;
@@ -228,12 +228,11 @@ impl WriterStatements<'_> {
         })))
     }
 
-    /// A tombstone speaks for every customer with its hash that is not there: the same hash is in the same hands,
-    /// so their fences grow together.
+    /// A tombstone covers all absent customers with its hash. They share an owner, so their fences advance together.
     fn find(&mut self, customer: &CustomerKey) -> Result<CustomerSlot> {
         let (first, last) = slots(customer.hash);
         if let Some(state) = self.changes.latest(first).filter(|state| state.id == customer.id) {
-            return Ok(CustomerSlot::behind(first, state));
+            return Ok(CustomerSlot::from_latest(first, state));
         }
         let mut free = first;
         let mut rows = self.find.query([first, last])?;
@@ -241,7 +240,7 @@ impl WriterStatements<'_> {
             let key: i64 = row.get(0)?;
             if row.get_ref(1)?.as_bytes()? == customer.id.as_bytes() {
                 if let Some(state) = self.changes.latest(key) {
-                    return Ok(CustomerSlot::behind(key, state));
+                    return Ok(CustomerSlot::from_latest(key, state));
                 }
                 let fence = Fence(row.get::<_, i64>(2)? as u64);
                 let revision = row.get::<_, i64>(3)? as u64;
@@ -271,8 +270,8 @@ impl WriterStatements<'_> {
         expected_count: u64,
     ) -> Result<Result<WriteOutcome, StoreError>> {
         let stored = self.count_activations.query_row([], |row| row.get::<_, i64>(0))?;
-        if let Err(refusal) = validate_activation(stored as u64, expected_count) {
-            return Ok(Err(refusal));
+        if let Err(error) = validate_activation(stored as u64, expected_count) {
+            return Ok(Err(error));
         }
         match self.activate.execute(params![activation.playbook_id, activation.at_ms])? {
             0 => Ok(Err(StoreError::Unavailable("only a stored playbook can become active".into()))),
@@ -282,10 +281,10 @@ impl WriterStatements<'_> {
 
     fn put_dictionary(&mut self, dictionary: &StoredDictionary) -> Result<Result<WriteOutcome, StoreError>> {
         let stored = self.find_dictionary.query_row([], |row| row.get::<_, i64>(0)).optional()?;
-        if let Err(refusal) =
+        if let Err(error) =
             validate_next_version(stored.map_or(0, |version| version as u64), dictionary.version)
         {
-            return Ok(Err(refusal));
+            return Ok(Err(error));
         }
         self.put_dictionary.execute(params![dictionary.version as i64, &dictionary.body[..]])?;
         Ok(Ok(WriteOutcome::Written))
@@ -294,7 +293,7 @@ impl WriterStatements<'_> {
     fn lease_total(&mut self, lease: &TotalLease) -> Result<Result<WriteOutcome, StoreError>> {
         let granted = self.find_total.query_row([&lease.name], |row| row.get::<_, i64>(0)).optional()?;
         let granted = granted.map_or(0, |granted| granted as u64);
-        // What the file can't count is more than anybody has.
+        // SQLite integers are signed, and no real total gets this high.
         let lease = TotalLease { limit: lease.limit.min(i64::MAX as u64), ..lease.clone() };
         let units = grantable(granted, &lease);
         if units > 0 {
@@ -304,10 +303,13 @@ impl WriterStatements<'_> {
     }
 }
 
-/// One owner has the file, so there is no fence to compare.
-fn change_due(change: &mut Statement<'_>, rows: &[DueRow]) -> Result<Result<WriteOutcome, StoreError>> {
+/// Needs no fence check, since one process owns the file.
+fn execute_for_timers(
+    statement: &mut Statement<'_>,
+    rows: &[DueRow],
+) -> Result<Result<WriteOutcome, StoreError>> {
     for row in rows {
-        change.execute(params![row.shard, row.at_ms, &*row.customer, row.key])?;
+        statement.execute(params![row.shard, row.at_ms, &*row.customer, row.key])?;
     }
     Ok(Ok(WriteOutcome::Written))
 }

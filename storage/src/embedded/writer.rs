@@ -8,7 +8,7 @@ use super::checkpoint::Checkpoints;
 use super::disk::Disk;
 use super::erasure_marker::ErasureMarker;
 use super::queue::{AbandonOnDrop, Queue};
-use super::schema::{PAGE_BYTES, not_applied};
+use super::schema::{PAGE_BYTES, to_store_error};
 use super::statements::WriterStatements;
 use crate::Row;
 use crate::key_value::HOLDS_KEY;
@@ -23,22 +23,22 @@ use std::time::Duration;
 use tokio::sync::oneshot;
 use tracing::error;
 
-/// Rows in one write from which it counts as an import.
+/// A write with at least this many rows counts as an import.
 const IMPORTED_ROWS_MIN: usize = 100;
-/// Of fewer callers at once nobody waits for another.
-const GATHERED_MIN: usize = 4;
-/// So many writes make the share of each in a flush small enough.
-const GATHERED_MAX: usize = 128;
-/// How long a group waits for each of them, and the bounds of the sum. With few callers the wait is much of an answer's time; with many,
-/// they queue for the processor anyway, and fewer flushes leave more of it.
-const GATHERING_PER_CALLER: Duration = Duration::from_micros(200);
-const GATHERING: (Duration, Duration) = (Duration::from_millis(1), Duration::from_millis(3));
-/// Rows that a step of folding may write, if the group before it was smaller: other writes wait for about a millisecond.
+/// With fewer concurrent callers, the writer does not linger to fill a group.
+const LINGER_CALLERS_MIN: usize = 4;
+/// A group of this size amortises a flush well enough.
+const LINGER_CALLERS_MAX: usize = 128;
+/// The linger time per expected caller; the total is clamped to `LINGER_BOUNDS`. With few callers, lingering dominates latency. With many,
+/// they queue for the CPU anyway, and fewer flushes save CPU time.
+const LINGER_PER_CALLER: Duration = Duration::from_micros(200);
+const LINGER_BOUNDS: (Duration, Duration) = (Duration::from_millis(1), Duration::from_millis(3));
+/// The row budget of a fold step, unless the preceding group was larger. It blocks other writes for about a millisecond.
 const FOLDED_ROWS_MIN: usize = 24;
-/// The same when nobody waits.
-const FOLDED_ROWS_AT_END: usize = 4_096;
+/// The row budget of a fold step during shutdown, when no writes are waiting.
+const FOLDED_ROWS_AT_SHUTDOWN: usize = 4_096;
 
-/// One thing to make durable.
+/// An operation for the writer thread.
 pub(super) enum Write {
     Save(Save),
     Restore(Save),
@@ -54,13 +54,13 @@ pub(super) enum Write {
     },
     PutDictionary(StoredDictionary),
     LeaseTotal(TotalLease),
-    GiveBackTotal {
+    ReleaseTotal {
         name: String,
         units: u64,
     },
     DeleteShardEvidence,
     RestoreFacts(Vec<StoredFacts>),
-    /// Without a `record` it deletes.
+    /// Deletes the key if `record` is `None`.
     Record {
         key: String,
         expected: Option<String>,
@@ -78,20 +78,20 @@ pub(super) enum Write {
         body: Arc<[u8]>,
     },
     DeleteEvidenceTable(String),
-    Forget(RowsBefore),
+    PurgeExpired(RowsBefore),
     /// Moves the oldest changes into their customers' rows.
     Fold {
         rows_max: usize,
     },
-    /// Changes nothing, and shows whether the disk takes a write.
+    /// Tests whether the disk accepts writes, without changing data.
     Probe,
     /// Rewrites the file to reclaim deleted space. Runs outside any group.
     Rewrite,
 }
 
 impl Write {
-    /// Neighbours in the tree are written one after the other; writes of one customer keep their order.
-    fn place(&self) -> i64 {
+    /// Orders writes for B-tree locality. One customer's writes share a key, so a stable sort keeps their order.
+    fn sort_key(&self) -> i64 {
         match self {
             Write::Save(save) | Write::Restore(save) => save.customer.hash as i64,
             Write::Erase { customer, .. } => customer.hash as i64,
@@ -106,26 +106,26 @@ impl Write {
             | Write::PutDue(_)
             | Write::RemoveDue(_)
             | Write::LeaseTotal(_)
-            | Write::GiveBackTotal { .. }
+            | Write::ReleaseTotal { .. }
             | Write::PutEvidenceTable { .. }
             | Write::DeleteEvidenceTable(_)
-            | Write::Forget(_)
+            | Write::PurgeExpired(_)
             | Write::Fold { .. }
             | Write::Probe
             | Write::Rewrite => i64::MIN,
         }
     }
 
-    /// Whether it is part of a list's import, which touches pages all over the file and none of them soon again.
+    /// Whether this is part of a list import, which touches pages all over the file without reusing them.
     fn is_row_import(&self) -> bool {
         matches!(self, Write::Rows(rows) if rows.len() >= IMPORTED_ROWS_MIN)
     }
 
-    /// Whether it may use the space that is kept free: what makes room in the file, and what an operator does.
+    /// Writes that free space and operator actions may use the reserved disk space.
     fn may_use_reserve(&self) -> bool {
         matches!(
             self,
-            Write::Forget(_)
+            Write::PurgeExpired(_)
                 | Write::DeletePartition { .. }
                 | Write::Erase { .. }
                 | Write::PutPlaybook(_)
@@ -136,26 +136,26 @@ impl Write {
     }
 }
 
-/// What became of a write that was not refused.
+/// The result of a write that did not fail.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum WriteOutcome {
     Written,
     Erased(Erasure),
     Leased(u64),
-    Forgotten(Forgotten),
-    /// Nothing was written: it was not as the caller believed.
-    Kept,
+    Purged(Forgotten),
+    /// Nothing was written, because the stored value was not the expected one.
+    Mismatch,
 }
 
 pub(super) type WriteResult = Result<WriteOutcome, StoreError>;
 
-/// A write and the caller who waits for it.
+/// A write and its reply channel.
 pub(super) struct QueuedWrite {
     pub(super) write: Write,
-    pub(super) answer: oneshot::Sender<WriteResult>,
+    pub(super) reply: oneshot::Sender<WriteResult>,
 }
 
-/// Runs until the queue is closed and empty. If it ends early, nobody is left waiting.
+/// Runs until the queue is closed and empty. If the thread exits early, queued calls fail instead of hanging.
 pub(super) fn run(
     conn: &Connection,
     mut statements: WriterStatements<'_>,
@@ -166,17 +166,17 @@ pub(super) fn run(
     group_max: usize,
 ) {
     let _abandon = AbandonOnDrop(queue);
-    while let Some((mut group, left)) = queue.take(group_max) {
-        metrics::set_waiting(left);
-        let is_rewrite = |waiting: &mut QueuedWrite| matches!(waiting.write, Write::Rewrite);
+    while let Some((mut group, remaining)) = queue.take(group_max) {
+        metrics::set_waiting(remaining);
+        let is_rewrite = |queued: &mut QueuedWrite| matches!(queued.write, Write::Rewrite);
         let rewrites: Vec<_> = group.extract_if(.., is_rewrite).collect();
         let mut callers = group.len();
         if !group.is_empty() {
             let rows_max = group.len().max(FOLDED_ROWS_MIN);
-            let answers = commit(conn, &mut statements, group, checkpoints, marker, disk);
-            // Before the answers: who comes back at once is one caller, not two.
+            let replies = commit(conn, &mut statements, group, checkpoints, marker, disk);
+            // Count before replying, so that a caller who immediately writes again is not counted twice.
             callers += queue.len();
-            answers.into_iter().for_each(|(to, answer)| drop(to.send(answer)));
+            replies.into_iter().for_each(|(reply, result)| drop(reply.send(result)));
             checkpoints.on_commit(conn);
             if statements.changes.is_full() {
                 fold(conn, &mut statements, rows_max, checkpoints, disk);
@@ -185,18 +185,21 @@ pub(super) fn run(
         if !rewrites.is_empty() {
             rewrite(conn, rewrites, checkpoints, marker, disk);
         }
-        if callers >= GATHERED_MIN {
-            let count = callers.min(GATHERED_MAX).min(group_max);
-            queue.wait_for_len(count, (GATHERING_PER_CALLER * count as u32).clamp(GATHERING.0, GATHERING.1));
+        if callers >= LINGER_CALLERS_MIN {
+            let count = callers.min(LINGER_CALLERS_MAX).min(group_max);
+            queue.wait_for_len(
+                count,
+                (LINGER_PER_CALLER * count as u32).clamp(LINGER_BOUNDS.0, LINGER_BOUNDS.1),
+            );
         }
     }
-    // In a closed store the rows say it all.
-    while !statements.changes.is_empty() && fold(conn, &mut statements, FOLDED_ROWS_AT_END, checkpoints, disk)
-    {
-    }
+    // Fold all deltas, so that the rows of a closed store are up to date.
+    while !statements.changes.is_empty()
+        && fold(conn, &mut statements, FOLDED_ROWS_AT_SHUTDOWN, checkpoints, disk)
+    {}
 }
 
-/// Whether a step of folding was made. It has a transaction of its own: its failure is no caller's, and loses nothing.
+/// Runs one fold step and returns whether it succeeded. It has its own transaction, so a failure affects no caller and loses no data.
 fn fold(
     conn: &Connection,
     statements: &mut WriterStatements<'_>,
@@ -207,44 +210,44 @@ fn fold(
     if disk.is_failing() {
         return false;
     }
-    let turn = checkpoints.begin_writing();
-    let answers = commit_group(conn, statements, &[&Write::Fold { rows_max }], disk);
-    drop(turn);
+    let write_guard = checkpoints.begin_writing();
+    let results = commit_group(conn, statements, &[&Write::Fold { rows_max }], disk);
+    drop(write_guard);
     checkpoints.on_commit(conn);
-    answers.iter().all(Result::is_ok)
+    results.iter().all(Result::is_ok)
 }
 
 /// Rewrites the file, and replies once the log with the old pages is empty. This thread also commits erasures, so clearing the
 /// marker cannot race with one. After a crash, the log is emptied on open.
 fn rewrite(
     conn: &Connection,
-    asked: Vec<QueuedWrite>,
+    requests: Vec<QueuedWrite>,
     checkpoints: &Checkpoints,
     marker: &ErasureMarker,
     disk: &Disk,
 ) {
     // The log holds the whole file for a moment.
     if let Err(error) = disk.check_space(file_bytes(conn)) {
-        return refuse(asked, &error);
+        return reject_all(requests, &error);
     }
-    let turn = checkpoints.begin_writing();
+    let write_guard = checkpoints.begin_writing();
     let outcome = conn.execute_batch("vacuum");
-    drop(turn);
+    drop(write_guard);
     if outcome.is_ok()
         && let Err(error) = marker.clear()
     {
         error!(%error, "the erasure marker could not be removed; the file will be rewritten once more");
     }
-    for waiting in asked {
+    for queued in requests {
         match &outcome {
-            Ok(()) => checkpoints.reply_after_truncation(waiting.answer, WriteOutcome::Written),
-            Err(error) => drop(waiting.answer.send(Err(not_applied(error)))),
+            Ok(()) => checkpoints.reply_after_truncation(queued.reply, WriteOutcome::Written),
+            Err(error) => drop(queued.reply.send(Err(to_store_error(error)))),
         }
     }
     checkpoints.on_commit(conn);
 }
 
-/// Returns the answers that are left to be sent.
+/// Commits a group, and returns the replies that remain to be sent.
 fn commit(
     conn: &Connection,
     statements: &mut WriterStatements<'_>,
@@ -253,84 +256,84 @@ fn commit(
     marker: &ErasureMarker,
     disk: &Disk,
 ) -> Vec<(oneshot::Sender<WriteResult>, WriteResult)> {
-    group.retain(|waiting| !waiting.answer.is_closed());
-    let room = match disk.has_space_for(checkpoints.log_bytes()) {
+    group.retain(|queued| !queued.reply.is_closed());
+    let space_check = match disk.has_space_for(checkpoints.log_bytes()) {
         true => Ok(()),
         false => disk.check_space(growth_bytes(conn, statements)),
     };
-    if let Err(error) = &room {
-        let (within_reserve, refused) =
-            group.into_iter().partition(|waiting| waiting.write.may_use_reserve());
-        refuse(refused, error);
+    if let Err(error) = &space_check {
+        let (within_reserve, refused) = group.into_iter().partition(|queued| queued.write.may_use_reserve());
+        reject_all(refused, error);
         group = within_reserve;
     }
     if !disk.is_failing() {
-        answer_probes(&mut group);
+        acknowledge_probes(&mut group);
     }
     if group.is_empty() {
         return Vec::new();
     }
-    // Writes are large: this way each is moved once.
-    group.sort_by_cached_key(|waiting| waiting.write.place());
-    let writes: Vec<&Write> = group.iter().map(|waiting| &waiting.write).collect();
-    let turn = checkpoints.begin_writing();
+    // `Write` is large, and the cached-key sort moves each element only once.
+    group.sort_by_cached_key(|queued| queued.write.sort_key());
+    let writes: Vec<&Write> = group.iter().map(|queued| &queued.write).collect();
+    let write_guard = checkpoints.begin_writing();
     let watch = Stopwatch::start();
-    let answers = commit_group(conn, statements, &writes, disk);
+    let results = commit_group(conn, statements, &writes, disk);
     metrics::record_commit(writes.len(), watch.elapsed());
-    drop(turn);
+    drop(write_guard);
     if writes.iter().any(|write| write.is_row_import())
         && let Err(error) = conn.execute_batch("pragma shrink_memory")
     {
         error!(%error, "the page cache could not be emptied");
     }
-    if room.is_ok() && answers.iter().any(Result::is_ok) {
+    if space_check.is_ok() && results.iter().any(Result::is_ok) {
         disk.record_success();
     }
-    let mut told = Vec::with_capacity(answers.len());
-    for (waiting, answer) in group.into_iter().zip(answers) {
-        match answer {
-            Ok(done @ WriteOutcome::Erased(_)) => match marker.set() {
-                Ok(()) => checkpoints.reply_after_truncation(waiting.answer, done),
+    let mut replies = Vec::with_capacity(results.len());
+    for (queued, result) in group.into_iter().zip(results) {
+        match result {
+            Ok(outcome @ WriteOutcome::Erased(_)) => match marker.set() {
+                Ok(()) => checkpoints.reply_after_truncation(queued.reply, outcome),
                 Err(error) => {
-                    let unknown = StoreError::MaybeApplied(format!("erased, but not recorded: {error}"));
-                    told.push((waiting.answer, Err(unknown)));
+                    let maybe_applied =
+                        StoreError::MaybeApplied(format!("erased, but not recorded: {error}"));
+                    replies.push((queued.reply, Err(maybe_applied)));
                 }
             },
-            answer => told.push((waiting.answer, answer)),
+            result => replies.push((queued.reply, result)),
         }
     }
-    told
+    replies
 }
 
-/// The writes before were taken, which is what a probe asks.
-fn answer_probes(group: &mut Vec<QueuedWrite>) {
-    for probe in group.extract_if(.., |waiting| matches!(waiting.write, Write::Probe)) {
-        let _ = probe.answer.send(Ok(WriteOutcome::Written));
+/// Acknowledges probes without writing, since the preceding writes succeeded.
+fn acknowledge_probes(group: &mut Vec<QueuedWrite>) {
+    for probe in group.extract_if(.., |queued| matches!(queued.write, Write::Probe)) {
+        let _ = probe.reply.send(Ok(WriteOutcome::Written));
     }
 }
 
-/// Nothing of these was begun.
-fn refuse(writes: Vec<QueuedWrite>, error: &StoreError) {
+/// Fails writes that have not been started.
+fn reject_all(writes: Vec<QueuedWrite>, error: &StoreError) {
     metrics::count_disk_full(writes.len());
-    for waiting in writes {
-        let _ = waiting.answer.send(Err(error.clone()));
+    for queued in writes {
+        let _ = queued.reply.send(Err(error.clone()));
     }
 }
 
-/// By how much the main file will grow when the log is moved into it.
+/// The main file's growth at the next checkpoint.
 fn growth_bytes(conn: &Connection, statements: &mut WriterStatements<'_>) -> u64 {
     let bytes = statements.page_count().map_or(0, |count| count * PAGE_BYTES);
     bytes.saturating_sub(file_bytes(conn))
 }
 
 fn file_bytes(conn: &Connection) -> u64 {
-    conn.path().and_then(|file| std::fs::metadata(file).ok()).map_or(0, |found| found.len())
+    conn.path().and_then(|file| std::fs::metadata(file).ok()).map_or(0, |metadata| metadata.len())
 }
 
-/// Commits the group in one transaction and says what became of each write.
+/// Commits the group in one transaction, and returns each write's result.
 ///
-/// When something fails before the commit that is not the disk's fault, each write gets a transaction of its own, so
-/// that one damaged page stops only the customer on it.
+/// After a pre-commit error that is not caused by the environment, each write is retried in its own transaction, so that a corrupt page
+/// affects only its customer.
 fn commit_group(
     conn: &Connection,
     statements: &mut WriterStatements<'_>,
@@ -343,32 +346,32 @@ fn commit_group(
         Err(_) => statements.changes.on_rolled_back(),
     }
     match committed {
-        Ok(answers) => answers,
+        Ok(results) => results,
         Err(CommitError::AtCommit(error)) => {
             statements.changes.on_unknown_outcome();
-            let why = disk.record_failure(&error.to_string());
-            let unknown = StoreError::MaybeApplied(format!("the commit failed: {why}"));
-            group.iter().map(|_| Err(unknown.clone())).collect()
+            let reason = disk.record_failure(&error.to_string());
+            let maybe_applied = StoreError::MaybeApplied(format!("the commit failed: {reason}"));
+            group.iter().map(|_| Err(maybe_applied.clone())).collect()
         }
-        Err(CommitError::Before(error)) if group.len() > 1 && !is_environment(&error) => {
+        Err(CommitError::BeforeCommit(error)) if group.len() > 1 && !is_environment_error(&error) => {
             group.iter().flat_map(|write| commit_group(conn, statements, &[write], disk)).collect()
         }
-        Err(CommitError::Before(error)) => {
-            let refusal = match (not_applied(&error), is_environment(&error)) {
-                (StoreError::Unavailable(why), true) => disk.record_failure(&why),
-                (refusal, _) => {
+        Err(CommitError::BeforeCommit(error)) => {
+            let store_error = match (to_store_error(&error), is_environment_error(&error)) {
+                (StoreError::Unavailable(reason), true) => disk.record_failure(&reason),
+                (store_error, _) => {
                     error!(%error, "a batch of writes was aborted");
-                    refusal
+                    store_error
                 }
             };
-            group.iter().map(|_| Err(refusal.clone())).collect()
+            group.iter().map(|_| Err(store_error.clone())).collect()
         }
     }
 }
 
 enum CommitError {
     /// Nothing of the group is stored.
-    Before(rusqlite::Error),
+    BeforeCommit(rusqlite::Error),
     /// The log may or may not hold the group.
     AtCommit(rusqlite::Error),
 }
@@ -379,28 +382,28 @@ fn try_commit(
     group: &[&Write],
 ) -> Result<Vec<WriteResult>, CommitError> {
     let _rollback = RollbackUnlessCommitted(conn);
-    statements.begin.execute([]).map_err(CommitError::Before)?;
-    statements.changes.ensure_synced().map_err(CommitError::Before)?;
-    let answers = group
+    statements.begin.execute([]).map_err(CommitError::BeforeCommit)?;
+    statements.changes.ensure_synced().map_err(CommitError::BeforeCommit)?;
+    let results = group
         .iter()
         .map(|write| statements.apply(write))
         .collect::<Result<_, _>>()
-        .map_err(CommitError::Before)?;
-    statements.commit.execute([]).map_err(|error| match is_cut_short(&error) {
-        true => CommitError::Before(error),
+        .map_err(CommitError::BeforeCommit)?;
+    statements.commit.execute([]).map_err(|error| match is_incomplete_write(&error) {
+        true => CommitError::BeforeCommit(error),
         false => CommitError::AtCommit(error),
     })?;
-    Ok(answers)
+    Ok(results)
 }
 
-/// Did the log refuse bytes of the group? The record of the commit is the last of them: without it nothing counts.
-fn is_cut_short(error: &rusqlite::Error) -> bool {
+/// Whether writing to the log failed. The commit record comes last, so the transaction was certainly not applied.
+fn is_incomplete_write(error: &rusqlite::Error) -> bool {
     let code = error.sqlite_error().map(|error| error.extended_code);
     matches!(code, Some(ffi::SQLITE_FULL | ffi::SQLITE_IOERR_WRITE))
 }
 
-/// Would every other write fail the same way?
-fn is_environment(error: &rusqlite::Error) -> bool {
+/// Whether every other write would fail in the same way.
+fn is_environment_error(error: &rusqlite::Error) -> bool {
     use ErrorCode::{
         CannotOpen, DatabaseBusy, DiskFull, NotADatabase, OutOfMemory, ReadOnly, SystemIoFailure,
     };
@@ -442,58 +445,61 @@ mod tests {
         })
     }
 
-    /// What a group is answered, and how many customers are stored afterwards.
-    fn answers_after(spoil: &str, group: &[Write]) -> (Vec<WriteResult>, i64) {
+    /// Runs `setup_sql` and commits the group. Returns each write's result and the number of stored customers.
+    fn commit_after(setup_sql: &str, group: &[Write]) -> (Vec<WriteResult>, i64) {
         let dir = tempfile::tempdir().unwrap();
         let conn = connect_writer(&dir.path().join("store.db"), 1 << 20).unwrap();
-        conn.execute_batch(spoil).unwrap();
+        conn.execute_batch(setup_sql).unwrap();
         let latest = LatestStates::default();
         let mut statements = WriterStatements::prepare(&conn, &latest, 1 << 20).unwrap();
         let group: Vec<&Write> = group.iter().collect();
-        let answers = commit_group(&conn, &mut statements, &group, &Disk::new(dir.path(), 0));
+        let results = commit_group(&conn, &mut statements, &group, &Disk::new(dir.path(), 0));
         drop(statements);
-        (answers, conn.query_row("select count(*) from customers", [], |row| row.get(0)).unwrap())
+        (results, conn.query_row("select count(*) from customers", [], |row| row.get(0)).unwrap())
     }
 
     #[test]
     fn a_refused_save_leaves_its_group_intact() {
-        let (answers, stored) = answers_after("", &[save("a", 1, 9), save("bb", 5, 9), save("ccc", 1, 9)]);
+        let (results, stored) = commit_after("", &[save("a", 1, 9), save("bb", 5, 9), save("ccc", 1, 9)]);
         let refused = Err(StoreError::Conflict { stored: 0, expected: 4 });
-        assert_eq!(answers, [Ok(WriteOutcome::Written), refused, Ok(WriteOutcome::Written)]);
+        assert_eq!(results, [Ok(WriteOutcome::Written), refused, Ok(WriteOutcome::Written)]);
         assert_eq!(stored, 2);
     }
 
     #[test]
-    fn a_full_disk_before_the_commit_applies_nothing_and_says_so() {
-        let (answers, stored) =
-            answers_after("pragma max_page_count = 20", &[save("a", 1, 9), save("bb", 1, 1 << 20)]);
+    fn full_disk_before_commit_is_reported_as_not_applied() {
+        let (results, stored) =
+            commit_after("pragma max_page_count = 20", &[save("a", 1, 9), save("bb", 1, 1 << 20)]);
         assert!(
-            answers.iter().all(|a| matches!(a, Err(StoreError::Unavailable(text)) if text.contains("full")))
+            results
+                .iter()
+                .all(|result| matches!(result, Err(StoreError::Unavailable(text)) if text.contains("full")))
         );
         assert_eq!(stored, 0);
     }
 
     #[test]
-    fn a_failed_commit_leaves_every_caller_unsure() {
+    fn failed_commit_reports_an_unknown_outcome_to_all() {
         // A deferred foreign key is checked by COMMIT itself, which is how a test can make it fail.
-        let spoil = "create table missing(id text primary key);
+        let fault_sql = "create table missing(id text primary key);
             create table doubts(id text references missing(id) deferrable initially deferred);
             create trigger doubt after insert on customers begin insert into doubts values(new.id); end;
             pragma foreign_keys = on; pragma trusted_schema = on;";
-        let (answers, stored) = answers_after(spoil, &[save("a", 1, 9), save("bb", 5, 9)]);
+        let (results, stored) = commit_after(fault_sql, &[save("a", 1, 9), save("bb", 5, 9)]);
         assert!(
-            answers.iter().all(|answer| matches!(answer, Err(StoreError::MaybeApplied(_)))),
-            "{answers:?}"
+            results.iter().all(|result| matches!(result, Err(StoreError::MaybeApplied(_)))),
+            "{results:?}"
         );
         assert_eq!(stored, 0);
     }
 
     #[test]
-    fn one_write_that_cannot_be_made_stops_only_itself() {
-        let spoil = "create trigger damage before insert on customers when new.id = 'bb'
+    fn failing_write_does_not_affect_its_group() {
+        let fault_sql = "create trigger damage before insert on customers when new.id = 'bb'
             begin select raise(fail, 'damaged'); end;";
-        let (answers, stored) = answers_after(spoil, &[save("a", 1, 9), save("bb", 1, 9), save("ccc", 1, 9)]);
-        assert!(matches!(&answers[..], [Ok(_), Err(StoreError::Unavailable(_)), Ok(_)]), "{answers:?}");
+        let (results, stored) =
+            commit_after(fault_sql, &[save("a", 1, 9), save("bb", 1, 9), save("ccc", 1, 9)]);
+        assert!(matches!(&results[..], [Ok(_), Err(StoreError::Unavailable(_)), Ok(_)]), "{results:?}");
         assert_eq!(stored, 2);
     }
 }

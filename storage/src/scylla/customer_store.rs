@@ -11,7 +11,7 @@ use super::{ScannedCustomer, Scylla, outcome};
 use crate::decision_chain::{CHAIN_GRACE_MS, ChainLink};
 use crate::shared_log::{PendingFacts, Segment};
 use crate::{
-    CustomerKey, CustomerPage, CustomerStore, DecisionRow, Erasure, FactPlace, Fence, Save, StoreError,
+    CustomerKey, CustomerPage, CustomerStore, DecisionRow, Erasure, FactOffset, Fence, Save, StoreError,
     StoredCustomer, TokenRange,
 };
 use async_trait::async_trait;
@@ -211,7 +211,7 @@ impl Scylla {
         save: &Save,
         base: WriteBase,
         attempt: WriteAttempt<'_>,
-        facts: Option<(FactPlace, Segment)>,
+        facts: Option<(FactOffset, Segment)>,
     ) -> Result<(), StoreError> {
         let (id, timestamp) = (&*save.customer.id, attempt.timestamp);
         let mut writes = Writes::default();
@@ -239,7 +239,7 @@ impl Scylla {
         &'a self,
         writes: &mut Writes<'a>,
         id: &'a str,
-        (place, segment): (FactPlace, Segment),
+        (place, segment): (FactOffset, Segment),
         timestamp: WriteTimestamp,
     ) {
         let values: Vec<BoundValue<'a>> = vec![
@@ -259,7 +259,7 @@ impl Scylla {
         &self,
         customer: &CustomerKey,
         fence: Fence,
-        place: (FactPlace, Segment),
+        place: (FactOffset, Segment),
     ) -> Result<(), StoreError> {
         let attempt = self.write_clock.attempt(key_of(customer), fence)?;
         let mut writes = Writes::default();

@@ -1,7 +1,7 @@
 //! Frozen tables, and the outcome counts that earlier releases stored for each shard.
 
 use super::{Scylla, outcome};
-use crate::evidence_store::RELEASED_PARTS;
+use crate::evidence_store::LEGACY_PARTS;
 use crate::{EvidenceStore, StoreError};
 use async_trait::async_trait;
 use std::sync::Arc;
@@ -59,7 +59,7 @@ impl EvidenceStore for Scylla {
     }
 
     async fn delete_shard_evidence(&self) -> Result<(), StoreError> {
-        for part in 0..RELEASED_PARTS {
+        for part in 0..LEGACY_PARTS {
             self.link.write(&self.statements.delete_evidence, (part as i32,)).await?;
         }
         Ok(())

@@ -9,7 +9,7 @@ use super::statements::Statements;
 use super::{Scylla, outcome};
 use crate::shared_log::{CHANGED_KEY, Head, LogStore, PendingFacts, Segment, SharedLog, Stage};
 use crate::{
-    CustomerKey, FactLog, FactPage, FactPlace, FactRow, Fence, LogInfo, Save, StoreError, StoredFacts,
+    CustomerKey, FactLog, FactOffset, FactPage, FactRow, Fence, LogInfo, Save, StoreError, StoredFacts,
 };
 use async_trait::async_trait;
 use futures_util::future::try_join_all;
@@ -66,7 +66,7 @@ impl Scylla {
     async fn read_facts_of(
         &self,
         customer: &CustomerKey,
-        before: Option<FactPlace>,
+        before: Option<FactOffset>,
         turns_max: usize,
     ) -> Result<Vec<StoredFacts>, StoreError> {
         let (horizon_us, marks_max) = (self.expired_before_us(), turns_max.min(REQUESTS_AT_ONCE));
@@ -91,20 +91,20 @@ impl Scylla {
     async fn restore_turns(&self, turns: &[StoredFacts]) -> Result<(), StoreError> {
         let segments = self.log().restore(turns).await?;
         for turns in turns.chunks(REQUESTS_AT_ONCE) {
-            try_join_all(turns.iter().map(|turn| self.restore_mark(turn, segments[&turn.place]))).await?;
+            try_join_all(turns.iter().map(|turn| self.restore_mark(turn, segments[&turn.offset]))).await?;
         }
         Ok(())
     }
 
     async fn restore_mark(&self, turn: &StoredFacts, segment: Segment) -> Result<(), StoreError> {
         let Some(id) = &turn.customer else { return Ok(()) };
-        self.mark_facts(&CustomerKey { hash: 0, id: Arc::clone(id) }, Fence(0), (turn.place, segment)).await
+        self.mark_facts(&CustomerKey { hash: 0, id: Arc::clone(id) }, Fence(0), (turn.offset, segment)).await
     }
 }
 
 #[async_trait]
 impl FactLog for Scylla {
-    async fn facts(&self, after: Option<FactPlace>, turns_max: usize) -> Result<FactPage, StoreError> {
+    async fn facts(&self, after: Option<FactOffset>, turns_max: usize) -> Result<FactPage, StoreError> {
         self.log().read_all(after, turns_max).await
     }
 
@@ -121,10 +121,10 @@ impl FactLog for Scylla {
         self.log().logs().await
     }
 
-    async fn facts_of(
+    async fn customer_facts(
         &self,
         customer: &CustomerKey,
-        before: Option<FactPlace>,
+        before: Option<FactOffset>,
         turns_max: usize,
     ) -> Result<Vec<StoredFacts>, StoreError> {
         self.read_facts_of(customer, before, turns_max).await
@@ -210,12 +210,12 @@ impl LogStore for Scylla {
     ) -> Result<(), StoreError> {
         let ttl_s = self.clock.ttl_s(self.options.fact_row_ttl_s);
         let mut rows = Vec::with_capacity(turns.len());
-        for StoredFacts { place, customer, personal, body } in &turns {
+        for StoredFacts { offset, customer, personal, body } in &turns {
             let (customer, personal) = (customer.as_deref(), customer.as_ref().map(|_| &personal[..]));
             rows.push((
-                place.log as i32,
+                offset.log as i32,
                 segment.0,
-                place.at_us,
+                offset.at_us,
                 customer,
                 personal,
                 &body[..],
@@ -240,7 +240,7 @@ impl LogStore for Scylla {
         let turns = rows.map_err(|error| outcome::of_shape(&error))?.map(|row| {
             let (at_us, customer, personal, body) = row.map_err(|error| outcome::of_shape(&error))?;
             Ok(StoredFacts {
-                place: FactPlace { at_us, log },
+                offset: FactOffset { at_us, log },
                 personal: personal.filter(|_| customer.is_some()).unwrap_or_default().into(),
                 customer: customer.map(Arc::from),
                 body: body.into(),
@@ -272,7 +272,7 @@ impl LogStore for Scylla {
         self.link.write(&self.statements.truncate_fact_segments, (i64::from(term), log as i32, after.0)).await
     }
 
-    async fn has_happened(&self, customer: &Arc<str>, place: FactPlace) -> Result<bool, StoreError> {
+    async fn has_happened(&self, customer: &Arc<str>, place: FactOffset) -> Result<bool, StoreError> {
         let key = CustomerKey { hash: 0, id: Arc::clone(customer) };
         match self
             .row(&self.statements.customers, &key, RowKind::Facts, place.at_us, &place.log.to_string())

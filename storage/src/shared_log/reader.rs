@@ -2,7 +2,7 @@
 
 use super::directory::COPY_AGE_MAX;
 use super::{HOUR_US, Head, LogStore, Segment, SharedLog, lock};
-use crate::{FactPage, FactPlace, StoreError, StoredFacts};
+use crate::{FactOffset, FactPage, StoreError, StoredFacts};
 use futures_util::future::try_join_all;
 use std::collections::VecDeque;
 use std::time::Duration;
@@ -33,28 +33,28 @@ impl SharedLog<'_> {
         let next_us = cursor.through_us.min(head.readable_us()).max(after_us.unwrap_or(0));
         Ok(FactPage {
             turns: cursor.rows.into_iter().map(|(_, turn)| turn).collect(),
-            next: FactPlace { at_us: next_us, log },
+            next: FactOffset { at_us: next_us, log },
             has_gap: self.has_gap(&head, after_us).await?,
             watermark_us: head.delayed_from_us(),
         })
     }
 
     /// See [`FactLog::facts`](crate::FactLog::facts).
-    pub async fn read_all(self, after: Option<FactPlace>, turns_max: usize) -> Result<FactPage, StoreError> {
+    pub async fn read_all(self, after: Option<FactOffset>, turns_max: usize) -> Result<FactPage, StoreError> {
         let (heads, until_us) = self.readable_heads().await?;
         let after_in = |head: &Head| after.map(|after| after.position_in(head.log));
         let cursors = heads.iter().map(|head| self.cursor(head, after_in(head), until_us));
         let mut cursors: Vec<Cursor> = cursors.filter(|cursor| !cursor.is_at_end()).collect();
         let through_us = self.merge(&mut cursors, turns_max).await?.unwrap_or(until_us);
         let rows = cursors.into_iter().flat_map(|cursor| cursor.rows).map(|(_, turn)| turn);
-        let mut turns: Vec<StoredFacts> = rows.filter(|turn| turn.place.at_us <= through_us).collect();
-        turns.sort_by_key(|turn| turn.place);
+        let mut turns: Vec<StoredFacts> = rows.filter(|turn| turn.offset.at_us <= through_us).collect();
+        turns.sort_by_key(|turn| turn.offset);
         let is_cut = turns.len() > turns_max;
         turns.truncate(turns_max);
         let next = match turns.last() {
-            Some(last) if is_cut => last.place,
-            _ if through_us > 0 => FactPlace { at_us: through_us, log: u32::MAX },
-            _ => FactPlace::default(),
+            Some(last) if is_cut => last.offset,
+            _ if through_us > 0 => FactOffset { at_us: through_us, log: u32::MAX },
+            _ => FactOffset::default(),
         };
         let mut has_gap = false;
         for head in &heads {
@@ -177,7 +177,7 @@ impl Cursor {
                 break;
             };
             let turns = store.turns(self.log, segment, (self.through_us, self.until_us), count).await?;
-            self.through_us = turns.last().map_or(self.through_us, |last| last.place.at_us);
+            self.through_us = turns.last().map_or(self.through_us, |last| last.offset.at_us);
             count -= turns.len();
             self.rows.extend(turns.into_iter().map(|turn| (segment, turn)));
             if count > 0 {
@@ -213,7 +213,7 @@ impl Cursor {
     }
 
     fn count_up_to(&self, at_us: i64) -> usize {
-        self.rows.partition_point(|(_, turn)| turn.place.at_us <= at_us)
+        self.rows.partition_point(|(_, turn)| turn.offset.at_us <= at_us)
     }
 }
 

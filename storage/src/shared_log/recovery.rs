@@ -7,7 +7,7 @@ use super::directory::COPY_AGE_MAX;
 use super::reader::{Cursor, segment_with};
 use super::writer::Outcome;
 use super::{Head, LEASE, LogCluster, SETTLE_EVERY, Segment, SharedLog, Stage, lock};
-use crate::{FactPlace, LogInfo, StoreError, StoredFacts};
+use crate::{FactOffset, LogInfo, StoreError, StoredFacts};
 use futures_util::future::{join_all, try_join_all};
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -32,7 +32,7 @@ impl SharedLog<'_> {
     pub async fn settle_own(self, cluster: &dyn LogCluster) -> Result<(), StoreError> {
         let in_doubt = self.with_own(|own| (own.id(), own.in_doubt().collect::<Vec<_>>()));
         let Some((id, in_doubt)) = in_doubt else { return Ok(()) };
-        let settle = async |(place, customer): &(FactPlace, Arc<str>)| {
+        let settle = async |(place, customer): &(FactOffset, Arc<str>)| {
             let outcome = if self.has_happened(cluster, customer, *place).await? {
                 Outcome::Happened
             } else {
@@ -91,8 +91,8 @@ impl SharedLog<'_> {
                 .into_iter()
                 .collect::<Result<(), _>>()?;
             head.segment_count += i32::from(*segment > head.segment);
-            (head.segment, head.last_us) = (head.segment.max(*segment), head.last_us.max(last.place.at_us));
-            (head.watermark_us, head.sequence) = (last.place.at_us, head.sequence + 1);
+            (head.segment, head.last_us) = (head.segment.max(*segment), head.last_us.max(last.offset.at_us));
+            (head.watermark_us, head.sequence) = (last.offset.at_us, head.sequence + 1);
             self.put_head(&head).await?;
             self.refresh_if_older(COPY_AGE_MAX).await?;
             let known = self.known_head(head.log);
@@ -121,17 +121,17 @@ impl SharedLog<'_> {
     ) -> Result<(), StoreError> {
         // An erasure found the row by its place in the customer, so that turn happened.
         let Some(customer) = &turn.customer else { return Ok(()) };
-        if self.has_happened(cluster, customer, turn.place).await? {
+        if self.has_happened(cluster, customer, turn.offset).await? {
             return Ok(());
         }
-        self.store.remove_turns(turn.place.log, segment, vec![turn.place.at_us]).await
+        self.store.remove_turns(turn.offset.log, segment, vec![turn.offset.at_us]).await
     }
 
     async fn has_happened(
         self,
         cluster: &dyn LogCluster,
         customer: &Arc<str>,
-        place: FactPlace,
+        place: FactOffset,
     ) -> Result<bool, StoreError> {
         if !cluster.make_certain(customer).await {
             let log = place.log;
@@ -143,15 +143,16 @@ impl SharedLog<'_> {
     }
 
     /// See [`FactLog::restore_facts`](crate::FactLog::restore_facts). Returns the segment of each turn.
-    pub async fn restore(self, turns: &[StoredFacts]) -> Result<BTreeMap<FactPlace, Segment>, StoreError> {
+    pub async fn restore(self, turns: &[StoredFacts]) -> Result<BTreeMap<FactOffset, Segment>, StoreError> {
         self.release().await?;
         self.refresh().await?;
         let mut logs = BTreeMap::<u32, BTreeMap<Segment, Vec<StoredFacts>>>::new();
         let mut segments = BTreeMap::new();
         let mut turns: Vec<&StoredFacts> = turns.iter().collect();
-        turns.sort_by_key(|turn| turn.place);
+        turns.sort_by_key(|turn| turn.offset);
         for turn in turns {
-            let (FactPlace { at_us, log }, last_us) = (turn.place, self.known_head(turn.place.log).last_us);
+            let (FactOffset { at_us, log }, last_us) =
+                (turn.offset, self.known_head(turn.offset.log).last_us);
             let of_log = logs.entry(log).or_default();
             // What one call adds to the end of a log is one segment.
             let segment = match of_log.keys().next_back().copied() {
@@ -160,7 +161,7 @@ impl SharedLog<'_> {
                 _ => Segment::starting_at(at_us),
             };
             of_log.entry(segment).or_default().push(turn.clone());
-            segments.insert(turn.place, segment);
+            segments.insert(turn.offset, segment);
         }
         let logs: Vec<_> =
             logs.into_iter().map(|(log, rows)| self.restore_log(self.known_head(log), rows)).collect();
@@ -181,7 +182,7 @@ impl SharedLog<'_> {
             }
             head.first_us =
                 segment.start_us().min(if head.segment_count == 0 { i64::MAX } else { head.first_us });
-            head.last_us = turns.iter().map(|turn| turn.place.at_us).fold(head.last_us, i64::max);
+            head.last_us = turns.iter().map(|turn| turn.offset.at_us).fold(head.last_us, i64::max);
             head.segment_count += i32::from(segment > head.segment);
             head.segment = head.segment.max(segment);
         }

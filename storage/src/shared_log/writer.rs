@@ -4,7 +4,7 @@
 //! the row is removed. Turns that wait at the same time share a request.
 
 use super::{HOUR_US, Head, LEASE, SEGMENTS_MAX, Segment, SharedLog, Stage, lock};
-use crate::{FactPlace, FactRow, StoreError, StoredFacts};
+use crate::{FactOffset, FactRow, StoreError, StoredFacts};
 use parking_lot::Mutex;
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -70,7 +70,7 @@ pub(super) struct WaitingTurn {
 /// Facts in the log whose turn is being saved. Dropped without an outcome, they are in doubt.
 pub struct PendingFacts {
     /// Where they stand.
-    pub place: FactPlace,
+    pub place: FactOffset,
     /// The segment that holds them.
     pub segment: Segment,
     own: Arc<Mutex<Option<OwnLog>>>,
@@ -82,7 +82,7 @@ impl PendingFacts {
     /// Takes the outcome of the save. A store that orders writes also accepts a former owner's, which may never show.
     pub fn finish(mut self, saved: &Result<(), StoreError>, facts: &FactRow) {
         self.outcome = match saved {
-            Ok(()) if facts.owner.holds() => Outcome::Happened,
+            Ok(()) if facts.owner.is_owner() => Outcome::Happened,
             Ok(()) | Err(StoreError::MaybeApplied(_)) => Outcome::InDoubt,
             Err(_) => Outcome::Failed,
         };
@@ -213,7 +213,7 @@ impl SharedLog<'_> {
             return Err(taken_over());
         };
         let pending = |at_us: &i64| PendingFacts {
-            place: FactPlace { at_us: *at_us, log },
+            place: FactOffset { at_us: *at_us, log },
             segment,
             own: Arc::clone(&self.state.own),
             term,
@@ -227,7 +227,7 @@ impl SharedLog<'_> {
             self.with_own(|own| own.begin_segment(segment, batch));
         }
         let row = |(turn, pending): (&WaitingTurn, &PendingFacts)| StoredFacts {
-            place: pending.place,
+            offset: pending.place,
             customer: Some(Arc::clone(&turn.customer)),
             personal: Arc::clone(&turn.facts.personal),
             body: Arc::clone(&turn.facts.body),
@@ -359,9 +359,9 @@ impl OwnLog {
         self.happened_us > self.published_us
     }
 
-    pub fn in_doubt(&self) -> impl Iterator<Item = (FactPlace, Arc<str>)> {
+    pub fn in_doubt(&self) -> impl Iterator<Item = (FactOffset, Arc<str>)> {
         let rows = self.pending.iter().filter(|(_, row)| row.outcome == Outcome::InDoubt);
-        rows.map(|(at_us, row)| (FactPlace { at_us: *at_us, log: self.head.log }, Arc::clone(&row.customer)))
+        rows.map(|(at_us, row)| (FactOffset { at_us: *at_us, log: self.head.log }, Arc::clone(&row.customer)))
     }
 
     pub fn settle(&mut self, at_us: i64, outcome: Outcome) {

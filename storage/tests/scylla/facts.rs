@@ -108,7 +108,7 @@ async fn an_interrupted_turn_is_published_if_it_committed() {
         second.save(Save { before, ..turn(&key, 3, 2) }).await.unwrap();
     }
     log(&second).release().await.unwrap();
-    let later = all_facts(&connect(&options).await, facts.last().map(|last| last.place), 2).await;
+    let later = all_facts(&connect(&options).await, facts.last().map(|last| last.offset), 2).await;
     assert_eq!(second.fact_logs().await.unwrap().len(), 1, "the recovered log was used again");
     assert!(later.len() == there.len().min(3) && later.iter().all(|turn| *turn.body == *b"3 2"), "{later:?}");
 }
@@ -195,6 +195,6 @@ async fn logs_of_the_first_releases_are_read_recovered_erased_and_written_on() {
     store.erase(&key("ann"), Fence(3), 0).await.unwrap();
     store.save(turn(&key("eve"), 3, 1)).await.unwrap();
     assert_eq!(whose(None).await, ["nobody", "dan", "nobody", "bob", "eve"]);
-    let released_position = storage::FactPlace { at_us: 4 * HOUR_US + 17, log: 2 };
+    let released_position = storage::FactOffset { at_us: 4 * HOUR_US + 17, log: 2 };
     assert_eq!(whose(Some(released_position)).await, ["nobody", "bob", "eve"]);
 }

@@ -7,7 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, MutexGuard, Weak};
 use std::time::Duration;
 use storage::shared_log::{Head, LogState, LogStore, Segment, SharedLog};
-use storage::{FactPlace, StoreError, StoredFacts};
+use storage::{FactOffset, StoreError, StoredFacts};
 use tests::rng::Rng;
 use tokio::time::{Instant, sleep, timeout};
 
@@ -51,7 +51,7 @@ pub struct Customer {
     /// Raised by every turn and by making it certain. A save that began before is then never applied.
     pub epoch: u64,
     /// The turns that happened, with the number that each adds to the count.
-    pub turns: Vec<(FactPlace, u8)>,
+    pub turns: Vec<(FactOffset, u8)>,
     pub is_unreachable: bool,
 }
 
@@ -254,7 +254,7 @@ impl LogStore for Process {
     ) -> Result<(), StoreError> {
         self.request(move |world| {
             world.turns.extend(
-                turns.into_iter().map(|turn| ((turn.place.log, segment, turn.place.at_us), (term, turn))),
+                turns.into_iter().map(|turn| ((turn.offset.log, segment, turn.offset.at_us), (term, turn))),
             );
         })
         .await
@@ -302,7 +302,7 @@ impl LogStore for Process {
         self.request(move |world| world.truncated.entry((log, None)).or_default().push((term, after.0))).await
     }
 
-    async fn has_happened(&self, customer: &Arc<str>, place: FactPlace) -> Result<bool, StoreError> {
+    async fn has_happened(&self, customer: &Arc<str>, place: FactOffset) -> Result<bool, StoreError> {
         let customer = Arc::clone(customer);
         self.request(move |world| world.customers[&customer].turns.iter().any(|(marked, _)| *marked == place))
             .await

@@ -59,7 +59,7 @@ impl Delta {
         };
         changes.iter().for_each(|change| self.outcomes.add(change));
         // One request may withdraw several purposes and channels.
-        let received_at = Timestamp::from_ms(turn.place.at_us / 1_000);
+        let received_at = Timestamp::from_ms(turn.offset.at_us / 1_000);
         let mut withdrawals = facts.iter().filter(|fact| fact.body.is_withdrawal(&fact.kind));
         if withdrawals.any(|fact| received_at.since_ms(fact.at) <= OPT_OUT_DELAY_MS_MAX) {
             self.days.entry(Day::from_timestamp(received_at, zone).to_string()).or_default().all.opt_outs +=

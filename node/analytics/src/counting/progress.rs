@@ -7,7 +7,7 @@ use playbook::base::msgpack;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
-use storage::{FactPlace, Row, RowRange, Store, StoreError};
+use storage::{FactOffset, Row, RowRange, Store, StoreError};
 
 /// Passed as the current time to ignore expiry: a row counts until the store removes it.
 pub(crate) const IGNORE_EXPIRY: i64 = 0;
@@ -65,7 +65,7 @@ impl Progress {
         let behind = logs.iter().filter(|info| self.position(info.log).unwrap_or(0) < info.last_us);
         let newest = logs.iter().filter_map(|info| self.position(info.log)).max();
         let until = behind.map(|info| self.position(info.log)).min().unwrap_or(newest);
-        Ok(until.map(|at_us| Time(FactPosition::after_turn(FactPlace { at_us, log: 0 }).at())))
+        Ok(until.map(|at_us| Time(FactPosition::after_turn(FactOffset { at_us, log: 0 }).at())))
     }
 
     pub(super) async fn write(&self, store: &dyn Store) -> Result<(), StoreError> {

@@ -16,7 +16,7 @@ use playbook::base::day::TimeZone;
 use playbook::base::msgpack;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
-use storage::evidence_store::delete_released_counts;
+use storage::evidence_store::delete_legacy_counts;
 use storage::key_value::all_keys;
 use storage::{Row, Store, StoreError};
 
@@ -84,7 +84,7 @@ pub(super) async fn delete_legacy(store: &dyn Store) -> Result<(), StoreError> {
         Document::with_format(store, key, Format::TEXT).delete().await?;
     }
     if let Some(marker) = store.value(HAS_LEGACY_OUTCOMES).await? {
-        delete_released_counts(store).await?;
+        delete_legacy_counts(store).await?;
         store.compare_and_delete(HAS_LEGACY_OUTCOMES, &marker).await?;
     }
     Ok(())
@@ -128,11 +128,11 @@ async fn catch_up(
     let mut consumer = Consumer::new(LEGACY_STATE, until);
     loop {
         let turns = consumer.poll(store, 500).await?;
-        for turn in turns.iter().filter(|turn| end.covers(turn.place)) {
+        for turn in turns.iter().filter(|turn| end.covers(turn.offset)) {
             let is_uncounted = |partition: &str, key: &str| {
                 !ahead
                     .get(&(partition.to_owned(), key.to_owned()))
-                    .is_some_and(|until| until.covers(turn.place))
+                    .is_some_and(|until| until.covers(turn.offset))
             };
             let mut delta = Delta::default();
             delta.add_turn(turn, zone);
@@ -149,7 +149,7 @@ async fn catch_up(
                 "a fact log of the earlier release is still being recovered".into(),
             ));
         }
-        if turns.last().is_none_or(|last| !end.covers(last.place)) {
+        if turns.last().is_none_or(|last| !end.covers(last.offset)) {
             return Ok((end.clone(), sum));
         }
     }

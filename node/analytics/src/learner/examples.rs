@@ -198,7 +198,7 @@ mod tests {
     use Stratum::{Accepted, Decisions};
     use compiler::compile::compile;
     use playbook::Dictionary;
-    use storage::{FactPlace, Memory};
+    use storage::{FactOffset, Memory};
 
     #[tokio::test]
     async fn a_decision_is_one_example_weighted_by_its_highest_sampling_probability() {
@@ -211,7 +211,7 @@ mod tests {
                 let (mut examples, mut entries, at) =
                     (Examples::default(), Vec::new(), Timestamp::from_ms(0));
                 for stratum in strata {
-                    let pointer = Pointer { position: FactPlace::default(), index: 0, stratum: *stratum };
+                    let pointer = Pointer { position: FactOffset::default(), index: 0, stratum: *stratum };
                     let sampled = SampledDecision {
                         decision_id: "d".into(),
                         offer: offer.map(Name::from),

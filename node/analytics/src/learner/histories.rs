@@ -17,7 +17,7 @@ use playbook::base::timestamp::DAY_MS;
 use playbook::{Name, Playbook, Timestamp};
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
-use storage::{FactPlace, Store, StoreError};
+use storage::{FactOffset, Store, StoreError};
 
 /// Maximum steps in total, and per customer.
 const STEPS_MAX: usize = 50_000;
@@ -39,7 +39,7 @@ pub struct Histories {
     by_customer: BTreeMap<(u64, Arc<str>), VecDeque<HistoryStep>>,
     steps: usize,
     /// The turns that the steps come from.
-    positions: BTreeSet<FactPlace>,
+    positions: BTreeSet<FactOffset>,
     /// Customers with this hash or a higher one are excluded to bound memory.
     hash_cutoff: Option<u64>,
     /// Steps before this time had matured at the last training.
@@ -63,7 +63,7 @@ impl Histories {
     ) -> Result<(), StoreError> {
         let pointers =
             entries.iter().map(|entry| entry.pointer).filter(|pointer| pointer.stratum == Stratum::Histories);
-        let positions: BTreeSet<FactPlace> = pointers.map(|pointer| pointer.position).collect();
+        let positions: BTreeSet<FactOffset> = pointers.map(|pointer| pointer.position).collect();
         // The logs of a cluster are counted a few seconds apart, which rarely reorders the turns of one customer.
         let late_us = self.positions.last().map_or(0, |last| last.at_us - LATE_US);
         if !self.positions.is_subset(&positions)
@@ -71,7 +71,7 @@ impl Histories {
         {
             self.clear();
         }
-        let new: Vec<FactPlace> = positions.difference(&self.positions).copied().collect();
+        let new: Vec<FactOffset> = positions.difference(&self.positions).copied().collect();
         for chunk in new.chunks(LOOKUP_CONCURRENCY) {
             for turn in
                 try_join_all(chunk.iter().map(|position| turn_at(store, *position))).await?.iter().flatten()
@@ -79,7 +79,7 @@ impl Histories {
                 let Some(customer) = &turn.customer else { continue };
                 offer_events(turn, &active.playbook)
                     .iter()
-                    .for_each(|event| self.observe(customer, event, turn.place, &active.playbook));
+                    .for_each(|event| self.observe(customer, event, turn.offset, &active.playbook));
             }
         }
         self.positions = positions;
@@ -91,7 +91,13 @@ impl Histories {
         *self = Histories { learned_until: self.learned_until, ..Histories::default() };
     }
 
-    fn observe(&mut self, customer: &Arc<str>, event: &OfferEvent, position: FactPlace, playbook: &Playbook) {
+    fn observe(
+        &mut self,
+        customer: &Arc<str>,
+        event: &OfferEvent,
+        position: FactOffset,
+        playbook: &Playbook,
+    ) {
         let key = (CustomerId::hash_of(customer), Arc::clone(customer));
         match event {
             _ if self.hash_cutoff.is_some_and(|cutoff| key.0 >= cutoff) => {}

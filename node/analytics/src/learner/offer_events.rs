@@ -7,7 +7,7 @@ use playbook::base::decision_request::Direction;
 use playbook::offer::Offer;
 use playbook::{Name, Playbook, Timestamp};
 use serde::Deserialize;
-use storage::{CustomerKey, FactPlace, Store, StoreError, StoredFacts};
+use storage::{CustomerKey, FactOffset, Store, StoreError, StoredFacts};
 use tracing::{debug, warn};
 
 /// A fact about an offer.
@@ -171,10 +171,10 @@ pub(super) fn customer_key(customer: &str) -> CustomerKey {
 /// The turn at a log position; `None` if it has expired.
 pub(super) async fn turn_at(
     store: &dyn Store,
-    position: FactPlace,
+    position: FactOffset,
 ) -> Result<Option<StoredFacts>, StoreError> {
     let page = store.facts_of_log(position.log, Some(position.at_us - 1), 1).await?;
-    Ok(page.turns.into_iter().find(|turn| turn.place == position))
+    Ok(page.turns.into_iter().find(|turn| turn.offset == position))
 }
 
 fn to_decision_event(fact: DecodedFact<ImpressionFact>, playbook: &Playbook) -> Option<DecisionEvent> {

@@ -17,7 +17,7 @@ use playbook::base::timestamp::{DAY_MS, HOUR_MS};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::ops::Range;
-use storage::{FactPlace, Row, RowRange, Store, StoreError};
+use storage::{FactOffset, Row, RowRange, Store, StoreError};
 
 /// The partition with the counts of each hour.
 pub const HOURS_PARTITION: &str = "sample/hours";
@@ -74,7 +74,7 @@ pub type Levels = [u32; STRATA.len()];
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Pointer {
     /// The position of the turn.
-    pub position: FactPlace,
+    pub position: FactOffset,
     /// The index among the turn's sources.
     pub index: usize,
     pub stratum: Stratum,
@@ -424,7 +424,7 @@ async fn read_entries(
             return Err(corrupt_row(row, &"its key is malformed"));
         };
         let pointer =
-            Pointer { position: FactPlace { at_us, log: log as u32 }, index: index as usize, stratum };
+            Pointer { position: FactOffset { at_us, log: log as u32 }, index: index as usize, stratum };
         let matures_at: Timestamp = decode(row)?;
         Ok(Entry {
             pointer,
@@ -453,7 +453,7 @@ mod tests {
                 let (at_us, level) = (number * 1_000_000 / per_second, level_of(&number.to_string()));
                 let at = Timestamp::from_ms(at_us / 1_000);
                 let pointer =
-                    Pointer { position: FactPlace { at_us, log: 0 }, index: 0, stratum: Stratum::Decisions };
+                    Pointer { position: FactOffset { at_us, log: 0 }, index: 0, stratum: Stratum::Decisions };
                 let impression = Candidate { pointer, level, at, matures_at: at.plus_ms(DAY_MS) };
                 candidates.push(impression);
                 if number % 50 == 0 {
@@ -507,7 +507,7 @@ mod tests {
             // A fifth are acceptances, and half of all mature five hours later.
             let candidate = |number: &i64| {
                 let stratum = if number % 5 == 0 { Stratum::Accepted } else { Stratum::Decisions };
-                let pointer = Pointer { position: FactPlace { at_us: *number, log: 0 }, index: 0, stratum };
+                let pointer = Pointer { position: FactOffset { at_us: *number, log: 0 }, index: 0, stratum };
                 Candidate {
                     pointer,
                     level: level_of(&number.to_string()),
@@ -579,7 +579,7 @@ mod tests {
         let (store, at) = (Memory::new(), Timestamp::from_ms(HOUR_MS / 2));
         let trial = |number: i64| {
             let stratum = if number % 100 == 0 { Stratum::Untreated } else { Stratum::Treated };
-            let pointer = Pointer { position: FactPlace { at_us: number, log: 0 }, index: 0, stratum };
+            let pointer = Pointer { position: FactOffset { at_us: number, log: 0 }, index: 0, stratum };
             Candidate { pointer, level: level_of(&number.to_string()), at, matures_at: at }
         };
         let counts = store_rows(&store, &(0..40_000).map(trial).collect::<Vec<_>>(), at).await.unwrap();

@@ -59,7 +59,7 @@ async fn candidates_of(
     let Some(customer) = &turn.customer else { return Ok(Vec::new()) };
     let mut candidates = Vec::new();
     for (index, source) in sources_of(turn, playbook).into_iter().enumerate() {
-        let pointer = Pointer { position: turn.place, index, stratum: source.stratum() };
+        let pointer = Pointer { position: turn.offset, index, stratum: source.stratum() };
         if let Some(SampledDecision { decision_id, at, matures_at, .. }) =
             source.decision(store, customer, playbook).await?
         {
@@ -71,7 +71,7 @@ async fn candidates_of(
     for (index, (stratum, at, offer)) in trials.into_iter().enumerate() {
         let level = level_of(&format!("trial/{customer}/{offer}/{}", at.ms()));
         candidates.push(Candidate {
-            pointer: Pointer { position: turn.place, index, stratum },
+            pointer: Pointer { position: turn.offset, index, stratum },
             level,
             at,
             matures_at: at,
@@ -83,8 +83,8 @@ async fn candidates_of(
         OfferEvent::Outcome(_) => is_incremental,
     };
     if playbook.learning.model() == ModelChoice::Central && offer_events(turn, playbook).iter().any(is_step) {
-        let pointer = Pointer { position: turn.place, index: 0, stratum: Stratum::Histories };
-        let at = Timestamp::from_ms(turn.place.at_us / 1_000);
+        let pointer = Pointer { position: turn.offset, index: 0, stratum: Stratum::Histories };
+        let at = Timestamp::from_ms(turn.offset.at_us / 1_000);
         // The hash is salted, because the unsalted hash of the id determines the shard.
         candidates.push(Candidate {
             pointer,

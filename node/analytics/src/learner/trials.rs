@@ -16,7 +16,7 @@ use playbook::base::customer_id::CustomerId;
 use playbook::{Name, Playbook, Timestamp};
 use std::collections::{BTreeMap, HashMap, HashSet};
 use std::sync::Arc;
-use storage::{FactPlace, Store, StoreError};
+use storage::{FactOffset, Store, StoreError};
 use tracing::{debug, warn};
 
 /// A customer with more than `PAGES_MAX` pages of turns in a window is skipped.
@@ -137,10 +137,10 @@ async fn read_trial(
     window_ms: i64,
 ) -> Result<Option<TrialExample>, StoreError> {
     let (key, ends_ms) = (customer_key(customer), at.ms() + window_ms);
-    let mut before = FactPlace { at_us: (ends_ms + LATE_OUTCOME_MS) * 1_000, log: 0 };
+    let mut before = FactOffset { at_us: (ends_ms + LATE_OUTCOME_MS) * 1_000, log: 0 };
     let (mut worth, mut has_outcome) = (0.0, false);
     for _ in 0..PAGES_MAX {
-        let turns = store.facts_of(&key, Some(before), TURNS_PER_PAGE).await?;
+        let turns = store.customer_facts(&key, Some(before), TURNS_PER_PAGE).await?;
         for turn in &turns {
             for event in offer_events(turn, playbook).iter().rev() {
                 match event {
@@ -164,13 +164,13 @@ async fn read_trial(
                         let gained = event.reward(*at, playbook);
                         (worth, has_outcome) = (worth + gained, has_outcome || gained != 0.0);
                     }
-                    _ if turn.place.at_us / 1_000 < ends_ms => worth += event.reward(*at, playbook),
+                    _ if turn.offset.at_us / 1_000 < ends_ms => worth += event.reward(*at, playbook),
                     _ => {}
                 }
             }
         }
         match turns.last() {
-            Some(last) if last.place.at_us / 1_000 >= at.ms() => before = last.place,
+            Some(last) if last.offset.at_us / 1_000 >= at.ms() => before = last.offset,
             _ => break,
         }
     }

@@ -18,7 +18,7 @@ use playbook::{Name, Timestamp};
 use serde::Deserialize;
 use std::collections::{BTreeMap, HashSet};
 use std::sync::Arc;
-use storage::{CustomerKey, FactPlace, Store, StoreError};
+use storage::{CustomerKey, FactOffset, Store, StoreError};
 
 const TURNS_PER_READ: usize = 1_000;
 /// A batch takes a few milliseconds of one core.
@@ -161,7 +161,7 @@ fn replay_decision(
 async fn read_facts(store: &dyn Store, span: DecisionSpan) -> Result<LoggedSpan, StoreError> {
     let mut logged = LoggedSpan::default();
     // A turn's log position is never earlier than its timestamp.
-    let from = FactPlace { at_us: span.from.ms().saturating_mul(1_000), log: 0 };
+    let from = FactOffset { at_us: span.from.ms().saturating_mul(1_000), log: 0 };
     let mut consumer = Consumer::new("backtest", Checkpoint::at(Some(from)));
     loop {
         let turns = consumer.poll(store, TURNS_PER_READ).await?;

@@ -19,9 +19,9 @@ use playbook::{Dictionary, Playbook, Timestamp};
 use serde_json::json;
 use std::sync::Arc;
 use std::time::Duration;
-use storage::evidence_store::{released_counts, released_partition};
+use storage::evidence_store::{legacy_counts, legacy_counts_partition};
 use storage::faulty::{Fault, Faulty, Gate, Operation};
-use storage::{FactPlace, Memory, Row, Store, StoreError, StoredFacts};
+use storage::{FactOffset, Memory, Row, Store, StoreError, StoredFacts};
 
 const BEGIN_MS: i64 = 1_767_225_600_000;
 const TURNS_A_DAY: i64 = 200;
@@ -46,8 +46,8 @@ fn day(n: i64) -> String {
     Day::from_timestamp(time(n), &TimeZone::UTC).to_string()
 }
 
-fn place(n: i64) -> FactPlace {
-    FactPlace { at_us: time(n).ms() * 1_000, log: n as u32 % LOGS }
+fn place(n: i64) -> FactOffset {
+    FactOffset { at_us: time(n).ms() * 1_000, log: n as u32 % LOGS }
 }
 
 fn impression(n: i64) -> OutcomeChange {
@@ -82,7 +82,7 @@ fn turn(n: i64) -> StoredFacts {
     let (mut body, personal) =
         encode(&[Fact { kind: FactKind::Decision, at: time(n), body, personal: FactFields::new() }]);
     append_outcome_changes(&mut body, &[impression(n)]);
-    StoredFacts { place: place(n), customer: None, personal: personal.into(), body: body.into() }
+    StoredFacts { offset: place(n), customer: None, personal: personal.into(), body: body.into() }
 }
 
 fn playbook() -> Playbook {
@@ -146,7 +146,7 @@ async fn counts_equal_a_recount_with_two_counters_for_each_log_two_mergers_and_f
     const TURNS: i64 = 1_200;
     let inner: Arc<dyn Store> = Arc::new(Memory::default());
     let (faulty, mut faults) = (Arc::new(Faulty::new(Arc::clone(&inner))), Draws(12));
-    faulty.decide_by(move |call| {
+    faulty.set_fault_policy(move |call| {
         let is_write = matches!(
             call.operation,
             Operation::WriteRecord | Operation::WriteRows | Operation::DeletePartition
@@ -198,7 +198,7 @@ async fn a_round_takes_one_compare_and_set_and_the_same_writes_for_fifty_logs_as
         let faulty = Arc::new(Faulty::new(Arc::new(Memory::default())));
         let (store, playbook) = (Arc::clone(&faulty) as Arc<dyn Store>, playbook());
         let in_log =
-            |n: i64| StoredFacts { place: FactPlace { log: n as u32 % logs, ..place(n) }, ..turn(n) };
+            |n: i64| StoredFacts { offset: FactOffset { log: n as u32 % logs, ..place(n) }, ..turn(n) };
         store.restore_facts((0..200).map(in_log).collect()).await.unwrap();
         let mut merger = begin(&store, time(0)).await.unwrap().unwrap();
         for log in 0..logs {
@@ -224,7 +224,7 @@ async fn a_merger_that_was_paused_in_a_round_changes_nothing_afterwards() {
     submit_all(&*inner).await;
     faulty.queue(Operation::WriteRows, Fault::HoldBefore(gate.clone()));
     let successor = async {
-        gate.arrival().await;
+        gate.wait_for_arrival().await;
         inner.restore_facts((50..100).map(turn).collect()).await.unwrap();
         count_all(&inner, time(0)).await;
         gate.open();
@@ -256,7 +256,7 @@ async fn released_counts_are_moved_once_even_if_a_row_was_ahead_and_the_move_is_
         let mut shard = OutcomeCounts::default();
         shard.add(&OutcomeChange { offer: "released".into(), ..impression(0) });
         let row = |part| Row {
-            partition: released_partition(part),
+            partition: legacy_counts_partition(part),
             key: "0".into(),
             version: 1,
             value: shard.encode(),
@@ -267,7 +267,7 @@ async fn released_counts_are_moved_once_even_if_a_row_was_ahead_and_the_move_is_
         assert!(Progress::read_for_totals(&*inner).await.is_err(), "no empty report before the move");
 
         let (faulty, mut writes) = (Faulty::new(Arc::clone(&inner)), 0);
-        faulty.decide_by(move |call| {
+        faulty.set_fault_policy(move |call| {
             let is_write = matches!(call.operation, Operation::WriteRows | Operation::WriteRecord);
             writes += usize::from(is_write);
             if is_write && writes > 2 * failing_write { Fault::SkipThenUnknown } else { Fault::Pass }
@@ -277,7 +277,7 @@ async fn released_counts_are_moved_once_even_if_a_row_was_ahead_and_the_move_is_
         assert_reports(&*inner, 30).await;
         assert_eq!(counts.get("released", "app").shown(), 2);
         assert_eq!(load_initial_evidence(&*inner, time(0)).await.unwrap(), first_table);
-        assert_eq!(released_counts(&*inner, 63).await, Ok(Vec::new()));
+        assert_eq!(legacy_counts(&*inner, 63).await, Ok(Vec::new()));
         for (key, _) in &records {
             assert_eq!(inner.value(key).await, Ok(None), "{key}");
         }

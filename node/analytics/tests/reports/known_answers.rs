@@ -11,7 +11,7 @@ use playbook::Value;
 use playbook::arms::is_in_holdout;
 use playbook::base::consent::{ConsentRecord, ConsentState};
 use playbook::base::response::ResponseKind::{Accepted, Delivered, Rejected, Sent};
-use storage::{FactPlace, StoredFacts};
+use storage::{FactOffset, StoredFacts};
 
 pub const PLAYBOOK: &str = r#"
 tenant: {zone: UTC, currency: EUR}
@@ -429,8 +429,8 @@ async fn counts_of_the_earlier_rule_stay_readable_and_are_marked() {
         personal: FactFields::new(),
     };
     let (body, personal) = encode(&[fact.with_counts(vec![count])]);
-    let place = FactPlace { at_us: day(-31.0).ms() * 1_000, log: 0 };
-    let earlier = StoredFacts { place, customer: None, personal: personal.into(), body: body.into() };
+    let place = FactOffset { at_us: day(-31.0).ms() * 1_000, log: 0 };
+    let earlier = StoredFacts { offset: place, customer: None, personal: personal.into(), body: body.into() };
     tenant.store.restore_facts(vec![earlier]).await.expect("a store");
     let mut person = tenant.person("new", 30);
     tenant.visit(&mut person, "app");

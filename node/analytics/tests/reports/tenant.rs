@@ -33,7 +33,7 @@ use playbook::{Dictionary, Timestamp, Value};
 use std::sync::Arc;
 use std::time::Duration;
 use storage::memory::Memory;
-use storage::{FactPlace, Store, StoredFacts};
+use storage::{FactOffset, Store, StoredFacts};
 
 /// 2026-01-01T00:00:00Z.
 const BEGIN_MS: i64 = 1_767_225_600_000;
@@ -159,10 +159,10 @@ impl Tenant {
         self.serial += 1;
         if !outcome.facts.is_empty() {
             let (body, personal) = encode(&outcome.facts);
-            let place = FactPlace { at_us: (self.now.ms() * 1_000).max(self.logged_us + 1), log: 0 };
+            let place = FactOffset { at_us: (self.now.ms() * 1_000).max(self.logged_us + 1), log: 0 };
             self.logged_us = place.at_us;
             self.uncounted.push(StoredFacts {
-                place,
+                offset: place,
                 customer: None,
                 personal: personal.into(),
                 body: body.into(),

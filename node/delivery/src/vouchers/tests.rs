@@ -115,7 +115,7 @@ async fn no_failure_of_the_store_loses_or_repeats_a_code() {
         store.queue(Operation::WriteRows, Fault::ApplyThenUnknown);
         assert!(pools.add("p", codes(0..60)).await.is_err());
         assert_eq!(pools.add("p", codes(0..60)).await, Ok(AddedCodes { added: 60, duplicates: 0 }));
-        store.decide_by(move |_| {
+        store.set_fault_policy(move |_| {
             calls += 1;
             match (calls % every, calls % 2) {
                 _ if calls % 100 > 60 => Fault::Pass,

@@ -311,7 +311,7 @@ mod tests {
         let (store, gate) = (Faulty::new(std::sync::Arc::new(Memory::new())), Gate::new());
         store.queue(Operation::WriteRecord, Fault::HoldBefore(gate.clone()));
         let other = async {
-            gate.arrival().await;
+            gate.wait_for_arrival().await;
             list(&store, "k").update(|list| list.push(1)).await.unwrap();
             gate.open();
         };

@@ -11,7 +11,7 @@ use storage::faulty::{Fault, Operation};
 const HOUR: Duration = Duration::from_secs(3_600);
 
 fn fail(tenant: &Tenant, operation: Operation) {
-    tenant.nodes[0].store.decide_by(move |call| match call.operation == operation {
+    tenant.nodes[0].store.set_fault_policy(move |call| match call.operation == operation {
         true => Fault::FailBefore(StoreError::Unavailable("a test".into())),
         false => Fault::Pass,
     });

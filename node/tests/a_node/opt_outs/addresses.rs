@@ -216,7 +216,7 @@ fn marketing_waits_while_a_lookup_fails_or_the_list_is_too_old() {
         assert_eq!(site.view(customer)["outbox"]["deferred"].as_array().unwrap().len(), 1);
     };
     // Every read fails, because a background job could use up a single fault.
-    site.store.decide_by(|call| match call.operation {
+    site.store.set_fault_policy(|call| match call.operation {
         Operation::Rows => Fault::FailBefore(StoreError::Unavailable("down".into())),
         _ => Fault::Pass,
     });

@@ -70,7 +70,7 @@ fn only_a_dated_grant_of_the_customer_who_stopped_overrides_the_stop() {
 #[test]
 fn a_stop_is_not_acknowledged_before_its_address_is_listed() {
     let site = with_shared_number();
-    site.store.decide_by(|call| match call.operation {
+    site.store.set_fault_policy(|call| match call.operation {
         Operation::WriteRows => Fault::FailBefore(StoreError::Unavailable("down".into())),
         _ => Fault::Pass,
     });

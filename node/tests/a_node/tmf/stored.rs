@@ -40,7 +40,7 @@ fn assert_absent(site: &Site, text: &str) {
 fn calls_during(site: &Site, work: impl FnOnce()) -> Vec<Operation> {
     let calls = Arc::<Mutex<Vec<Operation>>>::default();
     let seen = Arc::clone(&calls);
-    site.store.decide_by(move |call| {
+    site.store.set_fault_policy(move |call| {
         if ![Operation::Facts, Operation::Due].contains(&call.operation) {
             seen.lock().unwrap().push(call.operation);
         }

@@ -130,7 +130,7 @@ async fn a_stop_waits_for_entries_whose_callers_have_their_answer_and_not_for_ev
     let (log, mut writer) = AuditLog::new(&store, "n1", 30);
     let writing = tokio::spawn(async move { writer.run().await });
     let (now, patience) = (time(NOON), Duration::from_secs(5));
-    faulty.decide_by(|_| Fault::Busy);
+    faulty.set_fault_policy(|_| Fault::Busy);
     for number in 0..2 {
         log.record(entry("ann", now, number)).await;
     }
