@@ -6,7 +6,7 @@
 //! A frame ends with the decision's inputs, which may expire before the rest. Reads then return a zero byte in their place.
 
 use crate::delta::{read_varint, write_varint};
-use crate::{CustomerKey, DecisionLog, DecisionRow, Page, RowsBefore, StoreError};
+use crate::{CustomerKey, DecisionLog, DecisionRow, Page, RetentionCutoffs, StoreError};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
@@ -109,7 +109,7 @@ pub(crate) async fn read_page(
     log: &dyn DecisionLog,
     customer: &CustomerKey,
     page: Page,
-    cutoffs: RowsBefore,
+    cutoffs: RetentionCutoffs,
 ) -> Result<Vec<DecisionRow>, StoreError> {
     let rows = log.stored_decisions(customer, page.since(cutoffs.decisions_ms)).await?;
     resolve_chains(log, customer, rows, cutoffs).await
@@ -122,7 +122,7 @@ pub(crate) async fn resolve_chains(
     log: &dyn DecisionLog,
     customer: &CustomerKey,
     rows: Vec<DecisionRow>,
-    cutoffs: RowsBefore,
+    cutoffs: RetentionCutoffs,
 ) -> Result<Vec<DecisionRow>, StoreError> {
     let frame = |row: &DecisionRow| ChainLink::parse(row).map(|(link, _)| (link, row.clone()));
     let mut frames: BTreeMap<_, _> = rows.iter().filter_map(frame).collect();
@@ -149,7 +149,11 @@ pub(crate) async fn resolve_chains(
     Ok(rows.into_iter().map(|row| join(row, &frames, cutoffs)).collect())
 }
 
-fn join(row: DecisionRow, frames: &BTreeMap<ChainLink, DecisionRow>, cutoffs: RowsBefore) -> DecisionRow {
+fn join(
+    row: DecisionRow,
+    frames: &BTreeMap<ChainLink, DecisionRow>,
+    cutoffs: RetentionCutoffs,
+) -> DecisionRow {
     let Some((link, _)) = ChainLink::parse(&row) else { return row };
     let frame = |index| Some(ChainLink::parse(frames.get(&ChainLink { index, ..link })?)?.1);
     let Some(chain) = (0..=link.index).map(frame).collect::<Option<Vec<_>>>() else {

@@ -2,7 +2,7 @@
 //!
 //! [`CustomerStore::save`](crate::CustomerStore::save) writes these rows atomically with the customer.
 
-use crate::{ContactRow, CustomerKey, DecisionRow, Forgotten, PlanRow, RowsBefore, StoreError};
+use crate::{ContactRow, CustomerKey, DecisionRow, PlanRow, PurgeProgress, RetentionCutoffs, StoreError};
 use async_trait::async_trait;
 
 /// A page request for rows in descending time order.
@@ -52,5 +52,5 @@ pub trait DecisionLog: Send + Sync {
 
     /// Advances the retention cutoffs, hiding older rows at once, and deletes one batch of them. Cutoffs never move back. They
     /// are not persisted, so call this again after opening.
-    async fn purge_expired(&self, cutoffs: RowsBefore) -> Result<Forgotten, StoreError>;
+    async fn purge_expired(&self, cutoffs: RetentionCutoffs) -> Result<PurgeProgress, StoreError>;
 }

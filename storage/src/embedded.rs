@@ -25,7 +25,7 @@ mod checkpoint;
 mod calls;
 
 use crate::key_value::ChangeListener;
-use crate::retention::Horizon;
+use crate::retention::RetentionState;
 use crate::{EmbeddedOptions, StoreError};
 use checkpoint::Checkpoints;
 use directory::Directory;
@@ -50,7 +50,7 @@ pub struct Embedded {
     writes: Arc<Queue<QueuedWrite>>,
     reads: Arc<Queue<QueuedRead>>,
     checkpoints: Arc<Checkpoints>,
-    retention: Arc<Horizon>,
+    retention: Arc<RetentionState>,
     listener: ChangeListener,
     marker: Arc<ErasureMarker>,
     disk: Arc<Disk>,

@@ -6,9 +6,9 @@
 use crate::key_value::ChangeListener;
 use crate::{
     Activation, ContactRow, CustomerKey, CustomerPage, CustomerStore, DecisionLog, DecisionRow, DueIndex,
-    DueRow, Erasure, EvidenceStore, FactLog, FactOffset, FactPage, Fence, Forgotten, KeyValueStore, Page,
-    PlanRow, PlaybookRow, PlaybookStore, Record, RecordWrite, RowsBefore, Save, Store, StoreError,
-    StoredCustomer, StoredDictionary, StoredFacts, TokenRange, TotalLease, TotalStore,
+    DueRow, Erasure, EvidenceStore, FactLog, FactOffset, FactPage, Fence, KeyValueStore, Page, PlanRow,
+    PlaybookRow, PlaybookStore, PurgeProgress, Record, RecordWrite, RetentionCutoffs, Save, Store,
+    StoreError, StoredCustomer, StoredDictionary, StoredFacts, TokenRange, TotalLease, TotalStore,
 };
 use crate::{Row, RowRange, RowStore};
 use async_trait::async_trait;
@@ -290,7 +290,7 @@ forward! {
         fn decisions(customer: &CustomerKey, page: Page) -> Vec<DecisionRow> => Decisions, customer;
         fn decision(customer: &CustomerKey, decision_id: &str) -> Option<DecisionRow> => Decision, customer;
         fn plans(customer: &CustomerKey, page: Page) -> Vec<PlanRow> => Plans, customer;
-        fn purge_expired(cutoffs: RowsBefore) -> Forgotten => PurgeExpired;
+        fn purge_expired(cutoffs: RetentionCutoffs) -> PurgeProgress => PurgeExpired;
     }
 }
 

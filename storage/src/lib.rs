@@ -49,8 +49,8 @@ pub use key_value::{KeyValueStore, Record, RecordWrite, Ttl};
 pub use memory::Memory;
 pub use options::{EmbeddedOptions, ScyllaOptions, ScyllaTls};
 pub use playbook_store::{Activation, PlaybookRow, PlaybookStore, StoredDictionary};
-pub use retention::{Forgotten, RowsBefore};
-pub use row_store::{Row, RowRange, RowStore, Versions, customer_partition};
+pub use retention::{PurgeProgress, RetentionCutoffs};
+pub use row_store::{Row, RowRange, RowStore, RowVersions, customer_partition};
 pub use scylla::Scylla;
 pub use total_store::{TOTAL_KEPT_MS, TotalLease, TotalStore, grantable};
 

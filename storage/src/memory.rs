@@ -6,12 +6,13 @@ use crate::compare_and_set::{
 };
 use crate::decision_chain;
 use crate::key_value::{ChangeListener, scan_start};
-use crate::retention::Horizon;
+use crate::retention::RetentionState;
 use crate::{
     Activation, ContactRow, CustomerKey, CustomerPage, CustomerStore, DecisionLog, DecisionRow, DueIndex,
-    DueRow, Erasure, EvidenceStore, FactLog, FactOffset, FactPage, FactRow, Fence, Forgotten, KeyValueStore,
-    LogInfo, Page, PlanRow, PlaybookRow, PlaybookStore, Record, RecordWrite, RowsBefore, Save, ScanCursor,
-    StoreError, StoredCustomer, StoredDictionary, StoredFacts, TokenRange, TotalLease, TotalStore, grantable,
+    DueRow, Erasure, EvidenceStore, FactLog, FactOffset, FactPage, FactRow, Fence, KeyValueStore, LogInfo,
+    Page, PlanRow, PlaybookRow, PlaybookStore, PurgeProgress, Record, RecordWrite, RetentionCutoffs, Save,
+    ScanCursor, StoreError, StoredCustomer, StoredDictionary, StoredFacts, TokenRange, TotalLease,
+    TotalStore, grantable,
 };
 use crate::{Row, RowRange, RowStore};
 use async_trait::async_trait;
@@ -23,17 +24,17 @@ use std::sync::Arc;
 #[derive(Default)]
 pub struct Memory {
     tables: Mutex<Tables>,
-    horizon: Horizon,
+    retention: RetentionState,
     listener: ChangeListener,
 }
 
 #[derive(Default)]
 struct Tables {
     customers: BTreeMap<Arc<str>, CustomerRows>,
-    /// Their ids, in the order of a scan.
+    /// Customer ids in scan order.
     tokens: BTreeSet<(i64, Arc<str>)>,
     /// The fence under which a customer with this hash was last erased.
-    erased: BTreeMap<u64, Fence>,
+    tombstones: BTreeMap<u64, Fence>,
     playbooks: BTreeMap<String, PlaybookRow>,
     activations: Vec<Activation>,
     dictionary: Option<StoredDictionary>,
@@ -41,9 +42,9 @@ struct Tables {
     evidence_tables: BTreeMap<String, Arc<[u8]>>,
     due: BTreeSet<DueRow>,
     facts: BTreeMap<FactOffset, StoredFacts>,
-    /// The last place in each log that has had facts.
+    /// The last offset of each log that has ever had facts.
     fact_logs: BTreeMap<u32, i64>,
-    /// The last place given to facts, and the last that has expired.
+    /// The last assigned fact offset.
     last_fact: i64,
     last_expired_fact: i64,
     records: BTreeMap<String, Record>,
@@ -65,25 +66,25 @@ impl Memory {
         Memory::default()
     }
 
-    /// A panic elsewhere cannot leave a half-made change: every change is made after its last check.
     fn tables(&self) -> MutexGuard<'_, Tables> {
         self.tables.lock()
     }
 }
 
 impl Tables {
-    fn stored(&self, customer: &CustomerKey) -> StoredVersion {
-        match (self.customers.get(&customer.id), self.erased.get(&customer.hash)) {
-            (Some(kept), _) => {
-                StoredVersion::Customer { fence: kept.stored.fence, revision: kept.stored.revision }
-            }
+    fn stored_version(&self, customer: &CustomerKey) -> StoredVersion {
+        match (self.customers.get(&customer.id), self.tombstones.get(&customer.hash)) {
+            (Some(customer_rows), _) => StoredVersion::Customer {
+                fence: customer_rows.stored.fence,
+                revision: customer_rows.stored.revision,
+            },
             (None, Some(fence)) => StoredVersion::Erased(*fence),
             (None, None) => StoredVersion::Absent,
         }
     }
 
     fn save(&mut self, save: Save) -> Result<(), StoreError> {
-        validate_save(self.stored(&save.customer), save.fence, save.revision)?;
+        validate_save(self.stored_version(&save.customer), save.fence, save.revision)?;
         if let Some(facts) = &save.facts {
             self.add_facts(&save.customer.id, facts);
         }
@@ -94,8 +95,8 @@ impl Tables {
     fn add_facts(&mut self, customer: &Arc<str>, facts: &FactRow) {
         let at_us = facts.at_ms.saturating_mul(1000).max(self.last_fact + 1);
         let FactRow { personal, body, .. } = facts.clone();
-        let place = FactOffset { at_us, log: 0 };
-        self.put_facts(StoredFacts { offset: place, customer: Some(Arc::clone(customer)), personal, body });
+        let offset = FactOffset { at_us, log: 0 };
+        self.put_facts(StoredFacts { offset, customer: Some(Arc::clone(customer)), personal, body });
     }
 
     fn put_facts(&mut self, turn: StoredFacts) {
@@ -104,7 +105,7 @@ impl Tables {
         self.facts.entry(turn.offset).or_insert(turn);
     }
 
-    /// Of one log, or of all.
+    /// Reads a page from one log, or from all logs if `log` is `None`.
     fn facts(
         &self,
         log: Option<u32>,
@@ -112,15 +113,16 @@ impl Tables {
         before_ms: i64,
         turns_max: usize,
     ) -> FactPage {
-        let horizon = FactOffset { at_us: before_ms.saturating_mul(1000), log: 0 };
+        let cutoff = FactOffset { at_us: before_ms.saturating_mul(1000), log: 0 };
         let from = after.map_or(Bound::Unbounded, Bound::Excluded);
-        let hidden = self.facts.range(..horizon).next_back().map_or(0, |(place, _)| place.at_us);
+        let last_hidden_us = self.facts.range(..cutoff).next_back().map_or(0, |(offset, _)| offset.at_us);
         let last_us = log.map_or(self.last_fact, |log| self.fact_logs.get(&log).copied().unwrap_or(0));
-        let expired = self.last_expired_fact.max(hidden).min(last_us);
+        let expired = self.last_expired_fact.max(last_hidden_us).min(last_us);
         let later =
-            self.facts.range((from, Bound::Unbounded)).take_while(|(place, _)| place.at_us <= last_us);
-        let kept = later.filter(|(place, _)| **place >= horizon && log.is_none_or(|log| log == place.log));
-        let turns: Vec<_> = kept.take(turns_max).map(|(_, turn)| turn.clone()).collect();
+            self.facts.range((from, Bound::Unbounded)).take_while(|(offset, _)| offset.at_us <= last_us);
+        let retained =
+            later.filter(|(offset, _)| **offset >= cutoff && log.is_none_or(|log| log == offset.log));
+        let turns: Vec<_> = retained.take(turns_max).map(|(_, turn)| turn.clone()).collect();
         let next = turns.last().map(|last| last.offset).or(after).unwrap_or_default();
         FactPage {
             turns,
@@ -131,15 +133,15 @@ impl Tables {
     }
 
     fn remove_facts(&mut self, before_ms: i64) -> u64 {
-        let kept = self.facts.split_off(&FactOffset { at_us: before_ms.saturating_mul(1000), log: 0 });
-        let removed = std::mem::replace(&mut self.facts, kept);
+        let retained = self.facts.split_off(&FactOffset { at_us: before_ms.saturating_mul(1000), log: 0 });
+        let removed = std::mem::replace(&mut self.facts, retained);
         self.last_expired_fact =
-            removed.keys().next_back().map_or(self.last_expired_fact, |place| place.at_us);
+            removed.keys().next_back().map_or(self.last_expired_fact, |offset| offset.at_us);
         removed.len() as u64
     }
 
     fn restore(&mut self, save: Save) -> Result<(), StoreError> {
-        validate_restore(self.stored(&save.customer), save.fence, save.revision)?;
+        validate_restore(self.stored_version(&save.customer), save.fence, save.revision)?;
         self.put(save);
         Ok(())
     }
@@ -147,38 +149,38 @@ impl Tables {
     fn put(&mut self, save: Save) {
         let stored = StoredCustomer { fence: save.fence, revision: save.revision, snapshot: save.snapshot };
         self.tokens.insert(token_of(&save.customer));
-        let kept = self.customers.entry(save.customer.id).or_insert_with(|| CustomerRows {
+        let customer_rows = self.customers.entry(save.customer.id).or_insert_with(|| CustomerRows {
             stored: stored.clone(),
             contacts: HistoryRows::new(),
             decisions: HistoryRows::new(),
             plans: HistoryRows::new(),
         });
-        kept.stored = stored;
+        customer_rows.stored = stored;
         for row in save.contacts {
-            upsert(&mut kept.contacts, row.at_ms, row.contact_id, row.body);
+            upsert(&mut customer_rows.contacts, row.at_ms, row.contact_id, row.body);
         }
         for row in save.decisions {
-            kept.decisions.insert((row.at_ms, row.decision_id), row.body);
+            customer_rows.decisions.insert((row.at_ms, row.decision_id), row.body);
         }
         for row in save.plans {
-            kept.plans.entry((row.at_ms, row.entry_id)).or_insert(row.body);
+            customer_rows.plans.entry((row.at_ms, row.entry_id)).or_insert(row.body);
         }
     }
 
     fn erase(&mut self, customer: &CustomerKey, fence: Fence, revision: u64) -> Result<Erasure, StoreError> {
-        validate_erase(self.stored(customer), fence, revision)?;
-        let erased = self.erased.entry(customer.hash).or_insert(fence);
+        validate_erase(self.stored_version(customer), fence, revision)?;
+        let erased = self.tombstones.entry(customer.hash).or_insert(fence);
         *erased = fence.max(*erased);
         for turn in self.facts.values_mut().filter(|turn| turn.customer.as_ref() == Some(&customer.id)) {
             (turn.customer, turn.personal) = (None, Arc::from([]));
         }
         self.tokens.remove(&token_of(customer));
-        let gone = self.customers.remove(&customer.id);
-        Ok(gone.map_or(Erasure::default(), |gone| Erasure {
+        let removed = self.customers.remove(&customer.id);
+        Ok(removed.map_or(Erasure::default(), |removed| Erasure {
             snapshots: 1,
-            contacts: gone.contacts.len() as u64,
-            decisions: gone.decisions.len() as u64,
-            plans: gone.plans.len() as u64,
+            contacts: removed.contacts.len() as u64,
+            decisions: removed.decisions.len() as u64,
+            plans: removed.plans.len() as u64,
         }))
     }
 
@@ -194,25 +196,25 @@ impl Tables {
 
 /// A row replaces the one with the same id, whatever its time.
 fn upsert(rows: &mut HistoryRows, at_ms: i64, id: String, body: Arc<[u8]>) {
-    rows.retain(|(_, kept), _| *kept != id);
+    rows.retain(|(_, row_id), _| *row_id != id);
     rows.insert((at_ms, id), body);
 }
 
-/// Removes rows before a moment; how many there were.
+/// Removes rows older than `before_ms`, and returns their number.
 fn remove_before(rows: &mut HistoryRows, before_ms: i64) -> u64 {
     let count = rows.len();
     rows.retain(|(at_ms, _), _| *at_ms >= before_ms);
     (count - rows.len()) as u64
 }
 
-fn page_of<R>(rows: &HistoryRows, page: &Page, row: impl Fn(i64, &str, &Arc<[u8]>) -> R) -> Vec<R> {
-    let wanted = |at_ms: i64, id: &str| {
+fn select_page<R>(rows: &HistoryRows, page: &Page, build_row: impl Fn(i64, &str, &Arc<[u8]>) -> R) -> Vec<R> {
+    let is_in_page = |at_ms: i64, id: &str| {
         at_ms >= page.from_ms
             && at_ms < page.to_ms
             && page.after.as_ref().is_none_or(|(after_ms, after)| (at_ms, id) < (*after_ms, after.as_str()))
     };
-    let newest_first = rows.iter().rev().filter(|((at_ms, id), _)| wanted(*at_ms, id));
-    newest_first.take(page.rows_max).map(|((at_ms, id), body)| row(*at_ms, id, body)).collect()
+    let newest_first = rows.iter().rev().filter(|((at_ms, id), _)| is_in_page(*at_ms, id));
+    newest_first.take(page.rows_max).map(|((at_ms, id), body)| build_row(*at_ms, id, body)).collect()
 }
 
 fn contact_row(at_ms: i64, id: &str, body: &Arc<[u8]>) -> ContactRow {
@@ -244,7 +246,7 @@ impl CustomerStore for Memory {
     }
 
     async fn load(&self, customer: &CustomerKey) -> Result<Option<StoredCustomer>, StoreError> {
-        Ok(self.tables().customers.get(&customer.id).map(|kept| kept.stored.clone()))
+        Ok(self.tables().customers.get(&customer.id).map(|customer_rows| customer_rows.stored.clone()))
     }
 
     async fn save(&self, save: Save) -> Result<(), StoreError> {
@@ -269,13 +271,17 @@ impl CustomerStore for Memory {
 impl DecisionLog for Memory {
     async fn contacts(&self, customer: &CustomerKey, page: Page) -> Result<Vec<ContactRow>, StoreError> {
         let tables = self.tables();
-        Ok(tables.customers.get(&customer.id).map_or(Vec::new(), |c| {
-            page_of(&c.contacts, &page.since(self.horizon.now().contacts_ms), contact_row)
+        Ok(tables.customers.get(&customer.id).map_or(Vec::new(), |customer_rows| {
+            select_page(
+                &customer_rows.contacts,
+                &page.since(self.retention.cutoffs().contacts_ms),
+                contact_row,
+            )
         }))
     }
 
     async fn decisions(&self, customer: &CustomerKey, page: Page) -> Result<Vec<DecisionRow>, StoreError> {
-        decision_chain::read_page(self, customer, page, self.horizon.now()).await
+        decision_chain::read_page(self, customer, page, self.retention.cutoffs()).await
     }
 
     async fn stored_decisions(
@@ -284,8 +290,12 @@ impl DecisionLog for Memory {
         page: Page,
     ) -> Result<Vec<DecisionRow>, StoreError> {
         let tables = self.tables();
-        Ok(tables.customers.get(&customer.id).map_or(Vec::new(), |c| {
-            page_of(&c.decisions, &page.since(self.horizon.now().stored_decisions_ms()), decision_row)
+        Ok(tables.customers.get(&customer.id).map_or(Vec::new(), |customer_rows| {
+            select_page(
+                &customer_rows.decisions,
+                &page.since(self.retention.cutoffs().stored_decisions_ms()),
+                decision_row,
+            )
         }))
     }
 
@@ -294,42 +304,45 @@ impl DecisionLog for Memory {
         customer: &CustomerKey,
         decision_id: &str,
     ) -> Result<Option<DecisionRow>, StoreError> {
-        let found = self.tables().customers.get(&customer.id).and_then(|kept| {
-            let before_ms = self.horizon.now().decisions_ms;
-            let rows = kept.decisions.iter();
-            let found = rows.rev().find(|((at_ms, id), _)| id == decision_id && *at_ms >= before_ms);
-            found.map(|((at_ms, id), body)| decision_row(*at_ms, id, body))
+        let decision = self.tables().customers.get(&customer.id).and_then(|customer_rows| {
+            let before_ms = self.retention.cutoffs().decisions_ms;
+            let rows = customer_rows.decisions.iter();
+            let decision = rows.rev().find(|((at_ms, id), _)| id == decision_id && *at_ms >= before_ms);
+            decision.map(|((at_ms, id), body)| decision_row(*at_ms, id, body))
         });
-        Ok(decision_chain::resolve_chains(self, customer, Vec::from_iter(found), self.horizon.now())
+        Ok(decision_chain::resolve_chains(self, customer, Vec::from_iter(decision), self.retention.cutoffs())
             .await?
             .pop())
     }
 
     async fn plans(&self, customer: &CustomerKey, page: Page) -> Result<Vec<PlanRow>, StoreError> {
         let tables = self.tables();
-        let kept = tables.customers.get(&customer.id);
-        let page = page.since(self.horizon.now().plans_ms);
-        Ok(kept.map_or(Vec::new(), |kept| page_of(&kept.plans, &page, plan_row)))
+        let customer_rows = tables.customers.get(&customer.id);
+        let page = page.since(self.retention.cutoffs().plans_ms);
+        Ok(customer_rows
+            .map_or(Vec::new(), |customer_rows| select_page(&customer_rows.plans, &page, plan_row)))
     }
 
-    async fn purge_expired(&self, before: RowsBefore) -> Result<Forgotten, StoreError> {
-        let before = self.horizon.raise(before);
+    async fn purge_expired(&self, cutoffs: RetentionCutoffs) -> Result<PurgeProgress, StoreError> {
+        let cutoffs = self.retention.advance(cutoffs);
         let mut tables = self.tables();
-        tables.records.retain(|_, record| !record.is_expired(before.records_ms));
+        tables.records.retain(|_, record| !record.is_expired(cutoffs.records_ms));
         tables.rows.retain(|_, rows| {
-            rows.retain(|_, row| !row.is_expired(before.records_ms));
+            rows.retain(|_, row| !row.is_expired(cutoffs.records_ms));
             !rows.is_empty()
         });
-        let ended_by_ms = before.records_ms.saturating_sub(crate::TOTAL_KEPT_MS);
-        let is_kept = |name: &str| crate::total_store::window_end_ms(name).is_none_or(|ms| ms > ended_by_ms);
-        tables.totals.retain(|name, _| is_kept(name));
-        let mut forgotten = Forgotten { facts: tables.remove_facts(before.facts_ms), ..Forgotten::default() };
+        let ended_by_ms = cutoffs.records_ms.saturating_sub(crate::TOTAL_KEPT_MS);
+        let is_retained =
+            |name: &str| crate::total_store::window_end_ms(name).is_none_or(|ms| ms > ended_by_ms);
+        tables.totals.retain(|name, _| is_retained(name));
+        let mut progress =
+            PurgeProgress { facts: tables.remove_facts(cutoffs.facts_ms), ..PurgeProgress::default() };
         for customer in tables.customers.values_mut() {
-            forgotten.contacts += remove_before(&mut customer.contacts, before.contacts_ms);
-            forgotten.decisions += remove_before(&mut customer.decisions, before.stored_decisions_ms());
-            forgotten.plans += remove_before(&mut customer.plans, before.plans_ms);
+            progress.contacts += remove_before(&mut customer.contacts, cutoffs.contacts_ms);
+            progress.decisions += remove_before(&mut customer.decisions, cutoffs.stored_decisions_ms());
+            progress.plans += remove_before(&mut customer.plans, cutoffs.plans_ms);
         }
-        Ok(forgotten)
+        Ok(progress)
     }
 }
 
@@ -346,10 +359,10 @@ impl PlaybookStore for Memory {
 
     async fn playbooks(&self) -> Result<Vec<(String, i64)>, StoreError> {
         let tables = self.tables();
-        let mut all: Vec<_> =
+        let mut playbooks: Vec<_> =
             tables.playbooks.values().map(|row| (row.id.clone(), row.stored_at_ms)).collect();
-        all.sort_by(|a, b| (a.1, &a.0).cmp(&(b.1, &b.0)));
-        Ok(all)
+        playbooks.sort_by(|a, b| (a.1, &a.0).cmp(&(b.1, &b.0)));
+        Ok(playbooks)
     }
 
     async fn activate(&self, activation: Activation, expected_count: u64) -> Result<(), StoreError> {
@@ -399,7 +412,7 @@ impl EvidenceStore for Memory {
 #[async_trait]
 impl FactLog for Memory {
     async fn facts(&self, after: Option<FactOffset>, turns_max: usize) -> Result<FactPage, StoreError> {
-        Ok(self.tables().facts(None, after, self.horizon.now().facts_ms, turns_max))
+        Ok(self.tables().facts(None, after, self.retention.cutoffs().facts_ms, turns_max))
     }
 
     async fn facts_of_log(
@@ -409,7 +422,7 @@ impl FactLog for Memory {
         turns_max: usize,
     ) -> Result<FactPage, StoreError> {
         let after = after_us.map(|at_us| FactOffset { at_us, log });
-        Ok(self.tables().facts(Some(log), after, self.horizon.now().facts_ms, turns_max))
+        Ok(self.tables().facts(Some(log), after, self.retention.cutoffs().facts_ms, turns_max))
     }
 
     async fn fact_logs(&self) -> Result<Vec<LogInfo>, StoreError> {
@@ -425,11 +438,11 @@ impl FactLog for Memory {
         before: Option<FactOffset>,
         turns_max: usize,
     ) -> Result<Vec<StoredFacts>, StoreError> {
-        let horizon_us = self.horizon.now().facts_ms.saturating_mul(1000);
+        let cutoff_us = self.retention.cutoffs().facts_ms.saturating_mul(1000);
         let tables = self.tables();
         let earlier = tables.facts.range(..before.unwrap_or(FactOffset { at_us: i64::MAX, log: 0 })).rev();
-        let kept = earlier.map(|(_, turn)| turn).take_while(|turn| turn.offset.at_us >= horizon_us);
-        Ok(kept
+        let retained = earlier.map(|(_, turn)| turn).take_while(|turn| turn.offset.at_us >= cutoff_us);
+        Ok(retained
             .filter(|turn| turn.customer.as_ref() == Some(&customer.id))
             .take(turns_max)
             .cloned()
@@ -534,9 +547,10 @@ impl TotalStore for Memory {
 
     async fn totals(&self) -> Result<Vec<(String, u64)>, StoreError> {
         let tables = self.tables();
-        let mut all: Vec<_> = tables.totals.iter().map(|(name, granted)| (name.clone(), *granted)).collect();
-        all.sort_unstable();
-        Ok(all)
+        let mut totals: Vec<_> =
+            tables.totals.iter().map(|(name, granted)| (name.clone(), *granted)).collect();
+        totals.sort_unstable();
+        Ok(totals)
     }
 }
 

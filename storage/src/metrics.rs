@@ -51,46 +51,46 @@ pub(crate) fn count_cql_rows(table: &str, rows: usize, bytes: usize) {
     counter!(CQL_BYTES, "table" => table.to_owned()).increment(bytes as u64);
 }
 
-pub(crate) fn record_commit(group: usize, took: Duration) {
-    static KEPT: LazyLock<(Counter, Histogram, Histogram)> =
+pub(crate) fn record_commit(group_size: usize, duration: Duration) {
+    static HANDLES: LazyLock<(Counter, Histogram, Histogram)> =
         LazyLock::new(|| (counter!(COMMITS), histogram!(GROUP), histogram!(COMMIT)));
-    let (commits, groups, seconds) = &*KEPT;
+    let (commits, groups, seconds) = &*HANDLES;
     commits.increment(1);
-    groups.record(group as f64);
-    seconds.record(took);
+    groups.record(group_size as f64);
+    seconds.record(duration);
 }
 
-pub(crate) fn set_waiting(writes: usize) {
-    static KEPT: LazyLock<Gauge> = LazyLock::new(|| gauge!(WAITING));
-    KEPT.set(writes as f64);
+pub(crate) fn set_waiting_writes(writes: usize) {
+    static HANDLE: LazyLock<Gauge> = LazyLock::new(|| gauge!(WAITING));
+    HANDLE.set(writes as f64);
 }
 
-pub(crate) fn count_refusal() {
-    static KEPT: LazyLock<Counter> = LazyLock::new(|| counter!(BUSY));
-    KEPT.increment(1);
+pub(crate) fn count_busy() {
+    static HANDLE: LazyLock<Counter> = LazyLock::new(|| counter!(BUSY));
+    HANDLE.increment(1);
 }
 
-pub(crate) fn record_checkpoint(took: Duration) {
-    static KEPT: LazyLock<Histogram> = LazyLock::new(|| histogram!(CHECKPOINT));
-    KEPT.record(took);
+pub(crate) fn record_checkpoint(duration: Duration) {
+    static HANDLE: LazyLock<Histogram> = LazyLock::new(|| histogram!(CHECKPOINT));
+    HANDLE.record(duration);
 }
 
-pub(crate) fn set_wal(bytes: u64) {
-    static KEPT: LazyLock<Gauge> = LazyLock::new(|| gauge!(WAL));
-    KEPT.set(bytes as f64);
+pub(crate) fn set_wal_bytes(bytes: u64) {
+    static HANDLE: LazyLock<Gauge> = LazyLock::new(|| gauge!(WAL));
+    HANDLE.set(bytes as f64);
 }
 
-pub(crate) fn set_free(bytes: u64) {
-    static KEPT: LazyLock<Gauge> = LazyLock::new(|| gauge!(FREE));
-    KEPT.set(bytes as f64);
+pub(crate) fn set_free_bytes(bytes: u64) {
+    static HANDLE: LazyLock<Gauge> = LazyLock::new(|| gauge!(FREE));
+    HANDLE.set(bytes as f64);
 }
 
 pub(crate) fn count_disk_full(writes: usize) {
-    static KEPT: LazyLock<Counter> = LazyLock::new(|| counter!(DISK_FULL));
-    KEPT.increment(writes as u64);
+    static HANDLE: LazyLock<Counter> = LazyLock::new(|| counter!(DISK_FULL));
+    HANDLE.increment(writes as u64);
 }
 
-/// Measures how long something took.
+/// Measures elapsed time for metrics.
 pub struct Stopwatch(std::time::Instant);
 
 impl Stopwatch {

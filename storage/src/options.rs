@@ -3,38 +3,36 @@
 use crate::StoreError;
 use std::path::PathBuf;
 
-/// How the embedded store is set up. Every bound is here, with its unit in its name.
+/// Configuration of the embedded store.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct EmbeddedOptions {
-    /// Page cache of the writer, bytes. Default 16 MiB: the upper levels of the tree for some millions of
-    /// customers. The operating system caches the rest, and readers' pages. SQLite looks through the whole cache in each commit
-    /// that splits a page, as most decisions do, so a larger one makes commits slower.
+    /// The writer's page cache. Default 16 MiB, which holds the upper B-tree levels for a few million customers; the operating system
+    /// caches the rest and the readers' pages. A larger cache slows commits, because SQLite scans all of it whenever a commit splits a
+    /// page, as most decisions do.
     pub cache_bytes: usize,
-    /// Bytes of changes that are not folded into rows yet, together with the latest states of their customers, which stay in memory.
-    /// Default 64 MiB: some 20,000 busy customers. With 0 every state is written in place.
+    /// The limit on unfolded deltas plus the in-memory states of their customers. Default 64 MiB, about 20,000 active customers. With 0,
+    /// every state is written in place.
     pub changes_bytes_max: usize,
-    /// Most writes that share one commit. Default 512: larger groups gain little throughput and add the time of
-    /// the whole group to everyone's wait.
+    /// The maximum number of writes per commit. Default 512: larger groups gain little throughput and add latency to every write.
     pub group_max: usize,
-    /// Most writes that wait for the writer; one more is refused as busy. Default 4,096: eight full groups, a
-    /// fraction of a second of work and about 10 MB of snapshots.
+    /// The capacity of the write queue; further writes fail as busy. Default 4,096: eight full groups, a fraction of a second of work and
+    /// about 10 MB of snapshots.
     pub waiting_writes_max: usize,
-    /// Most reads that wait for a reader; one more is refused as busy. Default 4,096.
+    /// The capacity of the read queue; further reads fail as busy. Default 4,096.
     pub waiting_reads_max: usize,
-    /// Threads that read, each with a connection of its own. Default 2: one slow page of history does not hold up
-    /// the loads behind it.
+    /// The number of reader threads, each with its own connection. Default 2, so that one slow history query does not block loads.
     pub reader_count: usize,
-    /// Bytes of the write-ahead log not yet in the main file that start a checkpoint beside the writer. Default 1 MiB: commits wait
-    /// for the disk while a checkpoint flushes it, so many short ones are better than a long one. Under full load a checkpoint
-    /// takes what was written during the one before, and throughput is the same as with 32 MiB.
+    /// The amount of uncheckpointed log that starts a background checkpoint. Default 1 MiB: commits wait for the disk while a checkpoint
+    /// syncs, so many short checkpoints beat one long one. Under full load, each covers the writes made during the previous one, and
+    /// throughput is the same as with 32 MiB.
     pub checkpoint_bytes: u64,
     /// Bytes of the write-ahead log at which the writer waits for a checkpoint, so that the log stays bounded
     /// under steady load. Default 256 MiB, a few seconds of full load.
     pub wal_bytes_max: u64,
-    /// Quiet time after which the write-ahead log is emptied, milliseconds. Default 1,000.
+    /// The idle time after which the write-ahead log is truncated. Default 1,000.
     pub idle_after_ms: u64,
-    /// Bytes of the disk that are kept free: a write that finds less is refused before it begins. Default 64 MiB: the log
-    /// can always be emptied, and an operator has room to erase, to purge and to change the playbook.
+    /// Reserved disk space. With less free, writes are rejected up front. Default 64 MiB, so that the log can always be checkpointed and an
+    /// operator can still erase, purge and change the playbook.
     pub free_bytes_min: u64,
 }
 
@@ -56,7 +54,7 @@ impl Default for EmbeddedOptions {
 }
 
 impl EmbeddedOptions {
-    /// Refuses options under which nothing could ever be served.
+    /// Validates the options.
     ///
     /// Errors: [`Unavailable`](StoreError::Unavailable), naming the option.
     pub fn check(&self) -> Result<(), StoreError> {
@@ -80,18 +78,17 @@ impl EmbeddedOptions {
     }
 }
 
-/// How the store over CQL is set up. Every bound is here, with its unit in its name.
+/// Configuration of the CQL store.
 #[derive(Clone, PartialEq, Eq)]
 pub struct ScyllaOptions {
     /// Contact points, as host:port. The other servers are discovered through them.
     pub hosts: Vec<String>,
-    /// Where the tables are: 1 to 48 lower-case letters, digits and underscores. Default rapport.
+    /// The keyspace name: 1 to 48 lower-case letters, digits and underscores. Default `rapport`.
     pub keyspace: String,
-    /// The role to log in as; none where the servers ask for none.
+    /// The role to log in as, if the servers require authentication.
     pub user: Option<String>,
     pub password: Option<String>,
-    /// The data centre whose servers are asked, and whose quorum counts: the same for all nodes of a keyspace. That of the first
-    /// server when left out.
+    /// The local data centre for requests and quorums. Must be the same on all nodes of a keyspace. Defaults to that of the first host.
     pub datacenter: Option<String>,
     /// `None`: the connections are not encrypted.
     pub tls: Option<ScyllaTls>,
@@ -99,7 +96,7 @@ pub struct ScyllaOptions {
     pub is_compressed: bool,
     /// Whether a migration that creates the keyspace enables ScyllaDB's tablets. Default false.
     pub creates_tablets: bool,
-    /// Whether the schema is that of the upgrade drill's made-up release. Default false.
+    /// Whether to use the schema of the upgrade drill's test release. Default false.
     pub has_test_schema: bool,
     /// The request timeout, milliseconds. Default 2,000: a slower server is effectively down, and a caller with a 5-second
     /// deadline still gets the error.
@@ -108,20 +105,19 @@ pub struct ScyllaOptions {
     pub connect_timeout_ms: u64,
     /// The keepalive interval and timeout, milliseconds. Default 3,000, which detects a dead server in 6 seconds.
     pub keepalive_ms: u64,
-    /// Most requests in flight. Default 1,024: more only wait inside the servers, where nobody can refuse them.
+    /// The maximum number of requests in flight. Default 1,024: more would only queue inside the servers, where they cannot be shed.
     pub in_flight_max: usize,
-    /// Most callers that wait for one of those; one more is refused as busy. Default 4,096.
+    /// The maximum number of callers waiting to send a request; further calls fail as busy. Default 4,096.
     pub waiting_max: usize,
-    /// Most bytes that one turn may write. Default 8 MiB: half of the 16 MiB that servers take at their defaults.
+    /// The maximum size of one turn's writes. Default 8 MiB, half of the servers' default limit.
     pub write_bytes_max: usize,
     /// How long a contact's row is kept, seconds. Default 63,072,000 (two years).
     pub contact_row_ttl_s: i32,
     /// How long a decision's row is kept, seconds. Default 34,560,000 (400 days): the same day last year can be explained.
     pub decision_row_ttl_s: i32,
-    /// How long its inputs are kept, if that is shorter, seconds. Default: as long as the row.
+    /// How long a decision's inputs are kept, if shorter than its row, seconds. Default: as long as the row.
     pub decision_inputs_ttl_s: i32,
-    /// How long an entry in the ledger of issued plans is kept, seconds. Default 315,360,000 (ten years): as long as what was
-    /// billed may be asked about.
+    /// How long an entry in the ledger of issued plans is kept, seconds. Default 315,360,000 (ten years), to cover billing inquiries.
     pub plan_row_ttl_s: i32,
     /// How long facts are kept, seconds. Default 34,560,000 (400 days), as decisions.
     pub fact_row_ttl_s: i32,
@@ -175,19 +171,20 @@ impl std::fmt::Debug for ScyllaOptions {
 }
 
 impl ScyllaOptions {
-    /// Refuses options under which nothing could ever be served.
+    /// Validates the options.
     ///
     /// Errors: [`Unavailable`](StoreError::Unavailable), naming the option.
     pub fn check(&self) -> Result<(), StoreError> {
-        let wrong = |what: String| Err(StoreError::Unavailable(what));
+        let invalid = |message: String| Err(StoreError::Unavailable(message));
         if self.hosts.is_empty() || self.hosts.iter().any(|host| !host.contains(':')) {
-            return wrong("option hosts must name servers as host:port".into());
+            return invalid("option hosts must name servers as host:port".into());
         }
-        let named =
+        let has_valid_chars =
             |name: &str| name.bytes().all(|b| b.is_ascii_lowercase() || b.is_ascii_digit() || b == b'_');
-        let starts = |name: &str| name.starts_with(|first: char| first.is_ascii_lowercase());
-        if !named(&self.keyspace) || !starts(&self.keyspace) || self.keyspace.len() > 48 {
-            return wrong(format!(
+        let starts_with_letter = |name: &str| name.starts_with(|first: char| first.is_ascii_lowercase());
+        if !has_valid_chars(&self.keyspace) || !starts_with_letter(&self.keyspace) || self.keyspace.len() > 48
+        {
+            return invalid(format!(
                 "option keyspace must be 1 to 48 lower-case letters, digits and underscores and begin with a letter, not {:?}",
                 self.keyspace
             ));
@@ -204,7 +201,7 @@ impl ScyllaOptions {
             ("fact_row_ttl_s", u64::try_from(self.fact_row_ttl_s).unwrap_or(0)),
         ];
         match counts.iter().find(|(_, value)| *value == 0) {
-            Some((name, _)) => wrong(format!("option {name} must be at least 1")),
+            Some((name, _)) => invalid(format!("option {name} must be at least 1")),
             None => Ok(()),
         }
     }
@@ -215,7 +212,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn options_that_could_reach_no_server_are_refused_by_name() {
+    fn invalid_scylla_options_are_named_in_the_error() {
         let defaults = ScyllaOptions::default;
         assert_eq!(defaults().check(), Ok(()));
         for (options, name) in [
@@ -238,7 +235,7 @@ mod tests {
     }
 
     #[test]
-    fn options_that_could_serve_nothing_are_refused_by_name() {
+    fn invalid_embedded_options_are_named_in_the_error() {
         let defaults = EmbeddedOptions::default;
         assert_eq!(defaults().check(), Ok(()));
         for (options, name) in [

@@ -1,6 +1,6 @@
-//! The contract for playbooks: every version ever accepted, which was active when, and the tag dictionary.
+//! The contract for playbooks: all accepted versions, their activation history, and the tag dictionary.
 //!
-//! A playbook is bytes under an id that its author computed. Old ones stay: decisions are replayed with them.
+//! A playbook is opaque bytes under an id that the caller computes. Old versions are retained for replaying decisions.
 
 use crate::StoreError;
 use async_trait::async_trait;
@@ -21,14 +21,14 @@ pub struct PlaybookRow {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Activation {
     pub playbook_id: String,
-    /// Since when, milliseconds since 1970 in UTC.
+    /// The activation time, in Unix milliseconds.
     pub at_ms: i64,
 }
 
-/// The numbering of tags, which only ever grows.
+/// The append-only mapping of tags to numbers.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct StoredDictionary {
-    /// Counts the changes; the first one stored is version 1.
+    /// Starts at 1 and increases with each change.
     pub version: u64,
     /// The encoded dictionary.
     pub body: Arc<[u8]>,
@@ -56,6 +56,6 @@ pub trait PlaybookStore: Send + Sync {
     /// [`Conflict`](crate::StoreError::Conflict) when another version is stored.
     async fn put_dictionary(&self, dictionary: StoredDictionary) -> Result<(), StoreError>;
 
-    /// The dictionary, `None` before the first.
+    /// Returns the dictionary, or `None` if none has been stored.
     async fn dictionary(&self) -> Result<Option<StoredDictionary>, StoreError>;
 }

@@ -7,26 +7,26 @@ use std::sync::atomic::{AtomicI64, Ordering};
 
 /// Retention cutoffs, in milliseconds since 1970 in UTC. Older rows are expired.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct RowsBefore {
-    /// Of contacts, by the time of their reservation.
+pub struct RetentionCutoffs {
+    /// Compared with a contact's reservation time.
     pub contacts_ms: i64,
     pub decisions_ms: i64,
-    /// Of the inputs of decisions.
+    /// The cutoff for decision inputs.
     pub inputs_ms: i64,
-    /// Of entries in the ledger of plans.
+    /// The cutoff for ledger entries.
     pub plans_ms: i64,
     pub facts_ms: i64,
     /// The current time: key-value records whose TTL has ended by then are removed.
     pub records_ms: i64,
 }
 
-impl RowsBefore {
-    /// Decisions before this are removed. Those between it and `decisions_ms` are only read for the sake of later ones.
+impl RetentionCutoffs {
+    /// The cutoff for deleting decisions. Those between it and `decisions_ms` are read only to complete later decisions' chains.
     pub(crate) fn stored_decisions_ms(self) -> i64 {
         self.decisions_ms.saturating_sub(crate::decision_chain::CHAIN_GRACE_MS)
     }
 
-    /// The same for their inputs.
+    /// The cutoff for deleting decision inputs, with the same grace period.
     pub(crate) fn stored_inputs_ms(self) -> i64 {
         self.inputs_ms.saturating_sub(crate::decision_chain::CHAIN_GRACE_MS)
     }
@@ -34,7 +34,7 @@ impl RowsBefore {
 
 /// The rows deleted by one purge step.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Default)]
-pub struct Forgotten {
+pub struct PurgeProgress {
     pub contacts: u64,
     pub decisions: u64,
     /// Ledger entries.
@@ -47,7 +47,7 @@ pub struct Forgotten {
 
 /// A store's current cutoffs, which never decrease.
 #[derive(Debug)]
-pub(crate) struct Horizon {
+pub(crate) struct RetentionState {
     contacts_ms: AtomicI64,
     decisions_ms: AtomicI64,
     inputs_ms: AtomicI64,
@@ -55,35 +55,35 @@ pub(crate) struct Horizon {
     facts_ms: AtomicI64,
 }
 
-impl Default for Horizon {
+impl Default for RetentionState {
     fn default() -> Self {
-        let never = || AtomicI64::new(i64::MIN);
-        Horizon {
-            contacts_ms: never(),
-            decisions_ms: never(),
-            inputs_ms: never(),
-            plans_ms: never(),
-            facts_ms: never(),
+        let no_cutoff = || AtomicI64::new(i64::MIN);
+        RetentionState {
+            contacts_ms: no_cutoff(),
+            decisions_ms: no_cutoff(),
+            inputs_ms: no_cutoff(),
+            plans_ms: no_cutoff(),
+            facts_ms: no_cutoff(),
         }
     }
 }
 
-impl Horizon {
+impl RetentionState {
     /// Advances the cutoffs and returns the effective ones.
-    pub fn raise(&self, before: RowsBefore) -> RowsBefore {
-        let raise = |kept: &AtomicI64, to: i64| kept.fetch_max(to, Ordering::AcqRel).max(to);
-        RowsBefore {
-            contacts_ms: raise(&self.contacts_ms, before.contacts_ms),
-            decisions_ms: raise(&self.decisions_ms, before.decisions_ms),
-            inputs_ms: raise(&self.inputs_ms, before.inputs_ms),
-            plans_ms: raise(&self.plans_ms, before.plans_ms),
-            facts_ms: raise(&self.facts_ms, before.facts_ms),
-            records_ms: before.records_ms,
+    pub fn advance(&self, cutoffs: RetentionCutoffs) -> RetentionCutoffs {
+        let raise = |current: &AtomicI64, to: i64| current.fetch_max(to, Ordering::AcqRel).max(to);
+        RetentionCutoffs {
+            contacts_ms: raise(&self.contacts_ms, cutoffs.contacts_ms),
+            decisions_ms: raise(&self.decisions_ms, cutoffs.decisions_ms),
+            inputs_ms: raise(&self.inputs_ms, cutoffs.inputs_ms),
+            plans_ms: raise(&self.plans_ms, cutoffs.plans_ms),
+            facts_ms: raise(&self.facts_ms, cutoffs.facts_ms),
+            records_ms: cutoffs.records_ms,
         }
     }
 
-    pub fn now(&self) -> RowsBefore {
-        RowsBefore {
+    pub fn cutoffs(&self) -> RetentionCutoffs {
+        RetentionCutoffs {
             contacts_ms: self.contacts_ms.load(Ordering::Acquire),
             decisions_ms: self.decisions_ms.load(Ordering::Acquire),
             inputs_ms: self.inputs_ms.load(Ordering::Acquire),

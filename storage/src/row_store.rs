@@ -3,20 +3,20 @@
 //! Rows are sorted by key within a partition, and one request reads a range. The write with the higher version wins, whatever the
 //! order of arrival.
 //!
-//! Give every write a unique version ([`Versions`]). Stores differ in how they break ties, and in whether they keep a
+//! Give every write a unique version ([`RowVersions`]). Stores differ in how they break ties, and in whether they keep a
 //! lower-version write that arrives after a deletion.
 
 use crate::StoreError;
 use async_trait::async_trait;
 use std::sync::atomic::{AtomicI64, Ordering};
 
-/// Bytes of keys and values that one partition takes atomically. CQL servers refuse much larger batches.
+/// The maximum size of keys and values written atomically to one partition. CQL servers reject much larger batches.
 pub const ATOMIC_BYTES_MAX: usize = 40_000;
 
-/// The end of a range that holds its first key alone. No key sorts before it, so it has no other use.
-const ONLY_FROM: &str = "\0";
+/// A sentinel end key that selects only the range's first key. No key sorts before it, so it is never a real bound.
+const SINGLE_KEY_END: &str = "\0";
 
-/// A row, as it is written and read.
+/// A versioned key-value row within a partition.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Row {
     /// `feature/…`. Keep a partition below 100 MB and 100,000 rows.
@@ -32,13 +32,12 @@ pub struct Row {
 }
 
 impl Row {
-    /// Whether it counts as deleted.
     pub fn is_expired(&self, now_ms: i64) -> bool {
         self.expires_at_ms.is_some_and(|at_ms| at_ms <= now_ms)
     }
 }
 
-/// Which rows of a partition to read.
+/// A key range within a partition.
 #[derive(Clone, Copy, Debug)]
 pub struct RowRange<'a> {
     pub partition: &'a str,
@@ -48,7 +47,7 @@ pub struct RowRange<'a> {
     pub to: Option<&'a str>,
     /// Whether the largest key comes first.
     pub descending: bool,
-    /// The most rows to return. Fewer mean that the range has no more.
+    /// The maximum number of rows. A shorter result means that the range is exhausted.
     pub limit: usize,
 }
 
@@ -59,14 +58,14 @@ impl<'a> RowRange<'a> {
     }
 
     /// The row with this key.
-    pub fn one(partition: &'a str, key: &'a str) -> Self {
-        RowRange { partition, from: key, to: Some(ONLY_FROM), descending: false, limit: 1 }
+    pub fn single(partition: &'a str, key: &'a str) -> Self {
+        RowRange { partition, from: key, to: Some(SINGLE_KEY_END), descending: false, limit: 1 }
     }
 
-    /// The first key and the end.
+    /// Returns the inclusive start and exclusive end.
     pub(crate) fn bounds(&self) -> (String, String) {
         let end = match self.to {
-            Some(ONLY_FROM) => format!("{}\0", self.from),
+            Some(SINGLE_KEY_END) => format!("{}\0", self.from),
             Some(to) => to.max(self.from).to_owned(),
             None => char::MAX.into(),
         };
@@ -88,7 +87,7 @@ pub trait RowStore: Send + Sync {
     /// Deletes the rows of a partition, up to a version.
     async fn delete_partition(&self, partition: &str, version: i64) -> Result<(), StoreError>;
 
-    /// The next `limit` partitions after `after`, in an order of the store's own. An empty page is the end. For transfers.
+    /// Lists up to `limit` partitions after `after`, in a store-specific order, for transfers. An empty page marks the end.
     async fn scan_partitions(&self, after: Option<&str>, limit: usize) -> Result<Vec<String>, StoreError>;
 }
 
@@ -97,14 +96,14 @@ pub fn customer_partition(id: &str) -> String {
     format!("customer/{id}")
 }
 
-/// A source of rising row versions.
+/// Generates strictly increasing row versions.
 #[derive(Debug, Default)]
-pub struct Versions(AtomicI64);
+pub struct RowVersions(AtomicI64);
 
-impl Versions {
-    /// Microseconds by the wall clock, but above `known` and above every version that this source has given.
-    pub fn next(&self, now_ms: i64, known: i64) -> i64 {
-        let at_least = now_ms.saturating_mul(1_000).max(known + 1);
+impl RowVersions {
+    /// Returns the current time in microseconds, raised above `previous` and above all versions returned before.
+    pub fn next(&self, now_ms: i64, previous: i64) -> i64 {
+        let at_least = now_ms.saturating_mul(1_000).max(previous + 1);
         self.0.fetch_max(at_least - 1, Ordering::Relaxed);
         self.0.fetch_add(1, Ordering::Relaxed) + 1
     }
@@ -112,15 +111,15 @@ impl Versions {
 
 /// Sorts rows by partition, and cuts them into the groups that are written atomically.
 pub(crate) fn atomic_groups(rows: &mut [Row]) -> impl Iterator<Item = &[Row]> {
-    rows.sort_by(|one, other| one.partition.cmp(&other.partition));
+    rows.sort_by(|left, right| left.partition.cmp(&right.partition));
     let mut bytes = 0;
     let size = |row: &Row| row.key.len() + row.value.len();
     rows.chunk_by(move |last, row| {
         bytes += size(last);
-        let stays = last.partition == row.partition && bytes + size(row) <= ATOMIC_BYTES_MAX;
-        if !stays {
+        let is_same_group = last.partition == row.partition && bytes + size(row) <= ATOMIC_BYTES_MAX;
+        if !is_same_group {
             bytes = 0;
         }
-        stays
+        is_same_group
     })
 }

@@ -7,18 +7,18 @@
 //!
 //! Materialized views and features that only one of the two servers has are not used.
 //!
-//! Reading order: encoding (`write_timestamp`, `cell`, `lifetime`), connections (`datacenter`, `copies`, `link`, `statements`,
-//! `outcome`), customers (`customer_store`, `decision_log`, `scan`), `fact_log`, shared state (`playbook_store`, `key_value`,
-//! `ownership`, `recovery`, `reconcile`), schema (`migrate`, `table_settings`) and diagnostics (`inspect`).
+//! Reading order: encoding (`write_timestamp`, `cell`, `ttl`), connections (`datacenter`, `replication`, `client`, `statements`,
+//! `outcome`), customers (`customer_store`, `decision_log`, `scan`), `fact_log`, shared state (`playbook_store`, `key_value`, `ownership`,
+//! `recovery`, `reconcile`), schema (`migrate`, `table_settings`) and diagnostics (`inspect`).
 
 mod write_timestamp;
 mod cell;
-mod lifetime;
+mod ttl;
 mod outcome;
 mod datacenter;
-mod copies;
+mod replication;
 mod tls;
-mod link;
+mod client;
 mod driver;
 mod statements;
 mod customer_store;
@@ -40,16 +40,16 @@ mod table_settings;
 mod inspect;
 
 use crate::key_value::ChangeListener;
-use crate::retention::Horizon;
+use crate::retention::RetentionState;
 use crate::shared_log::LogState;
 use crate::{ScyllaOptions, StoreError};
+use client::Link;
 use due_index::HourLocks;
-use lifetime::ServerClock;
-use link::Link;
 use scylla::value::CqlTimestamp;
 use statements::Statements;
 use std::time::Duration;
 use tokio::time::{Instant, sleep};
+use ttl::ServerClock;
 use write_timestamp::WriteClock;
 
 pub use datacenter::Promotion;
@@ -60,88 +60,90 @@ pub use recovery::{Signs, Stranded};
 pub use scan::ScannedCustomer;
 
 /// The delay between connection attempts.
-const CONNECT_EVERY: Duration = Duration::from_secs(1);
+const CONNECT_RETRY_INTERVAL: Duration = Duration::from_secs(1);
 
 /// The CQL store. Only one instance per keyspace may own the customers at a time: see [`Scylla::claim`].
 pub struct Scylla {
-    link: Link,
-    /// Boxed: there are many, and every future of a store would carry them.
+    client: Link,
+    /// Boxed to keep futures that hold the store small.
     statements: Box<Statements>,
     write_clock: WriteClock,
     hour_locks: HourLocks,
     due_removals: due_index::DeferredRemovals,
     facts: LogState,
-    horizon: Horizon,
+    retention: RetentionState,
     listener: ChangeListener,
     clock: ServerClock,
     options: ScyllaOptions,
 }
 
 impl Scylla {
-    /// Connects and checks the schema. Needs a tokio runtime to wait on.
+    /// Connects and checks the schema. Requires a Tokio runtime.
     ///
-    /// Errors: [`Unavailable`](StoreError::Unavailable) when no server answers, refuses the role, its tables are not those of
-    /// this program, or the keyspace is kept in another data centre; the text says what to do.
+    /// Errors: [`Unavailable`](StoreError::Unavailable), with a remedy, if no server responds, the login fails, the schema does not match,
+    /// or the keyspace is pinned to another data centre.
     pub async fn connect(options: ScyllaOptions) -> Result<Scylla, StoreError> {
         let store = Box::pin(Scylla::connect_in_any_datacenter(options)).await?;
-        store.stay_in_one_datacenter().await?;
+        store.pin_datacenter().await?;
         Ok(store)
     }
 
     /// Also connects to a standby data centre, whose replicas may be behind. Not for serving.
     pub async fn connect_in_any_datacenter(options: ScyllaOptions) -> Result<Scylla, StoreError> {
-        let link = Link::connect(&options).await?;
-        let statements = Box::pin(migrate::check_and_prepare(&link, &options)).await?;
-        let clock = ServerClock::says(server_clock_ms(&link, &statements).await?);
+        let client = Link::connect(&options).await?;
+        let statements = Box::pin(migrate::check_and_prepare(&client, &options)).await?;
+        let clock = ServerClock::says(server_clock_ms(&client, &statements).await?);
         Ok(Scylla {
-            link,
+            client,
             statements,
             write_clock: WriteClock::new(),
             hour_locks: HourLocks::new(),
             due_removals: due_index::DeferredRemovals::default(),
             facts: LogState::default(),
-            horizon: Horizon::default(),
+            retention: RetentionState::default(),
             listener: ChangeListener::default(),
             clock,
             options,
         })
     }
 
-    /// Connects, retrying for up to `patience` while no server or no quorum is available. Calls `waits` with each such error.
+    /// Connects, retrying for up to `timeout` while no server or no quorum is available. Calls `on_retry` with each such error.
     ///
     /// Errors: as [`Scylla::connect`]. Permanent errors are returned immediately.
-    pub async fn connect_when_there(
+    pub async fn connect_with_retry(
         options: ScyllaOptions,
-        patience: Duration,
-        waits: impl Fn(&StoreError),
+        timeout: Duration,
+        on_retry: impl Fn(&StoreError),
     ) -> Result<Scylla, StoreError> {
-        let until = Instant::now() + patience;
+        let deadline = Instant::now() + timeout;
         loop {
             match Box::pin(Scylla::connect(options.clone())).await {
-                Err(error) if outcome::may_pass(&error) && Instant::now() + CONNECT_EVERY <= until => {
-                    waits(&error);
-                    sleep(CONNECT_EVERY).await;
+                Err(error)
+                    if outcome::may_pass(&error) && Instant::now() + CONNECT_RETRY_INTERVAL <= deadline =>
+                {
+                    on_retry(&error);
+                    sleep(CONNECT_RETRY_INTERVAL).await;
                 }
-                connected => return connected,
+                result => return result,
             }
         }
     }
 
-    /// Repeats each read and plain write that fails for a transient reason, for `limit` at most. For a start or a transfer, where no
-    /// caller waits; zero, the default, ends it.
+    /// Retries reads and plain writes after transient errors, for up to `limit`. Meant for start-up and transfers, where no client is
+    /// waiting. Zero, the default, disables retries.
     pub fn retry_for(&self, limit: Duration) {
         let limit_ms = u64::try_from(limit.as_millis()).unwrap_or(u64::MAX);
-        self.link.retry_for_ms.store(limit_ms, std::sync::atomic::Ordering::Relaxed);
+        self.client.retry_for_ms.store(limit_ms, std::sync::atomic::Ordering::Relaxed);
     }
 
     /// One server's wall clock, in milliseconds since 1970 in UTC, for detecting clock skew. Only TTL expiry depends on it.
     pub async fn server_clock_ms(&self) -> Result<i64, StoreError> {
-        server_clock_ms(&self.link, &self.statements).await
+        server_clock_ms(&self.client, &self.statements).await
     }
 }
 
-async fn server_clock_ms(link: &Link, statements: &Statements) -> Result<i64, StoreError> {
-    let answer = link.read(&statements.server_clock, ()).await?;
-    let row = answer.first_row::<(CqlTimestamp,)>().map_err(|error| outcome::of_shape(&error))?;
+async fn server_clock_ms(client: &Link, statements: &Statements) -> Result<i64, StoreError> {
+    let response = client.read(&statements.server_clock, ()).await?;
+    let row = response.first_row::<(CqlTimestamp,)>().map_err(|error| outcome::of_shape(&error))?;
     Ok(row.0.0)
 }

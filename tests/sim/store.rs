@@ -247,7 +247,7 @@ impl DecisionLog for Client {
         unused()
     }
 
-    async fn purge_expired(&self, _: RowsBefore) -> Result<Forgotten, StoreError> {
+    async fn purge_expired(&self, _: RetentionCutoffs) -> Result<PurgeProgress, StoreError> {
         unused()
     }
 }

@@ -17,7 +17,7 @@ use learning::active::PlaybookState;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use storage::faulty::{Fault, Operation};
-use storage::{CustomerKey, DueRow, Fence, Memory, Page, RowsBefore, Save, Store, StoreError};
+use storage::{CustomerKey, DueRow, Fence, Memory, Page, RetentionCutoffs, Save, Store, StoreError};
 
 const ALL: Page = Page { from_ms: i64::MIN, to_ms: i64::MAX, after: None, rows_max: 1_000 };
 
@@ -135,8 +135,14 @@ async fn decisions_replay_after_failed_saves_retention_and_a_transfer() {
     }
     // In the middle of a chain.
     let decisions_ms = answered[37].0;
-    let before =
-        RowsBefore { contacts_ms: 0, decisions_ms, inputs_ms: 0, plans_ms: 0, facts_ms: 0, records_ms: 0 };
+    let before = RetentionCutoffs {
+        contacts_ms: 0,
+        decisions_ms,
+        inputs_ms: 0,
+        plans_ms: 0,
+        facts_ms: 0,
+        records_ms: 0,
+    };
     assert!(stored.purge_expired(before).await.expect("purged").decisions > 0);
     let copy: Arc<dyn Store> = Arc::new(Memory::default());
     storage::transfer::copy(&*stored, &*copy, &NobodyDue, 0, |_| {}).await.expect("copied");

@@ -10,7 +10,7 @@ use engine::decision::Decision;
 use playbook::base::consent::{ConsentRecord, ConsentState};
 use playbook::base::decision_request::Direction;
 use playbook::base::response::ResponseKind;
-use storage::{CustomerKey, DecisionLog, Page, RowsBefore};
+use storage::{CustomerKey, DecisionLog, Page, RetentionCutoffs};
 
 async fn decide(bench: &Bench, channel: &str, direction: Direction) -> Decision {
     let mut question = request(channel, direction);
@@ -67,7 +67,7 @@ async fn what_rules_need_outlives_the_rows() {
     first.call("ann", Command::Respond(no)).await.expect("heard");
     let before = protected(&first).await;
     assert_eq!(before, (false, vec!["refused".to_owned()]));
-    let all = RowsBefore {
+    let all = RetentionCutoffs {
         contacts_ms: i64::MAX,
         decisions_ms: i64::MAX,
         inputs_ms: 0,

@@ -202,7 +202,7 @@ async fn store(context: &PageContext, id: &str, head: &HttpResponse<()>, body: &
 async fn load(context: &PageContext, id: &str) -> Result<Option<StoredResponse>, StoreError> {
     let partition = partition(id);
     let mut rows =
-        context.core.store.rows(RowRange::one(&partition, ROW_KEY), (context.core.clock)().ms()).await?;
+        context.core.store.rows(RowRange::single(&partition, ROW_KEY), (context.core.clock)().ms()).await?;
     let (key, nonce) = cipher(context, id);
     let text = rows.first_mut().and_then(|row| key.open_in_place(nonce, Aad::empty(), &mut row.value).ok());
     Ok(text.and_then(|text| serde_json::from_slice(text).ok()))

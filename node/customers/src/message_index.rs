@@ -169,7 +169,7 @@ pub(crate) async fn erase(core: &Core, ids: &[CustomerId]) -> Result<(), Problem
     for id in ids {
         let Row { partition, key, .. } = unsent_index::row(id, now_ms);
         // Reading at time 0 also finds a row that has expired but is not purged yet.
-        if let Some(row) = core.store.rows(RowRange::one(&partition, &key), 0).await?.pop() {
+        if let Some(row) = core.store.rows(RowRange::single(&partition, &key), 0).await?.pop() {
             let deletion = Row { version: row.version + 1, value: Vec::new(), expires_at_ms: None, ..row };
             core.store.write_rows(vec![deletion], now_ms).await?;
         }

@@ -41,7 +41,7 @@ use playbook::base::customer_id::CustomerId;
 use serde_json::{Value as Json, json};
 use std::fmt;
 use std::sync::Arc;
-use storage::{Row, RowRange, Store, StoreError, Versions};
+use storage::{Row, RowRange, RowVersions, Store, StoreError};
 use suppression::SuppressionCauses;
 
 /// Precedes the hash of an address in the name of its partition.
@@ -82,7 +82,7 @@ pub struct Addresses {
     clock: Clock,
     key: SecretKey,
     pub(crate) lists: ListStateStore,
-    versions: Versions,
+    versions: RowVersions,
 }
 
 impl Addresses {
@@ -92,7 +92,7 @@ impl Addresses {
             clock: Arc::clone(clock),
             key: SecretKey::new(secret_key::ADDRESSES),
             lists: ListStateStore::new(Arc::clone(store)),
-            versions: Versions::default(),
+            versions: RowVersions::default(),
         }
     }
 

@@ -68,7 +68,7 @@ pub async fn record_parts(
 /// Looks a gateway's id up.
 pub async fn find(core: &Core, channel: &str, id: &str) -> Result<Option<SentMessage>, StoreError> {
     let Some(partition) = partition(channel, id) else { return Ok(None) };
-    let rows = core.store.rows(RowRange::one(&partition, KEY), (core.clock)().ms()).await?;
+    let rows = core.store.rows(RowRange::single(&partition, KEY), (core.clock)().ms()).await?;
     Ok(rows.first().and_then(|row| {
         let mut fields = std::str::from_utf8(&row.value).ok()?.split('\t');
         let (contact_id, customer, to) = (fields.next()?, fields.next()?, fields.next()?);

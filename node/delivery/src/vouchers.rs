@@ -254,7 +254,7 @@ impl VoucherPools {
             return Ok(Some(code.clone()));
         }
         let Some(Row { partition, key, .. }) = order_row(pool, claim, "") else { return Ok(None) };
-        let rows = self.store.rows(RowRange::one(&partition, &key), (self.clock)().ms()).await?;
+        let rows = self.store.rows(RowRange::single(&partition, &key), (self.clock)().ms()).await?;
         Ok(rows.first().map(|row| String::from_utf8_lossy(&row.value).into_owned()))
     }
 

@@ -24,7 +24,7 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicI64, Ordering};
 use std::time::Duration;
-use storage::{Row, RowRange, StoreError, Versions};
+use storage::{Row, RowRange, RowVersions, StoreError};
 
 /// Maximum buffered events per node, for accepted and rejected events each.
 const BUFFERED_MAX: usize = 200;
@@ -47,7 +47,7 @@ pub struct RecentEvents {
     node: String,
     accepted_at_ms: AtomicI64,
     buffer: Mutex<EventBuffer>,
-    versions: Versions,
+    versions: RowVersions,
 }
 
 #[derive(Clone, Debug, Default)]
@@ -66,7 +66,7 @@ impl RecentEvents {
             node: node.to_owned(),
             accepted_at_ms: AtomicI64::new(0),
             buffer: Mutex::default(),
-            versions: Versions::default(),
+            versions: RowVersions::default(),
         }
     }
 

@@ -68,7 +68,7 @@ impl Keyspace {
 
     /// Repairs a restored keyspace, abandons its cluster and pauses sending.
     pub fn recover(&self, options: &RecoveryOptions) -> Result<KeyspaceReport, String> {
-        run(self.store.stay_in_one_datacenter())?;
+        run(self.store.pin_datacenter())?;
         run(self.store.require_stopped())?;
         self.repair(options, "restored from a backup")
     }

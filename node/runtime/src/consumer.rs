@@ -235,7 +235,7 @@ impl Consumer {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use storage::{DecisionLog, FactLog, Memory, RowsBefore};
+    use storage::{DecisionLog, FactLog, Memory, RetentionCutoffs};
 
     fn offset_at(at_ms: i64, log: u32) -> FactOffset {
         FactOffset { at_us: at_ms * 1_000, log }
@@ -305,7 +305,7 @@ mod tests {
     #[tokio::test]
     async fn expired_facts_are_a_gap_only_after_a_checkpoint() {
         let store = store().await;
-        store.purge_expired(RowsBefore { facts_ms: 4, ..RowsBefore::default() }).await.unwrap();
+        store.purge_expired(RetentionCutoffs { facts_ms: 4, ..RetentionCutoffs::default() }).await.unwrap();
         for (from, has_gap) in [(None, false), (Some(offset_at(1, 0)), true), (Some(offset_at(3, 0)), false)]
         {
             let mut consumer = Consumer::new("test", Checkpoint::at(from));

@@ -8,7 +8,7 @@ use actors::serving::region::Residency;
 use metrics::{Counter, counter, gauge};
 use playbook::base::version::ClusterVersion;
 use std::sync::LazyLock;
-use storage::Forgotten;
+use storage::PurgeProgress;
 
 storage::declare_metrics! {
     counter REFUSED = "node_calls_refused_total", "calls rejected because of in_flight_max";
@@ -47,7 +47,7 @@ pub(crate) fn count_skipped_record() {
     counter!(SKIPPED_RECORDS).increment(1);
 }
 
-pub(crate) fn count_purged_rows(purged: &Forgotten) {
+pub(crate) fn count_purged_rows(purged: &PurgeProgress) {
     let kinds = [
         ("contact", purged.contacts),
         ("decision", purged.decisions),

@@ -160,7 +160,7 @@ impl ResourceStore {
         for partitions in partitions.chunks(CONCURRENT_READS) {
             let reads = partitions
                 .iter()
-                .map(|partition| core.store.rows(RowRange::one(partition, &key), (core.clock)().ms()));
+                .map(|partition| core.store.rows(RowRange::single(partition, &key), (core.clock)().ms()));
             rows.extend(try_join_all(reads).await?.into_iter().flatten());
         }
         partial::collect(rows.iter().map(Resource::from_row))

@@ -128,7 +128,7 @@ pub async fn is_erased_since(core: &Core, id: &str, since: Timestamp) -> Result<
     for key in JournalKey::all(&core.options) {
         let rows = core
             .store
-            .rows(RowRange::one(&partition(&key.hash(id)), ERASED_KEY), (core.clock)().ms())
+            .rows(RowRange::single(&partition(&key.hash(id)), ERASED_KEY), (core.clock)().ms())
             .await?;
         if rows.first().is_some_and(|row| row.version / 1_000 + CLOCK_SKEW_MS >= since.ms()) {
             return Ok(true);

@@ -125,7 +125,7 @@ pub struct Core {
     states: States,
     requests_in_flight: AtomicUsize,
     /// For [`personal_rows`].
-    row_versions: storage::Versions,
+    row_versions: storage::RowVersions,
     node_header: HeaderValue,
 }
 
@@ -169,7 +169,7 @@ impl Core {
             body_pool: BlockingPool::new(&options),
             scan_throttle: scan::ScanThrottle::new(options.thread_count),
             requests_in_flight: AtomicUsize::new(0),
-            row_versions: storage::Versions::default(),
+            row_versions: storage::RowVersions::default(),
             node_header: node_header(&options)?,
             options,
             node,

@@ -11,7 +11,7 @@ pub const PARTITION: &str = "reports/origins";
 pub async fn read(store: &dyn Store, key: &str) -> Result<MessageTotals, StoreError> {
     // Like the rows of reports, it is readable until it is purged.
     const ANY_AGE: i64 = 0;
-    let Some(row) = store.rows(RowRange::one(PARTITION, key), ANY_AGE).await?.pop() else {
+    let Some(row) = store.rows(RowRange::single(PARTITION, key), ANY_AGE).await?.pop() else {
         return Ok(MessageTotals::default());
     };
     let mut totals: MessageTotals = msgpack::from_slice(&row.value)

@@ -111,7 +111,7 @@ pub async fn read_shared(core: &Core, ids: &[CustomerId], prefix: &str) -> Resul
     for id in ids {
         let references = read_prefix(core, &customer_partition(id.as_str()), &prefix, usize::MAX).await?;
         for (partition, key) in references.iter().filter_map(target_of) {
-            rows.extend(core.store.rows(RowRange::one(partition, key), (core.clock)().ms()).await?);
+            rows.extend(core.store.rows(RowRange::single(partition, key), (core.clock)().ms()).await?);
         }
     }
     Ok(rows)

@@ -2,7 +2,7 @@
 
 use super::samples::{bytes, customer, save};
 use super::{SharedStore, all_facts};
-use crate::{CustomerKey, FactOffset, FactRow, Fence, OwnerCheck, RowsBefore, Save, StoredFacts};
+use crate::{CustomerKey, FactOffset, FactRow, Fence, OwnerCheck, RetentionCutoffs, Save, StoredFacts};
 
 fn turn(customer: &CustomerKey, fence: u64, revision: u64, at_ms: i64) -> Save {
     let text = format!("{} {revision}", customer.id);
@@ -122,7 +122,7 @@ pub(super) async fn a_reader_that_missed_expired_facts_sees_a_gap(store: SharedS
         store.save(next_turn).await.unwrap_or_else(|e| panic!("{e}"));
     }
     let all = all_facts(&*store, None, 9).await;
-    let expiry = RowsBefore { facts_ms: 30, ..RowsBefore::default() };
+    let expiry = RetentionCutoffs { facts_ms: 30, ..RetentionCutoffs::default() };
     let purged = store.purge_expired(expiry).await.unwrap_or_else(|e| panic!("{e}"));
     assert_eq!(purged.facts, 2);
     assert_eq!(all_facts(&*store, None, 9).await, all[2..], "a new reader misses nothing");

@@ -3,7 +3,7 @@
 use super::SharedStore;
 use super::samples::{contact, customer, decision, plan, save};
 use crate::decision_chain::ChainLink;
-use crate::{ContactRow, DecisionRow, Forgotten, Page, RowsBefore};
+use crate::{ContactRow, DecisionRow, Page, PurgeProgress, RetentionCutoffs};
 
 const ALL: Page = Page { from_ms: i64::MIN, to_ms: i64::MAX, after: None, rows_max: 1000 };
 
@@ -140,8 +140,8 @@ async fn seed_customers(store: &SharedStore) {
 }
 
 /// Runs purge steps to completion, and returns the total counts.
-async fn purge_all(store: &SharedStore, cutoffs: RowsBefore) -> Forgotten {
-    let mut sum = Forgotten::default();
+async fn purge_all(store: &SharedStore, cutoffs: RetentionCutoffs) -> PurgeProgress {
+    let mut sum = PurgeProgress::default();
     for _ in 0..1000 {
         let step = store.purge_expired(cutoffs).await.expect("a step");
         sum.contacts += step.contacts;
@@ -168,7 +168,8 @@ async fn row_times(store: &SharedStore, n: u64) -> [Vec<i64>; 3] {
 
 pub(super) async fn purge_removes_only_expired_rows(store: SharedStore) {
     seed_customers(&store).await;
-    let cutoffs = RowsBefore { contacts_ms: 20, decisions_ms: 21, plans_ms: 10, ..RowsBefore::default() };
+    let cutoffs =
+        RetentionCutoffs { contacts_ms: 20, decisions_ms: 21, plans_ms: 10, ..RetentionCutoffs::default() };
     purge_all(&store, cutoffs).await;
     for n in 1..=3 {
         assert_eq!(row_times(&store, n).await, [vec![30, 20], vec![30], vec![30, 20, 10]], "customer {n}");
@@ -183,7 +184,7 @@ pub(super) async fn purge_removes_only_expired_rows(store: SharedStore) {
 
 pub(super) async fn expired_rows_never_reappear(store: SharedStore) {
     seed_customers(&store).await;
-    let cutoffs_at = |ms: i64| RowsBefore {
+    let cutoffs_at = |ms: i64| RetentionCutoffs {
         contacts_ms: ms,
         decisions_ms: ms,
         inputs_ms: 0,
@@ -210,7 +211,7 @@ pub(super) async fn a_decision_keeps_its_chain_when_earlier_ones_expire(store: S
         turn.decisions = vec![DecisionRow { decision_id: id.into(), at_ms, body }];
         assert_eq!(store.save(turn).await, Ok(()));
     }
-    purge_all(&store, RowsBefore { decisions_ms: 15, ..RowsBefore::default() }).await;
+    purge_all(&store, RetentionCutoffs { decisions_ms: 15, ..RetentionCutoffs::default() }).await;
     let bodies = |rows: Vec<DecisionRow>| rows.iter().map(|row| row.body.to_vec()).collect::<Vec<_>>();
     let expected = [b"zyxw".to_vec(), b"zy".to_vec(), b"zyx".to_vec()];
     for rows_max in 1..=4 {
@@ -246,7 +247,7 @@ pub(super) async fn the_inputs_of_a_decision_expire_before_its_result(store: Sha
     for (inputs_ms, expected) in
         [(0, ["abBcC", "abB", "a"]), (12, ["abBcC", "ab\0", "a"]), (1 << 40, ["ab\0c\0", "ab\0", "a"])]
     {
-        purge_all(&store, RowsBefore { inputs_ms, ..RowsBefore::default() }).await;
+        purge_all(&store, RetentionCutoffs { inputs_ms, ..RetentionCutoffs::default() }).await;
         let rows = store.decisions(&customer(1), ALL).await.expect("readable");
         assert_eq!(rows.iter().map(|row| &row.body[..]).collect::<Vec<_>>(), expected.map(str::as_bytes));
         assert_eq!(store.decision(&customer(1), "cC").await, Ok(rows.first().cloned()));

@@ -2,7 +2,7 @@
 
 use super::SharedStore;
 use crate::key_value::{Change, all_keys, update};
-use crate::{Record, RecordWrite, RowsBefore, StoreError, Ttl};
+use crate::{Record, RecordWrite, RetentionCutoffs, StoreError, Ttl};
 use parking_lot::Mutex;
 use std::sync::Arc;
 
@@ -74,7 +74,7 @@ pub(super) async fn expired_records_are_purged(store: SharedStore) {
             Ok(true)
         );
     }
-    let cutoffs = RowsBefore { records_ms: 10, ..RowsBefore::default() };
+    let cutoffs = RetentionCutoffs { records_ms: 10, ..RetentionCutoffs::default() };
     assert!(store.purge_expired(cutoffs).await.is_ok());
     assert_eq!(all_keys(&*store, "").await, Ok(vec!["b".to_owned(), "c".to_owned()]));
 }

@@ -43,11 +43,11 @@ pub(super) async fn a_range_is_read_in_both_directions_without_expired_rows(stor
     assert_eq!(keys(RowRange { limit: 3, descending: true, ..all }, HOUR_MS).await, "é cc a");
     assert_eq!(keys(RowRange { from: "b", to: Some("cc"), descending: true, ..all }, 0).await, "c b");
     assert_eq!(keys(RowRange { from: "c", to: Some("b"), ..all }, 0).await, "");
-    assert_eq!(store.rows(RowRange::one("p", "c"), 0).await, Ok(vec![expiring("c")]));
-    assert_eq!(keys(RowRange::one("p", "c"), HOUR_MS).await, "");
+    assert_eq!(store.rows(RowRange::single("p", "c"), 0).await, Ok(vec![expiring("c")]));
+    assert_eq!(keys(RowRange::single("p", "c"), HOUR_MS).await, "");
 
     assert_eq!(store.write_rows(vec![row("c", 2, "x")], 0).await, Ok(()));
-    assert_eq!(keys(RowRange::one("p", "c"), HOUR_MS).await, "c", "a write replaces the expiry");
+    assert_eq!(keys(RowRange::single("p", "c"), HOUR_MS).await, "c", "a write replaces the expiry");
 }
 
 pub(super) async fn scan_visits_every_partition_once(store: SharedStore) {

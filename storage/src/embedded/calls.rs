@@ -9,9 +9,9 @@ use crate::decision_chain;
 use crate::key_value::scan_start;
 use crate::{
     Activation, ContactRow, CustomerKey, CustomerPage, CustomerStore, DecisionLog, DecisionRow, DueIndex,
-    DueRow, Erasure, EvidenceStore, FactLog, FactOffset, FactPage, Fence, Forgotten, KeyValueStore, LogInfo,
-    Page, PlanRow, PlaybookRow, PlaybookStore, Record, RecordWrite, RowsBefore, Save, Store, StoreError,
-    StoredCustomer, StoredDictionary, StoredFacts, TokenRange, TotalLease, TotalStore, metrics,
+    DueRow, Erasure, EvidenceStore, FactLog, FactOffset, FactPage, Fence, KeyValueStore, LogInfo, Page,
+    PlanRow, PlaybookRow, PlaybookStore, PurgeProgress, Record, RecordWrite, RetentionCutoffs, Save, Store,
+    StoreError, StoredCustomer, StoredDictionary, StoredFacts, TokenRange, TotalLease, TotalStore, metrics,
 };
 use crate::{Row, RowRange, RowStore};
 use async_trait::async_trait;
@@ -59,7 +59,7 @@ impl Embedded {
 fn queue_error(error: &PutError, waiting_max: usize) -> StoreError {
     match error {
         PutError::Full => {
-            metrics::count_refusal();
+            metrics::count_busy();
             StoreError::Busy { waiting_max }
         }
         PutError::Closed => StoreError::Unavailable("the store is closed".into()),
@@ -106,12 +106,12 @@ impl CustomerStore for Embedded {
 #[async_trait]
 impl DecisionLog for Embedded {
     async fn contacts(&self, customer: &CustomerKey, page: Page) -> Result<Vec<ContactRow>, StoreError> {
-        let (customer, page) = (customer.clone(), page.since(self.retention.now().contacts_ms));
+        let (customer, page) = (customer.clone(), page.since(self.retention.cutoffs().contacts_ms));
         self.read(move |reader| reader.contacts(&customer, &page)).await
     }
 
     async fn decisions(&self, customer: &CustomerKey, page: Page) -> Result<Vec<DecisionRow>, StoreError> {
-        decision_chain::read_page(self, customer, page, self.retention.now()).await
+        decision_chain::read_page(self, customer, page, self.retention.cutoffs()).await
     }
 
     async fn stored_decisions(
@@ -119,7 +119,7 @@ impl DecisionLog for Embedded {
         customer: &CustomerKey,
         page: Page,
     ) -> Result<Vec<DecisionRow>, StoreError> {
-        let (customer, page) = (customer.clone(), page.since(self.retention.now().stored_decisions_ms()));
+        let (customer, page) = (customer.clone(), page.since(self.retention.cutoffs().stored_decisions_ms()));
         self.read(move |reader| reader.decisions(&customer, &page)).await
     }
 
@@ -130,22 +130,22 @@ impl DecisionLog for Embedded {
     ) -> Result<Option<DecisionRow>, StoreError> {
         let (key, decision_id) = (customer.clone(), decision_id.to_owned());
         let decision = self.read(move |reader| reader.decision(&key, &decision_id)).await?;
-        let decision = decision.filter(|row| row.at_ms >= self.retention.now().decisions_ms);
-        Ok(decision_chain::resolve_chains(self, customer, Vec::from_iter(decision), self.retention.now())
+        let decision = decision.filter(|row| row.at_ms >= self.retention.cutoffs().decisions_ms);
+        Ok(decision_chain::resolve_chains(self, customer, Vec::from_iter(decision), self.retention.cutoffs())
             .await?
             .pop())
     }
 
     async fn plans(&self, customer: &CustomerKey, page: Page) -> Result<Vec<PlanRow>, StoreError> {
-        let (customer, page) = (customer.clone(), page.since(self.retention.now().plans_ms));
+        let (customer, page) = (customer.clone(), page.since(self.retention.cutoffs().plans_ms));
         self.read(move |reader| reader.plans(&customer, &page)).await
     }
 
-    async fn purge_expired(&self, cutoffs: RowsBefore) -> Result<Forgotten, StoreError> {
-        let cutoffs = self.retention.raise(cutoffs);
+    async fn purge_expired(&self, cutoffs: RetentionCutoffs) -> Result<PurgeProgress, StoreError> {
+        let cutoffs = self.retention.advance(cutoffs);
         match self.write(Write::PurgeExpired(cutoffs)).await? {
             WriteOutcome::Purged(progress) => Ok(progress),
-            _ => Ok(Forgotten::default()),
+            _ => Ok(PurgeProgress::default()),
         }
     }
 }
@@ -215,7 +215,7 @@ impl EvidenceStore for Embedded {
 #[async_trait]
 impl FactLog for Embedded {
     async fn facts(&self, after: Option<FactOffset>, turns_max: usize) -> Result<FactPage, StoreError> {
-        let before_ms = self.retention.now().facts_ms;
+        let before_ms = self.retention.cutoffs().facts_ms;
         self.read_with_priority(CallPriority::Bulk, move |reader| {
             reader.facts.page(after, before_ms, turns_max)
         })
@@ -228,7 +228,7 @@ impl FactLog for Embedded {
         after_us: Option<i64>,
         turns_max: usize,
     ) -> Result<FactPage, StoreError> {
-        let before_ms = self.retention.now().facts_ms;
+        let before_ms = self.retention.cutoffs().facts_ms;
         self.read_with_priority(CallPriority::Bulk, move |reader| {
             reader.facts.page_of_log(log, after_us, before_ms, turns_max)
         })
@@ -245,7 +245,7 @@ impl FactLog for Embedded {
         before: Option<FactOffset>,
         turns_max: usize,
     ) -> Result<Vec<StoredFacts>, StoreError> {
-        let (id, from_us) = (customer.id.clone(), self.retention.now().facts_ms.saturating_mul(1000));
+        let (id, from_us) = (customer.id.clone(), self.retention.cutoffs().facts_ms.saturating_mul(1000));
         let span = from_us..before.map_or(i64::MAX, |offset| offset.at_us);
         self.read_with_priority(CallPriority::Bulk, move |reader| {
             reader.facts.by_customer(&id, span, turns_max)

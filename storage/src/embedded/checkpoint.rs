@@ -194,7 +194,7 @@ impl Checkpoints {
             Ok(log) => log,
             Err(error) => return error!(%error, "the log's size is unknown"),
         };
-        metrics::set_wal(log.used_bytes);
+        metrics::set_wal_bytes(log.used_bytes);
         let mut requested = choose_checkpoint(log, self.pending_bytes_max, self.used_bytes_max);
         let mut state = self.state();
         state.commits += 1;

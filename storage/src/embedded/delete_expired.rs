@@ -4,7 +4,7 @@
 //! the next customers, one B-tree descent each, and keeps a cursor. Facts are already in time order (`facts`).
 
 use super::facts::FactPurge;
-use crate::{Forgotten, RowsBefore};
+use crate::{PurgeProgress, RetentionCutoffs};
 use rusqlite::{Connection, OptionalExtension, Result, Row, Statement, params};
 
 /// Customers examined per table and step. This blocks other writes for a few milliseconds.
@@ -56,7 +56,7 @@ impl<'c> Purge<'c> {
     }
 
     /// Runs one step. After a complete round, starts again from the first customer.
-    pub fn step(&mut self, cutoffs: RowsBefore) -> Result<Forgotten> {
+    pub fn step(&mut self, cutoffs: RetentionCutoffs) -> Result<PurgeProgress> {
         let tables = [&mut self.contacts, &mut self.decisions, &mut self.older_decisions, &mut self.plans];
         if tables.iter().all(|table| table.from.is_none()) && self.totals.after.is_none() {
             self.totals.after = Some(String::new());
@@ -82,7 +82,7 @@ impl<'c> Purge<'c> {
             || records_left
             || rows_left
             || totals_left;
-        Ok(Forgotten { contacts, decisions: decisions + older, plans, facts, has_more })
+        Ok(PurgeProgress { contacts, decisions: decisions + older, plans, facts, has_more })
     }
 }
 

@@ -55,7 +55,7 @@ impl Disk {
     fn free_bytes(&self) -> Option<u64> {
         let stats = statvfs(&self.dir).ok()?;
         let free_bytes = stats.f_bavail.saturating_mul(stats.f_frsize);
-        metrics::set_free(free_bytes);
+        metrics::set_free_bytes(free_bytes);
         Some(free_bytes)
     }
 

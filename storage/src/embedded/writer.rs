@@ -14,8 +14,8 @@ use crate::Row;
 use crate::key_value::HOLDS_KEY;
 use crate::metrics::{self, Stopwatch};
 use crate::{
-    Activation, CustomerKey, DueRow, Erasure, Fence, Forgotten, PlaybookRow, Record, RowsBefore, Save,
-    StoreError, StoredDictionary, StoredFacts, TotalLease,
+    Activation, CustomerKey, DueRow, Erasure, Fence, PlaybookRow, PurgeProgress, Record, RetentionCutoffs,
+    Save, StoreError, StoredDictionary, StoredFacts, TotalLease,
 };
 use rusqlite::{Connection, ErrorCode, ffi};
 use std::sync::Arc;
@@ -78,7 +78,7 @@ pub(super) enum Write {
         body: Arc<[u8]>,
     },
     DeleteEvidenceTable(String),
-    PurgeExpired(RowsBefore),
+    PurgeExpired(RetentionCutoffs),
     /// Moves the oldest changes into their customers' rows.
     Fold {
         rows_max: usize,
@@ -142,7 +142,7 @@ pub(super) enum WriteOutcome {
     Written,
     Erased(Erasure),
     Leased(u64),
-    Purged(Forgotten),
+    Purged(PurgeProgress),
     /// Nothing was written, because the stored value was not the expected one.
     Mismatch,
 }
@@ -167,7 +167,7 @@ pub(super) fn run(
 ) {
     let _abandon = AbandonOnDrop(queue);
     while let Some((mut group, remaining)) = queue.take(group_max) {
-        metrics::set_waiting(remaining);
+        metrics::set_waiting_writes(remaining);
         let is_rewrite = |queued: &mut QueuedWrite| matches!(queued.write, Write::Rewrite);
         let rewrites: Vec<_> = group.extract_if(.., is_rewrite).collect();
         let mut callers = group.len();

@@ -23,12 +23,12 @@ use scylla::value::{CqlValue, Row};
 /// The values of the `kind` column in a customer's partition.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum RowKind {
-    /// Where a decision stands in time, by its id.
-    DecisionPlace = 1,
+    /// Maps a decision's id to its time.
+    DecisionIndex = 1,
     Decision = 2,
     Contact = 3,
     Plan = 4,
-    /// Where facts of a turn stand: the place as time, the log as key, the segment as body.
+    /// Points to a turn's facts: the time column holds the offset, the key the log, and the body the segment.
     Facts = 5,
     /// The inputs of a decision, if they expire before it.
     DecisionInputs = 6,
@@ -40,7 +40,7 @@ impl RowKind {
     }
 }
 
-/// What one request writes: statements of one partition, all under one timestamp.
+/// A batch of statements for one partition, all with the same timestamp.
 #[derive(Default)]
 pub(super) struct Writes<'a> {
     pub statements: Vec<&'a PreparedStatement>,
@@ -48,14 +48,14 @@ pub(super) struct Writes<'a> {
     bytes: usize,
 }
 
-/// Rows that one request puts back: at a few kilobytes each far below what servers take.
-const RESTORED_AT_ONCE: usize = 100;
+/// Rows per restore request. At a few kilobytes each, this is far below the servers' limit.
+const RESTORE_BATCH_ROWS: usize = 100;
 
 fn without_rows(save: &Save) -> Save {
     Save { contacts: Vec::new(), decisions: Vec::new(), plans: Vec::new(), facts: None, ..save.clone() }
 }
 
-/// A value on its way to the server, borrowed where it is large.
+/// A statement parameter. Large ones are borrowed.
 pub(super) type BoundValue<'a> = Box<dyn SerializeValue + Send + Sync + 'a>;
 
 impl<'a> Writes<'a> {
@@ -86,71 +86,71 @@ impl<'a> Writes<'a> {
     }
 }
 
-/// What is known of a customer at the server before a write.
+/// The stored state that a write builds on.
 #[derive(Clone, Copy)]
 struct WriteBase {
     /// The timestamp the write builds on.
     timestamp: WriteTimestamp,
-    /// A former owner wrote it last, or a write of ours is in doubt: nothing may be built on it but a whole snapshot.
-    unsure: bool,
+    /// Set if a former owner wrote last, or if an earlier write's outcome is unknown.
+    needs_snapshot: bool,
 }
 
 impl Scylla {
-    /// For who may write the customer next: the timestamp of what was read is remembered for that.
+    /// Loads a customer for its owner, and records the stored timestamp for the next write.
     pub(super) async fn load_customer(
         &self,
         customer: &CustomerKey,
     ) -> Result<Option<(StoredCustomer, WriteTimestamp)>, StoreError> {
-        let found = self.find_customer(customer).await?;
+        let loaded = self.find_customer(customer).await?;
         self.write_clock.read(
-            key_of(customer),
-            found.as_ref().map_or(WriteTimestamp::NEVER, |(_, timestamp)| *timestamp),
+            clock_key(customer),
+            loaded.as_ref().map_or(WriteTimestamp::NEVER, |(_, timestamp)| *timestamp),
         );
-        Ok(found)
+        Ok(loaded)
     }
 
     async fn find_customer(
         &self,
         customer: &CustomerKey,
     ) -> Result<Option<(StoredCustomer, WriteTimestamp)>, StoreError> {
-        let rows = self.link.read(&self.statements.load, (&*customer.id,)).await?;
+        let rows = self.client.read(&self.statements.load, (&*customer.id,)).await?;
         let row = rows.maybe_first_row::<Row>().map_err(|error| outcome::of_shape(&error))?;
-        row.map(|row| customer_of(&row.columns[1..])).transpose().map(Option::flatten)
+        row.map(|row| customer_from_cells(&row.columns[1..])).transpose().map(Option::flatten)
     }
 
     async fn save_turn(&self, save: &Save) -> Result<(), StoreError> {
         if save.revision == 0 {
             return Err(StoreError::Unavailable("a save makes revision 1 or a later one, never 0".into()));
         }
-        let base = match self.known_base(save) {
+        let base = match self.cached_base(save) {
             Some(base) => base,
             None => Box::pin(self.read_base(save)).await?,
         };
         let (attempt, facts) = match (&save.facts, save.decisions.is_empty()) {
-            (None, true) => (self.write_clock.attempt(key_of(&save.customer), save.fence)?, None),
+            (None, true) => (self.write_clock.attempt(clock_key(&save.customer), save.fence)?, None),
             _ => Box::pin(self.write_ahead(save)).await?,
         };
-        let place = facts.as_ref().map(|facts| (facts.place, facts.segment));
-        let written = self.write_turn(save, base, attempt, place).await;
+        let fact_location = facts.as_ref().map(|facts| (facts.place, facts.segment));
+        let write_result = self.write_turn(save, base, attempt, fact_location).await;
         if let Some((facts, row)) = facts.zip(save.facts.as_ref()) {
-            facts.finish(&written, row);
+            facts.finish(&write_result, row);
         }
-        written
+        write_result
     }
 
-    /// Writes the facts and the decisions of a turn at the same time. They count only if the turn is saved afterwards.
+    /// Writes a turn's facts and decisions concurrently. They become visible only if the turn is then saved.
     async fn write_ahead(&self, save: &Save) -> Result<(WriteAttempt<'_>, Option<PendingFacts>), StoreError> {
-        let mut attempt = self.write_clock.attempt(key_of(&save.customer), save.fence)?;
-        let announce = async {
+        let mut attempt = self.write_clock.attempt(clock_key(&save.customer), save.fence)?;
+        let append_facts = async {
             let Some(row) = &save.facts else { return Ok(None) };
             self.announce(save, row).await.map(Some)
         };
-        let (facts, written) =
-            join(announce, self.put_decisions(save, &save.decisions, attempt.timestamp)).await;
-        if !save.decisions.is_empty() && matches!(written, Ok(()) | Err(StoreError::MaybeApplied(_))) {
+        let (facts, write_result) =
+            join(append_facts, self.put_decisions(save, &save.decisions, attempt.timestamp)).await;
+        if !save.decisions.is_empty() && matches!(write_result, Ok(()) | Err(StoreError::MaybeApplied(_))) {
             attempt.leaves_rows();
         }
-        match (facts, written) {
+        match (facts, write_result) {
             (Ok(facts), Ok(())) => Ok((attempt, facts)),
             (Err(error), _) => {
                 attempt.not_applied();
@@ -185,20 +185,20 @@ impl Scylla {
             let grace_ms =
                 ChainLink::parse(row).map_or(0, |(link, _)| CHAIN_GRACE_MS - (row.at_ms - link.chain_ms));
             let ttl_s = self.chain_ttl_s(self.options.decision_row_ttl_s, grace_ms);
-            let (key, place) = (&*row.decision_id, row.at_ms.to_le_bytes().to_vec());
-            writes.push_row(table, (timestamp, ttl_s), (id, RowKind::DecisionPlace, 0, key), place);
+            let (key, time_bytes) = (&*row.decision_id, row.at_ms.to_le_bytes().to_vec());
+            writes.push_row(table, (timestamp, ttl_s), (id, RowKind::DecisionIndex, 0, key), time_bytes);
             let inputs_ttl_s = self.chain_ttl_s(self.options.decision_inputs_ttl_s, grace_ms);
             let (body, inputs) =
                 if inputs_ttl_s < ttl_s { row.split_inputs() } else { (&row.body[..], &[][..]) };
             writes.push_row(table, (timestamp, ttl_s), (id, RowKind::Decision, row.at_ms, key), body);
             if !inputs.is_empty() {
-                let place = (id, RowKind::DecisionInputs, row.at_ms, key);
-                writes.push_row(table, (timestamp, inputs_ttl_s), place, inputs);
+                let row_key = (id, RowKind::DecisionInputs, row.at_ms, key);
+                writes.push_row(table, (timestamp, inputs_ttl_s), row_key, inputs);
             }
         }
         self.check_size(&writes)?;
-        let _permit = self.link.permit().await?;
-        self.link.write_all(&writes.statements, &writes.values).await
+        let _permit = self.client.permit().await?;
+        self.client.write_all(&writes.statements, &writes.values).await
     }
 
     fn chain_ttl_s(&self, ttl_s: i32, grace_ms: i64) -> i32 {
@@ -215,31 +215,31 @@ impl Scylla {
     ) -> Result<(), StoreError> {
         let (id, timestamp) = (&*save.customer.id, attempt.timestamp);
         let mut writes = Writes::default();
-        match self.change(save, base, timestamp) {
+        match self.delta_cell(save, base, timestamp) {
             Some((slot, change)) => {
-                self.put(&mut writes, &self.statements.put_change[slot], id, timestamp, change);
+                self.put_cell(&mut writes, &self.statements.put_change[slot], id, timestamp, change);
             }
             None => {
-                let state = cell::whole(timestamp, save.revision, &save.snapshot);
-                self.put(&mut writes, &self.statements.put_state, id, timestamp, state);
+                let state = cell::encode_snapshot(timestamp, save.revision, &save.snapshot);
+                self.put_cell(&mut writes, &self.statements.put_state, id, timestamp, state);
             }
         }
-        if base.unsure {
-            self.put_dead(&mut writes, id, base.timestamp, timestamp);
+        if base.needs_snapshot {
+            self.put_dead_span(&mut writes, id, base.timestamp, timestamp);
         }
         self.put_rows(&mut writes, save, timestamp);
-        if let Some(place) = facts {
-            self.put_fact_mark(&mut writes, id, place, timestamp);
+        if let Some(location) = facts {
+            self.put_fact_marker(&mut writes, id, location, timestamp);
         }
         self.send(attempt, writes).await
     }
 
-    /// Notes in the customer's partition where facts of this write stand.
-    fn put_fact_mark<'a>(
+    /// Adds a marker row that points from the customer's partition to this write's facts.
+    fn put_fact_marker<'a>(
         &'a self,
         writes: &mut Writes<'a>,
         id: &'a str,
-        (place, segment): (FactOffset, Segment),
+        (offset, segment): (FactOffset, Segment),
         timestamp: WriteTimestamp,
     ) {
         let values: Vec<BoundValue<'a>> = vec![
@@ -248,66 +248,76 @@ impl Scylla {
             Box::new(segment.0.to_le_bytes().to_vec()),
             Box::new(id),
             Box::new(RowKind::Facts.code()),
-            Box::new(place.at_us),
-            Box::new(place.log.to_string()),
+            Box::new(offset.at_us),
+            Box::new(offset.log.to_string()),
         ];
         writes.push(&self.statements.customers.put_row, values, 0);
     }
 
-    /// The same by itself, for facts that are copied.
-    pub(super) async fn mark_facts(
+    /// Writes a fact marker in its own request, for facts copied from another store.
+    pub(super) async fn write_fact_marker(
         &self,
         customer: &CustomerKey,
         fence: Fence,
-        place: (FactOffset, Segment),
+        location: (FactOffset, Segment),
     ) -> Result<(), StoreError> {
-        let attempt = self.write_clock.attempt(key_of(customer), fence)?;
+        let attempt = self.write_clock.attempt(clock_key(customer), fence)?;
         let mut writes = Writes::default();
-        self.put_fact_mark(&mut writes, &customer.id, place, attempt.timestamp);
+        self.put_fact_marker(&mut writes, &customer.id, location, attempt.timestamp);
         self.send(attempt, writes).await
     }
 
-    /// What the write builds on, when that is known without asking the server; it is, but for the first save of an epoch
-    /// or after doubt when the read before it was long ago.
-    fn known_base(&self, save: &Save) -> Option<WriteBase> {
-        let key = key_of(&save.customer);
-        let doubtful = self.write_clock.in_doubt(key);
+    /// Returns the write's base if it is known without a read. It is unknown only if the cached timestamp was evicted and this is the
+    /// epoch's first save or follows a write in doubt.
+    fn cached_base(&self, save: &Save) -> Option<WriteBase> {
+        let key = clock_key(&save.customer);
+        let is_in_doubt = self.write_clock.in_doubt(key);
         match self.write_clock.known(key) {
             Some(timestamp) => {
-                Some(WriteBase { timestamp, unsure: doubtful || timestamp.fence() < save.fence })
+                Some(WriteBase { timestamp, needs_snapshot: is_in_doubt || timestamp.fence() < save.fence })
             }
-            None if save.revision == 1 => Some(WriteBase { timestamp: WriteTimestamp::NEVER, unsure: true }),
-            None if doubtful => None,
+            None if save.revision == 1 => {
+                Some(WriteBase { timestamp: WriteTimestamp::NEVER, needs_snapshot: true })
+            }
+            None if is_in_doubt => None,
             None => {
-                let ours = save.before.as_ref().is_some_and(|before| before.fence == save.fence);
-                ours.then_some(WriteBase { timestamp: WriteTimestamp(save.fence.0 << 30), unsure: false })
+                let is_same_epoch = save.before.as_ref().is_some_and(|before| before.fence == save.fence);
+                is_same_epoch.then_some(WriteBase {
+                    timestamp: WriteTimestamp(save.fence.0 << 30),
+                    needs_snapshot: false,
+                })
             }
         }
     }
 
-    /// Asks the server what is there, and refuses what does not follow it.
+    /// Reads the base from the server, and checks the save's fence and revision against it.
     async fn read_base(&self, save: &Save) -> Result<WriteBase, StoreError> {
         let expected = save.revision - 1;
-        let found = self.load_customer(&save.customer).await?;
+        let loaded = self.load_customer(&save.customer).await?;
         let (stored, timestamp) =
-            found.map_or((0, WriteTimestamp::NEVER), |(stored, timestamp)| (stored.revision, timestamp));
+            loaded.map_or((0, WriteTimestamp::NEVER), |(stored, timestamp)| (stored.revision, timestamp));
         if timestamp.fence() > save.fence {
             return Err(StoreError::Fenced { stored: timestamp.fence(), ours: save.fence });
         }
         match stored == expected {
-            true => Ok(WriteBase { timestamp, unsure: true }),
+            true => Ok(WriteBase { timestamp, needs_snapshot: true }),
             false => Err(StoreError::Conflict { stored, expected }),
         }
     }
 
-    /// The change to write, if one will do.
-    fn change(&self, save: &Save, base: WriteBase, timestamp: WriteTimestamp) -> Option<(usize, Vec<u8>)> {
+    /// Returns the ring slot and delta cell, or `None` if a full snapshot is needed.
+    fn delta_cell(
+        &self,
+        save: &Save,
+        base: WriteBase,
+        timestamp: WriteTimestamp,
+    ) -> Option<(usize, Vec<u8>)> {
         let before = save.before.as_ref().filter(|before| before.revision + 1 == save.revision);
-        let before = before.filter(|_| !base.unsure)?;
-        cell::change(timestamp, save.revision, &before.snapshot, &save.snapshot)
+        let before = before.filter(|_| !base.needs_snapshot)?;
+        cell::encode_delta(timestamp, save.revision, &before.snapshot, &save.snapshot)
     }
 
-    fn put<'a>(
+    fn put_cell<'a>(
         &self,
         writes: &mut Writes<'a>,
         statement: &'a PreparedStatement,
@@ -319,7 +329,7 @@ impl Scylla {
         writes.push(statement, vec![Box::new(timestamp.micros()), Box::new(cell), Box::new(id)], bytes);
     }
 
-    fn put_dead<'a>(
+    fn put_dead_span<'a>(
         &'a self,
         writes: &mut Writes<'a>,
         id: &'a str,
@@ -327,12 +337,12 @@ impl Scylla {
         to: WriteTimestamp,
     ) {
         let options = &self.options;
-        let rows = [
+        let row_ttls_s = [
             options.contact_row_ttl_s,
             self.chain_ttl_s(options.decision_row_ttl_s, CHAIN_GRACE_MS),
             options.plan_row_ttl_s,
         ];
-        let longest_s = rows.into_iter().fold(options.fact_row_ttl_s, i32::max);
+        let longest_s = row_ttls_s.into_iter().fold(options.fact_row_ttl_s, i32::max);
         let ttl_s = self.clock.ttl_s(longest_s);
         let (from, at) = (from.micros(), to.micros());
         let values: Vec<BoundValue<'a>> =
@@ -340,35 +350,35 @@ impl Scylla {
         writes.push(&self.statements.put_dead, values, 16);
     }
 
-    /// Puts a customer where nobody is: its rows in batches, its state last.
-    async fn put_back(&self, save: &Save) -> Result<(), StoreError> {
-        let key = key_of(&save.customer);
+    /// Restores an absent customer: its rows in batches, and then its state.
+    async fn restore_customer(&self, save: &Save) -> Result<(), StoreError> {
+        let key = clock_key(&save.customer);
         if let Some((stored, _)) = self.load_customer(&save.customer).await? {
             return match stored.revision == save.revision && stored.snapshot == save.snapshot {
                 true => Ok(()),
                 false => Err(StoreError::Conflict { stored: stored.revision, expected: 0 }),
             };
         }
-        for contacts in save.contacts.chunks(RESTORED_AT_ONCE) {
+        for contacts in save.contacts.chunks(RESTORE_BATCH_ROWS) {
             self.put_batch(save, Save { contacts: contacts.to_vec(), ..without_rows(save) }).await?;
         }
-        for decisions in save.decisions.chunks(RESTORED_AT_ONCE) {
+        for decisions in save.decisions.chunks(RESTORE_BATCH_ROWS) {
             let attempt = self.write_clock.attempt(key, save.fence)?;
             self.put_decisions(save, decisions, attempt.timestamp).await?;
             attempt.applied();
         }
-        for plans in save.plans.chunks(RESTORED_AT_ONCE) {
+        for plans in save.plans.chunks(RESTORE_BATCH_ROWS) {
             self.put_batch(save, Save { plans: plans.to_vec(), ..without_rows(save) }).await?;
         }
         let attempt = self.write_clock.attempt(key, save.fence)?;
         let mut writes = Writes::default();
-        let state = cell::whole(attempt.timestamp, save.revision, &save.snapshot);
-        self.put(&mut writes, &self.statements.put_state, &save.customer.id, attempt.timestamp, state);
+        let state = cell::encode_snapshot(attempt.timestamp, save.revision, &save.snapshot);
+        self.put_cell(&mut writes, &self.statements.put_state, &save.customer.id, attempt.timestamp, state);
         self.send(attempt, writes).await
     }
 
     async fn put_batch(&self, save: &Save, batch: Save) -> Result<(), StoreError> {
-        let attempt = self.write_clock.attempt(key_of(&save.customer), save.fence)?;
+        let attempt = self.write_clock.attempt(clock_key(&save.customer), save.fence)?;
         let mut writes = Writes::default();
         self.put_rows(&mut writes, &batch, attempt.timestamp);
         self.send(attempt, writes).await
@@ -377,12 +387,22 @@ impl Scylla {
     fn put_rows<'a>(&'a self, writes: &mut Writes<'a>, save: &'a Save, timestamp: WriteTimestamp) {
         let (table, id) = (&self.statements.customers, &*save.customer.id);
         for row in &save.contacts {
-            let using = (timestamp, self.clock.ttl_s(self.options.contact_row_ttl_s));
-            writes.push_row(table, using, (id, RowKind::Contact, row.at_ms, &row.contact_id), &row.body[..]);
+            let write_options = (timestamp, self.clock.ttl_s(self.options.contact_row_ttl_s));
+            writes.push_row(
+                table,
+                write_options,
+                (id, RowKind::Contact, row.at_ms, &row.contact_id),
+                &row.body[..],
+            );
         }
         for row in &save.plans {
-            let using = (timestamp, self.clock.ttl_s(self.options.plan_row_ttl_s));
-            writes.push_row(table, using, (id, RowKind::Plan, row.at_ms, &row.entry_id), &row.body[..]);
+            let write_options = (timestamp, self.clock.ttl_s(self.options.plan_row_ttl_s));
+            writes.push_row(
+                table,
+                write_options,
+                (id, RowKind::Plan, row.at_ms, &row.entry_id),
+                &row.body[..],
+            );
         }
     }
 
@@ -397,27 +417,27 @@ impl Scylla {
         )))
     }
 
-    /// Sends one request. Dropped on the way, it leaves the customer in doubt.
+    /// Sends one request. If the future is cancelled, the customer's state is in doubt.
     async fn send(&self, attempt: WriteAttempt<'_>, writes: Writes<'_>) -> Result<(), StoreError> {
         if let Err(too_large) = self.check_size(&writes) {
             attempt.not_applied();
             return Err(too_large);
         }
-        let permit = match self.link.permit().await {
+        let permit = match self.client.permit().await {
             Ok(permit) => permit,
             Err(busy) => {
                 attempt.not_applied();
                 return Err(busy);
             }
         };
-        let sent = self.link.write_all(&writes.statements, &writes.values).await;
+        let result = self.client.write_all(&writes.statements, &writes.values).await;
         drop(permit);
-        match &sent {
+        match &result {
             Ok(()) => attempt.applied(),
             Err(StoreError::MaybeApplied(_)) => drop(attempt),
             Err(_) => attempt.not_applied(),
         }
-        sent
+        result
     }
 
     async fn write_back(
@@ -426,7 +446,7 @@ impl Scylla {
         fence: Fence,
         stored: &StoredCustomer,
     ) -> Result<(), StoreError> {
-        let key = key_of(customer);
+        let key = clock_key(customer);
         if self.write_clock.known(key).is_none() {
             self.load_customer(customer).await?;
         }
@@ -434,25 +454,25 @@ impl Scylla {
         let attempt = self.write_clock.attempt(key, fence)?;
         let timestamp = attempt.timestamp;
         let mut writes = Writes::default();
-        let state = cell::whole(timestamp, stored.revision, &stored.snapshot);
-        self.put(&mut writes, &self.statements.put_state, &customer.id, timestamp, state);
-        self.put_dead(&mut writes, &customer.id, from, timestamp);
+        let state = cell::encode_snapshot(timestamp, stored.revision, &stored.snapshot);
+        self.put_cell(&mut writes, &self.statements.put_state, &customer.id, timestamp, state);
+        self.put_dead_span(&mut writes, &customer.id, from, timestamp);
         self.send(attempt, writes).await
     }
 
-    /// Replaces a scanned customer's state while no node runs, under `epoch` or else the one after the customer's.
+    /// Replaces a scanned customer's state while no node is running. Uses `epoch`, or the customer's epoch plus one if that is higher.
     pub async fn rewrite(
         &self,
-        found: &ScannedCustomer,
+        customer: &ScannedCustomer,
         snapshot: &[u8],
         epoch: u64,
     ) -> Result<(), StoreError> {
-        let timestamp = WriteTimestamp(epoch.max(found.stored.fence.0 + 1) << 30);
+        let timestamp = WriteTimestamp(epoch.max(customer.stored.fence.0 + 1) << 30);
         let (mut writes, state) =
-            (Writes::default(), cell::whole(timestamp, found.stored.revision, snapshot));
-        self.put(&mut writes, &self.statements.put_state, &found.id, timestamp, state);
-        self.put_dead(&mut writes, &found.id, found.timestamp, timestamp);
-        self.link.write_all(&writes.statements, &writes.values).await
+            (Writes::default(), cell::encode_snapshot(timestamp, customer.stored.revision, snapshot));
+        self.put_cell(&mut writes, &self.statements.put_state, &customer.id, timestamp, state);
+        self.put_dead_span(&mut writes, &customer.id, customer.timestamp, timestamp);
+        self.client.write_all(&writes.statements, &writes.values).await
     }
 
     async fn erase_all(
@@ -480,13 +500,13 @@ impl Scylla {
             plans: self.count(customers, customer, RowKind::Plan).await?,
         };
         self.make_facts_anonymous(customer).await?;
-        let attempt = self.write_clock.attempt(key_of(customer), fence)?;
+        let attempt = self.write_clock.attempt(clock_key(customer), fence)?;
         let (mut writes, at) = (Writes::default(), attempt.timestamp.micros());
         let values: Vec<BoundValue<'_>> = vec![Box::new(at), Box::new(&*customer.id)];
         writes.push(&customers.erase, values, 0);
         self.send(attempt, writes).await?;
-        // Last, so that no customer is left whose next decision builds on deleted ones. Repeating the erasure finishes it.
-        let deleted = self.link.write(&decisions.erase, (at, &*customer.id)).await;
+        // Delete decisions last, so that a surviving customer never chains onto deleted ones. Retrying the erasure completes it.
+        let deleted = self.client.write(&decisions.erase, (at, &*customer.id)).await;
         deleted.map_err(|error| StoreError::MaybeApplied(error.to_string()))?;
         Ok(erasure)
     }
@@ -497,15 +517,14 @@ impl Scylla {
         customer: &CustomerKey,
         kind: RowKind,
     ) -> Result<u64, StoreError> {
-        let rows = self.link.read(&table.count_rows, (&*customer.id, kind.code())).await?;
+        let rows = self.client.read(&table.count_rows, (&*customer.id, kind.code())).await?;
         let (count,) = rows.first_row::<(i64,)>().map_err(|error| outcome::of_shape(&error))?;
         Ok(u64::try_from(count).unwrap_or(0))
     }
 }
 
-/// The customer that a row's cells make. Rows without a state are what a write left behind that never became part of the
-/// customer.
-pub(super) fn customer_of(
+/// Rebuilds a customer from a row's cells. Returns `None` for a row without a state, which is left over from an uncommitted write.
+pub(super) fn customer_from_cells(
     cells: &[Option<CqlValue>],
 ) -> Result<Option<(StoredCustomer, WriteTimestamp)>, StoreError> {
     match &blobs(cells)[..] {
@@ -518,8 +537,8 @@ pub(super) fn blobs(cells: &[Option<CqlValue>]) -> Vec<Option<&[u8]>> {
     cells.iter().map(|cell| Some(cell.as_ref()?.as_blob()?.as_slice())).collect()
 }
 
-/// What timestamps are remembered by: two customers with one hash have different ones.
-fn key_of(customer: &CustomerKey) -> u64 {
+/// The customer's key in the write clock. Hashed separately, so that customers with the same `hash` get different keys.
+fn clock_key(customer: &CustomerKey) -> u64 {
     xxhash_rust::xxh3::xxh3_64_with_seed(customer.id.as_bytes(), 0x6d61_726b)
 }
 
@@ -542,7 +561,7 @@ impl CustomerStore for Scylla {
     }
 
     async fn restore(&self, save: Save) -> Result<(), StoreError> {
-        self.put_back(&save).await
+        self.restore_customer(&save).await
     }
 
     async fn take_over(
@@ -554,7 +573,7 @@ impl CustomerStore for Scylla {
         self.write_back(customer, fence, stored).await
     }
 
-    /// Of somebody who is not there a first write may still be on its way: an erasure keeps it out.
+    /// An absent customer's first write may still be in flight, so an erasure is written to supersede it.
     async fn finalize_state(
         &self,
         customer: &CustomerKey,
@@ -562,7 +581,7 @@ impl CustomerStore for Scylla {
         stored: Option<&StoredCustomer>,
     ) -> Result<(), StoreError> {
         match stored {
-            Some(stored) if self.write_clock.in_doubt(key_of(customer)) => {
+            Some(stored) if self.write_clock.in_doubt(clock_key(customer)) => {
                 self.write_back(customer, fence, stored).await
             }
             Some(_) => Ok(()),

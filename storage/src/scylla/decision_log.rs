@@ -1,13 +1,13 @@
 //! Reads a customer's contacts and decisions, newest first, skipping those of uncommitted turns.
 
-use super::customer_store::{RowKind, customer_of};
+use super::customer_store::{RowKind, customer_from_cells};
 use super::statements::RowStatements;
 use super::write_timestamp::WriteTimestamp;
 use super::{Scylla, outcome};
 use crate::decision_chain::ChainLink;
 use crate::{
-    ContactRow, CustomerKey, DecisionLog, DecisionRow, Forgotten, Page, PlanRow, RowsBefore, StoreError,
-    decision_chain,
+    ContactRow, CustomerKey, DecisionLog, DecisionRow, Page, PlanRow, PurgeProgress, RetentionCutoffs,
+    StoreError, decision_chain,
 };
 use async_trait::async_trait;
 use futures_util::future::try_join;
@@ -64,7 +64,7 @@ impl Scylla {
         customer: &CustomerKey,
         mut rows: Vec<DecisionRow>,
     ) -> Result<Vec<DecisionRow>, StoreError> {
-        let stored_ms = self.horizon.now().stored_inputs_ms();
+        let stored_ms = self.retention.cutoffs().stored_inputs_ms();
         let mut lacking: Vec<&mut DecisionRow> =
             rows.iter_mut().filter(|row| row.at_ms >= stored_ms).collect();
         lacking.retain(|row| ChainLink::parse(row).is_some_and(|(_, frame)| frame.lacks_inputs()));
@@ -147,7 +147,7 @@ impl Scylla {
             "",
             i32::try_from(rows_max).unwrap_or(i32::MAX),
         );
-        let answer = self.link.read(&table.rows, values).await?;
+        let answer = self.client.read(&table.rows, values).await?;
         let rows = answer.rows::<(i64, String, Vec<u8>, i64)>().map_err(|error| outcome::of_shape(&error))?;
         let found = rows.map(|row| {
             let (at_ms, key, body, written) = row.map_err(|error| outcome::of_shape(&error))?;
@@ -165,13 +165,13 @@ impl Scylla {
         key: &str,
     ) -> Result<Option<(Vec<u8>, WriteTimestamp)>, StoreError> {
         let values = (&*customer.id, kind.code(), at_ms, key);
-        let answer = self.link.read(&table.row, values).await?;
+        let answer = self.client.read(&table.row, values).await?;
         let row = answer.maybe_first_row::<(Vec<u8>, i64)>().map_err(|error| outcome::of_shape(&error))?;
         Ok(row.map(|(body, written)| (body, WriteTimestamp::from_micros(written))))
     }
 
     pub(super) async fn dead(&self, customer: &CustomerKey) -> Result<DeadSpans, StoreError> {
-        let answer = self.link.read(&self.statements.dead, (&*customer.id,)).await?;
+        let answer = self.client.read(&self.statements.dead, (&*customer.id,)).await?;
         let row = answer.maybe_first_row::<(String, Option<BTreeMap<i64, i64>>)>();
         let spans = row.map_err(|error| outcome::of_shape(&error))?.and_then(|(_, spans)| spans);
         let timestamps = |(from, to)| (WriteTimestamp::from_micros(from), WriteTimestamp::from_micros(to));
@@ -180,10 +180,10 @@ impl Scylla {
 
     /// As [`dead`](Self::dead), and everything after the customer's last write: decisions are written before their turn is saved.
     async fn dead_or_unsaved(&self, customer: &CustomerKey) -> Result<DeadSpans, StoreError> {
-        let answer = self.link.read(&self.statements.load_with_dead, (&*customer.id,)).await?;
+        let answer = self.client.read(&self.statements.load_with_dead, (&*customer.id,)).await?;
         let row = answer.maybe_first_row::<Row>().map_err(|error| outcome::of_shape(&error))?;
         let columns = row.map(|row| row.columns).unwrap_or_default();
-        let saved = customer_of(columns.get(2..).unwrap_or_default())?;
+        let saved = customer_from_cells(columns.get(2..).unwrap_or_default())?;
         let mut spans = vec![(saved.map_or(WriteTimestamp::NEVER, |(_, at)| at), WriteTimestamp(u64::MAX))];
         if let Some(Some(CqlValue::Map(dead))) = columns.get(1) {
             let timestamp = |value: &CqlValue| value.as_bigint().map(WriteTimestamp::from_micros);
@@ -198,7 +198,7 @@ impl Scylla {
         decision_id: &str,
     ) -> Result<Option<DecisionRow>, StoreError> {
         for table in [&self.statements.decisions, &self.statements.customers] {
-            let Some((place, _)) = self.row(table, customer, RowKind::DecisionPlace, 0, decision_id).await?
+            let Some((place, _)) = self.row(table, customer, RowKind::DecisionIndex, 0, decision_id).await?
             else {
                 continue;
             };
@@ -209,10 +209,10 @@ impl Scylla {
             let (Some((body, timestamp)), dead) = try_join(row, self.dead_or_unsaved(customer)).await? else {
                 continue;
             };
-            if at_ms >= self.horizon.now().decisions_ms && !dead.covers(timestamp) {
+            if at_ms >= self.retention.cutoffs().decisions_ms && !dead.covers(timestamp) {
                 let row = DecisionRow { decision_id: decision_id.to_owned(), at_ms, body: body.into() };
                 let rows = self.with_inputs(customer, vec![row]).await?;
-                return Ok(decision_chain::resolve_chains(self, customer, rows, self.horizon.now())
+                return Ok(decision_chain::resolve_chains(self, customer, rows, self.retention.cutoffs())
                     .await?
                     .pop());
             }
@@ -224,14 +224,14 @@ impl Scylla {
 #[async_trait]
 impl DecisionLog for Scylla {
     async fn contacts(&self, customer: &CustomerKey, page: Page) -> Result<Vec<ContactRow>, StoreError> {
-        let page = page.since(self.horizon.now().contacts_ms);
+        let page = page.since(self.retention.cutoffs().contacts_ms);
         let found = self.page(customer, RowKind::Contact, &page).await?;
         let row = |row: StoredRow| ContactRow { contact_id: row.key, at_ms: row.at_ms, body: row.body };
         Ok(found.into_iter().map(row).collect())
     }
 
     async fn decisions(&self, customer: &CustomerKey, page: Page) -> Result<Vec<DecisionRow>, StoreError> {
-        decision_chain::read_page(self, customer, page, self.horizon.now()).await
+        decision_chain::read_page(self, customer, page, self.retention.cutoffs()).await
     }
 
     async fn stored_decisions(
@@ -239,7 +239,7 @@ impl DecisionLog for Scylla {
         customer: &CustomerKey,
         page: Page,
     ) -> Result<Vec<DecisionRow>, StoreError> {
-        let page = page.since(self.horizon.now().stored_decisions_ms());
+        let page = page.since(self.retention.cutoffs().stored_decisions_ms());
         let found = self.decision_page(customer, &page).await?;
         let row = |row: StoredRow| DecisionRow { decision_id: row.key, at_ms: row.at_ms, body: row.body };
         self.with_inputs(customer, found.into_iter().map(row).collect()).await
@@ -254,15 +254,15 @@ impl DecisionLog for Scylla {
     }
 
     async fn plans(&self, customer: &CustomerKey, page: Page) -> Result<Vec<PlanRow>, StoreError> {
-        let page = page.since(self.horizon.now().plans_ms);
+        let page = page.since(self.retention.cutoffs().plans_ms);
         let found = self.page(customer, RowKind::Plan, &page).await?;
         let row = |row: StoredRow| PlanRow { entry_id: row.key, at_ms: row.at_ms, body: row.body };
         Ok(found.into_iter().map(row).collect())
     }
 
     /// The servers remove rows by themselves when their time to live is over.
-    async fn purge_expired(&self, before: RowsBefore) -> Result<Forgotten, StoreError> {
-        self.horizon.raise(before);
-        Ok(Forgotten::default())
+    async fn purge_expired(&self, before: RetentionCutoffs) -> Result<PurgeProgress, StoreError> {
+        self.retention.advance(before);
+        Ok(PurgeProgress::default())
     }
 }

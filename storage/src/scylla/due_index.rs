@@ -56,7 +56,7 @@ impl Scylla {
     /// Whether a timer will fire: its row is stored, and its hour is listed.
     pub async fn has_due(&self, row: &DueRow) -> Result<bool, StoreError> {
         let hour = bucket_of(row.at_ms);
-        let found = self.link.read(&self.statements.due_row, Vec::from_iter(key_values(row))).await?;
+        let found = self.client.read(&self.statements.due_row, Vec::from_iter(key_values(row))).await?;
         Ok(found.rows_num() > 0 && !self.listed(row.shard, hour..=hour).await?.is_empty())
     }
 
@@ -105,8 +105,8 @@ impl Scylla {
             statements.push(statement);
             values.push(of_row);
         }
-        let _permit = self.link.permit().await?;
-        self.link.write_all(&statements, &values).await
+        let _permit = self.client.permit().await?;
+        self.client.write_all(&statements, &values).await
     }
 
     fn removal(&self, row: &DueRow, timestamp: i64) -> Write<'_> {
@@ -156,7 +156,7 @@ impl Scylla {
     /// The first of these hours that may hold something, and the timestamps they were listed under.
     async fn listed(&self, shard: u32, hours: RangeInclusive<i64>) -> Result<Vec<(i64, i64)>, StoreError> {
         let values = (shard as i32, hours.start(), hours.end(), BUCKETS_AT_ONCE);
-        let answer = self.link.read(&self.statements.due_buckets, values).await?;
+        let answer = self.client.read(&self.statements.due_buckets, values).await?;
         let hours = answer.rows::<(i64, i64)>().map_err(|error| outcome::of_shape(&error))?;
         hours.collect::<Result<Vec<_>, _>>().map_err(|error| outcome::of_shape(&error))
     }
@@ -169,7 +169,7 @@ impl Scylla {
         rows_max: usize,
     ) -> Result<Vec<DueRow>, StoreError> {
         let limit = i32::try_from(rows_max).unwrap_or(i32::MAX);
-        let answer = self.link.read(&self.statements.due, (shard as i32, hour, until_ms, limit)).await?;
+        let answer = self.client.read(&self.statements.due, (shard as i32, hour, until_ms, limit)).await?;
         let rows = answer.rows::<(i64, String, String)>().map_err(|error| outcome::of_shape(&error))?;
         let row = |row: Result<(i64, String, String), _>| {
             let (at_ms, customer, key) = row.map_err(|error| outcome::of_shape(&error))?;
@@ -182,7 +182,7 @@ impl Scylla {
     async fn take_off(&self, shard: u32, hour: i64, listed_at: i64) -> Result<(), StoreError> {
         let _alone = self.hour_locks.of(shard).write().await;
         if self.rows_of(shard, hour, i64::MAX, 1).await?.is_empty() {
-            self.link.write(&self.statements.remove_due_bucket, (listed_at, shard as i32, hour)).await?;
+            self.client.write(&self.statements.remove_due_bucket, (listed_at, shard as i32, hour)).await?;
         }
         Ok(())
     }
@@ -239,8 +239,8 @@ impl DueIndex for Scylla {
     async fn due_shards(&self, after: Option<u32>, limit: usize) -> Result<Vec<u32>, StoreError> {
         let limit = i32::try_from(limit).unwrap_or(i32::MAX);
         let answer = match after {
-            None => self.link.read(&self.statements.first_due_shards, (limit,)).await?,
-            Some(shard) => self.link.read(&self.statements.next_due_shards, (shard as i32, limit)).await?,
+            None => self.client.read(&self.statements.first_due_shards, (limit,)).await?,
+            Some(shard) => self.client.read(&self.statements.next_due_shards, (shard as i32, limit)).await?,
         };
         let shards = answer.rows::<(i32,)>().map_err(|error| outcome::of_shape(&error))?;
         shards

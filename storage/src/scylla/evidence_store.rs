@@ -8,7 +8,7 @@ use std::sync::Arc;
 
 impl Scylla {
     async fn table_pieces(&self, id: &str) -> Result<Option<i32>, StoreError> {
-        let answer = self.link.read(&self.statements.evidence_table, (id,)).await?;
+        let answer = self.client.read(&self.statements.evidence_table, (id,)).await?;
         let row = answer.maybe_first_row::<(i32,)>().map_err(|error| outcome::of_shape(&error))?;
         Ok(row.map(|(pieces,)| pieces))
     }
@@ -18,22 +18,22 @@ impl Scylla {
             return Ok(());
         }
         let pieces = self.put_body(&body_id(id), body).await?;
-        self.link.compare_and_set(&self.statements.put_evidence_table, (id, pieces)).await.map(drop)
+        self.client.compare_and_set(&self.statements.put_evidence_table, (id, pieces)).await.map(drop)
     }
 
     /// The name goes first: what is left of a table after a failure is never read.
     async fn delete_table(&self, id: &str) -> Result<(), StoreError> {
         let Some(pieces) = self.table_pieces(id).await? else { return Ok(()) };
-        self.link.compare_and_set(&self.statements.delete_evidence_table, (id,)).await?;
+        self.client.compare_and_set(&self.statements.delete_evidence_table, (id,)).await?;
         for piece in 0..pieces {
-            self.link.write(&self.statements.delete_piece, (body_id(id), piece)).await?;
+            self.client.write(&self.statements.delete_piece, (body_id(id), piece)).await?;
         }
         Ok(())
     }
 
     /// Reads a whole table, a small one: only a transfer asks for it.
     async fn table_ids(&self) -> Result<Vec<String>, StoreError> {
-        let answer = self.link.read(&self.statements.evidence_tables, ()).await?;
+        let answer = self.client.read(&self.statements.evidence_tables, ()).await?;
         let rows = answer.rows::<(String,)>().map_err(|error| outcome::of_shape(&error))?;
         rows.map(|row| row.map(|(id,)| id).map_err(|error| outcome::of_shape(&error))).collect()
     }
@@ -53,14 +53,14 @@ pub(super) fn body_id(table: &str) -> String {
 #[async_trait]
 impl EvidenceStore for Scylla {
     async fn shard_evidence(&self, part: u32) -> Result<Vec<Vec<u8>>, StoreError> {
-        let answer = self.link.read(&self.statements.evidence, (part as i32,)).await?;
+        let answer = self.client.read(&self.statements.evidence, (part as i32,)).await?;
         let rows = answer.rows::<(Vec<u8>,)>().map_err(|error| outcome::of_shape(&error))?;
         rows.map(|row| row.map(|(body,)| body).map_err(|error| outcome::of_shape(&error))).collect()
     }
 
     async fn delete_shard_evidence(&self) -> Result<(), StoreError> {
         for part in 0..LEGACY_PARTS {
-            self.link.write(&self.statements.delete_evidence, (part as i32,)).await?;
+            self.client.write(&self.statements.delete_evidence, (part as i32,)).await?;
         }
         Ok(())
     }

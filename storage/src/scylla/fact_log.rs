@@ -3,8 +3,8 @@
 //! A turn writes its facts' offset into the customer's partition. That marker proves that the turn committed, and locates the
 //! facts on erasure.
 
+use super::client::Link;
 use super::customer_store::RowKind;
-use super::link::Link;
 use super::statements::Statements;
 use super::{Scylla, outcome};
 use crate::shared_log::{CHANGED_KEY, Head, LogStore, PendingFacts, Segment, SharedLog, Stage};
@@ -53,7 +53,7 @@ impl Scylla {
                     let (at_us, log) = (mark.at_ms, mark.key.parse::<i32>().ok()?);
                     let segment = segment_of(at_us, &mark.body).0;
                     Some(
-                        self.link
+                        self.client
                             .write(&self.statements.make_fact_anonymous, (at_us + 1, log, segment, at_us)),
                     )
                 });
@@ -98,7 +98,8 @@ impl Scylla {
 
     async fn restore_mark(&self, turn: &StoredFacts, segment: Segment) -> Result<(), StoreError> {
         let Some(id) = &turn.customer else { return Ok(()) };
-        self.mark_facts(&CustomerKey { hash: 0, id: Arc::clone(id) }, Fence(0), (turn.offset, segment)).await
+        self.write_fact_marker(&CustomerKey { hash: 0, id: Arc::clone(id) }, Fence(0), (turn.offset, segment))
+            .await
     }
 }
 
@@ -146,7 +147,7 @@ impl LogStore for Scylla {
     }
 
     fn expired_before_us(&self) -> i64 {
-        self.horizon.now().facts_ms.saturating_mul(1000)
+        self.retention.cutoffs().facts_ms.saturating_mul(1000)
     }
 
     fn notify_peers(&self) {
@@ -154,16 +155,16 @@ impl LogStore for Scylla {
     }
 
     async fn claim(&self, log: u32, term: u32) -> Result<bool, StoreError> {
-        self.link.compare_and_set(&self.statements.claim_fact_log, (log as i32, term as i32)).await
+        self.client.compare_and_set(&self.statements.claim_fact_log, (log as i32, term as i32)).await
     }
 
     async fn put_head(&self, head: &Head) -> Result<(), StoreError> {
-        put_head(&self.link, &self.statements, head).await
+        put_head(&self.client, &self.statements, head).await
     }
 
     async fn heads(&self, log: Option<u32>) -> Result<(Vec<Head>, i64), StoreError> {
         let span = log.map_or((0, i32::MAX), |log| (log as i32, log as i32));
-        let answer = self.link.read(&self.statements.fact_heads, span).await?;
+        let answer = self.client.read(&self.statements.fact_heads, span).await?;
         let (mut heads, mut highest_us) = (Vec::new(), 0);
         for row in answer.rows::<HeadRow>().map_err(|error| outcome::of_shape(&error))? {
             let row = row.map_err(|error| outcome::of_shape(&error))?;
@@ -189,17 +190,17 @@ impl LogStore for Scylla {
     }
 
     async fn put_segment(&self, log: u32, term: u32, segment: Segment) -> Result<(), StoreError> {
-        self.link.write(&self.statements.put_fact_segment, (log as i32, segment.0, i64::from(term))).await
+        self.client.write(&self.statements.put_fact_segment, (log as i32, segment.0, i64::from(term))).await
     }
 
     async fn segments(&self, log: u32, from: Segment, limit: usize) -> Result<Vec<Segment>, StoreError> {
         let values = (log as i32, from.0, rows_max(limit));
-        segments(&self.link.read(&self.statements.fact_segments, values).await?)
+        segments(&self.client.read(&self.statements.fact_segments, values).await?)
     }
 
     async fn last_segment(&self, log: u32, up_to: Segment) -> Result<Option<Segment>, StoreError> {
         let values = (log as i32, up_to.0);
-        Ok(segments(&self.link.read(&self.statements.last_fact_segment, values).await?)?.pop())
+        Ok(segments(&self.client.read(&self.statements.last_fact_segment, values).await?)?.pop())
     }
 
     async fn put_turns(
@@ -223,8 +224,8 @@ impl LogStore for Scylla {
                 ttl_s,
             ));
         }
-        let _permit = self.link.permit().await?;
-        self.link.write_all(&vec![&self.statements.put_fact; rows.len()], &rows).await
+        let _permit = self.client.permit().await?;
+        self.client.write_all(&vec![&self.statements.put_fact; rows.len()], &rows).await
     }
 
     async fn turns(
@@ -235,7 +236,7 @@ impl LogStore for Scylla {
         limit: usize,
     ) -> Result<Vec<StoredFacts>, StoreError> {
         let values = (log as i32, segment.0, span_us.0, span_us.1, rows_max(limit));
-        let answer = self.link.read(&self.statements.facts, values).await?;
+        let answer = self.client.read(&self.statements.facts, values).await?;
         let rows = answer.rows::<(i64, Option<&str>, Option<&[u8]>, &[u8])>();
         let turns = rows.map_err(|error| outcome::of_shape(&error))?.map(|row| {
             let (at_us, customer, personal, body) = row.map_err(|error| outcome::of_shape(&error))?;
@@ -252,8 +253,8 @@ impl LogStore for Scylla {
     async fn remove_turns(&self, log: u32, segment: Segment, places_us: Vec<i64>) -> Result<(), StoreError> {
         let rows: Vec<_> =
             places_us.into_iter().map(|at_us| (at_us + 1, log as i32, segment.0, at_us)).collect();
-        let _permit = self.link.permit().await?;
-        self.link.write_all(&vec![&self.statements.remove_fact; rows.len()], &rows).await
+        let _permit = self.client.permit().await?;
+        self.client.write_all(&vec![&self.statements.remove_fact; rows.len()], &rows).await
     }
 
     async fn truncate_segment(
@@ -263,13 +264,15 @@ impl LogStore for Scylla {
         segment: Segment,
         after_us: i64,
     ) -> Result<(), StoreError> {
-        self.link
+        self.client
             .write(&self.statements.truncate_facts, (i64::from(term), log as i32, segment.0, after_us))
             .await
     }
 
     async fn truncate_log(&self, log: u32, term: u32, after: Segment) -> Result<(), StoreError> {
-        self.link.write(&self.statements.truncate_fact_segments, (i64::from(term), log as i32, after.0)).await
+        self.client
+            .write(&self.statements.truncate_fact_segments, (i64::from(term), log as i32, after.0))
+            .await
     }
 
     async fn has_happened(&self, customer: &Arc<str>, place: FactOffset) -> Result<bool, StoreError> {

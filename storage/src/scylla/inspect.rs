@@ -1,6 +1,6 @@
 //! `rapport store check`: reads each server's version and settings, and runs the store contract in a scratch keyspace.
 
-use super::link::Link;
+use super::client::Link;
 use super::table_settings::{self, Product};
 use super::{Scylla, migrate, outcome};
 use crate::{ScyllaOptions, StoreError, contract};

@@ -34,14 +34,14 @@ impl Scylla {
         statement: &PreparedStatement,
         key: &str,
     ) -> Result<Option<Record>, StoreError> {
-        let answer = self.link.read(statement, (partition(key), key)).await?;
+        let answer = self.client.read(statement, (partition(key), key)).await?;
         let row =
             answer.maybe_first_row::<(String, Option<i64>)>().map_err(|error| outcome::of_shape(&error))?;
         Ok(row.map(|(value, expires_at_ms)| Record { value, expires_at_ms }))
     }
 
     async fn keys_from(&self, partition: String, start: &str, limit: i32) -> Result<Vec<String>, StoreError> {
-        keys(&self.link.read(&self.statements.record_keys, (partition, start, limit)).await?)
+        keys(&self.client.read(&self.statements.record_keys, (partition, start, limit)).await?)
     }
 
     /// In token order: the rest of the partition of `after`, or else the partitions that follow it.
@@ -52,13 +52,13 @@ impl Scylla {
         limit: i32,
     ) -> Result<Vec<String>, StoreError> {
         let Some(partition) = after.map(partition) else {
-            return keys(&self.link.read(&self.statements.first_record_keys, (limit,)).await?);
+            return keys(&self.client.read(&self.statements.first_record_keys, (limit,)).await?);
         };
         let rest = self.keys_from(partition.clone(), start, limit).await?;
         if !rest.is_empty() {
             return Ok(rest);
         }
-        keys(&self.link.read(&self.statements.next_record_keys, (partition, limit)).await?)
+        keys(&self.client.read(&self.statements.next_record_keys, (partition, limit)).await?)
     }
 }
 
@@ -76,7 +76,7 @@ impl KeyValueStore for Scylla {
         let RecordWrite { key, expected, value, ttl } = write;
         let outcome = match value {
             None => {
-                self.link
+                self.client
                     .compare_and_set(&self.statements.delete_record, (partition(key), key, expected))
                     .await
             }
@@ -84,7 +84,7 @@ impl KeyValueStore for Scylla {
                 let ttl_s = ttl.map_or(0, |ttl| self.clock.ttl_for_ms(ttl.duration_ms));
                 let values =
                     (ttl_s, value, ttl.map(|ttl| ttl.expires_at_ms()), partition(key), key, expected);
-                self.link.compare_and_set(&self.statements.put_record, values).await
+                self.client.compare_and_set(&self.statements.put_record, values).await
             }
         };
         self.listener.notify(key, outcome)

@@ -6,10 +6,10 @@
 //! Versions after 13 run beside the previous release's nodes, which also start on the newer schema. They add tables and columns, and drop
 //! only what that release no longer uses.
 
-use super::link::Link;
+use super::client::Link;
 use super::migrate_records::{self, Phase};
 use super::statements::Statements;
-use super::{copies, fact_log, outcome, table_settings};
+use super::{fact_log, outcome, replication, table_settings};
 use crate::key_value::{VERSION_KEY, release_needed};
 use crate::{ScyllaOptions, StoreError};
 
@@ -75,9 +75,9 @@ pub async fn migrate_checked(
 ) -> Result<Migrated, StoreError> {
     let link = Link::connect(options).await?;
     if keyspace_exists(&link).await? {
-        copies::check_existing(&link.keyspace, &link.copies(), &link.servers())?;
+        replication::check_existing(&link.keyspace, &link.copies(), &link.servers())?;
     } else {
-        copies::check_new(&link.servers(), replicas as usize)?;
+        replication::check_new(&link.servers(), replicas as usize)?;
         let text = create_keyspace(options, replicas, knows_tablets(&link).await?)?;
         run(&link, &text).await?;
     }

@@ -3,8 +3,8 @@
 //! Everything is copied before the version is recorded, and removed only after that, so either release finds all of its data
 //! wherever the migration is interrupted. A copy keeps the write timestamp of its source: repeating it never undoes a later write.
 
+use super::client::Link;
 use super::key_value::{keys, partition};
-use super::link::Link;
 use super::outcome;
 use super::recovery::SILENCE_S;
 use crate::StoreError;

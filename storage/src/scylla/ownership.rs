@@ -100,7 +100,7 @@ impl Scylla {
         let values = (epoch, &*claimant.holder, &*claimant.node, held.epoch, held.beat);
         let mut failing_since = None;
         let is_claimed = loop {
-            match self.link.compare_and_set(&statements.claim, values).await {
+            match self.client.compare_and_set(&statements.claim, values).await {
                 Ok(is_applied) if is_applied || failing_since.is_none() => break is_applied,
                 // An earlier attempt may have been applied, and its answer lost.
                 Ok(_) => {
@@ -109,7 +109,7 @@ impl Scylla {
                     };
                     break self.holder().await?.is_some_and(is_ours);
                 }
-                Err(error) => self.link.pause_or_fail(error, &mut failing_since).await?,
+                Err(error) => self.client.pause_or_fail(error, &mut failing_since).await?,
             }
         };
         if !is_claimed {
@@ -118,7 +118,7 @@ impl Scylla {
             ));
         }
         let row = (epoch, &*claimant.node, &*claimant.holder, claimant.at_ms);
-        self.link.write(&statements.put_history, row).await?;
+        self.client.write(&statements.put_history, row).await?;
         Ok(Claim { epoch: epoch as u64, shard_count: held.shard_count as u32, beat: 0 })
     }
 
@@ -128,14 +128,14 @@ impl Scylla {
     pub async fn renew(&self, claim: &mut Claim) -> Result<bool, StoreError> {
         // Before anything is sent: a sign that was taken without a word, repeated, would be no sign to a claimant.
         claim.beat += 1;
-        self.link.compare_and_set(&self.statements.renew, (claim.beat, claim.epoch as i64)).await
+        self.client.compare_and_set(&self.statements.renew, (claim.beat, claim.epoch as i64)).await
     }
 
     /// Gives the shards back, so that the next claimant need not wait.
     ///
     /// Errors: the server did not say; then the next one waits.
     pub async fn release(&self, claim: &Claim) -> Result<(), StoreError> {
-        self.link.compare_and_set(&self.statements.release, (claim.epoch as i64,)).await.map(drop)
+        self.client.compare_and_set(&self.statements.release, (claim.epoch as i64,)).await.map(drop)
     }
 
     /// The cluster that the keyspace belongs to, as its founder claimed it: no other claim has this text. `None`: a single
@@ -153,7 +153,7 @@ impl Scylla {
     pub async fn record_founded(&self) -> Result<(), StoreError> {
         match self.holder().await? {
             Some(held) if held.is_a_clusters() && held.beat < FOUNDED => {
-                self.link.compare_and_set(&self.statements.renew, (FOUNDED, held.epoch)).await.map(drop)
+                self.client.compare_and_set(&self.statements.renew, (FOUNDED, held.epoch)).await.map(drop)
             }
             _ => Ok(()),
         }
@@ -163,7 +163,7 @@ impl Scylla {
     ///
     /// Errors: the server did not answer.
     pub async fn ownership_history(&self) -> Result<Vec<(u64, String, i64)>, StoreError> {
-        let answer = self.link.read(&self.statements.history, ()).await?;
+        let answer = self.client.read(&self.statements.history, ()).await?;
         let rows = answer.rows::<(i64, String, i64)>().map_err(|error| outcome::of_shape(&error))?;
         let row = |row: Result<(i64, String, i64), _>| {
             row.map(|(epoch, node, at_ms)| (epoch as u64, node, at_ms))
@@ -180,23 +180,23 @@ impl Scylla {
         let shard_count = i32::try_from(claimant.shard_count).unwrap_or(i32::MAX);
         let mut failing_since = None;
         while let Err(error) =
-            self.link.compare_and_set(&self.statements.put_first_ownership, (shard_count,)).await
+            self.client.compare_and_set(&self.statements.put_first_ownership, (shard_count,)).await
         {
-            self.link.pause_or_fail(error, &mut failing_since).await?;
+            self.client.pause_or_fail(error, &mut failing_since).await?;
         }
         let missing = || StoreError::Unavailable("the ownership row can't be read back; try again".into());
         self.holder().await?.ok_or_else(missing)
     }
 
     async fn has_held(&self, holder: &str) -> Result<bool, StoreError> {
-        let answer = self.link.read(&self.statements.holders, ()).await?;
+        let answer = self.client.read(&self.statements.holders, ()).await?;
         let mut rows = answer.rows::<(String,)>().map_err(|error| outcome::of_shape(&error))?;
         Ok(rows.any(|row| row.is_ok_and(|(known,)| known == holder)))
     }
 
     pub(super) async fn holder(&self) -> Result<Option<OwnershipRow>, StoreError> {
         type Columns = (i64, i64, Option<String>, Option<String>, i32);
-        let answer = self.link.read(&self.statements.ownership, ()).await?;
+        let answer = self.client.read(&self.statements.ownership, ()).await?;
         let row = answer.maybe_first_row::<Columns>().map_err(|error| outcome::of_shape(&error))?;
         Ok(row.map(|(epoch, beat, holder, node, shard_count)| OwnershipRow {
             epoch,

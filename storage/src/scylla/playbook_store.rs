@@ -21,7 +21,7 @@ impl Scylla {
     pub(super) async fn put_body(&self, id: &str, body: &[u8]) -> Result<i32, StoreError> {
         let mut count = 0;
         for piece in body.chunks(PIECE_BYTES) {
-            self.link.write(&self.statements.put_piece, (id, count, piece)).await?;
+            self.client.write(&self.statements.put_piece, (id, count, piece)).await?;
             count += 1;
         }
         Ok(count)
@@ -30,7 +30,7 @@ impl Scylla {
     pub(super) async fn body(&self, id: &str, pieces: i32) -> Result<Vec<u8>, StoreError> {
         let mut body = Vec::new();
         for piece in 0..pieces {
-            let answer = self.link.read(&self.statements.piece, (id, piece)).await?;
+            let answer = self.client.read(&self.statements.piece, (id, piece)).await?;
             let row = answer.maybe_first_row::<(Vec<u8>,)>().map_err(|error| outcome::of_shape(&error))?;
             let missing = || StoreError::Corrupt(format!("piece {piece} of {pieces} of {id} is missing"));
             body.extend(row.ok_or_else(missing)?.0);
@@ -39,7 +39,7 @@ impl Scylla {
     }
 
     async fn playbook_head(&self, id: &str) -> Result<Option<(i64, i32)>, StoreError> {
-        let answer = self.link.read(&self.statements.playbook, (id,)).await?;
+        let answer = self.client.read(&self.statements.playbook, (id,)).await?;
         answer.maybe_first_row::<(i64, i32)>().map_err(|error| outcome::of_shape(&error))
     }
 
@@ -49,7 +49,7 @@ impl Scylla {
         }
         let pieces = self.put_body(&row.id, &row.body).await?;
         let values = (&*row.id, row.stored_at_ms, pieces);
-        self.link.compare_and_set(&self.statements.put_playbook, values).await.map(drop)
+        self.client.compare_and_set(&self.statements.put_playbook, values).await.map(drop)
     }
 
     async fn playbook_row(&self, id: &str) -> Result<Option<PlaybookRow>, StoreError> {
@@ -59,7 +59,7 @@ impl Scylla {
     }
 
     async fn all_playbooks(&self) -> Result<Vec<(String, i64)>, StoreError> {
-        let answer = self.link.read(&self.statements.playbooks, ()).await?;
+        let answer = self.client.read(&self.statements.playbooks, ()).await?;
         let rows = answer.rows::<(String, i64)>().map_err(|error| outcome::of_shape(&error))?;
         let mut all = rows.collect::<Result<Vec<_>, _>>().map_err(|error| outcome::of_shape(&error))?;
         all.sort_by(|a, b| (a.1, &a.0).cmp(&(b.1, &b.0)));
@@ -78,14 +78,14 @@ impl Scylla {
         let stored_count = async || Ok(self.all_activations().await?.len() as u64);
         validate_activation(stored_count().await?, expected_count)?;
         let values = (expected_count as i64 + 1, &*activation.playbook_id, activation.at_ms);
-        match self.link.compare_and_set(&self.statements.put_activation, values).await? {
+        match self.client.compare_and_set(&self.statements.put_activation, values).await? {
             true => Ok(()),
             false => Err(StoreError::Conflict { stored: stored_count().await?, expected: expected_count }),
         }
     }
 
     async fn all_activations(&self) -> Result<Vec<Activation>, StoreError> {
-        let answer = self.link.read(&self.statements.activations, ()).await?;
+        let answer = self.client.read(&self.statements.activations, ()).await?;
         let rows = answer.rows::<(i64, String, i64)>().map_err(|error| outcome::of_shape(&error))?;
         let activation = |row: Result<(i64, String, i64), _>| {
             row.map(|(_, playbook_id, at_ms)| Activation { playbook_id, at_ms })
@@ -95,7 +95,7 @@ impl Scylla {
     }
 
     pub(super) async fn dictionary_head(&self) -> Result<Option<(i64, String, i32)>, StoreError> {
-        let answer = self.link.read(&self.statements.dictionary, (DICTIONARY,)).await?;
+        let answer = self.client.read(&self.statements.dictionary, (DICTIONARY,)).await?;
         answer.maybe_first_row::<(i64, String, i32)>().map_err(|error| outcome::of_shape(&error))
     }
 
@@ -108,11 +108,11 @@ impl Scylla {
         let applied = match stored {
             0 => {
                 let values = (DICTIONARY, next, &*body_id, pieces);
-                self.link.compare_and_set(&self.statements.put_first_dictionary, values).await?
+                self.client.compare_and_set(&self.statements.put_first_dictionary, values).await?
             }
             stored => {
                 let values = (next, &*body_id, pieces, DICTIONARY, stored as i64);
-                self.link.compare_and_set(&self.statements.put_dictionary, values).await?
+                self.client.compare_and_set(&self.statements.put_dictionary, values).await?
             }
         };
         match applied {

@@ -18,9 +18,9 @@ impl Scylla {
     /// When a node last wrote a heartbeat or published a fact, in milliseconds since 1970.
     pub async fn newest_write_ms(&self) -> Result<Option<i64>, StoreError> {
         let mut times_us: Vec<(Option<i64>,)> =
-            self.link.read_all("SELECT writetime(at) FROM ks.signs").await?;
+            self.client.read_all("SELECT writetime(at) FROM ks.signs").await?;
         for query in ["SELECT writetime(beat) FROM ks.ownership", "SELECT last_place FROM ks.fact_heads"] {
-            times_us.append(&mut self.link.read_all(query).await?);
+            times_us.append(&mut self.client.read_all(query).await?);
         }
         Ok(times_us.into_iter().filter_map(|(at_us,)| Some(at_us? / 1_000)).max())
     }
@@ -58,7 +58,8 @@ impl Scylla {
         let counts = self.piece_counts().await?;
         let mut missing: BTreeSet<String> =
             self.activations().await?.into_iter().map(|one| one.playbook_id).collect();
-        for (id, pieces) in self.link.read_all::<(String, i32)>("SELECT id, pieces FROM ks.playbooks").await?
+        for (id, pieces) in
+            self.client.read_all::<(String, i32)>("SELECT id, pieces FROM ks.playbooks").await?
         {
             if counts.get(&id) == Some(&pieces) {
                 missing.remove(&id);
@@ -72,7 +73,7 @@ impl Scylla {
     /// Names the newest dictionary, and unlists the playbooks and learned tables that lack bytes, so that they can be stored again.
     pub async fn reconcile_bodies(&self) -> Result<(), StoreError> {
         let (link, counts, missing) =
-            (&self.link, self.piece_counts().await?, self.missing_playbooks().await?);
+            (&self.client, self.piece_counts().await?, self.missing_playbooks().await?);
         if let Some(StoredDictionary { version, body }) = self.newest_dictionary().await? {
             let (id, stored) =
                 (dictionary_id(version, &body), self.dictionary_head().await?.map(|head| head.0));
@@ -95,7 +96,7 @@ impl Scylla {
 
     /// Activations are numbered without gaps. So one that is lost, or whose playbook is, repeats the one before it.
     async fn reconcile_activations(&self, missing: &BTreeSet<String>) -> Result<(), StoreError> {
-        let link = &self.link;
+        let link = &self.client;
         let stored: Vec<(i64, String, i64)> =
             link.read_all("SELECT number, playbook_id, at FROM ks.activations").await?;
         let delete =
@@ -118,7 +119,7 @@ impl Scylla {
     pub async fn reconcile_fact_logs(&self, since_ms: Option<i64>) -> Result<(), StoreError> {
         let (mut heads, highest_us) = self.heads(None).await?;
         let since_us = since_ms.map_or(highest_us - SKEW_DEFAULT_US, |ms| ms.saturating_mul(1_000));
-        for (log,) in self.link.read_all::<(i32,)>("SELECT DISTINCT log FROM ks.fact_hours").await? {
+        for (log,) in self.client.read_all::<(i32,)>("SELECT DISTINCT log FROM ks.fact_hours").await? {
             if heads.iter().all(|head| head.log != log as u32) {
                 heads.push(Head { log: log as u32, ..Head::default() });
             }
@@ -135,7 +136,8 @@ impl Scylla {
     /// How many pieces of each body are stored.
     async fn piece_counts(&self) -> Result<BTreeMap<String, i32>, StoreError> {
         let mut counts = BTreeMap::new();
-        for (id, _) in self.link.read_all::<(String, i32)>("SELECT DISTINCT id, piece FROM ks.bodies").await?
+        for (id, _) in
+            self.client.read_all::<(String, i32)>("SELECT DISTINCT id, piece FROM ks.bodies").await?
         {
             *counts.entry(id).or_insert(0) += 1;
         }

@@ -52,14 +52,14 @@ impl Scylla {
     ///
     /// Errors: no server, too few replicas, or a role that may only read.
     pub async fn takes_writes(&self, node: &str) -> Result<(), StoreError> {
-        self.link.write(&self.statements.put_sign, (node, self.clock.now_s())).await
+        self.client.write(&self.statements.put_sign, (node, self.clock.now_s())).await
     }
 
     /// Who gave signs of life.
     ///
     /// Errors: the server did not answer.
     pub async fn signs(&self) -> Result<Signs, StoreError> {
-        let answer = self.link.read(&self.statements.signs, ()).await?;
+        let answer = self.client.read(&self.statements.signs, ()).await?;
         let rows = answer.rows::<(String, i64)>().map_err(|error| outcome::of_shape(&error))?;
         let signs = rows.collect::<Result<_, _>>().map_err(|error| outcome::of_shape(&error))?;
         Ok(Signs(signs))
@@ -70,7 +70,7 @@ impl Scylla {
     /// Errors: as [`Scylla::takes_writes`].
     pub async fn record_epoch(&self, epoch: u64) -> Result<(), StoreError> {
         let (text, timestamp) = (epoch.to_string(), epoch as i64);
-        self.link.write(&self.statements.put_marked_piece, (EPOCHS, 0, text.as_bytes(), timestamp)).await
+        self.client.write(&self.statements.put_marked_piece, (EPOCHS, 0, text.as_bytes(), timestamp)).await
     }
 
     /// A node that lives: waits for its next sign of life, some seconds where there is none.
@@ -161,14 +161,14 @@ impl Scylla {
         at_ms: i64,
     ) -> Result<(), StoreError> {
         let values = (epoch as i64, holder, "nobody", held.epoch, held.beat);
-        if !self.link.compare_and_set(&self.statements.claim, values).await? {
+        if !self.client.compare_and_set(&self.statements.claim, values).await? {
             return Err(refused("another node has just claimed the keyspace: check again"));
         }
-        self.link.write(&self.statements.put_history, (epoch as i64, "nobody", "", at_ms)).await
+        self.client.write(&self.statements.put_history, (epoch as i64, "nobody", "", at_ms)).await
     }
 
     async fn read_value(&self, name: &str) -> Result<Option<String>, StoreError> {
-        let answer = self.link.read(&self.statements.piece, (name, 0)).await?;
+        let answer = self.client.read(&self.statements.piece, (name, 0)).await?;
         let row = answer.maybe_first_row::<(Vec<u8>,)>().map_err(|error| outcome::of_shape(&error))?;
         Ok(row.map(|(body,)| String::from_utf8_lossy(&body).into_owned()))
     }

@@ -32,8 +32,8 @@ impl Scylla {
     async fn write_group(&self, rows: &[Row], now_ms: i64) -> Result<(), StoreError> {
         let (statements, values): (Vec<_>, Vec<_>) =
             rows.iter().map(|row| self.row_change(row, now_ms)).unzip();
-        let _permit = self.link.permit().await?;
-        self.link.write_all(&statements, &values).await
+        let _permit = self.client.permit().await?;
+        self.client.write_all(&statements, &values).await
     }
 }
 
@@ -48,7 +48,7 @@ impl RowStore for Scylla {
         let ((mut start, mut end), mut found) = (range.bounds(), Vec::new());
         while found.len() < range.limit && start < end {
             let wanted = (range.limit - found.len()).min(ROWS_PER_READ);
-            let answer = self.link.read(statement, (range.partition, &start, &end, wanted as i32)).await?;
+            let answer = self.client.read(statement, (range.partition, &start, &end, wanted as i32)).await?;
             for columns in answer.rows().map_err(|error| outcome::of_shape(&error))? {
                 let (key, version, value, expires_at_ms): (
                     String,
@@ -82,14 +82,14 @@ impl RowStore for Scylla {
     }
 
     async fn delete_partition(&self, partition: &str, version: i64) -> Result<(), StoreError> {
-        self.link.write(&self.statements.delete_partition, (version, partition)).await
+        self.client.write(&self.statements.delete_partition, (version, partition)).await
     }
 
     async fn scan_partitions(&self, after: Option<&str>, limit: usize) -> Result<Vec<String>, StoreError> {
         let limit = i32::try_from(limit).unwrap_or(i32::MAX);
         key_value::keys(&match after {
-            None => self.link.read(&self.statements.first_partitions, (limit,)).await?,
-            Some(partition) => self.link.read(&self.statements.next_partitions, (partition, limit)).await?,
+            None => self.client.read(&self.statements.first_partitions, (limit,)).await?,
+            Some(partition) => self.client.read(&self.statements.next_partitions, (partition, limit)).await?,
         })
     }
 }

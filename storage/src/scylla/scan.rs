@@ -2,7 +2,7 @@
 //!
 //! Two ids with the same token would be seen as one, which is very unlikely with 64 bits.
 
-use super::customer_store::{blobs, customer_of};
+use super::customer_store::{blobs, customer_from_cells};
 use super::write_timestamp::WriteTimestamp;
 use super::{Scylla, cell, outcome};
 use crate::{CustomerPage, ScanCursor, StoreError, StoredCustomer, TokenRange};
@@ -59,7 +59,7 @@ impl Scylla {
     ) -> Result<CustomerPage, StoreError> {
         let mut customers = Vec::new();
         let visit: Visitor<'_> = &mut |id, cells| {
-            customers.extend(customer_of(cells)?.map(|(stored, _)| (Arc::<str>::from(id), stored)));
+            customers.extend(customer_from_cells(cells)?.map(|(stored, _)| (Arc::<str>::from(id), stored)));
             Ok(())
         };
         let next = self.visit_page(tokens, rows_max, visit).await?;
@@ -78,7 +78,7 @@ impl Scylla {
         let (mut count, mut bytes, mut last) = (0, 0, String::new());
         let mut paging = PagingState::start();
         let has_more = loop {
-            let (answer, more) = self.link.read_page(&self.statements.scan, values, paging).await?;
+            let (answer, more) = self.client.read_page(&self.statements.scan, values, paging).await?;
             bytes += answer.rows_bytes_size();
             for row in answer.rows::<Row>().map_err(|error| outcome::of_shape(&error))? {
                 let row = row.map_err(|error| outcome::of_shape(&error))?;

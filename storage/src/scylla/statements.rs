@@ -1,6 +1,6 @@
 //! Every statement, prepared once. None of those for serving reads more than one partition.
 
-use super::link::Link;
+use super::client::Link;
 use super::table_settings::Product;
 use crate::StoreError;
 use futures_util::future::BoxFuture;

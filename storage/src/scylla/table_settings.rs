@@ -1,6 +1,6 @@
 //! Table settings that Rapport relies on. Every migration compares and corrects them, so they need no schema version.
 
-use super::link::Link;
+use super::client::Link;
 use super::outcome;
 use crate::StoreError;
 use std::collections::{BTreeMap, HashMap};

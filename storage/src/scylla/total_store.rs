@@ -15,7 +15,7 @@ const TRIES_MAX: usize = 16;
 impl Scylla {
     /// `None`: never granted.
     async fn granted(&self, read: &PreparedStatement, name: &str) -> Result<Option<u64>, StoreError> {
-        let answer = self.link.read(read, (name,)).await?;
+        let answer = self.client.read(read, (name,)).await?;
         let row = answer.maybe_first_row::<(i64,)>().map_err(|error| outcome::of_shape(&error))?;
         Ok(row.map(|(granted,)| granted as u64))
     }
@@ -27,10 +27,12 @@ impl Scylla {
             self.clock.ttl_s(i32::try_from(left_s).unwrap_or(i32::MAX))
         });
         match before {
-            None => self.link.compare_and_set(&self.statements.put_first_total, (name, granted, ttl_s)).await,
+            None => {
+                self.client.compare_and_set(&self.statements.put_first_total, (name, granted, ttl_s)).await
+            }
             Some(before) => {
                 let values = (ttl_s, granted, name, before as i64);
-                self.link.compare_and_set(&self.statements.put_total, values).await
+                self.client.compare_and_set(&self.statements.put_total, values).await
             }
         }
     }
@@ -62,7 +64,7 @@ impl Scylla {
 impl Scylla {
     /// Scans the small table, for transfers only. Each total is then read serially, to settle any LWT in progress.
     async fn all_granted(&self) -> Result<Vec<(String, u64)>, StoreError> {
-        let answer = self.link.read(&self.statements.totals, ()).await?;
+        let answer = self.client.read(&self.statements.totals, ()).await?;
         let names = answer.rows::<(String,)>().map_err(|error| outcome::of_shape(&error))?;
         let mut all = Vec::new();
         for name in names {

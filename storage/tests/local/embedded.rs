@@ -7,7 +7,8 @@ use storage::contract::{customer, save, temp_store};
 use storage::decision_chain::CHAIN_GRACE_MS;
 use storage::{
     ContactRow, CustomerStore, DecisionLog, DecisionRow, Embedded, EmbeddedOptions, Erasure, FactRow, Fence,
-    Forgotten, OwnerCheck, Page, PlanRow, PlaybookStore, RowsBefore, Save, StoreError, StoredDictionary,
+    OwnerCheck, Page, PlanRow, PlaybookStore, PurgeProgress, RetentionCutoffs, Save, StoreError,
+    StoredDictionary,
 };
 use tokio::task::JoinSet;
 
@@ -435,7 +436,7 @@ async fn rows_that_are_past_leave_the_file_a_bounded_step_at_a_time() {
     let row = |n: i64| DecisionRow { decision_id: format!("d{n}"), at_ms: 1, body: Arc::from([0; 40]) };
     long.decisions = (0..2_000).map(row).collect();
     store.save(long).await.unwrap();
-    let before = RowsBefore {
+    let before = RetentionCutoffs {
         contacts_ms: 3,
         decisions_ms: 2 + CHAIN_GRACE_MS,
         inputs_ms: 0,
@@ -443,7 +444,7 @@ async fn rows_that_are_past_leave_the_file_a_bounded_step_at_a_time() {
         facts_ms: i64::MIN,
         records_ms: 0,
     };
-    let (mut sum, mut steps) = (Forgotten::default(), 0);
+    let (mut sum, mut steps) = (PurgeProgress::default(), 0);
     loop {
         let step = store.purge_expired(before).await.unwrap();
         assert!(step.contacts <= 3 * 256 && step.decisions <= 3 * 256, "one step removed {step:?}");
@@ -498,7 +499,7 @@ async fn decisions_from_before_an_upgrade_are_read_replaced_forgotten_and_erased
     }
 
     store.save(with_rows(117, 4)).await.unwrap();
-    let before = RowsBefore {
+    let before = RetentionCutoffs {
         contacts_ms: i64::MIN,
         decisions_ms: 2,
         inputs_ms: 0,
@@ -521,8 +522,14 @@ async fn totals_are_purged_two_weeks_after_their_windows() {
         names.iter().map(|name| store.lease_total(TotalLease { name: name.clone(), units: 1, limit: 1 }));
     futures_util::future::try_join_all(leases).await.unwrap();
     let records_ms = 1_000 + TOTAL_KEPT_MS;
-    let before =
-        RowsBefore { contacts_ms: 0, decisions_ms: 0, inputs_ms: 0, plans_ms: 0, facts_ms: 0, records_ms };
+    let before = RetentionCutoffs {
+        contacts_ms: 0,
+        decisions_ms: 0,
+        inputs_ms: 0,
+        plans_ms: 0,
+        facts_ms: 0,
+        records_ms,
+    };
     while store.purge_expired(before).await.unwrap().has_more {}
     assert_eq!(store.totals().await.unwrap(), [(names[300].clone(), 1), (names[301].clone(), 1)]);
 }
@@ -536,7 +543,7 @@ async fn inputs_leave_the_file_when_they_expire_and_with_their_customer() {
             DecisionRow { decision_id: format!("d{n}"), at_ms, body: link.encode_body(at_ms, b"aA", 1) };
         store.save(Save { decisions: vec![row], ..save(&customer(n), 1, 1) }).await.unwrap();
     }
-    let before = RowsBefore {
+    let before = RetentionCutoffs {
         contacts_ms: 0,
         decisions_ms: 0,
         inputs_ms: 1 << 40,

@@ -249,7 +249,7 @@ impl Round<'_> {
         sums: Vec<(String, String, &T)>,
     ) -> Result<(), StoreError> {
         let updates = sums.into_iter().map(|(partition, key, sums)| async move {
-            let stored = self.store.rows(RowRange::one(&partition, &key), IGNORE_EXPIRY).await?.pop();
+            let stored = self.store.rows(RowRange::single(&partition, &key), IGNORE_EXPIRY).await?.pop();
             if stored.as_ref().is_some_and(|row| row.version >= self.number) {
                 return Ok(());
             }

@@ -37,7 +37,7 @@ pub struct Progress {
 impl Progress {
     /// The stored state; `None` until a merger has started.
     pub async fn read(store: &dyn Store) -> Result<Option<Progress>, StoreError> {
-        store.rows(RowRange::one(PARTITION, KEY), IGNORE_EXPIRY).await?.first().map(decode).transpose()
+        store.rows(RowRange::single(PARTITION, KEY), IGNORE_EXPIRY).await?.first().map(decode).transpose()
     }
 
     /// The stored state, for a reader of the totals.

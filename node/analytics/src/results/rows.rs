@@ -60,7 +60,7 @@ pub type Arrivals = BTreeMap<playbook::Name, u64>;
 pub(crate) const ARRIVALS_PARTITION: &str = "reports/steps";
 
 pub(crate) async fn read_arrivals(store: &dyn Store, journey: &str) -> Result<Arrivals, StoreError> {
-    let row = store.rows(RowRange::one(ARRIVALS_PARTITION, journey), IGNORE_EXPIRY).await?.pop();
+    let row = store.rows(RowRange::single(ARRIVALS_PARTITION, journey), IGNORE_EXPIRY).await?.pop();
     Ok(row.as_ref().map(decode).transpose()?.unwrap_or_default())
 }
 
@@ -88,7 +88,7 @@ pub async fn read_groups(
 
 pub async fn read_activity(store: &dyn Store, day: &str) -> Result<Option<Activity>, StoreError> {
     store
-        .rows(RowRange::one(&activity_partition(day), ACTIVITY_KEY), IGNORE_EXPIRY)
+        .rows(RowRange::single(&activity_partition(day), ACTIVITY_KEY), IGNORE_EXPIRY)
         .await?
         .first()
         .map(decode)

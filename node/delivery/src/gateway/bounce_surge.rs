@@ -15,7 +15,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 use storage::key_value::HOLDS_KEY;
-use storage::{Row, RowRange, Versions};
+use storage::{Row, RowRange, RowVersions};
 use tracing::warn;
 
 /// The author of the hold.
@@ -29,7 +29,7 @@ const CHECK_INTERVAL: Duration = Duration::from_secs(2);
 pub struct BounceCounts {
     started_at: Timestamp,
     channels: Mutex<BTreeMap<Name, Window>>,
-    versions: Versions,
+    versions: RowVersions,
 }
 
 #[derive(Clone, Default)]
@@ -51,7 +51,7 @@ struct Counts {
 
 impl BounceCounts {
     pub(crate) fn new(started_at: Timestamp) -> Self {
-        BounceCounts { started_at, channels: Mutex::default(), versions: Versions::default() }
+        BounceCounts { started_at, channels: Mutex::default(), versions: RowVersions::default() }
     }
 
     /// Counts a message that its gateway has accepted or refused.

@@ -134,7 +134,7 @@ impl StoredPool<'_> {
     pub async fn look_up_numbers(&self, codes: &[String]) -> Result<Vec<Option<u64>>, StoreError> {
         let number_of = async |code: &String| {
             let partition = self.index_partition(code);
-            let rows = self.store.rows(RowRange::one(&partition, code), (self.clock)().ms()).await?;
+            let rows = self.store.rows(RowRange::single(&partition, code), (self.clock)().ms()).await?;
             Ok::<_, StoreError>(rows.first().and_then(|row| str::from_utf8(&row.value).ok()?.parse().ok()))
         };
         let mut numbers = Vec::with_capacity(codes.len());

@@ -94,7 +94,7 @@ impl ArchiveRows {
     /// The entry with the highest precedence in either tier.
     pub async fn read(&self, key: &DefinitionKey) -> Result<Option<(Precedence, StoredExcerpt)>, StoreError> {
         let (partition, row_key) = locate(key);
-        let shared = match self.read_range(RowRange::one(&partition, &row_key)).await?.pop() {
+        let shared = match self.read_range(RowRange::single(&partition, &row_key)).await?.pop() {
             Some(row) => Some((Precedence(row.version), decode(&row)?)),
             None => None,
         };
@@ -151,7 +151,7 @@ impl ArchiveRows {
         if tier == Tier::Local {
             return Ok(self.local_progress.lock().contains(task));
         }
-        Ok(!self.read_range(RowRange::one(PROGRESS_PARTITION, task)).await?.is_empty())
+        Ok(!self.read_range(RowRange::single(PROGRESS_PARTITION, task)).await?.is_empty())
     }
 
     pub async fn mark_done(&self, task: String, tier: Tier) -> Result<(), StoreError> {

@@ -294,7 +294,7 @@ impl Customers for CustomerKeys {
 
 /// Connects, and enables retries to tolerate a slow server.
 async fn connect(options: &NodeOptions) -> Result<Scylla, StoreError> {
-    let store = Scylla::connect_when_there(options.scylla_options(), CONNECT_TIMEOUT, |_| {}).await?;
+    let store = Scylla::connect_with_retry(options.scylla_options(), CONNECT_TIMEOUT, |_| {}).await?;
     store.retry_for(RETRY_TIMEOUT);
     version::adopt_store_version(&store).await?;
     Ok(store)

@@ -11,7 +11,7 @@ use crate::options::NodeOptions;
 use actors::serving::options::Clock;
 use playbook::base::timestamp::{DAY_MS, Timestamp};
 use std::time::Duration;
-use storage::{Embedded, RowsBefore, Store, StoreError};
+use storage::{Embedded, RetentionCutoffs, Store, StoreError};
 use tokio::time::sleep;
 use tracing::{info, warn};
 
@@ -21,9 +21,9 @@ const STEP_PAUSE: Duration = Duration::from_millis(100);
 const PURGE_INTERVAL: Duration = Duration::from_secs(3600);
 
 /// The expiry cutoffs for each kind of row.
-pub fn cutoffs_at(options: &NodeOptions, now: Timestamp) -> RowsBefore {
+pub fn cutoffs_at(options: &NodeOptions, now: Timestamp) -> RetentionCutoffs {
     let cutoff = |days: u32| now.plus_ms(-i64::from(days) * DAY_MS).ms();
-    RowsBefore {
+    RetentionCutoffs {
         contacts_ms: cutoff(options.contact_rows_days),
         decisions_ms: cutoff(options.decision_rows_days),
         inputs_ms: cutoff(options.decision_inputs_days),

@@ -181,7 +181,7 @@ impl ScanPart {
         is_read_only: bool,
     ) -> Result<Option<ScanPart>, StoreError> {
         let (partition, key) = (partition(scan, number), number.to_string());
-        let rows = core.store.rows(RowRange::one(&partition, &key), (core.clock)().ms()).await?;
+        let rows = core.store.rows(RowRange::single(&partition, &key), (core.clock)().ms()).await?;
         let mut checkpoint = match rows.first() {
             Some(row) => Checkpoint::decode(row)?,
             None => Checkpoint { number, ..Checkpoint::default() },

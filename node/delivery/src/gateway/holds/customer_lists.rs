@@ -148,7 +148,7 @@ impl HoldRegistry {
         let mut customers = HeldCustomers::default();
         for chunk_index in 0..upload.chunk_count {
             let partition = upload.partition(chunk_index);
-            let Some(row) = self.store.rows(RowRange::one(&partition, ROW), now.ms()).await?.pop() else {
+            let Some(row) = self.store.rows(RowRange::single(&partition, ROW), now.ms()).await?.pop() else {
                 return Ok(());
             };
             let keys = row.value.get(1..).unwrap_or_default().chunks_exact(8);

@@ -65,7 +65,7 @@ impl LinkTargets {
             }
             LinkPurpose::PersonalClick { target_number } => {
                 let (partition, key) = (customer_partition(customer.as_str()), target_key(target_number));
-                Ok(self.store.rows(RowRange::one(&partition, &key), now.ms()).await?.first().map(row_url))
+                Ok(self.store.rows(RowRange::single(&partition, &key), now.ms()).await?.first().map(row_url))
             }
             LinkPurpose::Preferences => Ok(None),
         }
@@ -119,7 +119,7 @@ impl LinkTargets {
             return Ok(cached);
         }
         let Some(row) =
-            self.store.rows(RowRange::one(&target_key(number), SHARED_ROW_KEY), now.ms()).await?.pop()
+            self.store.rows(RowRange::single(&target_key(number), SHARED_ROW_KEY), now.ms()).await?.pop()
         else {
             let legacy_url = self.store.value(&format!("{LEGACY_KEY_PREFIX}{number:08x}")).await?;
             return Ok(legacy_url

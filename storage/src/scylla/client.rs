@@ -2,7 +2,7 @@
 //!
 //! The driver handles token-aware routing, reconnection, and re-preparing statements after a server restart.
 
-use super::copies::Counts;
+use super::replication::DatacenterCounts;
 use super::{datacenter, driver, outcome, tls};
 use crate::{ScyllaOptions, StoreError, metrics};
 use scylla::client::execution_profile::ExecutionProfile;
@@ -85,7 +85,7 @@ impl Link {
             .map_err(|error| StoreError::Unavailable(format!("{hosts}: {}", outcome::describe(&error))))?;
         // Left alone, the driver asks any replica anywhere, and the quorum of whichever data centre that is in.
         let named = options.datacenter.as_deref();
-        let datacenter = datacenter::settle(named, &options.hosts[0], &session.get_cluster_state()).await?;
+        let datacenter = datacenter::resolve(named, &options.hosts[0], &session.get_cluster_state()).await?;
         if let Some(datacenter) = &datacenter {
             let near = DefaultPolicy::builder().prefer_datacenter(datacenter.clone()).build();
             profile.map_to_another_profile(profile.pointee_to_builder().load_balancing_policy(near).build());
@@ -109,8 +109,8 @@ impl Link {
     }
 
     /// How many servers each data centre has.
-    pub fn servers(&self) -> Counts {
-        let mut counts = Counts::new();
+    pub fn servers(&self) -> DatacenterCounts {
+        let mut counts = DatacenterCounts::new();
         for server in self.session.get_cluster_state().get_nodes_info() {
             if let Some(datacenter) = &server.datacenter {
                 *counts.entry(datacenter.clone()).or_default() += 1;
@@ -120,13 +120,13 @@ impl Link {
     }
 
     /// How many copies of the keyspace each data centre keeps; nothing when that is not known.
-    pub fn copies(&self) -> Counts {
+    pub fn copies(&self) -> DatacenterCounts {
         let state = self.session.get_cluster_state();
         match state.get_keyspace(&self.keyspace).map(|keyspace| &keyspace.strategy) {
             Some(Strategy::NetworkTopologyStrategy { datacenter_repfactors }) => {
                 datacenter_repfactors.iter().map(|(name, copies)| (name.clone(), *copies)).collect()
             }
-            _ => Counts::new(),
+            _ => DatacenterCounts::new(),
         }
     }
 
@@ -329,7 +329,7 @@ impl<'a> WaitingCall<'a> {
         let before = count.fetch_add(1, Ordering::AcqRel);
         let waiting = WaitingCall(count);
         if before >= waiting_max {
-            metrics::count_refusal();
+            metrics::count_busy();
             return Err(StoreError::Busy { waiting_max });
         }
         Ok(waiting)
