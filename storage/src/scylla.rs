@@ -43,7 +43,7 @@ use crate::key_value::ChangeListener;
 use crate::retention::RetentionState;
 use crate::shared_log::LogState;
 use crate::{ScyllaOptions, StoreError};
-use client::Link;
+use client::CqlClient;
 use due_index::HourLocks;
 use scylla::value::CqlTimestamp;
 use statements::Statements;
@@ -54,7 +54,7 @@ use write_timestamp::WriteClock;
 
 pub use datacenter::Promotion;
 pub use inspect::{Inspection, inspect, run_contract};
-pub use migrate::{Migrated, migrate, migrate_checked};
+pub use migrate::{MigrationReport, migrate, migrate_checked};
 pub use ownership::{Claim, Claimant};
 pub use recovery::{Signs, Stranded};
 pub use scan::ScannedCustomer;
@@ -64,7 +64,7 @@ const CONNECT_RETRY_INTERVAL: Duration = Duration::from_secs(1);
 
 /// The CQL store. Only one instance per keyspace may own the customers at a time: see [`Scylla::claim`].
 pub struct Scylla {
-    client: Link,
+    client: CqlClient,
     /// Boxed to keep futures that hold the store small.
     statements: Box<Statements>,
     write_clock: WriteClock,
@@ -90,9 +90,9 @@ impl Scylla {
 
     /// Also connects to a standby data centre, whose replicas may be behind. Not for serving.
     pub async fn connect_in_any_datacenter(options: ScyllaOptions) -> Result<Scylla, StoreError> {
-        let client = Link::connect(&options).await?;
+        let client = CqlClient::connect(&options).await?;
         let statements = Box::pin(migrate::check_and_prepare(&client, &options)).await?;
-        let clock = ServerClock::says(server_clock_ms(&client, &statements).await?);
+        let clock = ServerClock::new(server_clock_ms(&client, &statements).await?);
         Ok(Scylla {
             client,
             statements,
@@ -119,7 +119,8 @@ impl Scylla {
         loop {
             match Box::pin(Scylla::connect(options.clone())).await {
                 Err(error)
-                    if outcome::may_pass(&error) && Instant::now() + CONNECT_RETRY_INTERVAL <= deadline =>
+                    if outcome::is_transient(&error)
+                        && Instant::now() + CONNECT_RETRY_INTERVAL <= deadline =>
                 {
                     on_retry(&error);
                     sleep(CONNECT_RETRY_INTERVAL).await;
@@ -142,8 +143,8 @@ impl Scylla {
     }
 }
 
-async fn server_clock_ms(client: &Link, statements: &Statements) -> Result<i64, StoreError> {
+async fn server_clock_ms(client: &CqlClient, statements: &Statements) -> Result<i64, StoreError> {
     let response = client.read(&statements.server_clock, ()).await?;
-    let row = response.first_row::<(CqlTimestamp,)>().map_err(|error| outcome::of_shape(&error))?;
+    let row = response.first_row::<(CqlTimestamp,)>().map_err(|error| outcome::decode_error(&error))?;
     Ok(row.0.0)
 }

@@ -30,30 +30,30 @@ use tokio::time::{Instant, sleep};
 
 /// I/O threads. Socket work is light, and a second thread would only add context switches.
 const THREADS: usize = 1;
-/// How long a statement of an operator's command may take: servers agree on a schema among themselves before they answer.
-const PLAIN_TIMEOUT: Duration = Duration::from_secs(60);
+/// The timeout for administrative statements. Servers wait for schema agreement before they respond.
+const ADMIN_TIMEOUT: Duration = Duration::from_secs(60);
 /// The pause before a failed request is repeated.
 const RETRY_PAUSE: Duration = Duration::from_millis(500);
 
-/// A session and its bounds.
-pub(super) struct Link {
+/// A CQL session with concurrency limits and retries.
+pub(super) struct CqlClient {
     session: Session,
     pub keyspace: String,
-    /// The servers of the options, as `--scylla` takes them.
+    /// The contact points, formatted for `--scylla`.
     pub hosts: String,
-    /// Whose servers are asked; `None` where servers name none.
+    /// The local data centre, or `None` if the servers report none.
     pub datacenter: Option<String>,
     permits: Semaphore,
     waiting: AtomicUsize,
     waiting_max: usize,
-    /// For how long a failed read or plain write is repeated.
+    /// How long a failed read or plain write is retried.
     pub retry_for_ms: AtomicU64,
     _threads: DriverThreads,
 }
 
-impl Link {
+impl CqlClient {
     /// Connects. Waits as long as `connect_timeout_ms` for each server.
-    pub async fn connect(options: &ScyllaOptions) -> Result<Link, StoreError> {
+    pub async fn connect(options: &ScyllaOptions) -> Result<CqlClient, StoreError> {
         options.check()?;
         let threads = DriverThreads::start()?;
         let profile = ExecutionProfile::builder()
@@ -83,14 +83,17 @@ impl Link {
         let hosts = options.hosts.join(",");
         let session = session
             .map_err(|error| StoreError::Unavailable(format!("{hosts}: {}", outcome::describe(&error))))?;
-        // Left alone, the driver asks any replica anywhere, and the quorum of whichever data centre that is in.
-        let named = options.datacenter.as_deref();
-        let datacenter = datacenter::resolve(named, &options.hosts[0], &session.get_cluster_state()).await?;
+        // By default, the driver would use a replica in any data centre, and that data centre's quorum.
+        let configured = options.datacenter.as_deref();
+        let datacenter =
+            datacenter::resolve(configured, &options.hosts[0], &session.get_cluster_state()).await?;
         if let Some(datacenter) = &datacenter {
-            let near = DefaultPolicy::builder().prefer_datacenter(datacenter.clone()).build();
-            profile.map_to_another_profile(profile.pointee_to_builder().load_balancing_policy(near).build());
+            let local_policy = DefaultPolicy::builder().prefer_datacenter(datacenter.clone()).build();
+            profile.map_to_another_profile(
+                profile.pointee_to_builder().load_balancing_policy(local_policy).build(),
+            );
         }
-        Ok(Link {
+        Ok(CqlClient {
             session,
             keyspace: options.keyspace.clone(),
             hosts,
@@ -109,7 +112,7 @@ impl Link {
     }
 
     /// How many servers each data centre has.
-    pub fn servers(&self) -> DatacenterCounts {
+    pub fn server_counts(&self) -> DatacenterCounts {
         let mut counts = DatacenterCounts::new();
         for server in self.session.get_cluster_state().get_nodes_info() {
             if let Some(datacenter) = &server.datacenter {
@@ -119,12 +122,12 @@ impl Link {
         counts
     }
 
-    /// How many copies of the keyspace each data centre keeps; nothing when that is not known.
-    pub fn copies(&self) -> DatacenterCounts {
+    /// The keyspace's replication factor by data centre. Empty if unknown.
+    pub fn replication_factors(&self) -> DatacenterCounts {
         let state = self.session.get_cluster_state();
         match state.get_keyspace(&self.keyspace).map(|keyspace| &keyspace.strategy) {
             Some(Strategy::NetworkTopologyStrategy { datacenter_repfactors }) => {
-                datacenter_repfactors.iter().map(|(name, copies)| (name.clone(), *copies)).collect()
+                datacenter_repfactors.iter().map(|(name, factor)| (name.clone(), *factor)).collect()
             }
             _ => DatacenterCounts::new(),
         }
@@ -137,17 +140,17 @@ impl Link {
         prepared.map_err(|error| StoreError::Unavailable(outcome::describe(&error)))
     }
 
-    /// Prepares a read: repeated by the driver when that may help.
+    /// Prepares a read, marked idempotent so that the driver may retry it.
     pub async fn prepare_read(&self, text: &str) -> Result<PreparedStatement, StoreError> {
         let mut prepared = self.prepare(text).await?;
         prepared.set_is_idempotent(true);
         Ok(prepared)
     }
 
-    /// A statement without values, for schema changes and what must work before tables are there.
-    pub async fn plain(&self, text: &str) -> Result<QueryResult, ExecutionError> {
+    /// Runs a statement without bound values, for schema changes and queries that must work before the tables exist.
+    pub async fn execute_unprepared(&self, text: &str) -> Result<QueryResult, ExecutionError> {
         let mut statement = Statement::new(text.replace("ks.", &format!("{}.", self.keyspace)));
-        statement.set_request_timeout(Some(PLAIN_TIMEOUT));
+        statement.set_request_timeout(Some(ADMIN_TIMEOUT));
         driver::query(&self.session, statement).await
     }
 
@@ -159,16 +162,16 @@ impl Link {
     ) -> Result<Vec<R>, StoreError> {
         let mut statement = Statement::new(text);
         statement.set_consistency(Consistency::One);
-        statement.set_request_timeout(Some(PLAIN_TIMEOUT));
-        let only = |node: &Arc<Node>| {
+        statement.set_request_timeout(Some(ADMIN_TIMEOUT));
+        let single_node_policy = |node: &Arc<Node>| {
             SingleTargetLoadBalancingPolicy::new(NodeIdentifier::Node(Arc::clone(node)), None)
         };
-        statement.set_load_balancing_policy(from.map(only));
+        statement.set_load_balancing_policy(from.map(single_node_policy));
         let result = driver::query(&self.session, statement).await;
-        let rows = result.map_err(|error| outcome::of_read(&error))?.into_rows_result();
-        let rows = rows.map_err(|error| outcome::of_shape(&error))?;
-        let typed = rows.rows::<R>().map_err(|error| outcome::of_shape(&error))?;
-        typed.collect::<Result<_, _>>().map_err(|error| outcome::of_shape(&error))
+        let rows = result.map_err(|error| outcome::read_error(&error))?.into_rows_result();
+        let rows = rows.map_err(|error| outcome::decode_error(&error))?;
+        let typed = rows.rows::<R>().map_err(|error| outcome::decode_error(&error))?;
+        typed.collect::<Result<_, _>>().map_err(|error| outcome::decode_error(&error))
     }
 
     pub async fn read(
@@ -180,13 +183,13 @@ impl Link {
         let is_serial = statement.get_consistency() == Some(Consistency::LocalSerial);
         let mut failing_since = None;
         let result = loop {
-            count(statement, if is_serial { "serial_read" } else { "read" });
+            count_request(statement, if is_serial { "serial_read" } else { "read" });
             match driver::execute(&self.session, statement, &values).await {
                 Ok(result) => break result,
-                Err(error) => self.pause_or_fail(outcome::of_read(&error), &mut failing_since).await?,
+                Err(error) => self.pause_or_fail(outcome::read_error(&error), &mut failing_since).await?,
             }
         };
-        let rows = result.into_rows_result().map_err(|error| outcome::of_shape(&error))?;
+        let rows = result.into_rows_result().map_err(|error| outcome::decode_error(&error))?;
         metrics::count_cql_rows(table(statement), rows.rows_num(), rows.rows_bytes_size());
         Ok(rows)
     }
@@ -200,11 +203,11 @@ impl Link {
         statement.set_page_size(super::scan::ROWS_PER_RESPONSE);
         let (mut all, mut paging) = (Vec::new(), PagingState::start());
         loop {
-            let (answer, more) = self.read_page(&statement, (), paging).await?;
-            for row in answer.rows::<R>().map_err(|error| outcome::of_shape(&error))? {
-                all.push(row.map_err(|error| outcome::of_shape(&error))?);
+            let (response, paging_response) = self.read_page(&statement, (), paging).await?;
+            for row in response.rows::<R>().map_err(|error| outcome::decode_error(&error))? {
+                all.push(row.map_err(|error| outcome::decode_error(&error))?);
             }
-            let PagingStateResponse::HasMorePages { state } = more else { return Ok(all) };
+            let PagingStateResponse::HasMorePages { state } = paging_response else { return Ok(all) };
             paging = state;
         }
     }
@@ -218,19 +221,19 @@ impl Link {
     ) -> Result<(QueryRowsResult, PagingStateResponse), StoreError> {
         let _permit = self.permit().await?;
         let mut failing_since = None;
-        let (result, more) = loop {
-            count(statement, "read");
+        let (result, paging_response) = loop {
+            count_request(statement, "read");
             match driver::execute_page(&self.session, statement, &values, paging.clone()).await {
                 Ok(page) => break page,
-                Err(error) => self.pause_or_fail(outcome::of_read(&error), &mut failing_since).await?,
+                Err(error) => self.pause_or_fail(outcome::read_error(&error), &mut failing_since).await?,
             }
         };
-        let rows = result.into_rows_result().map_err(|error| outcome::of_shape(&error))?;
+        let rows = result.into_rows_result().map_err(|error| outcome::decode_error(&error))?;
         metrics::count_cql_rows(table(statement), rows.rows_num(), rows.rows_bytes_size());
-        Ok((rows, more))
+        Ok((rows, paging_response))
     }
 
-    /// Writes; for what does not matter who wrote it (bodies named by what they hold).
+    /// Executes a single write. It does no fencing itself, which content-addressed bodies do not need.
     pub async fn write(
         &self,
         statement: &PreparedStatement,
@@ -240,8 +243,8 @@ impl Link {
         self.write_all(&[statement], &[values]).await
     }
 
-    /// Writes one partition at once: all of the statements or none. One alone goes without a batch around it, which costs the
-    /// server less.
+    /// Executes statements as a batch, which is atomic within one partition. A single statement is sent unbatched, which is cheaper for the
+    /// server.
     pub async fn write_all<R: SerializeRow + Sync>(
         &self,
         statements: &[&PreparedStatement],
@@ -249,7 +252,7 @@ impl Link {
     ) -> Result<(), StoreError> {
         let mut failing_since = None;
         loop {
-            statements.iter().take(1).for_each(|first| count(first, "write"));
+            statements.iter().take(1).for_each(|first| count_request(first, "write"));
             let result = match (statements, values) {
                 ([statement], [values]) => driver::execute(&self.session, statement, values).await,
                 _ => {
@@ -262,11 +265,11 @@ impl Link {
                 }
             };
             let Err(error) = result else { return Ok(()) };
-            self.pause_or_fail(outcome::of_write(&error), &mut failing_since).await?;
+            self.pause_or_fail(outcome::write_error(&error), &mut failing_since).await?;
         }
     }
 
-    /// Pauses before a repetition, if the error may pass and [`Link::retry_for_ms`] allows one. Otherwise returns the error.
+    /// Sleeps before a retry if the error is transient and [`CqlClient::retry_for_ms`] allows it. Otherwise returns the error.
     pub async fn pause_or_fail(
         &self,
         error: StoreError,
@@ -274,7 +277,8 @@ impl Link {
     ) -> Result<(), StoreError> {
         let (is_first, limit) =
             (failing_since.is_none(), Duration::from_millis(self.retry_for_ms.load(Ordering::Relaxed)));
-        if !outcome::may_pass(&error) || failing_since.get_or_insert_with(Instant::now).elapsed() >= limit {
+        if !outcome::is_transient(&error) || failing_since.get_or_insert_with(Instant::now).elapsed() >= limit
+        {
             return Err(error);
         }
         if is_first {
@@ -284,30 +288,30 @@ impl Link {
         Ok(())
     }
 
-    /// Compare-and-set: whether it was applied.
+    /// Executes a lightweight transaction, and returns whether it was applied.
     pub async fn compare_and_set(
         &self,
         statement: &PreparedStatement,
         values: impl SerializeRow + Sync,
     ) -> Result<bool, StoreError> {
         let _permit = self.permit().await?;
-        count(statement, "lwt");
+        count_request(statement, "lwt");
         let result = driver::execute(&self.session, statement, &values).await;
-        let rows = result.map_err(|error| outcome::of_write(&error))?.into_rows_result();
-        let rows = rows.map_err(|error| outcome::of_shape(&error))?;
-        let row = rows.first_row::<Row>().map_err(|error| outcome::of_shape(&error))?;
+        let rows = result.map_err(|error| outcome::write_error(&error))?.into_rows_result();
+        let rows = rows.map_err(|error| outcome::decode_error(&error))?;
+        let row = rows.first_row::<Row>().map_err(|error| outcome::decode_error(&error))?;
         match row.columns.first() {
             Some(Some(CqlValue::Boolean(applied))) => Ok(*applied),
-            _ => Err(outcome::of_shape(&"no [applied] in it")),
+            _ => Err(outcome::decode_error(&"no [applied] in it")),
         }
     }
 
-    /// Leave to have one more request in flight.
+    /// Acquires a permit for one request in flight.
     pub async fn permit(&self) -> Result<SemaphorePermit<'_>, StoreError> {
         if let Ok(permit) = self.permits.try_acquire() {
             return Ok(permit);
         }
-        let _waiting = WaitingCall::within(&self.waiting, self.waiting_max)?;
+        let _waiting = WaitingCall::try_new(&self.waiting, self.waiting_max)?;
         let closed = |_| StoreError::Unavailable("the store is closed".into());
         self.permits.acquire().await.map_err(closed)
     }
@@ -317,7 +321,7 @@ fn table(statement: &PreparedStatement) -> &str {
     statement.get_table_name().unwrap_or("other")
 }
 
-fn count(statement: &PreparedStatement, kind: &'static str) {
+fn count_request(statement: &PreparedStatement, kind: &'static str) {
     metrics::count_cql_request(table(statement), kind);
 }
 
@@ -325,7 +329,7 @@ fn count(statement: &PreparedStatement, kind: &'static str) {
 struct WaitingCall<'a>(&'a AtomicUsize);
 
 impl<'a> WaitingCall<'a> {
-    fn within(count: &'a AtomicUsize, waiting_max: usize) -> Result<Self, StoreError> {
+    fn try_new(count: &'a AtomicUsize, waiting_max: usize) -> Result<Self, StoreError> {
         let before = count.fetch_add(1, Ordering::AcqRel);
         let waiting = WaitingCall(count);
         if before >= waiting_max {
@@ -342,7 +346,7 @@ impl Drop for WaitingCall<'_> {
     }
 }
 
-/// Threads of the driver's own: a busy shard must not keep an answer from being read.
+/// A dedicated runtime for the driver, so that a busy shard cannot delay reading responses.
 struct DriverThreads(Option<Runtime>);
 
 impl DriverThreads {
@@ -352,23 +356,23 @@ impl DriverThreads {
             .thread_name("storage-scylla")
             .enable_all()
             .build();
-        let refused =
+        let start_error =
             |error| StoreError::Unavailable(format!("could not start the CQL client's threads: {error}"));
-        Ok(DriverThreads(Some(runtime.map_err(refused)?)))
+        Ok(DriverThreads(Some(runtime.map_err(start_error)?)))
     }
 
     async fn run<T: Send + 'static>(
         &self,
         work: impl Future<Output = T> + Send + 'static,
     ) -> Result<T, StoreError> {
-        let ended = || StoreError::Unavailable("the CQL client's threads have stopped".into());
-        let runtime = self.0.as_ref().ok_or_else(ended)?;
-        runtime.spawn(work).await.map_err(|_| ended())
+        let stopped_error = || StoreError::Unavailable("the CQL client's threads have stopped".into());
+        let runtime = self.0.as_ref().ok_or_else(stopped_error)?;
+        runtime.spawn(work).await.map_err(|_| stopped_error())
     }
 }
 
 impl Drop for DriverThreads {
-    /// A runtime may not be waited for on an async thread.
+    /// Shuts down in the background, since an async thread must not block on a runtime.
     fn drop(&mut self) {
         if let Some(runtime) = self.0.take() {
             runtime.shutdown_background();

@@ -114,7 +114,7 @@ impl Scylla {
         customer: &CustomerKey,
     ) -> Result<Option<(StoredCustomer, WriteTimestamp)>, StoreError> {
         let rows = self.client.read(&self.statements.load, (&*customer.id,)).await?;
-        let row = rows.maybe_first_row::<Row>().map_err(|error| outcome::of_shape(&error))?;
+        let row = rows.maybe_first_row::<Row>().map_err(|error| outcome::decode_error(&error))?;
         row.map(|row| customer_from_cells(&row.columns[1..])).transpose().map(Option::flatten)
     }
 
@@ -143,7 +143,7 @@ impl Scylla {
         let mut attempt = self.write_clock.attempt(clock_key(&save.customer), save.fence)?;
         let append_facts = async {
             let Some(row) = &save.facts else { return Ok(None) };
-            self.announce(save, row).await.map(Some)
+            self.append_facts(save, row).await.map(Some)
         };
         let (facts, write_result) =
             join(append_facts, self.put_decisions(save, &save.decisions, attempt.timestamp)).await;
@@ -481,7 +481,7 @@ impl Scylla {
         fence: Fence,
         revision: u64,
     ) -> Result<Erasure, StoreError> {
-        self.remove_deferred_of(&customer.id).await?;
+        self.flush_deferred_for(&customer.id).await?;
         let stored = self.load_customer(customer).await?;
         if let Some((stored, timestamp)) = &stored {
             if timestamp.fence() > fence {
@@ -499,7 +499,7 @@ impl Scylla {
                 + self.count(decisions, customer, RowKind::Decision).await?,
             plans: self.count(customers, customer, RowKind::Plan).await?,
         };
-        self.make_facts_anonymous(customer).await?;
+        self.anonymize_facts(customer).await?;
         let attempt = self.write_clock.attempt(clock_key(customer), fence)?;
         let (mut writes, at) = (Writes::default(), attempt.timestamp.micros());
         let values: Vec<BoundValue<'_>> = vec![Box::new(at), Box::new(&*customer.id)];
@@ -518,7 +518,7 @@ impl Scylla {
         kind: RowKind,
     ) -> Result<u64, StoreError> {
         let rows = self.client.read(&table.count_rows, (&*customer.id, kind.code())).await?;
-        let (count,) = rows.first_row::<(i64,)>().map_err(|error| outcome::of_shape(&error))?;
+        let (count,) = rows.first_row::<(i64,)>().map_err(|error| outcome::decode_error(&error))?;
         Ok(u64::try_from(count).unwrap_or(0))
     }
 }

@@ -109,10 +109,10 @@ impl Scylla {
 
     /// Stops replicating to a data centre, so that no repair brings its unreplicated writes into the recovered keyspace.
     pub async fn drop_datacenter(&self, lost: &str) -> Result<(), StoreError> {
-        let mut replicas = self.client.copies();
+        let mut replicas = self.client.replication_factors();
         if replicas.remove(lost).is_some() {
             let statement = super::replication::alter_replication(&self.client.keyspace, &replicas);
-            self.client.plain(&statement).await.map_err(|error| outcome::of_write(&error))?;
+            self.client.execute_unprepared(&statement).await.map_err(|error| outcome::write_error(&error))?;
         }
         Ok(())
     }
@@ -156,7 +156,7 @@ impl Scylla {
         statement: &scylla::statement::prepared::PreparedStatement,
     ) -> Result<Option<String>, StoreError> {
         let response = self.client.read(statement, ()).await?;
-        let row = response.maybe_first_row::<(String,)>().map_err(|error| outcome::of_shape(&error))?;
+        let row = response.maybe_first_row::<(String,)>().map_err(|error| outcome::decode_error(&error))?;
         Ok(row.map(|(name,)| name))
     }
 }

@@ -15,31 +15,31 @@ use std::collections::HashMap;
 use std::ops::RangeInclusive;
 use tokio::sync::RwLock;
 
-/// An hour: a partition then holds what falls due in a shard of some ten thousand customers in that time.
+/// Each partition holds one hour of timers for a shard, which has some ten thousand customers.
 const BUCKET_MS: i64 = 3_600_000;
-/// Hours listed at once.
-const BUCKETS_AT_ONCE: i32 = 400;
-/// Hours read side by side: a shard that was away for long has hundreds with a row or two.
-const READS_AT_ONCE: usize = 8;
-/// Locks that shards share.
-const LOCKS: usize = 64;
-/// Deferred removals of one shard at most, which keeps a batch small.
+/// The page size for reading a shard's list of hours.
+const BUCKETS_PER_PAGE: i32 = 400;
+/// Hours read concurrently. A shard that was offline for long has hundreds with only a row or two.
+const CONCURRENT_READS: usize = 8;
+/// The number of locks that shards are striped over.
+const LOCK_STRIPES: usize = 64;
+/// The maximum number of deferred removals per shard, which keeps batches small.
 const DEFERRED_MAX: usize = 16;
 
-/// Keeps noting and taking hours off the list apart.
+/// Makes inserting a timer and unlisting an hour mutually exclusive.
 pub(super) struct HourLocks(Vec<RwLock<()>>);
 
 impl HourLocks {
     pub fn new() -> HourLocks {
-        HourLocks((0..LOCKS).map(|_| RwLock::default()).collect())
+        HourLocks((0..LOCK_STRIPES).map(|_| RwLock::default()).collect())
     }
 
-    fn of(&self, shard: u32) -> &RwLock<()> {
-        &self.0[shard as usize % LOCKS]
+    fn for_shard(&self, shard: u32) -> &RwLock<()> {
+        &self.0[shard as usize % LOCK_STRIPES]
     }
 }
 
-/// Rows to be removed, by shard, each with the timestamp of its removal: a row that is noted again meanwhile has a later one, and stays.
+/// Pending removals by shard, each with its write timestamp. A row that is reinserted meanwhile gets a later timestamp and survives.
 #[derive(Default)]
 pub(super) struct DeferredRemovals(Mutex<HashMap<u32, Vec<(DueRow, i64)>>>);
 
@@ -56,16 +56,16 @@ impl Scylla {
     /// Whether a timer will fire: its row is stored, and its hour is listed.
     pub async fn has_due(&self, row: &DueRow) -> Result<bool, StoreError> {
         let hour = bucket_of(row.at_ms);
-        let found = self.client.read(&self.statements.due_row, Vec::from_iter(key_values(row))).await?;
-        Ok(found.rows_num() > 0 && !self.listed(row.shard, hour..=hour).await?.is_empty())
+        let response = self.client.read(&self.statements.due_row, Vec::from_iter(key_values(row))).await?;
+        Ok(response.rows_num() > 0 && !self.listed_hours(row.shard, hour..=hour).await?.is_empty())
     }
 
-    /// One request for each row: it also lists the row's hour, and carries the shard's deferred removals.
-    async fn note(&self, fence: Fence, rows: &[DueRow]) -> Result<(), StoreError> {
+    /// Sends one request per row, which also lists the row's hour and carries the shard's deferred removals.
+    async fn insert_timers(&self, fence: Fence, rows: &[DueRow]) -> Result<(), StoreError> {
         let Some(shard) = rows.first().map(|row| row.shard) else { return Ok(()) };
-        let _noting = self.hour_locks.of(shard).read().await;
+        let _shared_guard = self.hour_locks.for_shard(shard).read().await;
         for row in rows {
-            let attempt = self.write_clock.attempt(key_of(shard), fence)?;
+            let attempt = self.write_clock.attempt(clock_key(shard), fence)?;
             let timestamp = CqlValue::BigInt(attempt.timestamp.micros());
             let put = key_values(row).chain([timestamp.clone()]).collect();
             let listing = key_values(row).take(2).chain([timestamp.clone(), timestamp]).collect();
@@ -76,19 +76,20 @@ impl Scylla {
         Ok(())
     }
 
-    async fn remove(&self, fence: Fence, rows: &[DueRow]) -> Result<(), StoreError> {
+    async fn remove_timers(&self, fence: Fence, rows: &[DueRow]) -> Result<(), StoreError> {
         for row in rows {
-            let attempt = self.write_clock.attempt(key_of(row.shard), fence)?;
+            let attempt = self.write_clock.attempt(clock_key(row.shard), fence)?;
             self.write_with_deferred(row.shard, vec![self.removal(row, attempt.timestamp.micros())]).await?;
             attempt.applied();
         }
         Ok(())
     }
 
-    /// For an erasure: a row names its customer.
-    pub(super) async fn remove_deferred_of(&self, customer: &str) -> Result<(), StoreError> {
-        let is_theirs = |(row, _): &&(DueRow, i64)| *row.customer == *customer;
-        let shard = self.due_removals.lock().values().flatten().find(is_theirs).map(|(row, _)| row.shard);
+    /// Flushes a customer's deferred removals before an erasure, since timer rows contain the customer id.
+    pub(super) async fn flush_deferred_for(&self, customer: &str) -> Result<(), StoreError> {
+        let belongs_to_customer = |(row, _): &&(DueRow, i64)| *row.customer == *customer;
+        let shard =
+            self.due_removals.lock().values().flatten().find(belongs_to_customer).map(|(row, _)| row.shard);
         let Some(shard) = shard else { return Ok(()) };
         self.write_with_deferred(shard, Vec::new()).await
     }
@@ -101,9 +102,9 @@ impl Scylla {
         }
         let (mut statements, mut values): (Vec<_>, Vec<_>) = writes.into_iter().unzip();
         for (row, timestamp) in &deferred {
-            let (statement, of_row) = self.removal(row, *timestamp);
+            let (statement, row_values) = self.removal(row, *timestamp);
             statements.push(statement);
-            values.push(of_row);
+            values.push(row_values);
         }
         let _permit = self.client.permit().await?;
         self.client.write_all(&statements, &values).await
@@ -116,9 +117,10 @@ impl Scylla {
         )
     }
 
-    /// Goes through all hours that are listed, however long nobody looked: fewer rows than asked for say that there are no more.
-    /// An hour holds a row or is taken off, so going through them costs what is there.
-    /// Without `until_ms` it reads all hours and takes none off, as only the shard's owner may.
+    /// Reads all listed hours, however old, so that a short result means that there are no more rows. Empty past hours are unlisted, which
+    /// keeps the cost proportional to the number of rows.
+    ///
+    /// Without `until_ms`, reads all hours and unlists none, since only the shard's owner may do that.
     async fn due_rows(
         &self,
         shard: u32,
@@ -130,22 +132,23 @@ impl Scylla {
         let last = bucket_of(until_ms);
         let (mut due, mut next) = (Vec::new(), i64::MIN);
         while due.len() < rows_max {
-            let listed = self.listed(shard, next..=last).await?;
-            for hours in listed.chunks(READS_AT_ONCE) {
+            let listed = self.listed_hours(shard, next..=last).await?;
+            for hours in listed.chunks(CONCURRENT_READS) {
                 let rows_left = rows_max.saturating_sub(due.len());
                 if rows_left == 0 {
                     break;
                 }
-                let rows = hours.iter().map(|(hour, _)| self.rows_of(shard, *hour, until_ms, rows_left));
+                let rows =
+                    hours.iter().map(|(hour, _)| self.timers_in_hour(shard, *hour, until_ms, rows_left));
                 for ((hour, listed_at), rows) in hours.iter().zip(try_join_all(rows).await?) {
                     if is_owner && rows.is_empty() && *hour < last {
-                        self.take_off(shard, *hour, *listed_at).await?;
+                        self.unlist_hour(shard, *hour, *listed_at).await?;
                     }
                     due.extend(rows);
                     next = hour + 1;
                 }
             }
-            if listed.len() < BUCKETS_AT_ONCE as usize {
+            if listed.len() < BUCKETS_PER_PAGE as usize {
                 break;
             }
         }
@@ -153,15 +156,19 @@ impl Scylla {
         Ok(due)
     }
 
-    /// The first of these hours that may hold something, and the timestamps they were listed under.
-    async fn listed(&self, shard: u32, hours: RangeInclusive<i64>) -> Result<Vec<(i64, i64)>, StoreError> {
-        let values = (shard as i32, hours.start(), hours.end(), BUCKETS_AT_ONCE);
-        let answer = self.client.read(&self.statements.due_buckets, values).await?;
-        let hours = answer.rows::<(i64, i64)>().map_err(|error| outcome::of_shape(&error))?;
-        hours.collect::<Result<Vec<_>, _>>().map_err(|error| outcome::of_shape(&error))
+    /// Returns the first page of listed hours in a range, each with the timestamp of its listing.
+    async fn listed_hours(
+        &self,
+        shard: u32,
+        hours: RangeInclusive<i64>,
+    ) -> Result<Vec<(i64, i64)>, StoreError> {
+        let values = (shard as i32, hours.start(), hours.end(), BUCKETS_PER_PAGE);
+        let response = self.client.read(&self.statements.due_buckets, values).await?;
+        let hours = response.rows::<(i64, i64)>().map_err(|error| outcome::decode_error(&error))?;
+        hours.collect::<Result<Vec<_>, _>>().map_err(|error| outcome::decode_error(&error))
     }
 
-    async fn rows_of(
+    async fn timers_in_hour(
         &self,
         shard: u32,
         hour: i64,
@@ -169,19 +176,19 @@ impl Scylla {
         rows_max: usize,
     ) -> Result<Vec<DueRow>, StoreError> {
         let limit = i32::try_from(rows_max).unwrap_or(i32::MAX);
-        let answer = self.client.read(&self.statements.due, (shard as i32, hour, until_ms, limit)).await?;
-        let rows = answer.rows::<(i64, String, String)>().map_err(|error| outcome::of_shape(&error))?;
+        let response = self.client.read(&self.statements.due, (shard as i32, hour, until_ms, limit)).await?;
+        let rows = response.rows::<(i64, String, String)>().map_err(|error| outcome::decode_error(&error))?;
         let row = |row: Result<(i64, String, String), _>| {
-            let (at_ms, customer, key) = row.map_err(|error| outcome::of_shape(&error))?;
+            let (at_ms, customer, key) = row.map_err(|error| outcome::decode_error(&error))?;
             Ok(DueRow { shard, at_ms, customer: customer.into(), key })
         };
         rows.map(row).collect()
     }
 
-    /// Takes an hour off the list if it is still empty. Under the timestamp it was listed with: listed again, it stays.
-    async fn take_off(&self, shard: u32, hour: i64, listed_at: i64) -> Result<(), StoreError> {
-        let _alone = self.hour_locks.of(shard).write().await;
-        if self.rows_of(shard, hour, i64::MAX, 1).await?.is_empty() {
+    /// Unlists an hour if it is still empty. The delete uses the listing's timestamp, so a later listing survives.
+    async fn unlist_hour(&self, shard: u32, hour: i64, listed_at: i64) -> Result<(), StoreError> {
+        let _exclusive_guard = self.hour_locks.for_shard(shard).write().await;
+        if self.timers_in_hour(shard, hour, i64::MAX, 1).await?.is_empty() {
             self.client.write(&self.statements.remove_due_bucket, (listed_at, shard as i32, hour)).await?;
         }
         Ok(())
@@ -199,31 +206,31 @@ fn bucket_of(at_ms: i64) -> i64 {
     at_ms.div_euclid(BUCKET_MS)
 }
 
-/// What a shard's timestamps are remembered by.
-fn key_of(shard: u32) -> u64 {
+/// The shard's key in the write clock.
+fn clock_key(shard: u32) -> u64 {
     xxhash_rust::xxh3::xxh3_64_with_seed(&shard.to_le_bytes(), 0x0064_7565)
 }
 
 #[async_trait]
 impl DueIndex for Scylla {
     async fn put_due(&self, fence: Fence, rows: Vec<DueRow>) -> Result<(), StoreError> {
-        self.note(fence, &rows).await
+        self.insert_timers(fence, &rows).await
     }
 
     async fn remove_due(&self, fence: Fence, rows: Vec<DueRow>) -> Result<(), StoreError> {
-        self.remove(fence, &rows).await
+        self.remove_timers(fence, &rows).await
     }
 
     fn defer_due_removal(&self, fence: Fence, mut rows: Vec<DueRow>) -> Vec<DueRow> {
         let mut removals = self.due_removals.lock();
         rows.retain(|row| {
             let deferred = removals.entry(row.shard).or_default();
-            let attempt = self.write_clock.attempt(key_of(row.shard), fence);
+            let attempt = self.write_clock.attempt(clock_key(row.shard), fence);
             let Ok(attempt) = attempt else { return true };
-            let has_room = deferred.len() < DEFERRED_MAX;
-            deferred.extend(has_room.then(|| (row.clone(), attempt.timestamp.micros())));
+            let has_capacity = deferred.len() < DEFERRED_MAX;
+            deferred.extend(has_capacity.then(|| (row.clone(), attempt.timestamp.micros())));
             attempt.not_applied();
-            !has_room
+            !has_capacity
         });
         rows
     }
@@ -238,13 +245,13 @@ impl DueIndex for Scylla {
 
     async fn due_shards(&self, after: Option<u32>, limit: usize) -> Result<Vec<u32>, StoreError> {
         let limit = i32::try_from(limit).unwrap_or(i32::MAX);
-        let answer = match after {
+        let response = match after {
             None => self.client.read(&self.statements.first_due_shards, (limit,)).await?,
             Some(shard) => self.client.read(&self.statements.next_due_shards, (shard as i32, limit)).await?,
         };
-        let shards = answer.rows::<(i32,)>().map_err(|error| outcome::of_shape(&error))?;
+        let shards = response.rows::<(i32,)>().map_err(|error| outcome::decode_error(&error))?;
         shards
-            .map(|row| row.map(|(shard,)| shard as u32).map_err(|error| outcome::of_shape(&error)))
+            .map(|row| row.map(|(shard,)| shard as u32).map_err(|error| outcome::decode_error(&error)))
             .collect()
     }
 }

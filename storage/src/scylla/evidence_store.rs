@@ -1,4 +1,4 @@
-//! Frozen tables, and the outcome counts that earlier releases stored for each shard.
+//! Immutable evidence tables, and the outcome counts that earlier releases stored for each shard.
 
 use super::{Scylla, outcome};
 use crate::evidence_store::LEGACY_PARTS;
@@ -7,40 +7,40 @@ use async_trait::async_trait;
 use std::sync::Arc;
 
 impl Scylla {
-    async fn table_pieces(&self, id: &str) -> Result<Option<i32>, StoreError> {
-        let answer = self.client.read(&self.statements.evidence_table, (id,)).await?;
-        let row = answer.maybe_first_row::<(i32,)>().map_err(|error| outcome::of_shape(&error))?;
-        Ok(row.map(|(pieces,)| pieces))
+    async fn table_chunk_count(&self, id: &str) -> Result<Option<i32>, StoreError> {
+        let response = self.client.read(&self.statements.evidence_table, (id,)).await?;
+        let row = response.maybe_first_row::<(i32,)>().map_err(|error| outcome::decode_error(&error))?;
+        Ok(row.map(|(chunk_count,)| chunk_count))
     }
 
     async fn put_table(&self, id: &str, body: &[u8]) -> Result<(), StoreError> {
-        if self.table_pieces(id).await?.is_some() {
+        if self.table_chunk_count(id).await?.is_some() {
             return Ok(());
         }
-        let pieces = self.put_body(&body_id(id), body).await?;
-        self.client.compare_and_set(&self.statements.put_evidence_table, (id, pieces)).await.map(drop)
+        let chunk_count = self.put_body(&body_id(id), body).await?;
+        self.client.compare_and_set(&self.statements.put_evidence_table, (id, chunk_count)).await.map(drop)
     }
 
-    /// The name goes first: what is left of a table after a failure is never read.
+    /// Deletes the index row first, so that chunks left by a failure are never read.
     async fn delete_table(&self, id: &str) -> Result<(), StoreError> {
-        let Some(pieces) = self.table_pieces(id).await? else { return Ok(()) };
+        let Some(chunk_count) = self.table_chunk_count(id).await? else { return Ok(()) };
         self.client.compare_and_set(&self.statements.delete_evidence_table, (id,)).await?;
-        for piece in 0..pieces {
-            self.client.write(&self.statements.delete_piece, (body_id(id), piece)).await?;
+        for chunk in 0..chunk_count {
+            self.client.write(&self.statements.delete_piece, (body_id(id), chunk)).await?;
         }
         Ok(())
     }
 
-    /// Reads a whole table, a small one: only a transfer asks for it.
+    /// Scans a whole CQL table, which is small. Only transfers call this.
     async fn table_ids(&self) -> Result<Vec<String>, StoreError> {
-        let answer = self.client.read(&self.statements.evidence_tables, ()).await?;
-        let rows = answer.rows::<(String,)>().map_err(|error| outcome::of_shape(&error))?;
-        rows.map(|row| row.map(|(id,)| id).map_err(|error| outcome::of_shape(&error))).collect()
+        let response = self.client.read(&self.statements.evidence_tables, ()).await?;
+        let rows = response.rows::<(String,)>().map_err(|error| outcome::decode_error(&error))?;
+        rows.map(|row| row.map(|(id,)| id).map_err(|error| outcome::decode_error(&error))).collect()
     }
 
     async fn table(&self, id: &str) -> Result<Option<Arc<[u8]>>, StoreError> {
-        match self.table_pieces(id).await? {
-            Some(pieces) => Ok(Some(self.body(&body_id(id), pieces).await?.into())),
+        match self.table_chunk_count(id).await? {
+            Some(chunk_count) => Ok(Some(self.body(&body_id(id), chunk_count).await?.into())),
             None => Ok(None),
         }
     }
@@ -53,9 +53,9 @@ pub(super) fn body_id(table: &str) -> String {
 #[async_trait]
 impl EvidenceStore for Scylla {
     async fn shard_evidence(&self, part: u32) -> Result<Vec<Vec<u8>>, StoreError> {
-        let answer = self.client.read(&self.statements.evidence, (part as i32,)).await?;
-        let rows = answer.rows::<(Vec<u8>,)>().map_err(|error| outcome::of_shape(&error))?;
-        rows.map(|row| row.map(|(body,)| body).map_err(|error| outcome::of_shape(&error))).collect()
+        let response = self.client.read(&self.statements.evidence, (part as i32,)).await?;
+        let rows = response.rows::<(Vec<u8>,)>().map_err(|error| outcome::decode_error(&error))?;
+        rows.map(|row| row.map(|(body,)| body).map_err(|error| outcome::decode_error(&error))).collect()
     }
 
     async fn delete_shard_evidence(&self) -> Result<(), StoreError> {

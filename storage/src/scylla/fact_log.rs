@@ -3,7 +3,7 @@
 //! A turn writes its facts' offset into the customer's partition. That marker proves that the turn committed, and locates the
 //! facts on erasure.
 
-use super::client::Link;
+use super::client::CqlClient;
 use super::customer_store::RowKind;
 use super::statements::Statements;
 use super::{Scylla, outcome};
@@ -17,9 +17,9 @@ use scylla::response::query_result::QueryRowsResult;
 use scylla::value::CqlValue;
 use std::sync::Arc;
 
-/// Marks of a customer that are read at once, and requests that are sent side by side.
-const MARKS_AT_ONCE: usize = 100;
-const REQUESTS_AT_ONCE: usize = 16;
+/// The page size for reading a customer's fact markers.
+const MARKERS_PER_PAGE: usize = 100;
+const CONCURRENT_REQUESTS: usize = 16;
 
 type HeadRow = (i32, i32, i32, i8, String, i64, i64, i64, i64, i64, i32, i64);
 
@@ -29,74 +29,79 @@ impl Scylla {
     }
 
     /// Writes the facts of a turn that is about to be saved.
-    pub(super) async fn announce(&self, save: &Save, facts: &FactRow) -> Result<PendingFacts, StoreError> {
-        let is_first_of_owner = save.before.as_ref().is_none_or(|before| before.fence < save.fence);
+    pub(super) async fn append_facts(
+        &self,
+        save: &Save,
+        facts: &FactRow,
+    ) -> Result<PendingFacts, StoreError> {
+        let is_first_in_epoch = save.before.as_ref().is_none_or(|before| before.fence < save.fence);
         let mut after_us = 0;
         // A former owner's clock may have been ahead.
-        if is_first_of_owner && save.revision > 1 {
+        if is_first_in_epoch && save.revision > 1 {
             let end = (i64::MAX, String::new());
             let last = self.rows_below(&save.customer, RowKind::Facts, i64::MIN, &end, 1).await?;
-            after_us = last.first().map_or(0, |mark| mark.at_ms);
+            after_us = last.first().map_or(0, |marker| marker.at_ms);
         }
         self.log().append(Arc::clone(&save.customer.id), after_us, facts.clone()).await
     }
 
-    /// Removes the personal data from a customer's facts. To be called while its marks are still there.
-    pub(super) async fn make_facts_anonymous(&self, customer: &CustomerKey) -> Result<(), StoreError> {
+    /// Removes the personal data from a customer's facts. Must run before its markers are deleted.
+    pub(super) async fn anonymize_facts(&self, customer: &CustomerKey) -> Result<(), StoreError> {
         let mut below = (i64::MAX, String::new());
         loop {
-            let marks = self.rows_below(customer, RowKind::Facts, i64::MIN, &below, MARKS_AT_ONCE).await?;
-            let Some(last) = marks.last() else { return Ok(()) };
+            let markers =
+                self.rows_below(customer, RowKind::Facts, i64::MIN, &below, MARKERS_PER_PAGE).await?;
+            let Some(last) = markers.last() else { return Ok(()) };
             below = (last.at_ms, last.key.clone());
-            for marks in marks.chunks(REQUESTS_AT_ONCE) {
-                let anonymous = marks.iter().filter_map(|mark| {
-                    let (at_us, log) = (mark.at_ms, mark.key.parse::<i32>().ok()?);
-                    let segment = segment_of(at_us, &mark.body).0;
+            for markers in markers.chunks(CONCURRENT_REQUESTS) {
+                let writes = markers.iter().filter_map(|marker| {
+                    let (at_us, log) = (marker.at_ms, marker.key.parse::<i32>().ok()?);
+                    let segment = segment_of(at_us, &marker.body).0;
                     Some(
                         self.client
                             .write(&self.statements.make_fact_anonymous, (at_us + 1, log, segment, at_us)),
                     )
                 });
-                try_join_all(anonymous).await?;
+                try_join_all(writes).await?;
             }
         }
     }
 
-    /// Follows a customer's marks.
-    async fn read_facts_of(
+    /// Reads a customer's facts through its markers.
+    async fn read_customer_facts(
         &self,
         customer: &CustomerKey,
         before: Option<FactOffset>,
         turns_max: usize,
     ) -> Result<Vec<StoredFacts>, StoreError> {
-        let (horizon_us, marks_max) = (self.expired_before_us(), turns_max.min(REQUESTS_AT_ONCE));
-        let mut below = (before.map_or(i64::MAX, |place| place.at_us), String::new());
+        let (cutoff_us, markers_max) = (self.expired_before_us(), turns_max.min(CONCURRENT_REQUESTS));
+        let mut below = (before.map_or(i64::MAX, |offset| offset.at_us), String::new());
         loop {
-            let marks = self.rows_below(customer, RowKind::Facts, horizon_us, &below, marks_max).await?;
-            let Some(last) = marks.last() else { return Ok(Vec::new()) };
+            let markers = self.rows_below(customer, RowKind::Facts, cutoff_us, &below, markers_max).await?;
+            let Some(last) = markers.last() else { return Ok(Vec::new()) };
             below = (last.at_ms, last.key.clone());
-            let reads = marks.iter().filter_map(|mark| {
-                let (at_us, log) = (mark.at_ms, mark.key.parse().ok()?);
-                Some(self.turns(log, segment_of(at_us, &mark.body), (at_us - 1, at_us), 1))
+            let reads = markers.iter().filter_map(|marker| {
+                let (at_us, log) = (marker.at_ms, marker.key.parse().ok()?);
+                Some(self.turns(log, segment_of(at_us, &marker.body), (at_us - 1, at_us), 1))
             });
             let turns = try_join_all(reads).await?.into_iter().flatten();
-            let own: Vec<StoredFacts> =
+            let customer_turns: Vec<StoredFacts> =
                 turns.filter(|turn| turn.customer.as_ref() == Some(&customer.id)).collect();
-            if !own.is_empty() {
-                return Ok(own);
+            if !customer_turns.is_empty() {
+                return Ok(customer_turns);
             }
         }
     }
 
     async fn restore_turns(&self, turns: &[StoredFacts]) -> Result<(), StoreError> {
         let segments = self.log().restore(turns).await?;
-        for turns in turns.chunks(REQUESTS_AT_ONCE) {
-            try_join_all(turns.iter().map(|turn| self.restore_mark(turn, segments[&turn.offset]))).await?;
+        for turns in turns.chunks(CONCURRENT_REQUESTS) {
+            try_join_all(turns.iter().map(|turn| self.restore_marker(turn, segments[&turn.offset]))).await?;
         }
         Ok(())
     }
 
-    async fn restore_mark(&self, turn: &StoredFacts, segment: Segment) -> Result<(), StoreError> {
+    async fn restore_marker(&self, turn: &StoredFacts, segment: Segment) -> Result<(), StoreError> {
         let Some(id) = &turn.customer else { return Ok(()) };
         self.write_fact_marker(&CustomerKey { hash: 0, id: Arc::clone(id) }, Fence(0), (turn.offset, segment))
             .await
@@ -128,7 +133,7 @@ impl FactLog for Scylla {
         before: Option<FactOffset>,
         turns_max: usize,
     ) -> Result<Vec<StoredFacts>, StoreError> {
-        self.read_facts_of(customer, before, turns_max).await
+        self.read_customer_facts(customer, before, turns_max).await
     }
 
     async fn restore_facts(&self, turns: Vec<StoredFacts>) -> Result<(), StoreError> {
@@ -164,10 +169,10 @@ impl LogStore for Scylla {
 
     async fn heads(&self, log: Option<u32>) -> Result<(Vec<Head>, i64), StoreError> {
         let span = log.map_or((0, i32::MAX), |log| (log as i32, log as i32));
-        let answer = self.client.read(&self.statements.fact_heads, span).await?;
+        let response = self.client.read(&self.statements.fact_heads, span).await?;
         let (mut heads, mut highest_us) = (Vec::new(), 0);
-        for row in answer.rows::<HeadRow>().map_err(|error| outcome::of_shape(&error))? {
-            let row = row.map_err(|error| outcome::of_shape(&error))?;
+        for row in response.rows::<HeadRow>().map_err(|error| outcome::decode_error(&error))? {
+            let row = row.map_err(|error| outcome::decode_error(&error))?;
             let stages = [Stage::Open, Stage::Idle, Stage::Recovering, Stage::Free];
             let stage = stages.into_iter().find(|stage| *stage as i8 == row.3);
             highest_us = row.11;
@@ -194,13 +199,13 @@ impl LogStore for Scylla {
     }
 
     async fn segments(&self, log: u32, from: Segment, limit: usize) -> Result<Vec<Segment>, StoreError> {
-        let values = (log as i32, from.0, rows_max(limit));
-        segments(&self.client.read(&self.statements.fact_segments, values).await?)
+        let values = (log as i32, from.0, saturating_i32(limit));
+        parse_segments(&self.client.read(&self.statements.fact_segments, values).await?)
     }
 
     async fn last_segment(&self, log: u32, up_to: Segment) -> Result<Option<Segment>, StoreError> {
         let values = (log as i32, up_to.0);
-        Ok(segments(&self.client.read(&self.statements.last_fact_segment, values).await?)?.pop())
+        Ok(parse_segments(&self.client.read(&self.statements.last_fact_segment, values).await?)?.pop())
     }
 
     async fn put_turns(
@@ -235,11 +240,11 @@ impl LogStore for Scylla {
         span_us: (i64, i64),
         limit: usize,
     ) -> Result<Vec<StoredFacts>, StoreError> {
-        let values = (log as i32, segment.0, span_us.0, span_us.1, rows_max(limit));
-        let answer = self.client.read(&self.statements.facts, values).await?;
-        let rows = answer.rows::<(i64, Option<&str>, Option<&[u8]>, &[u8])>();
-        let turns = rows.map_err(|error| outcome::of_shape(&error))?.map(|row| {
-            let (at_us, customer, personal, body) = row.map_err(|error| outcome::of_shape(&error))?;
+        let values = (log as i32, segment.0, span_us.0, span_us.1, saturating_i32(limit));
+        let response = self.client.read(&self.statements.facts, values).await?;
+        let rows = response.rows::<(i64, Option<&str>, Option<&[u8]>, &[u8])>();
+        let turns = rows.map_err(|error| outcome::decode_error(&error))?.map(|row| {
+            let (at_us, customer, personal, body) = row.map_err(|error| outcome::decode_error(&error))?;
             Ok(StoredFacts {
                 offset: FactOffset { at_us, log },
                 personal: personal.filter(|_| customer.is_some()).unwrap_or_default().into(),
@@ -250,9 +255,9 @@ impl LogStore for Scylla {
         turns.collect()
     }
 
-    async fn remove_turns(&self, log: u32, segment: Segment, places_us: Vec<i64>) -> Result<(), StoreError> {
+    async fn remove_turns(&self, log: u32, segment: Segment, offsets_us: Vec<i64>) -> Result<(), StoreError> {
         let rows: Vec<_> =
-            places_us.into_iter().map(|at_us| (at_us + 1, log as i32, segment.0, at_us)).collect();
+            offsets_us.into_iter().map(|at_us| (at_us + 1, log as i32, segment.0, at_us)).collect();
         let _permit = self.client.permit().await?;
         self.client.write_all(&vec![&self.statements.remove_fact; rows.len()], &rows).await
     }
@@ -275,49 +280,49 @@ impl LogStore for Scylla {
             .await
     }
 
-    async fn has_happened(&self, customer: &Arc<str>, place: FactOffset) -> Result<bool, StoreError> {
+    async fn has_happened(&self, customer: &Arc<str>, offset: FactOffset) -> Result<bool, StoreError> {
         let key = CustomerKey { hash: 0, id: Arc::clone(customer) };
         match self
-            .row(&self.statements.customers, &key, RowKind::Facts, place.at_us, &place.log.to_string())
+            .row(&self.statements.customers, &key, RowKind::Facts, offset.at_us, &offset.log.to_string())
             .await?
         {
-            Some((_, written)) => Ok(!self.dead(&key).await?.covers(written)),
+            Some((_, write_time)) => Ok(!self.dead_spans(&key).await?.covers(write_time)),
             None => Ok(false),
         }
     }
 }
 
-/// The data migration of schema 11: gives a head to each log of the first releases. Repeating it undoes no later write.
-pub(super) async fn migrate_logs(link: &Link, statements: &Statements) -> Result<(), StoreError> {
+/// The data migration of schema 11: creates a head for each log of the first releases. Repeating it undoes no later write.
+pub(super) async fn migrate_logs(client: &CqlClient, statements: &Statements) -> Result<(), StoreError> {
     const ENDED: i32 = 2;
-    let logs = link.prepare_read("SELECT log, readable, state FROM ks.fact_logs").await?;
+    let logs = client.prepare_read("SELECT log, readable, state FROM ks.fact_logs").await?;
     let last =
         "SELECT place FROM ks.facts WHERE log = ? AND hour = ? AND place <= ? ORDER BY place DESC LIMIT 1";
-    let (answer, last) = (link.read(&logs, ()).await?, link.prepare_read(last).await?);
-    let rows = answer.rows::<(i32, i64, i32)>().map_err(|error| outcome::of_shape(&error))?;
+    let (response, last) = (client.read(&logs, ()).await?, client.prepare_read(last).await?);
+    let rows = response.rows::<(i32, i64, i32)>().map_err(|error| outcome::decode_error(&error))?;
     for (log, watermark_us, state) in
-        rows.collect::<Result<Vec<_>, _>>().map_err(|error| outcome::of_shape(&error))?
+        rows.collect::<Result<Vec<_>, _>>().map_err(|error| outcome::decode_error(&error))?
     {
-        let hours = segments(&link.read(&statements.fact_segments, (log, 0_i64, i32::MAX)).await?)?;
+        let hours = parse_segments(&client.read(&statements.fact_segments, (log, 0_i64, i32::MAX)).await?)?;
         let segment = hours.last().copied().unwrap_or_default();
-        let found = link.read(&last, (log, segment.0, watermark_us)).await?;
-        let found = found.maybe_first_row::<(i64,)>().map_err(|error| outcome::of_shape(&error))?;
+        let last_row = client.read(&last, (log, segment.0, watermark_us)).await?;
+        let last_row = last_row.maybe_first_row::<(i64,)>().map_err(|error| outcome::decode_error(&error))?;
         let head = Head {
             log: log as u32,
             stage: if state == ENDED { Stage::Free } else { Stage::Recovering },
             first_us: hours.first().map_or(0, |hour| hour.start_us()),
-            last_us: found.map_or(segment.start_us().min(watermark_us), |(at_us,)| at_us),
+            last_us: last_row.map_or(segment.start_us().min(watermark_us), |(at_us,)| at_us),
             watermark_us,
             segment,
-            segment_count: rows_max(hours.len()),
+            segment_count: saturating_i32(hours.len()),
             ..Head::default()
         };
-        put_head(link, statements, &head).await?;
+        put_head(client, statements, &head).await?;
     }
     Ok(())
 }
 
-async fn put_head(link: &Link, statements: &Statements, head: &Head) -> Result<(), StoreError> {
+async fn put_head(client: &CqlClient, statements: &Statements, head: &Head) -> Result<(), StoreError> {
     let mut row = [head.log, head.term, head.sequence].map(|number| CqlValue::Int(number as i32)).to_vec();
     row.extend([CqlValue::TinyInt(head.stage as i8), CqlValue::Text(head.writer.clone())]);
     row.extend(
@@ -326,20 +331,21 @@ async fn put_head(link: &Link, statements: &Statements, head: &Head) -> Result<(
     );
     row.extend([CqlValue::Int(head.segment_count), CqlValue::BigInt(head.version())]);
     let highest = vec![CqlValue::BigInt(head.watermark_us); 2];
-    let _permit = link.permit().await?;
-    link.write_all(&[&statements.put_fact_head, &statements.raise_fact_watermark], &[row, highest]).await
+    let _permit = client.permit().await?;
+    client.write_all(&[&statements.put_fact_head, &statements.raise_fact_watermark], &[row, highest]).await
 }
 
-fn segments(answer: &QueryRowsResult) -> Result<Vec<Segment>, StoreError> {
-    let rows = answer.rows::<(i64,)>().map_err(|error| outcome::of_shape(&error))?;
-    rows.map(|row| row.map(|(number,)| Segment(number)).map_err(|error| outcome::of_shape(&error))).collect()
+fn parse_segments(response: &QueryRowsResult) -> Result<Vec<Segment>, StoreError> {
+    let rows = response.rows::<(i64,)>().map_err(|error| outcome::decode_error(&error))?;
+    rows.map(|row| row.map(|(number,)| Segment(number)).map_err(|error| outcome::decode_error(&error)))
+        .collect()
 }
 
-/// The segment that a mark names. The marks of the first releases are empty.
-fn segment_of(at_us: i64, mark: &[u8]) -> Segment {
-    Segment(<[u8; 8]>::try_from(mark).map_or(Segment::hour_of(at_us).0, i64::from_le_bytes))
+/// Decodes a marker's segment. Markers of the first releases are empty and imply an hourly segment.
+fn segment_of(at_us: i64, marker: &[u8]) -> Segment {
+    Segment(<[u8; 8]>::try_from(marker).map_or(Segment::hour_of(at_us).0, i64::from_le_bytes))
 }
 
-fn rows_max(limit: usize) -> i32 {
+fn saturating_i32(limit: usize) -> i32 {
     i32::try_from(limit).unwrap_or(i32::MAX)
 }

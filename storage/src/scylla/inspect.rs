@@ -1,6 +1,6 @@
 //! `rapport store check`: reads each server's version and settings, and runs the store contract in a scratch keyspace.
 
-use super::client::Link;
+use super::client::CqlClient;
 use super::table_settings::{self, Product};
 use super::{Scylla, migrate, outcome};
 use crate::{ScyllaOptions, StoreError, contract};
@@ -12,44 +12,47 @@ use std::sync::Arc;
 use std::time::Duration;
 use tokio::time::timeout;
 
-/// A node warns from the same difference on.
-const CLOCKS_DIFFER_MS_MAX: i64 = 5_000;
-/// For one rule of the contract. The longest makes a few thousand requests.
-const RULE_TIME_MAX: Duration = Duration::from_secs(300);
+/// Running nodes warn at the same threshold.
+const CLOCK_SKEW_MS_MAX: i64 = 5_000;
+/// The timeout for one contract check. The longest makes a few thousand requests.
+const RULE_TIMEOUT: Duration = Duration::from_secs(300);
 
-/// What an inspection found.
+/// The result of [`inspect`].
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Inspection {
-    /// Each server's address, with its product and version; `None` if it did not answer.
+    /// Each server's address, with its product and version, or `None` if it did not respond.
     pub servers: BTreeMap<String, Option<String>>,
-    /// What is unsafe, each with its fix.
+    /// Unsafe settings, each with its fix.
     pub warnings: Vec<String>,
 }
 
-/// What one server reports about itself.
+/// One server's version, settings and clock skew.
 struct Server {
     product: Product,
     version: String,
     /// Empty if they can't be read.
     settings: BTreeMap<String, String>,
-    ahead_ms: i64,
+    clock_skew_ms: i64,
 }
 
 /// Inspects all servers and the keyspace, and changes nothing. `now_ms` reads this machine's clock.
 ///
-/// Errors: no server answers, or the role may not log in.
+/// Errors: no server responds, or the login fails.
 pub async fn inspect(options: &ScyllaOptions, now_ms: &dyn Fn() -> i64) -> Result<Inspection, StoreError> {
-    let link = Link::connect(options).await?;
-    let (product, replicas) = (Product::of(&link).await?, replicas(&link));
+    let client = CqlClient::connect(options).await?;
+    let (product, replicas) = (Product::of(&client).await?, replicas(&client));
     let (mut servers, mut warnings) = (BTreeMap::new(), Vec::new());
     let mut by_warning = BTreeMap::<String, Vec<String>>::new();
-    for node in link.nodes() {
-        let (address, server) = (node.address.to_string(), read_server(&link, &node, product, now_ms).await);
-        let found = match &server {
+    for node in client.nodes() {
+        let (address, server) =
+            (node.address.to_string(), read_server(&client, &node, product, now_ms).await);
+        let server_warnings = match &server {
             Ok(server) => server.warnings(replicas),
             Err(error) => vec![format!("does not answer ({error})")],
         };
-        found.into_iter().for_each(|warning| by_warning.entry(warning).or_default().push(address.clone()));
+        server_warnings
+            .into_iter()
+            .for_each(|warning| by_warning.entry(warning).or_default().push(address.clone()));
         servers.insert(address, server.ok().map(|server| server.name()));
     }
     warnings
@@ -63,25 +66,26 @@ pub async fn inspect(options: &ScyllaOptions, now_ms: &dyn Fn() -> i64) -> Resul
                 .into(),
         );
     }
-    warnings.extend(keyspace_warnings(&link, options).await?);
+    warnings.extend(keyspace_warnings(&client, options).await?);
     Ok(Inspection { servers, warnings })
 }
 
-/// Runs the rules that every store has to keep in a new keyspace, with the replication and tablet setting of the real one, and drops
-/// it. `report` gets each rule's name, and why it failed if it did.
+/// Runs the common contract checks in a temporary keyspace with the real one's replication and tablet settings. Calls `report` with each
+/// check's name and its failure, if any.
 ///
 /// Errors: the keyspace could not be created, emptied or dropped.
 pub async fn run_contract(
     options: &ScyllaOptions,
     report: &mut dyn FnMut(&'static str, Option<String>),
 ) -> Result<(), StoreError> {
-    let real = Link::connect(options).await?;
-    let replicas = replicas(&real).unwrap_or_else(|| real.servers().into_values().min().unwrap_or(1).min(3));
+    let client = CqlClient::connect(options).await?;
+    let replicas =
+        replicas(&client).unwrap_or_else(|| client.server_counts().into_values().min().unwrap_or(1).min(3));
     let keyspace = format!("rapport_check_{:x}", RandomState::new().hash_one(()));
-    let creates_tablets = migrate::has_tablets(&real).await?;
+    let creates_tablets = migrate::has_tablets(&client).await?;
     let scratch = ScyllaOptions { keyspace, creates_tablets, ..options.clone() };
     let result = Box::pin(run_rules(&scratch, replicas as u32, report)).await;
-    let dropped = real.plain(&format!("DROP KEYSPACE IF EXISTS {}", scratch.keyspace)).await;
+    let dropped = client.execute_unprepared(&format!("DROP KEYSPACE IF EXISTS {}", scratch.keyspace)).await;
     result?;
     dropped.map(drop).map_err(|error| {
         StoreError::Unavailable(format!(
@@ -99,33 +103,36 @@ async fn run_rules(
 ) -> Result<(), StoreError> {
     // One keyspace for all rules: creating its tables takes longer than any of them.
     Box::pin(migrate(scratch, replicas)).await?;
-    let link = Link::connect(scratch).await?;
+    let client = CqlClient::connect(scratch).await?;
     let listing =
-        format!("SELECT table_name FROM system_schema.tables WHERE keyspace_name = '{}'", link.keyspace);
-    let tables: Vec<(String,)> = link.select(&listing, None).await?;
+        format!("SELECT table_name FROM system_schema.tables WHERE keyspace_name = '{}'", client.keyspace);
+    let tables: Vec<(String,)> = client.select(&listing, None).await?;
     for rule in contract::common_checks() {
         let store = Box::pin(Scylla::connect(scratch.clone())).await?;
         let mut task = tokio::spawn((rule.run)(Arc::new(store)));
-        let failure = match timeout(RULE_TIME_MAX, &mut task).await {
-            Ok(ended) => ended.err().map(|panic| panic.to_string()),
-            Err(_) => Some(format!("not finished after {} s", RULE_TIME_MAX.as_secs())),
+        let failure = match timeout(RULE_TIMEOUT, &mut task).await {
+            Ok(result) => result.err().map(|panic| panic.to_string()),
+            Err(_) => Some(format!("not finished after {} s", RULE_TIMEOUT.as_secs())),
         };
         task.abort();
         report(rule.name, failure);
         for (table,) in tables.iter().filter(|(table,)| table != "schema_versions") {
-            link.plain(&format!("TRUNCATE ks.{table}")).await.map_err(|error| outcome::of_write(&error))?;
+            client
+                .execute_unprepared(&format!("TRUNCATE ks.{table}"))
+                .await
+                .map_err(|error| outcome::write_error(&error))?;
         }
     }
     Ok(())
 }
 
-/// Of the keyspace, in the data centre whose quorum counts.
-fn replicas(link: &Link) -> Option<usize> {
-    link.copies().get(link.datacenter.as_ref()?).copied()
+/// The keyspace's replication factor in the local data centre.
+fn replicas(client: &CqlClient) -> Option<usize> {
+    client.replication_factors().get(client.datacenter.as_ref()?).copied()
 }
 
 async fn read_server(
-    link: &Link,
+    client: &CqlClient,
     node: &Arc<Node>,
     product: Product,
     now_ms: &dyn Fn() -> i64,
@@ -136,48 +143,50 @@ async fn read_server(
         }
         Product::ScyllaDb => ("SELECT version FROM system.versions", "SELECT name, value FROM system.config"),
     };
-    let version: Vec<(String,)> = link.select(version, Some(node)).await?;
-    let asked_ms = now_ms();
+    let version: Vec<(String,)> = client.select(version, Some(node)).await?;
+    let sent_at_ms = now_ms();
     let clock: Vec<(CqlTimestamp,)> =
-        link.select("SELECT toTimestamp(now()) FROM system.local", Some(node)).await?;
-    let ahead_ms = clock.first().map_or(0, |(at,)| at.0 - at.0.clamp(asked_ms, now_ms().max(asked_ms)));
-    let settings: Vec<(String, Option<String>)> = link.select(settings, Some(node)).await.unwrap_or_default();
+        client.select("SELECT toTimestamp(now()) FROM system.local", Some(node)).await?;
+    let clock_skew_ms =
+        clock.first().map_or(0, |(at,)| at.0 - at.0.clamp(sent_at_ms, now_ms().max(sent_at_ms)));
+    let settings: Vec<(String, Option<String>)> =
+        client.select(settings, Some(node)).await.unwrap_or_default();
     // ScyllaDB writes values as JSON.
     let settings =
         settings.into_iter().filter_map(|(name, value)| Some((name, value?.trim_matches('"').to_owned())));
     let version = version.into_iter().next().unwrap_or_default().0;
-    Ok(Server { product, version, settings: settings.collect(), ahead_ms })
+    Ok(Server { product, version, settings: settings.collect(), clock_skew_ms })
 }
 
-async fn keyspace_warnings(link: &Link, options: &ScyllaOptions) -> Result<Vec<String>, StoreError> {
-    let (keyspace, mut warnings) = (&link.keyspace, Vec::new());
+async fn keyspace_warnings(client: &CqlClient, options: &ScyllaOptions) -> Result<Vec<String>, StoreError> {
+    let (keyspace, mut warnings) = (&client.keyspace, Vec::new());
     let filter = format!("WHERE keyspace_name = '{keyspace}'");
-    warnings.extend(migrate::check_and_prepare(link, options).await.err().map(|error| error.to_string()));
-    let found: Vec<(bool,)> =
-        link.select(&format!("SELECT durable_writes FROM system_schema.keyspaces {filter}"), None).await?;
-    let Some((is_durable,)) = found.first() else { return Ok(warnings) };
+    warnings.extend(migrate::check_and_prepare(client, options).await.err().map(|error| error.to_string()));
+    let rows: Vec<(bool,)> =
+        client.select(&format!("SELECT durable_writes FROM system_schema.keyspaces {filter}"), None).await?;
+    let Some((is_durable,)) = rows.first() else { return Ok(warnings) };
     if !is_durable {
         warnings.push(format!("keyspace {keyspace} bypasses the commit log: set durable_writes = true"));
     }
-    if replicas(link).is_none_or(|replicas| replicas < 3) {
+    if replicas(client).is_none_or(|replicas| replicas < 3) {
         warnings.push(format!(
             "keyspace {keyspace} should have 3 replicas in this data centre, by NetworkTopologyStrategy, to \
              survive the loss of a server: alter it, then repair"
         ));
     }
-    for (table, setting) in table_settings::missing(link).await? {
+    for (table, setting) in table_settings::missing(client).await? {
         warnings.push(format!("table {table} lacks {setting}: run `rapport store migrate`"));
     }
     // Only Cassandra has the column.
     let query = format!(
         "SELECT table_name FROM system_schema.tables {filter} AND read_repair = 'NONE' ALLOW FILTERING"
     );
-    if link.select::<(String,)>(&query, None).await.is_ok_and(|found| !found.is_empty()) {
+    if client.select::<(String,)>(&query, None).await.is_ok_and(|rows| !rows.is_empty()) {
         warnings.push(format!(
             "keyspace {keyspace} has a table with read_repair = 'NONE', so a read may go back in time: set it to 'BLOCKING'"
         ));
     }
-    if migrate::has_tablets(link).await? {
+    if migrate::has_tablets(client).await? {
         warnings
             .push(format!("keyspace {keyspace} uses tablets, which are only partly tested: run --contract"));
     }
@@ -199,7 +208,7 @@ impl Server {
         let allows_all = ["authenticator", "authenticator.class_name"]
             .iter()
             .any(|name| setting(name).contains("AllowAll"));
-        let found = [
+        let checks = [
             (
                 self.settings.is_empty(),
                 "its settings can't be read: check with a role that may select from the system keyspaces",
@@ -214,7 +223,7 @@ impl Server {
             ),
             (allows_all, "anybody may log in: set authenticator to PasswordAuthenticator"),
             (
-                self.ahead_ms.abs() > CLOCKS_DIFFER_MS_MAX,
+                self.clock_skew_ms.abs() > CLOCK_SKEW_MS_MAX,
                 "its clock is more than 5 s from this machine's, and decides when rows expire: run NTP",
             ),
             (!is_scylla && major < 4, "Cassandra before 4.0 lacks Zstandard: upgrade it"),
@@ -227,7 +236,7 @@ impl Server {
                 "free use of this release ends at 10 TB or 50 vCPUs: check your licence",
             ),
         ];
-        found.into_iter().filter(|(applies, _)| *applies).map(|(_, warning)| warning.to_owned()).collect()
+        checks.into_iter().filter(|(applies, _)| *applies).map(|(_, warning)| warning.to_owned()).collect()
     }
 }
 
@@ -236,13 +245,13 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_server_is_warned_of_only_what_is_unsafe_for_its_product() {
-        let check = |product, version: &str, sync: &str, replicas, ahead_ms, expected: &[&str]| {
+    fn warnings_are_specific_to_the_server_product() {
+        let check = |product, version: &str, sync: &str, replicas, clock_skew_ms, expected: &[&str]| {
             let settings = [("commitlog_sync".to_owned(), sync.to_owned())].into();
-            let found =
-                Server { product, version: version.into(), settings, ahead_ms }.warnings(Some(replicas));
-            let matches = found.iter().zip(expected).all(|(found, expected)| found.contains(expected));
-            assert!(matches && found.len() == expected.len(), "{version} {sync}: {found:?}");
+            let warnings =
+                Server { product, version: version.into(), settings, clock_skew_ms }.warnings(Some(replicas));
+            let matches = warnings.iter().zip(expected).all(|(warning, expected)| warning.contains(expected));
+            assert!(matches && warnings.len() == expected.len(), "{version} {sync}: {warnings:?}");
         };
         check(Product::Cassandra, "5.0.4", "periodic", 3, 0, &[]);
         check(Product::Cassandra, "5.0.4", "periodic", 2, 0, &["loses acknowledged writes"]);

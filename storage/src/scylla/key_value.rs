@@ -12,7 +12,7 @@ use scylla::response::query_result::QueryRowsResult;
 use scylla::statement::prepared::PreparedStatement;
 use xxhash_rust::xxh3::xxh3_64;
 
-/// Partitions of a collection: transactions on one partition contend, and a scan reads all of them. Part of the stored format.
+/// Partitions per collection: more reduce transaction contention, but a scan must read all of them. Part of the stored format.
 const BUCKETS: u64 = 16;
 
 pub(super) fn partition(key: &str) -> String {
@@ -23,9 +23,9 @@ fn bucket(collection: &str, number: u64) -> String {
     format!("/{collection}/{number}")
 }
 
-pub(super) fn keys(answer: &QueryRowsResult) -> Result<Vec<String>, StoreError> {
-    let rows = answer.rows::<(String,)>().map_err(|error| outcome::of_shape(&error))?;
-    rows.map(|row| row.map(|(key,)| key).map_err(|error| outcome::of_shape(&error))).collect()
+pub(super) fn parse_keys(response: &QueryRowsResult) -> Result<Vec<String>, StoreError> {
+    let rows = response.rows::<(String,)>().map_err(|error| outcome::decode_error(&error))?;
+    rows.map(|row| row.map(|(key,)| key).map_err(|error| outcome::decode_error(&error))).collect()
 }
 
 impl Scylla {
@@ -34,31 +34,32 @@ impl Scylla {
         statement: &PreparedStatement,
         key: &str,
     ) -> Result<Option<Record>, StoreError> {
-        let answer = self.client.read(statement, (partition(key), key)).await?;
-        let row =
-            answer.maybe_first_row::<(String, Option<i64>)>().map_err(|error| outcome::of_shape(&error))?;
+        let response = self.client.read(statement, (partition(key), key)).await?;
+        let row = response
+            .maybe_first_row::<(String, Option<i64>)>()
+            .map_err(|error| outcome::decode_error(&error))?;
         Ok(row.map(|(value, expires_at_ms)| Record { value, expires_at_ms }))
     }
 
     async fn keys_from(&self, partition: String, start: &str, limit: i32) -> Result<Vec<String>, StoreError> {
-        keys(&self.client.read(&self.statements.record_keys, (partition, start, limit)).await?)
+        parse_keys(&self.client.read(&self.statements.record_keys, (partition, start, limit)).await?)
     }
 
-    /// In token order: the rest of the partition of `after`, or else the partitions that follow it.
-    async fn keys_of_table(
+    /// Scans the whole table in token order: the rest of the partition of `after`, or else the following partitions.
+    async fn scan_all_keys(
         &self,
         after: Option<&str>,
         start: &str,
         limit: i32,
     ) -> Result<Vec<String>, StoreError> {
         let Some(partition) = after.map(partition) else {
-            return keys(&self.client.read(&self.statements.first_record_keys, (limit,)).await?);
+            return parse_keys(&self.client.read(&self.statements.first_record_keys, (limit,)).await?);
         };
         let rest = self.keys_from(partition.clone(), start, limit).await?;
         if !rest.is_empty() {
             return Ok(rest);
         }
-        keys(&self.client.read(&self.statements.next_record_keys, (partition, limit)).await?)
+        parse_keys(&self.client.read(&self.statements.next_record_keys, (partition, limit)).await?)
     }
 }
 
@@ -98,7 +99,7 @@ impl KeyValueStore for Scylla {
     ) -> Result<Vec<String>, StoreError> {
         let (start, rows_max) = (scan_start(prefix, after)?, i32::try_from(limit).unwrap_or(i32::MAX));
         let Some(name) = collection(prefix) else {
-            return self.keys_of_table(after, &start, rows_max).await;
+            return self.scan_all_keys(after, &start, rows_max).await;
         };
         let slices = (0..BUCKETS).map(|number| self.keys_from(bucket(name, number), &start, rows_max));
         let mut keys = try_join_all(slices).await?.concat();

@@ -6,14 +6,14 @@
 //! Versions after 13 run beside the previous release's nodes, which also start on the newer schema. They add tables and columns, and drop
 //! only what that release no longer uses.
 
-use super::client::Link;
+use super::client::CqlClient;
 use super::migrate_records::{self, Phase};
 use super::statements::Statements;
 use super::{fact_log, outcome, replication, table_settings};
 use crate::key_value::{VERSION_KEY, release_needed};
 use crate::{ScyllaOptions, StoreError};
 
-/// The files, in the order of their versions: the first one makes version 1.
+/// The migration files in version order, starting at version 1.
 const FILES: [(&str, &str); 13] = [
     ("0001_customers", include_str!("schema/0001_customers.cql")),
     ("0002_ownership", include_str!("schema/0002_ownership.cql")),
@@ -29,41 +29,40 @@ const FILES: [(&str, &str); 13] = [
     ("0012_decisions", include_str!("schema/0012_decisions.cql")),
     ("0013_cluster_version", include_str!("schema/0013_cluster_version.cql")),
 ];
-/// Follows them if [`ScyllaOptions::has_test_schema`] is set.
+/// An extra migration, applied if [`ScyllaOptions::has_test_schema`] is set.
 const TEST_FILE: (&str, &str) = ("test_release", "ALTER TABLE customers ADD test_release int");
 
 /// The version of the first release.
 const FIRST_RELEASED: u32 = 7;
 /// The version that moves data into `records`.
 const RECORDS: u32 = 9;
-/// The version that gives heads to the fact logs.
+/// The version that adds heads to the fact logs.
 const FACT_HEADS: u32 = 11;
-/// The last version that needs a full stop.
+/// The last version whose migration requires stopping all nodes.
 const LAST_OFFLINE: u32 = 13;
 
-const VERSIONS: &str = "CREATE TABLE IF NOT EXISTS ks.schema_versions (one text, version int, name text, \
+const CREATE_VERSIONS_TABLE: &str = "CREATE TABLE IF NOT EXISTS ks.schema_versions (one text, version int, name text, \
     PRIMARY KEY ((one), version))";
 
-/// Under which nobody ever claims, so that a renewal of it changes nothing.
+/// An epoch that is never claimed, so renewing it is a no-op.
 const NO_EPOCH: i64 = -1;
 
-/// What a migration did.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Migrated {
-    /// The version found, 0 when there was none.
+pub struct MigrationReport {
+    /// The previous schema version, or 0 for a new keyspace.
     pub from: u32,
-    /// The version now.
+    /// The resulting schema version.
     pub to: u32,
     /// The files that were applied, or `table_settings` if only those were corrected.
     pub applied: Vec<&'static str>,
 }
 
-/// Brings the keyspace to this program's schema, making it with `replicas` copies of everything when it is not there. An
-/// existing keyspace keeps its replication. Running it again, or on a newer schema, changes nothing.
+/// Migrates the keyspace to this release's schema, creating it with replication factor `replicas` if needed. An existing keyspace keeps its
+/// replication. Does nothing if the schema is current or newer.
 ///
-/// Errors: [`Unavailable`](StoreError::Unavailable) when no server answers or the role may not, there are too few servers for the
-/// copies, the keyspace holds tables of somebody else, or a node runs that must be stopped first.
-pub async fn migrate(options: &ScyllaOptions, replicas: u32) -> Result<Migrated, StoreError> {
+/// Errors: [`Unavailable`](StoreError::Unavailable) if no server responds, the role lacks permission, there are too few servers for the
+/// replication factor, the keyspace has another application's tables, or a running node must be stopped first.
+pub async fn migrate(options: &ScyllaOptions, replicas: u32) -> Result<MigrationReport, StoreError> {
     Box::pin(migrate_checked(options, replicas, |_| Ok(()))).await
 }
 
@@ -72,62 +71,66 @@ pub async fn migrate_checked(
     options: &ScyllaOptions,
     replicas: u32,
     check: fn(&str) -> Result<(), StoreError>,
-) -> Result<Migrated, StoreError> {
-    let link = Link::connect(options).await?;
-    if keyspace_exists(&link).await? {
-        replication::check_existing(&link.keyspace, &link.copies(), &link.servers())?;
+) -> Result<MigrationReport, StoreError> {
+    let client = CqlClient::connect(options).await?;
+    if keyspace_exists(&client).await? {
+        replication::check_existing(
+            &client.keyspace,
+            &client.replication_factors(),
+            &client.server_counts(),
+        )?;
     } else {
-        replication::check_new(&link.servers(), replicas as usize)?;
-        let text = create_keyspace(options, replicas, knows_tablets(&link).await?)?;
-        run(&link, &text).await?;
+        replication::check_new(&client.server_counts(), replicas as usize)?;
+        let text = create_keyspace(options, replicas, server_supports_tablets(&client).await?)?;
+        run(&client, &text).await?;
     }
-    run(&link, VERSIONS).await?;
-    let from = version(&link).await?.unwrap_or(0);
+    run(&client, CREATE_VERSIONS_TABLE).await?;
+    let from = version(&client).await?.unwrap_or(0);
     if from >= LAST_OFFLINE
-        && let Some(record) = version_record(&link).await?
+        && let Some(record) = version_record(&client).await?
     {
         check(&record)?;
     }
     let to = files(options).len() as u32;
     if from > to {
-        Box::pin(check_and_prepare(&link, options)).await?;
-        return Ok(Migrated { from, to: from, applied: Vec::new() });
+        Box::pin(check_and_prepare(&client, options)).await?;
+        return Ok(MigrationReport { from, to: from, applied: Vec::new() });
     }
     let moves_records = (FIRST_RELEASED..RECORDS).contains(&from);
     if (FIRST_RELEASED..LAST_OFFLINE).contains(&from) {
-        Box::pin(migrate_records::require_stopped(&link)).await?;
+        Box::pin(migrate_records::require_stopped(&client)).await?;
     }
     let mut applied = Vec::new();
     for (number, (name, text)) in (1..).zip(files(options)).filter(|(number, _)| *number > from) {
         for statement in statements(text) {
-            apply(&link, &statement).await?;
+            apply(&client, &statement).await?;
         }
         if number == RECORDS && moves_records {
-            Box::pin(migrate_records::move_notes(&link, Phase::Copy)).await?;
-            Box::pin(migrate_records::copy_holds(&link)).await?;
+            Box::pin(migrate_records::move_notes(&client, Phase::Copy)).await?;
+            Box::pin(migrate_records::copy_holds(&client)).await?;
         }
         if number == FACT_HEADS {
             // Preparing needs every table. Those of later versions can be created early, as every statement can be repeated.
             for statement in FILES[number as usize..].iter().flat_map(|(_, text)| statements(text)) {
-                apply(&link, &statement).await?;
+                apply(&client, &statement).await?;
             }
-            let prepared = Box::pin(Statements::prepare(&link)).await;
-            let prepared = prepared.map_err(|error| other_tables(&link, &error))?;
-            Box::pin(fact_log::migrate_logs(&link, &prepared)).await?;
+            let prepared = Box::pin(Statements::prepare(&client)).await;
+            let prepared = prepared.map_err(|error| explain_schema_mismatch(&client, &error))?;
+            Box::pin(fact_log::migrate_logs(&client, &prepared)).await?;
         }
-        run(&link, &insert_version(number, name)).await?;
+        run(&client, &insert_version(number, name)).await?;
         applied.push(name);
     }
-    // A table that was there before, under a name of ours, was left as it is: it may be anything.
-    let prepared = Box::pin(Statements::prepare(&link)).await;
-    let prepared = prepared.map_err(|error| other_tables(&link, &error))?;
-    if table_settings::apply(&link).await? && applied.is_empty() {
+    // Existing tables with matching names were left untouched and may have any schema. Preparing the statements verifies them.
+    let prepared = Box::pin(Statements::prepare(&client)).await;
+    let prepared = prepared.map_err(|error| explain_schema_mismatch(&client, &error))?;
+    if table_settings::apply(&client).await? && applied.is_empty() {
         applied.push("table_settings");
     }
-    // A keyspace that refuses these would be found out by the first node, at its claim.
-    link.compare_and_set(&prepared.renew, (0_i64, NO_EPOCH)).await?;
-    Box::pin(migrate_records::move_notes(&link, Phase::Remove)).await?;
-    Ok(Migrated { from, to, applied })
+    // Test lightweight transactions now, rather than failing at the first node's claim.
+    client.compare_and_set(&prepared.renew, (0_i64, NO_EPOCH)).await?;
+    Box::pin(migrate_records::move_notes(&client, Phase::Remove)).await?;
+    Ok(MigrationReport { from, to, applied })
 }
 
 fn files(options: &ScyllaOptions) -> Vec<(&'static str, &'static str)> {
@@ -136,119 +139,123 @@ fn files(options: &ScyllaOptions) -> Vec<(&'static str, &'static str)> {
 
 /// Refuses an older schema, and a newer one that lacks something that this program uses.
 pub(super) async fn check_and_prepare(
-    link: &Link,
+    client: &CqlClient,
     options: &ScyllaOptions,
 ) -> Result<Box<Statements>, StoreError> {
-    let found = version(link).await?;
-    let keyspace = &link.keyspace;
-    let Some(found) = found else {
+    let stored_version = version(client).await?;
+    let keyspace = &client.keyspace;
+    let Some(stored_version) = stored_version else {
         return Err(StoreError::Unavailable(format!(
             "keyspace {keyspace} has no Rapport tables: run `rapport store migrate --keyspace {keyspace} \
              --scylla {}` first",
-            link.hosts
+            client.hosts
         )));
     };
-    let known = files(options).len() as u32;
-    if found < known {
+    let supported_version = files(options).len() as u32;
+    if stored_version < supported_version {
         return Err(StoreError::Unavailable(format!(
-            "keyspace {keyspace} has schema version {found}, this program needs {known}: run `rapport store \
+            "keyspace {keyspace} has schema version {stored_version}, this program needs {supported_version}: run `rapport store \
              migrate --keyspace {keyspace} --scylla {}`",
-            link.hosts
+            client.hosts
         )));
     }
-    match Box::pin(Statements::prepare(link)).await {
-        Err(error) if found > known && is_other_shape(&error.to_string()) => {
-            let needed = release_needed(version_record(link).await?.as_deref());
+    match Box::pin(Statements::prepare(client)).await {
+        Err(error) if stored_version > supported_version && is_schema_mismatch(&error.to_string()) => {
+            let needed = release_needed(version_record(client).await?.as_deref());
             Err(StoreError::Corrupt(format!(
-                "keyspace {keyspace} has schema version {found}, this program knows {known}: use {needed}"
+                "keyspace {keyspace} has schema version {stored_version}, this program knows {supported_version}: use {needed}"
             )))
         }
-        prepared => prepared.map_err(|error| other_tables(link, &error)),
+        prepared => prepared.map_err(|error| explain_schema_mismatch(client, &error)),
     }
 }
 
-/// The version is ours and the tables are not.
-fn other_tables(link: &Link, error: &StoreError) -> StoreError {
+/// Explains an error caused by tables that do not match the recorded schema version. Other errors pass through.
+fn explain_schema_mismatch(client: &CqlClient, error: &StoreError) -> StoreError {
     let StoreError::Unavailable(detail) = error else { return error.clone() };
-    if !is_other_shape(detail) {
+    if !is_schema_mismatch(detail) {
         return error.clone();
     }
     StoreError::Unavailable(format!(
         "keyspace {} says schema version {}, but not all of its tables are ours: {detail}. If it was ours, restore what is missing \
          from a backup; else use another keyspace",
-        link.keyspace,
+        client.keyspace,
         FILES.len()
     ))
 }
 
-/// Cassandra's and ScyllaDB's words for a table or column that is not there.
-fn is_other_shape(text: &str) -> bool {
-    let words = [
+/// Matches Cassandra's and ScyllaDB's messages for a missing table or column.
+fn is_schema_mismatch(text: &str) -> bool {
+    let patterns = [
         "Undefined column",
         "Unknown identifier",
         "Unrecognized name",
         "unconfigured table",
         "does not exist",
     ];
-    words.iter().any(|words| text.contains(words))
+    patterns.iter().any(|pattern| text.contains(pattern))
 }
 
 /// Reads the [`VERSION_KEY`] record without the statements of any particular schema.
-async fn version_record(link: &Link) -> Result<Option<String>, StoreError> {
-    let query = link.prepare_read("SELECT value FROM ks.records WHERE part = ? AND key = ?").await;
-    let query = query.map_err(|error| other_tables(link, &error))?;
-    let answer = link.read(&query, (VERSION_KEY, VERSION_KEY)).await?;
-    let row = answer.maybe_first_row::<(Option<String>,)>().map_err(|error| outcome::of_shape(&error))?;
+async fn version_record(client: &CqlClient) -> Result<Option<String>, StoreError> {
+    let query = client.prepare_read("SELECT value FROM ks.records WHERE part = ? AND key = ?").await;
+    let query = query.map_err(|error| explain_schema_mismatch(client, &error))?;
+    let response = client.read(&query, (VERSION_KEY, VERSION_KEY)).await?;
+    let row =
+        response.maybe_first_row::<(Option<String>,)>().map_err(|error| outcome::decode_error(&error))?;
     Ok(row.and_then(|(value,)| value))
 }
 
 /// Runs a statement of a file. ScyllaDB has no `IF NOT EXISTS` for columns, so they are looked up first.
-async fn apply(link: &Link, statement: &str) -> Result<(), StoreError> {
+async fn apply(client: &CqlClient, statement: &str) -> Result<(), StoreError> {
     if let ["ALTER", "TABLE", table, verb @ ("ADD" | "DROP"), column, ..] =
         Vec::from_iter(statement.split_whitespace())[..]
     {
         let query = format!(
             "SELECT column_name FROM system_schema.columns WHERE keyspace_name = '{}' AND table_name = '{table}'",
-            link.keyspace
+            client.keyspace
         );
-        let exists = link.select::<(String,)>(&query, None).await?.iter().any(|(name,)| name == column);
+        let exists = client.select::<(String,)>(&query, None).await?.iter().any(|(name,)| name == column);
         if exists == (verb == "ADD") {
             return Ok(());
         }
     }
-    run(link, &with_keyspace(statement)).await
+    run(client, &with_keyspace(statement)).await
 }
 
-/// The highest version noted; `None` when nothing was ever migrated here.
-async fn version(link: &Link) -> Result<Option<u32>, StoreError> {
-    let answer = match link.plain("SELECT version FROM ks.schema_versions WHERE one = 'all'").await {
-        Ok(answer) => answer,
-        Err(error) if is_missing(&error.to_string()) => return Ok(None),
-        Err(error) => return Err(outcome::of_read(&error)),
-    };
-    let rows = answer.into_rows_result().map_err(|error| outcome::of_shape(&error))?;
-    let rows = rows.rows::<(i32,)>().map_err(|error| outcome::of_shape(&error))?;
-    let versions = rows.collect::<Result<Vec<_>, _>>().map_err(|error| outcome::of_shape(&error))?;
+/// Returns the highest recorded version, or `None` if the keyspace was never migrated.
+async fn version(client: &CqlClient) -> Result<Option<u32>, StoreError> {
+    let response =
+        match client.execute_unprepared("SELECT version FROM ks.schema_versions WHERE one = 'all'").await {
+            Ok(response) => response,
+            Err(error) if is_missing(&error.to_string()) => return Ok(None),
+            Err(error) => return Err(outcome::read_error(&error)),
+        };
+    let rows = response.into_rows_result().map_err(|error| outcome::decode_error(&error))?;
+    let rows = rows.rows::<(i32,)>().map_err(|error| outcome::decode_error(&error))?;
+    let versions = rows.collect::<Result<Vec<_>, _>>().map_err(|error| outcome::decode_error(&error))?;
     Ok(versions.into_iter().map(|(version,)| version.unsigned_abs()).max())
 }
 
-/// Cassandra and ScyllaDB each have their own words for it.
+/// Matches Cassandra's and ScyllaDB's messages for a missing keyspace or table.
 fn is_missing(text: &str) -> bool {
-    ["unconfigured table", "does not exist", "Can't find a keyspace"].iter().any(|words| text.contains(words))
+    ["unconfigured table", "does not exist", "Can't find a keyspace"]
+        .iter()
+        .any(|pattern| text.contains(pattern))
 }
 
-/// The statement that makes the keyspace. ScyllaDB before 2025.4 takes no lightweight transactions where tables are spread by tablets, and
-/// says so only when one is executed; Cassandra refuses the word.
+/// Builds the `CREATE KEYSPACE` statement. ScyllaDB before 2025.4 does not support lightweight transactions with tablets, and reports that
+/// only when one runs. Cassandra rejects the `tablets` option.
 fn create_keyspace(
     options: &ScyllaOptions,
     replicas: u32,
-    knows_tablets: bool,
+    supports_tablets: bool,
 ) -> Result<String, StoreError> {
     let ScyllaOptions { keyspace, creates_tablets, .. } = options;
-    if *creates_tablets && !knows_tablets {
+    if *creates_tablets && !supports_tablets {
         return Err(StoreError::Unavailable("these servers have no tablets: leave out --tablets".into()));
     }
-    let tablets = if knows_tablets {
+    let tablets = if supports_tablets {
         format!(" AND tablets = {{'enabled': {creates_tablets}}}")
     } else {
         String::new()
@@ -260,34 +267,38 @@ fn create_keyspace(
 }
 
 /// Whether the keyspace exists and uses tablets.
-pub(super) async fn has_tablets(link: &Link) -> Result<bool, StoreError> {
+pub(super) async fn has_tablets(client: &CqlClient) -> Result<bool, StoreError> {
     let query = "SELECT keyspace_name, initial_tablets FROM system_schema.scylla_keyspaces";
-    let is_ours = |(name, tablets): &(String, Option<i32>)| *name == link.keyspace && tablets.is_some();
-    Ok(knows_tablets(link).await?
-        && link.select::<(String, Option<i32>)>(query, None).await?.iter().any(is_ours))
+    let uses_tablets =
+        |(name, tablets): &(String, Option<i32>)| *name == client.keyspace && tablets.is_some();
+    Ok(server_supports_tablets(client).await?
+        && client.select::<(String, Option<i32>)>(query, None).await?.iter().any(uses_tablets))
 }
 
-/// Whether the server has the column in which ScyllaDB notes the tablets of keyspaces.
-async fn knows_tablets(link: &Link) -> Result<bool, StoreError> {
-    match link.plain("SELECT initial_tablets FROM system_schema.scylla_keyspaces LIMIT 1").await {
+/// Detects tablet support by ScyllaDB's `initial_tablets` column.
+async fn server_supports_tablets(client: &CqlClient) -> Result<bool, StoreError> {
+    match client
+        .execute_unprepared("SELECT initial_tablets FROM system_schema.scylla_keyspaces LIMIT 1")
+        .await
+    {
         Ok(_) => Ok(true),
-        Err(error) if is_other_shape(&error.to_string()) => Ok(false),
-        Err(error) => Err(outcome::of_read(&error)),
+        Err(error) if is_schema_mismatch(&error.to_string()) => Ok(false),
+        Err(error) => Err(outcome::read_error(&error)),
     }
 }
 
-async fn keyspace_exists(link: &Link) -> Result<bool, StoreError> {
+async fn keyspace_exists(client: &CqlClient) -> Result<bool, StoreError> {
     let text = format!(
         "SELECT keyspace_name FROM system_schema.keyspaces WHERE keyspace_name = '{}'",
-        link.keyspace
+        client.keyspace
     );
-    let answer = link.plain(&text).await.map_err(|error| outcome::of_read(&error))?;
-    let rows = answer.into_rows_result().map_err(|error| outcome::of_shape(&error))?;
+    let response = client.execute_unprepared(&text).await.map_err(|error| outcome::read_error(&error))?;
+    let rows = response.into_rows_result().map_err(|error| outcome::decode_error(&error))?;
     Ok(rows.rows_num() > 0)
 }
 
-async fn run(link: &Link, statement: &str) -> Result<(), StoreError> {
-    link.plain(statement).await.map(drop).map_err(|error| outcome::of_write(&error))
+async fn run(client: &CqlClient, statement: &str) -> Result<(), StoreError> {
+    client.execute_unprepared(statement).await.map(drop).map_err(|error| outcome::write_error(&error))
 }
 
 fn insert_version(version: u32, name: &str) -> String {
@@ -308,7 +319,7 @@ fn with_keyspace(statement: &str) -> String {
         .replace("ALTER TABLE ", "ALTER TABLE ks.")
 }
 
-/// The columns that name a partition, by table.
+/// The partition key columns of each table.
 #[cfg(test)]
 pub(super) fn partition_keys() -> std::collections::BTreeMap<String, Vec<String>> {
     let all = FILES.iter().flat_map(|(_, text)| statements(text));
@@ -342,8 +353,12 @@ mod tests {
 
     #[test]
     fn a_keyspace_has_tablets_only_on_request() {
-        let check = |creates_tablets, knows_tablets| {
-            create_keyspace(&ScyllaOptions { creates_tablets, ..ScyllaOptions::default() }, 3, knows_tablets)
+        let check = |creates_tablets, supports_tablets| {
+            create_keyspace(
+                &ScyllaOptions { creates_tablets, ..ScyllaOptions::default() },
+                3,
+                supports_tablets,
+            )
         };
         assert!(
             check(false, true)

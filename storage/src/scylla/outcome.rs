@@ -6,20 +6,20 @@
 use crate::StoreError;
 use scylla::errors::{DbError, ExecutionError, RequestAttemptError};
 
-/// The error of a read: nothing was changed.
-pub(super) fn of_read(error: &ExecutionError) -> StoreError {
+/// Converts the error of a read, which never changes data.
+pub(super) fn read_error(error: &ExecutionError) -> StoreError {
     StoreError::Unavailable(describe(error))
 }
 
-pub(super) fn of_write(error: &ExecutionError) -> StoreError {
+pub(super) fn write_error(error: &ExecutionError) -> StoreError {
     match certainly_not_applied(error) {
         true => StoreError::Unavailable(describe(error)),
         false => StoreError::MaybeApplied(describe(error)),
     }
 }
 
-/// The error of something that came back in another shape than asked for.
-pub(super) fn of_shape(error: &impl std::fmt::Display) -> StoreError {
+/// Converts an error from decoding a response with unexpected columns or types.
+pub(super) fn decode_error(error: &impl std::fmt::Display) -> StoreError {
     StoreError::Corrupt(format!("the server's response does not match the schema: {error}"))
 }
 
@@ -60,7 +60,7 @@ fn was_refused(error: &RequestAttemptError) -> bool {
     }
 }
 
-/// The error in words, with what to do about it where that is known.
+/// Formats an error, with advice if there is any.
 pub(super) fn describe(error: &impl std::fmt::Display) -> String {
     let text = error.to_string();
     match advice(&text) {
@@ -69,33 +69,33 @@ pub(super) fn describe(error: &impl std::fmt::Display) -> String {
     }
 }
 
-/// What an operator does about servers that do not answer.
+/// Advice for unreachable servers.
 const START_SERVERS: &str = "check that the server runs and that --scylla names it";
-/// What an operator does about a quorum that is not there.
+/// Advice for a missing quorum.
 const START_REPLICAS: &str = "start the missing replicas";
 
-/// The driver's and the servers' words for a request that took too long, was shed, or lost its connection.
+/// Message fragments for a request that timed out, was shed, or lost its connection.
 const TRANSIENT: [&str; 4] =
     ["exceeded a client timeout", "Not enough nodes responded", "overloaded", "Connection broken"];
 
 /// Whether the error is transient: servers are starting or slow.
-pub(super) fn may_pass(error: &StoreError) -> bool {
+pub(super) fn is_transient(error: &StoreError) -> bool {
     let (StoreError::Unavailable(text) | StoreError::MaybeApplied(text)) = error else { return false };
-    [START_SERVERS, START_REPLICAS].iter().chain(&TRANSIENT).any(|advice| text.contains(advice))
+    [START_SERVERS, START_REPLICAS].iter().chain(&TRANSIENT).any(|pattern| text.contains(pattern))
 }
 
 fn advice(text: &str) -> Option<&'static str> {
-    let has = |any: &[&str]| any.iter().any(|part| text.contains(part));
-    if has(&["doesn't have the right", "no MODIFY permission", "no SELECT permission"]) {
+    let contains_any = |patterns: &[&str]| patterns.iter().any(|pattern| text.contains(pattern));
+    if contains_any(&["doesn't have the right", "no MODIFY permission", "no SELECT permission"]) {
         Some("grant the role SELECT and MODIFY on the keyspace, and CREATE to migrate")
-    } else if has(&["SSL routines"]) {
+    } else if contains_any(&["SSL routines"]) {
         Some(
             "check that the port serves TLS, that scylla_tls_authority has signed a certificate for the server's IP address, and that \
              the server trusts scylla_tls_certificate",
         )
-    } else if has(&["Authentication failed", "authentication", "credentials"]) {
+    } else if contains_any(&["Authentication failed", "authentication", "credentials"]) {
         Some("check scylla_user and scylla_password")
-    } else if has(&[
+    } else if contains_any(&[
         "unconfigured table",
         "does not exist",
         "Undefined column",
@@ -103,20 +103,20 @@ fn advice(text: &str) -> Option<&'static str> {
         "unknown keyspace",
     ]) {
         Some("check the keyspace's name, or create its tables with `rapport store migrate`")
-    } else if has(&["not yet supported with tablets"]) {
+    } else if contains_any(&["not yet supported with tablets"]) {
         Some(
             "the keyspace was created with tablets, where this version of ScyllaDB supports no lightweight \
              transactions: recreate it with AND tablets = {'enabled': false}, or let `rapport store \
              migrate` create it",
         )
-    } else if has(&["tablets are enforced"]) {
+    } else if contains_any(&["tablets are enforced"]) {
         Some(
             "migrate again with --tablets: ScyllaDB 2025.4 and later \
              support lightweight transactions there; before, set tablets_mode_for_new_keyspaces to enabled",
         )
-    } else if has(&["Not enough nodes are alive"]) {
+    } else if contains_any(&["Not enough nodes are alive"]) {
         Some(START_REPLICAS)
-    } else if has(&[
+    } else if contains_any(&[
         "pool is broken",
         "Connection refused",
         "ll attempts",
@@ -142,12 +142,12 @@ mod tests {
     }
 
     #[test]
-    fn only_what_was_certainly_refused_is_called_unavailable() {
+    fn only_definite_rejections_map_to_unavailable() {
         let consistency = Consistency::LocalQuorum;
         let check = |error: &ExecutionError, refused: bool| {
-            assert_eq!(matches!(of_write(error), StoreError::Unavailable(_)), refused, "{error}");
-            assert_eq!(matches!(of_write(error), StoreError::MaybeApplied(_)), !refused, "{error}");
-            assert!(matches!(of_read(error), StoreError::Unavailable(_)), "{error}");
+            assert_eq!(matches!(write_error(error), StoreError::Unavailable(_)), refused, "{error}");
+            assert_eq!(matches!(write_error(error), StoreError::MaybeApplied(_)), !refused, "{error}");
+            assert!(matches!(read_error(error), StoreError::Unavailable(_)), "{error}");
         };
         check(&from_server(DbError::Unavailable { consistency, required: 2, alive: 1 }), true);
         check(&from_server(DbError::Unauthorized), true);
@@ -163,22 +163,24 @@ mod tests {
     }
 
     #[test]
-    fn an_error_says_what_to_do_where_that_is_known() {
+    fn known_errors_include_advice() {
         let check = |error: DbError, expected: &str| {
-            let text = of_write(&from_server(error)).to_string();
+            let text = write_error(&from_server(error)).to_string();
             assert!(text.contains(expected), "{text}");
         };
         check(DbError::Unauthorized, "grant the role");
         check(DbError::AuthenticationError, "scylla_password");
         let consistency = Consistency::LocalQuorum;
         check(DbError::Unavailable { consistency, required: 2, alive: 1 }, "replicas");
-        let absent = of_read(&from_server(DbError::Unavailable { consistency, required: 2, alive: 1 }));
-        assert!(may_pass(&absent), "a server that starts mends it: {absent}");
-        let forbidden = of_read(&from_server(DbError::Unauthorized));
-        assert!(!may_pass(&forbidden), "nobody but an operator mends it: {forbidden}");
-        assert!(may_pass(&StoreError::Unavailable(describe(&"Couldn't resolve any hostname: [\"db1\"]"))));
+        let no_quorum = read_error(&from_server(DbError::Unavailable { consistency, required: 2, alive: 1 }));
+        assert!(is_transient(&no_quorum), "a server that starts mends it: {no_quorum}");
+        let forbidden = read_error(&from_server(DbError::Unauthorized));
+        assert!(!is_transient(&forbidden), "nobody but an operator mends it: {forbidden}");
+        assert!(is_transient(&StoreError::Unavailable(describe(
+            &"Couldn't resolve any hostname: [\"db1\"]"
+        ))));
         assert!(describe(&"unconfigured table customers").contains("rapport store migrate"));
-        let refused = "Cannot use LightWeight Transactions for table k.ownership: LWT is not yet supported with tablets";
-        assert!(describe(&refused).contains("tablets = {'enabled': false}"));
+        let tablets_error = "Cannot use LightWeight Transactions for table k.ownership: LWT is not yet supported with tablets";
+        assert!(describe(&tablets_error).contains("tablets = {'enabled': false}"));
     }
 }

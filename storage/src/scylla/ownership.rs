@@ -164,10 +164,10 @@ impl Scylla {
     /// Errors: the server did not answer.
     pub async fn ownership_history(&self) -> Result<Vec<(u64, String, i64)>, StoreError> {
         let answer = self.client.read(&self.statements.history, ()).await?;
-        let rows = answer.rows::<(i64, String, i64)>().map_err(|error| outcome::of_shape(&error))?;
+        let rows = answer.rows::<(i64, String, i64)>().map_err(|error| outcome::decode_error(&error))?;
         let row = |row: Result<(i64, String, i64), _>| {
             row.map(|(epoch, node, at_ms)| (epoch as u64, node, at_ms))
-                .map_err(|error| outcome::of_shape(&error))
+                .map_err(|error| outcome::decode_error(&error))
         };
         rows.map(row).collect()
     }
@@ -190,14 +190,14 @@ impl Scylla {
 
     async fn has_held(&self, holder: &str) -> Result<bool, StoreError> {
         let answer = self.client.read(&self.statements.holders, ()).await?;
-        let mut rows = answer.rows::<(String,)>().map_err(|error| outcome::of_shape(&error))?;
+        let mut rows = answer.rows::<(String,)>().map_err(|error| outcome::decode_error(&error))?;
         Ok(rows.any(|row| row.is_ok_and(|(known,)| known == holder)))
     }
 
     pub(super) async fn holder(&self) -> Result<Option<OwnershipRow>, StoreError> {
         type Columns = (i64, i64, Option<String>, Option<String>, i32);
         let answer = self.client.read(&self.statements.ownership, ()).await?;
-        let row = answer.maybe_first_row::<Columns>().map_err(|error| outcome::of_shape(&error))?;
+        let row = answer.maybe_first_row::<Columns>().map_err(|error| outcome::decode_error(&error))?;
         Ok(row.map(|(epoch, beat, holder, node, shard_count)| OwnershipRow {
             epoch,
             beat,

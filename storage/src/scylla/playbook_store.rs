@@ -31,7 +31,8 @@ impl Scylla {
         let mut body = Vec::new();
         for piece in 0..pieces {
             let answer = self.client.read(&self.statements.piece, (id, piece)).await?;
-            let row = answer.maybe_first_row::<(Vec<u8>,)>().map_err(|error| outcome::of_shape(&error))?;
+            let row =
+                answer.maybe_first_row::<(Vec<u8>,)>().map_err(|error| outcome::decode_error(&error))?;
             let missing = || StoreError::Corrupt(format!("piece {piece} of {pieces} of {id} is missing"));
             body.extend(row.ok_or_else(missing)?.0);
         }
@@ -40,7 +41,7 @@ impl Scylla {
 
     async fn playbook_head(&self, id: &str) -> Result<Option<(i64, i32)>, StoreError> {
         let answer = self.client.read(&self.statements.playbook, (id,)).await?;
-        answer.maybe_first_row::<(i64, i32)>().map_err(|error| outcome::of_shape(&error))
+        answer.maybe_first_row::<(i64, i32)>().map_err(|error| outcome::decode_error(&error))
     }
 
     async fn put_new_playbook(&self, row: &PlaybookRow) -> Result<(), StoreError> {
@@ -60,8 +61,8 @@ impl Scylla {
 
     async fn all_playbooks(&self) -> Result<Vec<(String, i64)>, StoreError> {
         let answer = self.client.read(&self.statements.playbooks, ()).await?;
-        let rows = answer.rows::<(String, i64)>().map_err(|error| outcome::of_shape(&error))?;
-        let mut all = rows.collect::<Result<Vec<_>, _>>().map_err(|error| outcome::of_shape(&error))?;
+        let rows = answer.rows::<(String, i64)>().map_err(|error| outcome::decode_error(&error))?;
+        let mut all = rows.collect::<Result<Vec<_>, _>>().map_err(|error| outcome::decode_error(&error))?;
         all.sort_by(|a, b| (a.1, &a.0).cmp(&(b.1, &b.0)));
         Ok(all)
     }
@@ -86,17 +87,17 @@ impl Scylla {
 
     async fn all_activations(&self) -> Result<Vec<Activation>, StoreError> {
         let answer = self.client.read(&self.statements.activations, ()).await?;
-        let rows = answer.rows::<(i64, String, i64)>().map_err(|error| outcome::of_shape(&error))?;
+        let rows = answer.rows::<(i64, String, i64)>().map_err(|error| outcome::decode_error(&error))?;
         let activation = |row: Result<(i64, String, i64), _>| {
             row.map(|(_, playbook_id, at_ms)| Activation { playbook_id, at_ms })
-                .map_err(|error| outcome::of_shape(&error))
+                .map_err(|error| outcome::decode_error(&error))
         };
         rows.map(activation).collect()
     }
 
     pub(super) async fn dictionary_head(&self) -> Result<Option<(i64, String, i32)>, StoreError> {
         let answer = self.client.read(&self.statements.dictionary, (DICTIONARY,)).await?;
-        answer.maybe_first_row::<(i64, String, i32)>().map_err(|error| outcome::of_shape(&error))
+        answer.maybe_first_row::<(i64, String, i32)>().map_err(|error| outcome::decode_error(&error))
     }
 
     async fn put_next_dictionary(&self, version: u64, body: &[u8]) -> Result<(), StoreError> {

@@ -60,8 +60,8 @@ impl Scylla {
     /// Errors: the server did not answer.
     pub async fn signs(&self) -> Result<Signs, StoreError> {
         let answer = self.client.read(&self.statements.signs, ()).await?;
-        let rows = answer.rows::<(String, i64)>().map_err(|error| outcome::of_shape(&error))?;
-        let signs = rows.collect::<Result<_, _>>().map_err(|error| outcome::of_shape(&error))?;
+        let rows = answer.rows::<(String, i64)>().map_err(|error| outcome::decode_error(&error))?;
+        let signs = rows.collect::<Result<_, _>>().map_err(|error| outcome::decode_error(&error))?;
         Ok(Signs(signs))
     }
 
@@ -169,7 +169,7 @@ impl Scylla {
 
     async fn read_value(&self, name: &str) -> Result<Option<String>, StoreError> {
         let answer = self.client.read(&self.statements.piece, (name, 0)).await?;
-        let row = answer.maybe_first_row::<(Vec<u8>,)>().map_err(|error| outcome::of_shape(&error))?;
+        let row = answer.maybe_first_row::<(Vec<u8>,)>().map_err(|error| outcome::decode_error(&error))?;
         Ok(row.map(|(body,)| String::from_utf8_lossy(&body).into_owned()))
     }
 }

@@ -49,13 +49,13 @@ impl RowStore for Scylla {
         while found.len() < range.limit && start < end {
             let wanted = (range.limit - found.len()).min(ROWS_PER_READ);
             let answer = self.client.read(statement, (range.partition, &start, &end, wanted as i32)).await?;
-            for columns in answer.rows().map_err(|error| outcome::of_shape(&error))? {
+            for columns in answer.rows().map_err(|error| outcome::decode_error(&error))? {
                 let (key, version, value, expires_at_ms): (
                     String,
                     Option<i64>,
                     Option<Vec<u8>>,
                     Option<i64>,
-                ) = columns.map_err(|error| outcome::of_shape(&error))?;
+                ) = columns.map_err(|error| outcome::decode_error(&error))?;
                 match range.descending {
                     true => end.clone_from(&key),
                     false => start = format!("{key}\0"),
@@ -87,7 +87,7 @@ impl RowStore for Scylla {
 
     async fn scan_partitions(&self, after: Option<&str>, limit: usize) -> Result<Vec<String>, StoreError> {
         let limit = i32::try_from(limit).unwrap_or(i32::MAX);
-        key_value::keys(&match after {
+        key_value::parse_keys(&match after {
             None => self.client.read(&self.statements.first_partitions, (limit,)).await?,
             Some(partition) => self.client.read(&self.statements.next_partitions, (partition, limit)).await?,
         })

@@ -80,10 +80,10 @@ impl Scylla {
         let has_more = loop {
             let (answer, more) = self.client.read_page(&self.statements.scan, values, paging).await?;
             bytes += answer.rows_bytes_size();
-            for row in answer.rows::<Row>().map_err(|error| outcome::of_shape(&error))? {
-                let row = row.map_err(|error| outcome::of_shape(&error))?;
+            for row in answer.rows::<Row>().map_err(|error| outcome::decode_error(&error))? {
+                let row = row.map_err(|error| outcome::decode_error(&error))?;
                 let (Some(Some(CqlValue::Text(id))), cells) = (row.columns.first(), &row.columns[1..]) else {
-                    return Err(outcome::of_shape(&"a customer without an id"));
+                    return Err(outcome::decode_error(&"a customer without an id"));
                 };
                 count += 1;
                 last.clone_from(id);
@@ -102,7 +102,7 @@ impl Scylla {
 
     fn token(&self, id: &str) -> Result<i64, StoreError> {
         let token =
-            self.statements.load.calculate_token(&(id,)).map_err(|error| outcome::of_shape(&error))?;
-        token.map(|token| token.value()).ok_or_else(|| outcome::of_shape(&"a statement without a token"))
+            self.statements.load.calculate_token(&(id,)).map_err(|error| outcome::decode_error(&error))?;
+        token.map(|token| token.value()).ok_or_else(|| outcome::decode_error(&"a statement without a token"))
     }
 }

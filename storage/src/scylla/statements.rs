@@ -1,6 +1,6 @@
 //! Every statement, prepared once. None of those for serving reads more than one partition.
 
-use super::client::Link;
+use super::client::CqlClient;
 use super::table_settings::Product;
 use crate::StoreError;
 use futures_util::future::BoxFuture;
@@ -23,7 +23,7 @@ macro_rules! statements {
         }
 
         impl Statements {
-            pub async fn prepare(link: &Link) -> Result<Box<Statements>, StoreError> {
+            pub async fn prepare(link: &CqlClient) -> Result<Box<Statements>, StoreError> {
                 // In a loop: with an `await` per field, the code grows with the square of their number.
                 let pending: Vec<BoxFuture<'_, _>> = vec![$(Box::pin($prepare(link, String::from($text))),)+];
                 let mut prepared = Vec::new();
@@ -173,7 +173,7 @@ pub(super) struct RowStatements {
 }
 
 impl RowStatements {
-    async fn prepare(link: &Link, table: &str) -> Result<RowStatements, StoreError> {
+    async fn prepare(link: &CqlClient, table: &str) -> Result<RowStatements, StoreError> {
         let write = async |text: &str| link.prepare(&text.replace("ks.customers", table)).await;
         let read = async |text: &str| link.prepare_read(&text.replace("ks.customers", table)).await;
         Ok(RowStatements {
@@ -201,7 +201,7 @@ fn slot_columns() -> String {
     (1..=SLOTS).map(|slot| format!("c{slot}")).collect::<Vec<_>>().join(", ")
 }
 
-async fn put_change(link: &Link) -> Result<Vec<PreparedStatement>, StoreError> {
+async fn put_change(link: &CqlClient) -> Result<Vec<PreparedStatement>, StoreError> {
     let mut statements = Vec::with_capacity(SLOTS);
     for slot in 1..=SLOTS {
         let text = format!("UPDATE ks.customers USING TIMESTAMP ? SET c{slot} = ? WHERE id = ?");
@@ -210,36 +210,36 @@ async fn put_change(link: &Link) -> Result<Vec<PreparedStatement>, StoreError> {
     Ok(statements)
 }
 
-async fn write(link: &Link, text: String) -> Result<PreparedStatement, StoreError> {
+async fn write(link: &CqlClient, text: String) -> Result<PreparedStatement, StoreError> {
     link.prepare(&text).await
 }
 
-async fn read(link: &Link, text: String) -> Result<PreparedStatement, StoreError> {
+async fn read(link: &CqlClient, text: String) -> Result<PreparedStatement, StoreError> {
     link.prepare_read(&text).await
 }
 
 /// Reads what compare-and-set may still be about to finish.
-async fn serial_read(link: &Link, text: String) -> Result<PreparedStatement, StoreError> {
+async fn serial_read(link: &CqlClient, text: String) -> Result<PreparedStatement, StoreError> {
     let mut statement = read(link, text).await?;
     statement.set_consistency(Consistency::LocalSerial);
     Ok(statement)
 }
 
 /// A serial read from the replicas of all data centres, not of ours alone.
-async fn global_read(link: &Link, text: String) -> Result<PreparedStatement, StoreError> {
+async fn global_read(link: &CqlClient, text: String) -> Result<PreparedStatement, StoreError> {
     let mut statement = read(link, text).await?;
     statement.set_consistency(Consistency::Serial);
     Ok(statement)
 }
 
 /// A compare-and-set among the replicas of all data centres.
-async fn global_write(link: &Link, text: String) -> Result<PreparedStatement, StoreError> {
+async fn global_write(link: &CqlClient, text: String) -> Result<PreparedStatement, StoreError> {
     let mut statement = write(link, text).await?;
     statement.set_serial_consistency(Some(SerialConsistency::Serial));
     Ok(statement)
 }
 
-async fn scan(link: &Link, text: String) -> Result<PreparedStatement, StoreError> {
+async fn scan(link: &CqlClient, text: String) -> Result<PreparedStatement, StoreError> {
     // A scan must not evict the rows that turns read. Only ScyllaDB has the clause.
     let bypass = if Product::of(link).await? == Product::ScyllaDb { " BYPASS CACHE" } else { "" };
     let mut statement = read(link, format!("{text}{bypass}")).await?;

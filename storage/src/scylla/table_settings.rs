@@ -1,6 +1,6 @@
 //! Table settings that Rapport relies on. Every migration compares and corrects them, so they need no schema version.
 
-use super::client::Link;
+use super::client::CqlClient;
 use super::outcome;
 use crate::StoreError;
 use std::collections::{BTreeMap, HashMap};
@@ -19,7 +19,7 @@ pub(super) enum Product {
 }
 
 impl Product {
-    pub async fn of(link: &Link) -> Result<Product, StoreError> {
+    pub async fn of(link: &CqlClient) -> Result<Product, StoreError> {
         let query = "SELECT table_name FROM system_schema.tables WHERE keyspace_name = 'system_schema' AND table_name = 'scylla_tables'";
         let found: Vec<(String,)> = link.select(query, None).await?;
         Ok(if found.is_empty() { Product::Cassandra } else { Product::ScyllaDb })
@@ -45,17 +45,17 @@ struct Table {
 }
 
 /// Corrects the settings. Returns whether any differed.
-pub(super) async fn apply(link: &Link) -> Result<bool, StoreError> {
+pub(super) async fn apply(link: &CqlClient) -> Result<bool, StoreError> {
     let missing = missing(link).await?;
     for (table, setting) in &missing {
-        let altered = link.plain(&format!("ALTER TABLE ks.{table} WITH {setting}")).await;
-        altered.map_err(|error| outcome::of_write(&error))?;
+        let altered = link.execute_unprepared(&format!("ALTER TABLE ks.{table} WITH {setting}")).await;
+        altered.map_err(|error| outcome::write_error(&error))?;
     }
     Ok(!missing.is_empty())
 }
 
 /// Each table that lacks a setting, with the setting in CQL.
-pub(super) async fn missing(link: &Link) -> Result<Vec<(String, String)>, StoreError> {
+pub(super) async fn missing(link: &CqlClient) -> Result<Vec<(String, String)>, StoreError> {
     type Options<T> = Option<HashMap<String, T>>;
     type Row = (String, Options<String>, Options<String>, Options<Vec<u8>>);
     let query = format!(

@@ -16,12 +16,12 @@ impl Scylla {
     /// `None`: never granted.
     async fn granted(&self, read: &PreparedStatement, name: &str) -> Result<Option<u64>, StoreError> {
         let answer = self.client.read(read, (name,)).await?;
-        let row = answer.maybe_first_row::<(i64,)>().map_err(|error| outcome::of_shape(&error))?;
+        let row = answer.maybe_first_row::<(i64,)>().map_err(|error| outcome::decode_error(&error))?;
         Ok(row.map(|(granted,)| granted as u64))
     }
 
     async fn set_granted(&self, name: &str, before: Option<u64>, granted: u64) -> Result<bool, StoreError> {
-        let granted = i64::try_from(granted).map_err(|error| outcome::of_shape(&error))?;
+        let granted = i64::try_from(granted).map_err(|error| outcome::decode_error(&error))?;
         let ttl_s = window_end_ms(name).map_or(0, |end_ms| {
             let left_s = (end_ms / 1_000 - self.clock.now_s()).max(0) + TOTAL_KEPT_MS / 1_000;
             self.clock.ttl_s(i32::try_from(left_s).unwrap_or(i32::MAX))
@@ -65,10 +65,10 @@ impl Scylla {
     /// Scans the small table, for transfers only. Each total is then read serially, to settle any LWT in progress.
     async fn all_granted(&self) -> Result<Vec<(String, u64)>, StoreError> {
         let answer = self.client.read(&self.statements.totals, ()).await?;
-        let names = answer.rows::<(String,)>().map_err(|error| outcome::of_shape(&error))?;
+        let names = answer.rows::<(String,)>().map_err(|error| outcome::decode_error(&error))?;
         let mut all = Vec::new();
         for name in names {
-            let (name,) = name.map_err(|error| outcome::of_shape(&error))?;
+            let (name,) = name.map_err(|error| outcome::decode_error(&error))?;
             if let Some(granted) = self.granted(&self.statements.total, &name).await? {
                 all.push((name, granted));
             }

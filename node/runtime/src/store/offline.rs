@@ -15,7 +15,9 @@ use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 use storage::key_value::{Change, HOLDS_KEY, VERSION_KEY, update};
-use storage::scylla::{Claim, Claimant, Inspection, Migrated, Signs, inspect, migrate_checked, run_contract};
+use storage::scylla::{
+    Claim, Claimant, Inspection, MigrationReport, Signs, inspect, migrate_checked, run_contract,
+};
 use storage::transfer::{Copied, Customers, copy};
 use storage::{DueRow, Embedded, EmbeddedOptions, Scylla, ScyllaOptions, StoreError};
 use tokio::time::{Instant, sleep};
@@ -34,7 +36,7 @@ pub const RETRY_TIMEOUT: Duration = Duration::from_secs(20);
 ///
 /// # Errors
 /// No server responds, the role lacks permission, or this release is too old or too new for the keyspace.
-pub fn migrate_store(options: &ScyllaOptions, replicas: u32) -> Result<Migrated, String> {
+pub fn migrate_store(options: &ScyllaOptions, replicas: u32) -> Result<MigrationReport, String> {
     version::select_release(Some(&options.keyspace))?;
     let options = ScyllaOptions { has_test_schema: ClusterVersion::TEST.is_supported(), ..options.clone() };
     block_on(Box::pin(migrate_checked(&options, replicas, version::check_migration)))?
