@@ -56,7 +56,7 @@ pub use datacenter::Promotion;
 pub use inspect::{Inspection, inspect, run_contract};
 pub use migrate::{MigrationReport, migrate, migrate_checked};
 pub use ownership::{Claim, Claimant};
-pub use recovery::{Signs, Stranded};
+pub use recovery::{Heartbeats, StrandedKeyspace};
 pub use scan::ScannedCustomer;
 
 /// The delay between connection attempts.

@@ -23,55 +23,55 @@ use std::time::Duration;
 use tokio::sync::Mutex as AsyncMutex;
 use writer::{OwnLog, WaitingTurn};
 
-/// The key under which a store's listener learns that a log was opened or freed. There is no such record.
+/// The pseudo-key passed to the store's change listener when a log is opened or freed. No such record exists.
 pub const CHANGED_KEY: &str = "fact-logs";
-/// How often [`SharedLog::publish`] is to be called. Readers on other nodes are behind by as much.
+/// The interval for calling [`SharedLog::publish`], and thus the lag of readers on other nodes.
 pub const PUBLISH_EVERY: Duration = Duration::from_millis(500);
-/// How often [`SharedLog::settle_own`] and [`SharedLog::recover`] are to be called.
+/// The interval for calling [`SharedLog::settle_own`] and [`SharedLog::recover`].
 pub const SETTLE_EVERY: Duration = Duration::from_secs(1);
 
-/// For how long a writer relies on having read that its log is not being recovered.
+/// How long a writer may rely on a read showing that its log is not being recovered.
 const LEASE: Duration = Duration::from_secs(2);
 /// A log with this many segments is not written again, which bounds the partition that lists them.
 const SEGMENTS_MAX: i32 = 90_000;
 const HOUR_US: i64 = 3_600_000_000;
 
-/// A partition of a log: the rows from one place up to the next segment.
+/// A partition of a log, holding the rows from its start offset up to the next segment.
 ///
-/// The number is the first place plus 2^32. A smaller number is an hour since 1970, by which the first releases cut their logs.
+/// The number is the start offset plus 2^32. Smaller numbers are hours since 1970, which the first releases used as segments.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Segment(pub i64);
 
 impl Segment {
-    const OFFSET: i64 = 1 << 32;
+    const BIAS: i64 = 1 << 32;
 
-    /// The hourly segment with this place.
+    /// Returns the hourly segment that contains an offset.
     pub fn hour_of(at_us: i64) -> Segment {
         Segment(at_us.div_euclid(HOUR_US))
     }
 
-    /// No row of the segment lies before this place.
+    /// The lower bound of the segment's offsets.
     pub fn start_us(self) -> i64 {
-        if self.is_hourly() { self.0 * HOUR_US } else { self.0 - Self::OFFSET }
+        if self.is_hourly() { self.0 * HOUR_US } else { self.0 - Self::BIAS }
     }
 
     fn starting_at(at_us: i64) -> Segment {
-        Segment(at_us.saturating_add(Self::OFFSET))
+        Segment(at_us.saturating_add(Self::BIAS))
     }
 
     fn is_hourly(self) -> bool {
-        self.0 < Self::OFFSET
+        self.0 < Self::BIAS
     }
 }
 
-/// What is happening to a log. The numbers are stored.
+/// A log's lifecycle stage. The discriminants are stored.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub enum Stage {
-    /// Its writer appends. Readers stop at its watermark.
+pub enum LogStage {
+    /// The writer is appending. Readers stop at the watermark.
     Open = 0,
-    /// Its writer has nothing to append, and opens it before it does.
+    /// The writer has nothing to append, and must reopen the log first.
     Idle = 1,
-    /// A successor settles the turns after its watermark.
+    /// A successor is settling the turns after the watermark.
     Recovering = 2,
     /// Any node may claim it.
     #[default]
@@ -87,32 +87,31 @@ pub struct Head {
     pub term: u32,
     /// Grows with each change within a term.
     pub sequence: u32,
-    pub stage: Stage,
-    /// The node that writes or recovers it; empty: none.
+    pub stage: LogStage,
+    /// The node that writes or recovers the log, or empty if there is none.
     pub writer: String,
-    /// No row lies before this place.
+    /// The lower bound of all offsets.
     pub first_us: i64,
-    /// No readable row lies after this place.
+    /// The upper bound of readable offsets.
     pub last_us: i64,
-    /// Every row up to here stands for a turn that happened, and no more will come.
+    /// All rows up to this offset belong to committed turns, and none will be added.
     pub watermark_us: i64,
-    /// When it was last found idle by a successor. Its old watermark then does not mean that facts are late.
+    /// When a successor last found the log idle. Up to that time, an old watermark does not indicate lag.
     pub idle_until_us: i64,
-    /// Its last segment.
+    /// The last segment.
     pub segment: Segment,
-    /// How many segments it has.
     pub segment_count: i32,
 }
 
 impl Head {
-    /// Of two heads of a log, the one with the higher version counts.
+    /// Orders the heads of one log. The higher version wins.
     pub fn version(&self) -> i64 {
         i64::from(self.term) << 32 | i64::from(self.sequence)
     }
 
     /// Whether facts after the watermark may still appear.
     fn is_active(&self) -> bool {
-        matches!(self.stage, Stage::Open | Stage::Recovering)
+        matches!(self.stage, LogStage::Open | LogStage::Recovering)
     }
 
     fn readable_us(&self) -> i64 {
@@ -125,41 +124,41 @@ impl Head {
     }
 }
 
-/// The tables of the logs. Each method is one request that a quorum answers, and only [`claim`](Self::claim) needs consensus.
+/// Storage for the logs. Each method is one quorum request, and only [`claim`](Self::claim) needs consensus.
 #[async_trait]
 pub trait LogStore: Send + Sync {
-    /// The time, microseconds since 1970 in UTC. Clocks that differ delay readers of all logs, and break nothing.
+    /// The current Unix time in microseconds. Clock skew delays merged reads but does not affect correctness.
     fn now_us(&self) -> i64;
 
-    /// Facts before this place count as removed.
+    /// Facts before this offset count as expired.
     fn expired_before_us(&self) -> i64;
 
-    /// Has the other nodes call [`SharedLog::invalidate`], as far as they can be reached.
+    /// Makes the other nodes call [`SharedLog::invalidate`], on a best-effort basis.
     fn notify_peers(&self);
 
-    /// Whether this is the first claim of a log for a term.
+    /// Claims a log for a term. Returns `false` if that term was already claimed.
     async fn claim(&self, log: u32, term: u32) -> Result<bool, StoreError>;
 
     /// Stores a head, unless one with a higher [version](Head::version) is there.
     async fn put_head(&self, head: &Head) -> Result<(), StoreError>;
 
-    /// The head of one log or of all, and the highest watermark that was ever put.
+    /// Returns the head of one log or of all logs, and the highest watermark ever stored.
     async fn heads(&self, log: Option<u32>) -> Result<(Vec<Head>, i64), StoreError>;
 
-    /// Lists a segment.
+    /// Adds a segment to the log's segment list.
     async fn put_segment(&self, log: u32, term: u32, segment: Segment) -> Result<(), StoreError>;
 
-    /// The first segments from this one on.
+    /// Lists up to `limit` segments, starting at `from`.
     async fn segments(&self, log: u32, from: Segment, limit: usize) -> Result<Vec<Segment>, StoreError>;
 
-    /// The last segment up to this one.
+    /// Returns the last segment at or before `up_to`.
     async fn last_segment(&self, log: u32, up_to: Segment) -> Result<Option<Segment>, StoreError>;
 
-    /// Adds rows of one log to a segment, all or none.
+    /// Atomically adds rows of one log to a segment.
     async fn put_turns(&self, term: u32, segment: Segment, turns: Vec<StoredFacts>)
     -> Result<(), StoreError>;
 
-    /// The first rows of a segment after one place and up to another.
+    /// Reads up to `limit` rows of a segment. `span_us` excludes its start and includes its end.
     async fn turns(
         &self,
         log: u32,
@@ -168,10 +167,10 @@ pub trait LogStore: Send + Sync {
         limit: usize,
     ) -> Result<Vec<StoredFacts>, StoreError>;
 
-    /// Removes rows, also if they arrive later.
-    async fn remove_turns(&self, log: u32, segment: Segment, places_us: Vec<i64>) -> Result<(), StoreError>;
+    /// Removes rows, even if their writes arrive later.
+    async fn remove_turns(&self, log: u32, segment: Segment, offsets_us: Vec<i64>) -> Result<(), StoreError>;
 
-    /// Removes a segment's rows after a place that were written up to this term, also if they arrive later.
+    /// Removes a segment's rows after an offset that were written in this term or earlier, even if their writes arrive later.
     async fn truncate_segment(
         &self,
         log: u32,
@@ -180,11 +179,11 @@ pub trait LogStore: Send + Sync {
         after_us: i64,
     ) -> Result<(), StoreError>;
 
-    /// The same for the list of segments.
+    /// Like [`truncate_segment`](Self::truncate_segment), for the segment list.
     async fn truncate_log(&self, log: u32, term: u32, after: Segment) -> Result<(), StoreError>;
 
-    /// Whether the turn that was announced at this place is part of the customer. May take several requests.
-    async fn has_happened(&self, customer: &Arc<str>, place: FactOffset) -> Result<bool, StoreError>;
+    /// Whether the turn whose facts are at this offset was saved with the customer. May take several requests.
+    async fn is_committed(&self, customer: &Arc<str>, offset: FactOffset) -> Result<bool, StoreError>;
 }
 
 /// A node's view of its cluster.
@@ -194,24 +193,24 @@ pub trait LogCluster {
     /// Whether a node owns shards.
     fn is_serving(&self, node: &str) -> bool;
 
-    /// The node that does the work with this key.
+    /// The node responsible for a placement key.
     fn owner(&self, key: &str) -> String;
 
-    /// Has the customer's owner [make certain](crate::CustomerStore::finalize_state) what is stored. Returns whether it did.
-    fn make_certain<'a>(&'a self, customer: &'a str) -> Pin<Box<dyn Future<Output = bool> + 'a>>;
+    /// Asks the customer's owner to [finalise](crate::CustomerStore::finalize_state) its stored state. Returns whether it did.
+    fn finalize_state<'a>(&'a self, customer: &'a str) -> Pin<Box<dyn Future<Output = bool> + 'a>>;
 }
 
-/// What one process knows of the logs.
+/// One process's in-memory state of the logs.
 #[derive(Default)]
 pub struct LogState {
     node: Mutex<String>,
-    own: Arc<Mutex<Option<OwnLog>>>,
+    local_log: Arc<Mutex<Option<OwnLog>>>,
     waiting: Mutex<Vec<WaitingTurn>>,
     /// Held to append, open or release. One append at a time: after a crash only the last one has an unknown outcome.
-    sending: AsyncMutex<()>,
+    append_lock: AsyncMutex<()>,
     directory: Mutex<Directory>,
     /// Lets concurrent readers share a read of the heads.
-    refreshing: AsyncMutex<()>,
+    refresh_lock: AsyncMutex<()>,
 }
 
 /// One process's access to the logs. Its methods fail with the store's errors, and are safe to cancel and to repeat.
@@ -226,7 +225,7 @@ impl<'a> SharedLog<'a> {
         SharedLog { state, store }
     }
 
-    /// Names this node in the heads that it writes.
+    /// Sets the writer name used in this node's heads.
     pub fn set_node(self, node: &str) {
         node.clone_into(&mut lock(&self.state.node));
     }

@@ -12,7 +12,7 @@ use std::hash::{BuildHasher, Hasher, RandomState};
 use std::pin::Pin;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
-use storage::shared_log::{LogCluster, PUBLISH_EVERY, SETTLE_EVERY, Stage};
+use storage::shared_log::{LogCluster, LogStage, PUBLISH_EVERY, SETTLE_EVERY};
 use storage::{FactOffset, FactRow, Fence, OwnerCheck, StoreError};
 use store::{Count, Process, SharedWorld};
 use tokio::task::{JoinSet, LocalSet};
@@ -108,7 +108,7 @@ fn a_log_that_cannot_be_recovered_holds_up_no_other_log() {
         let counts = cluster.counts();
         let heads = cluster.world.get().heads.clone();
         let (stuck, others): (Vec<_>, Vec<_>) =
-            heads.values().partition(|head| head.stage == Stage::Recovering);
+            heads.values().partition(|head| head.stage == LogStage::Recovering);
         assert_eq!(stuck.len(), 1, "{heads:?}");
         for head in others {
             let happened = cluster.happened().iter().filter(|(place, _)| place.log == head.log).count();
@@ -133,7 +133,7 @@ fn a_drained_node_frees_its_log_at_once_and_the_next_node_takes_it() {
             sleep(SECOND * 2).await;
             cluster.world.get().serving.clear();
             sleep(PUBLISH_EVERY * 2).await;
-            assert!(cluster.world.get().heads.values().all(|head| head.stage == Stage::Free));
+            assert!(cluster.world.get().heads.values().all(|head| head.stage == LogStage::Free));
             let node = cluster.start(next);
             cluster.nodes.push(Some(node));
         }
@@ -401,7 +401,7 @@ impl LogCluster for Process {
         world.serving.iter().nth(index).cloned().unwrap_or_default()
     }
 
-    fn make_certain<'a>(&'a self, customer: &'a str) -> Pin<Box<dyn Future<Output = bool> + 'a>> {
+    fn finalize_state<'a>(&'a self, customer: &'a str) -> Pin<Box<dyn Future<Output = bool> + 'a>> {
         let id = customer.to_owned();
         Box::pin(async move {
             let is_cut = self.world.get().cut_from_peers.contains(&self.name);

@@ -14,7 +14,7 @@ use playbook::{Dictionary, Timestamp};
 use serde::Serialize;
 use std::collections::BTreeSet;
 use std::sync::Arc;
-use storage::scylla::{Promotion, Stranded};
+use storage::scylla::{Promotion, StrandedKeyspace};
 use storage::{Scylla, ScyllaOptions, Store, StoreError};
 
 /// The state of a keyspace before any repair. The counts cover customers and aliases.
@@ -109,7 +109,7 @@ impl Keyspace {
         run(self.store.end_recovery(&owner, report.highest_epoch, clock().ms())).map(|()| report)
     }
 
-    fn prepare_pass(&self, owner: &Stranded) -> Result<CustomerPass, String> {
+    fn prepare_pass(&self, owner: &StrandedKeyspace) -> Result<CustomerPass, String> {
         let dictionary = run(self.store.newest_dictionary())?.map(|stored| Dictionary::decode(&stored.body));
         let report = KeyspaceReport {
             missing_playbooks: run(self.store.missing_playbooks())?,

@@ -159,12 +159,12 @@ impl Membership {
     pub async fn wait_until_admitted(&self, store: &NodeStore, wait: &StartWait) -> Result<(), NodeError> {
         self.await_admission(wait).await?;
         let Some(store) = store.scylla() else { return Ok(()) };
-        if let Err(error) = store.record_founded().await {
+        if let Err(error) = store.record_bootstrapped().await {
             warn!(%error, "could not record the cluster's creation in the store; the next node to start \
                 will record it");
         }
         // Write a heartbeat before the first turn, so that a running copy of the keyspace detects this node.
-        if let Err(error) = store.takes_writes(self.handle.node().as_str()).await {
+        if let Err(error) = store.write_heartbeat(self.handle.node().as_str()).await {
             warn!(%error, "the store is not accepting writes yet");
         }
         Ok(())
@@ -409,7 +409,7 @@ async fn watch_store(store: &storage::Scylla, state: &NodeState) -> JobResult {
             if epoch > recorded_epoch {
                 store.record_epoch(epoch).await?;
             }
-            store.takes_writes(&node).await
+            store.write_heartbeat(&node).await
         };
         let is_healthy = match timeout(STORE_CHECK_INTERVAL, probe).await {
             Ok(Ok(())) => {

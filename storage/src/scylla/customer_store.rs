@@ -102,7 +102,7 @@ impl Scylla {
         customer: &CustomerKey,
     ) -> Result<Option<(StoredCustomer, WriteTimestamp)>, StoreError> {
         let loaded = self.find_customer(customer).await?;
-        self.write_clock.read(
+        self.write_clock.record_read(
             clock_key(customer),
             loaded.as_ref().map_or(WriteTimestamp::NEVER, |(_, timestamp)| *timestamp),
         );
@@ -148,16 +148,16 @@ impl Scylla {
         let (facts, write_result) =
             join(append_facts, self.put_decisions(save, &save.decisions, attempt.timestamp)).await;
         if !save.decisions.is_empty() && matches!(write_result, Ok(()) | Err(StoreError::MaybeApplied(_))) {
-            attempt.leaves_rows();
+            attempt.mark_written_ahead();
         }
         match (facts, write_result) {
             (Ok(facts), Ok(())) => Ok((attempt, facts)),
             (Err(error), _) => {
-                attempt.not_applied();
+                attempt.mark_not_applied();
                 Err(error)
             }
             (Ok(facts), Err(error)) => {
-                attempt.not_applied();
+                attempt.mark_not_applied();
                 let error = match error {
                     StoreError::MaybeApplied(detail) => StoreError::Unavailable(detail),
                     error => error,
@@ -272,7 +272,7 @@ impl Scylla {
     fn cached_base(&self, save: &Save) -> Option<WriteBase> {
         let key = clock_key(&save.customer);
         let is_in_doubt = self.write_clock.in_doubt(key);
-        match self.write_clock.known(key) {
+        match self.write_clock.cached_timestamp(key) {
             Some(timestamp) => {
                 Some(WriteBase { timestamp, needs_snapshot: is_in_doubt || timestamp.fence() < save.fence })
             }
@@ -347,7 +347,7 @@ impl Scylla {
         let (from, at) = (from.micros(), to.micros());
         let values: Vec<BoundValue<'a>> =
             vec![Box::new(at), Box::new(ttl_s), Box::new(from), Box::new(at), Box::new(id)];
-        writes.push(&self.statements.put_dead, values, 16);
+        writes.push(&self.statements.put_dead_span, values, 16);
     }
 
     /// Restores an absent customer: its rows in batches, and then its state.
@@ -365,7 +365,7 @@ impl Scylla {
         for decisions in save.decisions.chunks(RESTORE_BATCH_ROWS) {
             let attempt = self.write_clock.attempt(key, save.fence)?;
             self.put_decisions(save, decisions, attempt.timestamp).await?;
-            attempt.applied();
+            attempt.mark_applied();
         }
         for plans in save.plans.chunks(RESTORE_BATCH_ROWS) {
             self.put_batch(save, Save { plans: plans.to_vec(), ..without_rows(save) }).await?;
@@ -420,22 +420,22 @@ impl Scylla {
     /// Sends one request. If the future is cancelled, the customer's state is in doubt.
     async fn send(&self, attempt: WriteAttempt<'_>, writes: Writes<'_>) -> Result<(), StoreError> {
         if let Err(too_large) = self.check_size(&writes) {
-            attempt.not_applied();
+            attempt.mark_not_applied();
             return Err(too_large);
         }
         let permit = match self.client.permit().await {
             Ok(permit) => permit,
             Err(busy) => {
-                attempt.not_applied();
+                attempt.mark_not_applied();
                 return Err(busy);
             }
         };
         let result = self.client.write_all(&writes.statements, &writes.values).await;
         drop(permit);
         match &result {
-            Ok(()) => attempt.applied(),
+            Ok(()) => attempt.mark_applied(),
             Err(StoreError::MaybeApplied(_)) => drop(attempt),
-            Err(_) => attempt.not_applied(),
+            Err(_) => attempt.mark_not_applied(),
         }
         result
     }
@@ -447,10 +447,10 @@ impl Scylla {
         stored: &StoredCustomer,
     ) -> Result<(), StoreError> {
         let key = clock_key(customer);
-        if self.write_clock.known(key).is_none() {
+        if self.write_clock.cached_timestamp(key).is_none() {
             self.load_customer(customer).await?;
         }
-        let from = self.write_clock.known(key).unwrap_or(WriteTimestamp::NEVER);
+        let from = self.write_clock.cached_timestamp(key).unwrap_or(WriteTimestamp::NEVER);
         let attempt = self.write_clock.attempt(key, fence)?;
         let timestamp = attempt.timestamp;
         let mut writes = Writes::default();

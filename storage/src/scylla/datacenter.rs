@@ -134,7 +134,7 @@ impl Scylla {
     /// Pins the keyspace to this store's data centre, or fails if it is pinned to another.
     pub async fn pin_datacenter(&self) -> Result<(), StoreError> {
         let Some(local) = self.client.datacenter.as_deref() else { return Ok(()) };
-        let (local_read, global_read) = (&self.statements.datacenter, &self.statements.datacenter_everywhere);
+        let (local_read, global_read) = (&self.statements.datacenter, &self.statements.datacenter_global);
         // The pin is stable, so a matching local read needs no response from other data centres.
         if self.pinned_datacenter(local_read).await?.as_deref() == Some(local)
             || self.client.compare_and_set(&self.statements.put_datacenter, (local,)).await?

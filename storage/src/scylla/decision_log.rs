@@ -178,7 +178,7 @@ impl Scylla {
     }
 
     pub(super) async fn dead_spans(&self, customer: &CustomerKey) -> Result<DeadSpans, StoreError> {
-        let response = self.client.read(&self.statements.dead, (&*customer.id,)).await?;
+        let response = self.client.read(&self.statements.dead_spans, (&*customer.id,)).await?;
         let row = response.maybe_first_row::<(String, Option<BTreeMap<i64, i64>>)>();
         let spans = row.map_err(|error| outcome::decode_error(&error))?.and_then(|(_, spans)| spans);
         let timestamps = |(from, to)| (WriteTimestamp::from_micros(from), WriteTimestamp::from_micros(to));
@@ -188,7 +188,7 @@ impl Scylla {
     /// Like [`Self::dead_spans`], but also covers everything after the customer's last write, because decisions are written before their
     /// turn is saved.
     async fn uncommitted_spans(&self, customer: &CustomerKey) -> Result<DeadSpans, StoreError> {
-        let response = self.client.read(&self.statements.load_with_dead, (&*customer.id,)).await?;
+        let response = self.client.read(&self.statements.load_with_dead_spans, (&*customer.id,)).await?;
         let row = response.maybe_first_row::<Row>().map_err(|error| outcome::decode_error(&error))?;
         let columns = row.map(|row| row.columns).unwrap_or_default();
         let saved = customer_from_cells(columns.get(2..).unwrap_or_default())?;

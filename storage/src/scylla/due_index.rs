@@ -71,7 +71,7 @@ impl Scylla {
             let listing = key_values(row).take(2).chain([timestamp.clone(), timestamp]).collect();
             let writes = vec![(&self.statements.put_due, put), (&self.statements.put_due_bucket, listing)];
             self.write_with_deferred(shard, writes).await?;
-            attempt.applied();
+            attempt.mark_applied();
         }
         Ok(())
     }
@@ -80,7 +80,7 @@ impl Scylla {
         for row in rows {
             let attempt = self.write_clock.attempt(clock_key(row.shard), fence)?;
             self.write_with_deferred(row.shard, vec![self.removal(row, attempt.timestamp.micros())]).await?;
-            attempt.applied();
+            attempt.mark_applied();
         }
         Ok(())
     }
@@ -229,7 +229,7 @@ impl DueIndex for Scylla {
             let Ok(attempt) = attempt else { return true };
             let has_capacity = deferred.len() < DEFERRED_MAX;
             deferred.extend(has_capacity.then(|| (row.clone(), attempt.timestamp.micros())));
-            attempt.not_applied();
+            attempt.mark_not_applied();
             !has_capacity
         });
         rows

@@ -26,7 +26,7 @@ impl Scylla {
         let Some(chunk_count) = self.table_chunk_count(id).await? else { return Ok(()) };
         self.client.compare_and_set(&self.statements.delete_evidence_table, (id,)).await?;
         for chunk in 0..chunk_count {
-            self.client.write(&self.statements.delete_piece, (body_id(id), chunk)).await?;
+            self.client.write(&self.statements.delete_chunk, (body_id(id), chunk)).await?;
         }
         Ok(())
     }
@@ -40,7 +40,7 @@ impl Scylla {
 
     async fn table(&self, id: &str) -> Result<Option<Arc<[u8]>>, StoreError> {
         match self.table_chunk_count(id).await? {
-            Some(chunk_count) => Ok(Some(self.body(&body_id(id), chunk_count).await?.into())),
+            Some(chunk_count) => Ok(Some(self.read_body(&body_id(id), chunk_count).await?.into())),
             None => Ok(None),
         }
     }

@@ -7,7 +7,7 @@ use super::client::CqlClient;
 use super::customer_store::RowKind;
 use super::statements::Statements;
 use super::{Scylla, outcome};
-use crate::shared_log::{CHANGED_KEY, Head, LogStore, PendingFacts, Segment, SharedLog, Stage};
+use crate::shared_log::{CHANGED_KEY, Head, LogStage, LogStore, PendingFacts, Segment, SharedLog};
 use crate::{
     CustomerKey, FactLog, FactOffset, FactPage, FactRow, Fence, LogInfo, Save, StoreError, StoredFacts,
 };
@@ -57,10 +57,7 @@ impl Scylla {
                 let writes = markers.iter().filter_map(|marker| {
                     let (at_us, log) = (marker.at_ms, marker.key.parse::<i32>().ok()?);
                     let segment = segment_of(at_us, &marker.body).0;
-                    Some(
-                        self.client
-                            .write(&self.statements.make_fact_anonymous, (at_us + 1, log, segment, at_us)),
-                    )
+                    Some(self.client.write(&self.statements.anonymize_fact, (at_us + 1, log, segment, at_us)))
                 });
                 try_join_all(writes).await?;
             }
@@ -173,7 +170,7 @@ impl LogStore for Scylla {
         let (mut heads, mut highest_us) = (Vec::new(), 0);
         for row in response.rows::<HeadRow>().map_err(|error| outcome::decode_error(&error))? {
             let row = row.map_err(|error| outcome::decode_error(&error))?;
-            let stages = [Stage::Open, Stage::Idle, Stage::Recovering, Stage::Free];
+            let stages = [LogStage::Open, LogStage::Idle, LogStage::Recovering, LogStage::Free];
             let stage = stages.into_iter().find(|stage| *stage as i8 == row.3);
             highest_us = row.11;
             heads.push(Head {
@@ -280,7 +277,7 @@ impl LogStore for Scylla {
             .await
     }
 
-    async fn has_happened(&self, customer: &Arc<str>, offset: FactOffset) -> Result<bool, StoreError> {
+    async fn is_committed(&self, customer: &Arc<str>, offset: FactOffset) -> Result<bool, StoreError> {
         let key = CustomerKey { hash: 0, id: Arc::clone(customer) };
         match self
             .row(&self.statements.customers, &key, RowKind::Facts, offset.at_us, &offset.log.to_string())
@@ -309,7 +306,7 @@ pub(super) async fn migrate_logs(client: &CqlClient, statements: &Statements) ->
         let last_row = last_row.maybe_first_row::<(i64,)>().map_err(|error| outcome::decode_error(&error))?;
         let head = Head {
             log: log as u32,
-            stage: if state == ENDED { Stage::Free } else { Stage::Recovering },
+            stage: if state == ENDED { LogStage::Free } else { LogStage::Recovering },
             first_us: hours.first().map_or(0, |hour| hour.start_us()),
             last_us: last_row.map_or(segment.start_us().min(watermark_us), |(at_us,)| at_us),
             watermark_us,

@@ -40,7 +40,7 @@ struct Server {
 /// Errors: no server responds, or the login fails.
 pub async fn inspect(options: &ScyllaOptions, now_ms: &dyn Fn() -> i64) -> Result<Inspection, StoreError> {
     let client = CqlClient::connect(options).await?;
-    let (product, replicas) = (Product::of(&client).await?, replicas(&client));
+    let (product, replicas) = (Product::detect(&client).await?, replicas(&client));
     let (mut servers, mut warnings) = (BTreeMap::new(), Vec::new());
     let mut by_warning = BTreeMap::<String, Vec<String>>::new();
     for node in client.nodes() {

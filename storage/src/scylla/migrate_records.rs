@@ -6,7 +6,7 @@
 use super::client::CqlClient;
 use super::key_value::{parse_keys, partition};
 use super::outcome;
-use super::recovery::SILENCE_S;
+use super::recovery::HEARTBEAT_TIMEOUT_S;
 use crate::StoreError;
 use crate::key_value::HOLDS_KEY;
 use futures_util::future::try_join_all;
@@ -38,7 +38,7 @@ pub(super) async fn require_stopped(client: &CqlClient) -> Result<(), StoreError
     if before.0.iter().all(|row| row.columns.first().is_none_or(Option::is_none)) {
         return Ok(());
     }
-    for _ in 0..SILENCE_S {
+    for _ in 0..HEARTBEAT_TIMEOUT_S {
         sleep(Duration::from_secs(1)).await;
         if (read(claim).await?, read(heartbeats).await?) != before {
             return Err(StoreError::Unavailable(format!(

@@ -8,9 +8,9 @@ use crate::compare_and_set::{validate_activation, validate_next_version};
 use crate::{Activation, PlaybookRow, PlaybookStore, StoreError, StoredDictionary};
 use async_trait::async_trait;
 
-/// One piece: far below what a server takes in one request, large enough that a playbook of 128 MB is 512 of them.
-const PIECE_BYTES: usize = 256 << 10;
-/// The row of the table `dictionary`.
+/// The chunk size: far below a server's request limit, and a 128 MB playbook needs only 512 chunks.
+const CHUNK_BYTES: usize = 256 << 10;
+/// The key of the only row in the `dictionary` table.
 const DICTIONARY: &str = "all";
 
 pub(super) fn dictionary_id(version: u64, body: &[u8]) -> String {
@@ -20,51 +20,53 @@ pub(super) fn dictionary_id(version: u64, body: &[u8]) -> String {
 impl Scylla {
     pub(super) async fn put_body(&self, id: &str, body: &[u8]) -> Result<i32, StoreError> {
         let mut count = 0;
-        for piece in body.chunks(PIECE_BYTES) {
-            self.client.write(&self.statements.put_piece, (id, count, piece)).await?;
+        for chunk in body.chunks(CHUNK_BYTES) {
+            self.client.write(&self.statements.put_chunk, (id, count, chunk)).await?;
             count += 1;
         }
         Ok(count)
     }
 
-    pub(super) async fn body(&self, id: &str, pieces: i32) -> Result<Vec<u8>, StoreError> {
+    pub(super) async fn read_body(&self, id: &str, chunk_count: i32) -> Result<Vec<u8>, StoreError> {
         let mut body = Vec::new();
-        for piece in 0..pieces {
-            let answer = self.client.read(&self.statements.piece, (id, piece)).await?;
+        for chunk in 0..chunk_count {
+            let response = self.client.read(&self.statements.chunk, (id, chunk)).await?;
             let row =
-                answer.maybe_first_row::<(Vec<u8>,)>().map_err(|error| outcome::decode_error(&error))?;
-            let missing = || StoreError::Corrupt(format!("piece {piece} of {pieces} of {id} is missing"));
+                response.maybe_first_row::<(Vec<u8>,)>().map_err(|error| outcome::decode_error(&error))?;
+            let missing =
+                || StoreError::Corrupt(format!("piece {chunk} of {chunk_count} of {id} is missing"));
             body.extend(row.ok_or_else(missing)?.0);
         }
         Ok(body)
     }
 
     async fn playbook_head(&self, id: &str) -> Result<Option<(i64, i32)>, StoreError> {
-        let answer = self.client.read(&self.statements.playbook, (id,)).await?;
-        answer.maybe_first_row::<(i64, i32)>().map_err(|error| outcome::decode_error(&error))
+        let response = self.client.read(&self.statements.playbook, (id,)).await?;
+        response.maybe_first_row::<(i64, i32)>().map_err(|error| outcome::decode_error(&error))
     }
 
     async fn put_new_playbook(&self, row: &PlaybookRow) -> Result<(), StoreError> {
         if self.playbook_head(&row.id).await?.is_some() {
             return Ok(());
         }
-        let pieces = self.put_body(&row.id, &row.body).await?;
-        let values = (&*row.id, row.stored_at_ms, pieces);
+        let chunk_count = self.put_body(&row.id, &row.body).await?;
+        let values = (&*row.id, row.stored_at_ms, chunk_count);
         self.client.compare_and_set(&self.statements.put_playbook, values).await.map(drop)
     }
 
     async fn playbook_row(&self, id: &str) -> Result<Option<PlaybookRow>, StoreError> {
-        let Some((stored_at_ms, pieces)) = self.playbook_head(id).await? else { return Ok(None) };
-        let body = self.body(id, pieces).await?.into();
+        let Some((stored_at_ms, chunk_count)) = self.playbook_head(id).await? else { return Ok(None) };
+        let body = self.read_body(id, chunk_count).await?.into();
         Ok(Some(PlaybookRow { id: id.to_owned(), stored_at_ms, body }))
     }
 
     async fn all_playbooks(&self) -> Result<Vec<(String, i64)>, StoreError> {
-        let answer = self.client.read(&self.statements.playbooks, ()).await?;
-        let rows = answer.rows::<(String, i64)>().map_err(|error| outcome::decode_error(&error))?;
-        let mut all = rows.collect::<Result<Vec<_>, _>>().map_err(|error| outcome::decode_error(&error))?;
-        all.sort_by(|a, b| (a.1, &a.0).cmp(&(b.1, &b.0)));
-        Ok(all)
+        let response = self.client.read(&self.statements.playbooks, ()).await?;
+        let rows = response.rows::<(String, i64)>().map_err(|error| outcome::decode_error(&error))?;
+        let mut playbooks =
+            rows.collect::<Result<Vec<_>, _>>().map_err(|error| outcome::decode_error(&error))?;
+        playbooks.sort_by(|a, b| (a.1, &a.0).cmp(&(b.1, &b.0)));
+        Ok(playbooks)
     }
 
     async fn append_activation(
@@ -75,7 +77,7 @@ impl Scylla {
         if self.playbook_head(&activation.playbook_id).await?.is_none() {
             return Err(StoreError::Unavailable("only a stored playbook can become active".into()));
         }
-        // Numbers have no gap: the row of the next number is free as long as nobody has noted another.
+        // Numbers are consecutive, so the insert succeeds only if no other activation was appended meanwhile.
         let stored_count = async || Ok(self.all_activations().await?.len() as u64);
         validate_activation(stored_count().await?, expected_count)?;
         let values = (expected_count as i64 + 1, &*activation.playbook_id, activation.at_ms);
@@ -86,8 +88,8 @@ impl Scylla {
     }
 
     async fn all_activations(&self) -> Result<Vec<Activation>, StoreError> {
-        let answer = self.client.read(&self.statements.activations, ()).await?;
-        let rows = answer.rows::<(i64, String, i64)>().map_err(|error| outcome::decode_error(&error))?;
+        let response = self.client.read(&self.statements.activations, ()).await?;
+        let rows = response.rows::<(i64, String, i64)>().map_err(|error| outcome::decode_error(&error))?;
         let activation = |row: Result<(i64, String, i64), _>| {
             row.map(|(_, playbook_id, at_ms)| Activation { playbook_id, at_ms })
                 .map_err(|error| outcome::decode_error(&error))
@@ -96,23 +98,23 @@ impl Scylla {
     }
 
     pub(super) async fn dictionary_head(&self) -> Result<Option<(i64, String, i32)>, StoreError> {
-        let answer = self.client.read(&self.statements.dictionary, (DICTIONARY,)).await?;
-        answer.maybe_first_row::<(i64, String, i32)>().map_err(|error| outcome::decode_error(&error))
+        let response = self.client.read(&self.statements.dictionary, (DICTIONARY,)).await?;
+        response.maybe_first_row::<(i64, String, i32)>().map_err(|error| outcome::decode_error(&error))
     }
 
     async fn put_next_dictionary(&self, version: u64, body: &[u8]) -> Result<(), StoreError> {
         let stored = self.dictionary_head().await?.map_or(0, |(version, ..)| version as u64);
         validate_next_version(stored, version)?;
         let body_id = dictionary_id(version, body);
-        let pieces = self.put_body(&body_id, body).await?;
+        let chunk_count = self.put_body(&body_id, body).await?;
         let next = version as i64;
         let applied = match stored {
             0 => {
-                let values = (DICTIONARY, next, &*body_id, pieces);
+                let values = (DICTIONARY, next, &*body_id, chunk_count);
                 self.client.compare_and_set(&self.statements.put_first_dictionary, values).await?
             }
             stored => {
-                let values = (next, &*body_id, pieces, DICTIONARY, stored as i64);
+                let values = (next, &*body_id, chunk_count, DICTIONARY, stored as i64);
                 self.client.compare_and_set(&self.statements.put_dictionary, values).await?
             }
         };
@@ -153,10 +155,10 @@ impl PlaybookStore for Scylla {
     }
 
     async fn dictionary(&self) -> Result<Option<StoredDictionary>, StoreError> {
-        let Some((version, body_id, pieces)) = self.dictionary_head().await? else { return Ok(None) };
+        let Some((version, body_id, chunk_count)) = self.dictionary_head().await? else { return Ok(None) };
         Ok(Some(StoredDictionary {
             version: version as u64,
-            body: self.body(&body_id, pieces).await?.into(),
+            body: self.read_body(&body_id, chunk_count).await?.into(),
         }))
     }
 }

@@ -4,7 +4,7 @@
 //! the keyspace above any epoch that can have been used, so the new owners' timestamps beat all stored and in-flight writes. For
 //! bootstrapping, see `ownership`.
 
-use super::ownership::{OwnershipRow, RECOVERY};
+use super::ownership::{OwnershipRow, RECOVERY_HOLDER};
 use super::write_timestamp::EPOCH_END;
 use super::{Scylla, outcome};
 use crate::StoreError;
@@ -12,22 +12,21 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 use tokio::time::sleep;
 
-/// The cell that holds the highest epoch.
+/// The id of the row in `bodies` that holds the highest epoch.
 const EPOCHS: &str = "epochs";
-/// The note of epochs is behind by the seconds in which a store took no writes; nobody agrees on so many owners of one shard in
-/// that time.
+/// A safety margin for the recorded epoch, which lags while the store rejects writes. No shard changes owner this often in that time.
 const EPOCHS_UNRECORDED_MAX: u64 = 10_000;
-/// Who gives no sign of life for so many seconds is not there. Members give one every two seconds; one that waits for a slow store may miss several.
-pub(super) const SILENCE_S: u32 = 12;
+/// A member without a heartbeat for this long counts as stopped. Members write one every two seconds, but may miss several if the store is
+/// slow.
+pub(super) const HEARTBEAT_TIMEOUT_S: u32 = 12;
 
-/// The members that ever gave a sign of life, and when by the servers' clock, in seconds since 1970 in UTC. One that lives has given another
-/// one a few seconds later.
+/// The last heartbeat of every past or present member, in Unix seconds by the servers' clock. A live member's entry changes within seconds.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Signs(BTreeMap<String, i64>);
+pub struct Heartbeats(BTreeMap<String, i64>);
 
-impl Signs {
-    /// A member that has given a sign since `before`.
-    pub fn newer_than(&self, before: &Signs) -> Option<&str> {
+impl Heartbeats {
+    /// Returns a member whose heartbeat has changed since `before`.
+    pub fn newer_than(&self, before: &Heartbeats) -> Option<&str> {
         let (node, _) = self.0.iter().find(|(node, at)| before.0.get(*node) != Some(at))?;
         Some(node)
     }
@@ -35,60 +34,63 @@ impl Signs {
 
 /// The state of a keyspace whose owner is to be abandoned.
 #[derive(Clone, Debug)]
-pub struct Stranded {
-    /// The node that founded the cluster.
+pub struct StrandedKeyspace {
+    /// The node that bootstrapped the cluster.
     pub founder: String,
-    /// The highest epoch that its members noted.
+    /// The highest epoch that the members recorded.
     pub epoch: u64,
-    /// Above every epoch under which a shard can have had an owner.
+    /// An epoch above any that a shard can have used.
     pub next_epoch: u64,
     pub shard_count: u32,
-    held: OwnershipRow,
+    ownership: OwnershipRow,
 }
 
 impl Scylla {
-    /// Whether a quorum takes a write of this process: overwrites the node's sign of life. To be asked every two seconds by members of a
-    /// cluster, which write nothing else regularly.
+    /// Writes the node's heartbeat, which also checks that a quorum accepts writes. Cluster members call this every two seconds, as their
+    /// only regular write.
     ///
     /// Errors: no server, too few replicas, or a role that may only read.
-    pub async fn takes_writes(&self, node: &str) -> Result<(), StoreError> {
-        self.client.write(&self.statements.put_sign, (node, self.clock.now_s())).await
+    pub async fn write_heartbeat(&self, node: &str) -> Result<(), StoreError> {
+        self.client.write(&self.statements.put_heartbeat, (node, self.clock.now_s())).await
     }
 
-    /// Who gave signs of life.
-    ///
-    /// Errors: the server did not answer.
-    pub async fn signs(&self) -> Result<Signs, StoreError> {
-        let answer = self.client.read(&self.statements.signs, ()).await?;
-        let rows = answer.rows::<(String, i64)>().map_err(|error| outcome::decode_error(&error))?;
-        let signs = rows.collect::<Result<_, _>>().map_err(|error| outcome::decode_error(&error))?;
-        Ok(Signs(signs))
+    pub async fn heartbeats(&self) -> Result<Heartbeats, StoreError> {
+        let response = self.client.read(&self.statements.heartbeats, ()).await?;
+        let rows = response.rows::<(String, i64)>().map_err(|error| outcome::decode_error(&error))?;
+        let heartbeats = rows.collect::<Result<_, _>>().map_err(|error| outcome::decode_error(&error))?;
+        Ok(Heartbeats(heartbeats))
     }
 
     /// Records the highest epoch of any shard. The maximum wins, whatever the order of writes.
     ///
-    /// Errors: as [`Scylla::takes_writes`].
+    /// Errors: as [`Scylla::write_heartbeat`].
     pub async fn record_epoch(&self, epoch: u64) -> Result<(), StoreError> {
         let (text, timestamp) = (epoch.to_string(), epoch as i64);
-        self.client.write(&self.statements.put_marked_piece, (EPOCHS, 0, text.as_bytes(), timestamp)).await
+        self.client
+            .write(&self.statements.put_chunk_with_timestamp, (EPOCHS, 0, text.as_bytes(), timestamp))
+            .await
     }
 
-    /// A node that lives: waits for its next sign of life, some seconds where there is none.
-    ///
-    /// Errors: the server did not answer.
-    pub async fn member_that_lives(&self) -> Result<Option<String>, StoreError> {
-        let (before, held) = (self.signs().await?, self.holder().await?);
-        if held.as_ref().and_then(|held| held.holder.as_deref()).is_none_or(|holder| holder == RECOVERY) {
+    /// Waits for a heartbeat and returns the node that wrote it. Takes several seconds if no node is alive.
+    pub async fn find_live_member(&self) -> Result<Option<String>, StoreError> {
+        let (before, ownership) = (self.heartbeats().await?, self.read_ownership().await?);
+        if ownership
+            .as_ref()
+            .and_then(|ownership| ownership.holder.as_deref())
+            .is_none_or(|holder| holder == RECOVERY_HOLDER)
+        {
             return Ok(None);
         }
-        for _ in 0..SILENCE_S {
+        for _ in 0..HEARTBEAT_TIMEOUT_S {
             sleep(Duration::from_secs(1)).await;
-            if let Some(node) = self.signs().await?.newer_than(&before) {
+            if let Some(node) = self.heartbeats().await?.newer_than(&before) {
                 return Ok(Some(node.to_owned()));
             }
             // A standalone node renews its claim instead.
-            if let Some(now) = self.holder().await?.filter(|now| Some(now) != held.as_ref()) {
-                return Ok(now.node);
+            if let Some(current) =
+                self.read_ownership().await?.filter(|current| Some(current) != ownership.as_ref())
+            {
+                return Ok(current.node);
             }
         }
         Ok(None)
@@ -96,90 +98,93 @@ impl Scylla {
 
     /// Fails if a node serves the keyspace. Takes some seconds.
     pub async fn require_stopped(&self) -> Result<(), StoreError> {
-        match self.member_that_lives().await? {
-            Some(node) => {
-                Err(refused(&format!("node {node} of this cluster is running: stop all of its nodes first")))
-            }
+        match self.find_live_member().await? {
+            Some(node) => Err(unavailable(&format!(
+                "node {node} of this cluster is running: stop all of its nodes first"
+            ))),
             None => Ok(()),
         }
     }
 
-    /// Looks at the keyspace of a cluster that may have to be given up. Changes nothing.
+    /// Reads the state of a keyspace whose cluster may have to be abandoned. Read-only.
     ///
     /// Errors: [`Unavailable`](StoreError::Unavailable), with what to do instead.
-    pub async fn stranded(&self) -> Result<Stranded, StoreError> {
+    pub async fn inspect_stranded(&self) -> Result<StrandedKeyspace, StoreError> {
         if self.cluster().await?.is_none() {
-            return Err(refused("the keyspace belongs to no cluster: any node may be started on it"));
+            return Err(unavailable("the keyspace belongs to no cluster: any node may be started on it"));
         }
         if self.read_value(EPOCHS).await?.is_none() {
-            return Err(refused("the cluster has not recorded its epochs: run `rapport store recover`"));
+            return Err(unavailable("the cluster has not recorded its epochs: run `rapport store recover`"));
         }
         self.last_owner().await
     }
 
-    /// The same for any owner.
-    pub async fn last_owner(&self) -> Result<Stranded, StoreError> {
-        let held = self.holder().await?;
-        let held = held.ok_or_else(|| refused("the table ownership is empty: restore all tables first"))?;
+    /// Like [`Self::inspect_stranded`], but the owner need not be a cluster.
+    pub async fn last_owner(&self) -> Result<StrandedKeyspace, StoreError> {
+        let ownership = self.read_ownership().await?;
+        let ownership =
+            ownership.ok_or_else(|| unavailable("the table ownership is empty: restore all tables first"))?;
         let recorded = self.read_value(EPOCHS).await?.and_then(|text| text.parse::<u64>().ok());
-        let epoch = recorded.unwrap_or(0).max(held.epoch as u64);
-        let (founder, shard_count) = (held.node.clone().unwrap_or_default(), held.shard_count as u32);
-        Ok(Stranded { founder, epoch, next_epoch: epoch_above(epoch)?, shard_count, held })
+        let epoch = recorded.unwrap_or(0).max(ownership.epoch as u64);
+        let (founder, shard_count) =
+            (ownership.node.clone().unwrap_or_default(), ownership.shard_count as u32);
+        Ok(StrandedKeyspace { founder, epoch, next_epoch: epoch_above(epoch)?, shard_count, ownership })
     }
 
-    /// Gives the cluster up: the keyspace is nobody's, and the next claim of it is above all epochs of before. Waits some seconds for a
-    /// sign of life first.
+    /// Abandons the cluster: releases the keyspace so that the next claim is above all earlier epochs. First waits several seconds for
+    /// heartbeats.
     ///
-    /// Errors: [`Unavailable`](StoreError::Unavailable) when a member lives, naming it, or when somebody was faster;
-    /// [`MaybeApplied`](StoreError::MaybeApplied) when the server did not say: look again.
-    pub async fn give_up(&self, stranded: &Stranded, at_ms: i64) -> Result<(), StoreError> {
+    /// Errors: [`Unavailable`](StoreError::Unavailable) if a member is alive or another claim came first;
+    /// [`MaybeApplied`](StoreError::MaybeApplied) if the outcome is unknown, in which case inspect again.
+    pub async fn abandon_cluster(&self, stranded: &StrandedKeyspace, at_ms: i64) -> Result<(), StoreError> {
         self.require_stopped().await?;
-        self.replace_holder(&stranded.held, None, stranded.next_epoch, at_ms).await
+        self.replace_holder(&stranded.ownership, None, stranded.next_epoch, at_ms).await
     }
 
     /// Takes the keyspace from its stopped owner. No node can start until [`end_recovery`](Self::end_recovery), even after a crash.
-    pub async fn begin_recovery(&self, owner: &Stranded, at_ms: i64) -> Result<(), StoreError> {
-        self.replace_holder(&owner.held, Some(RECOVERY), owner.next_epoch, at_ms).await
+    pub async fn begin_recovery(&self, owner: &StrandedKeyspace, at_ms: i64) -> Result<(), StoreError> {
+        self.replace_holder(&owner.ownership, Some(RECOVERY_HOLDER), owner.next_epoch, at_ms).await
     }
 
     /// Releases the keyspace above the recorded epochs and the highest one found in its data.
     pub async fn end_recovery(
         &self,
-        owner: &Stranded,
+        owner: &StrandedKeyspace,
         found_epoch: u64,
         at_ms: i64,
     ) -> Result<(), StoreError> {
-        let held = OwnershipRow { epoch: owner.next_epoch as i64, beat: 0, ..owner.held.clone() };
-        self.replace_holder(&held, None, epoch_above(found_epoch.max(owner.epoch))?, at_ms).await
+        let ownership =
+            OwnershipRow { epoch: owner.next_epoch as i64, heartbeat: 0, ..owner.ownership.clone() };
+        self.replace_holder(&ownership, None, epoch_above(found_epoch.max(owner.epoch))?, at_ms).await
     }
 
     async fn replace_holder(
         &self,
-        held: &OwnershipRow,
+        ownership: &OwnershipRow,
         holder: Option<&str>,
         epoch: u64,
         at_ms: i64,
     ) -> Result<(), StoreError> {
-        let values = (epoch as i64, holder, "nobody", held.epoch, held.beat);
+        let values = (epoch as i64, holder, "nobody", ownership.epoch, ownership.heartbeat);
         if !self.client.compare_and_set(&self.statements.claim, values).await? {
-            return Err(refused("another node has just claimed the keyspace: check again"));
+            return Err(unavailable("another node has just claimed the keyspace: check again"));
         }
         self.client.write(&self.statements.put_history, (epoch as i64, "nobody", "", at_ms)).await
     }
 
     async fn read_value(&self, name: &str) -> Result<Option<String>, StoreError> {
-        let answer = self.client.read(&self.statements.piece, (name, 0)).await?;
-        let row = answer.maybe_first_row::<(Vec<u8>,)>().map_err(|error| outcome::decode_error(&error))?;
+        let response = self.client.read(&self.statements.chunk, (name, 0)).await?;
+        let row = response.maybe_first_row::<(Vec<u8>,)>().map_err(|error| outcome::decode_error(&error))?;
         Ok(row.map(|(body,)| String::from_utf8_lossy(&body).into_owned()))
     }
 }
 
-/// An epoch above all that can have followed this one without being recorded.
+/// Returns an epoch above any unrecorded successor of `epoch`.
 fn epoch_above(epoch: u64) -> Result<u64, StoreError> {
     let next = Some(epoch + EPOCHS_UNRECORDED_MAX).filter(|next| next + EPOCHS_UNRECORDED_MAX < EPOCH_END);
-    next.ok_or_else(|| refused("the epochs of this keyspace are used up"))
+    next.ok_or_else(|| unavailable("the epochs of this keyspace are used up"))
 }
 
-fn refused(why: &str) -> StoreError {
-    StoreError::Unavailable(why.to_owned())
+fn unavailable(reason: &str) -> StoreError {
+    StoreError::Unavailable(reason.to_owned())
 }

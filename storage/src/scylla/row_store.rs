@@ -8,11 +8,10 @@ use futures_util::future::try_join_all;
 use scylla::statement::prepared::PreparedStatement;
 use scylla::value::CqlValue;
 
-/// Requests of one call in flight: enough to keep the servers busy, and few beside the turns.
-const WRITES_AT_ONCE: usize = 32;
-/// Rows that one request reads at most.
+/// Concurrent requests per call: enough to keep the servers busy without crowding out turns.
+const CONCURRENT_WRITES: usize = 32;
 const ROWS_PER_READ: usize = 2_000;
-/// The expiry of a lasting row. A null would write a tombstone, and an unset column would keep an earlier expiry.
+/// The expiry stored for a row without one. A null would write a tombstone, and an unset column would keep an earlier expiry.
 const NEVER: i64 = i64::MAX;
 
 impl Scylla {
@@ -45,11 +44,11 @@ impl RowStore for Scylla {
         } else {
             &self.statements.plain_rows
         };
-        let ((mut start, mut end), mut found) = (range.bounds(), Vec::new());
-        while found.len() < range.limit && start < end {
-            let wanted = (range.limit - found.len()).min(ROWS_PER_READ);
-            let answer = self.client.read(statement, (range.partition, &start, &end, wanted as i32)).await?;
-            for columns in answer.rows().map_err(|error| outcome::decode_error(&error))? {
+        let ((mut start, mut end), mut rows) = (range.bounds(), Vec::new());
+        while rows.len() < range.limit && start < end {
+            let limit = (range.limit - rows.len()).min(ROWS_PER_READ);
+            let response = self.client.read(statement, (range.partition, &start, &end, limit as i32)).await?;
+            for columns in response.rows().map_err(|error| outcome::decode_error(&error))? {
                 let (key, version, value, expires_at_ms): (
                     String,
                     Option<i64>,
@@ -63,19 +62,19 @@ impl RowStore for Scylla {
                 let Some((version, value)) = version.zip(value) else { continue };
                 let expires_at_ms = expires_at_ms.filter(|at_ms| *at_ms != NEVER);
                 let row = Row { partition: range.partition.into(), key, version, value, expires_at_ms };
-                found.extend((!row.is_expired(now_ms)).then_some(row));
+                rows.extend((!row.is_expired(now_ms)).then_some(row));
             }
-            if answer.rows_num() < wanted {
+            if response.rows_num() < limit {
                 break;
             }
         }
-        Ok(found)
+        Ok(rows)
     }
 
     async fn write_rows(&self, mut rows: Vec<Row>, now_ms: i64) -> Result<(), StoreError> {
         let groups: Vec<&[Row]> = atomic_groups(&mut rows).collect();
-        for part in groups.chunks(WRITES_AT_ONCE) {
-            let writes: Vec<_> = part.iter().map(|group| self.write_group(group, now_ms)).collect();
+        for batch in groups.chunks(CONCURRENT_WRITES) {
+            let writes: Vec<_> = batch.iter().map(|group| self.write_group(group, now_ms)).collect();
             try_join_all(writes).await?;
         }
         Ok(())

@@ -13,23 +13,23 @@ use std::sync::Arc;
 /// Rows of one response. At the limit of 1 MiB for a customer this stays below the frame size of Cassandra; ScyllaDB also cuts
 /// responses by size.
 pub(super) const ROWS_PER_RESPONSE: i32 = 200;
-/// A page ends early once it holds so many bytes.
+/// A page ends early once it reaches this size.
 const PAGE_BYTES_MAX: usize = 16 << 20;
 
 /// A customer of a restored keyspace.
 pub struct ScannedCustomer {
     pub id: Arc<str>,
     pub stored: StoredCustomer,
-    /// One of its changes is missing, and `stored` is the state before that. Nodes can't read it until it is rewritten.
+    /// Set if a delta is missing and `stored` is the state before it. Nodes cannot load the customer until it is rewritten.
     pub is_rolled_back: bool,
     pub(super) timestamp: WriteTimestamp,
 }
 
-/// Takes a customer's id and cells.
+/// Called with each customer's id and cells.
 type Visitor<'a> = &'a mut (dyn FnMut(&str, &[Option<CqlValue>]) -> Result<(), StoreError> + Send);
 
 impl Scylla {
-    /// A page that goes on after damaged customers, for which it returns the id as the error.
+    /// Scans one page, tolerating corrupt customers, which are returned as `Err(id)`.
     pub async fn scan_restored(
         &self,
         tokens: TokenRange,
@@ -37,9 +37,9 @@ impl Scylla {
         let mut customers = Vec::new();
         let visit: Visitor<'_> = &mut |id, cells| {
             if let [Some(state), changes @ ..] = &blobs(cells)[..] {
-                let whole = cell::assemble(state, changes).ok();
-                let (id, is_rolled_back) = (Arc::<str>::from(id), whole.is_none());
-                customers.push(match whole.or_else(|| cell::roll_back(state, changes)) {
+                let assembled = cell::assemble(state, changes).ok();
+                let (id, is_rolled_back) = (Arc::<str>::from(id), assembled.is_none());
+                customers.push(match assembled.or_else(|| cell::roll_back(state, changes)) {
                     Some((stored, timestamp)) => {
                         Ok(ScannedCustomer { id, stored, is_rolled_back, timestamp })
                     }
@@ -78,9 +78,10 @@ impl Scylla {
         let (mut count, mut bytes, mut last) = (0, 0, String::new());
         let mut paging = PagingState::start();
         let has_more = loop {
-            let (answer, more) = self.client.read_page(&self.statements.scan, values, paging).await?;
-            bytes += answer.rows_bytes_size();
-            for row in answer.rows::<Row>().map_err(|error| outcome::decode_error(&error))? {
+            let (response, paging_response) =
+                self.client.read_page(&self.statements.scan, values, paging).await?;
+            bytes += response.rows_bytes_size();
+            for row in response.rows::<Row>().map_err(|error| outcome::decode_error(&error))? {
                 let row = row.map_err(|error| outcome::decode_error(&error))?;
                 let (Some(Some(CqlValue::Text(id))), cells) = (row.columns.first(), &row.columns[1..]) else {
                     return Err(outcome::decode_error(&"a customer without an id"));
@@ -89,7 +90,7 @@ impl Scylla {
                 last.clone_from(id);
                 visit(id, cells)?;
             }
-            match more {
+            match paging_response {
                 _ if count == limit => break true,
                 PagingStateResponse::NoMorePages => break false,
                 PagingStateResponse::HasMorePages { .. } if bytes >= PAGE_BYTES_MAX => break true,

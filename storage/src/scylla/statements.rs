@@ -1,4 +1,4 @@
-//! Every statement, prepared once. None of those for serving reads more than one partition.
+//! All CQL statements, prepared once. None on the request path reads more than one partition.
 
 use super::client::CqlClient;
 use super::table_settings::Product;
@@ -7,13 +7,12 @@ use futures_util::future::BoxFuture;
 use scylla::statement::prepared::PreparedStatement;
 use scylla::statement::{Consistency, SerialConsistency};
 
-/// Slots of the ring of changes.
+/// The number of slots in the delta ring.
 pub(super) const SLOTS: usize = 15;
 
 /// Declares [`Statements`]. Each entry has a field's name, the function that prepares it, and its CQL.
 macro_rules! statements {
     ($($name:ident: $prepare:ident $text:expr;)+) => {
-        /// Prepared statements, by what they do.
         pub(super) struct Statements {
             /// One for each slot.
             pub put_change: Vec<PreparedStatement>,
@@ -44,18 +43,18 @@ macro_rules! statements {
 
 statements! {
     load: read format!("SELECT DISTINCT id, state, {} FROM ks.customers WHERE id = ?", slot_columns());
-    load_with_dead: read
+    load_with_dead_spans: read
         format!("SELECT DISTINCT id, dead, state, {} FROM ks.customers WHERE id = ?", slot_columns());
     scan: scan format!(
         "SELECT DISTINCT id, state, {} FROM ks.customers WHERE token(id) >= ? AND token(id) <= ? LIMIT ?",
         slot_columns()
     );
     put_state: write "UPDATE ks.customers USING TIMESTAMP ? SET state = ? WHERE id = ?";
-    put_dead: write "UPDATE ks.customers USING TIMESTAMP ? AND TTL ? SET dead[?] = ? WHERE id = ?";
-    dead: read "SELECT DISTINCT id, dead FROM ks.customers WHERE id = ?";
-    put_piece: write "INSERT INTO ks.bodies (id, piece, body) VALUES (?, ?, ?)";
-    put_marked_piece: write "INSERT INTO ks.bodies (id, piece, body) VALUES (?, ?, ?) USING TIMESTAMP ?";
-    piece: read "SELECT body FROM ks.bodies WHERE id = ? AND piece = ?";
+    put_dead_span: write "UPDATE ks.customers USING TIMESTAMP ? AND TTL ? SET dead[?] = ? WHERE id = ?";
+    dead_spans: read "SELECT DISTINCT id, dead FROM ks.customers WHERE id = ?";
+    put_chunk: write "INSERT INTO ks.bodies (id, piece, body) VALUES (?, ?, ?)";
+    put_chunk_with_timestamp: write "INSERT INTO ks.bodies (id, piece, body) VALUES (?, ?, ?) USING TIMESTAMP ?";
+    chunk: read "SELECT body FROM ks.bodies WHERE id = ? AND piece = ?";
     put_playbook: write
         "INSERT INTO ks.playbooks (one, id, stored_at, pieces) VALUES ('all', ?, ?, ?) IF NOT EXISTS";
     playbook: read "SELECT stored_at, pieces FROM ks.playbooks WHERE one = 'all' AND id = ?";
@@ -86,7 +85,7 @@ statements! {
     delete_evidence: write "DELETE FROM ks.evidence WHERE part = ?";
     put_evidence_table: write "INSERT INTO ks.evidence_tables (id, pieces) VALUES (?, ?) IF NOT EXISTS";
     delete_evidence_table: write "DELETE FROM ks.evidence_tables WHERE id = ? IF EXISTS";
-    delete_piece: write "DELETE FROM ks.bodies WHERE id = ? AND piece = ?";
+    delete_chunk: write "DELETE FROM ks.bodies WHERE id = ? AND piece = ?";
     evidence_table: read "SELECT pieces FROM ks.evidence_tables WHERE id = ?";
     evidence_tables: read "SELECT id FROM ks.evidence_tables";
     put_due_bucket: write "INSERT INTO ks.due_hours (shard, hour, noted) VALUES (?, ?, ?) USING TIMESTAMP ?";
@@ -111,7 +110,7 @@ statements! {
         "INSERT INTO ks.facts (log, hour, place, customer, personal, body) VALUES (?, ?, ?, ?, ?, ?) USING \
          TIMESTAMP ? AND TTL ?";
     remove_fact: write "DELETE FROM ks.facts USING TIMESTAMP ? WHERE log = ? AND hour = ? AND place = ?";
-    make_fact_anonymous: write
+    anonymize_fact: write
         "DELETE customer, personal FROM ks.facts USING TIMESTAMP ? WHERE log = ? AND hour = ? AND place = \
          ?";
     facts: read
@@ -155,15 +154,15 @@ statements! {
          key < ? ORDER BY key DESC LIMIT ?";
     first_partitions: read "SELECT DISTINCT part FROM ks.plain_rows LIMIT ?";
     next_partitions: read "SELECT DISTINCT part FROM ks.plain_rows WHERE token(part) > token(?) LIMIT ?";
-    put_sign: write "INSERT INTO ks.signs (node, at) VALUES (?, ?)";
-    signs: read "SELECT node, at FROM ks.signs";
+    put_heartbeat: write "INSERT INTO ks.signs (node, at) VALUES (?, ?)";
+    heartbeats: read "SELECT node, at FROM ks.signs";
     server_clock: read "SELECT toTimestamp(now()) FROM system.local WHERE key = 'local'";
     datacenter: read "SELECT name FROM ks.datacenter WHERE one = 'all'";
-    datacenter_everywhere: global_read "SELECT name FROM ks.datacenter WHERE one = 'all'";
+    datacenter_global: global_read "SELECT name FROM ks.datacenter WHERE one = 'all'";
     put_datacenter: global_write "INSERT INTO ks.datacenter (one, name) VALUES ('all', ?) IF NOT EXISTS";
 }
 
-/// The statements for a customer's rows, in either of the two tables that have such.
+/// The statements for a customer's rows, in either the `customers` or the `decisions` table.
 pub(super) struct RowStatements {
     pub put_row: PreparedStatement,
     pub erase: PreparedStatement,
@@ -173,9 +172,9 @@ pub(super) struct RowStatements {
 }
 
 impl RowStatements {
-    async fn prepare(link: &CqlClient, table: &str) -> Result<RowStatements, StoreError> {
-        let write = async |text: &str| link.prepare(&text.replace("ks.customers", table)).await;
-        let read = async |text: &str| link.prepare_read(&text.replace("ks.customers", table)).await;
+    async fn prepare(client: &CqlClient, table: &str) -> Result<RowStatements, StoreError> {
+        let write = async |text: &str| client.prepare(&text.replace("ks.customers", table)).await;
+        let read = async |text: &str| client.prepare_read(&text.replace("ks.customers", table)).await;
         Ok(RowStatements {
             put_row: write(
                 "UPDATE ks.customers USING TIMESTAMP ? AND TTL ? SET body = ? WHERE id = ? AND kind = ? AND at = ? \
@@ -201,48 +200,48 @@ fn slot_columns() -> String {
     (1..=SLOTS).map(|slot| format!("c{slot}")).collect::<Vec<_>>().join(", ")
 }
 
-async fn put_change(link: &CqlClient) -> Result<Vec<PreparedStatement>, StoreError> {
+async fn put_change(client: &CqlClient) -> Result<Vec<PreparedStatement>, StoreError> {
     let mut statements = Vec::with_capacity(SLOTS);
     for slot in 1..=SLOTS {
         let text = format!("UPDATE ks.customers USING TIMESTAMP ? SET c{slot} = ? WHERE id = ?");
-        statements.push(link.prepare(&text).await?);
+        statements.push(client.prepare(&text).await?);
     }
     Ok(statements)
 }
 
-async fn write(link: &CqlClient, text: String) -> Result<PreparedStatement, StoreError> {
-    link.prepare(&text).await
+async fn write(client: &CqlClient, text: String) -> Result<PreparedStatement, StoreError> {
+    client.prepare(&text).await
 }
 
-async fn read(link: &CqlClient, text: String) -> Result<PreparedStatement, StoreError> {
-    link.prepare_read(&text).await
+async fn read(client: &CqlClient, text: String) -> Result<PreparedStatement, StoreError> {
+    client.prepare_read(&text).await
 }
 
-/// Reads what compare-and-set may still be about to finish.
-async fn serial_read(link: &CqlClient, text: String) -> Result<PreparedStatement, StoreError> {
-    let mut statement = read(link, text).await?;
+/// A serial read, which also completes any lightweight transaction in progress.
+async fn serial_read(client: &CqlClient, text: String) -> Result<PreparedStatement, StoreError> {
+    let mut statement = read(client, text).await?;
     statement.set_consistency(Consistency::LocalSerial);
     Ok(statement)
 }
 
-/// A serial read from the replicas of all data centres, not of ours alone.
-async fn global_read(link: &CqlClient, text: String) -> Result<PreparedStatement, StoreError> {
-    let mut statement = read(link, text).await?;
+/// A serial read across all data centres.
+async fn global_read(client: &CqlClient, text: String) -> Result<PreparedStatement, StoreError> {
+    let mut statement = read(client, text).await?;
     statement.set_consistency(Consistency::Serial);
     Ok(statement)
 }
 
 /// A compare-and-set among the replicas of all data centres.
-async fn global_write(link: &CqlClient, text: String) -> Result<PreparedStatement, StoreError> {
-    let mut statement = write(link, text).await?;
+async fn global_write(client: &CqlClient, text: String) -> Result<PreparedStatement, StoreError> {
+    let mut statement = write(client, text).await?;
     statement.set_serial_consistency(Some(SerialConsistency::Serial));
     Ok(statement)
 }
 
-async fn scan(link: &CqlClient, text: String) -> Result<PreparedStatement, StoreError> {
+async fn scan(client: &CqlClient, text: String) -> Result<PreparedStatement, StoreError> {
     // A scan must not evict the rows that turns read. Only ScyllaDB has the clause.
-    let bypass = if Product::of(link).await? == Product::ScyllaDb { " BYPASS CACHE" } else { "" };
-    let mut statement = read(link, format!("{text}{bypass}")).await?;
+    let bypass = if Product::detect(client).await? == Product::ScyllaDb { " BYPASS CACHE" } else { "" };
+    let mut statement = read(client, format!("{text}{bypass}")).await?;
     statement.set_page_size(super::scan::ROWS_PER_RESPONSE);
     Ok(statement)
 }
@@ -253,7 +252,7 @@ mod tests {
     use std::collections::BTreeMap;
 
     /// Full-table reads, for scans and transfers only.
-    const OF_WHOLE_TABLES: [&str; 10] = [
+    const FULL_TABLE_READS: [&str; 10] = [
         "SELECT DISTINCT shard FROM ks.due_hours LIMIT ?",
         "FROM ks.due_hours WHERE token(shard) > token(?) LIMIT ?",
         "SELECT DISTINCT part FROM ks.plain_rows LIMIT ?",
@@ -269,15 +268,17 @@ mod tests {
     /// The statements in this file, each as one line.
     fn statements() -> Vec<String> {
         let code = include_str!("statements.rs").split("#[cfg(test)]").next().unwrap_or_default();
-        let begins = ["SELECT ", "UPDATE ", "INSERT ", "DELETE "];
+        let verbs = ["SELECT ", "UPDATE ", "INSERT ", "DELETE "];
         let texts =
-            code.split('"').skip(1).step_by(2).filter(|text| begins.iter().any(|b| text.starts_with(b)));
-        let ours = texts.filter(|text| !text.contains("FROM system.local"));
-        ours.map(|text| text.replace('\\', " ").split_whitespace().collect::<Vec<_>>().join(" ")).collect()
+            code.split('"').skip(1).step_by(2).filter(|text| verbs.iter().any(|verb| text.starts_with(verb)));
+        let keyspace_statements = texts.filter(|text| !text.contains("FROM system.local"));
+        keyspace_statements
+            .map(|text| text.replace('\\', " ").split_whitespace().collect::<Vec<_>>().join(" "))
+            .collect()
     }
 
-    /// What is wrong with a statement that should read or write one partition.
-    fn against_one_partition(text: &str, keys: &BTreeMap<String, Vec<String>>) -> Option<String> {
+    /// Describes why a statement is not restricted to one partition, or returns `None` if it is.
+    fn partition_violation(text: &str, keys: &BTreeMap<String, Vec<String>>) -> Option<String> {
         let table =
             text.split("ks.").nth(1).and_then(|rest| rest.split([' ', '(']).next()).unwrap_or_default();
         let Some(columns) = keys.get(table) else { return Some(format!("no table {table:?}: {text}")) };
@@ -289,23 +290,25 @@ mod tests {
         }
         let conditions = text.split(" WHERE ").nth(1).unwrap_or_default();
         let conditions = conditions.split(" IF ").next().unwrap_or_default();
-        let names =
-            |column: &String| conditions.split(" AND ").any(|one| one.starts_with(&format!("{column} = ")));
-        (!columns.iter().all(names)).then(|| format!("names no partition: {text}"))
+        let is_restricted = |column: &String| {
+            conditions.split(" AND ").any(|condition| condition.starts_with(&format!("{column} = ")))
+        };
+        (!columns.iter().all(is_restricted)).then(|| format!("names no partition: {text}"))
     }
 
     #[test]
     fn only_scans_and_transfers_read_more_than_one_partition() {
         let (statements, keys) = (statements(), partition_keys());
         assert!(statements.len() > 40, "{} statements are seen", statements.len());
-        let wrong: Vec<_> = statements.iter().filter_map(|text| against_one_partition(text, &keys)).collect();
-        let expected = |text: &&String| OF_WHOLE_TABLES.iter().any(|whole| text.ends_with(whole));
-        let (listed, others): (Vec<_>, Vec<_>) = wrong.iter().partition(expected);
-        assert_eq!((others.len(), listed.len()), (0, OF_WHOLE_TABLES.len()), "{wrong:#?}");
+        let violations: Vec<_> =
+            statements.iter().filter_map(|text| partition_violation(text, &keys)).collect();
+        let is_allowed = |text: &&String| FULL_TABLE_READS.iter().any(|allowed| text.ends_with(allowed));
+        let (allowed, unexpected): (Vec<_>, Vec<_>) = violations.iter().partition(is_allowed);
+        assert_eq!((unexpected.len(), allowed.len()), (0, FULL_TABLE_READS.len()), "{violations:#?}");
     }
 
     #[test]
-    fn a_statement_that_scans_is_seen() {
+    fn multi_partition_statement_is_detected() {
         let keys = partition_keys();
         for text in [
             "SELECT body FROM ks.customers",
@@ -315,8 +318,8 @@ mod tests {
             "SELECT at FROM ks.due WHERE shard = ? AND at < ?",
             "SELECT body FROM ks.unheard_of WHERE id = ?",
         ] {
-            assert!(against_one_partition(text, &keys).is_some(), "{text}");
+            assert!(partition_violation(text, &keys).is_some(), "{text}");
         }
-        assert_eq!(against_one_partition("SELECT at FROM ks.due WHERE shard = ? AND hour = ?", &keys), None);
+        assert_eq!(partition_violation("SELECT at FROM ks.due WHERE shard = ? AND hour = ?", &keys), None);
     }
 }

@@ -5,13 +5,13 @@ use super::outcome;
 use crate::StoreError;
 use std::collections::{BTreeMap, HashMap};
 
-/// Tables from which an erasure deletes. Size tiers and time windows may never merge its tombstones with the old files.
-const ERASED_FROM: [&str; 5] = ["customers", "decisions", "facts", "plain_rows", "records"];
+/// Tables from which an erasure deletes. Size-tiered and time-window compaction may never merge its tombstones with old files.
+const ERASURE_TABLES: [&str; 5] = ["customers", "decisions", "facts", "plain_rows", "records"];
 /// Queue tables. With `tombstone_gc: repair`, the default of newer ScyllaDB releases, their tombstones would pile up until a
 /// repair. A resurrected timer only fires spuriously.
 const QUEUES: [&str; 2] = ["due", "due_hours"];
 
-/// Which server it is. Syntax that only one of them knows is sent only to that one.
+/// The server product, which selects product-specific syntax.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Product {
     Cassandra,
@@ -19,13 +19,13 @@ pub(super) enum Product {
 }
 
 impl Product {
-    pub async fn of(link: &CqlClient) -> Result<Product, StoreError> {
+    pub async fn detect(client: &CqlClient) -> Result<Product, StoreError> {
         let query = "SELECT table_name FROM system_schema.tables WHERE keyspace_name = 'system_schema' AND table_name = 'scylla_tables'";
-        let found: Vec<(String,)> = link.select(query, None).await?;
-        Ok(if found.is_empty() { Product::Cassandra } else { Product::ScyllaDb })
+        let rows: Vec<(String,)> = client.select(query, None).await?;
+        Ok(if rows.is_empty() { Product::Cassandra } else { Product::ScyllaDb })
     }
 
-    /// The table option for Zstandard in large chunks, which pays for rows that resemble their neighbours.
+    /// The table option for Zstandard with large chunks, which suits tables with similar adjacent rows.
     pub fn zstd(self) -> String {
         let key = match self {
             Product::Cassandra => "class",
@@ -45,34 +45,34 @@ struct Table {
 }
 
 /// Corrects the settings. Returns whether any differed.
-pub(super) async fn apply(link: &CqlClient) -> Result<bool, StoreError> {
-    let missing = missing(link).await?;
+pub(super) async fn apply(client: &CqlClient) -> Result<bool, StoreError> {
+    let missing = missing(client).await?;
     for (table, setting) in &missing {
-        let altered = link.execute_unprepared(&format!("ALTER TABLE ks.{table} WITH {setting}")).await;
+        let altered = client.execute_unprepared(&format!("ALTER TABLE ks.{table} WITH {setting}")).await;
         altered.map_err(|error| outcome::write_error(&error))?;
     }
     Ok(!missing.is_empty())
 }
 
 /// Each table that lacks a setting, with the setting in CQL.
-pub(super) async fn missing(link: &CqlClient) -> Result<Vec<(String, String)>, StoreError> {
+pub(super) async fn missing(client: &CqlClient) -> Result<Vec<(String, String)>, StoreError> {
     type Options<T> = Option<HashMap<String, T>>;
     type Row = (String, Options<String>, Options<String>, Options<Vec<u8>>);
     let query = format!(
         "SELECT table_name, compaction, compression, extensions FROM system_schema.tables WHERE keyspace_name = '{}'",
-        link.keyspace
+        client.keyspace
     );
-    let rows: Vec<Row> = link.select(&query, None).await?;
+    let rows: Vec<Row> = client.select(&query, None).await?;
     let mut tables = BTreeMap::new();
     for (name, compaction, compression, extensions) in rows {
         let [compaction, compression] = [compaction, compression].map(Option::unwrap_or_default);
         tables.insert(name, Table { compaction, compression, extensions: extensions.unwrap_or_default() });
     }
-    let product = Product::of(link).await?;
-    let lacking = |(name, table): (&String, &Table)| {
+    let product = Product::detect(client).await?;
+    let missing_settings = |(name, table): (&String, &Table)| {
         Vec::from_iter(missing_in(name, table, product).into_iter().map(|setting| (name.clone(), setting)))
     };
-    Ok(tables.iter().flat_map(lacking).collect())
+    Ok(tables.iter().flat_map(missing_settings).collect())
 }
 
 fn missing_in(name: &str, table: &Table, product: Product) -> Vec<String> {
@@ -81,7 +81,7 @@ fn missing_in(name: &str, table: &Table, product: Product) -> Vec<String> {
     let mut missing = Vec::new();
     let merges_old_files = uses(&table.compaction, "LeveledCompactionStrategy")
         || uses(&table.compaction, "UnifiedCompactionStrategy");
-    if ERASED_FROM.contains(&name) && !merges_old_files {
+    if ERASURE_TABLES.contains(&name) && !merges_old_files {
         missing.push("compaction = {'class': 'LeveledCompactionStrategy'}".to_owned());
     }
     if name == "facts" && !table.compression.values().any(|value| value.contains("Zstd")) {

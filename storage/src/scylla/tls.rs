@@ -26,9 +26,9 @@ pub(super) fn context(files: &ScyllaTls) -> Result<TlsContext, StoreError> {
         builder().map_err(|error: ErrorStack| StoreError::Unavailable(format!("OpenSSL: {error}")))?;
     let check = |option: &str, file: &Path, loaded: Result<(), ErrorStack>| {
         loaded.map_err(|error| {
-            let why = error.errors().first().and_then(|first| first.reason()).unwrap_or("not readable");
+            let reason = error.errors().first().and_then(|first| first.reason()).unwrap_or("not readable");
             StoreError::Unavailable(format!(
-                "{option} {} can't be used ({why}): name a PEM file",
+                "{option} {} can't be used ({reason}): name a PEM file",
                 file.display()
             ))
         })

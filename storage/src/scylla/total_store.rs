@@ -9,22 +9,22 @@ use crate::{StoreError, TOTAL_KEPT_MS, TotalLease, TotalStore, grantable};
 use async_trait::async_trait;
 use scylla::statement::prepared::PreparedStatement;
 
-/// How often a total is read again because somebody else set it in between.
+/// The maximum number of compare-and-set attempts under contention.
 const TRIES_MAX: usize = 16;
 
 impl Scylla {
-    /// `None`: never granted.
+    /// Returns `None` if the total does not exist.
     async fn granted(&self, read: &PreparedStatement, name: &str) -> Result<Option<u64>, StoreError> {
-        let answer = self.client.read(read, (name,)).await?;
-        let row = answer.maybe_first_row::<(i64,)>().map_err(|error| outcome::decode_error(&error))?;
+        let response = self.client.read(read, (name,)).await?;
+        let row = response.maybe_first_row::<(i64,)>().map_err(|error| outcome::decode_error(&error))?;
         Ok(row.map(|(granted,)| granted as u64))
     }
 
     async fn set_granted(&self, name: &str, before: Option<u64>, granted: u64) -> Result<bool, StoreError> {
         let granted = i64::try_from(granted).map_err(|error| outcome::decode_error(&error))?;
         let ttl_s = window_end_ms(name).map_or(0, |end_ms| {
-            let left_s = (end_ms / 1_000 - self.clock.now_s()).max(0) + TOTAL_KEPT_MS / 1_000;
-            self.clock.ttl_s(i32::try_from(left_s).unwrap_or(i32::MAX))
+            let remaining_s = (end_ms / 1_000 - self.clock.now_s()).max(0) + TOTAL_KEPT_MS / 1_000;
+            self.clock.ttl_s(i32::try_from(remaining_s).unwrap_or(i32::MAX))
         });
         match before {
             None => {
@@ -48,7 +48,7 @@ impl Scylla {
         Err(StoreError::Busy { waiting_max: TRIES_MAX })
     }
 
-    async fn give_units_back(&self, name: &str, units: u64) -> Result<(), StoreError> {
+    async fn release_units(&self, name: &str, units: u64) -> Result<(), StoreError> {
         for _ in 0..TRIES_MAX {
             let Some(before) = self.granted(&self.statements.committed_total, name).await? else {
                 return Ok(());
@@ -64,17 +64,17 @@ impl Scylla {
 impl Scylla {
     /// Scans the small table, for transfers only. Each total is then read serially, to settle any LWT in progress.
     async fn all_granted(&self) -> Result<Vec<(String, u64)>, StoreError> {
-        let answer = self.client.read(&self.statements.totals, ()).await?;
-        let names = answer.rows::<(String,)>().map_err(|error| outcome::decode_error(&error))?;
-        let mut all = Vec::new();
+        let response = self.client.read(&self.statements.totals, ()).await?;
+        let names = response.rows::<(String,)>().map_err(|error| outcome::decode_error(&error))?;
+        let mut totals = Vec::new();
         for name in names {
             let (name,) = name.map_err(|error| outcome::decode_error(&error))?;
             if let Some(granted) = self.granted(&self.statements.total, &name).await? {
-                all.push((name, granted));
+                totals.push((name, granted));
             }
         }
-        all.sort_unstable();
-        Ok(all)
+        totals.sort_unstable();
+        Ok(totals)
     }
 }
 
@@ -85,7 +85,7 @@ impl TotalStore for Scylla {
     }
 
     async fn give_back_total(&self, name: &str, units: u64) -> Result<(), StoreError> {
-        self.give_units_back(name, units).await
+        self.release_units(name, units).await
     }
 
     async fn granted_total(&self, name: &str) -> Result<u64, StoreError> {

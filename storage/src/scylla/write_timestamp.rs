@@ -8,17 +8,17 @@ use crate::{Fence, StoreError};
 use parking_lot::{Mutex, MutexGuard};
 
 const SEQUENCE_BITS: u32 = 30;
-/// Epochs from here on would make timestamps larger than today's microseconds since 1970.
+/// The exclusive upper bound of epochs. Larger ones would give timestamps beyond the current Unix time in microseconds.
 pub(super) const EPOCH_END: u64 = 1 << 20;
 /// At 20,000 saves a second a stripe's sequence lasts 27 years.
 const STRIPES: usize = 1 << 14;
 
-/// When a write happened, in the order of owners and of their writes.
+/// A logical timestamp, ordered by epoch and then by sequence.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Default)]
 pub(super) struct WriteTimestamp(pub u64);
 
 impl WriteTimestamp {
-    /// Before every write.
+    /// Sorts before every write.
     pub const NEVER: WriteTimestamp = WriteTimestamp(0);
 
     /// The owner's epoch.
@@ -26,18 +26,18 @@ impl WriteTimestamp {
         Fence(self.0 >> SEQUENCE_BITS)
     }
 
-    /// As the server takes it: it reads microseconds.
+    /// The value for `USING TIMESTAMP`, which the server interprets as microseconds.
     pub fn micros(self) -> i64 {
         self.0 as i64
     }
 
-    /// From a cell's write time on the server.
+    /// Converts a cell's `writetime`.
     pub fn from_micros(micros: i64) -> WriteTimestamp {
         WriteTimestamp(u64::try_from(micros).unwrap_or(0))
     }
 }
 
-/// What this process has read and written lately, by stripes of a customer's key.
+/// Issues write timestamps and tracks this process's recent reads and writes, striped by customer key.
 pub(super) struct WriteClock {
     stripes: Vec<Mutex<Stripe>>,
 }
@@ -45,26 +45,24 @@ pub(super) struct WriteClock {
 #[derive(Default)]
 struct Stripe {
     sequence: u64,
-    /// Who was read or written last, and the timestamp of that. One customer a stripe is enough: the timestamp is asked for right
-    /// after a read.
+    /// The key and timestamp of the last read or write. One entry per stripe suffices, since it is needed right after a read.
     latest: (u64, WriteTimestamp),
-    /// Whose last write has an outcome nobody knows.
-    doubtful: Vec<u64>,
-    /// More were in doubt than are remembered one by one: everybody is.
-    all_doubtful: bool,
+    /// Keys whose last write has an unknown outcome.
+    in_doubt: Vec<u64>,
+    /// Set once `in_doubt` has overflowed. Every key of the stripe then counts as in doubt.
+    all_in_doubt: bool,
 }
 
-/// A stripe remembers so many doubtful customers by name; a dead server leaves a handful a stripe.
-const DOUBTFUL_MAX: usize = 64;
+/// The number of in-doubt keys tracked per stripe. A server failure leaves only a handful in each.
+const IN_DOUBT_MAX: usize = 64;
 
-/// A write about to be sent. Dropped before its outcome is known, it leaves its customer in doubt.
+/// A write about to be sent. If it is dropped without an outcome, its customer is marked as in doubt.
 pub(super) struct WriteAttempt<'a> {
-    /// Under which timestamp.
     pub timestamp: WriteTimestamp,
     key: u64,
     clock: &'a WriteClock,
     settled: bool,
-    leaves_rows: bool,
+    has_written_ahead: bool,
 }
 
 impl WriteClock {
@@ -74,22 +72,22 @@ impl WriteClock {
 
     /// Records the timestamp at which a customer was read, or [`WriteTimestamp::NEVER`] if absent. Later writes exceed it, even
     /// if this process continues an existing epoch.
-    pub fn read(&self, key: u64, timestamp: WriteTimestamp) {
+    pub fn record_read(&self, key: u64, timestamp: WriteTimestamp) {
         let mut stripe = self.stripe(key);
         stripe.latest = (key, timestamp);
         stripe.sequence = stripe.sequence.max(timestamp.0 % EPOCH_UNIT);
     }
 
-    /// The customer's last timestamp, where it is still known.
-    pub fn known(&self, key: u64) -> Option<WriteTimestamp> {
-        let (whose, timestamp) = self.stripe(key).latest;
-        (whose == key).then_some(timestamp)
+    /// Returns the customer's last timestamp, if it is still cached.
+    pub fn cached_timestamp(&self, key: u64) -> Option<WriteTimestamp> {
+        let (cached_key, timestamp) = self.stripe(key).latest;
+        (cached_key == key).then_some(timestamp)
     }
 
-    /// Whether the customer's last write may or may not have been applied, or still be on its way.
+    /// Whether the customer's last write has an unknown outcome, or may still be in flight.
     pub fn in_doubt(&self, key: u64) -> bool {
         let stripe = self.stripe(key);
-        stripe.all_doubtful || stripe.doubtful.contains(&key)
+        stripe.all_in_doubt || stripe.in_doubt.contains(&key)
     }
 
     /// The timestamp of the next write of a customer under `fence`.
@@ -97,12 +95,14 @@ impl WriteClock {
     /// Errors: [`Fenced`](StoreError::Fenced) when the customer is known to have a newer owner;
     /// [`Unavailable`](StoreError::Unavailable) when epoch or sequence have run out.
     pub fn attempt(&self, key: u64, fence: Fence) -> Result<WriteAttempt<'_>, StoreError> {
-        if let Some(stored) = self.known(key).map(WriteTimestamp::fence).filter(|stored| *stored > fence) {
+        if let Some(stored) =
+            self.cached_timestamp(key).map(WriteTimestamp::fence).filter(|stored| *stored > fence)
+        {
             return Err(StoreError::Fenced { stored, ours: fence });
         }
         if fence.0 >= EPOCH_END {
-            let what = format!("epoch {} is beyond the last one, {}", fence.0, EPOCH_END - 1);
-            return Err(StoreError::Unavailable(what));
+            let message = format!("epoch {} is beyond the last one, {}", fence.0, EPOCH_END - 1);
+            return Err(StoreError::Unavailable(message));
         }
         let mut stripe = self.stripe(key);
         let sequence = stripe.sequence + 1;
@@ -115,7 +115,7 @@ impl WriteClock {
         stripe.sequence = sequence;
         stripe.latest = (key, timestamp);
         drop(stripe);
-        Ok(WriteAttempt { timestamp, key, clock: self, settled: false, leaves_rows: false })
+        Ok(WriteAttempt { timestamp, key, clock: self, settled: false, has_written_ahead: false })
     }
 
     fn stripe(&self, key: u64) -> MutexGuard<'_, Stripe> {
@@ -123,25 +123,26 @@ impl WriteClock {
     }
 }
 
-/// One epoch's share of all timestamps.
+/// The number of timestamps per epoch.
 const EPOCH_UNIT: u64 = 1 << SEQUENCE_BITS;
 
 impl WriteAttempt<'_> {
-    /// The write was applied, and it replaced the whole customer or built on what is certain.
-    pub fn applied(mut self) {
+    /// Records that the write was applied. It was a full snapshot or had a certain base, so the customer is no longer in doubt.
+    pub fn mark_applied(mut self) {
         self.settled = true;
         let key = self.key;
-        self.clock.stripe(key).doubtful.retain(|other| *other != key);
+        self.clock.stripe(key).in_doubt.retain(|other| *other != key);
     }
 
-    /// Rows are written ahead under this timestamp. Unless the write is applied, the customer's next one must declare them dead.
-    pub fn leaves_rows(&mut self) {
-        self.leaves_rows = true;
+    /// Records that rows were written ahead under this timestamp. Unless the write is applied, the customer's next write must mark them
+    /// dead.
+    pub fn mark_written_ahead(&mut self) {
+        self.has_written_ahead = true;
     }
 
-    /// The customer was certainly not written.
-    pub fn not_applied(mut self) {
-        self.settled = !self.leaves_rows;
+    /// Records that the customer was certainly not written.
+    pub fn mark_not_applied(mut self) {
+        self.settled = !self.has_written_ahead;
     }
 }
 
@@ -151,10 +152,10 @@ impl Drop for WriteAttempt<'_> {
             return;
         }
         let mut stripe = self.clock.stripe(self.key);
-        if stripe.doubtful.len() >= DOUBTFUL_MAX {
-            stripe.all_doubtful = true;
-        } else if !stripe.doubtful.contains(&self.key) {
-            stripe.doubtful.push(self.key);
+        if stripe.in_doubt.len() >= IN_DOUBT_MAX {
+            stripe.all_in_doubt = true;
+        } else if !stripe.in_doubt.contains(&self.key) {
+            stripe.in_doubt.push(self.key);
         }
     }
 }
@@ -170,23 +171,23 @@ mod tests {
     }
 
     #[test]
-    fn marks_grow_within_an_epoch_and_a_higher_epoch_is_above_all_of_it() {
+    fn timestamps_order_by_epoch_then_sequence() {
         let clock = WriteClock::new();
         let mut last = WriteTimestamp::NEVER;
         for fence in [1, 1, 2, 2, 2, 700_000, (1 << 20) - 1] {
             let attempt = attempt(&clock, fence);
             assert!(attempt.timestamp > last && attempt.timestamp.fence() == Fence(fence));
             last = attempt.timestamp;
-            attempt.applied();
+            attempt.mark_applied();
         }
-        // Microseconds since 1970, in September 2005: a plain write of today is above all of ours.
+        // September 2005 in Unix microseconds, so a write with a wall-clock timestamp always beats a logical one.
         assert!(last.micros() < 1_126_000_000_000_000);
     }
 
     #[test]
     fn a_known_newer_owner_fences_a_write_before_it_is_sent() {
         let clock = WriteClock::new();
-        clock.read(KEY, WriteTimestamp((5 << 30) | 3));
+        clock.record_read(KEY, WriteTimestamp((5 << 30) | 3));
         let fenced = StoreError::Fenced { stored: Fence(5), ours: Fence(4) };
         assert_eq!(clock.attempt(KEY, Fence(4)).err(), Some(fenced));
         assert_eq!(
@@ -199,22 +200,22 @@ mod tests {
     #[test]
     fn an_unacknowledged_write_is_in_doubt_until_a_later_one_is_applied() {
         let clock = WriteClock::new();
-        attempt(&clock, 1).applied();
-        let lost = attempt(&clock, 1).timestamp;
-        clock.read(KEY, WriteTimestamp((1 << 30) | 1));
+        attempt(&clock, 1).mark_applied();
+        let unacknowledged = attempt(&clock, 1).timestamp;
+        clock.record_read(KEY, WriteTimestamp((1 << 30) | 1));
         assert!(clock.in_doubt(KEY));
         let refused = attempt(&clock, 1);
-        assert!(refused.timestamp > lost);
-        refused.not_applied();
+        assert!(refused.timestamp > unacknowledged);
+        refused.mark_not_applied();
         assert!(clock.in_doubt(KEY) && !clock.in_doubt(KEY + STRIPES as u64));
-        attempt(&clock, 1).applied();
+        attempt(&clock, 1).mark_applied();
         assert!(!clock.in_doubt(KEY));
     }
 
     #[test]
-    fn doubt_is_bounded_and_errs_on_the_safe_side() {
+    fn in_doubt_overflow_marks_the_whole_stripe() {
         let clock = WriteClock::new();
-        for n in 0..=DOUBTFUL_MAX as u64 {
+        for n in 0..=IN_DOUBT_MAX as u64 {
             drop(clock.attempt(KEY + n * STRIPES as u64, Fence(1)));
         }
         assert!(clock.in_doubt(KEY + 1000 * STRIPES as u64));
@@ -222,10 +223,10 @@ mod tests {
     }
 
     #[test]
-    fn what_has_run_out_is_refused() {
+    fn exhausted_epoch_or_sequence_is_rejected() {
         let clock = WriteClock::new();
         assert!(matches!(clock.attempt(KEY, Fence(1 << 20)), Err(StoreError::Unavailable(_))));
-        clock.read(KEY, WriteTimestamp((3 << 30) | ((1 << 30) - 1)));
+        clock.record_read(KEY, WriteTimestamp((3 << 30) | ((1 << 30) - 1)));
         assert!(matches!(clock.attempt(KEY, Fence(3)), Err(StoreError::Unavailable(_))));
     }
 }

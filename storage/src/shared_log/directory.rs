@@ -1,6 +1,6 @@
-//! This process's copy of the heads of all logs.
+//! This process's cache of all log heads.
 //!
-//! One request reads all heads. While no log is written the copy stays good, so idle readers make no request.
+//! One request reads all heads. The cache stays valid while no log is written, so idle readers make no requests.
 
 use super::{Head, SharedLog, lock};
 use crate::{LogInfo, StoreError};
@@ -8,17 +8,17 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 use tokio::time::Instant;
 
-/// The age at which the copy is read again even without a notification, which may have been lost.
-pub(super) const COPY_AGE_MAX: Duration = Duration::from_secs(5);
+/// The age at which the cache is refreshed anyway, in case a notification was lost.
+pub(super) const CACHE_AGE_MAX: Duration = Duration::from_secs(5);
 
 #[derive(Default)]
 pub(super) struct Directory {
-    /// Each with the moment since which it has been known.
+    /// Each log's head, and when that version was first seen.
     pub heads: BTreeMap<u32, (Head, Instant)>,
     /// The highest watermark that is known to be stored.
     pub highest_us: i64,
-    /// `highest_us` before the last read began. A log that was not active in that read appends only after this place, because its
-    /// writer reads the heads after opening it.
+    /// The value of `highest_us` when the last read started. A log that was inactive in that read can append only after this offset,
+    /// because its writer reads the heads after opening it.
     pub ordered_us: i64,
     /// When the last read began.
     pub read_at: Option<Instant>,
@@ -37,9 +37,9 @@ impl Directory {
         self.insert(head);
     }
 
-    /// Takes a head that may not be stored yet.
+    /// Caches a head that may not be stored yet.
     pub fn insert(&mut self, head: Head) {
-        if self.heads.get(&head.log).is_none_or(|(known, _)| known.version() < head.version()) {
+        if self.heads.get(&head.log).is_none_or(|(cached, _)| cached.version() < head.version()) {
             self.heads.insert(head.log, (head, Instant::now()));
         }
     }
@@ -48,7 +48,7 @@ impl Directory {
 impl SharedLog<'_> {
     /// See [`FactLog::fact_logs`](crate::FactLog::fact_logs).
     pub async fn logs(self) -> Result<Vec<LogInfo>, StoreError> {
-        self.refresh_if_older(COPY_AGE_MAX).await?;
+        self.refresh_if_older(CACHE_AGE_MAX).await?;
         let heads: Vec<Head> =
             lock(&self.state.directory).heads.values().map(|(head, _)| head.clone()).collect();
         let info = |head: Head| {
@@ -59,37 +59,37 @@ impl SharedLog<'_> {
         Ok(heads.into_iter().map(info).collect())
     }
 
-    /// Another node has opened or freed a log: the next reader reads the heads again.
+    /// Marks the cache as stale after another node has opened or freed a log.
     pub fn invalidate(self) {
         lock(&self.state.directory).changes.0 += 1;
     }
 
     pub(super) async fn refresh_if_older(self, age_max: Duration) -> Result<(), StoreError> {
-        let asked_at = Instant::now();
+        let requested_at = Instant::now();
         let is_fresh = || {
             let directory = lock(&self.state.directory);
             directory.changes.0 == directory.changes.1
-                && directory.read_at.is_some_and(|read_at| read_at + age_max > asked_at)
+                && directory.read_at.is_some_and(|read_at| read_at + age_max > requested_at)
         };
         if is_fresh() {
             return Ok(());
         }
-        let _refreshing = self.state.refreshing.lock().await;
+        let _guard = self.state.refresh_lock.lock().await;
         if is_fresh() { Ok(()) } else { self.refresh().await }
     }
 
     pub(super) async fn refresh(self) -> Result<(), StoreError> {
-        let (began, highest_before_us, changes) = {
+        let (started_at, highest_before_us, changes) = {
             let directory = lock(&self.state.directory);
             (Instant::now(), directory.highest_us, directory.changes.0)
         };
         let (heads, highest_us) = self.store.heads(None).await?;
-        self.renew_lease(&heads, began);
+        self.renew_lease(&heads, started_at);
         let mut directory = lock(&self.state.directory);
         heads.into_iter().for_each(|head| directory.merge(head));
         directory.highest_us = directory.highest_us.max(highest_us);
         directory.ordered_us = directory.ordered_us.max(highest_before_us);
-        directory.read_at = directory.read_at.max(Some(began));
+        directory.read_at = directory.read_at.max(Some(started_at));
         directory.changes.1 = directory.changes.1.max(changes);
         Ok(())
     }
@@ -100,9 +100,9 @@ impl SharedLog<'_> {
         Ok(())
     }
 
-    /// A log that was never written is free.
-    pub(super) fn known_head(self, log: u32) -> Head {
-        let known = lock(&self.state.directory).heads.get(&log).map(|(head, _)| head.clone());
-        known.unwrap_or(Head { log, ..Head::default() })
+    /// Returns a log's cached head. A log that was never written is free.
+    pub(super) fn cached_head(self, log: u32) -> Head {
+        let cached = lock(&self.state.directory).heads.get(&log).map(|(head, _)| head.clone());
+        cached.unwrap_or(Head { log, ..Head::default() })
     }
 }

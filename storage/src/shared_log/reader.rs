@@ -1,18 +1,19 @@
-//! Reads one log, or merges all of them by place.
+//! Reads one log, or merges all logs by offset.
 
-use super::directory::COPY_AGE_MAX;
+use super::directory::CACHE_AGE_MAX;
 use super::{HOUR_US, Head, LogStore, Segment, SharedLog, lock};
 use crate::{FactOffset, FactPage, StoreError, StoredFacts};
 use futures_util::future::try_join_all;
 use std::collections::VecDeque;
 use std::time::Duration;
 
-const SEGMENTS_AT_ONCE: usize = 8;
-/// A merged page is read in about so many rounds. At most one and a half rounds' rows are read and not returned.
+const SEGMENTS_PER_PAGE: usize = 8;
+/// The approximate number of read rounds per merged page. At most 1.5 rounds' worth of rows are read but not returned.
 const ROUNDS: usize = 12;
 
 impl SharedLog<'_> {
-    /// See [`FactLog::facts_of_log`](crate::FactLog::facts_of_log). The own log is read without waiting for its publication.
+    /// See [`FactLog::facts_of_log`](crate::FactLog::facts_of_log). The local log is read without waiting for its watermark to be
+    /// published.
     pub async fn read_log(
         self,
         log: u32,
@@ -22,10 +23,10 @@ impl SharedLog<'_> {
         let head = match self.own_head(log) {
             Some(head) => head,
             None => {
-                let known = self.known_head(log);
-                let is_at_watermark = known.is_active() && after_us >= Some(known.readable_us());
-                self.refresh_if_older(if is_at_watermark { Duration::ZERO } else { COPY_AGE_MAX }).await?;
-                self.known_head(log)
+                let cached = self.cached_head(log);
+                let is_at_watermark = cached.is_active() && after_us >= Some(cached.readable_us());
+                self.refresh_if_older(if is_at_watermark { Duration::ZERO } else { CACHE_AGE_MAX }).await?;
+                self.cached_head(log)
             }
         };
         let mut cursor = self.cursor(&head, after_us, i64::MAX);
@@ -42,37 +43,37 @@ impl SharedLog<'_> {
     /// See [`FactLog::facts`](crate::FactLog::facts).
     pub async fn read_all(self, after: Option<FactOffset>, turns_max: usize) -> Result<FactPage, StoreError> {
         let (heads, until_us) = self.readable_heads().await?;
-        let after_in = |head: &Head| after.map(|after| after.position_in(head.log));
-        let cursors = heads.iter().map(|head| self.cursor(head, after_in(head), until_us));
+        let position_in_log = |head: &Head| after.map(|after| after.position_in(head.log));
+        let cursors = heads.iter().map(|head| self.cursor(head, position_in_log(head), until_us));
         let mut cursors: Vec<Cursor> = cursors.filter(|cursor| !cursor.is_at_end()).collect();
         let through_us = self.merge(&mut cursors, turns_max).await?.unwrap_or(until_us);
         let rows = cursors.into_iter().flat_map(|cursor| cursor.rows).map(|(_, turn)| turn);
         let mut turns: Vec<StoredFacts> = rows.filter(|turn| turn.offset.at_us <= through_us).collect();
         turns.sort_by_key(|turn| turn.offset);
-        let is_cut = turns.len() > turns_max;
+        let is_truncated = turns.len() > turns_max;
         turns.truncate(turns_max);
         let next = match turns.last() {
-            Some(last) if is_cut => last.offset,
+            Some(last) if is_truncated => last.offset,
             _ if through_us > 0 => FactOffset { at_us: through_us, log: u32::MAX },
             _ => FactOffset::default(),
         };
         let mut has_gap = false;
         for head in &heads {
-            has_gap = has_gap || self.has_gap(head, after_in(head)).await?;
+            has_gap = has_gap || self.has_gap(head, position_in_log(head)).await?;
         }
         let watermark_us = heads.iter().filter_map(Head::delayed_from_us).min();
         Ok(FactPage { turns, next: next.max(after.unwrap_or_default()), has_gap, watermark_us })
     }
 
-    /// All heads, and the place up to which no log will get another row.
+    /// Returns all heads, and the offset up to which no log will get another row.
     async fn readable_heads(self) -> Result<(Vec<Head>, i64), StoreError> {
-        // So that a caller finds what it has just done on this node. If this fails, it finds that later.
-        if self.with_own(|own| own.has_unpublished()) == Some(true) {
-            let _later = self.publish(true).await;
+        // Publish first, so that callers read their own writes on this node. A failure only delays that.
+        if self.with_own(|local| local.has_unpublished()) == Some(true) {
+            let _best_effort = self.publish(true).await;
         }
         let directory = || lock(&self.state.directory);
         let is_active = directory().lowest_active_us().is_some();
-        self.refresh_if_older(if is_active { Duration::ZERO } else { COPY_AGE_MAX }).await?;
+        self.refresh_if_older(if is_active { Duration::ZERO } else { CACHE_AGE_MAX }).await?;
         let is_unordered = {
             let directory = directory();
             directory.ordered_us < directory.lowest_active_us().unwrap_or(directory.highest_us)
@@ -85,7 +86,8 @@ impl SharedLog<'_> {
         Ok((directory.heads.values().map(|(head, _)| head.clone()).collect(), until_us))
     }
 
-    /// Reads in small steps until nearly a page is known to be in order. Returns up to where; `None`: all cursors are at their end.
+    /// Reads in small steps until nearly a page is known to be in order. Returns the offset reached, or `None` if all cursors are
+    /// exhausted.
     async fn merge(self, cursors: &mut [Cursor], turns_max: usize) -> Result<Option<i64>, StoreError> {
         loop {
             let unfinished = || cursors.iter().filter(|cursor| !cursor.is_at_end());
@@ -93,7 +95,7 @@ impl SharedLog<'_> {
                 return Ok(None);
             };
             let ready: usize = cursors.iter().map(|cursor| cursor.count_up_to(through_us)).sum();
-            // A log that begins later is left alone until the others have come that far.
+            // A log that starts later is not read until the others reach its start.
             let is_reached = |cursor: &Cursor| cursor.through_us <= through_us + 1 || !cursor.rows.is_empty();
             let step = match unfinished().filter(|cursor| is_reached(cursor)).count() {
                 1 if unfinished().count() == 1 => turns_max.saturating_sub(ready),
@@ -102,11 +104,11 @@ impl SharedLog<'_> {
             if ready >= turns_max - turns_max / ROUNDS {
                 return Ok(Some(through_us));
             }
-            let is_low = |cursor: &&mut Cursor| {
+            let needs_refill = |cursor: &&mut Cursor| {
                 is_reached(cursor) && cursor.rows.len() - cursor.count_up_to(through_us) <= step / 2
             };
             let reads: Vec<_> =
-                cursors.iter_mut().filter(is_low).map(|cursor| cursor.read(self.store, step)).collect();
+                cursors.iter_mut().filter(needs_refill).map(|cursor| cursor.read(self.store, step)).collect();
             try_join_all(reads).await?;
         }
     }
@@ -131,8 +133,9 @@ impl SharedLog<'_> {
         if head.last_us < expired_before_us {
             return Ok(true);
         }
-        let first =
-            async |from| self.store.segments(head.log, from, 1).await.map(|found| found.first().copied());
+        let first = async |from| {
+            self.store.segments(head.log, from, 1).await.map(|segments| segments.first().copied())
+        };
         Ok(match first(Segment::hour_of(after_us + HOUR_US)).await? {
             Some(hour) if hour.is_hourly() => hour.start_us() + HOUR_US <= expired_before_us,
             _ => first(Segment::starting_at(after_us + 1))
@@ -157,7 +160,7 @@ pub(super) struct Cursor {
 }
 
 enum Listing {
-    NotBegun,
+    NotStarted,
     From(Segment),
     Complete,
 }
@@ -165,10 +168,10 @@ enum Listing {
 impl Cursor {
     pub fn new(log: u32, through_us: i64, until_us: i64) -> Cursor {
         let (rows, segments, finished) = Default::default();
-        Cursor { log, through_us, until_us, rows, segments, listing: Listing::NotBegun, finished }
+        Cursor { log, through_us, until_us, rows, segments, listing: Listing::NotStarted, finished }
     }
 
-    /// Adds so many rows, or all that are left.
+    /// Buffers up to `count` more rows.
     pub async fn read(&mut self, store: &dyn LogStore, mut count: usize) -> Result<(), StoreError> {
         while count > 0 && !self.is_at_end() {
             let Some(segment) = self.segment(store).await?.filter(|next| next.start_us() <= self.until_us)
@@ -191,7 +194,7 @@ impl Cursor {
         while self.segments.is_empty() {
             self.listing = match self.listing {
                 Listing::Complete => break,
-                Listing::NotBegun => match segment_with(store, self.log, self.through_us).await? {
+                Listing::NotStarted => match segment_containing(store, self.log, self.through_us).await? {
                     hour if hour.is_hourly() => Listing::From(hour),
                     segment => {
                         self.segments.push_back(segment);
@@ -199,8 +202,8 @@ impl Cursor {
                     }
                 },
                 Listing::From(from) => {
-                    self.segments = store.segments(self.log, from, SEGMENTS_AT_ONCE).await?.into();
-                    let last = self.segments.get(SEGMENTS_AT_ONCE - 1);
+                    self.segments = store.segments(self.log, from, SEGMENTS_PER_PAGE).await?.into();
+                    let last = self.segments.get(SEGMENTS_PER_PAGE - 1);
                     last.map_or(Listing::Complete, |last| Listing::From(Segment(last.0 + 1)))
                 }
             };
@@ -217,8 +220,12 @@ impl Cursor {
     }
 }
 
-/// The segment in which a place lies. An hourly one may not exist.
-pub(super) async fn segment_with(store: &dyn LogStore, log: u32, at_us: i64) -> Result<Segment, StoreError> {
+/// Returns the segment that covers an offset. An hourly segment may not exist.
+pub(super) async fn segment_containing(
+    store: &dyn LogStore,
+    log: u32,
+    at_us: i64,
+) -> Result<Segment, StoreError> {
     let last = store.last_segment(log, Segment::starting_at(at_us)).await?;
     Ok(last.filter(|segment| !segment.is_hourly()).unwrap_or(Segment::hour_of(at_us)))
 }

@@ -3,10 +3,10 @@
 //! The customer's partition decides whether a turn committed: once the owner has finalised it, it either has the turn's offset or
 //! never will. Nothing here holds a lock that appending, publishing or reading needs.
 
-use super::directory::COPY_AGE_MAX;
-use super::reader::{Cursor, segment_with};
+use super::directory::CACHE_AGE_MAX;
+use super::reader::{Cursor, segment_containing};
 use super::writer::Outcome;
-use super::{Head, LEASE, LogCluster, SETTLE_EVERY, Segment, SharedLog, Stage, lock};
+use super::{Head, LEASE, LogCluster, LogStage, SETTLE_EVERY, Segment, SharedLog, lock};
 use crate::{FactOffset, LogInfo, StoreError, StoredFacts};
 use futures_util::future::{join_all, try_join_all};
 use std::collections::BTreeMap;
@@ -51,9 +51,9 @@ impl SharedLog<'_> {
     /// Recovers the abandoned logs that are this node's to recover.
     pub async fn recover(self, cluster: &dyn LogCluster) -> Result<(), StoreError> {
         let is_suspect =
-            |(head, _): &(Head, _)| head.stage != Stage::Free && !cluster.is_serving(&head.writer);
+            |(head, _): &(Head, _)| head.stage != LogStage::Free && !cluster.is_serving(&head.writer);
         let has_suspects = lock(&self.state.directory).heads.values().any(is_suspect);
-        self.refresh_if_older(if has_suspects { SETTLE_EVERY / 2 } else { COPY_AGE_MAX }).await?;
+        self.refresh_if_older(if has_suspects { SETTLE_EVERY / 2 } else { CACHE_AGE_MAX }).await?;
         let abandoned: Vec<Head> = {
             let directory = lock(&self.state.directory);
             let own_log = self.with_own(|own| own.id().0);
@@ -70,12 +70,12 @@ impl SharedLog<'_> {
     }
 
     async fn recover_log(self, cluster: &dyn LogCluster, mut head: Head) -> Result<(), StoreError> {
-        if head.stage != Stage::Recovering || head.writer != cluster.node() {
+        if head.stage != LogStage::Recovering || head.writer != cluster.node() {
             info!(log = head.log, writer = head.writer, "recovering an abandoned fact log");
-            if head.stage == Stage::Idle {
+            if head.stage == LogStage::Idle {
                 head.idle_until_us = self.store.now_us();
             }
-            (head.term, head.stage) = ((head.term + 1) & !1, Stage::Recovering);
+            (head.term, head.stage) = ((head.term + 1) & !1, LogStage::Recovering);
             (head.sequence, head.writer) = (head.sequence + 1, cluster.node().to_owned());
             self.put_head(&head).await?;
         }
@@ -94,10 +94,10 @@ impl SharedLog<'_> {
             (head.segment, head.last_us) = (head.segment.max(*segment), head.last_us.max(last.offset.at_us));
             (head.watermark_us, head.sequence) = (last.offset.at_us, head.sequence + 1);
             self.put_head(&head).await?;
-            self.refresh_if_older(COPY_AGE_MAX).await?;
-            let known = self.known_head(head.log);
+            self.refresh_if_older(CACHE_AGE_MAX).await?;
+            let known = self.cached_head(head.log);
             // Another successor was faster.
-            if (known.term, known.stage) != (head.term, Stage::Recovering) {
+            if (known.term, known.stage) != (head.term, LogStage::Recovering) {
                 return Ok(());
             }
         }
@@ -107,7 +107,7 @@ impl SharedLog<'_> {
         }
         self.store.truncate_log(head.log, head.term, Segment::starting_at(head.watermark_us)).await?;
         let (watermark_us, sequence) = (head.watermark_us.max(head.last_us), u32::MAX / 2);
-        self.put_head(&Head { stage: Stage::Free, writer: String::new(), watermark_us, sequence, ..head })
+        self.put_head(&Head { stage: LogStage::Free, writer: String::new(), watermark_us, sequence, ..head })
             .await?;
         self.store.notify_peers();
         Ok(())
@@ -133,13 +133,13 @@ impl SharedLog<'_> {
         customer: &Arc<str>,
         place: FactOffset,
     ) -> Result<bool, StoreError> {
-        if !cluster.make_certain(customer).await {
+        if !cluster.finalize_state(customer).await {
             let log = place.log;
             return Err(StoreError::Unavailable(format!(
                 "fact log {log} waits for a customer whose owner does not answer"
             )));
         }
-        self.store.has_happened(customer, place).await
+        self.store.is_committed(customer, place).await
     }
 
     /// See [`FactLog::restore_facts`](crate::FactLog::restore_facts). Returns the segment of each turn.
@@ -152,11 +152,11 @@ impl SharedLog<'_> {
         turns.sort_by_key(|turn| turn.offset);
         for turn in turns {
             let (FactOffset { at_us, log }, last_us) =
-                (turn.offset, self.known_head(turn.offset.log).last_us);
+                (turn.offset, self.cached_head(turn.offset.log).last_us);
             let of_log = logs.entry(log).or_default();
             // What one call adds to the end of a log is one segment.
             let segment = match of_log.keys().next_back().copied() {
-                _ if at_us <= last_us => segment_with(self.store, log, at_us).await?,
+                _ if at_us <= last_us => segment_containing(self.store, log, at_us).await?,
                 Some(segment) if segment.start_us() > last_us => segment,
                 _ => Segment::starting_at(at_us),
             };
@@ -164,7 +164,7 @@ impl SharedLog<'_> {
             segments.insert(turn.offset, segment);
         }
         let logs: Vec<_> =
-            logs.into_iter().map(|(log, rows)| self.restore_log(self.known_head(log), rows)).collect();
+            logs.into_iter().map(|(log, rows)| self.restore_log(self.cached_head(log), rows)).collect();
         try_join_all(logs).await?;
         Ok(segments)
     }
@@ -196,12 +196,12 @@ impl SharedLog<'_> {
 /// Whether this node is to recover a log that is not its own, and whose head has been the same for so long.
 fn is_successor(cluster: &dyn LogCluster, head: &Head, silence: Duration) -> bool {
     let silence_max = match head.stage {
-        Stage::Free => return false,
+        LogStage::Free => return false,
         // From before a restart, or a recovery that was interrupted.
         _ if head.writer == cluster.node() => return true,
         _ if !cluster.is_serving(&head.writer) => SILENCE_MAX.1,
-        Stage::Idle => return false,
-        Stage::Open | Stage::Recovering => SILENCE_MAX.0,
+        LogStage::Idle => return false,
+        LogStage::Open | LogStage::Recovering => SILENCE_MAX.0,
     };
     let Some(overdue) = silence.checked_sub(silence_max) else { return false };
     let key = match overdue.as_secs() / NEXT_CANDIDATE_AFTER.as_secs() {

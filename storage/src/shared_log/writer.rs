@@ -3,7 +3,7 @@
 //! A row is written before its turn is saved. It is pending, and holds the watermark back, until the turn is known to have happened or
 //! the row is removed. Turns that wait at the same time share a request.
 
-use super::{HOUR_US, Head, LEASE, SEGMENTS_MAX, Segment, SharedLog, Stage, lock};
+use super::{HOUR_US, Head, LEASE, LogStage, SEGMENTS_MAX, Segment, SharedLog, lock};
 use crate::{FactOffset, FactRow, StoreError, StoredFacts};
 use parking_lot::Mutex;
 use std::collections::BTreeMap;
@@ -108,7 +108,7 @@ impl SharedLog<'_> {
         let (answer, mut answered) = oneshot::channel();
         lock(&self.state.waiting).push(WaitingTurn { customer, after_us, facts, answer });
         loop {
-            let _sending = self.state.sending.lock().await;
+            let _sending = self.state.append_lock.lock().await;
             match answered.try_recv() {
                 Ok(answer) => return answer,
                 Err(oneshot::error::TryRecvError::Empty) => self.send_batch().await,
@@ -131,7 +131,7 @@ impl SharedLog<'_> {
             return self.release().await;
         }
         let head = {
-            let (sending, now_us) = (self.state.sending.try_lock(), self.store.now_us());
+            let (sending, now_us) = (self.state.append_lock.try_lock(), self.store.now_us());
             self.with_own(|own| own.head_to_publish(sending.is_ok(), now_us)).flatten()
         };
         let Some(head) = head else { return Ok(()) };
@@ -149,13 +149,13 @@ impl SharedLog<'_> {
 
     /// Hands the own log over: it is free at once, or after a successor has settled its pending turns. The next append claims another.
     pub async fn release(self) -> Result<(), StoreError> {
-        let _sending = self.state.sending.lock().await;
+        let _sending = self.state.append_lock.lock().await;
         self.remove_failed().await?;
-        let Some(mut own) = lock(&self.state.own).take() else { return Ok(()) };
-        let head = Head { writer: String::new(), ..own.next_head(Stage::Free, self.store.now_us()) };
+        let Some(mut own) = lock(&self.state.local_log).take() else { return Ok(()) };
+        let head = Head { writer: String::new(), ..own.next_head(LogStage::Free, self.store.now_us()) };
         let head = match own.pending.is_empty() {
             true => head,
-            false => Head { term: head.term + 1, sequence: 0, stage: Stage::Recovering, ..head },
+            false => Head { term: head.term + 1, sequence: 0, stage: LogStage::Recovering, ..head },
         };
         // Else this node could take the log for abandoned while the head is on its way.
         lock(&self.state.directory).insert(head.clone());
@@ -215,7 +215,7 @@ impl SharedLog<'_> {
         let pending = |at_us: &i64| PendingFacts {
             place: FactOffset { at_us: *at_us, log },
             segment,
-            own: Arc::clone(&self.state.own),
+            own: Arc::clone(&self.state.local_log),
             term,
             outcome: Outcome::Failed,
         };
@@ -250,7 +250,7 @@ impl SharedLog<'_> {
             let (now_us, node) = (self.store.now_us(), lock(&self.state.node).clone());
             let opening = self.with_own(|own| {
                 (own.needs_publishing, own.head.writer) = (true, node);
-                own.next_head(Stage::Open, now_us)
+                own.next_head(LogStage::Open, now_us)
             });
             let Some(head) = opening else { continue };
             self.put_head(&head).await?;
@@ -272,18 +272,18 @@ impl SharedLog<'_> {
         self.refresh().await?;
         let choice =
             xxh3_64_with_seed(lock(&self.state.node).as_bytes(), self.store.now_us().cast_unsigned());
-        let is_free = |head: &Head| head.stage == Stage::Free && head.segment_count < SEGMENTS_MAX;
+        let is_free = |head: &Head| head.stage == LogStage::Free && head.segment_count < SEGMENTS_MAX;
         let free = (0..u32::MAX)
-            .map(|log| self.known_head(log))
+            .map(|log| self.cached_head(log))
             .filter(is_free)
             .nth((choice % (1 << attempt)) as usize);
         let Some(free) = free else { return Ok(()) };
-        let head = Head { term: (free.term + 1) | 1, sequence: 0, stage: Stage::Idle, ..free };
+        let head = Head { term: (free.term + 1) | 1, sequence: 0, stage: LogStage::Idle, ..free };
         if !self.store.claim(head.log, head.term).await? {
             // The winner's head replaces this one. If the winner has died, this one has the log recovered.
             return self.put_head(&head).await;
         }
-        *lock(&self.state.own) = Some(OwnLog::new(head));
+        *lock(&self.state.local_log) = Some(OwnLog::new(head));
         Ok(())
     }
 
@@ -299,7 +299,7 @@ impl SharedLog<'_> {
 
     /// Takes heads from a read that began at this moment, and gives the own log up if it is in a later term.
     pub(super) fn renew_lease(self, heads: &[Head], began: Instant) {
-        lock(&self.state.own).take_if(|own| {
+        lock(&self.state.local_log).take_if(|own| {
             let Some(stored) = heads.iter().find(|head| head.log == own.head.log) else { return false };
             own.leased_at = own.leased_at.max(began);
             stored.term > own.head.term
@@ -324,13 +324,13 @@ impl SharedLog<'_> {
         let head = |own: &mut OwnLog| {
             let watermark_us = own.watermark_us(now_us);
             // A successor knows nothing of places after the last turn that happened, and may give them again.
-            Head { stage: Stage::Open, last_us: own.happened_us, watermark_us, ..own.head.clone() }
+            Head { stage: LogStage::Open, last_us: own.happened_us, watermark_us, ..own.head.clone() }
         };
         self.with_own(|own| (own.is_open && own.head.log == log).then(|| head(own))).flatten()
     }
 
     pub(super) fn with_own<T>(self, access: impl FnOnce(&mut OwnLog) -> T) -> Option<T> {
-        lock(&self.state.own).as_mut().map(access)
+        lock(&self.state.local_log).as_mut().map(access)
     }
 }
 
@@ -426,12 +426,12 @@ impl OwnLog {
             (self.is_open, self.needs_publishing) = (false, true);
         }
         match self.is_open {
-            true => Some(self.next_head(Stage::Open, now_us)),
-            false => (self.needs_publishing && is_quiet).then(|| self.next_head(Stage::Idle, now_us)),
+            true => Some(self.next_head(LogStage::Open, now_us)),
+            false => (self.needs_publishing && is_quiet).then(|| self.next_head(LogStage::Idle, now_us)),
         }
     }
 
-    fn next_head(&mut self, stage: Stage, now_us: i64) -> Head {
+    fn next_head(&mut self, stage: LogStage, now_us: i64) -> Head {
         self.floor_us = self.floor_us.max(now_us);
         (self.head.stage, self.head.watermark_us) = (stage, self.watermark_us(now_us));
         self.head.sequence += 1;
@@ -480,7 +480,7 @@ mod tests {
         assert_eq!(own.watermark_us(1_000), 100);
         own.settle(101, Outcome::Happened);
         own.settle(103, Outcome::Failed);
-        assert_eq!(own.next_head(Stage::Open, 1_000).watermark_us, 102, "its row is still there");
+        assert_eq!(own.next_head(LogStage::Open, 1_000).watermark_us, 102, "its row is still there");
         assert_eq!(own.reserve(&batch(1, 1), 50).1, [1_001], "after all that may have been published");
     }
 

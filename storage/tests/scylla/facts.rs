@@ -46,7 +46,7 @@ impl LogCluster for Node<'_> {
         self.name.to_owned()
     }
 
-    fn make_certain<'a>(&'a self, customer: &'a str) -> Pin<Box<dyn Future<Output = bool> + 'a>> {
+    fn finalize_state<'a>(&'a self, customer: &'a str) -> Pin<Box<dyn Future<Output = bool> + 'a>> {
         Box::pin(async move {
             let key = CustomerKey { hash: 0, id: customer.into() };
             match self.store.load(&key).await.unwrap() {

@@ -141,18 +141,18 @@ async fn a_keyspace_that_a_cluster_was_founded_on_is_no_single_nodes_any_more() 
     let alone = store.claim(&claimant("n1", 60_000)).await.unwrap();
     assert_eq!(store.cluster().await.unwrap(), None);
     store.release(&alone).await.unwrap();
-    let founder = claimant("n2", 300).for_its_cluster();
+    let founder = claimant("n2", 300).for_cluster();
     let founded = store.claim(&founder).await.unwrap();
     assert_eq!(founded.epoch, 2, "above all epochs before");
     assert_eq!(store.cluster().await.unwrap().as_ref(), Some(&founder.holder));
     assert_eq!(store.claim(&founder).await.unwrap().epoch, 3, "whose founder died before it was founded");
-    for stranger in [claimant("n1", 300), claimant("n3", 300).for_its_cluster()] {
+    for stranger in [claimant("n1", 300), claimant("n3", 300).for_cluster()] {
         let refused = store.claim(&stranger).await;
         let Err(StoreError::Unavailable(text)) = refused else { panic!("{refused:?}") };
         assert!(text.contains("--join"), "{text}");
     }
-    store.record_founded().await.unwrap();
-    store.record_founded().await.unwrap();
+    store.record_bootstrapped().await.unwrap();
+    store.record_bootstrapped().await.unwrap();
     let refused = store.claim(&founder).await;
     let Err(StoreError::Unavailable(text)) = refused else { panic!("{refused:?}") };
     assert!(

@@ -302,7 +302,7 @@ impl LogStore for Process {
         self.request(move |world| world.truncated.entry((log, None)).or_default().push((term, after.0))).await
     }
 
-    async fn has_happened(&self, customer: &Arc<str>, place: FactOffset) -> Result<bool, StoreError> {
+    async fn is_committed(&self, customer: &Arc<str>, place: FactOffset) -> Result<bool, StoreError> {
         let customer = Arc::clone(customer);
         self.request(move |world| world.customers[&customer].turns.iter().any(|(marked, _)| *marked == place))
             .await

@@ -111,7 +111,7 @@ impl NodeStore {
             drift_margin_ms: DRIFT_MARGIN_MS,
             at_ms: now_ms,
         };
-        let claimant = claimant.for_its_cluster();
+        let claimant = claimant.for_cluster();
         let deadline = Instant::now() + Duration::from_secs(options.start_wait_s);
         loop {
             let existing_claim = match store.cluster().await {

@@ -77,7 +77,7 @@ impl LogCluster for ClusterView<'_> {
         jobs::owner(key, self.router.node().ownership()).node.to_string()
     }
 
-    fn make_certain<'a>(&'a self, customer: &'a str) -> LocalBoxFuture<'a, bool> {
+    fn finalize_state<'a>(&'a self, customer: &'a str) -> LocalBoxFuture<'a, bool> {
         Box::pin(async move {
             let Some(clock) = self.clock else { return false };
             let Some(customer) = CustomerId::new(customer) else { return true };

@@ -16,7 +16,7 @@ use std::sync::Arc;
 use std::time::Duration;
 use storage::key_value::{Change, HOLDS_KEY, VERSION_KEY, update};
 use storage::scylla::{
-    Claim, Claimant, Inspection, MigrationReport, Signs, inspect, migrate_checked, run_contract,
+    Claim, Claimant, Heartbeats, Inspection, MigrationReport, inspect, migrate_checked, run_contract,
 };
 use storage::transfer::{Copied, Customers, copy};
 use storage::{DueRow, Embedded, EmbeddedOptions, Scylla, ScyllaOptions, StoreError};
@@ -175,25 +175,25 @@ async fn copy_from_stopped_cluster(
     keyspace: &Scylla,
     copy_task: impl Future<Output = Result<Copied, StoreError>>,
 ) -> Result<Copied, StoreError> {
-    if let Some(node) = keyspace.member_that_lives().await? {
+    if let Some(node) = keyspace.find_live_member().await? {
         return Err(node_running_error(&node));
     }
-    let heartbeats = keyspace.signs().await?;
+    let heartbeats = keyspace.heartbeats().await?;
     let copied = tokio::select! {
         copied = copy_task => copied?,
         error = wait_for_running_member(keyspace, &heartbeats) => return Err(error),
     };
-    match detect_running_member(&heartbeats, &keyspace.signs().await?) {
+    match detect_running_member(&heartbeats, &keyspace.heartbeats().await?) {
         Some(error) => Err(error),
         None => Ok(copied),
     }
 }
 
 /// Waits for a new heartbeat from any member, and returns the corresponding error.
-async fn wait_for_running_member(keyspace: &Scylla, before: &Signs) -> StoreError {
+async fn wait_for_running_member(keyspace: &Scylla, before: &Heartbeats) -> StoreError {
     loop {
         sleep(RENEW_INTERVAL).await;
-        match keyspace.signs().await {
+        match keyspace.heartbeats().await {
             Ok(current) => {
                 if let Some(error) = detect_running_member(before, &current) {
                     return error;
@@ -204,7 +204,7 @@ async fn wait_for_running_member(keyspace: &Scylla, before: &Signs) -> StoreErro
     }
 }
 
-fn detect_running_member(before: &Signs, current: &Signs) -> Option<StoreError> {
+fn detect_running_member(before: &Heartbeats, current: &Heartbeats) -> Option<StoreError> {
     current.newer_than(before).map(node_running_error)
 }
 
@@ -233,9 +233,9 @@ pub struct Recovery {
 pub fn recover_cluster(options: &NodeOptions, mode: RecoveryMode) -> Result<Recovery, String> {
     block_on(async {
         let store = connect(options).await?;
-        let stranded = store.stranded().await?;
+        let stranded = store.inspect_stranded().await?;
         if mode == RecoveryMode::Apply {
-            store.give_up(&stranded, (crate::clock::wall())().ms()).await?;
+            store.abandon_cluster(&stranded, (crate::clock::wall())().ms()).await?;
         }
         Ok(Recovery { founder: stranded.founder, epoch: stranded.epoch, next_epoch: stranded.next_epoch })
     })?
