@@ -29,7 +29,7 @@ fn admission(n: usize) -> Admission {
         protocol: PROTOCOL,
         release: cluster::Release::first(),
         cluster: None,
-        wants: ClusterId(1),
+        store_cluster: ClusterId(1),
     }
 }
 
@@ -59,8 +59,8 @@ fn settle(state: &mut State) {
     let moves = planned(state).moves;
     let ended = moves.iter().map(|one| (one.shard, one.epoch)).collect();
     let begun = moves.into_iter().map(|one| Move { shard: one.shard, epoch: one.epoch, to: one.to });
-    apply(state, &Command::Begin(begun.collect()));
-    apply(state, &Command::Moved(ended));
+    apply(state, &Command::BeginHandovers(begun.collect()));
+    apply(state, &Command::CompleteHandovers(ended));
 }
 
 fn planner(c: &mut Criterion) {

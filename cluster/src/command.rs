@@ -16,46 +16,54 @@ pub const FORMAT: u16 = 1;
 /// A transition of the replicated state.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Command {
-    /// Lets a node in: new, started again, or back after it was declared lost.
+    /// Admits a node that is new, restarted, or back after being declared lost.
     Admit(Admission),
     /// A joining member has caught up and can take shards.
     Ready { node: NodeId, incarnation: Incarnation },
-    /// A member's lease has run out.
+    /// A member's lease has expired.
     Lost { node: NodeId, incarnation: Incarnation },
-    /// Shards whose owners are not up get new ones. Those that have changed since are passed over.
+    /// Reassigns shards whose owners are down, skipping those that have changed since.
     Reassign(Vec<Move>),
     /// Starts handovers, skipping those that are no longer valid.
-    Begin(Vec<Move>),
+    #[serde(rename = "Begin")]
+    BeginHandovers(Vec<Move>),
     /// Owners confirmed that nothing is in flight: the targets own the shards from now on.
-    Moved(Vec<(ShardId, Epoch)>),
+    #[serde(rename = "Moved")]
+    CompleteHandovers(Vec<(ShardId, Epoch)>),
     /// Cancels handovers. The owners keep the shards under new epochs.
-    CallOff(Vec<(ShardId, Epoch)>),
+    #[serde(rename = "CallOff")]
+    CancelHandovers(Vec<(ShardId, Epoch)>),
     /// An operator request.
     Operator {
-        ask: Ask,
+        #[serde(rename = "ask")]
+        request: OperatorRequest,
         /// The state version that the operator saw. The request is refused after any later membership or operator change. `None`
         /// skips the check.
-        seen: Option<u64>,
+        #[serde(rename = "seen")]
+        seen_version: Option<u64>,
     },
 }
 
 impl Command {
     /// Whether it invalidates an operator's view. Automatic shard moves do not.
-    pub fn shapes(&self) -> bool {
+    pub fn invalidates_operator_view(&self) -> bool {
         match self {
             Command::Admit(_) | Command::Ready { .. } | Command::Lost { .. } | Command::Operator { .. } => {
                 true
             }
-            Command::Reassign(_) | Command::Begin(_) | Command::Moved(_) | Command::CallOff(_) => false,
+            Command::Reassign(_)
+            | Command::BeginHandovers(_)
+            | Command::CompleteHandovers(_)
+            | Command::CancelHandovers(_) => false,
         }
     }
 }
 
-/// A shard that gets another owner, if it is still under this epoch.
+/// A change of a shard's owner, valid only while the shard has this epoch.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Move {
     pub shard: ShardId,
-    /// The epoch of the owner who is to lose it.
+    /// The current owner's epoch.
     pub epoch: Epoch,
     pub to: NodeId,
 }
@@ -64,68 +72,68 @@ pub struct Move {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Admission {
     pub node: NodeId,
-    /// Its data directory.
+    /// The id of the node's data directory.
     pub disk: DiskId,
-    /// How often it has been started.
     pub incarnation: Incarnation,
-    /// Where it is reached, `HOST:PORT`.
+    /// The node's peer address, as `HOST:PORT`.
     pub address: String,
-    /// Its failure domain; may be empty.
+    /// The failure domain. May be empty.
     pub zone: String,
     /// Informational: messages in another protocol version are never decoded.
     pub protocol: u16,
-    /// The cluster its directory belongs to; `None` when it was never in one.
+    /// The cluster recorded in the data directory, or `None` if the node never joined one.
     pub cluster: Option<ClusterId>,
-    /// The cluster whose customers its store has.
-    pub wants: ClusterId,
+    /// The cluster that owns the node's store.
+    #[serde(rename = "wants")]
+    pub store_cluster: ClusterId,
     #[serde(default = "Release::unreported")]
     pub release: Release,
 }
 
-/// What an operator, or a node on an operator's behalf, may ask for.
+/// A request by an operator, or by a node on an operator's behalf.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub enum Ask {
-    /// The node gives its shards away and takes none until it is started again.
+pub enum OperatorRequest {
+    /// The node hands over its shards and accepts none until it restarts.
     Drain { node: NodeId },
-    /// The node takes shards again.
+    /// The node accepts shards again.
     Undrain { node: NodeId },
-    /// The node leaves for good. It must own nothing.
+    /// Removes the node permanently. It must own no shards.
     Remove { node: NodeId },
-    /// The node keeps its shards and takes no more.
+    /// The node keeps its shards but accepts no more.
     Cordon { node: NodeId },
-    /// Ends [`Ask::Cordon`].
+    /// Ends [`OperatorRequest::Cordon`].
     Uncordon { node: NodeId },
     /// Begins a handover.
     Move { shard: ShardId, to: NodeId },
-    /// The shard stays where it is while its owner is up.
+    /// Pins the shard to its owner while that owner is up.
     Pause { shard: ShardId },
-    /// Ends [`Ask::Pause`].
+    /// Ends [`OperatorRequest::Pause`].
     Unpause { shard: ShardId },
     /// Suspends all non-essential moves.
     Freeze,
-    /// Ends [`Ask::Freeze`].
+    /// Ends [`OperatorRequest::Freeze`].
     Thaw,
     /// Sets the active playbook for all nodes.
     SetPlaybook {
-        /// Its id; 1 to 128 bytes.
+        /// The playbook's id, 1 to 128 bytes.
         id: String,
     },
-    /// A read barrier: returns once the calling node has applied everything committed before.
-    Confirm,
+    /// A read barrier: returns once the calling node has applied all previously committed entries.
+    #[serde(rename = "Confirm")]
+    ReadBarrier,
     /// Raises the cluster version to that of the members, which must all have the same.
     Finalize,
 }
 
-/// Bytes that can't be read as what they should be.
+/// An error from decoding a message or stored record.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("{what} can't be read: {detail}; this program may be older than the one that wrote it")]
+#[error("{subject} can't be read: {detail}; this program may be older than the one that wrote it")]
 pub struct DecodeError {
-    /// What was being read.
-    pub what: &'static str,
-    /// What was wrong.
+    /// A description of the value being decoded.
+    pub subject: &'static str,
     pub detail: String,
-    /// Whether it says itself that another version of the program wrote it.
-    pub is_of_other_version: bool,
+    /// Whether the version prefix shows that another release wrote the bytes.
+    pub is_version_mismatch: bool,
 }
 
 /// Encodes a value in the disk format.
@@ -134,11 +142,11 @@ pub fn encode<T: Serialize>(value: &T) -> Vec<u8> {
 }
 
 /// The inverse of [`encode`].
-pub fn decode<'a, T: Deserialize<'a>>(what: &'static str, bytes: &'a [u8]) -> Result<T, DecodeError> {
-    decode_as(FORMAT, what, bytes)
+pub fn decode<'a, T: Deserialize<'a>>(subject: &'static str, bytes: &'a [u8]) -> Result<T, DecodeError> {
+    decode_as(FORMAT, subject, bytes)
 }
 
-/// The version, then MessagePack with names.
+/// Encodes the version, followed by MessagePack with field names.
 pub(crate) fn encode_as<T: Serialize>(version: u16, value: &T) -> Vec<u8> {
     let mut bytes = version.to_le_bytes().to_vec();
     rmp_serde::encode::write_named(&mut bytes, value).expect("our types have no part that MessagePack lacks");
@@ -148,17 +156,18 @@ pub(crate) fn encode_as<T: Serialize>(version: u16, value: &T) -> Vec<u8> {
 /// The inverse of [`encode_as`].
 pub(crate) fn decode_as<'a, T: Deserialize<'a>>(
     version: u16,
-    what: &'static str,
+    subject: &'static str,
     bytes: &'a [u8],
 ) -> Result<T, DecodeError> {
-    let wrong = |detail: String| DecodeError { what, detail, is_of_other_version: false };
-    let (found, rest) = bytes.split_first_chunk().ok_or_else(|| wrong("it is cut off".to_owned()))?;
-    let found = u16::from_le_bytes(*found);
-    if found != version {
-        let detail = format!("it is of version {found}, this is {version}");
-        return Err(DecodeError { is_of_other_version: true, ..wrong(detail) });
+    let invalid = |detail: String| DecodeError { subject, detail, is_version_mismatch: false };
+    let (found_version, rest) =
+        bytes.split_first_chunk().ok_or_else(|| invalid("it is cut off".to_owned()))?;
+    let found_version = u16::from_le_bytes(*found_version);
+    if found_version != version {
+        let detail = format!("it is of version {found_version}, this is {version}");
+        return Err(DecodeError { is_version_mismatch: true, ..invalid(detail) });
     }
-    rmp_serde::from_slice(rest).map_err(|error| wrong(error.to_string()))
+    rmp_serde::from_slice(rest).map_err(|error| invalid(error.to_string()))
 }
 
 #[cfg(test)]
@@ -166,15 +175,15 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_command_reads_back_and_another_version_is_named() {
+    fn command_round_trips_and_version_mismatch_is_reported() {
         let node = NodeId::new("n1").expect("a name");
-        let command = Command::Operator { ask: Ask::Drain { node }, seen: Some(7) };
+        let command = Command::Operator { request: OperatorRequest::Drain { node }, seen_version: Some(7) };
         let mut bytes = encode(&command);
         assert_eq!(decode::<Command>("a command", &bytes), Ok(command));
         bytes[0] = 9;
         let error = decode::<Command>("a command", &bytes).expect_err("another version");
-        assert!(error.is_of_other_version && error.to_string().contains("version 9"), "{error}");
-        let cut_off = decode::<Command>("a command", &[1]).expect_err("one byte");
-        assert!(!cut_off.is_of_other_version, "{cut_off}");
+        assert!(error.is_version_mismatch && error.to_string().contains("version 9"), "{error}");
+        let truncated = decode::<Command>("a command", &[1]).expect_err("one byte");
+        assert!(!truncated.is_version_mismatch, "{truncated}");
     }
 }

@@ -2,7 +2,7 @@
 //!
 //! Reads are local and cheap. Requests that need consensus go to the driver ([`Handle::ask`]).
 
-use crate::command::Ask;
+use crate::command::OperatorRequest;
 use crate::handoff::{OwnershipChange, changes};
 use crate::id::{Epoch, NodeId, ShardCount, ShardId};
 use crate::lease::Lease;
@@ -31,7 +31,7 @@ pub type Waker = Box<dyn Fn() + Send + Sync>;
 
 /// Takes what a node asks of the cluster to the driver. Never blocks.
 pub trait Intake: Send + Sync {
-    fn ask(&self, ask: Ask, seen: Option<u64>, answer: Answer);
+    fn ask(&self, ask: OperatorRequest, seen: Option<u64>, answer: Answer);
     /// A shard's owner has nothing in flight any more.
     fn released(&self, shard: ShardId, epoch: Epoch);
 }
@@ -165,12 +165,12 @@ impl Handle {
 
     /// Asks for something to be agreed. `answer` is called once, on the cluster's thread, within the time that the
     /// timings allow.
-    pub fn ask(&self, ask: Ask, answer: Answer) {
+    pub fn ask(&self, ask: OperatorRequest, answer: Answer) {
         self.ask_seen(ask, None, answer);
     }
 
     /// The same, refused when the state is no longer the version that was `seen`.
-    pub fn ask_seen(&self, ask: Ask, seen: Option<u64>, answer: Answer) {
+    pub fn ask_seen(&self, ask: OperatorRequest, seen: Option<u64>, answer: Answer) {
         match &self.shared.intake {
             Some(intake) => intake.ask(ask, seen, answer),
             None => answer(Err(Refusal::Alone)),
@@ -188,7 +188,7 @@ impl Handle {
     }
 
     /// What it would do if this were agreed.
-    pub fn plan_after(&self, ask: &Ask) -> Result<(u64, Plan), Refusal> {
+    pub fn plan_after(&self, ask: &OperatorRequest) -> Result<(u64, Plan), Refusal> {
         self.view().plan_after(ask, &self.policy)
     }
 }
@@ -238,7 +238,7 @@ mod tests {
         assert!(watch.changes().is_empty());
         assert!(handle.holds(ShardId(2), Epoch(3), 5) && !handle.holds(ShardId(2), Epoch(2), 5));
         let (told, heard) = std::sync::mpsc::channel();
-        handle.ask(Ask::Freeze, Box::new(move |answer| told.send(answer).expect("heard")));
+        handle.ask(OperatorRequest::Freeze, Box::new(move |answer| told.send(answer).expect("heard")));
         assert_eq!(heard.recv(), Ok(Err(Refusal::Alone)));
         assert!(handle.decides_alone());
         assert_eq!(handle.status().members[0].owned_count, 4);

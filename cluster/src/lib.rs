@@ -24,7 +24,7 @@ pub mod solo;
 pub mod error;
 pub mod options;
 
-pub use command::Ask;
+pub use command::OperatorRequest;
 pub use error::ClusterError;
 pub use handle::{Answer, Done, Handle, Waker, Watch};
 pub use handoff::OwnershipChange;

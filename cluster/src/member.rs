@@ -5,7 +5,7 @@
 
 mod files;
 
-use crate::command::Ask;
+use crate::command::OperatorRequest;
 use crate::driver::{Driver, Effects, OpenError};
 use crate::error::ClusterError;
 use crate::handle::{Answer, Done, Handle, Intake, Shared};
@@ -88,7 +88,7 @@ impl Drop for Running {
 
 enum MemberInput {
     Message(Vec<u8>),
-    Ask { ask: Ask, seen: Option<u64>, answer: Answer },
+    Ask { ask: OperatorRequest, seen: Option<u64>, answer: Answer },
     Released { shard: ShardId, epoch: Epoch },
     Stop,
 }
@@ -142,7 +142,7 @@ fn start_on(
 struct InputQueue(SyncSender<MemberInput>);
 
 impl Intake for InputQueue {
-    fn ask(&self, ask: Ask, seen: Option<u64>, answer: Answer) {
+    fn ask(&self, ask: OperatorRequest, seen: Option<u64>, answer: Answer) {
         let (refusal, input) = match self.0.try_send(MemberInput::Ask { ask, seen, answer }) {
             Ok(()) => return,
             Err(TrySendError::Full(input)) => (Refusal::Overloaded, input),
@@ -181,7 +181,7 @@ impl MemberThread {
         loop {
             let stop = self.take_inputs();
             if stop {
-                self.driver.hand_over_lead();
+                self.driver.transfer_leadership();
             }
             match self.driver.pump((self.clock)()) {
                 Ok(effects) => self.carry_out(effects),
@@ -227,9 +227,9 @@ impl MemberThread {
                 MemberInput::Ask { ask, seen, answer } => {
                     self.tickets += 1;
                     self.answers.insert(self.tickets, answer);
-                    self.driver.ask(now_ms, self.tickets, ask, seen);
+                    self.driver.submit(now_ms, self.tickets, ask, seen);
                 }
-                MemberInput::Released { shard, epoch } => self.driver.released(shard, epoch),
+                MemberInput::Released { shard, epoch } => self.driver.confirm_handover(shard, epoch),
                 MemberInput::Stop => return true,
             }
             next = self.inputs.try_recv().ok();
@@ -248,7 +248,7 @@ impl MemberThread {
         if let Some(until_ms) = effects.lease_until_ms {
             self.lease.renew(until_ms);
         }
-        for (ticket, result) in effects.answers {
+        for (ticket, result) in effects.results {
             self.answer(ticket, result);
         }
     }

@@ -89,13 +89,13 @@ impl State {
                 self.turn_phase(node, *incarnation, |phase| phase.is_up().then_some(Phase::Lost))
             }
             Command::Reassign(moves) => self.reassign(moves),
-            Command::Begin(moves) => self.begin(moves),
-            Command::Moved(shards) => self.end_handovers(shards, HandoverEnd::Moved),
-            Command::CallOff(shards) => self.end_handovers(shards, HandoverEnd::CalledOff),
-            Command::Operator { ask, seen } => self.operator(ask, *seen)?,
+            Command::BeginHandovers(moves) => self.begin(moves),
+            Command::CompleteHandovers(shards) => self.end_handovers(shards, HandoverEnd::Moved),
+            Command::CancelHandovers(shards) => self.end_handovers(shards, HandoverEnd::CalledOff),
+            Command::Operator { request, seen_version } => self.operator(request, *seen_version)?,
         };
         self.version += u64::from(changed);
-        if changed && command.shapes() {
+        if changed && command.invalidates_operator_view() {
             self.shaped_at = self.version;
         }
         Ok(())
@@ -112,8 +112,8 @@ impl State {
         if let Some(theirs) = new.cluster.filter(|theirs| *theirs != self.cluster) {
             return Err(Refusal::WrongCluster { theirs, ours: self.cluster });
         }
-        if new.wants != self.cluster {
-            return Err(Refusal::OtherCluster { theirs: new.wants, ours: self.cluster });
+        if new.store_cluster != self.cluster {
+            return Err(Refusal::OtherCluster { theirs: new.store_cluster, ours: self.cluster });
         }
         new.release.check_serves(&self.finalized)?;
         let Some(known) = self.members.get(&new.node) else { return self.admit_new(new) };

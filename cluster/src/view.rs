@@ -1,6 +1,6 @@
 //! One node's view of the cluster at a point in time.
 
-use crate::command::{Ask, Command};
+use crate::command::{Command, OperatorRequest};
 use crate::id::{ClusterId, DiskId, Epoch, Incarnation, NodeId, PeerId, ShardCount, ShardId};
 use crate::membership::{Member, Membership, Phase};
 use crate::placement::Placement;
@@ -155,9 +155,9 @@ impl View {
     }
 
     /// Previews the plan that would follow a request.
-    pub fn plan_after(&self, ask: &Ask, policy: &Policy) -> Result<(u64, Plan), Refusal> {
+    pub fn plan_after(&self, ask: &OperatorRequest, policy: &Policy) -> Result<(u64, Plan), Refusal> {
         let mut state = State::clone(&self.state);
-        state.apply(&Command::Operator { ask: ask.clone(), seen: None })?;
+        state.apply(&Command::Operator { request: ask.clone(), seen_version: None })?;
         let (_, plan) = View { state: Arc::new(state), ..self.clone() }.plan(policy);
         Ok((self.state.version, plan))
     }

@@ -2,7 +2,7 @@
 //!
 //! Messages may be lost, duplicated or delayed. A request is repeated until its effect appears in the replicated state.
 
-use crate::command::{Admission, Ask, DecodeError, PROTOCOL, decode_as, encode_as};
+use crate::command::{Admission, DecodeError, OperatorRequest, PROTOCOL, decode_as, encode_as};
 use crate::handle::Done;
 use crate::id::{ClusterId, DiskId, Epoch, Incarnation, NodeId, PeerId, ShardCount, ShardId};
 use crate::state::Refusal;
@@ -53,7 +53,7 @@ pub(crate) enum Body {
     /// Nothing is in flight in these shards. To the leader.
     Released(Vec<(ShardId, Epoch)>),
     /// An operator request, sent to the leader.
-    Ask { ticket: u64, ask: Ask, seen: Option<u64> },
+    Ask { ticket: u64, ask: OperatorRequest, seen: Option<u64> },
     /// A request's result, visible from the index `applied`.
     Answered { incarnation: Incarnation, ticket: u64, answer: Result<Done, Refusal>, applied: u64 },
 }

@@ -3,7 +3,7 @@
 //! A running node keeps its previous playbook: if most nodes gave up their shards, the rest could not carry the load. A node that
 //! starts has none, so it drains until it has one. Both stay in the cluster, and accept a rollback.
 
-use cluster::command::Ask;
+use cluster::command::OperatorRequest;
 use cluster::membership::Phase;
 use node_api::limits::elide_middle;
 use node_runtime::jobs::{Job, JobResult};
@@ -64,9 +64,9 @@ async fn drain_without_playbook(core: &Core, has_drained: &Cell<bool>) -> JobRes
     if is_active && core.node.playbook().is_none() && core.node.playbook_failure().is_some() {
         // Set first, because an unconfirmed request may still take effect.
         has_drained.set(true);
-        change_cluster(cluster, Ask::Drain { node }, None).await?;
+        change_cluster(cluster, OperatorRequest::Drain { node }, None).await?;
     } else if has_drained.get() && core.node.check_ready().is_ok() {
-        change_cluster(cluster, Ask::Undrain { node }, None).await?;
+        change_cluster(cluster, OperatorRequest::Undrain { node }, None).await?;
         has_drained.set(false);
     }
     Ok(())

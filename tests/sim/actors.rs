@@ -12,7 +12,7 @@ use actors::serving::options::{Clock, MessageSink, RegionOptions, Uptime};
 use actors::serving::region::Region;
 use cluster::handle::{Answer, Intake, Shared};
 use cluster::placement::policy::Policy;
-use cluster::{Ask, Epoch, Handle, Lease, Refusal, ShardId, View};
+use cluster::{Epoch, Handle, Lease, OperatorRequest, Refusal, ShardId, View};
 use compiler::compile::compile;
 use engine::command::event::Event;
 use engine::command::export::{Export, ExportPayload};
@@ -77,7 +77,7 @@ pub struct Clocks {
 struct Confirmations(Released);
 
 impl Intake for Confirmations {
-    fn ask(&self, _: Ask, _: Option<u64>, answer: Answer) {
+    fn ask(&self, _: OperatorRequest, _: Option<u64>, answer: Answer) {
         answer(Err(Refusal::Alone));
     }
 

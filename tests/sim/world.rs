@@ -114,7 +114,7 @@ enum What {
     Found { request: u64, cell: Cell },
     Stored { request: u64 },
     StoreTimeout { request: u64 },
-    Ask(cluster::Ask),
+    Ask(cluster::OperatorRequest),
 }
 
 #[derive(Debug)]
@@ -254,7 +254,10 @@ pub fn drain(scenario: &Scenario) -> Result<Drained, String> {
         };
         let (began_us, before, shards) = (world.now_us, applied(&world), owned(&world));
         let name = world.nodes[leaves].name.clone();
-        world.after(0, Event::Message { node: leader, what: What::Ask(cluster::Ask::Drain { node: name }) });
+        world.after(
+            0,
+            Event::Message { node: leader, what: What::Ask(cluster::OperatorRequest::Drain { node: name }) },
+        );
         while owned(&world) > 0 {
             world.step().await?;
             if world.now_us > began_us + patience_us {
@@ -282,7 +285,7 @@ impl<'a> World<'a> {
 
     /// Who leads, as it believes itself.
     fn leader(&self) -> Option<usize> {
-        self.nodes.iter().position(|node| node.process.as_ref().is_some_and(|one| one.driver.leads()))
+        self.nodes.iter().position(|node| node.process.as_ref().is_some_and(|one| one.driver.is_leader()))
     }
 
     /// Lets the next thing happen, at its moment.
@@ -400,7 +403,7 @@ impl<'a> World<'a> {
                 self.after(next_us, Event::Process { node: number, start, what: What::Tick });
             }
             What::Peer(bytes) => process.driver.receive(now_ms, &bytes),
-            What::Ask(ask) => process.driver.ask(now_ms, 1, ask, None),
+            What::Ask(ask) => process.driver.submit(now_ms, 1, ask, None),
             What::Found { request, cell } => process.actors.store.found(request, cell),
             What::Stored { request } => process.actors.store.stored(request),
             What::StoreTimeout { request } => process.actors.store.timed_out(request),
@@ -518,7 +521,7 @@ impl<'a> World<'a> {
         let (wishes, told, released) =
             (actors.store.take_wishes(), actors.take_outcomes(), actors.take_released());
         for (shard, epoch) in &released {
-            process.driver.released(*shard, *epoch);
+            process.driver.confirm_handover(*shard, *epoch);
         }
         for (request, wish) in wishes {
             self.ask_store(number, start, request, &wish);

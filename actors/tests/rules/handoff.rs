@@ -9,7 +9,7 @@ use actors::serving::error::TurnError;
 use actors::serving::identity::{EntryRequest as EntryAsk, EntryRouter, add_alias};
 use actors::serving::options::RegionOptions;
 use actors::serving::region::Region;
-use cluster::command::{Admission, Ask, Command as Step, Move, PROTOCOL};
+use cluster::command::{Admission, Command as Step, Move, OperatorRequest, PROTOCOL};
 use cluster::handle::{Answer as Responder, Intake, Shared};
 use cluster::id::{ClusterId, DiskId};
 use cluster::placement::policy::Policy;
@@ -33,7 +33,7 @@ type Released = Arc<Mutex<Vec<(ShardId, Epoch)>>>;
 struct Confirmations(Released);
 
 impl Intake for Confirmations {
-    fn ask(&self, _: Ask, _: Option<u64>, answer: Responder) {
+    fn ask(&self, _: OperatorRequest, _: Option<u64>, answer: Responder) {
         answer(Err(Refusal::Alone));
     }
 
@@ -70,7 +70,7 @@ fn admission(name: &str) -> Admission {
         protocol: PROTOCOL,
         release: cluster::Release::first(),
         cluster: None,
-        wants: ClusterId(7),
+        store_cluster: ClusterId(7),
     }
 }
 
@@ -116,7 +116,7 @@ impl Bench {
 
     fn begin(&mut self, shard: ShardId) -> Epoch {
         let epoch = self.epoch(shard);
-        self.agree(&Step::Begin(vec![Move { shard, epoch, to: node_id("n2") }]));
+        self.agree(&Step::BeginHandovers(vec![Move { shard, epoch, to: node_id("n2") }]));
         epoch
     }
 }
@@ -280,7 +280,7 @@ async fn a_moving_shard_finishes_its_turns_parks_new_calls_and_nobody_else_waits
     assert!(!parked.is_finished(), "it waits until the shard has gone");
     assert!(matches!(n2.call("ann", usage("early")).await, Err(TurnError::NotOwner { .. })));
 
-    bench.agree(&Step::Moved(vec![(shard, epoch)]));
+    bench.agree(&Step::CompleteHandovers(vec![(shard, epoch)]));
     let (n1, n2) = (&bench.nodes[0], &bench.nodes[1]);
     assert!(matches!(parked.await.expect("no panic"), Err(TurnError::NotOwner { .. })), "to be forwarded");
     n2.call("ann", usage("parked")).await.expect("served by the next owner");
@@ -316,7 +316,7 @@ async fn a_handover_that_is_called_off_lets_the_parked_calls_be_served_where_the
             })
             .await
     });
-    bench.agree(&Step::CallOff(vec![(shard, epoch)]));
+    bench.agree(&Step::CancelHandovers(vec![(shard, epoch)]));
     let answer = parked.await.expect("no panic").expect("served");
     assert_eq!((answer.revision, answer.epoch), (2, epoch.0 + 1));
 }
@@ -368,7 +368,7 @@ async fn a_call_that_comes_before_the_news_waits_for_it() {
     };
     let news = async {
         sleep(Duration::from_millis(5)).await;
-        bench.agree(&Step::Moved(vec![(shard, epoch)]));
+        bench.agree(&Step::CompleteHandovers(vec![(shard, epoch)]));
     };
     let (answer, ()) = join(early, news).await;
     assert_eq!(answer.expect("served").epoch, epoch.0 + 1);
@@ -400,7 +400,7 @@ async fn follows(bench: &mut Bench) {
     let shard = shard_of(&elsewhere("ann"));
     moved(bench, shard).await;
     let epoch = bench.epoch(shard);
-    bench.agree(&Step::Begin(vec![Move { shard, epoch, to: node_id("n1") }]));
+    bench.agree(&Step::BeginHandovers(vec![Move { shard, epoch, to: node_id("n1") }]));
     bench.nodes[1].confirmed(shard, epoch).await;
 }
 
@@ -424,7 +424,7 @@ async fn all_served(node: &Node, customers: impl Iterator<Item = String>) -> boo
 async fn moved(bench: &mut Bench, shard: ShardId) {
     let epoch = bench.begin(shard);
     bench.nodes[0].confirmed(shard, epoch).await;
-    bench.agree(&Step::Moved(vec![(shard, epoch)]));
+    bench.agree(&Step::CompleteHandovers(vec![(shard, epoch)]));
 }
 
 #[actix::test]

@@ -13,37 +13,37 @@ use crate::wire::Body;
 use std::collections::BTreeSet;
 use tracing::{info, warn};
 
-/// Confirmations in one message, at most.
+/// The maximum number of handover confirmations per message.
 const RELEASED_MAX: usize = 4_096;
 
 #[derive(Default)]
 pub(super) struct FollowerState {
-    /// When to ask to be let in again.
+    /// The time of the next join request.
     admit_at_ms: u64,
     /// The round-robin index of the next address to try.
     next: usize,
     /// The leader's address, from a redirect.
-    hint: Option<String>,
-    /// When to renew the lease again, and of whom it was asked last.
+    leader_hint: Option<String>,
+    /// The time of the next renewal. `renewed_with` is the leader that got the last one.
     renew_at_ms: u64,
     renewed_with: Option<PeerId>,
     /// Pending grants: the request time, and the index to apply first.
-    granted: Vec<(u64, u64)>,
-    /// Shards with nothing in flight, until the agreed state has moved on.
+    pending_grants: Vec<(u64, u64)>,
+    /// Drained shards whose handover is not committed yet.
     pub released: BTreeSet<(ShardId, Epoch)>,
     pub release_at_ms: u64,
     welcome: Option<ClusterRecord>,
 }
 
 impl Driver {
-    /// Does what is due.
-    pub(super) fn follow(&mut self) -> Result<(), DiskError> {
-        if let Some(record) = self.following.welcome.take() {
+    /// Performs the duties of every member: joining, renewing the lease and confirming handovers.
+    pub(super) fn run_follower_duties(&mut self) -> Result<(), DiskError> {
+        if let Some(record) = self.follower.welcome.take() {
             self.join_cluster(record)?;
         }
-        self.take_up_leases();
-        if !matches!(self.standing, Standing::Refused(_)) {
-            self.ask_for_admission();
+        self.activate_grants();
+        if !matches!(self.join_state, Standing::Refused(_)) {
+            self.request_admission();
             self.renew();
         }
         self.confirm_released();
@@ -51,82 +51,83 @@ impl Driver {
     }
 
     /// Requests admission while this incarnation is not admitted or no leader is known.
-    fn ask_for_admission(&mut self) {
-        let known = self.own_member().is_some_and(|member| member.phase.is_up());
+    fn request_admission(&mut self) {
+        let is_admitted = self.local_member().is_some_and(|member| member.phase.is_up());
         let leader = self.leader_address();
-        if known && leader.is_some() {
-            self.following.hint = None;
+        if is_admitted && leader.is_some() {
+            self.follower.leader_hint = None;
             return;
         }
-        if self.now_ms < self.following.admit_at_ms {
+        if self.now_ms < self.follower.admit_at_ms {
             return;
         }
-        self.following.admit_at_ms = self.now_ms + self.options.timings.retry_ms;
-        let Some(address) = leader.or_else(|| self.address_to_ask()) else { return };
-        let admission = self.own.admission(&self.options);
+        self.follower.admit_at_ms = self.now_ms + self.options.timings.retry_ms;
+        let Some(address) = leader.or_else(|| self.next_join_address()) else { return };
+        let admission = self.identity.admission(&self.options);
         let request = if self.may_rejoin() { Body::Rejoin(admission) } else { Body::Admit(admission) };
         self.send(&address, request);
     }
 
     /// The leader hint, or else the next known address.
-    fn address_to_ask(&mut self) -> Option<String> {
-        if let Some(hint) = self.following.hint.take() {
+    fn next_join_address(&mut self) -> Option<String> {
+        if let Some(hint) = self.follower.leader_hint.take() {
             return Some(hint);
         }
-        let up = self.state.members.iter().filter(|(_, member)| member.phase.is_up());
-        let mut addresses: Vec<String> = up.map(|(_, member)| member.address.clone()).collect();
+        let live_members = self.state.members.iter().filter(|(_, member)| member.phase.is_up());
+        let mut addresses: Vec<String> = live_members.map(|(_, member)| member.address.clone()).collect();
         addresses.extend(self.options.join.iter().cloned());
         addresses.retain(|address| *address != self.options.address);
-        self.following.next = self.following.next.wrapping_add(1);
+        self.follower.next = self.follower.next.wrapping_add(1);
         let count = addresses.len();
-        (count > 0).then(|| addresses.swap_remove(self.following.next % count))
+        (count > 0).then(|| addresses.swap_remove(self.follower.next % count))
     }
 
     pub(super) fn on_welcome(&mut self, cluster: ClusterId, peer: PeerId, shard_count: ShardCount) {
-        if self.own.belongs.is_none() {
-            self.following.welcome = Some(ClusterRecord { cluster, peer, shard_count, log_begun: false });
+        if self.identity.belongs.is_none() {
+            self.follower.welcome = Some(ClusterRecord { cluster, peer, shard_count, log_begun: false });
         }
     }
 
     fn join_cluster(&mut self, record: ClusterRecord) -> Result<(), DiskError> {
         info!(cluster = %record.cluster, peer = record.peer.0, "joined the cluster");
         if !self.disk.read_log()?.is_empty() {
-            // It is that of a removed member.
+            // The log is left over from a removed member.
             self.disk.replace_log(&[])?;
         }
-        self.own.belongs = Some(record);
-        self.own.save(&mut *self.disk)?;
+        self.identity.belongs = Some(record);
+        self.identity.save(&mut *self.disk)?;
         self.open_replica()
     }
 
-    pub(super) fn on_elsewhere(&mut self, leader: Option<String>, ticket: Option<u64>) {
+    pub(super) fn on_not_leader(&mut self, leader: Option<String>, ticket: Option<u64>) {
         match ticket {
-            Some(ticket) => self.asks.not_taken(ticket),
-            None => self.following.hint = leader,
+            Some(ticket) => self.requests.schedule_retry(ticket),
+            None => self.follower.leader_hint = leader,
         }
     }
 
     pub(super) fn on_refused(&mut self, refusal: Refusal) {
-        let over = matches!(refusal, Refusal::Removed { .. } | Refusal::OldStart { .. });
-        let is_ignored = if self.standing == Standing::Member { !over } else { self.rejoins_after(&refusal) };
+        let is_final = matches!(refusal, Refusal::Removed { .. } | Refusal::OldStart { .. });
+        let is_ignored =
+            if self.join_state == Standing::Member { !is_final } else { self.rejoins_after(&refusal) };
         if is_ignored {
             return;
         }
         warn!(%refusal, "the join request was refused");
         self.lease.give_up();
-        self.standing = Standing::Refused(refusal);
+        self.join_state = Standing::Refused(refusal);
     }
 
-    /// Renews the lease in time, and at once with a new leader.
+    /// Renews the lease when due, and immediately after a change of leader.
     fn renew(&mut self) {
-        let up = self.own_member().is_some_and(|member| member.phase.is_up());
+        let is_up = self.local_member().is_some_and(|member| member.phase.is_up());
         let leader = self.replica.as_ref().and_then(Replica::leader);
-        let changed = leader != self.following.renewed_with;
-        if !up || leader.is_none() || (self.now_ms < self.following.renew_at_ms && !changed) {
+        let changed = leader != self.follower.renewed_with;
+        if !is_up || leader.is_none() || (self.now_ms < self.follower.renew_at_ms && !changed) {
             return;
         }
-        self.following.renewed_with = leader;
-        self.following.renew_at_ms = self.now_ms + self.options.timings.renew_ms;
+        self.follower.renewed_with = leader;
+        self.follower.renew_at_ms = self.now_ms + self.options.timings.renew_ms;
         let sent_at_ms = self.now_ms;
         if let Some(address) = self.leader_address() {
             self.send(&address, Body::Renew { sent_at_ms });
@@ -134,20 +135,21 @@ impl Driver {
     }
 
     pub(super) fn on_granted(&mut self, sent_at_ms: u64, applied: u64) {
-        // One that is not applied yet stays; a few are on their way at most.
-        self.following.granted.truncate(8);
-        self.following.granted.insert(0, (sent_at_ms, applied));
+        // Keep earlier grants that are not applied yet. Only a few are ever in flight.
+        self.follower.pending_grants.truncate(8);
+        self.follower.pending_grants.insert(0, (sent_at_ms, applied));
     }
 
     /// Activates grants once everything committed before them is applied, so that no lease covers a stale placement. A lease runs
     /// from its request time.
-    fn take_up_leases(&mut self) {
+    fn activate_grants(&mut self) {
         let applied = self.replica.as_ref().map_or(0, Replica::applied);
-        let up = self.own_member().is_some_and(|member| member.phase.is_up());
-        let (now, later) = self.following.granted.drain(..).partition(|(_, index)| *index <= applied);
-        self.following.granted = later;
-        let latest = Vec::into_iter(now).map(|(sent_at_ms, _)| sent_at_ms).max();
-        if let Some(sent_at_ms) = latest.filter(|_| up) {
+        let is_up = self.local_member().is_some_and(|member| member.phase.is_up());
+        let (ready, pending) =
+            self.follower.pending_grants.drain(..).partition(|(_, index)| *index <= applied);
+        self.follower.pending_grants = pending;
+        let latest = Vec::into_iter(ready).map(|(sent_at_ms, _)| sent_at_ms).max();
+        if let Some(sent_at_ms) = latest.filter(|_| is_up) {
             let until_ms = sent_at_ms + self.options.timings.lease_ms;
             self.effects.lease_until_ms = self.effects.lease_until_ms.max(Some(until_ms));
         }
@@ -156,16 +158,16 @@ impl Driver {
     /// Reports drained shards to the leader until the placement changes.
     fn confirm_released(&mut self) {
         let (placement, node) = (&self.state.placement, &self.options.node);
-        let waits = |placement: &Placement, shard: ShardId, epoch: Epoch| {
+        let is_pending = |placement: &Placement, shard: ShardId, epoch: Epoch| {
             placement.owned(shard, node) == Some(epoch) && placement.handovers().contains_key(&shard)
         };
-        self.following.released.retain(|(shard, epoch)| waits(placement, *shard, *epoch));
-        if self.following.released.is_empty() || self.now_ms < self.following.release_at_ms {
+        self.follower.released.retain(|(shard, epoch)| is_pending(placement, *shard, *epoch));
+        if self.follower.released.is_empty() || self.now_ms < self.follower.release_at_ms {
             return;
         }
         let Some(address) = self.leader_address() else { return };
-        self.following.release_at_ms = self.now_ms + self.options.timings.retry_ms;
-        let shards = self.following.released.iter().copied().take(RELEASED_MAX).collect();
+        self.follower.release_at_ms = self.now_ms + self.options.timings.retry_ms;
+        let shards = self.follower.released.iter().copied().take(RELEASED_MAX).collect();
         self.send(&address, Body::Released(shards));
     }
 }

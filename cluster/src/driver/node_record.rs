@@ -43,7 +43,7 @@ impl NodeRecord {
         let mut own = match disk.read_self()? {
             Some(bytes) => {
                 let own = decode::<NodeRecord>("the node's identity record", &bytes);
-                own.map_err(|error| match error.is_of_other_version {
+                own.map_err(|error| match error.is_version_mismatch {
                     true => DiskError::Newer(error.to_string()),
                     false => DiskError::Damaged(error.to_string()),
                 })?
@@ -97,7 +97,7 @@ impl NodeRecord {
             zone: options.zone.clone(),
             protocol: PROTOCOL,
             cluster: self.belongs.as_ref().map(|belongs| belongs.cluster),
-            wants: options.cluster,
+            store_cluster: options.cluster,
             release: options.release.clone(),
         }
     }

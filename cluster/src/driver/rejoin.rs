@@ -4,7 +4,7 @@
 //! a committed entry, so a minority replaces nobody. The new member has a new Raft id, so the old one's votes are never cast twice.
 
 use super::Driver;
-use crate::command::{Admission, Ask, Command};
+use crate::command::{Admission, Command, OperatorRequest};
 use crate::id::DiskId;
 use crate::membership::Phase;
 use crate::raft::DiskError;
@@ -50,29 +50,29 @@ impl Driver {
 
     /// Gives the directory of a removed member a new identity. Its log is discarded when the node is admitted.
     pub(super) fn reset_if_removed(&mut self) -> Result<(), DiskError> {
-        self.rejoin.has_been_member |= self.standing == Standing::Member;
+        self.rejoin.has_been_member |= self.join_state == Standing::Member;
         if !std::mem::take(&mut self.rejoin.must_reset) || !self.may_rejoin() {
             return Ok(());
         }
         warn!("this node was removed from the cluster, and joins as a new member");
-        self.own.disk = DiskId(self.own.disk.0.wrapping_add(self.options.random));
+        self.identity.disk = DiskId(self.identity.disk.0.wrapping_add(self.options.random));
         // Replies to the old identity are ignored from now on.
-        self.own.incarnation.0 += 1;
-        self.own.belongs = None;
+        self.identity.incarnation.0 += 1;
+        self.identity.belongs = None;
         self.replica = None;
-        self.own.save(&mut *self.disk)
+        self.identity.save(&mut *self.disk)
     }
 
     /// On the leader: proposes to remove the lost member that has a new node's name. Returns whether its removal is in progress.
     pub(super) fn remove_predecessor(&mut self, new: &Admission) -> bool {
         let may_join = new.cluster.is_none()
-            && new.wants == self.state.cluster
+            && new.store_cluster == self.state.cluster
             && new.release.check_serves(&self.state.finalized).is_ok();
         let known = self.state.members.get(&new.node);
         if may_join && known.is_some_and(|old| old.disk != new.disk && old.phase == Phase::Lost) {
             // Bound to this version, so that it fails if the member returns first.
-            let (ask, seen) = (Ask::Remove { node: new.node.clone() }, Some(self.state.version));
-            let removal = Command::Operator { ask, seen };
+            let (ask, seen) = (OperatorRequest::Remove { node: new.node.clone() }, Some(self.state.version));
+            let removal = Command::Operator { request: ask, seen_version: seen };
             return State::clone(&self.state).apply(&removal).is_ok() && self.propose(&removal).is_some();
         }
         self.is_leaving_voter(&new.node)

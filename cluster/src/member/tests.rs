@@ -122,7 +122,7 @@ fn wait(handle: &Handle, what: &str, holds: impl Fn(&Handle) -> bool) {
     }
 }
 
-fn ask(handle: &Handle, ask: Ask) -> Result<Done, Refusal> {
+fn ask(handle: &Handle, ask: OperatorRequest) -> Result<Done, Refusal> {
     let (told, heard) = sync_channel(1);
     handle.ask(ask, Box::new(move |answer| drop(told.send(answer))));
     heard.recv_timeout(Duration::from_secs(30)).expect("answered")
@@ -166,7 +166,7 @@ fn a_member_that_cannot_write_owns_nothing_and_says_that_it_is_over() {
     let (handle, running) = started.expect("started");
     wait(&handle, "an owner", |handle| handle.lease().held_at(clock()));
     is_full.store(true, Ordering::Release);
-    let refused = ask(&handle, Ask::Freeze).expect_err("nothing can be agreed");
+    let refused = ask(&handle, OperatorRequest::Freeze).expect_err("nothing can be agreed");
     assert!(matches!(refused, Refusal::Unconfirmed | Refusal::Stopping), "{refused}");
     assert!(!handle.lease().held_at(0));
     assert!(matches!(handle.standing(), Standing::Over(why) if why.contains("no space left")));
@@ -194,12 +194,12 @@ fn three_nodes_share_the_shards_lose_one_and_take_it_back() {
         });
     }
     assert_eq!(
-        ask(&nodes[1].handle, Ask::Remove { node: NodeId::new("n3").expect("a name") })
+        ask(&nodes[1].handle, OperatorRequest::Remove { node: NodeId::new("n3").expect("a name") })
             .expect_err("owns")
             .kind(),
         "owns_shards"
     );
-    assert!(ask(&nodes[2].handle, Ask::SetPlaybook { id: "p1".to_owned() }).is_ok());
+    assert!(ask(&nodes[2].handle, OperatorRequest::SetPlaybook { id: "p1".to_owned() }).is_ok());
     assert_eq!(
         nodes[2].handle.status().playbook.as_deref(),
         Some("p1"),
@@ -287,7 +287,7 @@ fn a_lease_counts_once_its_holder_has_seen_all_that_was_agreed_before() {
     let (own, now_ms) = lease_after(&mut driver, 300);
     assert!(own.is_some_and(|until_ms| until_ms <= now_ms + 400), "{own:?}");
 
-    driver.ask(now_ms, 1, Ask::Cordon { node: NodeId::new("n1").expect("a name") }, None);
+    driver.submit(now_ms, 1, OperatorRequest::Cordon { node: NodeId::new("n1").expect("a name") }, None);
     let (granted, _) = lease_after(&mut driver, 300);
     assert_eq!(granted, Some(sent_at_ms + 400));
 }

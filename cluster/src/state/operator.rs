@@ -1,7 +1,7 @@
 //! Validates and applies operator requests.
 
 use super::{Refusal, State};
-use crate::command::Ask;
+use crate::command::OperatorRequest;
 use crate::id::{Epoch, NodeId, ShardId};
 use crate::membership::{Member, Phase};
 use crate::placement::Pause;
@@ -11,25 +11,25 @@ use std::sync::Arc;
 const PLAYBOOK_ID_BYTES_MAX: usize = 128;
 
 impl State {
-    pub(super) fn operator(&mut self, ask: &Ask, seen: Option<u64>) -> Result<bool, Refusal> {
+    pub(super) fn operator(&mut self, ask: &OperatorRequest, seen: Option<u64>) -> Result<bool, Refusal> {
         let holds = self.shaped_at..=self.version;
         if let Some(seen) = seen.filter(|seen| !holds.contains(seen)) {
             return Err(Refusal::Outdated { seen, version: self.version });
         }
         match ask {
-            Ask::Drain { node } => self.drain(node),
-            Ask::Undrain { node } => self.undrain(node),
-            Ask::Remove { node } => self.remove(node),
-            Ask::Cordon { node } => self.cordon(node, true),
-            Ask::Uncordon { node } => self.cordon(node, false),
-            Ask::Move { shard, to } => self.move_shard(*shard, to),
-            Ask::Pause { shard } => self.pause(*shard, Pause::On),
-            Ask::Unpause { shard } => self.pause(*shard, Pause::Off),
-            Ask::Freeze => Ok(!std::mem::replace(&mut self.frozen, true)),
-            Ask::Thaw => Ok(std::mem::replace(&mut self.frozen, false)),
-            Ask::SetPlaybook { id } => self.set_playbook(id),
-            Ask::Confirm => Ok(false),
-            Ask::Finalize => self.finalize(),
+            OperatorRequest::Drain { node } => self.drain(node),
+            OperatorRequest::Undrain { node } => self.undrain(node),
+            OperatorRequest::Remove { node } => self.remove(node),
+            OperatorRequest::Cordon { node } => self.cordon(node, true),
+            OperatorRequest::Uncordon { node } => self.cordon(node, false),
+            OperatorRequest::Move { shard, to } => self.move_shard(*shard, to),
+            OperatorRequest::Pause { shard } => self.pause(*shard, Pause::On),
+            OperatorRequest::Unpause { shard } => self.pause(*shard, Pause::Off),
+            OperatorRequest::Freeze => Ok(!std::mem::replace(&mut self.frozen, true)),
+            OperatorRequest::Thaw => Ok(std::mem::replace(&mut self.frozen, false)),
+            OperatorRequest::SetPlaybook { id } => self.set_playbook(id),
+            OperatorRequest::ReadBarrier => Ok(false),
+            OperatorRequest::Finalize => self.finalize(),
         }
     }
 

@@ -1,7 +1,7 @@
 //! Refusals, and invariants under random commands.
 
 use super::*;
-use crate::command::Ask;
+use crate::command::OperatorRequest;
 use crate::id::DiskId;
 use proptest::prelude::*;
 
@@ -19,7 +19,7 @@ fn admission(n: u64) -> Admission {
         protocol: crate::command::PROTOCOL,
         release: Release::first(),
         cluster: None,
-        wants: ClusterId(7),
+        store_cluster: ClusterId(7),
     }
 }
 
@@ -34,8 +34,8 @@ fn cluster(count: u64) -> State {
     state
 }
 
-fn ask(ask: Ask) -> Command {
-    Command::Operator { ask, seen: None }
+fn ask(ask: OperatorRequest) -> Command {
+    Command::Operator { request: ask, seen_version: None }
 }
 
 fn lost(n: u64) -> Command {
@@ -52,7 +52,10 @@ fn restart(state: &mut State, n: u64, version: u16) -> Result<(), &'static str> 
 fn the_cluster_version_rises_only_on_request_and_when_no_member_is_behind() {
     let mut state = cluster(3);
     let finalize = |state: &mut State| {
-        state.apply(&ask(Ask::Finalize)).map(|()| state.finalized.version).map_err(|why| why.kind())
+        state
+            .apply(&ask(OperatorRequest::Finalize))
+            .map(|()| state.finalized.version)
+            .map_err(|why| why.kind())
     };
     assert_eq!(finalize(&mut state), Ok(1));
     assert_eq!(restart(&mut state, 1, 3), Err("release_too_new"));
@@ -62,7 +65,7 @@ fn the_cluster_version_rises_only_on_request_and_when_no_member_is_behind() {
     }
     state.apply(&lost(3)).expect("declared");
     assert_eq!(finalize(&mut state), Err("not_upgraded"));
-    state.apply(&ask(Ask::Remove { node: node(3) })).expect("it owns nothing");
+    state.apply(&ask(OperatorRequest::Remove { node: node(3) })).expect("it owns nothing");
     assert_eq!(state.finalized.version, 1);
     assert_eq!([finalize(&mut state), finalize(&mut state)], [Ok(2); 2]);
     assert_eq!([restart(&mut state, 2, 1), restart(&mut state, 4, 1)], [Err("release_too_old"); 2]);
@@ -77,7 +80,7 @@ fn invalid_join_requests_are_refused_with_a_reason() {
     for shard in 0..3 {
         Arc::make_mut(&mut state.placement).give(ShardId(shard), &node(1));
     }
-    state.apply(&ask(Ask::Remove { node: node(2) })).expect("removed: it owns nothing");
+    state.apply(&ask(OperatorRequest::Remove { node: node(2) })).expect("removed: it owns nothing");
     let check = |new: Admission, expected: &str| {
         let mut tried = state.clone();
         let refusal = tried.apply(&Command::Admit(new)).expect_err("refused");
@@ -88,8 +91,8 @@ fn invalid_join_requests_are_refused_with_a_reason() {
     check(admission(2), "removed");
     check(Admission { incarnation: Incarnation(0), ..admission(1) }, "old_start");
     check(Admission { cluster: Some(ClusterId(8)), ..admission(4) }, "wrong_cluster");
-    check(Admission { wants: ClusterId(8), ..admission(4) }, "other_cluster");
-    check(Admission { wants: ClusterId(8), ..admission(1) }, "other_cluster");
+    check(Admission { store_cluster: ClusterId(8), ..admission(4) }, "other_cluster");
+    check(Admission { store_cluster: ClusterId(8), ..admission(1) }, "other_cluster");
     check(Admission { cluster: Some(ClusterId(7)), ..admission(4) }, "removed");
     check(Admission { address: "h1:1".to_owned(), ..admission(4) }, "used_address");
 
@@ -108,7 +111,7 @@ fn removed_members_free_their_entries_and_stay_removed() {
     let refusal = state.clone().apply(&Command::Admit(admission(most + 1))).expect_err("all are members");
     assert_eq!(refusal.kind(), "too_many_members");
     for n in [5, 4, 3] {
-        state.apply(&ask(Ask::Remove { node: node(n) })).expect("removed: it owns nothing");
+        state.apply(&ask(OperatorRequest::Remove { node: node(n) })).expect("removed: it owns nothing");
     }
     state.set_voters([PeerId(1), PeerId(3)].into());
     let mut tried = state.clone();
@@ -130,37 +133,55 @@ fn removed_members_free_their_entries_and_stay_removed() {
 fn what_an_operator_must_not_do_is_refused_with_the_right_command() {
     let mut state = cluster(3);
     state
-        .apply(&Command::Operator { ask: Ask::Pause { shard: ShardId(5) }, seen: Some(state.version) })
+        .apply(&Command::Operator {
+            request: OperatorRequest::Pause { shard: ShardId(5) },
+            seen_version: Some(state.version),
+        })
         .expect("paused");
-    state.apply(&ask(Ask::Move { shard: ShardId(1), to: node(2) })).expect("begun");
+    state.apply(&ask(OperatorRequest::Move { shard: ShardId(1), to: node(2) })).expect("begun");
     state.apply(&lost(3)).expect("declared");
-    let check = |state: &State, wish: Ask, kind: &str, says: &str| {
+    let check = |state: &State, wish: OperatorRequest, kind: &str, says: &str| {
         let mut tried = state.clone();
         let refusal = tried.apply(&ask(wish)).expect_err("refused");
         assert_eq!((refusal.kind(), &tried), (kind, state), "{refusal}");
         assert!(refusal.to_string().contains(says), "{refusal}");
     };
-    check(&state, Ask::Remove { node: node(1) }, "last_voter", "--join");
-    check(&state, Ask::Drain { node: node(9) }, "not_member", "rapport node list");
-    check(&state, Ask::Drain { node: node(3) }, "not_up", "lost");
-    check(&state, Ask::Move { shard: ShardId(99), to: node(1) }, "no_such_shard", "0 to 15");
-    check(&state, Ask::Move { shard: ShardId(5), to: node(2) }, "paused", "rapport shard unpause 5");
-    check(&state, Ask::Move { shard: ShardId(6), to: node(3) }, "takes_none", "rapport node list");
-    check(&state, Ask::SetPlaybook { id: String::new() }, "no_playbook_id", "rapport playbook list");
+    check(&state, OperatorRequest::Remove { node: node(1) }, "last_voter", "--join");
+    check(&state, OperatorRequest::Drain { node: node(9) }, "not_member", "rapport node list");
+    check(&state, OperatorRequest::Drain { node: node(3) }, "not_up", "lost");
+    check(&state, OperatorRequest::Move { shard: ShardId(99), to: node(1) }, "no_such_shard", "0 to 15");
+    check(
+        &state,
+        OperatorRequest::Move { shard: ShardId(5), to: node(2) },
+        "paused",
+        "rapport shard unpause 5",
+    );
+    check(
+        &state,
+        OperatorRequest::Move { shard: ShardId(6), to: node(3) },
+        "takes_none",
+        "rapport node list",
+    );
+    check(
+        &state,
+        OperatorRequest::SetPlaybook { id: String::new() },
+        "no_playbook_id",
+        "rapport playbook list",
+    );
 
     let mut draining = state.clone();
-    draining.apply(&ask(Ask::Drain { node: node(1) })).expect("n2 takes them");
-    check(&draining, Ask::Drain { node: node(2) }, "nobody_else", "--join");
-    check(&draining, Ask::Move { shard: ShardId(6), to: node(1) }, "takes_none", "not active");
+    draining.apply(&ask(OperatorRequest::Drain { node: node(1) })).expect("n2 takes them");
+    check(&draining, OperatorRequest::Drain { node: node(2) }, "nobody_else", "--join");
+    check(&draining, OperatorRequest::Move { shard: ShardId(6), to: node(1) }, "takes_none", "not active");
 
     let mut three = cluster(3);
     three.set_voters([PeerId(1), PeerId(2), PeerId(3)].into());
-    check(&three, Ask::Remove { node: node(1) }, "owns_shards", "rapport node drain n1");
-    three.apply(&ask(Ask::Freeze)).expect("frozen");
-    check(&three, Ask::Drain { node: node(1) }, "frozen", "rapport cluster thaw");
-    check(&three, Ask::Move { shard: ShardId(1), to: node(2) }, "frozen", "rapport cluster thaw");
+    check(&three, OperatorRequest::Remove { node: node(1) }, "owns_shards", "rapport node drain n1");
+    three.apply(&ask(OperatorRequest::Freeze)).expect("frozen");
+    check(&three, OperatorRequest::Drain { node: node(1) }, "frozen", "rapport cluster thaw");
+    check(&three, OperatorRequest::Move { shard: ShardId(1), to: node(2) }, "frozen", "rapport cluster thaw");
 
-    let late = Command::Operator { ask: Ask::Thaw, seen: Some(three.version - 1) };
+    let late = Command::Operator { request: OperatorRequest::Thaw, seen_version: Some(three.version - 1) };
     let refusal = three.clone().apply(&late).expect_err("somebody was faster");
     assert_eq!(refusal, Refusal::Outdated { seen: three.version - 1, version: three.version });
 }
@@ -171,20 +192,25 @@ fn a_handover_that_goes_on_by_itself_does_not_make_what_an_operator_saw_outdated
     let seen = Some(state.version);
     let owner = state.placement.owner(ShardId(0)).expect("owned");
     let to = (1..=3).map(node).find(|node| *node != owner.node).expect("another");
-    state.apply(&Command::Begin(vec![Move { shard: ShardId(0), epoch: owner.epoch, to }])).expect("begun");
+    state
+        .apply(&Command::BeginHandovers(vec![Move { shard: ShardId(0), epoch: owner.epoch, to }]))
+        .expect("begun");
     assert!(Some(state.version) > seen, "something changed");
     let mut drained = state.clone();
-    drained.apply(&Command::Operator { ask: Ask::Drain { node: node(3) }, seen }).expect("still fits");
-    let again = Command::Operator { ask: Ask::Cordon { node: node(1) }, seen };
+    drained
+        .apply(&Command::Operator { request: OperatorRequest::Drain { node: node(3) }, seen_version: seen })
+        .expect("still fits");
+    let again = Command::Operator { request: OperatorRequest::Cordon { node: node(1) }, seen_version: seen };
     assert_eq!(drained.apply(&again).expect_err("a drain is news").kind(), "outdated");
-    let from_elsewhere = Command::Operator { ask: Ask::Freeze, seen: Some(state.version + 1) };
+    let from_elsewhere =
+        Command::Operator { request: OperatorRequest::Freeze, seen_version: Some(state.version + 1) };
     assert_eq!(state.apply(&from_elsewhere).expect_err("not of this cluster").kind(), "outdated");
 }
 
 #[test]
 fn a_member_that_is_back_owns_what_it_still_has_under_new_epochs() {
     let mut state = cluster(2);
-    state.apply(&ask(Ask::Move { shard: ShardId(0), to: node(2) })).expect("begun");
+    state.apply(&ask(OperatorRequest::Move { shard: ShardId(0), to: node(2) })).expect("begun");
     let again = Admission { incarnation: Incarnation(2), cluster: Some(ClusterId(7)), ..admission(1) };
     state.apply(&Command::Admit(again.clone())).expect("let in");
     assert!(state.placement.owners().all(|(_, owner, epoch)| *owner == node(1) && epoch == Epoch(2)));
@@ -192,7 +218,7 @@ fn a_member_that_is_back_owns_what_it_still_has_under_new_epochs() {
     let before = state.clone();
     state.apply(&Command::Admit(again)).expect("said twice");
     assert_eq!(state, before);
-    state.apply(&Command::Moved(vec![(ShardId(0), Epoch(1))])).expect("too late");
+    state.apply(&Command::CompleteHandovers(vec![(ShardId(0), Epoch(1))])).expect("too late");
     assert_eq!(state, before);
 }
 
@@ -230,12 +256,13 @@ fn any_command() -> impl Strategy<Value = Command> {
         (names.clone(), 1u64..4)
             .prop_map(|(n, i)| Command::Lost { node: node(n), incarnation: Incarnation(i) }),
         moves().prop_map(move |list| Command::Reassign(to_moves(list))),
-        moves().prop_map(move |list| Command::Begin(to_moves(list))),
-        ends().prop_map(move |list| Command::Moved(to_ends(list))),
-        ends().prop_map(move |list| Command::CallOff(to_ends(list))),
-        (0u32..16, names.clone()).prop_map(|(s, n)| ask(Ask::Move { shard: ShardId(s), to: node(n) })),
-        names.clone().prop_map(|n| ask(Ask::Drain { node: node(n) })),
-        names.prop_map(|n| ask(Ask::Remove { node: node(n) })),
+        moves().prop_map(move |list| Command::BeginHandovers(to_moves(list))),
+        ends().prop_map(move |list| Command::CompleteHandovers(to_ends(list))),
+        ends().prop_map(move |list| Command::CancelHandovers(to_ends(list))),
+        (0u32..16, names.clone())
+            .prop_map(|(s, n)| ask(OperatorRequest::Move { shard: ShardId(s), to: node(n) })),
+        names.clone().prop_map(|n| ask(OperatorRequest::Drain { node: node(n) })),
+        names.prop_map(|n| ask(OperatorRequest::Remove { node: node(n) })),
     ]
 }
 

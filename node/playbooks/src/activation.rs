@@ -8,7 +8,7 @@ use super::catalogue_versions::authored_id;
 use super::compiling::check_build;
 use super::phases::with_playbook;
 use super::{PlaybookError, Playbooks, ScheduledPlaybook};
-use cluster::command::Ask;
+use cluster::command::OperatorRequest;
 use cluster::state::Refusal;
 use cluster::view::Standing;
 use learning::EvidenceTable;
@@ -105,7 +105,9 @@ impl Playbooks {
             }
             // Rejected if another playbook was set meanwhile, which the next iteration sees.
             let seen_version = Some(state.version);
-            match change_cluster(cluster, Ask::SetPlaybook { id: id.to_owned() }, seen_version).await {
+            match change_cluster(cluster, OperatorRequest::SetPlaybook { id: id.to_owned() }, seen_version)
+                .await
+            {
                 Ok(_) | Err(Refusal::Outdated { .. }) => {}
                 Err(refusal) => return Err(refusal.into()),
             }
@@ -186,7 +188,7 @@ impl Playbooks {
             };
             let history = self.store.activations().await?;
             self.check_succession(state.playbook.as_deref(), next, &history, scheduled).await?;
-            let change = Ask::SetPlaybook { id: next.id.to_string() };
+            let change = OperatorRequest::SetPlaybook { id: next.id.to_string() };
             match change_cluster(cluster, change, Some(state.version)).await {
                 Ok(_) => return Ok(()),
                 Err(Refusal::Outdated { .. }) => {}
@@ -238,7 +240,7 @@ impl Playbooks {
 
 /// The current state, confirmed by a majority. Read-only, so an error is never ambiguous.
 async fn confirmed_state(cluster: &cluster::Handle) -> Result<Arc<cluster::state::State>, PlaybookError> {
-    match change_cluster(cluster, Ask::Confirm, None).await {
+    match change_cluster(cluster, OperatorRequest::ReadBarrier, None).await {
         Ok(_) => Ok(Arc::clone(&cluster.view().state)),
         Err(Refusal::Unconfirmed) => Err(PlaybookError::Refused(Refusal::NoLeader)),
         Err(refusal) => Err(PlaybookError::Refused(refusal)),

@@ -6,7 +6,7 @@
 use crate::playbook_failure;
 use crate::process::first_playbook::playbook_error;
 use actix_web::rt;
-use cluster::command::Ask;
+use cluster::command::OperatorRequest;
 use cluster::member::{MonotonicMs, Running, Transport};
 use cluster::membership::{Member, Phase};
 use cluster::options::{Flaws, Timings};
@@ -300,7 +300,7 @@ impl Membership {
     /// Asks the cluster to give this node's shards to others, and waits until it has.
     async fn drain(&self) {
         let node = self.handle.node();
-        match change_cluster(&self.handle, Ask::Drain { node: node.clone() }, None).await {
+        match change_cluster(&self.handle, OperatorRequest::Drain { node: node.clone() }, None).await {
             Ok(_) => {
                 while self.handle.placement().owned_by(node) > 0 {
                     sleep(POLL_INTERVAL).await;

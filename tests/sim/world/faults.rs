@@ -2,7 +2,7 @@
 
 use super::{Event, What, World};
 use crate::scenario::{Faults, MS};
-use cluster::{Ask, Refusal, ShardId};
+use cluster::{OperatorRequest, Refusal, ShardId};
 
 /// Something that goes wrong, or that an operator does in the middle of it.
 #[derive(Clone, Copy, Debug)]
@@ -100,7 +100,7 @@ impl World<'_> {
             Fault::Join => self.join(),
             Fault::Remove { node } => {
                 let by = self.dice.below(self.nodes.len() as u64) as usize;
-                self.ask(by, Ask::Remove { node: self.nodes[node].name.clone() });
+                self.ask(by, OperatorRequest::Remove { node: self.nodes[node].name.clone() });
             }
             _ if self.healing => {}
             Fault::Crash { node, for_us, at_write } => {
@@ -159,7 +159,7 @@ impl World<'_> {
         for about in 0..self.nodes.len() {
             // Let nodes that were barred from taking shards take them again.
             let by = self.dice.below(self.nodes.len() as u64) as usize;
-            self.ask(by, Ask::Uncordon { node: self.nodes[about].name.clone() });
+            self.ask(by, OperatorRequest::Uncordon { node: self.nodes[about].name.clone() });
         }
         for caller in &mut self.callers {
             caller.look_at_all();
@@ -192,16 +192,16 @@ impl World<'_> {
         }
         let shard = ShardId(self.dice.below(u64::from(self.scenario.shard_count)) as u32);
         let ask = match kind {
-            0 | 6 => Ask::Drain { node: name },
-            1 => Ask::Undrain { node: name },
-            2 => Ask::Cordon { node: name },
-            3 => Ask::Uncordon { node: name },
-            _ => Ask::Move { shard, to: name },
+            0 | 6 => OperatorRequest::Drain { node: name },
+            1 => OperatorRequest::Undrain { node: name },
+            2 => OperatorRequest::Cordon { node: name },
+            3 => OperatorRequest::Uncordon { node: name },
+            _ => OperatorRequest::Move { shard, to: name },
         };
         self.ask(node, ask);
     }
 
-    fn ask(&mut self, node: usize, ask: Ask) {
+    fn ask(&mut self, node: usize, ask: OperatorRequest) {
         if self.nodes[node].is_up(self.now_us) {
             self.after(0, Event::Message { node, what: What::Ask(ask) });
         }

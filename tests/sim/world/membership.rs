@@ -4,7 +4,7 @@ use super::{Event, HEALED_WITHIN_MS, What, World, in_paused_time};
 use crate::scenario::{Breaks, Faults, MS, Scenario};
 use cluster::membership::Phase;
 use cluster::state::State;
-use cluster::{Ask, Standing};
+use cluster::{OperatorRequest, Standing};
 
 fn scenario(zones: &'static [&'static str]) -> Scenario {
     let faults_end_ms = 1_000_000;
@@ -107,7 +107,7 @@ fn a_removed_member_rejoins_with_its_disk_even_if_it_dies_while_doing_so() {
         let node = world.nodes[2].name.clone();
         world.crash(2);
         world.run_for_leases(4).await;
-        world.after(0, Event::Message { node: 0, what: What::Ask(Ask::Remove { node }) });
+        world.after(0, Event::Message { node: 0, what: What::Ask(OperatorRequest::Remove { node }) });
         world.run_for_leases(1).await;
         for written_per_mille in [0, 999, 0, 999] {
             world.start(2);

@@ -8,17 +8,17 @@ use crate::membership::Phase;
 use crate::raft::{ConfirmedRead, Replica};
 use crate::wire::Body;
 
-/// A request that is answered once leadership is confirmed.
+/// A request that completes once leadership is confirmed.
 #[derive(Clone)]
 pub(super) enum ConfirmationRequest {
     Renewal { node: NodeId, incarnation: Incarnation, address: String, sent_at_ms: u64 },
-    Confirm { address: String, incarnation: Incarnation, ticket: u64 },
+    ReadBarrier { address: String, incarnation: Incarnation, ticket: u64 },
 }
 
-pub(super) struct LeadConfirmation {
-    number: u64,
+pub(super) struct LeadershipCheck {
+    ticket: u64,
     since_ms: u64,
-    who: Vec<ConfirmationRequest>,
+    requests: Vec<ConfirmationRequest>,
 }
 
 impl Driver {
@@ -29,18 +29,18 @@ impl Driver {
         address: String,
         sent_at_ms: u64,
     ) {
-        let Some(leading) = &mut self.leading else { return };
+        let Some(leader_state) = &mut self.leader_state else { return };
         let member = self.state.members.get(&node).filter(|member| member.incarnation == incarnation);
         let Some(phase) = member.map(|member| member.phase).filter(|phase| phase.is_up()) else {
             return;
         };
-        if !leading.leases.on_renewal(&node, incarnation, self.now_ms) {
+        if !leader_state.leases.on_renewal(&node, incarnation, self.now_ms) {
             return;
         }
-        let other = |waiting: &ConfirmationRequest| !matches!(waiting, ConfirmationRequest::Renewal { node: known, .. } if *known == node);
-        leading.to_confirm.retain(other);
+        let is_unrelated = |waiting: &ConfirmationRequest| !matches!(waiting, ConfirmationRequest::Renewal { node: renewing_node, .. } if *renewing_node == node);
+        leader_state.to_confirm.retain(is_unrelated);
         let renewal = ConfirmationRequest::Renewal { node: node.clone(), incarnation, address, sent_at_ms };
-        leading.to_confirm.push(renewal);
+        leader_state.to_confirm.push(renewal);
         if phase == Phase::Joining {
             // A renewal proves that it has applied the log up to its own admission.
             self.propose(&Command::Ready { node, incarnation });
@@ -48,59 +48,59 @@ impl Driver {
     }
 
     /// Starts one leadership check for all waiting requests. At most once per tick, since it costs a message to every member.
-    pub(super) fn confirm_lead(&mut self) {
+    pub(super) fn start_leadership_check(&mut self) {
         let (retry_ms, tick_ms) = (self.options.timings.retry_ms, self.options.timings.tick_ms);
-        let (Some(leading), Some(replica)) = (&mut self.leading, &mut self.replica) else { return };
-        if let Some(confirming) = &mut leading.confirming {
+        let (Some(leader_state), Some(replica)) = (&mut self.leader_state, &mut self.replica) else { return };
+        if let Some(confirming) = &mut leader_state.confirming {
             if self.now_ms < confirming.since_ms + retry_ms {
                 return;
             }
             // The check timed out; add its requests to the next one.
-            leading.to_confirm.append(&mut confirming.who);
-            leading.confirming = None;
+            leader_state.to_confirm.append(&mut confirming.requests);
+            leader_state.confirming = None;
         }
-        if leading.to_confirm.is_empty() || self.now_ms < leading.confirmed_at_ms + tick_ms {
+        if leader_state.to_confirm.is_empty() || self.now_ms < leader_state.confirmed_at_ms + tick_ms {
             return;
         }
-        leading.confirmed_at_ms = self.now_ms;
-        leading.tickets += 1;
-        let number = leading.tickets;
-        replica.read(number.to_le_bytes().to_vec());
-        let who = std::mem::take(&mut leading.to_confirm);
-        leading.confirming = Some(LeadConfirmation { number, since_ms: self.now_ms, who });
+        leader_state.confirmed_at_ms = self.now_ms;
+        leader_state.last_ticket += 1;
+        let ticket = leader_state.last_ticket;
+        replica.read(ticket.to_le_bytes().to_vec());
+        let requests = std::mem::take(&mut leader_state.to_confirm);
+        leader_state.confirming = Some(LeadershipCheck { ticket, since_ms: self.now_ms, requests });
     }
 
-    /// Grants what was confirmed.
+    /// Grants the leases and completes the read barriers whose leadership check has succeeded.
     pub(super) fn grant_leases(&mut self) {
-        let Some(leading) = &mut self.leading else { return };
+        let Some(leader_state) = &mut self.leader_state else { return };
         let applied = self.replica.as_ref().map_or(0, Replica::applied);
-        let reads = std::mem::take(&mut leading.reads);
-        let anyway = self.options.flaws.grants_without_majority;
-        let confirmed = leading.confirming.take_if(|confirming| {
-            let said = |read: &ConfirmedRead| {
-                read.context == confirming.number.to_le_bytes() && read.index <= applied
+        let reads = std::mem::take(&mut leader_state.reads);
+        let skips_quorum = self.options.flaws.grants_without_majority;
+        let confirmed = leader_state.confirming.take_if(|confirming| {
+            let confirms_check = |read: &ConfirmedRead| {
+                read.context == confirming.ticket.to_le_bytes() && read.index <= applied
             };
-            anyway || reads.iter().any(said)
+            skips_quorum || reads.iter().any(confirms_check)
         });
-        // Applied follows at once: reads wait for a later round of the same pump at most.
-        leading.reads = reads.into_iter().filter(|read| read.index > applied).collect();
-        for who in confirmed.into_iter().flat_map(|confirming| confirming.who) {
-            match who {
+        // Keep reads that are not applied yet. They will be in a later round of the same pump.
+        leader_state.reads = reads.into_iter().filter(|read| read.index > applied).collect();
+        for request in confirmed.into_iter().flat_map(|confirming| confirming.requests) {
+            match request {
                 ConfirmationRequest::Renewal { node, incarnation, address, sent_at_ms } => {
-                    let known = self.state.members.get(&node);
-                    let up =
-                        known.is_some_and(|member| member.incarnation == incarnation && member.phase.is_up());
-                    let condemned = self
-                        .leading
+                    let member = self.state.members.get(&node);
+                    let is_up = member
+                        .is_some_and(|member| member.incarnation == incarnation && member.phase.is_up());
+                    let is_expired = self
+                        .leader_state
                         .as_ref()
-                        .is_some_and(|leading| leading.leases.condemned(&node, incarnation));
-                    if up && !condemned {
+                        .is_some_and(|leader_state| leader_state.leases.condemned(&node, incarnation));
+                    if is_up && !is_expired {
                         self.send(&address, Body::Granted { incarnation, sent_at_ms, applied });
                     }
                 }
-                ConfirmationRequest::Confirm { address, incarnation, ticket } => {
-                    let answer = Ok(Done { version: self.state.version });
-                    self.send(&address, Body::Answered { incarnation, ticket, answer, applied });
+                ConfirmationRequest::ReadBarrier { address, incarnation, ticket } => {
+                    let result = Ok(Done { version: self.state.version });
+                    self.send(&address, Body::Answered { incarnation, ticket, answer: result, applied });
                 }
             }
         }

@@ -12,103 +12,106 @@ use std::collections::VecDeque;
 use std::sync::Arc;
 use tracing::info;
 
-/// Moves in one command, at most: some hundred kilobytes.
+/// The maximum number of moves per command, a few hundred kilobytes.
 const MOVES_MAX: usize = 4_096;
 
-/// Moves that were planned and not begun.
+/// Planned moves that have not started.
 #[derive(Default)]
 pub(super) struct MoveQueue {
     moves: VecDeque<PlannedMove>,
     members: Option<Arc<Membership>>,
     frozen: bool,
-    /// The version that was planned on. A plan of which nothing came is not made again before something else changes.
+    /// The state version of the last plan. A plan that had no effect is not recomputed until the state changes.
     planned_at: Option<u64>,
 }
 
 impl Driver {
     pub(in crate::driver) fn on_released(&mut self, shards: Vec<(ShardId, Epoch)>) {
-        let Some(leading) = &mut self.leading else { return };
+        let Some(leader_state) = &mut self.leader_state else { return };
         let placement = &self.state.placement;
-        let waits = |(shard, epoch): &(ShardId, Epoch)| {
+        let is_pending = |(shard, epoch): &(ShardId, Epoch)| {
             placement.epoch(*shard) == Some(*epoch) && placement.handovers().contains_key(shard)
         };
-        leading.moved.retain(waits);
-        let new: Vec<(ShardId, Epoch)> =
-            shards.into_iter().filter(|key| waits(key) && !leading.moved.contains(key)).collect();
-        if !new.is_empty()
-            && self.propose(&Command::Moved(new.clone())).is_some()
-            && let Some(leading) = &mut self.leading
+        leader_state.moved.retain(is_pending);
+        let newly_confirmed: Vec<(ShardId, Epoch)> =
+            shards.into_iter().filter(|key| is_pending(key) && !leader_state.moved.contains(key)).collect();
+        if !newly_confirmed.is_empty()
+            && self.propose(&Command::CompleteHandovers(newly_confirmed.clone())).is_some()
+            && let Some(leader_state) = &mut self.leader_state
         {
-            leading.moved.extend(new);
+            leader_state.moved.extend(newly_confirmed);
         }
     }
 
     pub(super) fn declare_lost(&mut self) {
-        let Some(leading) = &mut self.leading else { return };
-        let run_out = leading.leases.run_out(&self.state.members, self.now_ms);
-        let silent: Vec<u64> =
-            run_out.iter().map(|(node, _)| leading.leases.silent_ms(node, self.now_ms)).collect();
-        for ((node, incarnation), silent_ms) in run_out.into_iter().zip(silent) {
+        let Some(leader_state) = &mut self.leader_state else { return };
+        let expired = leader_state.leases.run_out(&self.state.members, self.now_ms);
+        let silences_ms: Vec<u64> =
+            expired.iter().map(|(node, _)| leader_state.leases.silent_ms(node, self.now_ms)).collect();
+        for ((node, incarnation), silent_ms) in expired.into_iter().zip(silences_ms) {
             info!(%node, silent_ms, "its lease has expired");
             // If the proposal is refused, the expired lease is reported again.
-            let _ = self.propose_upkeep(&Command::Lost { node, incarnation });
+            let _ = self.propose_housekeeping(&Command::Lost { node, incarnation });
         }
     }
 
     pub(super) fn cancel_overdue_handovers(&mut self) {
         let timeout_ms = self.options.policy.handover_timeout_ms;
-        let Some(leading) = &mut self.leading else { return };
+        let Some(leader_state) = &mut self.leader_state else { return };
         let (placement, members) = (&self.state.placement, &self.state.members);
-        let overdue = leading.timeouts.overdue(placement, members, self.now_ms, timeout_ms);
+        let overdue = leader_state.timeouts.overdue(placement, members, self.now_ms, timeout_ms);
         if !overdue.is_empty() {
             info!(count = overdue.len(), "cancelled handovers");
-            let _ = self.propose_upkeep(&Command::CallOff(overdue));
+            let _ = self.propose_housekeeping(&Command::CancelHandovers(overdue));
         }
     }
 
-    /// Gives shards without a running owner away at once, and begins as many handovers as may be under way.
+    /// Immediately reassigns shards without a live owner, and starts handovers up to the concurrency limit.
     pub(super) fn move_shards(&mut self) {
-        let Some(leading) = &mut self.leading else { return };
-        let room = self.options.policy.handovers_max.saturating_sub(self.state.placement.handovers().len());
-        leading.planned.refresh(&self.state, &self.options.policy);
-        let (mut now, mut begin) = (Vec::new(), Vec::new());
-        while let Some(next) = leading.planned.moves.front() {
-            let list = if next.reason == Reason::OwnerGone { &mut now } else { &mut begin };
-            let most = if next.reason == Reason::OwnerGone { MOVES_MAX } else { room.min(MOVES_MAX) };
-            if list.len() >= most {
+        let Some(leader_state) = &mut self.leader_state else { return };
+        let free_slots =
+            self.options.policy.handovers_max.saturating_sub(self.state.placement.handovers().len());
+        leader_state.planned.refresh(&self.state, &self.options.policy);
+        let (mut reassignments, mut handovers) = (Vec::new(), Vec::new());
+        while let Some(next) = leader_state.planned.moves.front() {
+            let list = if next.reason == Reason::OwnerGone { &mut reassignments } else { &mut handovers };
+            let limit = if next.reason == Reason::OwnerGone { MOVES_MAX } else { free_slots.min(MOVES_MAX) };
+            if list.len() >= limit {
                 break;
             }
             let PlannedMove { shard, epoch, to, .. } =
-                leading.planned.moves.pop_front().expect("it was seen");
+                leader_state.planned.moves.pop_front().expect("it was seen");
             list.push(Move { shard, epoch, to });
         }
-        let mut taken = true;
-        if !now.is_empty() {
-            info!(count = now.len(), "reassigning shards");
-            taken &= self.propose_upkeep(&Command::Reassign(now)).is_ok();
+        let mut all_proposed = true;
+        if !reassignments.is_empty() {
+            info!(count = reassignments.len(), "reassigning shards");
+            all_proposed &= self.propose_housekeeping(&Command::Reassign(reassignments)).is_ok();
         }
-        if !begin.is_empty() {
-            taken &= self.propose_upkeep(&Command::Begin(begin)).is_ok();
+        if !handovers.is_empty() {
+            all_proposed &= self.propose_housekeeping(&Command::BeginHandovers(handovers)).is_ok();
         }
-        if let Some(leading) = self.leading.as_mut().filter(|_| !taken) {
-            leading.planned = MoveQueue::default();
+        if let Some(leader_state) = self.leader_state.as_mut().filter(|_| !all_proposed) {
+            leader_state.planned = MoveQueue::default();
         }
     }
 
     /// Makes the chosen members voters and all others learners.
     pub(super) fn set_roles(&mut self) {
-        let (Some(replica), Some(me)) = (&mut self.replica, self.own.peer()) else { return };
+        let (Some(replica), Some(local_peer)) = (&mut self.replica, self.identity.peer()) else { return };
         let members = &self.state.members;
-        let mut voters = voters_wanted(members, &self.state.voters, me, self.options.policy.voters_max);
-        if !voters.contains(&me) {
-            // A leader can't take its own vote away: another one will.
-            if let Some(leading) = &self.leading {
-                leading.hand_over(replica, &self.state, Some(me));
+        let mut voters =
+            voters_wanted(members, &self.state.voters, local_peer, self.options.policy.voters_max);
+        if !voters.contains(&local_peer) {
+            // A leader cannot demote itself, so transfer leadership and let the next leader do it.
+            if let Some(leader_state) = &self.leader_state {
+                leader_state.transfer_leadership(replica, &self.state, Some(local_peer));
             }
-            voters.insert(me);
+            voters.insert(local_peer);
         }
-        let known = members.iter().filter(|(_, member)| member.phase != Phase::Left);
-        let learners = known.map(|(_, member)| member.peer).filter(|peer| !voters.contains(peer)).collect();
+        let current_members = members.iter().filter(|(_, member)| member.phase != Phase::Left);
+        let learners =
+            current_members.map(|(_, member)| member.peer).filter(|peer| !voters.contains(peer)).collect();
         replica.propose_roles(&Roles { voters, learners });
     }
 }
@@ -116,18 +119,18 @@ impl Driver {
 impl MoveQueue {
     /// Replans when the inputs have changed or the plan is complete.
     fn refresh(&mut self, state: &State, policy: &Policy) {
-        let same = self.members.as_ref().is_some_and(|members| Arc::ptr_eq(members, &state.members))
+        let is_unchanged = self.members.as_ref().is_some_and(|members| Arc::ptr_eq(members, &state.members))
             && self.frozen == state.frozen;
-        if same && (!self.moves.is_empty() || self.planned_at == Some(state.version)) {
+        if is_unchanged && (!self.moves.is_empty() || self.planned_at == Some(state.version)) {
             return;
         }
-        // The last handovers of a plan end one by one; planning after each would be for nothing.
-        if same && !state.placement.handovers().is_empty() {
+        // Wait for the plan's remaining handovers. Replanning after each would be wasted work.
+        if is_unchanged && !state.placement.handovers().is_empty() {
             return;
         }
-        let situation =
+        let input =
             Situation { members: &state.members, placement: &state.placement, frozen: state.frozen, policy };
-        self.moves = plan(situation).moves.into();
+        self.moves = plan(input).moves.into();
         self.members = Some(Arc::clone(&state.members));
         self.frozen = state.frozen;
         self.planned_at = Some(state.version);

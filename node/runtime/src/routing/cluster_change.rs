@@ -1,7 +1,7 @@
 //! Proposes a change to the cluster's consensus state, from any node.
 
 use cluster::Handle;
-use cluster::command::Ask;
+use cluster::command::OperatorRequest;
 use cluster::handle::Done;
 use cluster::state::Refusal;
 use std::time::Duration;
@@ -18,7 +18,7 @@ const RESPONSE_TIMEOUT: Duration = Duration::from_secs(10);
 /// The reason for the rejection, or `Refusal::Unconfirmed` if the outcome is unknown.
 pub async fn change_cluster(
     cluster: &Handle,
-    change: Ask,
+    change: OperatorRequest,
     seen_version: Option<u64>,
 ) -> Result<Done, Refusal> {
     let (sender, receiver) = oneshot::channel();

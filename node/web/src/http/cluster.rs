@@ -7,7 +7,7 @@ use crate::error::Problem;
 use crate::reply::{self, ApiResult, JsonResponse};
 use crate::{Core, path_parameter};
 use actix_web::web;
-use cluster::command::Ask;
+use cluster::command::OperatorRequest;
 use cluster::membership::Phase;
 use cluster::{NodeId, Release, ShardId};
 use node_api::cluster::{
@@ -28,7 +28,7 @@ path_parameter!(ShardPath, "shard");
 pub async fn plan(core: web::Data<Core>, query: web::Query<MovePlanQuery>) -> ApiResult<MovePlanAnswer> {
     let ownership = core.node.ownership();
     let (version, plan) = match &query.drain {
-        Some(node) => ownership.plan_after(&Ask::Drain { node: node_id(node)? })?,
+        Some(node) => ownership.plan_after(&OperatorRequest::Drain { node: node_id(node)? })?,
         None => ownership.plan(),
     };
     Ok(reply::json(&MovePlanAnswer::new(ownership.node(), version, &plan)))
@@ -74,8 +74,8 @@ pub async fn change(
     VerbPath(verb): VerbPath,
 ) -> ApiResult<ClusterChangeAnswer> {
     let command = match verb.as_str() {
-        "freeze" => Ask::Freeze,
-        "thaw" => Ask::Thaw,
+        "freeze" => OperatorRequest::Freeze,
+        "thaw" => OperatorRequest::Thaw,
         "finalize" => return finalize(&core, &query).await,
         other => return Err(unknown_verb(other, "freeze, thaw and finalize")),
     };
@@ -94,11 +94,11 @@ pub async fn change_node(
 ) -> ApiResult<ClusterChangeAnswer> {
     let node = node_id(&node)?;
     let command = match verb.as_str() {
-        "drain" => Ask::Drain { node },
-        "undrain" => Ask::Undrain { node },
-        "remove" => Ask::Remove { node },
-        "cordon" => Ask::Cordon { node },
-        "uncordon" => Ask::Uncordon { node },
+        "drain" => OperatorRequest::Drain { node },
+        "undrain" => OperatorRequest::Undrain { node },
+        "remove" => OperatorRequest::Remove { node },
+        "cordon" => OperatorRequest::Cordon { node },
+        "uncordon" => OperatorRequest::Uncordon { node },
         other => return Err(unknown_verb(other, "drain, undrain, remove, cordon and uncordon")),
     };
     apply_change(&core, command, &query).await
@@ -125,10 +125,10 @@ pub async fn change_shard(
             let to = query.to.as_deref().ok_or_else(|| {
                 Problem::bad_request("bad_node", "specify the shard's new owner with ?to=NODE")
             })?;
-            Ask::Move { shard, to: node_id(to)? }
+            OperatorRequest::Move { shard, to: node_id(to)? }
         }
-        "pause" => Ask::Pause { shard },
-        "unpause" => Ask::Unpause { shard },
+        "pause" => OperatorRequest::Pause { shard },
+        "unpause" => OperatorRequest::Unpause { shard },
         other => return Err(unknown_verb(other, "move, pause and unpause")),
     };
     apply_change(&core, command, &query).await
@@ -138,7 +138,7 @@ pub async fn change_shard(
 async fn finalize(core: &Core, query: &ClusterChangeQuery) -> ApiResult<ClusterChangeAnswer> {
     let ownership = core.node.ownership();
     if !ownership.decides_alone() {
-        change_cluster(ownership, Ask::Finalize, query.seen).await?;
+        change_cluster(ownership, OperatorRequest::Finalize, query.seen).await?;
         version::advance(&*core.store, ownership).await.map_err(|_| cluster::Refusal::Unconfirmed)?;
     }
     Ok(reply::json(&ClusterChangeAnswer { state_version: ownership.view().state.version }))
@@ -146,7 +146,7 @@ async fn finalize(core: &Core, query: &ClusterChangeQuery) -> ApiResult<ClusterC
 
 async fn apply_change(
     core: &Core,
-    command: Ask,
+    command: OperatorRequest,
     query: &ClusterChangeQuery,
 ) -> ApiResult<ClusterChangeAnswer> {
     let committed = change_cluster(core.node.ownership(), command, query.seen).await?;

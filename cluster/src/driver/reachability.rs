@@ -66,7 +66,7 @@ impl Driver {
         match phase {
             Phase::Left => None,
             // Agreed while this member followed: the lease had just run out.
-            Phase::Lost if self.standing == Standing::Member => {
+            Phase::Lost if self.join_state == Standing::Member => {
                 let lease_ms = timings.lease_ms + timings.margin_ms;
                 Some(Down { since_ms: Some(self.now_ms.saturating_sub(lease_ms)) })
             }
