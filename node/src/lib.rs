@@ -30,7 +30,7 @@ pub use node_web::journal::JournalKey;
 pub use process::background::BackgroundNode;
 pub use process::{Node, run};
 pub use storage::ScyllaOptions;
-pub use storage::transfer::Copied;
+pub use storage::transfer::CopyStats;
 pub use test_clock::TestClock;
 
 /// The features of a node. Routes are matched in this order, so those of events and decisions come first.

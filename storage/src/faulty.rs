@@ -365,7 +365,7 @@ forward! {
 forward! {
     impl TotalStore {
         fn lease_total(lease: TotalLease) -> u64 => LeaseTotal;
-        fn give_back_total(name: &str, units: u64) -> () => ReleaseTotal;
+        fn release_total(name: &str, units: u64) -> () => ReleaseTotal;
         fn granted_total(name: &str) -> u64 => GrantedTotal;
         fn totals() -> Vec<(String, u64)> => Totals;
     }

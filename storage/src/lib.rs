@@ -52,7 +52,7 @@ pub use playbook_store::{Activation, PlaybookRow, PlaybookStore, StoredDictionar
 pub use retention::{PurgeProgress, RetentionCutoffs};
 pub use row_store::{Row, RowRange, RowStore, RowVersions, customer_partition};
 pub use scylla::Scylla;
-pub use total_store::{TOTAL_KEPT_MS, TotalLease, TotalStore, grantable};
+pub use total_store::{TOTAL_RETENTION_MS, TotalLease, TotalStore, grantable};
 
 /// Everything a node needs from its store.
 pub trait Store:

@@ -331,7 +331,7 @@ impl DecisionLog for Memory {
             rows.retain(|_, row| !row.is_expired(cutoffs.records_ms));
             !rows.is_empty()
         });
-        let ended_by_ms = cutoffs.records_ms.saturating_sub(crate::TOTAL_KEPT_MS);
+        let ended_by_ms = cutoffs.records_ms.saturating_sub(crate::TOTAL_RETENTION_MS);
         let is_retained =
             |name: &str| crate::total_store::window_end_ms(name).is_none_or(|ms| ms > ended_by_ms);
         tables.totals.retain(|name, _| is_retained(name));
@@ -534,7 +534,7 @@ impl TotalStore for Memory {
         Ok(units)
     }
 
-    async fn give_back_total(&self, name: &str, units: u64) -> Result<(), StoreError> {
+    async fn release_total(&self, name: &str, units: u64) -> Result<(), StoreError> {
         if let Some(granted) = self.tables().totals.get_mut(name) {
             *granted = granted.saturating_sub(units);
         }

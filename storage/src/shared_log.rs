@@ -21,13 +21,13 @@ use std::pin::Pin;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::Mutex as AsyncMutex;
-use writer::{OwnLog, WaitingTurn};
+use writer::{LocalLog, WaitingTurn};
 
 /// The pseudo-key passed to the store's change listener when a log is opened or freed. No such record exists.
 pub const CHANGED_KEY: &str = "fact-logs";
 /// The interval for calling [`SharedLog::publish`], and thus the lag of readers on other nodes.
 pub const PUBLISH_EVERY: Duration = Duration::from_millis(500);
-/// The interval for calling [`SharedLog::settle_own`] and [`SharedLog::recover`].
+/// The interval for calling [`SharedLog::settle_local`] and [`SharedLog::recover`].
 pub const SETTLE_EVERY: Duration = Duration::from_secs(1);
 
 /// How long a writer may rely on a read showing that its log is not being recovered.
@@ -204,7 +204,7 @@ pub trait LogCluster {
 #[derive(Default)]
 pub struct LogState {
     node: Mutex<String>,
-    local_log: Arc<Mutex<Option<OwnLog>>>,
+    local_log: Arc<Mutex<Option<LocalLog>>>,
     waiting: Mutex<Vec<WaitingTurn>>,
     /// Held to append, open or release. One append at a time: after a crash only the last one has an unknown outcome.
     append_lock: AsyncMutex<()>,

@@ -11,97 +11,95 @@ use crate::{
 use futures_util::future::try_join_all;
 use std::sync::Arc;
 
-/// Customers read at once: a few megabytes.
-const CUSTOMERS_AT_ONCE: usize = 256;
-/// Turns whose facts are read at once.
-const FACTS_AT_ONCE: usize = 500;
-/// Partitions of plain rows copied at once.
-const PARTITIONS_AT_ONCE: usize = 64;
-/// Rows of a customer or a partition read at once.
-const ROWS_AT_ONCE: usize = 200;
+/// A page of customers is a few megabytes.
+const CUSTOMERS_PER_PAGE: usize = 256;
+const FACT_TURNS_PER_PAGE: usize = 500;
+/// Partitions of plain rows that are copied concurrently.
+const CONCURRENT_PARTITIONS: usize = 64;
+/// The page size for the rows of a customer or partition.
+const ROWS_PER_PAGE: usize = 200;
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct Copied {
-    /// Customers, aliases among them.
+pub struct CopyStats {
+    /// Customers, including aliases.
     pub customers: u64,
     pub contacts: u64,
     pub decisions: u64,
-    /// Ledger entries of all of them.
+    /// Ledger entries.
     pub plans: u64,
     /// Turns with facts.
     pub facts: u64,
     pub snapshot_bytes: u64,
     pub playbooks: u64,
-    /// Shards with evidence, and tables of it.
+    /// Legacy per-shard outcome counts, plus evidence tables.
     pub evidence: u64,
-    /// Totals, with what was granted of them.
     pub totals: u64,
     /// Customers with a timer.
     pub due: u64,
 }
 
 /// Interprets customers for the copier, to which they are opaque.
-pub trait Customers {
+pub trait CustomerDecoder {
     /// The hash that locates a customer.
     fn hash_of(&self, id: &str) -> u64;
 
-    /// The customer's row in the due index of the store copied to; `None`: it waits for nothing.
+    /// Returns the customer's row for the target's timer index, or `None` if it has no timer.
     fn due(&self, id: &Arc<str>, snapshot: &[u8]) -> Result<Option<DueRow>, StoreError>;
 }
 
-/// Copies `from` into `to`, calling `told` after each batch. Skips records that have expired by `now_ms`.
+/// Copies `from` into `to`, calling `on_progress` after each batch. Skips records that have expired by `now_ms`.
 ///
-/// Timers are rebuilt from the snapshots by `customers`, because the two stores may be sharded differently.
+/// Timers are rebuilt from the snapshots by `decoder`, because the two stores may be sharded differently.
 ///
 /// Errors: those of either store; [`Conflict`](StoreError::Conflict) if `to` holds different data under the same key.
 pub async fn copy(
     from: &dyn Store,
     to: &dyn Store,
-    customers: &dyn Customers,
+    decoder: &dyn CustomerDecoder,
     now_ms: i64,
-    mut on_progress: impl FnMut(&Copied),
-) -> Result<Copied, StoreError> {
-    let mut copied = Copied::default();
-    copy_playbooks(from, to, &mut copied).await?;
+    mut on_progress: impl FnMut(&CopyStats),
+) -> Result<CopyStats, StoreError> {
+    let mut stats = CopyStats::default();
+    copy_playbooks(from, to, &mut stats).await?;
     copy_dictionary(from, to).await?;
     copy_records(from, to, now_ms).await?;
     copy_plain_rows(from, to, now_ms).await?;
-    copy_evidence(from, to, &mut copied).await?;
-    copy_totals(from, to, &mut copied).await?;
+    copy_evidence(from, to, &mut stats).await?;
+    copy_totals(from, to, &mut stats).await?;
     let mut after = None;
     loop {
-        let page = from.scan_all(after, CUSTOMERS_AT_ONCE).await?;
+        let page = from.scan_all(after, CUSTOMERS_PER_PAGE).await?;
         for (id, stored) in page.customers {
             // Write the timer first, as a turn does: an extra row is harmless, but a missing one never fires.
-            if let Some(row) = customers.due(&id, &stored.snapshot)? {
+            if let Some(row) = decoder.due(&id, &stored.snapshot)? {
                 to.put_due(Fence(0), vec![row]).await?;
-                copied.due += 1;
+                stats.due += 1;
             }
-            let customer = CustomerKey { hash: customers.hash_of(&id), id };
-            copy_customer(from, to, customer, stored, &mut copied).await?;
+            let customer = CustomerKey { hash: decoder.hash_of(&id), id };
+            copy_customer(from, to, customer, stored, &mut stats).await?;
         }
-        on_progress(&copied);
+        on_progress(&stats);
         match page.next {
             Some(next) => after = Some(next),
             None => break,
         }
     }
-    copy_facts(from, to, &mut copied).await?;
-    on_progress(&copied);
-    Ok(copied)
+    copy_facts(from, to, &mut stats).await?;
+    on_progress(&stats);
+    Ok(stats)
 }
 
-/// After the customers, whose erasure finds their facts by them. Readers go on from the places that they had.
-async fn copy_facts(from: &dyn Store, to: &dyn Store, copied: &mut Copied) -> Result<(), StoreError> {
+/// Must run after the customers are copied, since an erasure finds facts through the customer. Readers can resume from their old offsets.
+async fn copy_facts(from: &dyn Store, to: &dyn Store, stats: &mut CopyStats) -> Result<(), StoreError> {
     let (mut after, mut last_us) = (None, i64::MIN);
     loop {
-        let mut page = from.facts(after, FACTS_AT_ONCE).await?;
+        let mut page = from.facts(after, FACT_TURNS_PER_PAGE).await?;
         if page.turns.is_empty() {
             return Ok(());
         }
-        copied.facts += page.turns.len() as u64;
+        stats.facts += page.turns.len() as u64;
         after = Some(page.next);
-        // Two logs may have used the same microsecond, which the embedded store holds once.
+        // Two logs may have used the same microsecond, but the embedded store needs unique offsets.
         for turn in &mut page.turns {
             last_us = turn.offset.at_us.max(last_us + 1);
             turn.offset.at_us = last_us;
@@ -115,7 +113,7 @@ async fn copy_customer(
     to: &dyn Store,
     customer: CustomerKey,
     stored: StoredCustomer,
-    copied: &mut Copied,
+    stats: &mut CopyStats,
 ) -> Result<(), StoreError> {
     let contacts =
         all_rows(|page| from.contacts(&customer, page), |row| (row.at_ms, row.contact_id.clone())).await?;
@@ -123,11 +121,11 @@ async fn copy_customer(
         all_rows(|page| from.stored_decisions(&customer, page), |row| (row.at_ms, row.decision_id.clone()))
             .await?;
     let plans = all_rows(|page| from.plans(&customer, page), |row| (row.at_ms, row.entry_id.clone())).await?;
-    copied.customers += 1;
-    copied.contacts += contacts.len() as u64;
-    copied.decisions += decisions.len() as u64;
-    copied.plans += plans.len() as u64;
-    copied.snapshot_bytes += stored.snapshot.len() as u64;
+    stats.customers += 1;
+    stats.contacts += contacts.len() as u64;
+    stats.decisions += decisions.len() as u64;
+    stats.plans += plans.len() as u64;
+    stats.snapshot_bytes += stored.snapshot.len() as u64;
     let StoredCustomer { revision, snapshot, .. } = stored;
     let (fence, before, facts) = (Fence(0), None, None);
     to.restore(Save { customer, fence, revision, snapshot, before, contacts, decisions, plans, facts }).await
@@ -141,7 +139,7 @@ async fn all_rows<R, F: Future<Output = Result<Vec<R>, StoreError>>>(
     let mut all = Vec::new();
     loop {
         let after = all.last().map(position);
-        let rows = read(Page { from_ms: i64::MIN, to_ms: i64::MAX, after, rows_max: ROWS_AT_ONCE }).await?;
+        let rows = read(Page { from_ms: i64::MIN, to_ms: i64::MAX, after, rows_max: ROWS_PER_PAGE }).await?;
         if rows.is_empty() {
             return Ok(all);
         }
@@ -149,38 +147,38 @@ async fn all_rows<R, F: Future<Output = Result<Vec<R>, StoreError>>>(
     }
 }
 
-async fn copy_playbooks(from: &dyn Store, to: &dyn Store, copied: &mut Copied) -> Result<(), StoreError> {
+async fn copy_playbooks(from: &dyn Store, to: &dyn Store, stats: &mut CopyStats) -> Result<(), StoreError> {
     for (id, _) in from.playbooks().await? {
         let missing = || StoreError::Corrupt(format!("playbook {id} is listed but missing"));
         let row = from.playbook(&id).await?.ok_or_else(missing)?;
         to.put_playbook(row).await?;
-        copied.playbooks += 1;
+        stats.playbooks += 1;
     }
-    let (theirs, ours) = (from.activations().await?, to.activations().await?);
-    if theirs.get(..ours.len()) != Some(&ours[..]) {
-        return Err(StoreError::Conflict { stored: ours.len() as u64, expected: 0 });
+    let (source, target) = (from.activations().await?, to.activations().await?);
+    if source.get(..target.len()) != Some(&target[..]) {
+        return Err(StoreError::Conflict { stored: target.len() as u64, expected: 0 });
     }
-    for (expected_count, activation) in (0..).zip(theirs).skip(ours.len()) {
+    for (expected_count, activation) in (0..).zip(source).skip(target.len()) {
         to.activate(activation, expected_count).await?;
     }
     Ok(())
 }
 
-/// The dictionary only grows by one version at a time: the last one is written under each number up to its own.
+/// A store accepts only consecutive versions, so the latest body is written under each missing version.
 async fn copy_dictionary(from: &dyn Store, to: &dyn Store) -> Result<(), StoreError> {
-    let Some(theirs) = from.dictionary().await? else { return Ok(()) };
-    let ours = to.dictionary().await?;
-    let stored = ours.as_ref().map_or(0, |ours| ours.version);
-    if stored > theirs.version || ours.is_some_and(|ours| ours.body != theirs.body) {
-        return Err(StoreError::Conflict { stored, expected: theirs.version });
+    let Some(source) = from.dictionary().await? else { return Ok(()) };
+    let target = to.dictionary().await?;
+    let stored = target.as_ref().map_or(0, |target| target.version);
+    if stored > source.version || target.is_some_and(|target| target.body != source.body) {
+        return Err(StoreError::Conflict { stored, expected: source.version });
     }
-    for version in stored + 1..=theirs.version {
-        to.put_dictionary(StoredDictionary { version, body: Arc::clone(&theirs.body) }).await?;
+    for version in stored + 1..=source.version {
+        to.put_dictionary(StoredDictionary { version, body: Arc::clone(&source.body) }).await?;
     }
     Ok(())
 }
 
-/// Before the first customer: sending that is paused here is paused there.
+/// Runs before any customer is copied, so that sending pauses already apply in the target.
 async fn copy_records(from: &dyn Store, to: &dyn Store, now_ms: i64) -> Result<(), StoreError> {
     for key in &all_keys(from, "").await? {
         let Some(record) = from.record(key).await?.filter(|record| !record.is_expired(now_ms)) else {
@@ -200,7 +198,7 @@ async fn copy_records(from: &dyn Store, to: &dyn Store, now_ms: i64) -> Result<(
 async fn copy_plain_rows(from: &dyn Store, to: &dyn Store, now_ms: i64) -> Result<(), StoreError> {
     let mut after = None;
     loop {
-        let mut partitions = from.scan_partitions(after.as_deref(), PARTITIONS_AT_ONCE).await?;
+        let mut partitions = from.scan_partitions(after.as_deref(), CONCURRENT_PARTITIONS).await?;
         let copies: Vec<_> =
             partitions.iter().map(|partition| copy_partition(from, to, partition, now_ms)).collect();
         try_join_all(copies).await?;
@@ -220,48 +218,49 @@ async fn copy_partition(
     let mut start = String::new();
     loop {
         let rows = from
-            .rows(RowRange { from: &start, limit: ROWS_AT_ONCE, ..RowRange::all(partition) }, now_ms)
+            .rows(RowRange { from: &start, limit: ROWS_PER_PAGE, ..RowRange::all(partition) }, now_ms)
             .await?;
-        let next = rows.get(ROWS_AT_ONCE - 1).map(|last| format!("{}\0", last.key));
+        let next = rows.get(ROWS_PER_PAGE - 1).map(|last| format!("{}\0", last.key));
         to.write_rows(rows, now_ms).await?;
         let Some(next) = next else { return Ok(()) };
         start = next;
     }
 }
 
-async fn copy_evidence(from: &dyn Store, to: &dyn Store, copied: &mut Copied) -> Result<(), StoreError> {
-    // Only a store that no node of this release has started on has these.
+async fn copy_evidence(from: &dyn Store, to: &dyn Store, stats: &mut CopyStats) -> Result<(), StoreError> {
+    // Legacy counts exist only until a node of this release first starts on the store.
     for part in 0..crate::evidence_store::LEGACY_PARTS {
         for (index, value) in from.shard_evidence(part).await?.into_iter().enumerate() {
             let partition = crate::evidence_store::legacy_counts_partition(part);
             let row =
                 crate::Row { partition, key: index.to_string(), version: 1, value, expires_at_ms: None };
             to.write_rows(vec![row], 0).await?;
-            copied.evidence += 1;
+            stats.evidence += 1;
         }
     }
     for id in from.evidence_tables().await? {
-        // One that no decision names any more may be deleted meanwhile.
+        // An unreferenced table may have been deleted meanwhile.
         let Some(body) = from.evidence_table(&id).await? else { continue };
         to.put_evidence_table(&id, body).await?;
-        copied.evidence += 1;
+        stats.evidence += 1;
     }
     Ok(())
 }
 
 /// Leased units count as used, since their use is unknown. A higher count in the target is a conflict.
-async fn copy_totals(from: &dyn Store, to: &dyn Store, copied: &mut Copied) -> Result<(), StoreError> {
+async fn copy_totals(from: &dyn Store, to: &dyn Store, stats: &mut CopyStats) -> Result<(), StoreError> {
     for (name, granted) in from.totals().await? {
-        let there = to.granted_total(&name).await?;
-        if there > granted {
-            return Err(StoreError::Conflict { stored: there, expected: granted });
+        let already_granted = to.granted_total(&name).await?;
+        if already_granted > granted {
+            return Err(StoreError::Conflict { stored: already_granted, expected: granted });
         }
-        to.lease_total(TotalLease { name: name.clone(), units: granted - there, limit: granted }).await?;
-        let now = to.granted_total(&name).await?;
-        if now != granted {
-            return Err(StoreError::Conflict { stored: now, expected: granted });
+        to.lease_total(TotalLease { name: name.clone(), units: granted - already_granted, limit: granted })
+            .await?;
+        let granted_after = to.granted_total(&name).await?;
+        if granted_after != granted {
+            return Err(StoreError::Conflict { stored: granted_after, expected: granted });
         }
-        copied.totals += 1;
+        stats.totals += 1;
     }
     Ok(())
 }
@@ -272,10 +271,10 @@ mod tests {
     use crate::RecordWrite;
     use crate::{Embedded, EmbeddedOptions, Memory};
 
-    /// Customers whose first byte is the hour at which they are due.
-    struct Hours;
+    /// Reads a snapshot's first byte as the hour of the customer's timer.
+    struct TestDecoder;
 
-    impl Customers for Hours {
+    impl CustomerDecoder for TestDecoder {
         fn hash_of(&self, id: &str) -> u64 {
             xxhash_rust::xxh3::xxh3_64(id.as_bytes())
         }
@@ -295,7 +294,7 @@ mod tests {
         TotalLease { name: name.into(), units, limit: 100 }
     }
 
-    fn listed() -> crate::Row {
+    fn list_row() -> crate::Row {
         crate::Row {
             partition: "p".into(),
             key: "dnd".into(),
@@ -307,7 +306,7 @@ mod tests {
 
     async fn fill(store: &dyn Store) {
         for (id, hour) in [("ann", 7), ("bob", 0), ("cyd", 5)] {
-            let customer = CustomerKey { hash: Hours.hash_of(id), id: id.into() };
+            let customer = CustomerKey { hash: TestDecoder.hash_of(id), id: id.into() };
             let save = Save {
                 customer,
                 fence: Fence(4),
@@ -329,39 +328,39 @@ mod tests {
                 Ok(true)
             );
         }
-        store.write_rows(vec![listed()], 0).await.unwrap();
-        store.give_back_total("phones", 3).await.unwrap();
+        store.write_rows(vec![list_row()], 0).await.unwrap();
+        store.release_total("phones", 3).await.unwrap();
         assert_eq!(store.lease_total(lease("quota 2026-11", 9)).await, Ok(9));
     }
 
     /// Totals and timers are preserved, however often the copy is repeated.
-    async fn moves(from: &dyn Store, to: &dyn Store) {
+    async fn assert_copies(from: &dyn Store, to: &dyn Store) {
         fill(from).await;
         for _ in 0..2 {
-            let copied = copy(from, to, &Hours, 100, |_| {}).await.unwrap();
-            assert_eq!((copied.customers, copied.totals, copied.due), (3, 2, 2));
+            let stats = copy(from, to, &TestDecoder, 100, |_| {}).await.unwrap();
+            assert_eq!((stats.customers, stats.totals, stats.due), (3, 2, 2));
             assert_eq!(to.totals().await.unwrap(), from.totals().await.unwrap());
             assert_eq!(all_keys(to, "").await.unwrap(), ["/a/live", "holds"]);
             for key in ["/a/live", "holds"] {
                 assert_eq!(to.record(key).await, from.record(key).await);
             }
-            assert_eq!(to.rows(RowRange::all("p"), 0).await, Ok(vec![listed()]));
+            assert_eq!(to.rows(RowRange::all("p"), 0).await, Ok(vec![list_row()]));
             let due = to.due(3, i64::MAX, 10).await.unwrap();
             let due: Vec<_> = due.iter().map(|row| (row.at_ms / 3_600_000, &*row.customer)).collect();
             assert_eq!(due, [(5, "cyd"), (7, "ann")]);
         }
         assert_eq!(to.lease_total(lease("phones", 100)).await, Ok(63), "what is left, and no unit more");
-        let conflict = copy(from, to, &Hours, 100, |_| {}).await;
+        let conflict = copy(from, to, &TestDecoder, 100, |_| {}).await;
         assert_eq!(conflict, Err(StoreError::Conflict { stored: 100, expected: 37 }), "the copy is in use");
     }
 
     #[tokio::test]
-    async fn totals_and_what_is_due_move_with_their_customers() {
+    async fn totals_and_timers_are_copied() {
         let (first, second) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
         let open = |dir: &tempfile::TempDir| Embedded::open(dir.path(), EmbeddedOptions::default()).unwrap();
-        moves(&open(&first), &open(&second)).await;
-        moves(&Memory::new(), &Memory::new()).await;
+        assert_copies(&open(&first), &open(&second)).await;
+        assert_copies(&Memory::new(), &Memory::new()).await;
         let third = tempfile::tempdir().unwrap();
-        moves(&Memory::new(), &open(&third)).await;
+        assert_copies(&Memory::new(), &open(&third)).await;
     }
 }

@@ -232,7 +232,7 @@ impl Cluster {
                 loop {
                     let (_retried, interval) = match job {
                         0 => (process.log().publish(process.is_serving(&process.name)).await, PUBLISH_EVERY),
-                        1 => (process.log().settle_own(&*process).await, SETTLE_EVERY),
+                        1 => (process.log().settle_local(&*process).await, SETTLE_EVERY),
                         _ => (process.log().recover(&*process).await, SETTLE_EVERY),
                     };
                     sleep(interval).await;
@@ -332,7 +332,7 @@ async fn take_turn(process: Arc<Process>) {
     };
     let facts = FactRow { at_ms: 0, personal: [].into(), body: [number].into(), owner: OwnerCheck::always() };
     let Ok(pending) = process.log().append(Arc::clone(&id), after_us, facts.clone()).await else { return };
-    let place = pending.place;
+    let place = pending.offset;
     let saved = process.request(move |world| {
         let customer = world.customers.get_mut(&id).unwrap();
         if customer.epoch != epoch {

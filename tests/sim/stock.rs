@@ -45,8 +45,8 @@ impl TotalStore for Client {
         request(self, async move |counter| counter.lease_total(lease).await).await
     }
 
-    async fn give_back_total(&self, name: &str, units: u64) -> Result<(), StoreError> {
-        request(self, async move |counter| counter.give_back_total(name, units).await).await
+    async fn release_total(&self, name: &str, units: u64) -> Result<(), StoreError> {
+        request(self, async move |counter| counter.release_total(name, units).await).await
     }
 
     async fn granted_total(&self, name: &str) -> Result<u64, StoreError> {

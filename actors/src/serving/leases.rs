@@ -15,7 +15,7 @@ use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Weak};
 use std::time::Duration;
-use storage::{Store, StoreError, TOTAL_KEPT_MS, TotalLease};
+use storage::{Store, StoreError, TOTAL_RETENTION_MS, TotalLease};
 use tokio::sync::{Mutex as AsyncMutex, OwnedMutexGuard};
 use tokio::time::sleep;
 
@@ -291,7 +291,7 @@ impl Leases {
         if units == 0 {
             return;
         }
-        let result = self.store.give_back_total(&name, units).await;
+        let result = self.store.release_total(&name, units).await;
         let mut state = self.state();
         let lease = state.totals.entry(Name::clone(&name)).or_default();
         lease.cached_exhaustion = None;
@@ -309,7 +309,7 @@ impl Leases {
         let (mut state, now_ms) = (self.state(), self.uptime.ms());
         let State { totals, sold_out } = &mut *state;
         totals.retain(|_, lease| {
-            let is_open = lease.window_end.is_none_or(|end| now.since_ms(end) < TOTAL_KEPT_MS);
+            let is_open = lease.window_end.is_none_or(|end| now.since_ms(end) < TOTAL_RETENTION_MS);
             let is_used = lease.units != 0 || lease.demand > 0 || lease.is_exhausted(now_ms).is_some();
             is_open && is_used || lease.waiter_count() > 0
         });

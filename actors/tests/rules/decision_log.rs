@@ -183,7 +183,7 @@ fn empty_save(key: &CustomerKey) -> Save {
 
 struct NobodyDue;
 
-impl storage::transfer::Customers for NobodyDue {
+impl storage::transfer::CustomerDecoder for NobodyDue {
     fn hash_of(&self, customer: &str) -> u64 {
         id(customer).hash64()
     }

@@ -195,7 +195,7 @@ async fn overshot(seed: u64, faults_percent: u64, spoil: bool) -> bool {
         }
         if spoil {
             // A unit that somebody uses is given back as well.
-            world.store.give_back_total("stock@", 1).await.expect("given back");
+            world.store.release_total("stock@", 1).await.expect("given back");
         }
         match world.draws.below(3) {
             0 => world.take_over(None).await,

@@ -191,9 +191,9 @@ fn say_progress(customers: u64) {
     }
 }
 
-fn print_copied(copied: Result<node::Copied, String>, json: bool) -> Result<(), Failure> {
+fn print_copied(copied: Result<node::CopyStats, String>, json: bool) -> Result<(), Failure> {
     let copied = copied.map_err(Failure::Failed)?;
-    let node::Copied {
+    let node::CopyStats {
         customers,
         contacts,
         decisions,

@@ -24,12 +24,12 @@ pub(super) async fn a_total_is_granted_up_to_its_limit(store: SharedStore) {
 
 pub(super) async fn released_units_are_granted_again(store: SharedStore) {
     check(&store, lease("phones", 10, 10), 10).await;
-    assert_eq!(store.give_back_total("phones", 3).await, Ok(()));
+    assert_eq!(store.release_total("phones", 3).await, Ok(()));
     assert_eq!(store.granted_total("phones").await, Ok(7));
     check(&store, lease("phones", 5, 10), 3).await;
-    assert_eq!(store.give_back_total("phones", 99).await, Ok(()), "never below nothing");
+    assert_eq!(store.release_total("phones", 99).await, Ok(()), "never below nothing");
     assert_eq!(store.granted_total("phones").await, Ok(0));
-    assert_eq!(store.give_back_total("unheard of", 1).await, Ok(()));
+    assert_eq!(store.release_total("unheard of", 1).await, Ok(()));
     assert_eq!(store.granted_total("unheard of").await, Ok(0));
     assert_eq!(store.lease_total(TotalLease { name: "a quota".into(), units: 3, limit: 5 }).await, Ok(3));
     assert_eq!(store.totals().await, Ok(vec![("a quota".to_owned(), 3), ("phones".to_owned(), 0)]));

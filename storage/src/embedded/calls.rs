@@ -319,7 +319,7 @@ impl TotalStore for Embedded {
         }
     }
 
-    async fn give_back_total(&self, name: &str, units: u64) -> Result<(), StoreError> {
+    async fn release_total(&self, name: &str, units: u64) -> Result<(), StoreError> {
         let write = Write::ReleaseTotal { name: name.to_owned(), units };
         self.write(write).await.map(drop)
     }

@@ -106,7 +106,7 @@ impl<'c> TotalPurge<'c> {
         let Some(after) = self.after.take() else { return Ok(false) };
         let mut names: Vec<String> =
             self.names.query_map([after], |row| row.get(0))?.collect::<Result<_>>()?;
-        let ended_by_ms = now_ms.saturating_sub(crate::TOTAL_KEPT_MS);
+        let ended_by_ms = now_ms.saturating_sub(crate::TOTAL_RETENTION_MS);
         for name in &names {
             if crate::total_store::window_end_ms(name).is_some_and(|end_ms| end_ms <= ended_by_ms) {
                 self.remove.execute([name])?;

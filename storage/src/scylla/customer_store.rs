@@ -130,7 +130,7 @@ impl Scylla {
             (None, true) => (self.write_clock.attempt(clock_key(&save.customer), save.fence)?, None),
             _ => Box::pin(self.write_ahead(save)).await?,
         };
-        let fact_location = facts.as_ref().map(|facts| (facts.place, facts.segment));
+        let fact_location = facts.as_ref().map(|facts| (facts.offset, facts.segment));
         let write_result = self.write_turn(save, base, attempt, fact_location).await;
         if let Some((facts, row)) = facts.zip(save.facts.as_ref()) {
             facts.finish(&write_result, row);

@@ -5,7 +5,7 @@
 
 use super::{Scylla, outcome};
 use crate::total_store::window_end_ms;
-use crate::{StoreError, TOTAL_KEPT_MS, TotalLease, TotalStore, grantable};
+use crate::{StoreError, TOTAL_RETENTION_MS, TotalLease, TotalStore, grantable};
 use async_trait::async_trait;
 use scylla::statement::prepared::PreparedStatement;
 
@@ -23,7 +23,7 @@ impl Scylla {
     async fn set_granted(&self, name: &str, before: Option<u64>, granted: u64) -> Result<bool, StoreError> {
         let granted = i64::try_from(granted).map_err(|error| outcome::decode_error(&error))?;
         let ttl_s = window_end_ms(name).map_or(0, |end_ms| {
-            let remaining_s = (end_ms / 1_000 - self.clock.now_s()).max(0) + TOTAL_KEPT_MS / 1_000;
+            let remaining_s = (end_ms / 1_000 - self.clock.now_s()).max(0) + TOTAL_RETENTION_MS / 1_000;
             self.clock.ttl_s(i32::try_from(remaining_s).unwrap_or(i32::MAX))
         });
         match before {
@@ -84,7 +84,7 @@ impl TotalStore for Scylla {
         self.lease_units(&lease).await
     }
 
-    async fn give_back_total(&self, name: &str, units: u64) -> Result<(), StoreError> {
+    async fn release_total(&self, name: &str, units: u64) -> Result<(), StoreError> {
         self.release_units(name, units).await
     }
 

@@ -52,7 +52,7 @@ impl SharedLog<'_> {
         let heads: Vec<Head> =
             lock(&self.state.directory).heads.values().map(|(head, _)| head.clone()).collect();
         let info = |head: Head| {
-            let head = self.own_head(head.log).unwrap_or(head);
+            let head = self.local_head(head.log).unwrap_or(head);
             let (log, last_us, watermark_us) = (head.log, head.last_us, head.delayed_from_us());
             LogInfo { log, writer: Some(head.writer).filter(|node| !node.is_empty()), last_us, watermark_us }
         };

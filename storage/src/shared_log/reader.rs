@@ -20,7 +20,7 @@ impl SharedLog<'_> {
         after_us: Option<i64>,
         turns_max: usize,
     ) -> Result<FactPage, StoreError> {
-        let head = match self.own_head(log) {
+        let head = match self.local_head(log) {
             Some(head) => head,
             None => {
                 let cached = self.cached_head(log);
@@ -68,7 +68,7 @@ impl SharedLog<'_> {
     /// Returns all heads, and the offset up to which no log will get another row.
     async fn readable_heads(self) -> Result<(Vec<Head>, i64), StoreError> {
         // Publish first, so that callers read their own writes on this node. A failure only delays that.
-        if self.with_own(|local| local.has_unpublished()) == Some(true) {
+        if self.with_local_log(|local| local.has_unpublished()) == Some(true) {
             let _best_effort = self.publish(true).await;
         }
         let directory = || lock(&self.state.directory);

@@ -15,40 +15,40 @@ use std::time::Duration;
 use tokio::time::sleep;
 use tracing::info;
 
-/// A log is abandoned when its head has not changed for so long: if its writer owns shards, and if it does not.
-const SILENCE_MAX: (Duration, Duration) = (Duration::from_secs(10), Duration::from_secs(2));
-/// After so long the next candidate takes an abandoned log over, in case the first cannot reach the store.
+/// A log counts as abandoned once its head is unchanged for this long: the first value if its writer owns shards, otherwise the second.
+const ABANDONED_AFTER: (Duration, Duration) = (Duration::from_secs(10), Duration::from_secs(2));
+/// The delay before the next candidate takes over an abandoned log, in case the first cannot reach the store.
 const NEXT_CANDIDATE_AFTER: Duration = Duration::from_secs(10);
-/// Turns that are settled side by side, and rows that are restored in one request.
-const TURNS_AT_ONCE: usize = 64;
+/// The number of turns settled concurrently, or restored in one request.
+const TURNS_PER_BATCH: usize = 64;
 
 impl SharedLog<'_> {
-    /// The turns of the own log that are in doubt.
+    /// The number of turns in the local log whose outcome is unknown.
     pub fn count_in_doubt(self) -> usize {
-        self.with_own(|own| own.in_doubt().count()).unwrap_or(0)
+        self.with_local_log(|local| local.in_doubt().count()).unwrap_or(0)
     }
 
-    /// Settles them. Those whose customers cannot be reached are left for the next call.
-    pub async fn settle_own(self, cluster: &dyn LogCluster) -> Result<(), StoreError> {
-        let in_doubt = self.with_own(|own| (own.id(), own.in_doubt().collect::<Vec<_>>()));
+    /// Resolves the local log's in-doubt turns. Those whose customers are unreachable are left for the next call.
+    pub async fn settle_local(self, cluster: &dyn LogCluster) -> Result<(), StoreError> {
+        let in_doubt = self.with_local_log(|local| (local.id(), local.in_doubt().collect::<Vec<_>>()));
         let Some((id, in_doubt)) = in_doubt else { return Ok(()) };
-        let settle = async |(place, customer): &(FactOffset, Arc<str>)| {
-            let outcome = if self.has_happened(cluster, customer, *place).await? {
-                Outcome::Happened
+        let settle = async |(offset, customer): &(FactOffset, Arc<str>)| {
+            let outcome = if self.is_committed(cluster, customer, *offset).await? {
+                Outcome::Committed
             } else {
                 Outcome::Failed
             };
-            self.with_own(|own| (own.id() == id).then(|| own.settle(place.at_us, outcome)));
+            self.with_local_log(|local| (local.id() == id).then(|| local.settle(offset.at_us, outcome)));
             Ok::<(), StoreError>(())
         };
         let mut result = Ok(());
-        for turns in in_doubt.chunks(TURNS_AT_ONCE) {
+        for turns in in_doubt.chunks(TURNS_PER_BATCH) {
             result = join_all(turns.iter().map(&settle)).await.into_iter().fold(result, Result::and);
         }
         result
     }
 
-    /// Recovers the abandoned logs that are this node's to recover.
+    /// Recovers the abandoned logs for which this node is the successor.
     pub async fn recover(self, cluster: &dyn LogCluster) -> Result<(), StoreError> {
         let is_suspect =
             |(head, _): &(Head, _)| head.stage != LogStage::Free && !cluster.is_serving(&head.writer);
@@ -56,10 +56,10 @@ impl SharedLog<'_> {
         self.refresh_if_older(if has_suspects { SETTLE_EVERY / 2 } else { CACHE_AGE_MAX }).await?;
         let abandoned: Vec<Head> = {
             let directory = lock(&self.state.directory);
-            let own_log = self.with_own(|own| own.id().0);
+            let local_log = self.with_local_log(|local| local.id().0);
             let silence =
                 |since| directory.read_at.map_or(Duration::ZERO, |at| at.saturating_duration_since(since));
-            let others = directory.heads.values().filter(|(head, _)| Some(head.log) != own_log);
+            let others = directory.heads.values().filter(|(head, _)| Some(head.log) != local_log);
             let due = others.filter(|(head, since)| is_successor(cluster, head, silence(*since)));
             due.map(|(head, _)| head.clone()).collect()
         };
@@ -79,11 +79,11 @@ impl SharedLog<'_> {
             (head.sequence, head.writer) = (head.sequence + 1, cluster.node().to_owned());
             self.put_head(&head).await?;
         }
-        // The writer may be alive. After its lease it saves no turn without reading the head.
+        // The writer may still be alive. Once its lease expires, it rereads the head before saving any turn.
         sleep(LEASE * 3 / 2).await;
         let mut cursor = Cursor::new(head.log, head.watermark_us, i64::MAX);
         loop {
-            cursor.read(self.store, TURNS_AT_ONCE).await?;
+            cursor.read(self.store, TURNS_PER_BATCH).await?;
             let rows = std::mem::take(&mut cursor.rows);
             let Some((segment, last)) = rows.last() else { break };
             join_all(rows.iter().map(|(segment, turn)| self.settle_row(cluster, *segment, turn)))
@@ -95,13 +95,13 @@ impl SharedLog<'_> {
             (head.watermark_us, head.sequence) = (last.offset.at_us, head.sequence + 1);
             self.put_head(&head).await?;
             self.refresh_if_older(CACHE_AGE_MAX).await?;
-            let known = self.cached_head(head.log);
+            let cached = self.cached_head(head.log);
             // Another successor was faster.
-            if (known.term, known.stage) != (head.term, LogStage::Recovering) {
+            if (cached.term, cached.stage) != (head.term, LogStage::Recovering) {
                 return Ok(());
             }
         }
-        // The writer's last request may yet arrive.
+        // The writer's last request may still be in flight.
         for segment in cursor.finished {
             self.store.truncate_segment(head.log, head.term, segment, head.watermark_us).await?;
         }
@@ -119,27 +119,27 @@ impl SharedLog<'_> {
         segment: Segment,
         turn: &StoredFacts,
     ) -> Result<(), StoreError> {
-        // An erasure found the row by its place in the customer, so that turn happened.
+        // The row was anonymised through the customer's marker, so its turn was committed.
         let Some(customer) = &turn.customer else { return Ok(()) };
-        if self.has_happened(cluster, customer, turn.offset).await? {
+        if self.is_committed(cluster, customer, turn.offset).await? {
             return Ok(());
         }
         self.store.remove_turns(turn.offset.log, segment, vec![turn.offset.at_us]).await
     }
 
-    async fn has_happened(
+    async fn is_committed(
         self,
         cluster: &dyn LogCluster,
         customer: &Arc<str>,
-        place: FactOffset,
+        offset: FactOffset,
     ) -> Result<bool, StoreError> {
         if !cluster.finalize_state(customer).await {
-            let log = place.log;
+            let log = offset.log;
             return Err(StoreError::Unavailable(format!(
                 "fact log {log} waits for a customer whose owner does not answer"
             )));
         }
-        self.store.is_committed(customer, place).await
+        self.store.is_committed(customer, offset).await
     }
 
     /// See [`FactLog::restore_facts`](crate::FactLog::restore_facts). Returns the segment of each turn.
@@ -153,14 +153,14 @@ impl SharedLog<'_> {
         for turn in turns {
             let (FactOffset { at_us, log }, last_us) =
                 (turn.offset, self.cached_head(turn.offset.log).last_us);
-            let of_log = logs.entry(log).or_default();
-            // What one call adds to the end of a log is one segment.
-            let segment = match of_log.keys().next_back().copied() {
+            let log_segments = logs.entry(log).or_default();
+            // All rows that one call appends to a log share one new segment.
+            let segment = match log_segments.keys().next_back().copied() {
                 _ if at_us <= last_us => segment_containing(self.store, log, at_us).await?,
                 Some(segment) if segment.start_us() > last_us => segment,
                 _ => Segment::starting_at(at_us),
             };
-            of_log.entry(segment).or_default().push(turn.clone());
+            log_segments.entry(segment).or_default().push(turn.clone());
             segments.insert(turn.offset, segment);
         }
         let logs: Vec<_> =
@@ -175,9 +175,9 @@ impl SharedLog<'_> {
         rows: BTreeMap<Segment, Vec<StoredFacts>>,
     ) -> Result<(), StoreError> {
         for (segment, turns) in rows {
-            // Under the next term, which no truncation has covered.
+            // Write under the next term, which no truncation has covered.
             self.store.put_segment(head.log, head.term + 1, segment).await?;
-            for turns in turns.chunks(TURNS_AT_ONCE) {
+            for turns in turns.chunks(TURNS_PER_BATCH) {
                 self.store.put_turns(head.term + 1, segment, turns.to_vec()).await?;
             }
             head.first_us =
@@ -193,15 +193,15 @@ impl SharedLog<'_> {
     }
 }
 
-/// Whether this node is to recover a log that is not its own, and whose head has been the same for so long.
+/// Whether this node should recover a non-local log whose head has been unchanged for `silence`.
 fn is_successor(cluster: &dyn LogCluster, head: &Head, silence: Duration) -> bool {
     let silence_max = match head.stage {
         LogStage::Free => return false,
-        // From before a restart, or a recovery that was interrupted.
+        // The log is left over from before a restart, or from an interrupted recovery.
         _ if head.writer == cluster.node() => return true,
-        _ if !cluster.is_serving(&head.writer) => SILENCE_MAX.1,
+        _ if !cluster.is_serving(&head.writer) => ABANDONED_AFTER.1,
         LogStage::Idle => return false,
-        LogStage::Open | LogStage::Recovering => SILENCE_MAX.0,
+        LogStage::Open | LogStage::Recovering => ABANDONED_AFTER.0,
     };
     let Some(overdue) = silence.checked_sub(silence_max) else { return false };
     let key = match overdue.as_secs() / NEXT_CANDIDATE_AFTER.as_secs() {

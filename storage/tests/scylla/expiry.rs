@@ -130,11 +130,11 @@ async fn the_servers_remove_an_expired_record() {
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs cql"]
 async fn a_total_expires_two_weeks_after_its_window() {
-    use storage::{TOTAL_KEPT_MS, TotalLease, TotalStore};
+    use storage::{TOTAL_RETENTION_MS, TotalLease, TotalStore};
     let options = keyspace(&server()).await;
     let store = connect(&options).await;
     let windowed = format!("home/1@0-{}", store.server_clock_ms().await.unwrap() + 3_600_000);
-    let (session, expected_s) = (session(&options).await, (TOTAL_KEPT_MS / 1_000) as i32 + 3_600);
+    let (session, expected_s) = (session(&options).await, (TOTAL_RETENTION_MS / 1_000) as i32 + 3_600);
     let text = format!("SELECT TTL(granted) FROM {}.totals WHERE name = ?", options.keyspace);
     // The first lease inserts, and the second updates.
     for name in [&*windowed, &*windowed, "stock@", "stock@"] {

@@ -6,7 +6,7 @@ use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 use storage::contract::{customer, save};
-use storage::transfer::{Copied, Customers, copy};
+use storage::transfer::{CopyStats, CustomerDecoder, copy};
 use storage::{
     Activation, ContactRow, CustomerKey, DecisionRow, DueRow, Embedded, EmbeddedOptions, Fence, Page,
     PlanRow, PlaybookRow, Save, Scylla, ScyllaOptions, Store, StoreError, StoredCustomer, StoredDictionary,
@@ -22,7 +22,7 @@ const CUTS: [u64; 6] = [1, 7, 20, 45, 70, 110];
 /// Customers of which the first byte says in which hour they are due, and the second how many turns they had.
 struct Hours;
 
-impl Customers for Hours {
+impl CustomerDecoder for Hours {
     fn hash_of(&self, id: &str) -> u64 {
         let number = id.rsplit('-').next().and_then(|number| number.parse().ok());
         customer(number.unwrap_or_default()).hash
@@ -98,7 +98,7 @@ async fn fill(store: &dyn Store) {
         let name = format!("phones {version}");
         store.lease_total(TotalLease { name, units: version * 10, limit: 100 }).await.unwrap();
     }
-    store.give_back_total("phones 2", 3).await.unwrap();
+    store.release_total("phones 2", 3).await.unwrap();
 }
 
 /// A store's contents in canonical order, without fences, which the next owner replaces.
@@ -154,7 +154,7 @@ async fn cut_short(
     after: u64,
     from: &dyn Store,
     to: &dyn Store,
-) -> Result<Copied, StoreError> {
+) -> Result<CopyStats, StoreError> {
     let until = proxy.requests() + after;
     let cut = async {
         while proxy.requests() < until {

@@ -49,7 +49,7 @@ impl SourceMarks {
     pub async fn restart(&self, partition: i32) -> Result<(), StoreError> {
         let name = self.next_name(partition);
         let total = self.store.granted_total(&name).await?;
-        self.store.give_back_total(&name, total).await
+        self.store.release_total(&name, total).await
     }
 
     /// Raises a total to at least `value` by leasing the difference.

@@ -18,7 +18,7 @@ use storage::key_value::{Change, HOLDS_KEY, VERSION_KEY, update};
 use storage::scylla::{
     Claim, Claimant, Heartbeats, Inspection, MigrationReport, inspect, migrate_checked, run_contract,
 };
-use storage::transfer::{Copied, Customers, copy};
+use storage::transfer::{CopyStats, CustomerDecoder, copy};
 use storage::{DueRow, Embedded, EmbeddedOptions, Scylla, ScyllaOptions, StoreError};
 use tokio::time::{Instant, sleep};
 use tracing::warn;
@@ -82,7 +82,7 @@ pub fn export_store(
     options: &NodeOptions,
     data_dir: &Path,
     progress: impl FnMut(u64),
-) -> Result<Copied, String> {
+) -> Result<CopyStats, String> {
     block_on(async {
         let from = open_existing(data_dir)?;
         let to = connect(options).await?;
@@ -107,7 +107,7 @@ pub fn import_store(
     options: &NodeOptions,
     data_dir: &Path,
     progress: impl FnMut(u64),
-) -> Result<Copied, String> {
+) -> Result<CopyStats, String> {
     block_on(async {
         if data_dir.join(cluster::solo::FILE).exists() {
             return Err(StoreError::Unavailable(format!(
@@ -133,11 +133,11 @@ pub fn import_store(
 }
 
 /// Claims the keyspace for the duration of a copy, so that no node serves from it. `start_copy` receives the keyspace's shard count.
-async fn copy_under_claim<C: Future<Output = Result<Copied, StoreError>>>(
+async fn copy_under_claim<C: Future<Output = Result<CopyStats, StoreError>>>(
     keyspace: &Scylla,
     claimant: &Claimant,
     start_copy: impl FnOnce(u32) -> C,
-) -> Result<Copied, StoreError> {
+) -> Result<CopyStats, StoreError> {
     let mut claim = keyspace.claim(claimant).await?;
     let copy_task = start_copy(claim.shard_count);
     let copied = tokio::select! {
@@ -173,8 +173,8 @@ async fn hold_claim(keyspace: &Scylla, claim: &mut Claim) -> StoreError {
 /// starting; it detects one and fails instead.
 async fn copy_from_stopped_cluster(
     keyspace: &Scylla,
-    copy_task: impl Future<Output = Result<Copied, StoreError>>,
-) -> Result<Copied, StoreError> {
+    copy_task: impl Future<Output = Result<CopyStats, StoreError>>,
+) -> Result<CopyStats, StoreError> {
     if let Some(node) = keyspace.find_live_member().await? {
         return Err(node_running_error(&node));
     }
@@ -256,7 +256,7 @@ async fn copy_customers(
     to: &dyn storage::Store,
     shard_count: u32,
     mut progress: impl FnMut(u64),
-) -> Result<Copied, StoreError> {
+) -> Result<CopyStats, StoreError> {
     let invalid_count =
         || StoreError::Unavailable("shard_count must be a power of two up to 65536".to_owned());
     let shard_count = ShardCount::new(shard_count).ok_or_else(invalid_count)?;
@@ -280,7 +280,7 @@ struct CustomerKeys {
     shard_count: ShardCount,
 }
 
-impl Customers for CustomerKeys {
+impl CustomerDecoder for CustomerKeys {
     fn hash_of(&self, id: &str) -> u64 {
         CustomerId::new(id).map_or(0, |id| id.hash64())
     }
