@@ -4,7 +4,7 @@
 //! nothing to do. Budget: 50 ms each, half a minute in all.
 
 use cluster::command::{Admission, Command, Move, PROTOCOL};
-use cluster::placement::planner::{Plan, Situation, plan};
+use cluster::placement::planner::{Plan, PlannerInput, plan};
 use cluster::placement::policy::Policy;
 use cluster::ring::Ring;
 use cluster::state::State;
@@ -46,7 +46,7 @@ fn grow(state: &mut State, nodes: std::ops::Range<usize>) {
 
 fn planned(state: &State) -> Plan {
     let policy = Policy::default();
-    plan(Situation {
+    plan(PlannerInput {
         members: &state.members,
         placement: &state.placement,
         frozen: state.frozen,

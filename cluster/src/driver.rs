@@ -13,7 +13,7 @@ mod reachability;
 mod rejoin;
 
 use crate::command::{Command, OperatorRequest, decode, encode};
-use crate::handle::Done;
+use crate::handle::RequestApplied;
 use crate::id::{Epoch, Incarnation, NodeId, PeerId, ShardId};
 use crate::lease::Lease;
 use crate::membership::{Member, Membership, Phase};
@@ -66,7 +66,7 @@ pub struct Effects {
     /// Messages, with the addresses they go to. May be lost.
     pub messages: Vec<(String, Vec<u8>)>,
     /// Request results, by ticket.
-    pub results: Vec<(u64, Result<Done, Refusal>)>,
+    pub results: Vec<(u64, Result<RequestApplied, Refusal>)>,
     /// The view, when it changed.
     pub view: Option<View>,
     /// The new lease expiry, on this node's clock. Publish it *after* the view: a renewed lease must never cover a placement
@@ -147,7 +147,7 @@ impl Driver {
             silent_ms: self.leader_state.as_ref().map_or_else(BTreeMap::new, |leader_state| {
                 leader_state.silence_by_member(&self.state, self.now_ms)
             }),
-            reach: self.detector.reach.clone(),
+            reach: self.detector.reachability.clone(),
         }
     }
 
@@ -162,7 +162,7 @@ impl Driver {
         let renew_ms = self.options.timings.renew_ms;
         if let Some(leader_state) = self.leader_state.as_mut().filter(|_| elapsed_ms > renew_ms) {
             // Give each member time to renew, even if one of its messages is lost.
-            leader_state.leases.on_standstill(now_ms, 2 * renew_ms);
+            leader_state.leases.on_process_pause(now_ms, 2 * renew_ms);
         }
         // One tick however long the pause, so that queued messages are processed before an election.
         self.ticked_at_ms = if elapsed_ms < 2 * tick_ms { self.ticked_at_ms + tick_ms } else { now_ms };
@@ -183,7 +183,7 @@ impl Driver {
     /// Submits a request. Its result appears in [`Effects::results`] under `ticket`.
     pub fn submit(&mut self, now_ms: u64, ticket: u64, request: OperatorRequest, seen_version: Option<u64>) {
         self.now_ms = now_ms;
-        self.requests.add(ticket, request, seen_version, now_ms + self.options.timings.ask_ms);
+        self.requests.add(ticket, request, seen_version, now_ms + self.options.timings.request_timeout_ms);
     }
 
     /// Records that the shard has nothing in flight under this epoch, and that nothing more will be acknowledged.
@@ -216,7 +216,7 @@ impl Driver {
             let Some(replica) = &mut self.replica else { break };
             let output = replica.drain(&mut *self.disk)?;
             self.record_log_started()?;
-            let is_idle = output.agreed.is_empty() && output.reads.is_empty() && output.restored.is_none();
+            let is_idle = output.committed.is_empty() && output.reads.is_empty() && output.restored.is_none();
             self.apply_output(output)?;
             if is_idle && self.loopback.is_empty() {
                 break;
@@ -232,14 +232,14 @@ impl Driver {
 
     /// Opens the log of a node that belongs to a cluster.
     fn open_replica(&mut self) -> Result<(), DiskError> {
-        let Some(cluster_record) = &self.identity.belongs else { return Ok(()) };
+        let Some(cluster_record) = &self.identity.cluster_record else { return Ok(()) };
         let options = ReplicaOptions {
             peer: cluster_record.peer,
             election_ticks: self.options.timings.election_ticks,
             seed: self.identity.disk.0,
         };
         let (replica, restored) = Replica::open(&mut *self.disk, options)?;
-        if cluster_record.log_begun && replica.last_index() == 0 {
+        if cluster_record.log_started && replica.last_index() == 0 {
             let node = &self.options.node;
             return Err(DiskError::Damaged(format!(
                 "the Raft log is missing, including the votes and entries that {node} acknowledged"
@@ -255,9 +255,9 @@ impl Driver {
     /// Records in the identity file that the log has become non-empty.
     fn record_log_started(&mut self) -> Result<(), DiskError> {
         let has_entries = self.replica.as_ref().is_some_and(|replica| replica.last_index() > 0);
-        match &mut self.identity.belongs {
-            Some(cluster_record) if has_entries && !cluster_record.log_begun => {
-                cluster_record.log_begun = true;
+        match &mut self.identity.cluster_record {
+            Some(cluster_record) if has_entries && !cluster_record.log_started => {
+                cluster_record.log_started = true;
                 self.identity.save(&mut *self.disk)
             }
             _ => Ok(()),
@@ -276,7 +276,7 @@ impl Driver {
         if let Some(snapshot) = &output.restored {
             self.restore(snapshot)?;
         }
-        for entry in output.agreed {
+        for entry in output.committed {
             match entry {
                 CommittedEntry::Voters(voters) => Arc::make_mut(&mut self.state).set_voters(voters),
                 CommittedEntry::Command { context, bytes } => {
@@ -321,7 +321,7 @@ impl Driver {
     /// Takes a snapshot if the log has grown or a peer needs one.
     fn compact(&mut self) -> Result<(), DiskError> {
         match &mut self.replica {
-            Some(replica) if replica.wants_snapshot() => {
+            Some(replica) if replica.needs_snapshot() => {
                 replica.compact(&mut *self.disk, encode(&*self.state))
             }
             _ => Ok(()),
@@ -329,7 +329,8 @@ impl Driver {
     }
 
     fn handle_message(&mut self, envelope: Envelope) {
-        let local_cluster = self.identity.belongs.as_ref().map(|cluster_record| cluster_record.cluster);
+        let local_cluster =
+            self.identity.cluster_record.as_ref().map(|cluster_record| cluster_record.cluster);
         let is_foreign = envelope.cluster.zip(local_cluster).is_some_and(|(theirs, ours)| theirs != ours);
         if is_foreign && !matches!(envelope.body, Body::Admit(_) | Body::Rejoin(_) | Body::Refused { .. }) {
             return;
@@ -378,10 +379,10 @@ impl Driver {
     /// Sends a message, to another node or to this one.
     fn send(&mut self, address: &str, body: Body) {
         let envelope = Envelope {
-            cluster: self.identity.belongs.as_ref().map(|cluster_record| cluster_record.cluster),
+            cluster: self.identity.cluster_record.as_ref().map(|cluster_record| cluster_record.cluster),
             from: self.options.node.clone(),
             address: self.options.address.clone(),
-            peer: self.identity.belongs.as_ref().map(|cluster_record| cluster_record.peer),
+            peer: self.identity.cluster_record.as_ref().map(|cluster_record| cluster_record.peer),
             incarnation: self.identity.incarnation,
             body,
         };
@@ -437,7 +438,7 @@ impl Driver {
             Some(Phase::Joining | Phase::Lost) | None => Standing::Joining,
         };
         if matches!(self.join_state, Standing::Refused(_)) {
-            self.lease.give_up();
+            self.lease.revoke();
         }
     }
 
@@ -449,7 +450,7 @@ impl Driver {
             leader: replica.and_then(Replica::leader),
             term: replica.map_or(0, Replica::term),
             is_leader: self.leader_state.is_some(),
-            reachability: self.detector.reach.clone(),
+            reachability: self.detector.reachability.clone(),
             at_ms: self.now_ms,
         };
         let changed = self.published.as_ref().is_none_or(|published| {

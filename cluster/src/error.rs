@@ -3,23 +3,23 @@
 use crate::id::NodeId;
 use std::path::PathBuf;
 
-/// Why shards could not be claimed.
+/// An error from claiming shards.
 #[derive(Debug, thiserror::Error)]
 pub enum ClusterError {
-    /// The directory was made by another node: start with its name, or choose another directory.
+    /// The directory was initialised by another node.
     #[error(
         "the data directory belongs to node {found}, this is node {ours}; use --node-id {found} or another --data-dir"
     )]
     OtherNode {
-        /// The node whose directory it is.
+        /// The directory's owner.
         found: NodeId,
-        /// The node that asked.
+        /// This node.
         ours: NodeId,
     },
-    /// Another process has the directory.
+    /// Another process has locked the directory.
     #[error("{} is already open in another process; stop that one, or use another --data-dir", path.display())]
     InUse { path: PathBuf },
-    /// The file can't be understood: restore it from a backup.
+    /// The file is corrupt and must be restored from a backup.
     #[error("{} is damaged ({detail}); restore it from a backup", path.display())]
     Unreadable { path: PathBuf, detail: String },
     /// The member's Raft state is damaged. A backup would lack its latest votes and entries, so it must rejoin as a new member.
@@ -28,18 +28,17 @@ pub enum ClusterError {
          another node, then start this one with an empty --data-dir and --join",
         path.display()
     )]
-    Forgotten {
+    RaftStateLost {
         /// The member's directory.
         path: PathBuf,
         detail: String,
         node: NodeId,
     },
-    /// A newer program has written it: install that one.
+    /// The data was written by a newer release.
     #[error("{}: {detail}; install the version of rapport that ran here, or that the other members run", path.display())]
     Newer {
         /// The member's directory.
         path: PathBuf,
-        /// What could not be read.
         detail: String,
     },
     /// The file can't be read or written.

@@ -1,6 +1,6 @@
 //! The node's interface to the cluster: routing, ownership checks and change notifications.
 //!
-//! Reads are local and cheap. Requests that need consensus go to the driver ([`Handle::ask`]).
+//! Reads are local and cheap. Requests that need consensus go to the driver ([`Handle::submit`]).
 
 use crate::command::OperatorRequest;
 use crate::handoff::{OwnershipChange, changes};
@@ -18,22 +18,22 @@ use std::sync::Arc;
 
 /// A completed request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Done {
-    /// The version of the state in which it is done.
+pub struct RequestApplied {
+    /// A state version that includes the request's effect.
     pub version: u64,
 }
 
 /// A callback for a request's result.
-pub type Answer = Box<dyn FnOnce(Result<Done, Refusal>) + Send>;
+pub type ResultCallback = Box<dyn FnOnce(Result<RequestApplied, Refusal>) + Send>;
 
-/// Called after every change of the view, on the cluster's thread: must only notify.
+/// Called on the cluster's thread after every view change. Must do nothing but notify.
 pub type Waker = Box<dyn Fn() + Send + Sync>;
 
-/// Takes what a node asks of the cluster to the driver. Never blocks.
-pub trait Intake: Send + Sync {
-    fn ask(&self, ask: OperatorRequest, seen: Option<u64>, answer: Answer);
-    /// A shard's owner has nothing in flight any more.
-    fn released(&self, shard: ShardId, epoch: Epoch);
+/// Passes a node's requests to the driver without waiting for their results.
+pub trait DriverQueue: Send + Sync {
+    fn submit(&self, request: OperatorRequest, seen_version: Option<u64>, on_result: ResultCallback);
+    /// Reports that a shard has been drained.
+    fn confirm_handover(&self, shard: ShardId, epoch: Epoch);
 }
 
 /// A node's view of the cluster. Cheap to clone.
@@ -45,11 +45,11 @@ pub struct Handle {
     shared: Arc<Shared>,
 }
 
-/// What the driver keeps up to date.
+/// The state that the driver publishes to all handles.
 pub struct Shared {
     view: RwLock<Arc<View>>,
     wakers: Mutex<Vec<Waker>>,
-    intake: Option<Box<dyn Intake>>,
+    driver_queue: Option<Box<dyn DriverQueue>>,
 }
 
 impl Shared {
@@ -62,9 +62,9 @@ impl Shared {
     }
 
     /// Publishes the final view, in which this node has stopped participating.
-    pub fn end(&self, why: String) {
+    pub fn publish_stopped(&self, reason: String) {
         let view = View::clone(&self.view.read());
-        self.publish(View { standing: Standing::Over(why), ..view });
+        self.publish(View { standing: Standing::Over(reason), ..view });
     }
 }
 
@@ -72,17 +72,21 @@ impl Handle {
     /// A handle with a fixed placement.
     pub fn new(node: NodeId, placement: Placement, lease: Lease) -> Self {
         let view = View::alone(node, placement);
-        Handle::with(view, Arc::new(lease), Policy::default(), None)
+        Handle::from_parts(view, Arc::new(lease), Policy::default(), None)
     }
 
-    /// A view that a driver keeps up to date.
-    pub fn with(view: View, lease: Arc<Lease>, policy: Policy, intake: Option<Box<dyn Intake>>) -> Self {
+    /// Creates a handle whose view a driver keeps up to date.
+    pub fn from_parts(
+        view: View,
+        lease: Arc<Lease>,
+        policy: Policy,
+        driver_queue: Option<Box<dyn DriverQueue>>,
+    ) -> Self {
         let node = view.of.clone();
-        let shared = Shared { view: RwLock::new(Arc::new(view)), wakers: Mutex::default(), intake };
+        let shared = Shared { view: RwLock::new(Arc::new(view)), wakers: Mutex::default(), driver_queue };
         Handle { node, lease, policy: Arc::new(policy), shared: Arc::new(shared) }
     }
 
-    /// What the driver keeps up to date.
     pub fn shared(&self) -> Arc<Shared> {
         Arc::clone(&self.shared)
     }
@@ -96,12 +100,11 @@ impl Handle {
         self.latest().state.placement.shard_count()
     }
 
-    /// Whether the node is standalone.
-    pub fn decides_alone(&self) -> bool {
-        self.shared.intake.is_none()
+    pub fn is_standalone(&self) -> bool {
+        self.shared.driver_queue.is_none()
     }
 
-    /// Everything this node knows, at one moment.
+    /// Returns a snapshot of this node's view.
     pub fn view(&self) -> Arc<View> {
         Arc::clone(&self.latest())
     }
@@ -111,26 +114,25 @@ impl Handle {
         self.shared.view.read()
     }
 
-    /// Where a key belongs.
+    /// Returns a key's shard and owner.
     pub fn route(&self, key: u64) -> Route {
         Route::of(key, &self.latest().state.placement)
     }
 
-    /// Where a member is reached; `None` when it is none.
+    /// Returns a member's peer address, or `None` for a non-member.
     pub fn address(&self, node: &NodeId) -> Option<String> {
         self.view().state.members.get(node).map(|member| member.address.clone())
     }
 
     /// The epoch under which this node owns the shard; `None` when another does.
-    pub fn owned(&self, shard: ShardId) -> Option<Epoch> {
-        self.latest().state.placement.owned(shard, &self.node)
+    pub fn owned_epoch(&self, shard: ShardId) -> Option<Epoch> {
+        self.latest().state.placement.owned_epoch(shard, &self.node)
     }
 
-    /// Whether this node owns the shard under exactly this epoch and its lease has not run out: what is checked between a
-    /// save and its reply.
-    pub fn holds(&self, shard: ShardId, epoch: Epoch, now_ms: u64) -> bool {
+    /// Whether this node owns the shard under exactly this epoch and has a valid lease. Checked between a save and its reply.
+    pub fn is_leased_owner(&self, shard: ShardId, epoch: Epoch, now_ms: u64) -> bool {
         // Check the lease first: a renewal is published after its view, so seeing it implies seeing that view.
-        self.lease.held_at(now_ms) && self.owned(shard) == Some(epoch)
+        self.lease.is_valid_at(now_ms) && self.owned_epoch(shard) == Some(epoch)
     }
 
     pub fn lease(&self) -> &Lease {
@@ -142,11 +144,11 @@ impl Handle {
     }
 
     /// Whether this node belongs to the cluster.
-    pub fn standing(&self) -> Standing {
+    pub fn join_state(&self) -> Standing {
         self.view().standing.clone()
     }
 
-    /// Has `waker` called after every change of the view.
+    /// Registers `waker` to be called after every view change.
     pub fn on_change(&self, waker: Waker) {
         self.shared.wakers.lock().push(waker);
     }
@@ -157,39 +159,43 @@ impl Handle {
     }
 
     /// Confirms a handover: nothing is in flight under this epoch, and nothing will be acknowledged under it.
-    pub fn released(&self, shard: ShardId, epoch: Epoch) {
-        if let Some(intake) = &self.shared.intake {
-            intake.released(shard, epoch);
+    pub fn confirm_handover(&self, shard: ShardId, epoch: Epoch) {
+        if let Some(driver_queue) = &self.shared.driver_queue {
+            driver_queue.confirm_handover(shard, epoch);
         }
     }
 
-    /// Asks for something to be agreed. `answer` is called once, on the cluster's thread, within the time that the
-    /// timings allow.
-    pub fn ask(&self, ask: OperatorRequest, answer: Answer) {
-        self.ask_seen(ask, None, answer);
+    /// Submits a request for consensus. `on_result` is called once, on the cluster's thread, within the request timeout.
+    pub fn submit(&self, request: OperatorRequest, on_result: ResultCallback) {
+        self.submit_at_version(request, None, on_result);
     }
 
-    /// The same, refused when the state is no longer the version that was `seen`.
-    pub fn ask_seen(&self, ask: OperatorRequest, seen: Option<u64>, answer: Answer) {
-        match &self.shared.intake {
-            Some(intake) => intake.ask(ask, seen, answer),
-            None => answer(Err(Refusal::Alone)),
+    /// Like [`Handle::submit`], but refused if membership or operator settings have changed since `seen_version`.
+    pub fn submit_at_version(
+        &self,
+        request: OperatorRequest,
+        seen_version: Option<u64>,
+        on_result: ResultCallback,
+    ) {
+        match &self.shared.driver_queue {
+            Some(driver_queue) => driver_queue.submit(request, seen_version, on_result),
+            None => on_result(Err(Refusal::Alone)),
         }
     }
 
-    /// The cluster in this node's view.
+    /// The cluster status as seen by this node.
     pub fn status(&self) -> Status {
         self.view().status()
     }
 
-    /// What the planner would do about this node's view, and the version of that view.
+    /// Returns the view's version, and the moves that the planner would make.
     pub fn plan(&self) -> (u64, Plan) {
         self.view().plan(&self.policy)
     }
 
-    /// What it would do if this were agreed.
-    pub fn plan_after(&self, ask: &OperatorRequest) -> Result<(u64, Plan), Refusal> {
-        self.view().plan_after(ask, &self.policy)
+    /// Like [`Handle::plan`], as if `request` had been committed.
+    pub fn plan_after(&self, request: &OperatorRequest) -> Result<(u64, Plan), Refusal> {
+        self.view().plan_after(request, &self.policy)
     }
 }
 
@@ -207,20 +213,20 @@ pub struct Watch {
 }
 
 impl Watch {
-    /// What this node has to do about its shards since the last call; everything it owns at the first. Nothing before
-    /// the node is a member.
+    /// Returns the ownership changes since the last call. The first call returns all owned shards. Returns nothing until the node is a
+    /// member.
     pub fn changes(&mut self) -> Vec<OwnershipChange> {
         let view = self.handle.view();
         if view.standing != Standing::Member && self.seen.is_none() {
             return Vec::new();
         }
-        let now = Arc::clone(&view.state.placement);
-        if self.seen.as_ref().is_some_and(|seen| Arc::ptr_eq(seen, &now)) {
+        let current = Arc::clone(&view.state.placement);
+        if self.seen.as_ref().is_some_and(|seen| Arc::ptr_eq(seen, &current)) {
             return Vec::new();
         }
-        let told = changes(self.seen.as_deref(), &now, &self.handle.node);
-        self.seen = Some(now);
-        told
+        let ownership_changes = changes(self.seen.as_deref(), &current, &self.handle.node);
+        self.seen = Some(current);
+        ownership_changes
     }
 }
 
@@ -229,18 +235,28 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_node_alone_takes_over_everything_once_and_has_nobody_to_ask() {
+    fn standalone_node_takes_all_shards_once_and_refuses_requests() {
         let node = NodeId::new("n1").expect("a name");
         let shards = ShardCount::new(4).expect("a power of two");
-        let handle = Handle::new(node.clone(), Placement::all_on(&node, Epoch(3), shards), Lease::unshared());
+        let handle = Handle::new(
+            node.clone(),
+            Placement::single_owner(&node, Epoch(3), shards),
+            Lease::never_expiring(),
+        );
         let mut watch = handle.watch();
         assert_eq!(watch.changes().len(), 4);
         assert!(watch.changes().is_empty());
-        assert!(handle.holds(ShardId(2), Epoch(3), 5) && !handle.holds(ShardId(2), Epoch(2), 5));
-        let (told, heard) = std::sync::mpsc::channel();
-        handle.ask(OperatorRequest::Freeze, Box::new(move |answer| told.send(answer).expect("heard")));
-        assert_eq!(heard.recv(), Ok(Err(Refusal::Alone)));
-        assert!(handle.decides_alone());
+        assert!(
+            handle.is_leased_owner(ShardId(2), Epoch(3), 5)
+                && !handle.is_leased_owner(ShardId(2), Epoch(2), 5)
+        );
+        let (sender, receiver) = std::sync::mpsc::channel();
+        handle.submit(
+            OperatorRequest::Freeze,
+            Box::new(move |result| sender.send(result).expect("the receiver is alive")),
+        );
+        assert_eq!(receiver.recv(), Ok(Err(Refusal::Alone)));
+        assert!(handle.is_standalone());
         assert_eq!(handle.status().members[0].owned_count, 4);
     }
 }

@@ -12,26 +12,26 @@ use crate::placement::Placement;
 use crate::router::Route;
 use std::collections::BTreeMap;
 
-/// What a node has to do about one shard.
+/// An action that a node must take for one shard.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum OwnershipChange {
-    /// Serve the shard under this epoch. Whatever is in memory from an older one has to be forgotten first.
+    /// Serve the shard under this epoch, after discarding any in-memory state from an older one.
     TakeOver {
         shard: ShardId,
         /// The epoch to serve it under.
         epoch: Epoch,
-        /// Who owned it before, as far as this node has seen.
+        /// The previous owner, as last seen by this node.
         from: Option<NodeId>,
     },
-    /// Park new calls, finish the turns in flight, then confirm by `released(shard, epoch)`.
+    /// Park new calls, finish the turns in flight, and then call `confirm_handover(shard, epoch)`.
     HandOff {
         shard: ShardId,
         /// The epoch under which it was served.
         epoch: Epoch,
-        /// Who is to get it.
+        /// The next owner.
         to: NodeId,
     },
-    /// The shard belongs to another: forget what is in memory, forward what was parked.
+    /// Another node owns the shard: discard its in-memory state and forward the parked calls.
     Stop {
         shard: ShardId,
         /// The new owner.
@@ -39,28 +39,28 @@ pub enum OwnershipChange {
     },
 }
 
-/// What `me` has to do to get from one placement to a later one; `None` before it has seen any.
+/// Returns the actions that `node` must take between two placements. `before` is `None` for the first placement.
 ///
-/// Compares only the two, so placements in between may be missed.
-pub fn changes(before: Option<&Placement>, after: &Placement, me: &NodeId) -> Vec<OwnershipChange> {
+/// Intermediate placements may be skipped.
+pub fn changes(before: Option<&Placement>, after: &Placement, node: &NodeId) -> Vec<OwnershipChange> {
     let mut changes = Vec::new();
     for (shard, owner, epoch) in after.owners() {
-        let was = before.and_then(|before| before.owned(shard, me));
-        if owner != me {
-            if was.is_some() {
+        let previous_epoch = before.and_then(|before| before.owned_epoch(shard, node));
+        if owner != node {
+            if previous_epoch.is_some() {
                 changes
                     .push(OwnershipChange::Stop { shard, to: Route { shard, node: owner.clone(), epoch } });
             }
             continue;
         }
-        if was != Some(epoch) {
+        if previous_epoch != Some(epoch) {
             let from = before.and_then(|before| before.owner(shard)).map(|owner| owner.node);
             changes.push(OwnershipChange::TakeOver { shard, epoch, from });
         }
-        let leaving = after.handovers().get(&shard);
-        let known =
-            was == Some(epoch) && before.is_some_and(|before| before.handovers().get(&shard) == leaving);
-        if let Some(to) = leaving.filter(|_| !known) {
+        let target = after.handovers().get(&shard);
+        let already_reported = previous_epoch == Some(epoch)
+            && before.is_some_and(|before| before.handovers().get(&shard) == target);
+        if let Some(to) = target.filter(|_| !already_reported) {
             changes.push(OwnershipChange::HandOff { shard, epoch, to: to.clone() });
         }
     }
@@ -74,7 +74,7 @@ pub struct HandoverTimeouts {
 }
 
 impl HandoverTimeouts {
-    /// Handovers to call off: not confirmed for `timeout_ms`, or to a node that is no longer up.
+    /// Returns the handovers to cancel: those unconfirmed for `timeout_ms`, and those whose target is down.
     pub fn overdue(
         &mut self,
         placement: &Placement,
@@ -83,18 +83,18 @@ impl HandoverTimeouts {
         timeout_ms: u64,
     ) -> Vec<(ShardId, Epoch)> {
         let epoch_of = |shard: &ShardId| placement.epoch(*shard).expect("a shard of this placement");
-        let under_way: BTreeMap<(ShardId, Epoch), &NodeId> =
+        let in_progress: BTreeMap<(ShardId, Epoch), &NodeId> =
             placement.handovers().iter().map(|(shard, to)| ((*shard, epoch_of(shard)), to)).collect();
-        self.seen_at_ms.retain(|key, _| under_way.contains_key(key));
+        self.seen_at_ms.retain(|key, _| in_progress.contains_key(key));
         let overdue = |(key, to): (&(ShardId, Epoch), &&NodeId)| {
             let since = *self.seen_at_ms.entry(*key).or_insert(now_ms);
             let target_up = members.get(to).is_some_and(|member| member.phase.is_up());
             (!target_up || now_ms >= since.saturating_add(timeout_ms)).then_some(*key)
         };
-        under_way.iter().filter_map(overdue).collect()
+        in_progress.iter().filter_map(overdue).collect()
     }
 
-    /// Forgets everything: another term has begun.
+    /// Clears all timers at the start of a new term.
     pub fn reset(&mut self) {
         self.seen_at_ms.clear();
     }
@@ -113,44 +113,51 @@ mod tests {
     fn each_ownership_change_is_reported_once() {
         let (a, b) = (node("a"), node("b"));
         let shard = ShardId(0);
-        let first = Placement::all_on(&a, Epoch(1), ShardCount::new(1).expect("one"));
-        let mut leaving = first.clone();
-        leaving.begin(shard, &b);
-        let mut moved = leaving.clone();
-        moved.give(shard, &b);
-        let mut back = moved.clone();
-        back.give(shard, &a);
+        let first = Placement::single_owner(&a, Epoch(1), ShardCount::new(1).expect("a power of two"));
+        let mut handing_over = first.clone();
+        handing_over.begin_handover(shard, &b);
+        let mut moved = handing_over.clone();
+        moved.assign(shard, &b);
+        let mut moved_back = moved.clone();
+        moved_back.assign(shard, &a);
 
-        let take = |epoch, from: Option<&NodeId>| OwnershipChange::TakeOver {
+        let take_over = |epoch, from: Option<&NodeId>| OwnershipChange::TakeOver {
             shard,
             epoch: Epoch(epoch),
             from: from.cloned(),
         };
-        let hand = OwnershipChange::HandOff { shard, epoch: Epoch(1), to: b.clone() };
+        let hand_off = OwnershipChange::HandOff { shard, epoch: Epoch(1), to: b.clone() };
         let stop = OwnershipChange::Stop { shard, to: Route { shard, node: b.clone(), epoch: Epoch(2) } };
-        let check =
-            |before: Option<&Placement>, after: &Placement, me: &NodeId, expected: &[OwnershipChange]| {
-                assert_eq!(changes(before, after, me), expected);
-            };
-        check(None, &first, &a, &[take(1, None)]);
-        check(None, &leaving, &a, &[take(1, None), hand.clone()]);
+        let check = |before: Option<&Placement>,
+                     after: &Placement,
+                     local_node: &NodeId,
+                     expected: &[OwnershipChange]| {
+            assert_eq!(changes(before, after, local_node), expected);
+        };
+        check(None, &first, &a, &[take_over(1, None)]);
+        check(None, &handing_over, &a, &[take_over(1, None), hand_off.clone()]);
         check(Some(&first), &first, &a, &[]);
-        check(Some(&first), &leaving, &a, &[hand]);
-        check(Some(&leaving), &leaving, &a, &[]);
-        check(Some(&leaving), &moved, &a, &[stop]);
-        check(Some(&leaving), &moved, &b, &[take(2, Some(&a))]);
-        check(Some(&first), &back, &a, &[take(3, Some(&a))]);
-        check(Some(&leaving), &back, &a, &[take(3, Some(&a))]);
+        check(Some(&first), &handing_over, &a, &[hand_off]);
+        check(Some(&handing_over), &handing_over, &a, &[]);
+        check(Some(&handing_over), &moved, &a, &[stop]);
+        check(Some(&handing_over), &moved, &b, &[take_over(2, Some(&a))]);
+        check(Some(&first), &moved_back, &a, &[take_over(3, Some(&a))]);
+        check(Some(&handing_over), &moved_back, &a, &[take_over(3, Some(&a))]);
     }
 
     #[test]
-    fn a_handover_nobody_confirms_is_called_off_once_its_time_is_over() {
+    fn unconfirmed_handover_is_cancelled_after_the_timeout() {
         let (a, b) = (node("a"), node("b"));
-        let mut placement = Placement::all_on(&a, Epoch(1), ShardCount::new(2).expect("two"));
-        placement.begin(ShardId(1), &b);
-        let nobody = Membership::default();
+        let mut placement =
+            Placement::single_owner(&a, Epoch(1), ShardCount::new(2).expect("a power of two"));
+        placement.begin_handover(ShardId(1), &b);
+        let no_members = Membership::default();
         let mut timeouts = HandoverTimeouts::default();
-        assert_eq!(timeouts.overdue(&placement, &nobody, 0, 100), [(ShardId(1), Epoch(1))], "b is no member");
+        assert_eq!(
+            timeouts.overdue(&placement, &no_members, 0, 100),
+            [(ShardId(1), Epoch(1))],
+            "b is no member"
+        );
         let mut members = Membership::default();
         let phase = crate::membership::Phase::Active;
         let member = crate::membership::Member {

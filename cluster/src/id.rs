@@ -11,11 +11,11 @@ use xxhash_rust::xxh3::xxh3_64;
 pub struct NodeId(Arc<str>);
 
 impl NodeId {
-    /// `None` when the name does not have the form above.
+    /// Returns `None` for an invalid name.
     pub fn new(name: &str) -> Option<Self> {
-        let fits = (1..=64).contains(&name.len())
+        let is_valid = (1..=64).contains(&name.len())
             && name.bytes().all(|byte| byte.is_ascii_alphanumeric() || b".-_".contains(&byte));
-        fits.then(|| NodeId(name.into()))
+        is_valid.then(|| NodeId(name.into()))
     }
 
     pub fn as_str(&self) -> &str {
@@ -29,15 +29,15 @@ impl fmt::Display for NodeId {
     }
 }
 
-/// How often a node has been started.
+/// The number of times that a node has been started.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(transparent)]
 pub struct Incarnation(pub u64);
 
-/// Counts the owners a shard has had.
+/// A shard's ownership generation.
 ///
-/// Grows by one with every change of owner and never goes back: a write that carries a smaller epoch than the store
-/// has seen comes from a former owner. Zero, the default, is before the first.
+/// Incremented with every change of owner. A write with a smaller epoch than the store has seen comes from a former owner. Zero, the
+/// default, precedes the first owner.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(transparent)]
 pub struct Epoch(pub u64);
@@ -49,10 +49,10 @@ impl fmt::Display for Epoch {
 }
 
 impl Epoch {
-    /// The last epoch a shard can have: marks in a store leave 20 bits for it.
+    /// The highest epoch. A store's write timestamps have 20 bits for it.
     pub const MAX: Epoch = Epoch((1 << 20) - 1);
 
-    /// The next owner's epoch; `None` when they are used up.
+    /// Returns the next epoch, or `None` after [`Epoch::MAX`].
     pub fn next(self) -> Option<Epoch> {
         (self < Epoch::MAX).then_some(Epoch(self.0 + 1))
     }
@@ -65,7 +65,7 @@ pub struct ClusterId(pub u64);
 
 impl ClusterId {
     /// Hashes a name to an id; never 0, which means no cluster.
-    pub fn named(text: &str) -> ClusterId {
+    pub fn from_name(text: &str) -> ClusterId {
         ClusterId(xxh3_64(text.as_bytes()).max(1))
     }
 }
@@ -86,7 +86,7 @@ pub struct DiskId(pub u64);
 #[serde(transparent)]
 pub struct PeerId(pub u64);
 
-/// A fixed slice of the keys.
+/// A fixed partition of the key space.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(transparent)]
 pub struct ShardId(pub u32);
@@ -114,7 +114,7 @@ impl ShardCount {
         self.0
     }
 
-    /// The shard a key belongs to: the key's highest bits, so that twice as many shards only ever split one.
+    /// Maps a key to its shard by the highest bits, so that doubling the count splits each shard in two.
     pub fn shard_of(self, key: u64) -> ShardId {
         let bits = self.0.trailing_zeros();
         ShardId(if bits == 0 { 0 } else { (key >> (64 - bits)) as u32 })

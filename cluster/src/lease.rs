@@ -21,33 +21,33 @@ impl Lease {
         Lease { until_ms: AtomicU64::new(until_ms), drift_margin_ms }
     }
 
-    /// The lease of a node that shares its shards with nobody: nobody waits for it to end.
-    pub fn unshared() -> Self {
+    /// A lease that never expires, for a standalone node.
+    pub fn never_expiring() -> Self {
         Lease::until(u64::MAX, 0)
     }
 
     /// Whether the node may still act as an owner.
-    pub fn held_at(&self, now_ms: u64) -> bool {
+    pub fn is_valid_at(&self, now_ms: u64) -> bool {
         now_ms.saturating_add(self.drift_margin_ms) < self.until_ms.load(Ordering::Acquire)
     }
 
-    /// Moves the end to a later moment; never to an earlier one.
+    /// Extends the lease. Never shortens it.
     pub fn renew(&self, until_ms: u64) {
         self.until_ms.fetch_max(until_ms, Ordering::AcqRel);
     }
 
     /// Ends the lease at once: the node stops acting as an owner.
-    pub fn give_up(&self) {
+    pub fn revoke(&self) {
         self.until_ms.store(0, Ordering::Release);
     }
 }
 
 /// The lease duration and drift margin.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct LeaseTerms {
-    /// From asking to the end, milliseconds.
+pub struct LeaseConfig {
+    /// The duration, measured from the request.
     pub lease_ms: u64,
-    /// By how much clocks may differ over a lease, milliseconds.
+    /// The maximum clock drift over one lease.
     pub margin_ms: u64,
 }
 
@@ -56,83 +56,84 @@ pub struct LeaseTerms {
 /// A new leader treats every lease as renewed at its election, so it waits a full lease before declaring a member lost.
 #[derive(Clone, Debug)]
 pub struct LeaseRegistry {
-    terms: LeaseTerms,
-    heard: BTreeMap<NodeId, LastRenewal>,
-    leads_since_ms: u64,
+    config: LeaseConfig,
+    renewals: BTreeMap<NodeId, LastRenewal>,
+    elected_at_ms: u64,
 }
 
 #[derive(Clone, Copy, Debug)]
 struct LastRenewal {
     incarnation: Incarnation,
     at_ms: u64,
-    /// Declared lost, and that may be agreed any moment: must not be granted anything again.
-    condemned: bool,
+    /// The member's loss has been proposed and may commit at any time, so it must get no further lease.
+    is_expired: bool,
 }
 
 impl LeaseRegistry {
     /// The state of a leader elected at `now_ms`.
-    pub fn begin(terms: LeaseTerms, now_ms: u64) -> LeaseRegistry {
-        LeaseRegistry { terms, heard: BTreeMap::new(), leads_since_ms: now_ms }
+    pub fn new(config: LeaseConfig, now_ms: u64) -> LeaseRegistry {
+        LeaseRegistry { config, renewals: BTreeMap::new(), elected_at_ms: now_ms }
     }
 
     /// Records a renewal request. Returns `false` if it must be denied.
     pub fn on_renewal(&mut self, node: &NodeId, incarnation: Incarnation, now_ms: u64) -> bool {
-        let heard = self.heard.entry(node.clone()).or_insert(LastRenewal {
+        let renewal = self.renewals.entry(node.clone()).or_insert(LastRenewal {
             incarnation,
             at_ms: now_ms,
-            condemned: false,
+            is_expired: false,
         });
-        if heard.condemned && heard.incarnation == incarnation {
+        if renewal.is_expired && renewal.incarnation == incarnation {
             return false;
         }
-        *heard = LastRenewal { incarnation, at_ms: now_ms, condemned: false };
+        *renewal = LastRenewal { incarnation, at_ms: now_ms, is_expired: false };
         true
     }
 
     /// Resets a readmitted member's entry, so that it has time to renew.
     pub fn on_admission(&mut self, node: &NodeId, incarnation: Incarnation, now_ms: u64) {
-        self.heard.insert(node.clone(), LastRenewal { incarnation, at_ms: now_ms, condemned: false });
+        self.renewals.insert(node.clone(), LastRenewal { incarnation, at_ms: now_ms, is_expired: false });
     }
 
-    /// Condemns and returns the live members whose leases have certainly expired. They are returned again until their loss is
-    /// committed.
-    pub fn run_out(&mut self, members: &Membership, now_ms: u64) -> Vec<(NodeId, Incarnation)> {
-        let (since, wait_ms) = (self.leads_since_ms, self.terms.lease_ms + self.terms.margin_ms);
+    /// Marks and returns the live members whose leases have certainly expired. They are returned again until their loss is committed.
+    pub fn collect_expired(&mut self, members: &Membership, now_ms: u64) -> Vec<(NodeId, Incarnation)> {
+        let (elected_at_ms, wait_ms) = (self.elected_at_ms, self.config.lease_ms + self.config.margin_ms);
         let mut lost = Vec::new();
         for (node, member) in members.iter().filter(|(_, member)| member.phase.is_up()) {
             let incarnation = member.incarnation;
-            let heard = self.heard.entry(node.clone()).or_insert(LastRenewal {
+            let renewal = self.renewals.entry(node.clone()).or_insert(LastRenewal {
                 incarnation,
-                at_ms: since,
-                condemned: false,
+                at_ms: elected_at_ms,
+                is_expired: false,
             });
-            if heard.condemned || now_ms >= heard.at_ms.saturating_add(wait_ms) {
-                heard.condemned = true;
+            if renewal.is_expired || now_ms >= renewal.at_ms.saturating_add(wait_ms) {
+                renewal.is_expired = true;
                 lost.push((node.clone(), incarnation));
             }
         }
         lost
     }
 
-    /// Whether a member's loss may be agreed any moment: it must not be granted anything.
-    pub fn condemned(&self, node: &NodeId, incarnation: Incarnation) -> bool {
-        self.heard.get(node).is_some_and(|heard| heard.condemned && heard.incarnation == incarnation)
+    /// Whether a member was marked as expired, and so must get no further lease.
+    pub fn is_expired(&self, node: &NodeId, incarnation: Incarnation) -> bool {
+        self.renewals
+            .get(node)
+            .is_some_and(|renewal| renewal.is_expired && renewal.incarnation == incarnation)
     }
 
     /// Handles a pause of the leader's process: no member is declared lost for `grace_ms`, while queued renewals are read. This
     /// extends no lease, since leases run from their request time.
-    pub fn on_standstill(&mut self, now_ms: u64, grace_ms: u64) {
-        let wait_ms = self.terms.lease_ms + self.terms.margin_ms;
+    pub fn on_process_pause(&mut self, now_ms: u64, grace_ms: u64) {
+        let wait_ms = self.config.lease_ms + self.config.margin_ms;
         let earliest_ms = (now_ms + grace_ms).saturating_sub(wait_ms);
-        self.leads_since_ms = self.leads_since_ms.max(earliest_ms);
-        for heard in self.heard.values_mut().filter(|heard| !heard.condemned) {
-            heard.at_ms = heard.at_ms.max(earliest_ms);
+        self.elected_at_ms = self.elected_at_ms.max(earliest_ms);
+        for renewal in self.renewals.values_mut().filter(|renewal| !renewal.is_expired) {
+            renewal.at_ms = renewal.at_ms.max(earliest_ms);
         }
     }
 
     /// The time since a member's last renewal, or since the election if there was none.
     pub fn silent_ms(&self, node: &NodeId, now_ms: u64) -> u64 {
-        let at_ms = self.heard.get(node).map_or(self.leads_since_ms, |heard| heard.at_ms);
+        let at_ms = self.renewals.get(node).map_or(self.elected_at_ms, |renewal| renewal.at_ms);
         now_ms.saturating_sub(at_ms)
     }
 }
@@ -161,51 +162,51 @@ mod tests {
         (node, members)
     }
 
-    const TERMS: LeaseTerms = LeaseTerms { lease_ms: 1_000, margin_ms: 100 };
+    const CONFIG: LeaseConfig = LeaseConfig { lease_ms: 1_000, margin_ms: 100 };
 
     #[test]
-    fn a_new_leader_waits_a_full_lease_and_a_condemned_node_stays_condemned() {
+    fn new_leader_waits_a_full_lease_and_expiry_is_final() {
         let (node, members) = members(Phase::Active);
-        let mut leases = LeaseRegistry::begin(TERMS, 5_000);
-        assert!(leases.run_out(&members, 6_099).is_empty());
-        assert_eq!(leases.run_out(&members, 6_100).len(), 1);
+        let mut leases = LeaseRegistry::new(CONFIG, 5_000);
+        assert!(leases.collect_expired(&members, 6_099).is_empty());
+        assert_eq!(leases.collect_expired(&members, 6_100).len(), 1);
         assert!(!leases.on_renewal(&node, Incarnation(1), 6_101), "its loss may be agreed any moment");
-        assert_eq!(leases.run_out(&members, 6_102).len(), 1, "told until it is agreed");
+        assert_eq!(leases.collect_expired(&members, 6_102).len(), 1, "told until it is agreed");
         assert!(leases.on_renewal(&node, Incarnation(2), 6_103), "another start is another matter");
-        let mut silent = LeaseRegistry::begin(TERMS, 0);
-        assert!(silent.run_out(&self::members(Phase::Left).1, 9_999).is_empty());
+        let mut without_renewals = LeaseRegistry::new(CONFIG, 0);
+        assert!(without_renewals.collect_expired(&self::members(Phase::Left).1, 9_999).is_empty());
     }
 
     #[test]
     fn a_paused_leader_waits_only_for_the_grace_period() {
         let (node, members) = members(Phase::Active);
-        let mut leases = LeaseRegistry::begin(TERMS, 0);
+        let mut leases = LeaseRegistry::new(CONFIG, 0);
         assert!(leases.on_renewal(&node, Incarnation(1), 100));
-        leases.on_standstill(9_000, 200);
-        assert!(leases.run_out(&members, 9_199).is_empty(), "what it said may lie unread");
-        assert_eq!(leases.run_out(&members, 9_200).len(), 1);
-        let mut leases = LeaseRegistry::begin(TERMS, 0);
+        leases.on_process_pause(9_000, 200);
+        assert!(leases.collect_expired(&members, 9_199).is_empty(), "what it said may lie unread");
+        assert_eq!(leases.collect_expired(&members, 9_200).len(), 1);
+        let mut leases = LeaseRegistry::new(CONFIG, 0);
         assert!(leases.on_renewal(&node, Incarnation(1), 8_999));
-        leases.on_standstill(9_000, 200);
-        assert!(leases.run_out(&members, 8_999 + 1_099).is_empty(), "a lease is never shortened");
+        leases.on_process_pause(9_000, 200);
+        assert!(leases.collect_expired(&members, 8_999 + 1_099).is_empty(), "a lease is never shortened");
     }
 
     proptest! {
-        /// Whatever the delays and within the drift that the margin allows, the owner stops before the leader gives up.
+        /// Holds for any network delay, as long as clock drift stays within the margin.
         #[test]
         fn an_owner_stops_before_the_leader_declares_it_lost(
-            asked in 0u64..10_000, travelled in 0u64..5_000, slow_per_mille in 0u64..45, fast_per_mille in 0u64..45,
+            sent_at_ms in 0u64..10_000, latency_ms in 0u64..5_000, slow_per_mille in 0u64..45, fast_per_mille in 0u64..45,
         ) {
             let (node, members) = members(Phase::Active);
             // True time in microseconds; the owner's clock is slow, the leader's fast: the worst case.
-            let owner = |true_us: u64| true_us * (1_000 - slow_per_mille) / 1_000_000;
-            let leader = |true_us: u64| true_us * (1_000 + fast_per_mille) / 1_000_000;
-            let lease = Lease::until(owner(asked * 1_000) + TERMS.lease_ms, TERMS.margin_ms);
-            let mut leases = LeaseRegistry::begin(TERMS, 0);
-            prop_assert!(leases.on_renewal(&node, Incarnation(1), leader((asked + travelled) * 1_000)));
-            for true_ms in (asked..asked + travelled + 3_000).step_by(7) {
-                let lost = !leases.run_out(&members, leader(true_ms * 1_000)).is_empty() && true_ms >= asked + travelled;
-                prop_assert!(!(lost && lease.held_at(owner(true_ms * 1_000))), "both at {}", true_ms);
+            let owner_clock_ms = |true_us: u64| true_us * (1_000 - slow_per_mille) / 1_000_000;
+            let leader_clock_ms = |true_us: u64| true_us * (1_000 + fast_per_mille) / 1_000_000;
+            let lease = Lease::until(owner_clock_ms(sent_at_ms * 1_000) + CONFIG.lease_ms, CONFIG.margin_ms);
+            let mut leases = LeaseRegistry::new(CONFIG, 0);
+            prop_assert!(leases.on_renewal(&node, Incarnation(1), leader_clock_ms((sent_at_ms + latency_ms) * 1_000)));
+            for true_ms in (sent_at_ms..sent_at_ms + latency_ms + 3_000).step_by(7) {
+                let lost = !leases.collect_expired(&members, leader_clock_ms(true_ms * 1_000)).is_empty() && true_ms >= sent_at_ms + latency_ms;
+                prop_assert!(!(lost && lease.is_valid_at(owner_clock_ms(true_ms * 1_000))), "both at {}", true_ms);
             }
         }
     }
@@ -213,7 +214,8 @@ mod tests {
     #[test]
     fn an_owner_stops_a_margin_before_its_lease_ends() {
         let lease = Lease::until(1_000, 100);
-        let check = |now_ms: u64, expected: bool| assert_eq!(lease.held_at(now_ms), expected, "at {now_ms}");
+        let check =
+            |now_ms: u64, expected: bool| assert_eq!(lease.is_valid_at(now_ms), expected, "at {now_ms}");
         check(0, true);
         check(899, true);
         check(900, false);
@@ -221,13 +223,13 @@ mod tests {
     }
 
     #[test]
-    fn a_renewal_never_shortens_and_giving_up_ends_it() {
+    fn renewal_never_shortens_a_lease_and_revocation_ends_it() {
         let lease = Lease::until(1_000, 0);
         lease.renew(500);
-        assert!(lease.held_at(999));
+        assert!(lease.is_valid_at(999));
         lease.renew(2_000);
-        assert!(lease.held_at(1_999));
-        lease.give_up();
-        assert!(!lease.held_at(0));
+        assert!(lease.is_valid_at(1_999));
+        lease.revoke();
+        assert!(!lease.is_valid_at(0));
     }
 }

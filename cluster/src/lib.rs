@@ -26,7 +26,7 @@ pub mod options;
 
 pub use command::OperatorRequest;
 pub use error::ClusterError;
-pub use handle::{Answer, Done, Handle, Waker, Watch};
+pub use handle::{Handle, RequestApplied, ResultCallback, Waker, Watch};
 pub use handoff::OwnershipChange;
 pub use id::{ClusterId, DiskId, Epoch, Incarnation, NodeId, PeerId, ShardCount, ShardId};
 pub use lease::Lease;

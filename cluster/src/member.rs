@@ -8,7 +8,7 @@ mod files;
 use crate::command::OperatorRequest;
 use crate::driver::{Driver, Effects, OpenError};
 use crate::error::ClusterError;
-use crate::handle::{Answer, Done, Handle, Intake, Shared};
+use crate::handle::{DriverQueue, Handle, RequestApplied, ResultCallback, Shared};
 use crate::id::{Epoch, NodeId, ShardId};
 use crate::lease::Lease;
 use crate::options::MemberOptions;
@@ -34,42 +34,40 @@ pub trait Transport: Send {
     fn send(&mut self, address: &str, message: Vec<u8>);
 }
 
-/// Milliseconds on a clock that never goes back: the one by which this node's lease is checked.
+/// A monotonic clock in milliseconds. Must be the clock against which this node's lease is checked.
 pub type MonotonicMs = Arc<dyn Fn() -> u64 + Send + Sync>;
 
-/// Where messages of other nodes go in. Cheap to clone.
+/// Receives messages from other nodes. Cheap to clone.
 #[derive(Clone)]
 pub struct Inbox {
     queue: SyncSender<MemberInput>,
 }
 
 impl Inbox {
-    /// Takes the bytes that a peer's transport sent. Never blocks: they are dropped when too much waits.
+    /// Queues a peer's message without blocking. Drops it if the queue is full.
     pub fn receive(&self, message: Vec<u8>) {
-        // Dropped or not, nobody needs to know: whatever matters is sent again.
+        // Dropping is safe, because senders retry.
         let _ = self.queue.try_send(MemberInput::Message(message));
     }
 }
 
-/// A member that runs.
-pub struct Running {
+/// The handle of a running member's thread.
+pub struct RunningMember {
     queue: SyncSender<MemberInput>,
     thread: Option<JoinHandle<()>>,
 }
 
-impl Running {
-    /// Where messages of other nodes go in.
+impl RunningMember {
     pub fn inbox(&self) -> Inbox {
         Inbox { queue: self.queue.clone() }
     }
 
-    /// Hands the lead over if this member has it, gives up the lease, and ends the thread. Shards that should move have to
-    /// be drained before.
+    /// Transfers leadership if this member has it, revokes the lease, and stops the thread. Drain the node first if its shards should move.
     pub fn stop(mut self) {
-        self.end();
+        self.shut_down();
     }
 
-    fn end(&mut self) {
+    fn shut_down(&mut self) {
         if let Some(thread) = self.thread.take() {
             // Fails only if the thread has already exited.
             let _ = self.queue.send(MemberInput::Stop);
@@ -80,20 +78,20 @@ impl Running {
     }
 }
 
-impl Drop for Running {
+impl Drop for RunningMember {
     fn drop(&mut self) {
-        self.end();
+        self.shut_down();
     }
 }
 
 enum MemberInput {
     Message(Vec<u8>),
-    Ask { ask: OperatorRequest, seen: Option<u64>, answer: Answer },
+    Request { request: OperatorRequest, seen_version: Option<u64>, on_result: ResultCallback },
     Released { shard: ShardId, epoch: Epoch },
     Stop,
 }
 
-/// Starts the member stored in `dir` without waiting for admission; see [`Handle::standing`].
+/// Starts the member stored in `dir` without waiting for admission; see [`Handle::join_state`].
 ///
 /// # Errors
 /// [`ClusterError`]: the directory is another node's, in use, damaged or not writable.
@@ -102,7 +100,7 @@ pub fn start(
     options: MemberOptions,
     transport: Box<dyn Transport>,
     clock: MonotonicMs,
-) -> Result<(Handle, Running), ClusterError> {
+) -> Result<(Handle, RunningMember), ClusterError> {
     let files = Files::open(dir)?;
     start_on(Box::new(files), dir, options, transport, clock)
 }
@@ -113,14 +111,14 @@ fn start_on(
     options: MemberOptions,
     transport: Box<dyn Transport>,
     clock: MonotonicMs,
-) -> Result<(Handle, Running), ClusterError> {
+) -> Result<(Handle, RunningMember), ClusterError> {
     let (policy, tick_ms) = (options.policy.clone(), options.timings.tick_ms);
     let node = options.node.clone();
-    let driver = Driver::open(options, disk, clock()).map_err(|error| cannot_open(dir, &node, error))?;
+    let driver = Driver::open(options, disk, clock()).map_err(|error| to_cluster_error(dir, &node, error))?;
     let (queue, inputs) = sync_channel(QUEUE_MAX);
-    let intake = Box::new(InputQueue(queue.clone()));
+    let driver_queue = Box::new(InputQueue(queue.clone()));
     let lease = driver.lease();
-    let handle = Handle::with(driver.view(), Arc::clone(&lease), policy, Some(intake));
+    let handle = Handle::from_parts(driver.view(), Arc::clone(&lease), policy, Some(driver_queue));
     let shared = handle.shared();
     let member = MemberThread {
         driver,
@@ -129,31 +127,32 @@ fn start_on(
         clock,
         tick_ms,
         shared,
-        answers: BTreeMap::new(),
-        tickets: 0,
+        callbacks: BTreeMap::new(),
+        last_ticket: 0,
         lease,
     };
     let spawned = std::thread::Builder::new().name("cluster".to_owned()).spawn(move || member.run());
     let thread =
         spawned.map_err(|error| ClusterError::Io { path: dir.to_owned(), detail: error.to_string() })?;
-    Ok((handle, Running { queue, thread: Some(thread) }))
+    Ok((handle, RunningMember { queue, thread: Some(thread) }))
 }
 
 struct InputQueue(SyncSender<MemberInput>);
 
-impl Intake for InputQueue {
-    fn ask(&self, ask: OperatorRequest, seen: Option<u64>, answer: Answer) {
-        let (refusal, input) = match self.0.try_send(MemberInput::Ask { ask, seen, answer }) {
-            Ok(()) => return,
-            Err(TrySendError::Full(input)) => (Refusal::Overloaded, input),
-            Err(TrySendError::Disconnected(input)) => (Refusal::Stopping, input),
-        };
-        if let MemberInput::Ask { answer, .. } = input {
-            answer(Err(refusal));
+impl DriverQueue for InputQueue {
+    fn submit(&self, request: OperatorRequest, seen_version: Option<u64>, on_result: ResultCallback) {
+        let (refusal, input) =
+            match self.0.try_send(MemberInput::Request { request, seen_version, on_result }) {
+                Ok(()) => return,
+                Err(TrySendError::Full(input)) => (Refusal::Overloaded, input),
+                Err(TrySendError::Disconnected(input)) => (Refusal::Stopping, input),
+            };
+        if let MemberInput::Request { on_result, .. } = input {
+            on_result(Err(refusal));
         }
     }
 
-    fn released(&self, shard: ShardId, epoch: Epoch) {
+    fn confirm_handover(&self, shard: ShardId, epoch: Epoch) {
         // Sent only once, so block rather than drop it. The thread never waits for its callers.
         let _ = self.0.send(MemberInput::Released { shard, epoch });
     }
@@ -166,28 +165,28 @@ struct MemberThread {
     clock: MonotonicMs,
     tick_ms: u64,
     shared: Arc<Shared>,
-    answers: BTreeMap<u64, Answer>,
-    tickets: u64,
+    callbacks: BTreeMap<u64, ResultCallback>,
+    last_ticket: u64,
     lease: Arc<Lease>,
 }
 
 impl MemberThread {
     fn run(mut self) {
-        let mut end = GiveUpAtEnd {
+        let mut exit_guard = ExitGuard {
             lease: Arc::clone(&self.lease),
             shared: Arc::clone(&self.shared),
-            why: "the cluster's thread panicked".to_owned(),
+            reason: "the cluster's thread panicked".to_owned(),
         };
         loop {
-            let stop = self.take_inputs();
-            if stop {
+            let should_stop = self.process_inputs();
+            if should_stop {
                 self.driver.transfer_leadership();
             }
             match self.driver.pump((self.clock)()) {
-                Ok(effects) => self.carry_out(effects),
+                Ok(effects) => self.apply_effects(effects),
                 Err(error) => {
                     error!(%error, "this node can't follow the cluster and has stopped serving");
-                    end.why = match error {
+                    exit_guard.reason = match error {
                         DiskError::Newer(detail) => {
                             format!("{detail}; install the version of rapport that the other nodes run")
                         }
@@ -200,20 +199,20 @@ impl MemberThread {
                     break;
                 }
             }
-            if stop {
-                end.why = "it was stopped".to_owned();
+            if should_stop {
+                exit_guard.reason = "it was stopped".to_owned();
                 break;
             }
         }
-        drop(end);
-        // Some were forwarded, and the leader may still apply them.
-        for (_, answer) in std::mem::take(&mut self.answers) {
-            answer(Err(Refusal::Unconfirmed));
+        drop(exit_guard);
+        // Some requests were already forwarded, and the leader may still apply them.
+        for (_, on_result) in std::mem::take(&mut self.callbacks) {
+            on_result(Err(Refusal::Unconfirmed));
         }
     }
 
-    /// Waits for an input or the next tick, and takes what else is there. `true` when this was the last.
-    fn take_inputs(&mut self) -> bool {
+    /// Waits for an input or the next tick, and processes a batch of inputs. Returns whether the thread should stop.
+    fn process_inputs(&mut self) -> bool {
         let mut next = match self.inputs.recv_timeout(Duration::from_millis(self.tick_ms)) {
             Ok(input) => Some(input),
             Err(RecvTimeoutError::Timeout) => None,
@@ -224,10 +223,10 @@ impl MemberThread {
             let Some(input) = next else { break };
             match input {
                 MemberInput::Message(bytes) => self.driver.receive(now_ms, &bytes),
-                MemberInput::Ask { ask, seen, answer } => {
-                    self.tickets += 1;
-                    self.answers.insert(self.tickets, answer);
-                    self.driver.submit(now_ms, self.tickets, ask, seen);
+                MemberInput::Request { request, seen_version, on_result } => {
+                    self.last_ticket += 1;
+                    self.callbacks.insert(self.last_ticket, on_result);
+                    self.driver.submit(now_ms, self.last_ticket, request, seen_version);
                 }
                 MemberInput::Released { shard, epoch } => self.driver.confirm_handover(shard, epoch),
                 MemberInput::Stop => return true,
@@ -238,7 +237,7 @@ impl MemberThread {
         false
     }
 
-    fn carry_out(&mut self, effects: Effects) {
+    fn apply_effects(&mut self, effects: Effects) {
         for (address, message) in effects.messages {
             self.transport.send(&address, message);
         }
@@ -249,38 +248,38 @@ impl MemberThread {
             self.lease.renew(until_ms);
         }
         for (ticket, result) in effects.results {
-            self.answer(ticket, result);
+            self.complete_request(ticket, result);
         }
     }
 
-    fn answer(&mut self, ticket: u64, result: Result<Done, Refusal>) {
-        match self.answers.remove(&ticket) {
-            Some(answer) => answer(result),
+    fn complete_request(&mut self, ticket: u64, result: Result<RequestApplied, Refusal>) {
+        match self.callbacks.remove(&ticket) {
+            Some(on_result) => on_result(result),
             None => warn!(ticket, "received a reply with no pending request"),
         }
     }
 }
 
 /// However the thread exits, revokes the lease and then publishes the exit, which would otherwise go unnoticed.
-struct GiveUpAtEnd {
+struct ExitGuard {
     lease: Arc<Lease>,
     shared: Arc<Shared>,
-    why: String,
+    reason: String,
 }
 
-impl Drop for GiveUpAtEnd {
+impl Drop for ExitGuard {
     fn drop(&mut self) {
-        self.lease.give_up();
-        self.shared.end(std::mem::take(&mut self.why));
+        self.lease.revoke();
+        self.shared.publish_stopped(std::mem::take(&mut self.reason));
     }
 }
 
-fn cannot_open(dir: &Path, node: &NodeId, error: OpenError) -> ClusterError {
+fn to_cluster_error(dir: &Path, node: &NodeId, error: OpenError) -> ClusterError {
     match error {
         OpenError::OtherNode { found, ours } => ClusterError::OtherNode { found, ours },
         OpenError::Disk(DiskError::Io(detail)) => ClusterError::Io { path: dir.to_owned(), detail },
         OpenError::Disk(DiskError::Damaged(detail)) => {
-            ClusterError::Forgotten { path: dir.to_owned(), detail, node: node.clone() }
+            ClusterError::RaftStateLost { path: dir.to_owned(), detail, node: node.clone() }
         }
         OpenError::Disk(DiskError::Newer(detail)) => ClusterError::Newer { path: dir.to_owned(), detail },
     }

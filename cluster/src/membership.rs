@@ -12,13 +12,13 @@ use std::collections::{BTreeMap, BTreeSet};
 pub enum Phase {
     /// Admitted, but not caught up yet.
     Joining,
-    /// Owns shards and takes more.
+    /// Owns shards and accepts more.
     Active,
-    /// Gives its shards away and takes none, until it is started again.
+    /// Hands over its shards and accepts none until it restarts.
     Draining,
-    /// Removed for good. Kept so that its directory is known when it comes back, until its place is needed.
+    /// Permanently removed. The entry is kept, until the member limit is reached, to recognise its directory if it returns.
     Left,
-    /// Was silent for longer than its lease: its shards belong to others, or soon will.
+    /// Its lease has expired. Its shards have been or will be reassigned.
     Lost,
 }
 
@@ -33,7 +33,7 @@ impl Phase {
         }
     }
 
-    /// Whether the member is believed to run.
+    /// Whether the member is believed to be running.
     pub fn is_up(self) -> bool {
         matches!(self, Phase::Joining | Phase::Active | Phase::Draining)
     }
@@ -42,17 +42,17 @@ impl Phase {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Member {
     pub peer: PeerId,
-    /// The data directory it was let in with.
+    /// The data directory that the member was admitted with.
     pub disk: DiskId,
     pub incarnation: Incarnation,
     pub phase: Phase,
-    /// Whether an operator wants it to take no more shards; it keeps those it has.
+    /// A cordoned member keeps its shards but accepts no more.
     pub cordoned: bool,
-    /// Where other members reach it, `HOST:PORT`.
+    /// The peer address, as `HOST:PORT`.
     pub address: String,
     /// Its failure domain, such as a rack or data centre; may be empty.
     pub zone: String,
-    /// As of its last start.
+    /// The release reported at the member's last start.
     #[serde(default = "Release::unreported")]
     pub release: Release,
 }
@@ -63,8 +63,7 @@ impl Member {
         self.zone.split_once('/').map_or(self.zone.as_str(), |(outer, _)| outer)
     }
 
-    /// Whether shards may be given to it.
-    pub fn takes_shards(&self) -> bool {
+    pub fn accepts_shards(&self) -> bool {
         self.phase == Phase::Active && !self.cordoned
     }
 }
@@ -73,19 +72,19 @@ impl Member {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Membership {
     members: BTreeMap<NodeId, Member>,
-    peers_ever: u64,
+    #[serde(rename = "peers_ever")]
+    last_peer_id: u64,
 }
 
 impl Membership {
-    /// The most members, those that left included: every node holds all of them in memory. Those that left make room for new
-    /// ones.
+    /// The member limit, since every node holds all members in memory. Removed members count, but are evicted to make room.
     pub const MAX: usize = 1_024;
 
     pub fn get(&self, node: &NodeId) -> Option<&Member> {
         self.members.get(node)
     }
 
-    /// All members, those that left included, in order of their names.
+    /// Iterates over all members by name, including removed ones.
     pub fn iter(&self) -> impl Iterator<Item = (&NodeId, &Member)> {
         self.members.iter()
     }
@@ -95,13 +94,13 @@ impl Membership {
     }
 
     /// The earliest admitted member that has left and no longer votes.
-    pub(crate) fn first_that_left(&self, voters: &BTreeSet<PeerId>) -> Option<&NodeId> {
-        let left =
+    pub(crate) fn oldest_removed(&self, voters: &BTreeSet<PeerId>) -> Option<&NodeId> {
+        let removed =
             self.iter().filter(|(_, member)| member.phase == Phase::Left && !voters.contains(&member.peer));
-        left.min_by_key(|(_, member)| member.peer).map(|(node, _)| node)
+        removed.min_by_key(|(_, member)| member.peer).map(|(node, _)| node)
     }
 
-    /// How many members are known.
+    /// The number of members, including removed ones.
     pub fn count(&self) -> usize {
         self.members.len()
     }
@@ -114,18 +113,18 @@ impl Membership {
         self.members.insert(node, member);
     }
 
-    pub(crate) fn forget(&mut self, node: &NodeId) {
+    pub(crate) fn remove(&mut self, node: &NodeId) {
         self.members.remove(node);
     }
 
-    /// A number that no member has had.
+    /// Allocates a new Raft id.
     pub(crate) fn next_peer(&mut self) -> PeerId {
-        self.peers_ever += 1;
-        PeerId(self.peers_ever)
+        self.last_peer_id += 1;
+        PeerId(self.last_peer_id)
     }
 }
 
-/// How many of so many members vote. An even count would add no fault tolerance.
+/// The number of voters for a cluster size. An even count would add no fault tolerance.
 pub fn voter_count(member_count: usize) -> usize {
     match member_count {
         5.. => 5,
@@ -136,38 +135,41 @@ pub fn voter_count(member_count: usize) -> usize {
 
 /// Chooses the voters; the other members are learners.
 ///
-/// The leader keeps its vote. Another voter hands over when it is lost, or when an active member is in a less crowded zone.
+/// The leader stays a voter. Another voter is replaced when it is lost, or when an active member is in a zone with fewer voters.
 /// Ties go to current voters, then by seniority.
-pub fn voters_wanted(
+pub fn choose_voters(
     members: &Membership,
-    voting: &BTreeSet<PeerId>,
+    current_voters: &BTreeSet<PeerId>,
     leader: PeerId,
     voters_max: usize,
 ) -> BTreeSet<PeerId> {
-    let stays = |member: &&Member| match member.phase {
+    let is_eligible = |member: &&Member| match member.phase {
         Phase::Left => false,
-        Phase::Joining => voting.contains(&member.peer),
+        Phase::Joining => current_voters.contains(&member.peer),
         Phase::Active | Phase::Draining | Phase::Lost => true,
     };
-    let all: Vec<&Member> = members.members.values().filter(stays).collect();
-    let wanted = voter_count(all.len().min(voters_max));
+    let eligible: Vec<&Member> = members.members.values().filter(is_eligible).collect();
+    let target_count = voter_count(eligible.len().min(voters_max));
     let mut chosen: Vec<&Member> = Vec::new();
-    let mut left: Vec<&Member> = all;
-    while chosen.len() < wanted {
+    let mut candidates: Vec<&Member> = eligible;
+    while chosen.len() < target_count {
         let rank = |member: &&Member| {
-            let votes = voting.contains(&member.peer);
-            let crowding = if votes || member.phase == Phase::Active {
-                let near = chosen.iter().filter(|other| other.outer_zone() == member.outer_zone());
-                (near.clone().count(), near.filter(|other| other.zone == member.zone).count())
+            let is_voter = current_voters.contains(&member.peer);
+            let crowding = if is_voter || member.phase == Phase::Active {
+                let same_outer_zone = chosen.iter().filter(|other| other.outer_zone() == member.outer_zone());
+                (
+                    same_outer_zone.clone().count(),
+                    same_outer_zone.filter(|other| other.zone == member.zone).count(),
+                )
             } else {
-                // A member that is down or about to stop gains no vote by its zone.
+                // A member that is down or about to stop is not promoted for zone diversity.
                 (chosen.len(), chosen.len())
             };
-            (!member.phase.is_up(), member.peer != leader, crowding, !votes, member.peer)
+            (!member.phase.is_up(), member.peer != leader, crowding, !is_voter, member.peer)
         };
-        let Some(at) = (0..left.len()).min_by_key(|at| rank(&left[*at])) else { break };
-        let next = left.remove(at);
-        if !next.phase.is_up() && !voting.contains(&next.peer) {
+        let Some(index) = (0..candidates.len()).min_by_key(|index| rank(&candidates[*index])) else { break };
+        let next = candidates.remove(index);
+        if !next.phase.is_up() && !current_voters.contains(&next.peer) {
             break;
         }
         chosen.push(next);
@@ -199,13 +201,13 @@ mod tests {
     }
 
     #[test]
-    fn three_or_five_vote_and_a_lost_one_is_replaced_when_somebody_can() {
+    fn three_or_five_members_vote_and_lost_voters_are_replaced() {
         use Phase::{Active, Draining, Joining, Left, Lost};
-        let check = |phases: &[Phase], voting: &[u64], expected: &[u64]| {
+        let check = |phases: &[Phase], current_voters: &[u64], expected: &[u64]| {
             let phases: Vec<(Phase, &str)> = phases.iter().map(|phase| (*phase, "")).collect();
-            let voting = voting.iter().copied().map(PeerId).collect();
-            let wanted = voters_wanted(&members(&phases), &voting, PeerId(1), 5);
-            assert_eq!(wanted.into_iter().map(|peer| peer.0).collect::<Vec<_>>(), expected, "{phases:?}");
+            let current_voters = current_voters.iter().copied().map(PeerId).collect();
+            let chosen = choose_voters(&members(&phases), &current_voters, PeerId(1), 5);
+            assert_eq!(chosen.into_iter().map(|peer| peer.0).collect::<Vec<_>>(), expected, "{phases:?}");
         };
         check(&[Active], &[1], &[1]);
         check(&[Active; 2], &[1], &[1]);
@@ -224,12 +226,12 @@ mod tests {
 
     #[test]
     fn voters_are_spread_over_zones() {
-        let check = |zones: &str, last: Phase, voting: &[u64], expected: &[u64]| {
+        let check = |zones: &str, last: Phase, current_voters: &[u64], expected: &[u64]| {
             let mut phases = Vec::from_iter(zones.split(' ').map(|zone| (Phase::Active, zone)));
             phases.last_mut().expect("a member").0 = last;
-            let voting = voting.iter().copied().map(PeerId).collect();
-            let wanted = voters_wanted(&members(&phases), &voting, PeerId(1), 5);
-            assert_eq!(Vec::from_iter(wanted.iter().map(|peer| peer.0)), expected, "{phases:?}");
+            let current_voters = current_voters.iter().copied().map(PeerId).collect();
+            let chosen = choose_voters(&members(&phases), &current_voters, PeerId(1), 5);
+            assert_eq!(Vec::from_iter(chosen.iter().map(|peer| peer.0)), expected, "{phases:?}");
         };
         check("a a b c", Phase::Active, &[1], &[1, 3, 4]);
         check("a a b c", Phase::Active, &[1, 2, 3], &[1, 3, 4]);
@@ -237,19 +239,19 @@ mod tests {
         check("a a a b c b", Phase::Active, &[1, 2, 3, 4, 5], &[1, 2, 4, 5, 6]);
         check("a/1 a/2 b/3 c/4", Phase::Active, &[1, 2, 3], &[1, 3, 4]);
         check("/1 /1 /2 /3", Phase::Active, &[1, 2, 3], &[1, 3, 4]);
-        for unfit in [Phase::Joining, Phase::Draining, Phase::Lost] {
-            check("a a b c", unfit, &[1, 2, 3], &[1, 2, 3]);
+        for phase in [Phase::Joining, Phase::Draining, Phase::Lost] {
+            check("a a b c", phase, &[1, 2, 3], &[1, 2, 3]);
         }
     }
 
     #[test]
-    fn votes_are_handed_over_once_in_any_layout_of_zones() {
+    fn voter_choice_is_stable_for_any_zone_layout() {
         let zones = ["a/1", "a/2", "b/3", "c/4"];
         for layout in 0..1usize << 12 {
             let members =
                 members(&[0, 2, 4, 6, 8, 10].map(|shift| (Phase::Active, zones[(layout >> shift) & 3])));
-            let wanted = voters_wanted(&members, &(2..=6).map(PeerId).collect(), PeerId(3), 5);
-            assert_eq!(voters_wanted(&members, &wanted, PeerId(3), 5), wanted, "{members:?}");
+            let chosen = choose_voters(&members, &(2..=6).map(PeerId).collect(), PeerId(3), 5);
+            assert_eq!(choose_voters(&members, &chosen, PeerId(3), 5), chosen, "{members:?}");
         }
     }
 }

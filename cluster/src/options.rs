@@ -1,7 +1,7 @@
 //! Cluster configuration.
 
 use crate::id::{ClusterId, Epoch, NodeId, ShardCount};
-use crate::lease::LeaseTerms;
+use crate::lease::LeaseConfig;
 use crate::placement::policy::Policy;
 use crate::release::Release;
 
@@ -29,7 +29,7 @@ pub struct MemberOptions {
     pub release: Release,
     /// The release that the cluster is finalised at, if this node bootstraps it.
     pub finalized: Release,
-    /// Where other members reach this node, `HOST:PORT`.
+    /// This node's advertised peer address, as `HOST:PORT`.
     pub address: String,
     /// The failure domain, such as a rack or data centre. May be empty.
     pub zone: String,
@@ -44,30 +44,30 @@ pub struct MemberOptions {
     /// How shards are spread and moved.
     pub policy: Policy,
     /// Safety rules to disable, for tests only.
-    pub flaws: Flaws,
+    pub disabled_rules: DisabledSafetyRules,
 }
 
-/// How long things take. The same on all nodes.
+/// Intervals and timeouts. Must be the same on all nodes.
 ///
-/// From the death of a node to new owners: [`Timings::lease_ms`] and margin after its last renewal; when it led, an
-/// election of 1 to 2 times [`Timings::election_ticks`] comes first.
+/// A dead node's shards fail over [`Timings::lease_ms`] plus the margin after its last renewal. If it was the leader, an election of 1 to 2
+/// times [`Timings::election_ticks`] comes first.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Timings {
     /// The tick interval: 50 ms.
     pub tick_ms: u64,
-    /// Ticks without a leader before an election: 14 to 28, so 0.7 to 1.4 s. Shorter than a lease, so that owners outlive
-    /// a change of leader.
+    /// The minimum election timeout in ticks: 14, randomised up to 28, so 0.7 to 1.4 s. Shorter than a lease, so that owners keep their
+    /// shards through a change of leader.
     pub election_ticks: usize,
-    /// For how long a renewed lease lasts, milliseconds: 2,000.
+    /// The lease duration: 2,000 ms.
     pub lease_ms: u64,
-    /// By how much clocks may differ over a lease, milliseconds: 200, ten percent.
+    /// The maximum clock drift over one lease: 200 ms, or 10%.
     pub margin_ms: u64,
-    /// How often leases are renewed, milliseconds: 500, so that three in a row may fail.
+    /// The renewal interval: 500 ms, so that three renewals in a row may fail.
     pub renew_ms: u64,
     /// The retry interval for join requests and confirmations: 300 ms.
     pub retry_ms: u64,
     /// The request timeout: 5,000 ms.
-    pub ask_ms: u64,
+    pub request_timeout_ms: u64,
 }
 
 impl Default for Timings {
@@ -79,24 +79,24 @@ impl Default for Timings {
             margin_ms: 200,
             renew_ms: 500,
             retry_ms: 300,
-            ask_ms: 5_000,
+            request_timeout_ms: 5_000,
         }
     }
 }
 
 impl Timings {
-    pub fn lease_terms(&self) -> LeaseTerms {
-        LeaseTerms { lease_ms: self.lease_ms, margin_ms: self.margin_ms }
+    pub fn lease_config(&self) -> LeaseConfig {
+        LeaseConfig { lease_ms: self.lease_ms, margin_ms: self.margin_ms }
     }
 }
 
 /// Fencing rules that can be disabled, to prove that the simulator detects the violation.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct Flaws {
+pub struct DisabledSafetyRules {
     /// The leader declares members lost as soon as they miss a renewal.
     pub no_wait_for_leases: bool,
     /// A new leader does not treat leases as renewed at its election.
-    pub no_wait_of_new_leaders: bool,
-    /// The leader grants leases without asking a majority whether it still leads.
+    pub no_wait_after_election: bool,
+    /// The leader grants leases without confirming its leadership with a quorum.
     pub grants_without_majority: bool,
 }

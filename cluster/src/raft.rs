@@ -19,23 +19,23 @@ use xxhash_rust::xxh3::xxh3_64;
 
 /// Ticks between a leader's heartbeats.
 const HEARTBEAT_TICKS: usize = 2;
-/// The most bytes of entries in one message, far below what a frame may have.
+/// The maximum size of the entries in one message, far below the frame limit.
 const MESSAGE_BYTES_MAX: u64 = 1 << 20;
-/// Messages of entries on their way to one member.
+/// The maximum number of in-flight append messages per member.
 const IN_FLIGHT_MAX: usize = 64;
-/// Bytes that were proposed and not agreed yet; more are refused as overload.
+/// The limit on uncommitted proposals. Further ones are rejected as overload.
 const UNCOMMITTED_BYTES_MAX: u64 = 16 << 20;
-/// Entries after the last snapshot before the next one is taken: replaying so many at a start takes milliseconds.
+/// The number of log entries that triggers a snapshot. Replaying this many at start-up takes milliseconds.
 const ENTRIES_MAX: usize = 1_000;
 /// Ticks after which a snapshot that was sent counts as lost.
 const SNAPSHOT_TICKS_MAX: u64 = 40;
 
-/// How a replica runs.
+/// A replica's configuration.
 #[derive(Clone, Copy, Debug)]
 pub struct ReplicaOptions {
     /// This member.
     pub peer: PeerId,
-    /// Ticks without a leader before an election, at least; at most twice as many.
+    /// The minimum election timeout in ticks. The actual timeout is randomised up to twice this.
     pub election_ticks: usize,
     /// The seed for election timeouts.
     pub seed: u64,
@@ -53,20 +53,20 @@ pub struct Replica {
 pub struct ReplicaOutput {
     /// Replaces the whole state, before anything below is applied.
     pub restored: Option<Snapshot>,
-    /// What was agreed, in order.
-    pub agreed: Vec<CommittedEntry>,
+    /// Newly committed entries, in order.
+    pub committed: Vec<CommittedEntry>,
     /// Confirmed ReadIndex requests. Each index covers everything committed before its request.
     pub reads: Vec<ConfirmedRead>,
-    /// For other members.
+    /// Outgoing messages, with their recipients.
     pub messages: Vec<(PeerId, Vec<u8>)>,
 }
 
-/// A state that came from the leader, or from the disk at the start.
+/// A state received from the leader, or loaded from disk at start-up.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Snapshot {
     /// The state, as it was given to [`Replica::compact`].
     pub state: Vec<u8>,
-    /// Who voted.
+    /// The voters at the time of the snapshot.
     pub voters: BTreeSet<PeerId>,
 }
 
@@ -86,31 +86,30 @@ pub enum CommittedEntry {
 pub struct ConfirmedRead {
     /// The requester's correlation id.
     pub context: Vec<u8>,
-    /// What has to be applied before the answer is given.
+    /// The index that must be applied before replying.
     pub index: u64,
 }
 
 /// The Raft configuration.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Roles {
-    /// Voters, those on their way in or out included.
+    /// The voters, including both sides of a joint configuration.
     pub voters: BTreeSet<PeerId>,
     pub learners: BTreeSet<PeerId>,
 }
 
-/// Why a proposal was not taken.
+/// The error for a proposal that was not appended to the log.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct ProposalRefused;
 
 impl Replica {
     /// Creates the first member's log from the initial state.
-    pub fn birth(disk: &mut dyn Disk, peer: PeerId, state: Vec<u8>) -> Result<(), DiskError> {
+    pub fn bootstrap(disk: &mut dyn Disk, peer: PeerId, state: Vec<u8>) -> Result<(), DiskError> {
         let log = Log::born(peer, state);
         disk.replace_log(&disk::encode(&log.all_items()))
     }
 
-    /// Continues the log on the disk; an empty one is a learner that waits for its leader. Also gives what the log holds up
-    /// to its last snapshot.
+    /// Opens the log on disk, and also returns its last snapshot. With an empty log, the replica starts as a learner waiting for a leader.
     pub fn open(
         disk: &mut dyn Disk,
         options: ReplicaOptions,
@@ -149,20 +148,20 @@ impl Replica {
         let overdue: Vec<u64> = self.snapshots_sent.iter().filter(overdue).map(|(peer, _)| *peer).collect();
         for peer in overdue {
             self.snapshots_sent.remove(&peer);
-            let waits = |progress: &raft::Progress| progress.state == ProgressState::Snapshot;
-            if self.leads() && self.node.raft.prs().get(peer).is_some_and(waits) {
+            let awaits_snapshot = |progress: &raft::Progress| progress.state == ProgressState::Snapshot;
+            if self.is_leader() && self.node.raft.prs().get(peer).is_some_and(awaits_snapshot) {
                 self.node.report_snapshot(peer, SnapshotStatus::Failure);
             }
         }
     }
 
-    /// A message from another member. Those that make no sense are passed over.
+    /// Handles a peer's message, ignoring malformed or misaddressed ones.
     pub fn receive(&mut self, bytes: &[u8]) {
         let Ok(message) = Message::parse_from_bytes(bytes) else { return };
         if message.to != self.options.peer.0 || is_local(message.get_msg_type()) {
             return;
         }
-        // An error here says that the message came too late or from somebody unknown.
+        // An error only means that the message is stale or from an unknown peer.
         let _ = self.node.step(message);
         self.randomize_timeout();
     }
@@ -170,66 +169,72 @@ impl Replica {
     /// Proposes a command.
     ///
     /// # Errors
-    /// [`ProposalRefused`] when this member does not lead, is about to hand over the lead, or too much waits already.
+    /// [`ProposalRefused`] if this member is not the leader, is transferring leadership, or has too much uncommitted data.
     pub fn propose(&mut self, context: Vec<u8>, bytes: Vec<u8>) -> Result<(), ProposalRefused> {
-        if !self.leads() {
+        if !self.is_leader() {
             return Err(ProposalRefused);
         }
         self.node.propose(context, bytes).map_err(|_| ProposalRefused)
     }
 
-    /// Proposes to get from the roles there are to those wanted. Does nothing when they are the same, or while another
-    /// change is on its way.
-    pub fn propose_roles(&mut self, wanted: &Roles) {
-        let now = self.roles();
+    /// Proposes a configuration change to `desired`. Does nothing if the roles already match or another change is pending.
+    pub fn propose_roles(&mut self, desired: &Roles) {
+        let current = self.roles();
         let joint = !self.node.raft.prs().conf().to_conf_state().voters_outgoing.is_empty();
-        if !self.leads() || joint || self.node.raft.has_pending_conf() || now == *wanted {
+        if !self.is_leader() || joint || self.node.raft.has_pending_conf() || current == *desired {
             return;
         }
-        let known = || now.voters.iter().chain(&now.learners);
-        let gone = known().filter(|peer| !wanted.voters.contains(peer) && !wanted.learners.contains(peer));
+        let current_peers = || current.voters.iter().chain(&current.learners);
+        let removed =
+            current_peers().filter(|peer| !desired.voters.contains(peer) && !desired.learners.contains(peer));
         let changes = [
-            (ConfChangeType::AddNode, wanted.voters.difference(&now.voters).copied().collect::<Vec<_>>()),
-            (ConfChangeType::AddLearnerNode, wanted.learners.difference(&now.learners).copied().collect()),
-            (ConfChangeType::RemoveNode, gone.copied().collect()),
+            (
+                ConfChangeType::AddNode,
+                desired.voters.difference(&current.voters).copied().collect::<Vec<_>>(),
+            ),
+            (
+                ConfChangeType::AddLearnerNode,
+                desired.learners.difference(&current.learners).copied().collect(),
+            ),
+            (ConfChangeType::RemoveNode, removed.copied().collect()),
         ];
         let mut change = ConfChangeV2::default();
         for (kind, peers) in changes {
             for peer in peers {
-                let mut one = ConfChangeSingle { node_id: peer.0, ..ConfChangeSingle::default() };
-                one.set_change_type(kind);
-                change.mut_changes().push(one);
+                let mut single_change = ConfChangeSingle { node_id: peer.0, ..ConfChangeSingle::default() };
+                single_change.set_change_type(kind);
+                change.mut_changes().push(single_change);
             }
         }
-        // Not taken: the caller looks again and proposes again.
+        // If the proposal is dropped, the caller's next check proposes it again.
         let _ = self.node.propose_conf_change(Vec::new(), change);
     }
 
-    /// Asks a majority whether this member still leads. Confirmed by [`ReplicaOutput::reads`], or never.
-    pub fn read(&mut self, context: Vec<u8>) {
-        if self.leads() {
+    /// Starts a ReadIndex request. Success appears in [`ReplicaOutput::reads`]; failure is not reported.
+    pub fn read_index(&mut self, context: Vec<u8>) {
+        if self.is_leader() {
             self.node.read_index(context);
         }
     }
 
-    /// Hands the lead over to another voter, when it has caught up.
-    pub fn hand_over_lead(&mut self, to: PeerId) {
-        if self.leads() {
+    /// Transfers leadership to another voter once that voter has caught up.
+    pub fn transfer_leadership(&mut self, to: PeerId) {
+        if self.is_leader() {
             self.node.transfer_leader(to.0);
         }
     }
 
-    /// Whether this member leads, as far as it knows.
-    pub fn leads(&self) -> bool {
+    /// Whether this member believes that it is the leader.
+    pub fn is_leader(&self) -> bool {
         self.node.raft.state == StateRole::Leader
     }
 
     /// Whether this member leads and has applied all entries of earlier terms.
     pub fn is_ready_leader(&self) -> bool {
-        self.leads() && self.node.raft.apply_to_current_term()
+        self.is_leader() && self.node.raft.apply_to_current_term()
     }
 
-    /// Who leads, as far as this member knows.
+    /// The leader, if this member knows one.
     pub fn leader(&self) -> Option<PeerId> {
         Some(self.node.raft.leader_id).filter(|leader| *leader != 0).map(PeerId)
     }
@@ -238,7 +243,7 @@ impl Replica {
         self.node.raft.term
     }
 
-    /// The last index of the log: a proposal that was just taken is there.
+    /// The log's last index, which is that of the most recently accepted proposal.
     pub fn last_index(&self) -> u64 {
         self.node.raft.raft_log.last_index()
     }
@@ -260,7 +265,7 @@ impl Replica {
     }
 
     /// Whether a peer is recently active and has replicated all applied entries.
-    pub fn caught_up(&self, peer: PeerId) -> bool {
+    pub fn is_caught_up(&self, peer: PeerId) -> bool {
         let progress = self.node.raft.prs().get(peer.0);
         progress.is_some_and(|progress| progress.recent_active && progress.matched >= self.applied())
     }
@@ -279,24 +284,24 @@ impl Replica {
             let restored = !snapshot.is_empty();
             if restored {
                 self.node.mut_store().restore(snapshot);
-                output.agreed.clear();
+                output.committed.clear();
                 output.restored = self.node.store().restored();
             }
             for entry in ready.take_entries() {
                 items.push(LogItem::Entry(entry.clone()));
                 self.node.mut_store().append(entry);
             }
-            if let Some(hard) = ready.hs() {
-                items.push(LogItem::Hard(hard.clone()));
-                self.node.mut_store().set_hard(hard.clone());
+            if let Some(hard_state) = ready.hs() {
+                items.push(LogItem::HardState(hard_state.clone()));
+                self.node.mut_store().set_hard(hard_state.clone());
             }
             if restored {
                 disk.replace_log(&disk::encode(&self.node.store().all_items()))?;
             } else if !items.is_empty() {
                 disk.append_log(&disk::encode(&items))?;
             }
-            let agreed = ready.take_committed_entries();
-            self.agree(agreed, &mut output)?;
+            let committed = ready.take_committed_entries();
+            self.collect_committed(committed, &mut output)?;
             let read = |read: raft::ReadState| ConfirmedRead { context: read.request_ctx, index: read.index };
             output.reads.extend(ready.take_read_states().into_iter().map(read));
             self.send(ready.take_persisted_messages(), &mut output);
@@ -306,32 +311,32 @@ impl Replica {
                 self.node.mut_store().set_commit(commit);
             }
             self.send(light.take_messages(), &mut output);
-            let agreed = light.take_committed_entries();
-            self.agree(agreed, &mut output)?;
+            let committed = light.take_committed_entries();
+            self.collect_committed(committed, &mut output)?;
             self.node.advance_apply();
         }
         self.randomize_timeout();
         Ok(output)
     }
 
-    /// Whether the log has grown so much, or another member so far behind, that [`Replica::compact`] should be called.
-    pub fn wants_snapshot(&self) -> bool {
+    /// Whether [`Replica::compact`] should be called, because the log is long or a lagging peer needs a snapshot.
+    pub fn needs_snapshot(&self) -> bool {
         let store = self.node.store();
-        let behind = store.take_wanted() && store.snapshot_index() < self.applied();
-        behind || store.entry_count() > ENTRIES_MAX
+        let is_requested = store.take_wanted() && store.snapshot_index() < self.applied();
+        is_requested || store.entry_count() > ENTRIES_MAX
     }
 
-    /// Replaces the log up to what is applied by the state that it makes.
+    /// Replaces all applied entries with a snapshot of `state`.
     ///
     /// # Errors
     /// [`DiskError`]: the member has to stop.
     pub fn compact(&mut self, disk: &mut dyn Disk, state: Vec<u8>) -> Result<(), DiskError> {
         let applied = self.applied();
         let roles = self.node.raft.prs().conf().to_conf_state();
-        let mut hard = self.node.raft.hard_state();
-        hard.commit = hard.commit.max(applied);
+        let mut hard_state = self.node.raft.hard_state();
+        hard_state.commit = hard_state.commit.max(applied);
         let store = self.node.mut_store();
-        store.set_hard(hard);
+        store.set_hard(hard_state);
         store.compact(applied, roles, state);
         disk.replace_log(&disk::encode(&store.all_items()))
     }
@@ -346,38 +351,42 @@ impl Replica {
         }
     }
 
-    fn agree(&mut self, entries: Vec<Entry>, output: &mut ReplicaOutput) -> Result<(), DiskError> {
+    fn collect_committed(
+        &mut self,
+        entries: Vec<Entry>,
+        output: &mut ReplicaOutput,
+    ) -> Result<(), DiskError> {
         let unreadable = |error: &dyn std::fmt::Display| {
             DiskError::Damaged(format!("a committed membership change: {error}"))
         };
         for mut entry in entries {
             match entry.get_entry_type() {
-                // A leader begins its term with an empty one.
+                // A leader starts its term with an empty entry.
                 EntryType::EntryNormal if entry.data.is_empty() => {}
                 EntryType::EntryNormal => {
                     let (context, bytes) = (entry.take_context().to_vec(), entry.take_data().to_vec());
-                    output.agreed.push(CommittedEntry::Command { context, bytes });
+                    output.committed.push(CommittedEntry::Command { context, bytes });
                 }
                 EntryType::EntryConfChange | EntryType::EntryConfChangeV2 => {
                     let change =
                         ConfChangeV2::parse_from_bytes(&entry.data).map_err(|error| unreadable(&error))?;
                     self.node.apply_conf_change(&change).map_err(|error| unreadable(&error))?;
-                    output.agreed.push(CommittedEntry::Voters(self.roles().voters));
+                    output.committed.push(CommittedEntry::Voters(self.roles().voters));
                 }
             }
         }
         Ok(())
     }
 
-    /// Time-outs are spread by term and member, and by nothing else.
+    /// Derives the election timeout from the seed, peer and term only, so that it is deterministic.
     fn randomize_timeout(&mut self) {
         let mut bytes = [0; 24];
         bytes[..8].copy_from_slice(&self.options.seed.to_le_bytes());
         bytes[8..16].copy_from_slice(&self.options.peer.0.to_le_bytes());
         bytes[16..].copy_from_slice(&self.node.raft.term.to_le_bytes());
         let ticks = self.options.election_ticks;
-        let drawn = ticks + (xxh3_64(&bytes) % ticks as u64) as usize;
-        self.node.raft.set_randomized_election_timeout(drawn);
+        let timeout_ticks = ticks + (xxh3_64(&bytes) % ticks as u64) as usize;
+        self.node.raft.set_randomized_election_timeout(timeout_ticks);
     }
 }
 

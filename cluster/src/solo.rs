@@ -47,8 +47,8 @@ pub fn claim(dir: &Path, options: &ClusterOptions) -> Result<Handle, ClusterErro
     };
     write(dir, &next)?;
     let epoch = Epoch(next.incarnation.0);
-    let placement = Placement::all_on(&next.node, epoch, next.shard_count);
-    Ok(Handle::new(next.node, placement, Lease::unshared()))
+    let placement = Placement::single_owner(&next.node, epoch, next.shard_count);
+    Ok(Handle::new(next.node, placement, Lease::never_expiring()))
 }
 
 fn read(dir: &Path) -> Result<Option<Ownership>, ClusterError> {
@@ -94,7 +94,7 @@ mod tests {
         let dir = tempfile::tempdir().expect("a directory");
         for (start, asked) in [(1, 64), (2, 128), (3, 64)] {
             let handle = claim(dir.path(), &options("n1", asked)).expect("claimed");
-            assert_eq!(handle.owned(ShardId(0)), Some(Epoch(start)));
+            assert_eq!(handle.owned_epoch(ShardId(0)), Some(Epoch(start)));
             assert_eq!(handle.shard_count().get(), 64, "fixed at birth");
         }
     }

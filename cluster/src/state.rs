@@ -51,7 +51,7 @@ impl State {
             version: 1,
             shaped_at: 1,
             members: Arc::new(members),
-            placement: Arc::new(Placement::all_on(&first.node, Epoch(1), shard_count)),
+            placement: Arc::new(Placement::single_owner(&first.node, Epoch(1), shard_count)),
             voters: [peer].into(),
             finalized: first.release.clone(),
             frozen: false,
@@ -67,7 +67,7 @@ impl State {
             version: 0,
             shaped_at: 0,
             members: Arc::default(),
-            placement: Arc::new(Placement::all_on(&nobody, Epoch(0), shard_count)),
+            placement: Arc::new(Placement::single_owner(&nobody, Epoch(0), shard_count)),
             voters: BTreeSet::new(),
             finalized: Release::first(),
             frozen: false,
@@ -135,7 +135,7 @@ impl State {
             return Err(Refusal::Removed { node: new.node.clone() });
         }
         let is_full = self.members.get(&new.node).is_none() && self.members.count() >= Membership::MAX;
-        let forgotten = is_full.then(|| self.members.first_that_left(&self.voters).cloned());
+        let forgotten = is_full.then(|| self.members.oldest_removed(&self.voters).cloned());
         if forgotten == Some(None) {
             return Err(Refusal::TooManyMembers);
         }
@@ -146,7 +146,7 @@ impl State {
         }
         let members = Arc::make_mut(&mut self.members);
         if let Some(node) = forgotten.flatten() {
-            members.forget(&node);
+            members.remove(&node);
         }
         let peer = members.next_peer();
         members.insert(new.node.clone(), member_of(new, peer, Phase::Joining));
@@ -164,7 +164,7 @@ impl State {
         }
         let phase = if own.is_empty() { Phase::Joining } else { Phase::Active };
         for shard in own {
-            placement.give(shard, &new.node);
+            placement.assign(shard, &new.node);
         }
         let members = Arc::make_mut(&mut self.members);
         let known = members.get(&new.node).expect("a member that is let in again");
@@ -184,8 +184,8 @@ impl State {
     fn reassign(&mut self, moves: &[Move]) -> bool {
         self.for_each(moves, |placement, members, one, owner| {
             let gone = !members.get(owner).is_some_and(|member| member.phase.is_up());
-            let takes = members.get(&one.to).is_some_and(Member::takes_shards);
-            gone && takes && placement.give(one.shard, &one.to)
+            let takes = members.get(&one.to).is_some_and(Member::accepts_shards);
+            gone && takes && placement.assign(one.shard, &one.to)
         })
     }
 
@@ -194,13 +194,13 @@ impl State {
             return false;
         }
         self.for_each(moves, |placement, members, one, owner| {
-            let takes = members.get(&one.to).is_some_and(Member::takes_shards);
+            let takes = members.get(&one.to).is_some_and(Member::accepts_shards);
             let gives = members.get(owner).is_some_and(|member| member.phase.is_up()) && *owner != one.to;
             let free =
                 !placement.paused().contains(&one.shard) && !placement.handovers().contains_key(&one.shard);
             let fits = takes && gives && free && one.epoch < Epoch::MAX;
             if fits {
-                placement.begin(one.shard, &one.to);
+                placement.begin_handover(one.shard, &one.to);
             }
             fits
         })
@@ -232,7 +232,7 @@ impl State {
             // A target that went away in the meantime must not get it: the owner goes on.
             let up = self.members.get(&to).is_some_and(|member| member.phase.is_up());
             let next = if end == HandoverEnd::Moved && up { to } else { owner.node };
-            changed |= placement.give(*shard, &next);
+            changed |= placement.assign(*shard, &next);
         }
         changed
     }

@@ -4,7 +4,7 @@ use crate::command::{Command, OperatorRequest};
 use crate::id::{ClusterId, DiskId, Epoch, Incarnation, NodeId, PeerId, ShardCount, ShardId};
 use crate::membership::{Member, Membership, Phase};
 use crate::placement::Placement;
-use crate::placement::planner::{Plan, Situation, plan};
+use crate::placement::planner::{Plan, PlannerInput, plan};
 use crate::placement::policy::Policy;
 use crate::release::Release;
 use crate::state::{Refusal, State};
@@ -151,7 +151,7 @@ impl View {
     /// What the planner would do about this view.
     pub fn plan(&self, policy: &Policy) -> (u64, Plan) {
         let State { members, placement, frozen, version, .. } = &*self.state;
-        (*version, plan(Situation { members, placement, frozen: *frozen, policy }))
+        (*version, plan(PlannerInput { members, placement, frozen: *frozen, policy }))
     }
 
     /// Previews the plan that would follow a request.

@@ -3,7 +3,7 @@
 //! Messages may be lost, duplicated or delayed. A request is repeated until its effect appears in the replicated state.
 
 use crate::command::{Admission, DecodeError, OperatorRequest, PROTOCOL, decode_as, encode_as};
-use crate::handle::Done;
+use crate::handle::RequestApplied;
 use crate::id::{ClusterId, DiskId, Epoch, Incarnation, NodeId, PeerId, ShardCount, ShardId};
 use crate::state::Refusal;
 use serde::{Deserialize, Serialize};
@@ -55,5 +55,5 @@ pub(crate) enum Body {
     /// An operator request, sent to the leader.
     Ask { ticket: u64, ask: OperatorRequest, seen: Option<u64> },
     /// A request's result, visible from the index `applied`.
-    Answered { incarnation: Incarnation, ticket: u64, answer: Result<Done, Refusal>, applied: u64 },
+    Answered { incarnation: Incarnation, ticket: u64, answer: Result<RequestApplied, Refusal>, applied: u64 },
 }

@@ -93,7 +93,7 @@ pub async fn cluster(core: web::Data<Core>) -> JsonResponse<ClusterAnswer> {
     let node = &core.node;
     let (ownership, residency) = (node.ownership(), node.residency());
     let count = ownership.shard_count();
-    let epochs = (0..count.get()).filter_map(|shard| ownership.owned(cluster::ShardId(shard)));
+    let epochs = (0..count.get()).filter_map(|shard| ownership.owned_epoch(cluster::ShardId(shard)));
     let clocks = Clocks { uptime_ms: node.uptime_ms(), now: (core.clock)() };
     let readiness = node.check_ready();
     let playbook = node.playbook().map(|active| active.playbook);
@@ -107,7 +107,7 @@ pub async fn cluster(core: web::Data<Core>) -> JsonResponse<ClusterAnswer> {
         commit: crate::COMMIT.get().map(|commit| (*commit).to_owned()),
         epoch: epochs.max().map_or(0, |epoch| epoch.0),
         shard_count: count.get(),
-        owned_shards: ownership.placement().owned_by(ownership.node()),
+        owned_shards: ownership.placement().count_owned_by(ownership.node()),
         residency: ResidencyAnswer {
             customers: residency.customers,
             bytes: residency.bytes,

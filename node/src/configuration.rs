@@ -35,7 +35,7 @@ pub(crate) fn warnings(core: &Core) -> Vec<String> {
     let Some(active) = core.node.playbook() else { return warnings };
     let [has_consents, has_erasures] =
         ["consent", "erasure"].map(|kind| has_subscriber(&active.playbook.feeds, kind));
-    let needs_journal = !core.node.ownership().decides_alone() && !core.options.staging;
+    let needs_journal = !core.node.ownership().is_standalone() && !core.options.staging;
     warnings.extend((needs_journal && !(has_consents && has_erasures)).then(|| NO_JOURNAL.to_owned()));
     warnings.extend((has_erasures && core.options.journal_key.is_none()).then(|| NO_KEY.to_owned()));
     warnings.extend(node_playbooks::endpoints::warnings(&core.options, &active.playbook));

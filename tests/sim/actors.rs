@@ -10,7 +10,7 @@ use actors::serving::call::{CallPriority, CustomerCall};
 use actors::serving::error::TurnError;
 use actors::serving::options::{Clock, MessageSink, RegionOptions, Uptime};
 use actors::serving::region::Region;
-use cluster::handle::{Answer, Intake, Shared};
+use cluster::handle::{DriverQueue, ResultCallback, Shared};
 use cluster::placement::policy::Policy;
 use cluster::{Epoch, Handle, Lease, OperatorRequest, Refusal, ShardId, View};
 use compiler::compile::compile;
@@ -76,12 +76,12 @@ pub struct Clocks {
 
 struct Confirmations(Released);
 
-impl Intake for Confirmations {
-    fn ask(&self, _: OperatorRequest, _: Option<u64>, answer: Answer) {
+impl DriverQueue for Confirmations {
+    fn submit(&self, _: OperatorRequest, _: Option<u64>, answer: ResultCallback) {
         answer(Err(Refusal::Alone));
     }
 
-    fn released(&self, shard: ShardId, epoch: Epoch) {
+    fn confirm_handover(&self, shard: ShardId, epoch: Epoch) {
         self.0.lock().unwrap().push((shard, epoch));
     }
 }
@@ -93,10 +93,10 @@ impl Actors {
             breaks.no_lease_check_of_messages.then(|| (Arc::clone(&lease), clocks.uptime.clone()));
         // Without a look at the lease is: with one that never ends.
         let unchecked = breaks.no_lease_check || breaks.no_lease_check_of_messages;
-        let lease = if unchecked { Arc::new(Lease::unshared()) } else { lease };
+        let lease = if unchecked { Arc::new(Lease::never_expiring()) } else { lease };
         let released = Released::default();
         let intake = Box::new(Confirmations(Arc::clone(&released)));
-        let handle = Handle::with(view, lease, Policy::default(), Some(intake));
+        let handle = Handle::from_parts(view, lease, Policy::default(), Some(intake));
         let wall = Arc::clone(&clocks.wall);
         let store = Arc::new(Client::new(breaks, move || wall().ms() as u64));
         let playbook = crate::stock::playbook().unwrap_or_else(|| Arc::clone(&PLAYBOOK));
@@ -139,11 +139,11 @@ impl Actors {
         let (region, told) = (Arc::clone(&self.region), Arc::clone(&self.told));
         let (last_look, handle) = (self.last_look.clone(), self.handle.clone());
         tokio::task::spawn_local(async move {
-            // As `Handle::holds` has it: the lease first.
+            // As `Handle::is_leased_owner` has it: the lease first.
             let may_speak = |answer: &actors::serving::call::CallResponse| {
                 last_look.as_ref().is_none_or(|(lease, uptime)| {
                     let epoch = Some(Epoch(answer.epoch));
-                    lease.held_at(uptime.ms()) && handle.owned(ShardId(answer.shard)) == epoch
+                    lease.is_valid_at(uptime.ms()) && handle.owned_epoch(ShardId(answer.shard)) == epoch
                 })
             };
             let answer = serve(&region, &call, routed, may_speak).await;

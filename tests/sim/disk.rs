@@ -54,11 +54,11 @@ impl Disk for SimDisk {
         })
     }
 
-    fn read_self(&mut self) -> Result<Option<Vec<u8>>, DiskError> {
+    fn read_identity(&mut self) -> Result<Option<Vec<u8>>, DiskError> {
         Ok(self.0.lock().unwrap().own.clone())
     }
 
-    fn replace_self(&mut self, bytes: &[u8]) -> Result<(), DiskError> {
+    fn replace_identity(&mut self, bytes: &[u8]) -> Result<(), DiskError> {
         self.write(|content, dies_after| {
             if dies_after.unwrap_or(1_000) >= 500 {
                 content.own = Some(bytes.to_vec());

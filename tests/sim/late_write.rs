@@ -46,9 +46,15 @@ pub async fn survives(breaks: Breaks) -> bool {
 /// An owner of all shards under an epoch.
 fn owner(epoch: u64, breaks: Breaks) -> Actors {
     let node = NodeId::new("n0").expect("a name");
-    let placement = Placement::all_on(&node, Epoch(epoch), ShardCount::new(4).expect("a power of two"));
+    let placement = Placement::single_owner(&node, Epoch(epoch), ShardCount::new(4).expect("a power of two"));
     let clocks = Clocks { uptime: Uptime::new(|| 0), wall: Arc::new(|| Timestamp::from_ms(0)) };
-    Actors::start(View::alone(node, placement), Arc::new(Lease::unshared()), breaks, clocks, Keeps::Nobody)
+    Actors::start(
+        View::alone(node, placement),
+        Arc::new(Lease::never_expiring()),
+        breaks,
+        clocks,
+        Keeps::Nobody,
+    )
 }
 
 fn call(op: Option<u64>) -> Call {

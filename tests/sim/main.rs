@@ -235,7 +235,7 @@ fn a_leader_that_does_not_wait_for_leases_is_noticed() {
 #[ignore = "needs --long"]
 fn a_new_leader_that_does_not_wait_is_noticed() {
     let mut breaks = Breaks::default();
-    breaks.flaws.no_wait_of_new_leaders = true;
+    breaks.flaws.no_wait_after_election = true;
     noticed(breaks, NARROW, Scenario::of);
 }
 

@@ -118,7 +118,7 @@ impl Node {
                 handover_timeout_ms: 2_000,
                 ..Policy::default()
             },
-            flaws: breaks.flaws,
+            disabled_rules: breaks.flaws,
         };
         let driver = Driver::open(options, Box::new(self.disk.clone()), 0).expect("a sound disk");
         let (lease, view) = (driver.lease(), driver.view());

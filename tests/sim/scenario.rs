@@ -1,6 +1,6 @@
 //! What is drawn from a seed: how large, how fast, how unlucky.
 
-use cluster::options::{Flaws, Timings};
+use cluster::options::{DisabledSafetyRules, Timings};
 use cluster::placement::policy::Policy;
 use tests::rng::Rng;
 
@@ -55,7 +55,7 @@ pub enum Faults {
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Breaks {
     /// Of the members' own code.
-    pub flaws: Flaws,
+    pub flaws: DisabledSafetyRules,
     /// Replies leave without a look at the lease.
     pub no_lease_check: bool,
     /// Messages to customers do, replies don't.
@@ -88,7 +88,7 @@ impl Scenario {
                 margin_ms: lease_ms / 10,
                 renew_ms,
                 retry_ms: dice.within(50, 200),
-                ask_ms: 3_000,
+                request_timeout_ms: 3_000,
             },
             caller_count: dice.within(3, 8) as usize,
             key_count: dice.within(4, 12),

@@ -233,7 +233,7 @@ pub fn drain(scenario: &Scenario) -> Result<Drained, String> {
                 let even = scenario.shard_count as usize / scenario.node_count;
                 node.process.as_ref().is_some_and(|process| {
                     let placement = &process.view.state.placement;
-                    placement.handovers().is_empty() && placement.owned_by(&node.name) >= even * 9 / 10
+                    placement.handovers().is_empty() && placement.count_owned_by(&node.name) >= even * 9 / 10
                 })
             };
             world.nodes.iter().all(owns)
@@ -250,7 +250,7 @@ pub fn drain(scenario: &Scenario) -> Result<Drained, String> {
         let applied = |world: &World| world.nodes[leader].process.as_ref().map_or(0, |one| one.view.applied);
         let owned = |world: &World| {
             let process = world.nodes[leader].process.as_ref();
-            process.map_or(0, |one| one.view.state.placement.owned_by(&world.nodes[leaves].name))
+            process.map_or(0, |one| one.view.state.placement.count_owned_by(&world.nodes[leaves].name))
         };
         let (began_us, before, shards) = (world.now_us, applied(&world), owned(&world));
         let name = world.nodes[leaves].name.clone();
@@ -275,8 +275,8 @@ impl<'a> World<'a> {
         let served = |shard: cluster::ShardId| {
             self.nodes.iter().any(|node| {
                 node.process.as_ref().is_some_and(|process| {
-                    let owns = process.view.state.placement.owned(shard, &node.name).is_some();
-                    owns && process.lease.held_at(node.clock.now_ms(self.now_us))
+                    let owns = process.view.state.placement.owned_epoch(shard, &node.name).is_some();
+                    owns && process.lease.is_valid_at(node.clock.now_ms(self.now_us))
                 })
             })
         };
@@ -663,8 +663,8 @@ impl<'a> World<'a> {
                 process.view.standing,
                 process.view.leader,
                 process.view.term,
-                process.lease.held_at(node.clock.now_ms(self.now_us)),
-                process.view.state.placement.owned_by(&node.name),
+                process.lease.is_valid_at(node.clock.now_ms(self.now_us)),
+                process.view.state.placement.count_owned_by(&node.name),
                 process.view.state.placement.handovers(),
             ),
             None => format!("{}: down", node.name),

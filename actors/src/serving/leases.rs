@@ -232,7 +232,7 @@ impl Leases {
         }
         let placement = self.ownership.placement();
         let (owned_shards, shard_count) =
-            (placement.owned_by(self.ownership.node()), placement.shard_count().get());
+            (placement.count_owned_by(self.ownership.node()), placement.shard_count().get());
         (u64::from(limit) * owned_shards as u64 / (SPARE_DIVISOR * u64::from(shard_count))).min(SPARE_MAX)
     }
 
@@ -272,7 +272,7 @@ impl Leases {
             if leases.state().totals.is_empty() {
                 continue;
             }
-            let is_drained = leases.ownership.placement().owned_by(leases.ownership.node()) == 0;
+            let is_drained = leases.ownership.placement().count_owned_by(leases.ownership.node()) == 0;
             leases.return_excess(|lease| lease.demand = if is_drained { 0 } else { lease.demand / 2 }).await;
             leases.evict_idle(clock());
         }

@@ -200,7 +200,7 @@ impl Region {
         }
         let ownership = &self.shared.ownership;
         let placement = ownership.placement();
-        let Some(epoch) = placement.owned(shard, ownership.node()) else {
+        let Some(epoch) = placement.owned_epoch(shard, ownership.node()) else {
             let current_epoch = placement.epoch(shard).unwrap_or(Epoch(0));
             return if routed_epoch > current_epoch {
                 Ok(ShardAccess::Wait)

@@ -44,7 +44,7 @@ impl SharedState {
 
     /// Whether this node owns the shard under this epoch, by its lease.
     pub fn owns_shard(&self, shard: cluster::ShardId, epoch: cluster::Epoch) -> bool {
-        self.ownership.holds(shard, epoch, self.uptime_ms())
+        self.ownership.is_leased_owner(shard, epoch, self.uptime_ms())
     }
 
     /// Milliseconds on the node's monotonic clock, which times leases.

@@ -10,7 +10,7 @@ use actors::serving::identity::{EntryRequest as EntryAsk, EntryRouter, add_alias
 use actors::serving::options::RegionOptions;
 use actors::serving::region::Region;
 use cluster::command::{Admission, Command as Step, Move, OperatorRequest, PROTOCOL};
-use cluster::handle::{Answer as Responder, Intake, Shared};
+use cluster::handle::{DriverQueue, ResultCallback as Responder, Shared};
 use cluster::id::{ClusterId, DiskId};
 use cluster::placement::policy::Policy;
 use cluster::state::{Refusal, State};
@@ -32,12 +32,12 @@ type Released = Arc<Mutex<Vec<(ShardId, Epoch)>>>;
 
 struct Confirmations(Released);
 
-impl Intake for Confirmations {
-    fn ask(&self, _: OperatorRequest, _: Option<u64>, answer: Responder) {
+impl DriverQueue for Confirmations {
+    fn submit(&self, _: OperatorRequest, _: Option<u64>, answer: Responder) {
         answer(Err(Refusal::Alone));
     }
 
-    fn released(&self, shard: ShardId, epoch: Epoch) {
+    fn confirm_handover(&self, shard: ShardId, epoch: Epoch) {
         self.0.lock().expect("not poisoned").push((shard, epoch));
     }
 }
@@ -132,7 +132,7 @@ impl Node {
         let (id, released) = (node_id(name), Released::default());
         let lease = Arc::new(Lease::until(u64::MAX, 0));
         let intake = Box::new(Confirmations(Arc::clone(&released)));
-        let ownership = Handle::with(view(&id, state), lease, Policy::default(), Some(intake));
+        let ownership = Handle::from_parts(view(&id, state), lease, Policy::default(), Some(intake));
         let told = ownership.shared();
         let store = Arc::new(Faulty::new(Arc::clone(memory)));
         let now = Timestamp::parse("2026-11-10T12:00:00Z").expect("a time");

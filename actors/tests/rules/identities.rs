@@ -47,7 +47,8 @@ impl World {
     pub fn new() -> Self {
         let store = Arc::new(Memory::default());
         let node = NodeId::new("n1").expect("a name");
-        let placement = Placement::all_on(&node, Epoch(1), ShardCount::new(16).expect("a power of two"));
+        let placement =
+            Placement::single_owner(&node, Epoch(1), ShardCount::new(16).expect("a power of two"));
         let ownership = Handle::new(node, placement, Lease::until(u64::MAX, 0));
         let now = at("2026-11-10T12:00:00Z");
         let active = ActivePlaybook::new(PlaybookState::new(playbook(), now));

@@ -198,7 +198,7 @@ impl World {
 
     async fn crash(&mut self) {
         let now = self.now();
-        self.bench.ownership.lease().give_up();
+        self.bench.ownership.lease().revoke();
         self.epoch += 1;
         let (stored, playbook) = (Arc::clone(&self.stored), Arc::clone(&self.playbook));
         self.bench = Bench::with(options(&self.on_the_way), stored, playbook, now, Epoch(self.epoch));

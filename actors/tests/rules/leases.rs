@@ -30,7 +30,7 @@ fn start(limit: u32) -> (Arc<Faulty>, Region) {
     tokio::time::pause();
     let store = Arc::new(Faulty::new(Arc::new(Memory::new())));
     let node = NodeId::new("n1").expect("a name");
-    let placement = Placement::all_on(&node, Epoch(1), ShardCount::new(16).expect("a power of two"));
+    let placement = Placement::single_owner(&node, Epoch(1), ShardCount::new(16).expect("a power of two"));
     let ownership = Handle::new(node, placement, Lease::until(u64::MAX, 0));
     let now = at("2026-11-10T12:00:00Z");
     let cap = format!("match: \"c.offer == 'phone'\", subject: offer_total, limit: {limit}, counts: shown");

@@ -84,7 +84,8 @@ struct Town {
 impl Town {
     fn new(playbook: Arc<Playbook>) -> Town {
         let node = NodeId::new("n1").expect("a name");
-        let placement = Placement::all_on(&node, Epoch(1), ShardCount::new(16).expect("a power of two"));
+        let placement =
+            Placement::single_owner(&node, Epoch(1), ShardCount::new(16).expect("a power of two"));
         let ownership = Handle::new(node, placement, Lease::until(u64::MAX, 0));
         let now = Timestamp::parse("2026-11-10T12:00:00Z").expect("a time");
         let active = ActivePlaybook::new(PlaybookState::new(playbook, now));

@@ -54,7 +54,7 @@ impl Bench {
         let store = Arc::new(Faulty::new(Arc::clone(&stored)));
         let node = NodeId::new("n1").expect("a name");
         let shards = ShardCount::new(SHARDS).expect("a power of two");
-        let placement = Placement::all_on(&node, epoch, shards);
+        let placement = Placement::single_owner(&node, epoch, shards);
         let ownership = Handle::new(node, placement, Lease::until(u64::MAX, 0));
         let active = ActivePlaybook::new(PlaybookState::new(playbook, now));
         let now_ms = Arc::new(AtomicI64::new(now.ms()));
@@ -222,7 +222,7 @@ async fn no_timer_fires_without_a_lease_and_the_next_owner_fires_them() {
     let stored: Arc<dyn Store> = Arc::new(Memory::default());
     let former = Bench::over(Arc::clone(&stored), playbook(), noon(), Epoch(1));
     former.put("ann", noon()).await;
-    former.ownership.lease().give_up();
+    former.ownership.lease().revoke();
     assert_eq!(former.region.fire_due_timers().await, TimerRound::default());
     let next = Bench::over(stored, playbook(), noon(), Epoch(2));
     assert_eq!(next.region.fire_due_timers().await.fired, 1);

@@ -49,7 +49,8 @@ struct World {
 fn start(store: &Arc<Memory>, epoch: u64) -> (Arc<Faulty>, Region) {
     let faulty = Arc::new(Faulty::new(Arc::clone(store) as Arc<dyn Store>));
     let node = NodeId::new("n1").expect("a name");
-    let placement = Placement::all_on(&node, Epoch(epoch), ShardCount::new(16).expect("a power of two"));
+    let placement =
+        Placement::single_owner(&node, Epoch(epoch), ShardCount::new(16).expect("a power of two"));
     let ownership = Handle::new(node, placement, Lease::until(u64::MAX, 0));
     let now = Timestamp::parse("2026-11-10T12:00:00Z").expect("a time");
     let cap = format!(

@@ -36,7 +36,7 @@ pub fn bench_over(options: RegionOptions, stored: Arc<dyn Store>, epoch: Epoch) 
     let store = Arc::new(Faulty::new(stored));
     let node = NodeId::new("n1").expect("a name");
     let shards = ShardCount::new(16).expect("a power of two");
-    let placement = Placement::all_on(&node, epoch, shards);
+    let placement = Placement::single_owner(&node, epoch, shards);
     let ownership = Handle::new(node, placement, Lease::until(u64::MAX, 0));
     let now = Timestamp::parse("2026-11-10T12:00:00Z").expect("a time");
     let active = ActivePlaybook::new(PlaybookState::new(playbook(), now));
@@ -192,7 +192,7 @@ async fn without_a_lease_nothing_is_acknowledged() {
     let heard = bench.record("ann", "e1");
     let lost = async {
         gate.wait_for_arrival().await;
-        bench.ownership.lease().give_up();
+        bench.ownership.lease().revoke();
         gate.release();
     };
     let (heard, ()) = tokio::join!(heard, lost);

@@ -83,8 +83,8 @@ impl Driver {
     }
 
     pub(super) fn on_welcome(&mut self, cluster: ClusterId, peer: PeerId, shard_count: ShardCount) {
-        if self.identity.belongs.is_none() {
-            self.follower.welcome = Some(ClusterRecord { cluster, peer, shard_count, log_begun: false });
+        if self.identity.cluster_record.is_none() {
+            self.follower.welcome = Some(ClusterRecord { cluster, peer, shard_count, log_started: false });
         }
     }
 
@@ -94,7 +94,7 @@ impl Driver {
             // The log is left over from a removed member.
             self.disk.replace_log(&[])?;
         }
-        self.identity.belongs = Some(record);
+        self.identity.cluster_record = Some(record);
         self.identity.save(&mut *self.disk)?;
         self.open_replica()
     }
@@ -114,7 +114,7 @@ impl Driver {
             return;
         }
         warn!(%refusal, "the join request was refused");
-        self.lease.give_up();
+        self.lease.revoke();
         self.join_state = Standing::Refused(refusal);
     }
 
@@ -159,7 +159,7 @@ impl Driver {
     fn confirm_released(&mut self) {
         let (placement, node) = (&self.state.placement, &self.options.node);
         let is_pending = |placement: &Placement, shard: ShardId, epoch: Epoch| {
-            placement.owned(shard, node) == Some(epoch) && placement.handovers().contains_key(&shard)
+            placement.owned_epoch(shard, node) == Some(epoch) && placement.handovers().contains_key(&shard)
         };
         self.follower.released.retain(|(shard, epoch)| is_pending(placement, *shard, *epoch));
         if self.follower.released.is_empty() || self.now_ms < self.follower.release_at_ms {

@@ -9,10 +9,10 @@ mod moves;
 
 use super::Driver;
 use crate::command::{Admission, Command, OperatorRequest, encode};
-use crate::handle::Done;
+use crate::handle::RequestApplied;
 use crate::handoff::HandoverTimeouts;
 use crate::id::{Epoch, Incarnation, NodeId, PeerId, ShardId};
-use crate::lease::{LeaseRegistry, LeaseTerms};
+use crate::lease::{LeaseConfig, LeaseRegistry};
 use crate::membership::Phase;
 use crate::raft::{ConfirmedRead, ProposalRefused, Replica};
 use crate::state::{Refusal, State};
@@ -59,10 +59,10 @@ enum PendingProposal {
 }
 
 impl LeaderState {
-    fn new(term: u64, lease_config: LeaseTerms, now_ms: u64) -> LeaderState {
+    fn new(term: u64, lease_config: LeaseConfig, now_ms: u64) -> LeaderState {
         LeaderState {
             term,
-            leases: LeaseRegistry::begin(lease_config, now_ms),
+            leases: LeaseRegistry::new(lease_config, now_ms),
             timeouts: HandoverTimeouts::default(),
             wait_for: 0,
             planned: MoveQueue::default(),
@@ -86,10 +86,10 @@ impl LeaderState {
     pub fn transfer_leadership(&self, replica: &mut Replica, state: &State, local_peer: Option<PeerId>) {
         let is_eligible = |peer: &&PeerId| {
             let is_up = state.members.by_peer(**peer).is_some_and(|(_, member)| member.phase.is_up());
-            Some(**peer) != local_peer && is_up && replica.caught_up(**peer)
+            Some(**peer) != local_peer && is_up && replica.is_caught_up(**peer)
         };
         if let Some(to) = state.voters.iter().find(is_eligible).copied() {
-            replica.hand_over_lead(to);
+            replica.transfer_leadership(to);
         }
     }
 }
@@ -99,17 +99,17 @@ impl Driver {
     pub(super) fn update_leadership(&mut self) {
         let Some(replica) = &self.replica else { return };
         let term = replica.term();
-        if !replica.leads() {
+        if !replica.is_leader() {
             self.leader_state = None;
         } else if self.leader_state.as_ref().is_none_or(|leader_state| leader_state.term != term) {
             info!(term, "elected leader");
-            let disabled_rules = self.options.flaws;
-            let mut lease_config = self.options.timings.lease_terms();
+            let disabled_rules = self.options.disabled_rules;
+            let mut lease_config = self.options.timings.lease_config();
             if disabled_rules.no_wait_for_leases {
-                lease_config = LeaseTerms { lease_ms: self.options.timings.renew_ms, margin_ms: 0 };
+                lease_config = LeaseConfig { lease_ms: self.options.timings.renew_ms, margin_ms: 0 };
             }
             let wait_ms = lease_config.lease_ms + lease_config.margin_ms;
-            let since_ms = if disabled_rules.no_wait_of_new_leaders {
+            let since_ms = if disabled_rules.no_wait_after_election {
                 self.now_ms.saturating_sub(wait_ms)
             } else {
                 self.now_ms
@@ -172,7 +172,7 @@ impl Driver {
         };
         match pending {
             PendingProposal::Operator { address, incarnation, ticket } => {
-                let result = outcome.map(|()| Done { version: self.state.version });
+                let result = outcome.map(|()| RequestApplied { version: self.state.version });
                 let applied = self.replica.as_ref().map_or(0, Replica::applied);
                 self.send(&address, Body::Answered { incarnation, ticket, answer: result, applied });
             }

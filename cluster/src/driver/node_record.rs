@@ -9,10 +9,10 @@ use crate::state::State;
 use serde::{Deserialize, Serialize};
 use std::sync::Arc;
 
-/// Why a member could not start on its disk.
+/// An error from opening a member's disk.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum OpenError {
-    /// The disk was made by another node.
+    /// The disk was initialised by another node.
     #[error("the data directory belongs to node {found}, not to {ours}")]
     OtherNode { found: NodeId, ours: NodeId },
     #[error(transparent)]
@@ -24,8 +24,9 @@ pub(super) struct NodeRecord {
     pub node: NodeId,
     pub disk: DiskId,
     pub incarnation: Incarnation,
-    /// Once it was let in.
-    pub belongs: Option<ClusterRecord>,
+    /// Set once the node has been admitted.
+    #[serde(rename = "belongs")]
+    pub cluster_record: Option<ClusterRecord>,
 }
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -33,17 +34,18 @@ pub(super) struct ClusterRecord {
     pub cluster: ClusterId,
     pub peer: PeerId,
     pub shard_count: ShardCount,
-    /// Whether the log has held anything: an empty one is then a loss, not a beginning.
-    pub log_begun: bool,
+    /// Whether the log has ever had entries. If so, an empty log means data loss.
+    #[serde(rename = "log_begun")]
+    pub log_started: bool,
 }
 
 impl NodeRecord {
     /// Increments and persists the incarnation. With an empty disk and no seed nodes, bootstraps a cluster.
     pub fn start(options: &MemberOptions, disk: &mut dyn Disk) -> Result<NodeRecord, OpenError> {
-        let mut own = match disk.read_self()? {
+        let mut identity = match disk.read_identity()? {
             Some(bytes) => {
-                let own = decode::<NodeRecord>("the node's identity record", &bytes);
-                own.map_err(|error| match error.is_version_mismatch {
+                let identity = decode::<NodeRecord>("the node's identity record", &bytes);
+                identity.map_err(|error| match error.is_version_mismatch {
                     true => DiskError::Newer(error.to_string()),
                     false => DiskError::Damaged(error.to_string()),
                 })?
@@ -52,39 +54,39 @@ impl NodeRecord {
                 node: options.node.clone(),
                 disk: DiskId(options.random),
                 incarnation: Incarnation(0),
-                belongs: None,
+                cluster_record: None,
             },
         };
-        if own.node != options.node {
-            return Err(OpenError::OtherNode { found: own.node, ours: options.node.clone() });
+        if identity.node != options.node {
+            return Err(OpenError::OtherNode { found: identity.node, ours: options.node.clone() });
         }
-        own.incarnation.0 += 1;
-        if own.belongs.is_none() && options.join.is_empty() {
-            own.belongs = Some(own.bootstrap(options, disk)?);
+        identity.incarnation.0 += 1;
+        if identity.cluster_record.is_none() && options.join.is_empty() {
+            identity.cluster_record = Some(identity.bootstrap(options, disk)?);
         }
-        own.save(disk)?;
-        Ok(own)
+        identity.save(disk)?;
+        Ok(identity)
     }
 
-    /// The log comes first: a crash in between begins again.
+    /// Writes the log before the identity record, so that a crash in between simply bootstraps again.
     fn bootstrap(&self, options: &MemberOptions, disk: &mut dyn Disk) -> Result<ClusterRecord, DiskError> {
         let cluster = options.cluster;
-        let first = Admission { cluster: None, ..self.admission(options) };
-        let mut state = State::born(cluster, options.shard_count, &first);
-        let placement = Placement::all_on(&options.node, options.first_epoch, options.shard_count);
+        let founder = Admission { cluster: None, ..self.admission(options) };
+        let mut state = State::born(cluster, options.shard_count, &founder);
+        let placement = Placement::single_owner(&options.node, options.first_epoch, options.shard_count);
         state.placement = Arc::new(placement);
         state.finalized = options.finalized.clone();
         let peer = PeerId(1);
-        Replica::birth(disk, peer, encode(&state))?;
-        Ok(ClusterRecord { cluster, peer, shard_count: options.shard_count, log_begun: true })
+        Replica::bootstrap(disk, peer, encode(&state))?;
+        Ok(ClusterRecord { cluster, peer, shard_count: options.shard_count, log_started: true })
     }
 
     pub fn save(&self, disk: &mut dyn Disk) -> Result<(), DiskError> {
-        disk.replace_self(&encode(self))
+        disk.replace_identity(&encode(self))
     }
 
     pub fn peer(&self) -> Option<PeerId> {
-        self.belongs.as_ref().map(|belongs| belongs.peer)
+        self.cluster_record.as_ref().map(|record| record.peer)
     }
 
     /// This node's join request.
@@ -96,7 +98,7 @@ impl NodeRecord {
             address: options.address.clone(),
             zone: options.zone.clone(),
             protocol: PROTOCOL,
-            cluster: self.belongs.as_ref().map(|belongs| belongs.cluster),
+            cluster: self.cluster_record.as_ref().map(|record| record.cluster),
             store_cluster: options.cluster,
             release: options.release.clone(),
         }

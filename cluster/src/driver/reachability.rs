@@ -10,18 +10,18 @@ use crate::raft::Replica;
 use crate::view::{Down, Reach, Standing};
 use std::collections::BTreeMap;
 
-/// Elections that a member may miss, because messages went astray, before it counts as down.
+/// The number of elections that a member may miss through message loss before it counts as down.
 const ELECTIONS_MISSED: u64 = 3;
 
 /// When each member was last seen, and the resulting reachability.
 #[derive(Default)]
 pub(super) struct FailureDetector {
     last_seen_ms: BTreeMap<NodeId, u64>,
-    /// Since when nobody leads, as far as this member knows.
+    /// When this member last lost track of a leader, if it knows none.
     leaderless_since_ms: Option<u64>,
     has_known_leader: bool,
-    looked_at_ms: u64,
-    pub reach: Reach,
+    updated_at_ms: u64,
+    pub reachability: Reach,
 }
 
 impl Driver {
@@ -33,39 +33,40 @@ impl Driver {
 
     /// Recomputes reachability, once per tick and whenever a leader is found or lost.
     pub(super) fn update_reachability(&mut self) {
-        let led = self.replica.as_ref().and_then(Replica::leader).is_some();
+        let has_leader = self.replica.as_ref().and_then(Replica::leader).is_some();
         let detector = &self.detector;
-        let is_news = led != detector.reach.is_led;
-        if !is_news && self.now_ms < detector.looked_at_ms + self.options.timings.tick_ms {
+        let has_changed = has_leader != detector.reachability.is_led;
+        if !has_changed && self.now_ms < detector.updated_at_ms + self.options.timings.tick_ms {
             return;
         }
-        let leaderless_since_ms = (!led).then(|| detector.leaderless_since_ms.unwrap_or(self.now_ms));
+        let leaderless_since_ms = (!has_leader).then(|| detector.leaderless_since_ms.unwrap_or(self.now_ms));
         self.detector.leaderless_since_ms = leaderless_since_ms;
-        self.detector.has_known_leader |= led;
-        self.detector.looked_at_ms = self.now_ms;
+        self.detector.has_known_leader |= has_leader;
+        self.detector.updated_at_ms = self.now_ms;
         let members = &self.state.members;
         let down: BTreeMap<NodeId, Down> = members
             .iter()
             .filter(|(node, _)| **node != self.options.node)
             .filter_map(|(node, member)| {
-                let found = self.find_down(node, member.phase)?;
-                // What was noted first is nearest to when it happened.
-                let known = self.detector.reach.down.get(node).copied();
-                Some((node.clone(), known.unwrap_or(found)))
+                let detected = self.find_down(node, member.phase)?;
+                // Keep the first estimate, which is closest to the time of the failure.
+                let previous = self.detector.reachability.down.get(node).copied();
+                Some((node.clone(), previous.unwrap_or(detected)))
             })
             .collect();
-        let answers = |node: &NodeId| !down.contains_key(node);
+        let is_reachable = |node: &NodeId| !down.contains_key(node);
         let voters = self.state.voters.iter().filter_map(|peer| members.by_peer(*peer));
-        let voters_answering = voters.filter(|(node, _)| answers(node)).count();
-        let has_majority = led || 2 * voters_answering > self.state.voters.len();
-        self.detector.reach = Reach { down, voters_answering, is_led: led, has_majority };
+        let reachable_voters = voters.filter(|(node, _)| is_reachable(node)).count();
+        let has_majority = has_leader || 2 * reachable_voters > self.state.voters.len();
+        self.detector.reachability =
+            Reach { down, voters_answering: reachable_voters, is_led: has_leader, has_majority };
     }
 
     fn find_down(&self, node: &NodeId, phase: Phase) -> Option<Down> {
         let (timings, detector) = (&self.options.timings, &self.detector);
         match phase {
             Phase::Left => None,
-            // Agreed while this member followed: the lease had just run out.
+            // The loss was committed while this member was up to date, so the lease has only just expired.
             Phase::Lost if self.join_state == Standing::Member => {
                 let lease_ms = timings.lease_ms + timings.margin_ms;
                 Some(Down { since_ms: Some(self.now_ms.saturating_sub(lease_ms)) })
@@ -76,10 +77,10 @@ impl Driver {
                 let last_seen_ms = detector.last_seen_ms.get(node).copied();
                 let silent_since_ms = last_seen_ms.unwrap_or(0).max(leaderless_ms);
                 let election_ms = 2 * timings.election_ticks as u64 * timings.tick_ms;
-                let patience_ms =
+                let timeout_ms =
                     ELECTIONS_MISSED * election_ms + timings.retry_ms * self.state.members.count() as u64;
                 let was_up = detector.has_known_leader || last_seen_ms.is_some();
-                (self.now_ms >= silent_since_ms + patience_ms)
+                (self.now_ms >= silent_since_ms + timeout_ms)
                     .then_some(Down { since_ms: was_up.then_some(silent_since_ms) })
             }
         }

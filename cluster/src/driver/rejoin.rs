@@ -1,7 +1,7 @@
 //! Automatic rejoining: a node that lost its disk or was removed joins as a new member under its old name.
 //!
-//! The steps are an operator's: remove the lost member, wait until it has no vote, and join with an empty log. Each depends on
-//! a committed entry, so a minority replaces nobody. The new member has a new Raft id, so the old one's votes are never cast twice.
+//! It follows the manual procedure: remove the lost member, wait until it is no longer a voter, and join with an empty log. Each step needs
+//! a committed entry, so a minority cannot replace a member. The new member has a new Raft id, so the old one's votes are never cast twice.
 
 use super::Driver;
 use crate::command::{Admission, Command, OperatorRequest};
@@ -12,14 +12,14 @@ use crate::state::{Refusal, State};
 use crate::view::Standing;
 use tracing::{info, warn};
 
-/// For how many lease periods a node waits for the member of its name to be removed. A dead member is lost after one.
+/// The number of lease periods that a node waits for its predecessor to be removed. A dead member is declared lost after one.
 const WAIT_LEASES_MAX: u64 = 30;
 
 #[derive(Default)]
 pub(super) struct RejoinState {
-    /// A process that is removed while it runs stays out, or no node could be decommissioned.
+    /// A process that is removed while running must not rejoin, or nodes could never be decommissioned.
     has_been_member: bool,
-    waits_since_ms: Option<u64>,
+    waiting_since_ms: Option<u64>,
     must_reset: bool,
 }
 
@@ -29,7 +29,7 @@ impl Driver {
         self.options.auto_rejoin && !self.options.join.is_empty() && !self.rejoin.has_been_member
     }
 
-    /// Returns whether the node keeps asking for admission after this refusal.
+    /// Returns whether the node keeps requesting admission after this refusal.
     pub(super) fn rejoins_after(&mut self, refusal: &Refusal) -> bool {
         match refusal {
             _ if !self.may_rejoin() => false,
@@ -38,7 +38,7 @@ impl Driver {
                 true
             }
             Refusal::UsedId { .. } | Refusal::WipedDisk { .. } => {
-                let since_ms = *self.rejoin.waits_since_ms.get_or_insert_with(|| {
+                let since_ms = *self.rejoin.waiting_since_ms.get_or_insert_with(|| {
                     info!("waiting for the cluster to remove the former member of this name");
                     self.now_ms
                 });
@@ -58,23 +58,24 @@ impl Driver {
         self.identity.disk = DiskId(self.identity.disk.0.wrapping_add(self.options.random));
         // Replies to the old identity are ignored from now on.
         self.identity.incarnation.0 += 1;
-        self.identity.belongs = None;
+        self.identity.cluster_record = None;
         self.replica = None;
         self.identity.save(&mut *self.disk)
     }
 
     /// On the leader: proposes to remove the lost member that has a new node's name. Returns whether its removal is in progress.
-    pub(super) fn remove_predecessor(&mut self, new: &Admission) -> bool {
-        let may_join = new.cluster.is_none()
-            && new.store_cluster == self.state.cluster
-            && new.release.check_serves(&self.state.finalized).is_ok();
-        let known = self.state.members.get(&new.node);
-        if may_join && known.is_some_and(|old| old.disk != new.disk && old.phase == Phase::Lost) {
+    pub(super) fn remove_predecessor(&mut self, admission: &Admission) -> bool {
+        let may_join = admission.cluster.is_none()
+            && admission.store_cluster == self.state.cluster
+            && admission.release.check_serves(&self.state.finalized).is_ok();
+        let existing = self.state.members.get(&admission.node);
+        if may_join && existing.is_some_and(|old| old.disk != admission.disk && old.phase == Phase::Lost) {
             // Bound to this version, so that it fails if the member returns first.
-            let (ask, seen) = (OperatorRequest::Remove { node: new.node.clone() }, Some(self.state.version));
-            let removal = Command::Operator { request: ask, seen_version: seen };
+            let (request, seen_version) =
+                (OperatorRequest::Remove { node: admission.node.clone() }, Some(self.state.version));
+            let removal = Command::Operator { request, seen_version };
             return State::clone(&self.state).apply(&removal).is_ok() && self.propose(&removal).is_some();
         }
-        self.is_leaving_voter(&new.node)
+        self.is_leaving_voter(&admission.node)
     }
 }

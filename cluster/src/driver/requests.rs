@@ -4,7 +4,7 @@
 
 use super::Driver;
 use crate::command::OperatorRequest;
-use crate::handle::Done;
+use crate::handle::RequestApplied;
 use crate::raft::Replica;
 use crate::state::Refusal;
 use crate::wire::Body;
@@ -34,7 +34,7 @@ enum RequestStage {
     Sent,
     /// Waiting for the local applied index to reach `applied`.
     Replied {
-        result: Result<Done, Refusal>,
+        result: Result<RequestApplied, Refusal>,
         applied: u64,
     },
 }
@@ -62,7 +62,7 @@ impl PendingRequests {
         }
     }
 
-    pub fn record_reply(&mut self, ticket: u64, result: Result<Done, Refusal>, applied: u64) {
+    pub fn record_reply(&mut self, ticket: u64, result: Result<RequestApplied, Refusal>, applied: u64) {
         if let Some(pending) = self.waiting.get_mut(&ticket) {
             pending.stage = RequestStage::Replied { result, applied };
         }

@@ -7,24 +7,24 @@ use std::io::{ErrorKind, Read, Write};
 use std::path::{Path, PathBuf};
 
 const LOG: &str = "raft.log";
-const OWN: &str = "member.msgpack";
+const IDENTITY: &str = "member.msgpack";
 const LOCK: &str = "member.lock";
 
 pub(super) struct Files {
     dir: PathBuf,
-    /// Open for adding; `None` until the log is first written.
+    /// Opened for appending on the first write.
     log: Option<File>,
     _lock: File,
 }
 
 impl Files {
-    /// Makes the directory if need be, and holds it for this process.
+    /// Creates the directory if needed, and locks it.
     pub fn open(dir: &Path) -> Result<Files, ClusterError> {
-        let io =
+        let to_error =
             |error: &std::io::Error| ClusterError::Io { path: dir.to_owned(), detail: error.to_string() };
-        fs::create_dir_all(dir).map_err(|error| io(&error))?;
+        fs::create_dir_all(dir).map_err(|error| to_error(&error))?;
         let lock = File::options().read(true).write(true).create(true).truncate(false).open(dir.join(LOCK));
-        let lock = lock.map_err(|error| io(&error))?;
+        let lock = lock.map_err(|error| to_error(&error))?;
         lock.try_lock().map_err(|_| ClusterError::InUse { path: dir.to_owned() })?;
         Ok(Files { dir: dir.to_owned(), log: None, _lock: lock })
     }
@@ -34,21 +34,21 @@ impl Files {
         match File::open(self.dir.join(name)).and_then(|mut file| file.read_to_end(&mut bytes)) {
             Ok(_) => Ok(Some(bytes)),
             Err(error) if error.kind() == ErrorKind::NotFound => Ok(None),
-            Err(error) => Err(failed(name, &error)),
+            Err(error) => Err(io_error(name, &error)),
         }
     }
 
     /// Replaces a file atomically and durably, by renaming a synced temporary file.
     fn replace(&self, name: &str, bytes: &[u8]) -> Result<(), DiskError> {
-        let fresh = self.dir.join(format!("{name}.new"));
-        let written = || -> std::io::Result<()> {
-            let mut file = File::create(&fresh)?;
+        let temp_path = self.dir.join(format!("{name}.new"));
+        let write_and_rename = || -> std::io::Result<()> {
+            let mut file = File::create(&temp_path)?;
             file.write_all(bytes)?;
             file.sync_all()?;
-            fs::rename(&fresh, self.dir.join(name))?;
+            fs::rename(&temp_path, self.dir.join(name))?;
             File::open(&self.dir)?.sync_all()
         };
-        written().map_err(|error| failed(name, &error))
+        write_and_rename().map_err(|error| io_error(name, &error))
     }
 }
 
@@ -60,14 +60,14 @@ impl Disk for Files {
     fn append_log(&mut self, bytes: &[u8]) -> Result<(), DiskError> {
         if self.log.is_none() {
             if self.read(LOG)?.is_none() {
-                // The file's name has to be durable before what is in it counts.
+                // The directory entry must be durable before the contents can be.
                 self.replace(LOG, &[])?;
             }
             let log = File::options().append(true).open(self.dir.join(LOG));
-            self.log = Some(log.map_err(|error| failed(LOG, &error))?);
+            self.log = Some(log.map_err(|error| io_error(LOG, &error))?);
         }
         let log = self.log.as_mut().expect("it was opened");
-        log.write_all(bytes).and_then(|()| log.sync_data()).map_err(|error| failed(LOG, &error))
+        log.write_all(bytes).and_then(|()| log.sync_data()).map_err(|error| io_error(LOG, &error))
     }
 
     fn replace_log(&mut self, bytes: &[u8]) -> Result<(), DiskError> {
@@ -75,15 +75,15 @@ impl Disk for Files {
         self.replace(LOG, bytes)
     }
 
-    fn read_self(&mut self) -> Result<Option<Vec<u8>>, DiskError> {
-        self.read(OWN)
+    fn read_identity(&mut self) -> Result<Option<Vec<u8>>, DiskError> {
+        self.read(IDENTITY)
     }
 
-    fn replace_self(&mut self, bytes: &[u8]) -> Result<(), DiskError> {
-        self.replace(OWN, bytes)
+    fn replace_identity(&mut self, bytes: &[u8]) -> Result<(), DiskError> {
+        self.replace(IDENTITY, bytes)
     }
 }
 
-fn failed(name: &str, error: &std::io::Error) -> DiskError {
+fn io_error(name: &str, error: &std::io::Error) -> DiskError {
     DiskError::Io(format!("{name}: {error}"))
 }

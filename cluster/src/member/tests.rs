@@ -3,7 +3,7 @@
 use super::*;
 use crate::handoff::OwnershipChange;
 use crate::id::{ClusterId, DiskId, Incarnation, NodeId, PeerId, ShardCount};
-use crate::options::{Flaws, Timings};
+use crate::options::{DisabledSafetyRules, Timings};
 use crate::placement::policy::Policy;
 use crate::view::Standing;
 use crate::wire::{Body, Envelope};
@@ -26,7 +26,7 @@ impl Transport for Wire {
 
 struct Node {
     handle: Handle,
-    running: Running,
+    running: RunningMember,
     address: String,
 }
 
@@ -38,7 +38,7 @@ fn options(name: &str, join: &[&str]) -> MemberOptions {
         margin_ms: 50,
         renew_ms: 100,
         retry_ms: 60,
-        ask_ms: 5_000,
+        request_timeout_ms: 5_000,
     };
     MemberOptions {
         cluster: ClusterId(7),
@@ -54,7 +54,7 @@ fn options(name: &str, join: &[&str]) -> MemberOptions {
         random: xxhash_rust::xxh3::xxh3_64(name.as_bytes()),
         timings,
         policy: Policy::default(),
-        flaws: Flaws::default(),
+        disabled_rules: DisabledSafetyRules::default(),
     }
 }
 
@@ -100,12 +100,12 @@ impl Disk for Filling {
         self.room().and_then(|()| self.files.replace_log(bytes))
     }
 
-    fn read_self(&mut self) -> Result<Option<Vec<u8>>, DiskError> {
-        self.files.read_self()
+    fn read_identity(&mut self) -> Result<Option<Vec<u8>>, DiskError> {
+        self.files.read_identity()
     }
 
-    fn replace_self(&mut self, bytes: &[u8]) -> Result<(), DiskError> {
-        self.room().and_then(|()| self.files.replace_self(bytes))
+    fn replace_identity(&mut self, bytes: &[u8]) -> Result<(), DiskError> {
+        self.room().and_then(|()| self.files.replace_identity(bytes))
     }
 }
 
@@ -122,9 +122,9 @@ fn wait(handle: &Handle, what: &str, holds: impl Fn(&Handle) -> bool) {
     }
 }
 
-fn ask(handle: &Handle, ask: OperatorRequest) -> Result<Done, Refusal> {
+fn ask(handle: &Handle, ask: OperatorRequest) -> Result<RequestApplied, Refusal> {
     let (told, heard) = sync_channel(1);
-    handle.ask(ask, Box::new(move |answer| drop(told.send(answer))));
+    handle.submit(ask, Box::new(move |answer| drop(told.send(answer))));
     heard.recv_timeout(Duration::from_secs(30)).expect("answered")
 }
 
@@ -140,7 +140,7 @@ fn follow(handle: &Handle) {
         loop {
             for change in watch.lock().expect("no panic").changes() {
                 if let OwnershipChange::HandOff { shard, epoch, .. } = change {
-                    weak.released(shard, epoch);
+                    weak.confirm_handover(shard, epoch);
                 }
             }
             if matches!(woken.recv_timeout(Duration::from_secs(20)), Err(RecvTimeoutError::Timeout)) {
@@ -151,7 +151,7 @@ fn follow(handle: &Handle) {
 }
 
 fn owned(handle: &Handle, name: &str) -> usize {
-    handle.placement().owned_by(&NodeId::new(name).expect("a name"))
+    handle.placement().count_owned_by(&NodeId::new(name).expect("a name"))
 }
 
 #[test]
@@ -164,12 +164,12 @@ fn a_member_that_cannot_write_owns_nothing_and_says_that_it_is_over() {
     let transport = Box::new(Wire(Network::default()));
     let started = start_on(Box::new(disk), dir.path(), options("n1", &[]), transport, Arc::clone(&clock));
     let (handle, running) = started.expect("started");
-    wait(&handle, "an owner", |handle| handle.lease().held_at(clock()));
+    wait(&handle, "an owner", |handle| handle.lease().is_valid_at(clock()));
     is_full.store(true, Ordering::Release);
     let refused = ask(&handle, OperatorRequest::Freeze).expect_err("nothing can be agreed");
     assert!(matches!(refused, Refusal::Unconfirmed | Refusal::Stopping), "{refused}");
-    assert!(!handle.lease().held_at(0));
-    assert!(matches!(handle.standing(), Standing::Over(why) if why.contains("no space left")));
+    assert!(!handle.lease().is_valid_at(0));
+    assert!(matches!(handle.join_state(), Standing::Over(why) if why.contains("no space left")));
     running.stop();
 }
 
@@ -181,7 +181,7 @@ fn three_nodes_share_the_shards_lose_one_and_take_it_back() {
     for (n, join) in [(1usize, &[][..]), (2, &["n1"]), (3, &["n2"])] {
         let node =
             start_node(&network, dirs[n - 1].path(), options(&format!("n{n}"), join)).expect("started");
-        wait(&node.handle, "let in", |handle| handle.standing() == Standing::Member);
+        wait(&node.handle, "let in", |handle| handle.join_state() == Standing::Member);
         follow(&node.handle);
         nodes.push(node);
     }
@@ -211,7 +211,7 @@ fn three_nodes_share_the_shards_lose_one_and_take_it_back() {
     let n1 = nodes.remove(0);
     network.lock().expect("no panic").remove(&n1.address);
     n1.running.stop();
-    assert!(!n1.handle.lease().held_at(0), "whoever stops owns nothing");
+    assert!(!n1.handle.lease().is_valid_at(0), "whoever stops owns nothing");
     wait(&nodes[0].handle, "taken over", |handle| owned(handle, "n1") == 0);
     let is_down = |handle: &Handle, name: &str| {
         let status = handle.status();
@@ -232,9 +232,9 @@ fn three_nodes_share_the_shards_lose_one_and_take_it_back() {
     let impostor = tempfile::tempdir().expect("a directory");
     let copy = MemberOptions { random: 5, address: "elsewhere:1".to_owned(), ..options("n2", &["n3"]) };
     let copy = start_node(&network, impostor.path(), copy).expect("started");
-    wait(&copy.handle, "refused", |handle| matches!(handle.standing(), Standing::Refused(_)));
+    wait(&copy.handle, "refused", |handle| matches!(handle.join_state(), Standing::Refused(_)));
     assert_eq!(
-        copy.handle.standing(),
+        copy.handle.join_state(),
         Standing::Refused(Refusal::UsedId { node: NodeId::new("n2").expect("a name") })
     );
 

@@ -6,7 +6,7 @@
 use crate::id::{Epoch, NodeId, ShardId};
 use crate::membership::{Membership, Phase};
 use crate::placement::Placement;
-use crate::placement::policy::{Band, Policy};
+use crate::placement::policy::{LoadBand, Policy};
 use crate::ring::Ring;
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
@@ -14,24 +14,23 @@ use std::fmt;
 
 /// The planner's input.
 #[derive(Clone, Copy, Debug)]
-pub struct Situation<'a> {
+pub struct PlannerInput<'a> {
     pub members: &'a Membership,
-    /// Who owns what, and what is on its way.
+    /// The current owners and handovers.
     pub placement: &'a Placement,
     /// Whether non-essential moves are suspended.
     pub frozen: bool,
-    /// How shards are spread.
     pub policy: &'a Policy,
 }
 
-/// Why a shard should move.
+/// The reason for a shard move.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub enum Reason {
-    /// Its owner is lost or gone: it moves at once, and there is nobody to hand it over.
+pub enum MoveReason {
+    /// The owner is lost or removed, so the shard is reassigned without a handover.
     OwnerGone,
     /// Its owner is being drained.
     Draining,
-    /// Its owner has more than it should, or the new one less.
+    /// The owner is overloaded, or the target is underloaded.
     Balance {
         /// Shards of the owner before the move.
         from_count: usize,
@@ -40,12 +39,12 @@ pub enum Reason {
     },
 }
 
-impl fmt::Display for Reason {
+impl fmt::Display for MoveReason {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Reason::OwnerGone => f.write_str("its owner is gone"),
-            Reason::Draining => f.write_str("its owner is draining"),
-            Reason::Balance { from_count, to_count } => {
+            MoveReason::OwnerGone => f.write_str("its owner is gone"),
+            MoveReason::Draining => f.write_str("its owner is draining"),
+            MoveReason::Balance { from_count, to_count } => {
                 write!(f, "its owner has {from_count} shards, the new one {to_count}")
             }
         }
@@ -56,91 +55,97 @@ impl fmt::Display for Reason {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct PlannedMove {
     pub shard: ShardId,
-    /// Its owner now.
+    /// The current owner.
     pub from: NodeId,
-    /// The epoch of that owner: the move is void under another.
+    /// The current epoch. The move is skipped if it has changed.
     pub epoch: Epoch,
     pub to: NodeId,
-    pub reason: Reason,
+    pub reason: MoveReason,
 }
 
-/// The moves, in starting order, and any obstacles.
+/// The moves, in starting order, and the conditions that block further moves.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Plan {
     pub moves: Vec<PlannedMove>,
-    /// What keeps other moves from being planned.
-    pub notes: Vec<Note>,
+    /// The reasons why further moves were not planned.
+    pub blockers: Vec<PlanBlocker>,
 }
 
-/// Something that keeps shards where they are.
+/// A condition that prevents shards from moving.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Note {
-    /// No member takes shards.
-    NobodyTakes,
+pub enum PlanBlocker {
+    /// No member accepts shards.
+    NoEligibleMember,
     /// The cluster is frozen.
     Frozen,
-    /// Shards of a leaving member or an overloaded one that an operator has paused.
+    /// An operator has paused shards that would otherwise have to move.
     Paused { count: usize },
 }
 
-impl fmt::Display for Note {
+impl fmt::Display for PlanBlocker {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Note::NobodyTakes => f.write_str("no member accepts shards: uncordon one, or start another node"),
-            Note::Frozen => f.write_str("the cluster is frozen: only shards without a running owner move"),
-            Note::Paused { count } => write!(f, "{count} shards stay where they are because they are paused"),
+            PlanBlocker::NoEligibleMember => {
+                f.write_str("no member accepts shards: uncordon one, or start another node")
+            }
+            PlanBlocker::Frozen => {
+                f.write_str("the cluster is frozen: only shards without a running owner move")
+            }
+            PlanBlocker::Paused { count } => {
+                write!(f, "{count} shards stay where they are because they are paused")
+            }
         }
     }
 }
 
-/// What should move. The same situation gives the same plan on every node.
-pub fn plan(situation: Situation<'_>) -> Plan {
-    let takers: Vec<&NodeId> =
-        situation.members.iter().filter(|(_, member)| member.takes_shards()).map(|(node, _)| node).collect();
-    let groups = ShardGroups::of(situation, &takers);
-    let mut notes = Vec::new();
-    if situation.frozen {
-        notes.push(Note::Frozen);
+/// Plans the shard moves. Deterministic, so every node gets the same plan from the same input.
+pub fn plan(input: PlannerInput<'_>) -> Plan {
+    let targets: Vec<&NodeId> =
+        input.members.iter().filter(|(_, member)| member.accepts_shards()).map(|(node, _)| node).collect();
+    let groups = ShardGroups::new(input, &targets);
+    let mut blockers = Vec::new();
+    if input.frozen {
+        blockers.push(PlanBlocker::Frozen);
     }
-    if takers.is_empty() {
-        notes.push(Note::NobodyTakes);
-        return Plan { moves: Vec::new(), notes };
+    if targets.is_empty() {
+        blockers.push(PlanBlocker::NoEligibleMember);
+        return Plan { moves: Vec::new(), blockers };
     }
-    let ring = Ring::of(&takers.iter().map(|node| (*node).clone()).collect::<Vec<_>>());
-    let mut balancer = Balancer::new(situation, &takers, &groups, &ring);
-    balancer.place(&groups.orphans, Reason::OwnerGone);
-    if !situation.frozen {
-        balancer.place(&groups.leaving, Reason::Draining);
-        balancer.even_out(&groups.settled);
+    let ring = Ring::of(&targets.iter().map(|node| (*node).clone()).collect::<Vec<_>>());
+    let mut balancer = Balancer::new(input, &targets, &groups, &ring);
+    balancer.assign(&groups.orphans, MoveReason::OwnerGone);
+    if !input.frozen {
+        balancer.assign(&groups.leaving, MoveReason::Draining);
+        balancer.rebalance(&groups.movable_by_target);
         if groups.stuck > 0 {
-            notes.push(Note::Paused { count: groups.stuck });
+            blockers.push(PlanBlocker::Paused { count: groups.stuck });
         }
     }
-    Plan { moves: balancer.moves, notes }
+    Plan { moves: balancer.moves, blockers }
 }
 
-/// The shards by what may become of them.
+/// The shards, grouped by whether they must or may move. A target is a member that accepts shards.
 #[derive(Default)]
 struct ShardGroups {
-    /// No running owner.
+    /// Shards without a live owner.
     orphans: Vec<ShardId>,
-    /// With an owner that is being drained.
+    /// Shards whose owner is draining.
     leaving: Vec<ShardId>,
-    /// With a taker, by its place among the takers; only those that may move.
-    settled: Vec<Vec<ShardId>>,
-    /// How many shards each taker has or is about to get.
+    /// Each target's movable shards, by target index.
+    movable_by_target: Vec<Vec<ShardId>>,
+    /// Each target's shard count, including incoming handovers.
     loads: Vec<usize>,
-    /// Paused ones that would have to leave.
+    /// The number of paused shards on draining nodes.
     stuck: usize,
 }
 
 impl ShardGroups {
-    fn of(situation: Situation<'_>, takers: &[&NodeId]) -> ShardGroups {
-        let places: BTreeMap<&NodeId, usize> = takers.iter().copied().zip(0..).collect();
-        let Situation { members, placement, .. } = situation;
+    fn new(input: PlannerInput<'_>, targets: &[&NodeId]) -> ShardGroups {
+        let target_indices: BTreeMap<&NodeId, usize> = targets.iter().copied().zip(0..).collect();
+        let PlannerInput { members, placement, .. } = input;
         let mut groups = ShardGroups {
-            settled: vec![Vec::new(); takers.len()],
-            loads: vec![0; takers.len()],
+            movable_by_target: vec![Vec::new(); targets.len()],
+            loads: vec![0; targets.len()],
             ..ShardGroups::default()
         };
         for (shard, owner, _) in placement.owners() {
@@ -150,17 +155,17 @@ impl ShardGroups {
                 continue;
             }
             if let Some(to) = placement.handovers().get(&shard) {
-                if let Some(at) = places.get(to) {
-                    groups.loads[*at] += 1;
+                if let Some(index) = target_indices.get(to) {
+                    groups.loads[*index] += 1;
                 }
                 continue;
             }
             let paused = placement.paused().contains(&shard);
-            match places.get(owner) {
-                Some(at) => {
-                    groups.loads[*at] += 1;
+            match target_indices.get(owner) {
+                Some(index) => {
+                    groups.loads[*index] += 1;
                     if !paused {
-                        groups.settled[*at].push(shard);
+                        groups.movable_by_target[*index].push(shard);
                     }
                 }
                 None if phase == Phase::Draining && paused => groups.stuck += 1,
@@ -175,98 +180,102 @@ impl ShardGroups {
 /// Working state for balancing loads.
 struct Balancer<'a> {
     placement: &'a Placement,
-    takers: &'a [&'a NodeId],
+    targets: &'a [&'a NodeId],
     ring: &'a Ring,
-    places: BTreeMap<&'a NodeId, usize>,
-    band: Band,
+    target_indices: BTreeMap<&'a NodeId, usize>,
+    band: LoadBand,
     loads: Vec<usize>,
     by_load: BTreeSet<(usize, usize)>,
-    /// Shards that have to be placed yet.
-    homeless: usize,
-    /// Shards that it takes to bring every taker to the low end of the band.
-    lacking: usize,
+    /// The number of shards still to be assigned.
+    unassigned: usize,
+    /// The number of shards needed to bring every target up to the band's lower bound.
+    deficit: usize,
     moves: Vec<PlannedMove>,
 }
 
 impl<'a> Balancer<'a> {
-    fn new(situation: Situation<'a>, takers: &'a [&'a NodeId], groups: &ShardGroups, ring: &'a Ring) -> Self {
-        let leaving = if situation.frozen { 0 } else { groups.leaving.len() };
-        let homeless = groups.orphans.len() + leaving;
+    fn new(input: PlannerInput<'a>, targets: &'a [&'a NodeId], groups: &ShardGroups, ring: &'a Ring) -> Self {
+        let leaving = if input.frozen { 0 } else { groups.leaving.len() };
+        let unassigned = groups.orphans.len() + leaving;
         let loads = groups.loads.clone();
-        let band = situation.policy.band(loads.iter().sum::<usize>() + homeless, takers.len());
+        let band = input.policy.band(loads.iter().sum::<usize>() + unassigned, targets.len());
         Balancer {
-            placement: situation.placement,
-            takers,
+            placement: input.placement,
+            targets,
             ring,
-            places: takers.iter().copied().zip(0..).collect(),
+            target_indices: targets.iter().copied().zip(0..).collect(),
             band,
             by_load: loads.iter().copied().zip(0..).collect(),
-            lacking: loads.iter().map(|load| band.low.saturating_sub(*load)).sum(),
+            deficit: loads.iter().map(|load| band.low.saturating_sub(*load)).sum(),
             loads,
-            homeless,
+            unassigned,
             moves: Vec::new(),
         }
     }
 
     /// Assigns displaced shards to the ring's choice if it has capacity, or else to the least loaded node.
-    fn place(&mut self, shards: &[ShardId], reason: Reason) {
+    fn assign(&mut self, shards: &[ShardId], reason: MoveReason) {
         for shard in shards {
-            let most = if self.homeless <= self.lacking { self.band.low } else { self.band.high };
-            let proposed = self.ring.propose(*shard).and_then(|node| self.places.get(node)).copied();
-            let to = proposed.filter(|at| self.loads[*at] < most).unwrap_or_else(|| self.least().1);
-            self.homeless -= 1;
+            let capacity = if self.unassigned <= self.deficit { self.band.low } else { self.band.high };
+            let proposed = self.ring.propose(*shard).and_then(|node| self.target_indices.get(node)).copied();
+            let to = proposed
+                .filter(|index| self.loads[*index] < capacity)
+                .unwrap_or_else(|| self.least_loaded().1);
+            self.unassigned -= 1;
             self.push(*shard, to, reason);
-            self.load(to, 1);
+            self.add_load(to, 1);
         }
     }
 
     /// Moves shards from the most to the least loaded nodes until all are within the band.
-    fn even_out(&mut self, settled: &[Vec<ShardId>]) {
-        let mut movable: Vec<MovableShards> = Vec::with_capacity(settled.len());
-        for shards in settled {
-            movable.push(MovableShards::of(shards));
+    fn rebalance(&mut self, movable_by_target: &[Vec<ShardId>]) {
+        let mut movable: Vec<MovableShards> = Vec::with_capacity(movable_by_target.len());
+        for shards in movable_by_target {
+            movable.push(MovableShards::new(shards));
         }
         loop {
-            let most = self.by_load.iter().rev().find(|(_, at)| !movable[*at].is_empty()).copied();
-            let (least, to) = self.least();
-            let Some((most, from)) = most else { break };
-            let uneven = most > self.band.high || least < self.band.low;
-            if !uneven || most <= least + 1 {
+            let most_loaded =
+                self.by_load.iter().rev().find(|(_, index)| !movable[*index].is_empty()).copied();
+            let (min_load, to) = self.least_loaded();
+            let Some((max_load, from)) = most_loaded else { break };
+            let uneven = max_load > self.band.high || min_load < self.band.low;
+            if !uneven || max_load <= min_load + 1 {
                 break;
             }
-            let wanted =
-                |shard: ShardId| self.ring.propose(shard).and_then(|node| self.places.get(node)).copied();
-            let Some(shard) = movable[from].take_for(to, wanted) else { break };
-            self.push(shard, to, Reason::Balance { from_count: most, to_count: least });
-            self.load(to, 1);
-            self.unload(from);
+            let ring_choice = |shard: ShardId| {
+                self.ring.propose(shard).and_then(|node| self.target_indices.get(node)).copied()
+            };
+            let Some(shard) = movable[from].take_for(to, ring_choice) else { break };
+            self.push(shard, to, MoveReason::Balance { from_count: max_load, to_count: min_load });
+            self.add_load(to, 1);
+            self.remove_load(from);
         }
     }
 
-    fn least(&self) -> (usize, usize) {
+    fn least_loaded(&self) -> (usize, usize) {
         *self.by_load.first().expect("there are takers")
     }
 
-    fn load(&mut self, at: usize, more: usize) {
-        let load = self.loads[at];
-        self.by_load.remove(&(load, at));
+    fn add_load(&mut self, index: usize, count: usize) {
+        let load = self.loads[index];
+        self.by_load.remove(&(load, index));
         if load < self.band.low {
-            self.lacking -= 1;
+            self.deficit -= 1;
         }
-        self.loads[at] = load + more;
-        self.by_load.insert((load + more, at));
+        self.loads[index] = load + count;
+        self.by_load.insert((load + count, index));
     }
 
-    fn unload(&mut self, at: usize) {
-        let load = self.loads[at];
-        self.by_load.remove(&(load, at));
-        self.loads[at] = load - 1;
-        self.by_load.insert((load - 1, at));
+    fn remove_load(&mut self, index: usize) {
+        let load = self.loads[index];
+        self.by_load.remove(&(load, index));
+        self.loads[index] = load - 1;
+        self.by_load.insert((load - 1, index));
     }
 
-    fn push(&mut self, shard: ShardId, to: usize, reason: Reason) {
+    fn push(&mut self, shard: ShardId, to: usize, reason: MoveReason) {
         let owner = self.placement.owner(shard).expect("a shard of this placement");
-        let to = self.takers[to].clone();
+        let to = self.targets[to].clone();
         self.moves.push(PlannedMove { shard, from: owner.node, epoch: owner.epoch, to, reason });
     }
 }
@@ -274,28 +283,28 @@ impl<'a> Balancer<'a> {
 /// A node's movable shards, lazily grouped by the ring's choice.
 struct MovableShards {
     unsorted: Vec<ShardId>,
-    by_taker: BTreeMap<usize, Vec<ShardId>>,
+    by_target: BTreeMap<usize, Vec<ShardId>>,
 }
 
 impl MovableShards {
-    fn of(shards: &[ShardId]) -> MovableShards {
-        MovableShards { unsorted: shards.to_vec(), by_taker: BTreeMap::new() }
+    fn new(shards: &[ShardId]) -> MovableShards {
+        MovableShards { unsorted: shards.to_vec(), by_target: BTreeMap::new() }
     }
 
     fn is_empty(&self) -> bool {
-        self.unsorted.is_empty() && self.by_taker.is_empty()
+        self.unsorted.is_empty() && self.by_target.is_empty()
     }
 
-    /// One that the ring proposes for `to`, else one that it proposes for somebody else.
-    fn take_for(&mut self, to: usize, wanted: impl Fn(ShardId) -> Option<usize>) -> Option<ShardId> {
+    /// Takes a shard, preferring one that the ring proposes for `to`.
+    fn take_for(&mut self, to: usize, ring_choice: impl Fn(ShardId) -> Option<usize>) -> Option<ShardId> {
         for shard in self.unsorted.drain(..).rev() {
-            self.by_taker.entry(wanted(shard).unwrap_or(usize::MAX)).or_default().push(shard);
+            self.by_target.entry(ring_choice(shard).unwrap_or(usize::MAX)).or_default().push(shard);
         }
-        let key = if self.by_taker.contains_key(&to) { to } else { *self.by_taker.first_key_value()?.0 };
-        let shards = self.by_taker.get_mut(&key)?;
+        let key = if self.by_target.contains_key(&to) { to } else { *self.by_target.first_key_value()?.0 };
+        let shards = self.by_target.get_mut(&key)?;
         let shard = shards.pop();
         if shards.is_empty() {
-            self.by_taker.remove(&key);
+            self.by_target.remove(&key);
         }
         shard
     }

@@ -1,16 +1,15 @@
-//! What an operator may set about how shards are spread.
+//! Settings for shard balancing.
 
 /// How shards are spread and moved.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Policy {
-    /// How far a node's load may be from even, percent of even: 5. Less would move shards for nothing.
+    /// The allowed deviation from the mean load. Default 5%; less would cause needless moves.
     pub slack_percent: u32,
-    /// Planned handovers under way at once in the whole cluster: 64. Each stops its shard for some milliseconds.
+    /// The cluster-wide limit on concurrent planned handovers. Default 64. Each pauses its shard for a few milliseconds.
     pub handovers_max: usize,
-    /// When a handover that the owner does not confirm is called off, milliseconds: 10,000. Longer than any call may
-    /// take.
+    /// The time after which an unconfirmed handover is cancelled. Default 10,000 ms, longer than any call may take.
     pub handover_timeout_ms: u64,
-    /// How many members vote at most, when there are enough of them: 5. More would slow every agreement.
+    /// The maximum number of voters. Default 5; more would slow every commit.
     pub voters_max: usize,
 }
 
@@ -20,21 +19,21 @@ impl Default for Policy {
     }
 }
 
-/// The fewest and most shards a node should have when `shards` are spread over `nodes`.
+/// The allowed range of a node's shard count.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Band {
+pub struct LoadBand {
     pub low: usize,
     pub high: usize,
 }
 
 impl Policy {
-    /// Within the slack of even, and never narrower than whole shards allow.
-    pub fn band(&self, shards: usize, nodes: usize) -> Band {
+    /// Returns the mean load plus or minus the slack, widened to include the mean rounded down and up.
+    pub fn band(&self, shards: usize, nodes: usize) -> LoadBand {
         let nodes = nodes.max(1);
         let slack = self.slack_percent.min(100) as usize;
         let low = (shards * (100 - slack)).div_ceil(100 * nodes).min(shards / nodes);
         let high = (shards * (100 + slack) / (100 * nodes)).max(shards.div_ceil(nodes));
-        Band { low, high }
+        LoadBand { low, high }
     }
 }
 
@@ -43,9 +42,13 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_band_is_even_within_the_slack() {
+    fn band_is_the_mean_load_plus_or_minus_the_slack() {
         let check = |shards: usize, nodes: usize, low: usize, high: usize| {
-            assert_eq!(Policy::default().band(shards, nodes), Band { low, high }, "{shards} over {nodes}");
+            assert_eq!(
+                Policy::default().band(shards, nodes),
+                LoadBand { low, high },
+                "{shards} over {nodes}"
+            );
         };
         check(16_384, 4, 3_892, 4_300);
         check(16_384, 200, 78, 86);

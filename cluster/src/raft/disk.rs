@@ -13,42 +13,41 @@ pub trait Disk {
     /// The whole log; empty when there is none.
     fn read_log(&mut self) -> Result<Vec<u8>, DiskError>;
 
-    /// Adds to the log. After a crash on the way, any part of `bytes` may be there.
+    /// Appends to the log. A crash may leave any part of `bytes` written.
     fn append_log(&mut self, bytes: &[u8]) -> Result<(), DiskError>;
 
-    /// Replaces the log as a whole: after a crash on the way, it is the old one or the new one.
+    /// Replaces the whole log atomically.
     fn replace_log(&mut self, bytes: &[u8]) -> Result<(), DiskError>;
 
     /// The identity record; `None` before the first start.
-    fn read_self(&mut self) -> Result<Option<Vec<u8>>, DiskError>;
+    fn read_identity(&mut self) -> Result<Option<Vec<u8>>, DiskError>;
 
     /// Replaces the identity record atomically.
-    fn replace_self(&mut self, bytes: &[u8]) -> Result<(), DiskError>;
+    fn replace_identity(&mut self, bytes: &[u8]) -> Result<(), DiskError>;
 }
 
-/// Why a disk can't be used.
+/// An error of a member's stable storage.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum DiskError {
-    /// It can't be read or written.
     #[error("{0}")]
     Io(String),
-    /// What is there is not what was written.
+    /// The stored data is corrupt.
     #[error("damaged: {0}")]
     Damaged(String),
-    /// What is there, or was agreed, is of a newer program than this one.
+    /// Stored or committed data was written by a newer release.
     #[error("{0}")]
     Newer(String),
 }
 
-/// One thing in a record.
+/// One item of a log record.
 #[derive(Clone, Debug, PartialEq)]
 pub(super) enum LogItem {
-    Hard(HardState),
+    HardState(HardState),
     Entry(Entry),
     Snapshot(Snapshot),
 }
 
-/// A log that was read.
+/// A decoded log.
 #[derive(Debug)]
 pub(super) struct LogContent {
     pub items: Vec<LogItem>,
@@ -56,40 +55,40 @@ pub(super) struct LogContent {
     pub torn: bool,
 }
 
-const HARD: u8 = 1;
+const HARD_STATE: u8 = 1;
 const ENTRY: u8 = 2;
 const SNAPSHOT: u8 = 3;
-const HEAD_BYTES: usize = 12;
+const HEADER_BYTES: usize = 12;
 
-/// One record of these items.
+/// Encodes items as one record.
 pub(super) fn encode(items: &[LogItem]) -> Vec<u8> {
     let mut payload = Vec::new();
     for item in items {
         let (kind, bytes) = match item {
-            LogItem::Hard(hard) => (HARD, hard.write_to_bytes()),
+            LogItem::HardState(hard_state) => (HARD_STATE, hard_state.write_to_bytes()),
             LogItem::Entry(entry) => (ENTRY, entry.write_to_bytes()),
             LogItem::Snapshot(snapshot) => (SNAPSHOT, snapshot.write_to_bytes()),
         };
         let bytes = bytes.expect("messages of our own can be written");
         payload.push(kind);
-        payload.extend(length(&bytes));
+        payload.extend(length_prefix(&bytes));
         payload.extend(bytes);
     }
-    let mut record = length(&payload).to_vec();
+    let mut record = length_prefix(&payload).to_vec();
     record.extend(xxh3_64(&payload).to_le_bytes());
     record.extend(payload);
     record
 }
 
-/// All items of a log.
+/// Decodes a log, tolerating a torn last record.
 pub(super) fn decode(log: &[u8]) -> Result<LogContent, DiskError> {
     let mut items = Vec::new();
     let mut rest = log;
     while !rest.is_empty() {
-        let Some((payload, behind)) = record(rest) else {
+        let Some((payload, remainder)) = split_record(rest) else {
             let at = log.len() - rest.len();
-            let good_behind = (1..rest.len()).any(|skip| record(&rest[skip..]).is_some());
-            return if good_behind {
+            let has_later_record = (1..rest.len()).any(|skip| split_record(&rest[skip..]).is_some());
+            return if has_later_record {
                 Err(DiskError::Damaged(format!(
                     "the Raft log is unreadable at byte {at}, and has more entries after it"
                 )))
@@ -98,42 +97,44 @@ pub(super) fn decode(log: &[u8]) -> Result<LogContent, DiskError> {
             };
         };
         read_items(payload, &mut items)?;
-        rest = behind;
+        rest = remainder;
     }
     Ok(LogContent { items, torn: false })
 }
 
-/// The first record and what is behind it; `None` when there is no whole and good one.
-fn record(bytes: &[u8]) -> Option<(&[u8], &[u8])> {
-    let (head, rest) = bytes.split_at_checked(HEAD_BYTES)?;
-    let payload_bytes = u32::from_le_bytes(head[..4].try_into().ok()?) as usize;
-    let sum = u64::from_le_bytes(head[4..].try_into().ok()?);
+/// Splits off the first record's payload. Returns `None` if it is incomplete or fails its checksum.
+fn split_record(bytes: &[u8]) -> Option<(&[u8], &[u8])> {
+    let (header, rest) = bytes.split_at_checked(HEADER_BYTES)?;
+    let payload_bytes = u32::from_le_bytes(header[..4].try_into().ok()?) as usize;
+    let checksum = u64::from_le_bytes(header[4..].try_into().ok()?);
     // An empty payload is never written; zeros must not look like one.
-    let (payload, behind) = rest.split_at_checked(payload_bytes).filter(|_| payload_bytes > 0)?;
-    (xxh3_64(payload) == sum).then_some((payload, behind))
+    let (payload, remainder) = rest.split_at_checked(payload_bytes).filter(|_| payload_bytes > 0)?;
+    (xxh3_64(payload) == checksum).then_some((payload, remainder))
 }
 
 fn read_items(mut payload: &[u8], items: &mut Vec<LogItem>) -> Result<(), DiskError> {
-    let wrong = |detail: &dyn std::fmt::Display| DiskError::Damaged(format!("a Raft log entry: {detail}"));
+    let corrupt = |detail: &dyn std::fmt::Display| DiskError::Damaged(format!("a Raft log entry: {detail}"));
     while !payload.is_empty() {
-        let (head, rest) = payload.split_at_checked(5).ok_or_else(|| wrong(&"cut off"))?;
-        let item_bytes = u32::from_le_bytes([head[1], head[2], head[3], head[4]]) as usize;
-        let (bytes, behind) = rest.split_at_checked(item_bytes).ok_or_else(|| wrong(&"cut off"))?;
-        let item = match head[0] {
-            HARD => HardState::parse_from_bytes(bytes).map(LogItem::Hard),
+        let (header, rest) = payload.split_at_checked(5).ok_or_else(|| corrupt(&"cut off"))?;
+        let item_bytes = u32::from_le_bytes([header[1], header[2], header[3], header[4]]) as usize;
+        let (bytes, remainder) = rest.split_at_checked(item_bytes).ok_or_else(|| corrupt(&"cut off"))?;
+        let item = match header[0] {
+            HARD_STATE => HardState::parse_from_bytes(bytes).map(LogItem::HardState),
             ENTRY => Entry::parse_from_bytes(bytes).map(LogItem::Entry),
             SNAPSHOT => Snapshot::parse_from_bytes(bytes).map(LogItem::Snapshot),
             kind => {
-                return Err(wrong(&format!("unknown kind {kind}; an older program can't read a newer log")));
+                return Err(corrupt(&format!(
+                    "unknown kind {kind}; an older program can't read a newer log"
+                )));
             }
         };
-        items.push(item.map_err(|error| wrong(&error))?);
-        payload = behind;
+        items.push(item.map_err(|error| corrupt(&error))?);
+        payload = remainder;
     }
     Ok(())
 }
 
-fn length(bytes: &[u8]) -> [u8; 4] {
+fn length_prefix(bytes: &[u8]) -> [u8; 4] {
     u32::try_from(bytes.len()).expect("a batch is far below 4 GiB").to_le_bytes()
 }
 
@@ -153,20 +154,20 @@ mod tests {
 
     proptest! {
         #[test]
-        fn a_torn_tail_is_cut_off_and_damage_before_it_is_refused(records in 2usize..8, cut in 1usize..60, hit in 0usize..10_000) {
-            let whole: Vec<Vec<u8>> = (1..=records as u64).map(|n| encode(&[entry(2 * n), entry(2 * n + 1)])).collect();
-            let log: Vec<u8> = whole.concat();
-            prop_assert_eq!(decode(&log).expect("whole").items.len(), 2 * records);
+        fn a_torn_tail_is_cut_off_and_damage_before_it_is_refused(records in 2usize..8, truncated_bytes in 1usize..60, flip_position in 0usize..10_000) {
+            let encoded: Vec<Vec<u8>> = (1..=records as u64).map(|n| encode(&[entry(2 * n), entry(2 * n + 1)])).collect();
+            let log: Vec<u8> = encoded.concat();
+            prop_assert_eq!(decode(&log).expect("the log is intact").items.len(), 2 * records);
 
-            let last = whole[records - 1].len();
-            let torn = &log[..log.len() - cut.min(last - 1)];
+            let last_record_len = encoded[records - 1].len();
+            let torn = &log[..log.len() - truncated_bytes.min(last_record_len - 1)];
             let recovered = decode(torn).expect("recovered");
             prop_assert!(recovered.torn);
             prop_assert_eq!(recovered.items.len(), 2 * (records - 1));
 
             let mut damaged = log.clone();
-            let at = hit % (log.len() - last);
-            damaged[at] ^= 1 << (hit % 8);
+            let at = flip_position % (log.len() - last_record_len);
+            damaged[at] ^= 1 << (flip_position % 8);
             prop_assert!(decode(&damaged).is_err(), "damage at byte {} of {}", at, log.len());
         }
     }

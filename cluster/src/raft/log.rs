@@ -37,7 +37,7 @@ impl Log {
         };
         for item in items {
             match item {
-                LogItem::Hard(hard) => log.hard = hard,
+                LogItem::HardState(hard) => log.hard = hard,
                 LogItem::Snapshot(snapshot) => log.restore(snapshot),
                 LogItem::Entry(entry) => {
                     let next = log.snapshot_index() + log.entries.len() as u64 + 1;
@@ -66,7 +66,7 @@ impl Log {
             items.push(LogItem::Snapshot(self.snapshot.clone()));
         }
         items.extend(self.entries.iter().cloned().map(LogItem::Entry));
-        items.push(LogItem::Hard(self.hard.clone()));
+        items.push(LogItem::HardState(self.hard.clone()));
         items
     }
 

@@ -24,11 +24,11 @@ impl Disk for MemoryDisk {
         Ok(())
     }
 
-    fn read_self(&mut self) -> Result<Option<Vec<u8>>, DiskError> {
+    fn read_identity(&mut self) -> Result<Option<Vec<u8>>, DiskError> {
         Ok(None)
     }
 
-    fn replace_self(&mut self, _: &[u8]) -> Result<(), DiskError> {
+    fn replace_identity(&mut self, _: &[u8]) -> Result<(), DiskError> {
         Ok(())
     }
 }
@@ -46,7 +46,7 @@ struct ReplicaGroup(BTreeMap<u64, TestReplica>);
 impl ReplicaGroup {
     fn born() -> ReplicaGroup {
         let mut disk = MemoryDisk::default();
-        Replica::birth(&mut disk, PeerId(1), b"born".to_vec()).expect("born");
+        Replica::bootstrap(&mut disk, PeerId(1), b"born".to_vec()).expect("born");
         let mut group = ReplicaGroup(BTreeMap::new());
         group.start(1, disk);
         group
@@ -81,12 +81,12 @@ impl ReplicaGroup {
                 if let Some(snapshot) = output.restored {
                     one.state = snapshot.state;
                 }
-                for agreed in output.agreed {
+                for agreed in output.committed {
                     if let CommittedEntry::Command { bytes, .. } = agreed {
                         one.state.extend(bytes);
                     }
                 }
-                if one.replica.wants_snapshot() {
+                if one.replica.needs_snapshot() {
                     one.replica.compact(&mut one.disk, one.state.clone()).expect("a sound disk");
                 }
                 post.extend(output.messages);
@@ -99,7 +99,7 @@ impl ReplicaGroup {
     }
 
     fn leader(&mut self) -> &mut TestReplica {
-        self.0.values_mut().find(|one| !one.down && one.replica.leads()).expect("a leader")
+        self.0.values_mut().find(|one| !one.down && one.replica.is_leader()).expect("a leader")
     }
 
     fn propose(&mut self, bytes: &[u8]) {
@@ -168,7 +168,7 @@ fn a_read_is_confirmed_by_a_majority_or_not_at_all() {
     let mut group = ReplicaGroup::three();
     let confirmed = |group: &mut ReplicaGroup| {
         let leader = group.leader();
-        leader.replica.read(b"r".to_vec());
+        leader.replica.read_index(b"r".to_vec());
         let peer = leader.replica.options.peer.0;
         for _ in 0..4 {
             for (to, bytes) in group.drain_all() {
@@ -195,14 +195,14 @@ fn a_read_is_confirmed_by_a_majority_or_not_at_all() {
         one.down = *peer != leader;
     }
     assert!(!confirmed(&mut group));
-    assert!(group.leader().replica.leads(), "it does not know yet");
+    assert!(group.leader().replica.is_leader(), "it does not know yet");
     group.run(40);
-    assert!(group.0.values().all(|one| !one.replica.leads()), "and gives up on its own");
+    assert!(group.0.values().all(|one| !one.replica.is_leader()), "and gives up on its own");
 }
 
 impl ReplicaGroup {
     fn drain_all(&mut self) -> Vec<(PeerId, Vec<u8>)> {
         let drain = |one: &mut TestReplica| one.replica.drain(&mut one.disk).expect("a sound disk").messages;
-        self.0.values_mut().filter(|one| !one.down && !one.replica.leads()).flat_map(drain).collect()
+        self.0.values_mut().filter(|one| !one.down && !one.replica.is_leader()).flat_map(drain).collect()
     }
 }

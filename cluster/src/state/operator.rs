@@ -80,7 +80,7 @@ impl State {
         if self.voters.len() == 1 && self.voters.contains(&peer) {
             return Err(Refusal::LastVoter { node: node.clone() });
         }
-        let count = self.placement.owned_by(node);
+        let count = self.placement.count_owned_by(node);
         if count > 0 {
             return Err(Refusal::OwnsShards { node: node.clone(), count, phase });
         }
@@ -99,7 +99,7 @@ impl State {
 
     fn move_shard(&mut self, shard: ShardId, to: &NodeId) -> Result<bool, Refusal> {
         let owner = self.placement.owner(shard).ok_or_else(|| self.no_such(shard))?;
-        if !self.member(to)?.takes_shards() {
+        if !self.member(to)?.accepts_shards() {
             return Err(Refusal::TakesNone { node: to.clone() });
         }
         if let Some(other) = self.placement.handovers().get(&shard) {
@@ -121,7 +121,7 @@ impl State {
         if !phase.is_up() {
             return Err(Refusal::NotUp { node: owner.node, phase });
         }
-        Arc::make_mut(&mut self.placement).begin(shard, to);
+        Arc::make_mut(&mut self.placement).begin_handover(shard, to);
         Ok(true)
     }
 
@@ -150,7 +150,7 @@ impl State {
     }
 
     fn another_takes(&self, node: &NodeId) -> bool {
-        self.members.iter().any(|(other, member)| other != node && member.takes_shards())
+        self.members.iter().any(|(other, member)| other != node && member.accepts_shards())
     }
 
     fn change(&mut self, node: &NodeId, change: impl FnOnce(&mut Member)) {

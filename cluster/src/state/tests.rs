@@ -78,7 +78,7 @@ fn invalid_join_requests_are_refused_with_a_reason() {
     let mut state = cluster(3);
     state.apply(&lost(3)).expect("declared");
     for shard in 0..3 {
-        Arc::make_mut(&mut state.placement).give(ShardId(shard), &node(1));
+        Arc::make_mut(&mut state.placement).assign(ShardId(shard), &node(1));
     }
     state.apply(&ask(OperatorRequest::Remove { node: node(2) })).expect("removed: it owns nothing");
     let check = |new: Admission, expected: &str| {
@@ -227,10 +227,10 @@ fn shards_of_a_lost_member_get_new_owners_and_nobody_elses_do() {
     let mut state = cluster(2);
     let to_n2 = |epoch| Command::Reassign(vec![Move { shard: ShardId(3), epoch: Epoch(epoch), to: node(2) }]);
     state.apply(&to_n2(1)).expect("passed over");
-    assert_eq!(state.placement.owned(ShardId(3), &node(1)), Some(Epoch(1)), "n1 is up");
+    assert_eq!(state.placement.owned_epoch(ShardId(3), &node(1)), Some(Epoch(1)), "n1 is up");
     state.apply(&lost(1)).expect("declared");
     state.apply(&to_n2(1)).expect("moved");
-    assert_eq!(state.placement.owned(ShardId(3), &node(2)), Some(Epoch(2)));
+    assert_eq!(state.placement.owned_epoch(ShardId(3), &node(2)), Some(Epoch(2)));
     state.apply(&to_n2(1)).expect("passed over");
     assert_eq!(state.placement.epoch(ShardId(3)), Some(Epoch(2)), "the epoch it names is over");
 }

@@ -301,7 +301,7 @@ impl MovePlanAnswer {
             node: node.to_string(),
             state_version: version,
             moves: plan.moves.iter().map(to_move).collect(),
-            notes: plan.notes.iter().map(ToString::to_string).collect(),
+            notes: plan.blockers.iter().map(ToString::to_string).collect(),
         }
     }
 }

@@ -306,7 +306,7 @@ impl<'a> Worker<'a> {
     }
 
     fn lease_return_delay(&self, run: &CampaignRun) -> Duration {
-        let is_single_node = self.core.node.ownership().decides_alone();
+        let is_single_node = self.core.node.ownership().is_standalone();
         match run.settings.budget {
             // The node briefly caches that the previous budget was exhausted.
             _ if is_single_node && run.reopened_count > 0 => LEASE_RETURN_DELAY.0,

@@ -34,7 +34,7 @@ pub async fn hold_marketing(core: &Core, import: &str) -> Result<String, Problem
         is_recovery: false,
     };
     let hold = core.state::<HoldRegistry>().hold(&hold, &core.node).await?;
-    if core.node.ownership().decides_alone() {
+    if core.node.ownership().is_standalone() {
         let mut waited = Duration::ZERO;
         while core.state::<HoldRegistry>().in_flight.count(&hold) > 0 && waited < IN_FLIGHT_TIMEOUT {
             sleep(POLL_INTERVAL).await;

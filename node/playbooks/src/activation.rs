@@ -46,7 +46,7 @@ impl Playbooks {
         }
         let with_catalogue = self.with_catalogue(id).await?;
         let active = node.playbook().map(|active| active.playbook);
-        if node.ownership().decides_alone() {
+        if node.ownership().is_standalone() {
             if !node.holds_lease() {
                 let detail = "it has not confirmed this node's shard ownership for too long";
                 return Err(StoreError::Unavailable(detail.into()).into());
@@ -91,7 +91,7 @@ impl Playbooks {
 
     /// Makes `id` the first playbook, unless another was ever active.
     pub async fn set_first_playbook(&self, id: &str, cluster: &cluster::Handle) -> Result<(), PlaybookError> {
-        if cluster.decides_alone() {
+        if cluster.is_standalone() {
             let if_first = async |history: &[Activation]| Ok(history.is_empty().then(|| id.to_owned()));
             return self.record_activation(if_first).await.map(drop);
         }
@@ -181,7 +181,7 @@ impl Playbooks {
         for _ in 0..ATTEMPTS_MAX {
             // Propose nothing without a majority: the proposal could be committed later, when the other nodes return.
             let state = match confirmed_state(cluster).await {
-                Err(PlaybookError::Refused(_)) if cluster.standing() != Standing::Member => {
+                Err(PlaybookError::Refused(_)) if cluster.join_state() != Standing::Member => {
                     return Err(PlaybookError::NotAdmitted);
                 }
                 state => state?,
@@ -267,7 +267,7 @@ mod tests {
     fn standalone_cluster() -> Handle {
         let (node, shards) =
             (NodeId::new("n1").expect("a name"), ShardCount::new(4).expect("a power of two"));
-        Handle::new(node.clone(), Placement::all_on(&node, Epoch(1), shards), Lease::unshared())
+        Handle::new(node.clone(), Placement::single_owner(&node, Epoch(1), shards), Lease::never_expiring())
     }
 
     /// Sets the first playbook on a standalone node with injected store faults. Returns the result and the recorded activations.

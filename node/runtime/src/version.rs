@@ -84,7 +84,7 @@ pub async fn advance(store: &dyn Store, ownership: &Handle) -> Result<(), StoreE
 
 /// The release that the cluster is finalised at.
 pub fn finalized(ownership: &Handle) -> Release {
-    if ownership.decides_alone() { release() } else { ownership.view().state.finalized.clone() }
+    if ownership.is_standalone() { release() } else { ownership.view().state.finalized.clone() }
 }
 
 /// Refuses to migrate a keyspace that this release could not serve: it might drop what running nodes use.

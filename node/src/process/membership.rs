@@ -7,9 +7,9 @@ use crate::playbook_failure;
 use crate::process::first_playbook::playbook_error;
 use actix_web::rt;
 use cluster::command::OperatorRequest;
-use cluster::member::{MonotonicMs, Running, Transport};
+use cluster::member::{MonotonicMs, RunningMember, Transport};
 use cluster::membership::{Member, Phase};
-use cluster::options::{Flaws, Timings};
+use cluster::options::{DisabledSafetyRules, Timings};
 use cluster::placement::policy::Policy;
 use cluster::view::Standing;
 use cluster::{Handle, MemberOptions, NodeId, OwnershipChange, Release, ShardCount};
@@ -67,7 +67,7 @@ const STORE_CHECK_INTERVAL: Duration = Duration::from_secs(2);
 /// This node's participation in a cluster.
 pub(crate) struct Membership {
     handle: Handle,
-    running: Running,
+    running: RunningMember,
     peers: Arc<Peers>,
     peer_calls: Arc<PeerCalls>,
 }
@@ -136,7 +136,7 @@ impl Membership {
             random: random_number().map_err(|error| NodeError::system("random bytes", &error))?,
             timings: Timings::default(),
             policy: Policy::default(),
-            flaws: Flaws::default(),
+            disabled_rules: DisabledSafetyRules::default(),
         };
         let uptime = uptime.clone();
         let monotonic: MonotonicMs = Arc::new(move || uptime.ms());
@@ -172,12 +172,12 @@ impl Membership {
 
     async fn await_admission(&self, wait: &StartWait) -> Result<(), NodeError> {
         // Return early: wakers are never removed, so repeated calls must not each register one.
-        if self.handle.standing() == Standing::Member {
+        if self.handle.join_state() == Standing::Member {
             return Ok(());
         }
         let changed = self.subscribe();
         loop {
-            match self.handle.standing() {
+            match self.handle.join_state() {
                 Standing::Member => return Ok(()),
                 Standing::Refused(refusal) => return Err(NodeError::NotAdmitted(refusal)),
                 Standing::Over(reason) => return Err(NodeError::LeftCluster(reason)),
@@ -198,7 +198,7 @@ impl Membership {
     pub async fn wait_until_ended(&self) -> NodeError {
         let changed = self.subscribe();
         loop {
-            if let Standing::Over(reason) = self.handle.standing() {
+            if let Standing::Over(reason) = self.handle.join_state() {
                 return NodeError::LeftCluster(reason);
             }
             changed.notified().await;
@@ -282,7 +282,7 @@ impl Membership {
             () = self.wait_until_no_successor() => {}
             () = sleep_until(deadline) => {}
         }
-        let remaining_shards = self.handle.placement().owned_by(self.handle.node());
+        let remaining_shards = self.handle.placement().count_owned_by(self.handle.node());
         if !self.has_reachable_peer(|member| member.phase == Phase::Active) {
             state.stop_waiting_for_owners();
             info!(shards = remaining_shards, "stopping at once: no other node is there to serve");
@@ -302,7 +302,7 @@ impl Membership {
         let node = self.handle.node();
         match change_cluster(&self.handle, OperatorRequest::Drain { node: node.clone() }, None).await {
             Ok(_) => {
-                while self.handle.placement().owned_by(node) > 0 {
+                while self.handle.placement().count_owned_by(node) > 0 {
                     sleep(POLL_INTERVAL).await;
                 }
             }
@@ -313,7 +313,7 @@ impl Membership {
     }
 
     async fn wait_until_no_successor(&self) {
-        while self.has_reachable_peer(Member::takes_shards) {
+        while self.has_reachable_peer(Member::accepts_shards) {
             sleep(POLL_INTERVAL).await;
         }
     }
@@ -390,7 +390,7 @@ async fn release_unserved_shards(state: &NodeState, changed: &Notify) {
     while state.playbook().is_none() {
         for change in watch.changes() {
             if let OwnershipChange::HandOff { shard, epoch, .. } = change {
-                handle.released(shard, epoch);
+                handle.confirm_handover(shard, epoch);
             }
         }
         changed.notified().await;

@@ -23,7 +23,7 @@ pub(super) async fn check_new_cluster(options: &NodeOptions, store: &NodeStore) 
 
 /// The warning in the log and `cluster status` for a member with an exposed plaintext peer port.
 pub(crate) fn warning(core: &Core) -> Option<String> {
-    let is_member = !core.node.ownership().decides_alone();
+    let is_member = !core.node.ownership().is_standalone();
     core.options
         .exposed_peer_address()
         .filter(|_| is_member && core.access.auth_mode() != AuthMode::Open)

@@ -60,8 +60,9 @@ pub fn compare_cql(server: &str, keyspace: &str, answers: &[Answer]) {
         };
         let claim = store.claim(&claimant).await.unwrap();
         let (node, shard_count) = (NodeId::new("n1").unwrap(), ShardCount::new(claim.shard_count).unwrap());
-        let placement = Placement::all_on(&node, Epoch(claim.epoch), shard_count);
-        compare(Arc::clone(&store) as _, Handle::new(node, placement, Lease::unshared()), answers).await;
+        let placement = Placement::single_owner(&node, Epoch(claim.epoch), shard_count);
+        compare(Arc::clone(&store) as _, Handle::new(node, placement, Lease::never_expiring()), answers)
+            .await;
         store.release(&claim).await.unwrap();
     });
 }

@@ -139,7 +139,7 @@ impl World<'_> {
             let serving = state.members.iter().filter(|(node, member)| {
                 member.phase == Phase::Active
                     && state.voters.contains(&member.peer)
-                    && state.placement.owned_by(node) > 0
+                    && state.placement.count_owned_by(node) > 0
             });
             serving.count() == 3 && state.voters.last().is_some_and(|peer| peer.0 == newest)
         };

@@ -131,10 +131,10 @@ impl PlacementFollower {
                 tokio::task::spawn_local(async move {
                     running.calls.wait_until_idle().await;
                     drop(running);
-                    shared.ownership.released(shard, epoch);
+                    shared.ownership.confirm_handover(shard, epoch);
                 });
             }
-            Some(_) => shared.ownership.released(shard, epoch),
+            Some(_) => shared.ownership.confirm_handover(shard, epoch),
         }
     }
 

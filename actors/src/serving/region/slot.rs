@@ -149,8 +149,11 @@ mod tests {
     async fn a_stale_epoch_replaces_no_shard_state() {
         let (node, shards) =
             (NodeId::new("n1").expect("a name"), ShardCount::new(1).expect("a power of two"));
-        let ownership =
-            Handle::new(node.clone(), Placement::all_on(&node, Epoch(1), shards), Lease::unshared());
+        let ownership = Handle::new(
+            node.clone(),
+            Placement::single_owner(&node, Epoch(1), shards),
+            Lease::never_expiring(),
+        );
         let (options, now) =
             (RegionOptions { thread_count: 0, ..RegionOptions::default() }, Timestamp::from_ms(0));
         let text = "tags:\n  - {id: t, type: int}\noffers:\n  - {id: o, value: {clv: 1}}\n".to_owned();

@@ -127,7 +127,7 @@ impl Region {
 
     /// Whether this node may act for its customers.
     fn may_fire(&self) -> bool {
-        !self.is_stopping() && self.shared.ownership.lease().held_at(self.shared.uptime_ms())
+        !self.is_stopping() && self.shared.ownership.lease().is_valid_at(self.shared.uptime_ms())
     }
 
     /// Dequeues the due rows for one round.
@@ -143,7 +143,7 @@ impl Region {
             return;
         }
         let (placement, local_node) = (self.shared.ownership.placement(), self.shared.ownership.node());
-        self.timers().update_ownership(|shard| placement.owned(shard, local_node));
+        self.timers().update_ownership(|shard| placement.owned_epoch(shard, local_node));
         let shards = self.timers().take_reads((self.shared.clock)().ms(), READS_PER_ROUND);
         let mut shards = shards.into_iter();
         let mut reads: FuturesUnordered<_> =

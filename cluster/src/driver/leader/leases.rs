@@ -2,7 +2,7 @@
 
 use super::Driver;
 use crate::command::Command;
-use crate::handle::Done;
+use crate::handle::RequestApplied;
 use crate::id::{Incarnation, NodeId};
 use crate::membership::Phase;
 use crate::raft::{ConfirmedRead, Replica};
@@ -65,7 +65,7 @@ impl Driver {
         leader_state.confirmed_at_ms = self.now_ms;
         leader_state.last_ticket += 1;
         let ticket = leader_state.last_ticket;
-        replica.read(ticket.to_le_bytes().to_vec());
+        replica.read_index(ticket.to_le_bytes().to_vec());
         let requests = std::mem::take(&mut leader_state.to_confirm);
         leader_state.confirming = Some(LeadershipCheck { ticket, since_ms: self.now_ms, requests });
     }
@@ -75,7 +75,7 @@ impl Driver {
         let Some(leader_state) = &mut self.leader_state else { return };
         let applied = self.replica.as_ref().map_or(0, Replica::applied);
         let reads = std::mem::take(&mut leader_state.reads);
-        let skips_quorum = self.options.flaws.grants_without_majority;
+        let skips_quorum = self.options.disabled_rules.grants_without_majority;
         let confirmed = leader_state.confirming.take_if(|confirming| {
             let confirms_check = |read: &ConfirmedRead| {
                 read.context == confirming.ticket.to_le_bytes() && read.index <= applied
@@ -93,13 +93,13 @@ impl Driver {
                     let is_expired = self
                         .leader_state
                         .as_ref()
-                        .is_some_and(|leader_state| leader_state.leases.condemned(&node, incarnation));
+                        .is_some_and(|leader_state| leader_state.leases.is_expired(&node, incarnation));
                     if is_up && !is_expired {
                         self.send(&address, Body::Granted { incarnation, sent_at_ms, applied });
                     }
                 }
                 ConfirmationRequest::ReadBarrier { address, incarnation, ticket } => {
-                    let result = Ok(Done { version: self.state.version });
+                    let result = Ok(RequestApplied { version: self.state.version });
                     self.send(&address, Body::Answered { incarnation, ticket, answer: result, applied });
                 }
             }

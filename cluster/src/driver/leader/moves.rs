@@ -3,8 +3,8 @@
 use super::Driver;
 use crate::command::{Command, Move};
 use crate::id::{Epoch, ShardId};
-use crate::membership::{Membership, Phase, voters_wanted};
-use crate::placement::planner::{PlannedMove, Reason, Situation, plan};
+use crate::membership::{Membership, Phase, choose_voters};
+use crate::placement::planner::{MoveReason, PlannedMove, PlannerInput, plan};
 use crate::placement::policy::Policy;
 use crate::raft::Roles;
 use crate::state::State;
@@ -45,7 +45,7 @@ impl Driver {
 
     pub(super) fn declare_lost(&mut self) {
         let Some(leader_state) = &mut self.leader_state else { return };
-        let expired = leader_state.leases.run_out(&self.state.members, self.now_ms);
+        let expired = leader_state.leases.collect_expired(&self.state.members, self.now_ms);
         let silences_ms: Vec<u64> =
             expired.iter().map(|(node, _)| leader_state.leases.silent_ms(node, self.now_ms)).collect();
         for ((node, incarnation), silent_ms) in expired.into_iter().zip(silences_ms) {
@@ -74,8 +74,9 @@ impl Driver {
         leader_state.planned.refresh(&self.state, &self.options.policy);
         let (mut reassignments, mut handovers) = (Vec::new(), Vec::new());
         while let Some(next) = leader_state.planned.moves.front() {
-            let list = if next.reason == Reason::OwnerGone { &mut reassignments } else { &mut handovers };
-            let limit = if next.reason == Reason::OwnerGone { MOVES_MAX } else { free_slots.min(MOVES_MAX) };
+            let list = if next.reason == MoveReason::OwnerGone { &mut reassignments } else { &mut handovers };
+            let limit =
+                if next.reason == MoveReason::OwnerGone { MOVES_MAX } else { free_slots.min(MOVES_MAX) };
             if list.len() >= limit {
                 break;
             }
@@ -101,7 +102,7 @@ impl Driver {
         let (Some(replica), Some(local_peer)) = (&mut self.replica, self.identity.peer()) else { return };
         let members = &self.state.members;
         let mut voters =
-            voters_wanted(members, &self.state.voters, local_peer, self.options.policy.voters_max);
+            choose_voters(members, &self.state.voters, local_peer, self.options.policy.voters_max);
         if !voters.contains(&local_peer) {
             // A leader cannot demote itself, so transfer leadership and let the next leader do it.
             if let Some(leader_state) = &self.leader_state {
@@ -128,8 +129,12 @@ impl MoveQueue {
         if is_unchanged && !state.placement.handovers().is_empty() {
             return;
         }
-        let input =
-            Situation { members: &state.members, placement: &state.placement, frozen: state.frozen, policy };
+        let input = PlannerInput {
+            members: &state.members,
+            placement: &state.placement,
+            frozen: state.frozen,
+            policy,
+        };
         self.moves = plan(input).moves.into();
         self.members = Some(Arc::clone(&state.members));
         self.frozen = state.frozen;

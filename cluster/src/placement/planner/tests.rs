@@ -37,12 +37,12 @@ impl World {
             members.insert(node(n), member(n, *phase));
         }
         let shards = ShardCount::new(shards).expect("a power of two");
-        let placement = Placement::all_on(&node(0), Epoch(1), shards);
+        let placement = Placement::single_owner(&node(0), Epoch(1), shards);
         World { members, placement, policy: Policy::default(), frozen: false }
     }
 
     fn plan(&self) -> Plan {
-        plan(Situation {
+        plan(PlannerInput {
             members: &self.members,
             placement: &self.placement,
             frozen: self.frozen,
@@ -55,19 +55,19 @@ impl World {
         let plan = self.plan();
         for one in &plan.moves {
             assert_eq!(
-                self.placement.owned(one.shard, &one.from),
+                self.placement.owned_epoch(one.shard, &one.from),
                 Some(one.epoch),
                 "moved twice, or from nobody"
             );
-            assert!(self.placement.give(one.shard, &one.to));
+            assert!(self.placement.assign(one.shard, &one.to));
         }
         plan.moves.len()
     }
 
     fn check_even(&self) {
         let takers: Vec<&NodeId> =
-            self.members.iter().filter(|(_, member)| member.takes_shards()).map(|(node, _)| node).collect();
-        let loads: Vec<usize> = takers.iter().map(|node| self.placement.owned_by(node)).collect();
+            self.members.iter().filter(|(_, member)| member.accepts_shards()).map(|(node, _)| node).collect();
+        let loads: Vec<usize> = takers.iter().map(|node| self.placement.count_owned_by(node)).collect();
         let band = self.policy.band(loads.iter().sum(), takers.len());
         let within = loads.iter().all(|load| (band.low..=band.high).contains(load));
         assert!(within, "{loads:?} outside {band:?}");
@@ -99,15 +99,15 @@ proptest! {
         let gone = gone % nodes;
         let mut world = World::new(1024, &vec![Phase::Active; nodes]);
         world.settle();
-        let had = world.placement.owned_by(&node(gone));
+        let had = world.placement.count_owned_by(&node(gone));
         world.set(gone, if drained { Phase::Draining } else { Phase::Lost });
         let plan = world.plan();
-        let reason = if drained { Reason::Draining } else { Reason::OwnerGone };
+        let reason = if drained { MoveReason::Draining } else { MoveReason::OwnerGone };
         let forced = plan.moves.iter().filter(|one| one.reason == reason).count();
         prop_assert_eq!(forced, had);
         prop_assert!(plan.moves.len() <= had + 1024 / 20, "{} for {}", plan.moves.len(), had);
         world.settle();
-        prop_assert_eq!(world.placement.owned_by(&node(gone)), 0);
+        prop_assert_eq!(world.placement.count_owned_by(&node(gone)), 0);
         world.check_even();
     }
 
@@ -121,7 +121,7 @@ proptest! {
         let mut world = World::new(256, &phases);
         world.frozen = frozen;
         for (shard, owner) in (0..256).zip(&owners) {
-            world.placement.give(ShardId(shard), &node(owner % phases.len()));
+            world.placement.assign(ShardId(shard), &node(owner % phases.len()));
         }
         for shard in &paused {
             world.placement.set_paused(ShardId(*shard), Pause::On);
@@ -131,16 +131,16 @@ proptest! {
         let mut seen = BTreeSet::new();
         for one in &plan.moves {
             prop_assert!(seen.insert(one.shard), "twice");
-            prop_assert!(world.members.get(&one.to).is_some_and(Member::takes_shards));
+            prop_assert!(world.members.get(&one.to).is_some_and(Member::accepts_shards));
             prop_assert_ne!(&one.from, &one.to);
             let up = world.members.get(&one.from).is_some_and(|member| member.phase.is_up());
-            prop_assert_eq!(one.reason == Reason::OwnerGone, !up);
+            prop_assert_eq!(one.reason == MoveReason::OwnerGone, !up);
             if up {
                 prop_assert!(!frozen && !paused.contains(&one.shard.0), "held back");
             }
         }
         if plan.moves.is_empty() && !phases.contains(&Phase::Active) {
-            prop_assert!(plan.notes.contains(&Note::NobodyTakes));
+            prop_assert!(plan.blockers.contains(&PlanBlocker::NoEligibleMember));
         }
     }
 }
@@ -151,7 +151,7 @@ fn a_shard_in_handover_is_not_planned_again() {
     let first = world.plan();
     assert_eq!(first.moves.len(), 31, "the low end of the band is enough");
     for one in &first.moves[..10] {
-        world.placement.begin(one.shard, &one.to);
+        world.placement.begin_handover(one.shard, &one.to);
     }
     let second = world.plan();
     assert_eq!(second.moves.len(), 21);
@@ -162,10 +162,10 @@ fn a_shard_in_handover_is_not_planned_again() {
 fn a_cordoned_node_keeps_what_it_has_and_takes_nothing() {
     let mut world = World::new(64, &[Phase::Active; 3]);
     world.settle();
-    let had = world.placement.owned_by(&node(1));
+    let had = world.placement.count_owned_by(&node(1));
     world.members.get_mut(&node(1)).expect("a member").cordoned = true;
     world.set(2, Phase::Lost);
     world.settle();
-    assert_eq!(world.placement.owned_by(&node(1)), had);
-    assert_eq!(world.placement.owned_by(&node(0)), 64 - had);
+    assert_eq!(world.placement.count_owned_by(&node(1)), had);
+    assert_eq!(world.placement.count_owned_by(&node(0)), 64 - had);
 }

@@ -172,7 +172,7 @@ impl QueueWorker {
         let share = if keys.is_empty() {
             let placement = ownership.placement();
             // Counting a node's shards scans them all, so do it only if there is a rate limit.
-            let owned = adapter.rate.map_or(0, |_| placement.owned_by(ownership.node()));
+            let owned = adapter.rate.map_or(0, |_| placement.count_owned_by(ownership.node()));
             NodeShare::by_shards(&adapter, slots, owned, placement.shard_count().get() as usize)
         } else {
             NodeShare::by_keys(&adapter, slots, keys, &|key| jobs::is_owner(key, ownership))

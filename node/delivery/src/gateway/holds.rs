@@ -337,7 +337,11 @@ mod tests {
     fn node() -> NodeState {
         let (name, shards) =
             (NodeId::new("n1").expect("a name"), ShardCount::new(4).expect("a power of two"));
-        let handle = Handle::new(name.clone(), Placement::all_on(&name, Epoch(1), shards), Lease::unshared());
+        let handle = Handle::new(
+            name.clone(),
+            Placement::single_owner(&name, Epoch(1), shards),
+            Lease::never_expiring(),
+        );
         NodeState::new(handle, Uptime::new(|| 0), Box::new(|_| unreachable!("nobody is served")))
     }
 

@@ -49,7 +49,7 @@ pub async fn hold(
     }
     let active_hold = core.state::<HoldRegistry>().hold(&new_hold, &core.node).await?;
     audit_change(&request, None, Some(active_hold.id()));
-    let is_standalone = core.node.ownership().decides_alone();
+    let is_standalone = core.node.ownership().is_standalone();
     let in_flight = is_standalone.then(|| core.state::<HoldRegistry>().in_flight.count(&active_hold));
     Ok(reply::json(&HeldAnswer { hold: HoldAnswer::from_hold(&active_hold), in_flight }))
 }

@@ -2,7 +2,7 @@
 
 use cluster::Handle;
 use cluster::command::OperatorRequest;
-use cluster::handle::Done;
+use cluster::handle::RequestApplied;
 use cluster::state::Refusal;
 use std::time::Duration;
 use tokio::sync::oneshot;
@@ -20,10 +20,10 @@ pub async fn change_cluster(
     cluster: &Handle,
     change: OperatorRequest,
     seen_version: Option<u64>,
-) -> Result<Done, Refusal> {
+) -> Result<RequestApplied, Refusal> {
     let (sender, receiver) = oneshot::channel();
     // The caller may have stopped waiting.
-    cluster.ask_seen(change, seen_version, Box::new(move |result| drop(sender.send(result))));
+    cluster.submit_at_version(change, seen_version, Box::new(move |result| drop(sender.send(result))));
     match timeout(RESPONSE_TIMEOUT, receiver).await {
         Ok(Ok(result)) => result,
         Ok(Err(_)) | Err(_) => Err(Refusal::Unconfirmed),

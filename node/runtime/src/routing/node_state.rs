@@ -197,7 +197,7 @@ impl NodeState {
 
     /// Whether this node may act as an owner at this moment.
     pub fn holds_lease(&self) -> bool {
-        self.ownership.lease().held_at(self.uptime.ms())
+        self.ownership.lease().is_valid_at(self.uptime.ms())
     }
 
     /// Records whether the store is reachable. This affects readiness only: calls still go to the store.

@@ -17,8 +17,11 @@ use tokio::time::Instant;
 pub fn with_playbook(store: &Arc<dyn Store>, clock: &Clock, playbook: &str) -> Arc<NodeState> {
     let name = NodeId::new("n1").expect("a name");
     let shards = ShardCount::new(4).expect("a power of two");
-    let ownership =
-        Handle::new(name.clone(), Placement::all_on(&name, Epoch(1), shards), Lease::until(u64::MAX, 0));
+    let ownership = Handle::new(
+        name.clone(),
+        Placement::single_owner(&name, Epoch(1), shards),
+        Lease::until(u64::MAX, 0),
+    );
     let (region_ownership, region_clock, region_store) =
         (ownership.clone(), Arc::clone(clock), Arc::clone(store));
     let start_region = move |playbook| {

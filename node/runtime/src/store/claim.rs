@@ -65,7 +65,7 @@ impl NodeStore {
         let claim = store.claim(&claimant).await.map_err(NodeError::Scylla)?;
         let unreadable = || NodeError::Unreadable(format!("the keyspace says {} shards", claim.shard_count));
         let shard_count = ShardCount::new(claim.shard_count).ok_or_else(unreadable)?;
-        let placement = Placement::all_on(&node, Epoch(claim.epoch), shard_count);
+        let placement = Placement::single_owner(&node, Epoch(claim.epoch), shard_count);
         let lease = Lease::until(requested_at_ms + LEASE_MS, DRIFT_MARGIN_MS);
         let renewal = Some(ClaimRenewal { store: Arc::clone(store), claim, uptime: uptime.clone() });
         Ok(ClaimedShards { ownership: cluster::Handle::new(node, placement, lease), renewal })
@@ -131,7 +131,7 @@ impl NodeStore {
                     return Ok(ClusterClaim {
                         shard_count: claim.shard_count,
                         first_epoch: Epoch(claim.epoch),
-                        cluster: ClusterId::named(&claimant.holder),
+                        cluster: ClusterId::from_name(&claimant.holder),
                         join: Vec::new(),
                     });
                 }
@@ -187,7 +187,7 @@ impl ClusterClaim {
         ClusterClaim {
             shard_count: options.shard_count,
             first_epoch: Epoch(1),
-            cluster: ClusterId::named(claim),
+            cluster: ClusterId::from_name(claim),
             join,
         }
     }
@@ -227,7 +227,7 @@ impl ClaimRenewal {
                     node.set_store_reachable(true);
                 }
                 Ok(false) => {
-                    node.ownership().lease().give_up();
+                    node.ownership().lease().revoke();
                     node.mark_claim_lost();
                     error!(
                         epoch = self.claim.epoch,

@@ -137,7 +137,7 @@ pub async fn change_shard(
 /// Returns when the new version is active on this node. The other nodes follow automatically, even if this one fails.
 async fn finalize(core: &Core, query: &ClusterChangeQuery) -> ApiResult<ClusterChangeAnswer> {
     let ownership = core.node.ownership();
-    if !ownership.decides_alone() {
+    if !ownership.is_standalone() {
         change_cluster(ownership, OperatorRequest::Finalize, query.seen).await?;
         version::advance(&*core.store, ownership).await.map_err(|_| cluster::Refusal::Unconfirmed)?;
     }

@@ -265,12 +265,12 @@ impl Scan {
     /// The parts of this node, each with the epoch of its shard.
     pub(super) fn owned_parts(&self, core: &Core) -> Vec<(usize, Epoch)> {
         let (placement, node) = (core.node.ownership().placement(), core.node.ownership().node());
-        let owned = |(number, shard)| Some((number, placement.owned(shard_id(core, shard), node)?));
+        let owned = |(number, shard)| Some((number, placement.owned_epoch(shard_id(core, shard), node)?));
         self.shards.iter().copied().enumerate().filter_map(owned).collect()
     }
 
     pub(super) fn is_owned(&self, core: &Core, number: usize, epoch: Epoch) -> bool {
-        core.node.ownership().owned(shard_id(core, self.shards[number])) == Some(epoch)
+        core.node.ownership().owned_epoch(shard_id(core, self.shards[number])) == Some(epoch)
     }
 
     fn add_checkpoint(&mut self, checkpoint: &Checkpoint) {
