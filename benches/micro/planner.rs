@@ -65,7 +65,7 @@ fn settle(state: &mut State) {
 
 fn planner(c: &mut Criterion) {
     let shard_count = ShardCount::new(SHARDS).expect("a power of two");
-    let mut grown = State::born(ClusterId(1), shard_count, &admission(0));
+    let mut grown = State::initial(ClusterId(1), shard_count, &admission(0));
     grow(&mut grown, 1..NODES);
     let mut settled = grown.clone();
     settle(&mut settled);
@@ -84,7 +84,7 @@ fn planner(c: &mut Criterion) {
     }
     let nodes: Vec<NodeId> = (0..NODES).map(node).collect();
     group.bench_function("the ring alone", |b| {
-        b.iter(|| Ring::of(black_box(&nodes)).propose_all(shard_count).len());
+        b.iter(|| Ring::new(black_box(&nodes)).propose_all(shard_count).len());
     });
     group.finish();
 }

@@ -20,7 +20,7 @@ use crate::membership::{Member, Membership, Phase};
 use crate::options::MemberOptions;
 use crate::raft::{CommittedEntry, Disk, DiskError, Replica, ReplicaOptions, ReplicaOutput, Snapshot};
 use crate::state::{Refusal, State};
-use crate::view::{Reach, Standing, View};
+use crate::view::{JoinState, Reachability, View};
 use crate::wire::{Body, Envelope};
 use follower::FollowerState;
 use leader::{JoinKind, LeaderState};
@@ -47,7 +47,7 @@ pub struct Driver {
     lease: Arc<Lease>,
     replica: Option<Replica>,
     state: Arc<State>,
-    join_state: Standing,
+    join_state: JoinState,
     /// The latest sender address of each member since its admission.
     peer_addresses: BTreeMap<PeerId, String>,
     follower: FollowerState,
@@ -78,11 +78,11 @@ pub struct Effects {
 #[derive(PartialEq)]
 struct PublishedView {
     state: Arc<State>,
-    join_state: Standing,
+    join_state: JoinState,
     leader: Option<PeerId>,
     term: u64,
     is_leader: bool,
-    reachability: Reach,
+    reachability: Reachability,
     at_ms: u64,
 }
 
@@ -98,7 +98,7 @@ impl Driver {
     ) -> Result<Driver, OpenError> {
         let identity = NodeRecord::start(&options, &mut *disk)?;
         let mut driver = Driver {
-            state: Arc::new(State::unknown(options.shard_count)),
+            state: Arc::new(State::placeholder(options.shard_count)),
             lease: Arc::new(Lease::until(0, options.timings.margin_ms)),
             options,
             disk,
@@ -106,7 +106,7 @@ impl Driver {
             now_ms,
             ticked_at_ms: now_ms,
             replica: None,
-            join_state: Standing::Joining,
+            join_state: JoinState::Joining,
             peer_addresses: BTreeMap::new(),
             follower: FollowerState::default(),
             rejoin: RejoinState::default(),
@@ -138,8 +138,8 @@ impl Driver {
     pub fn view(&self) -> View {
         let leader = self.replica.as_ref().and_then(Replica::leader);
         View {
-            of: self.options.node.clone(),
-            standing: self.join_state.clone(),
+            node: self.options.node.clone(),
+            join_state: self.join_state.clone(),
             state: Arc::clone(&self.state),
             applied: self.replica.as_ref().map_or(0, Replica::applied),
             term: self.replica.as_ref().map_or(0, Replica::term),
@@ -147,7 +147,7 @@ impl Driver {
             silent_ms: self.leader_state.as_ref().map_or_else(BTreeMap::new, |leader_state| {
                 leader_state.silence_by_member(&self.state, self.now_ms)
             }),
-            reach: self.detector.reachability.clone(),
+            reachability: self.detector.reachability.clone(),
         }
     }
 
@@ -174,7 +174,7 @@ impl Driver {
     /// Handles a peer's message, ignoring one that is malformed or meant for another node.
     pub fn receive(&mut self, now_ms: u64, bytes: &[u8]) {
         self.now_ms = now_ms;
-        match Envelope::read(bytes) {
+        match Envelope::from_bytes(bytes) {
             Ok(envelope) => self.handle_message(envelope),
             Err(error) => warn!(%error, "skipped a message"),
         }
@@ -310,7 +310,7 @@ impl Driver {
                 }
             }
             // Not logged while a starting member replays old entries.
-            Command::Lost { node, .. } if self.join_state == Standing::Member => {
+            Command::Lost { node, .. } if self.join_state == JoinState::Member => {
                 info!(%node, "declared lost")
             }
             _ => {}
@@ -356,7 +356,7 @@ impl Driver {
             Body::Welcome { disk, cluster, peer, shard_count } if disk == self.identity.disk => {
                 self.on_welcome(cluster, peer, shard_count);
             }
-            Body::Elsewhere { leader, ticket } => self.on_not_leader(leader, ticket),
+            Body::NotLeader { leader, ticket } => self.on_not_leader(leader, ticket),
             Body::Refused { incarnation, refusal } if is_current(incarnation) => self.on_refused(refusal),
             Body::Renew { .. } if has_other_peer_id => {}
             Body::Renew { sent_at_ms } => {
@@ -366,13 +366,13 @@ impl Driver {
                 self.on_granted(sent_at_ms, applied);
             }
             Body::Released(shards) => self.on_released(shards),
-            Body::Ask { ticket, ask, seen } => {
-                self.on_request(envelope.address, envelope.incarnation, ticket, ask, seen);
+            Body::Request { ticket, request, seen_version } => {
+                self.on_request(envelope.address, envelope.incarnation, ticket, request, seen_version);
             }
-            Body::Answered { incarnation, ticket, answer, applied } if is_current(incarnation) => {
-                self.requests.record_reply(ticket, answer, applied);
+            Body::Reply { incarnation, ticket, result, applied } if is_current(incarnation) => {
+                self.requests.record_reply(ticket, result, applied);
             }
-            Body::Welcome { .. } | Body::Refused { .. } | Body::Granted { .. } | Body::Answered { .. } => {}
+            Body::Welcome { .. } | Body::Refused { .. } | Body::Granted { .. } | Body::Reply { .. } => {}
         }
     }
 
@@ -427,17 +427,17 @@ impl Driver {
     }
 
     fn update_join_state(&mut self) {
-        if matches!(self.join_state, Standing::Refused(_)) {
+        if matches!(self.join_state, JoinState::Refused(_)) {
             return;
         }
         self.join_state = match self.local_member().map(|member| member.phase) {
-            Some(Phase::Active | Phase::Draining) => Standing::Member,
+            Some(Phase::Active | Phase::Draining) => JoinState::Member,
             // The quorum may depend on this node while it is still a voter.
-            Some(Phase::Left) if self.is_voter() => Standing::Joining,
-            Some(Phase::Left) => Standing::Refused(Refusal::Removed { node: self.options.node.clone() }),
-            Some(Phase::Joining | Phase::Lost) | None => Standing::Joining,
+            Some(Phase::Left) if self.is_voter() => JoinState::Joining,
+            Some(Phase::Left) => JoinState::Refused(Refusal::Removed { node: self.options.node.clone() }),
+            Some(Phase::Joining | Phase::Lost) | None => JoinState::Joining,
         };
-        if matches!(self.join_state, Standing::Refused(_)) {
+        if matches!(self.join_state, JoinState::Refused(_)) {
             self.lease.revoke();
         }
     }

@@ -11,7 +11,7 @@ use crate::placement::planner::Plan;
 use crate::placement::policy::Policy;
 use crate::router::Route;
 use crate::state::Refusal;
-use crate::view::{Standing, Status, View};
+use crate::view::{JoinState, Status, View};
 use parking_lot::{Mutex, RwLock, RwLockReadGuard};
 use serde::{Deserialize, Serialize};
 use std::sync::Arc;
@@ -64,14 +64,14 @@ impl Shared {
     /// Publishes the final view, in which this node has stopped participating.
     pub fn publish_stopped(&self, reason: String) {
         let view = View::clone(&self.view.read());
-        self.publish(View { standing: Standing::Over(reason), ..view });
+        self.publish(View { join_state: JoinState::Stopped(reason), ..view });
     }
 }
 
 impl Handle {
     /// A handle with a fixed placement.
     pub fn new(node: NodeId, placement: Placement, lease: Lease) -> Self {
-        let view = View::alone(node, placement);
+        let view = View::standalone(node, placement);
         Handle::from_parts(view, Arc::new(lease), Policy::default(), None)
     }
 
@@ -82,7 +82,7 @@ impl Handle {
         policy: Policy,
         driver_queue: Option<Box<dyn DriverQueue>>,
     ) -> Self {
-        let node = view.of.clone();
+        let node = view.node.clone();
         let shared = Shared { view: RwLock::new(Arc::new(view)), wakers: Mutex::default(), driver_queue };
         Handle { node, lease, policy: Arc::new(policy), shared: Arc::new(shared) }
     }
@@ -116,7 +116,7 @@ impl Handle {
 
     /// Returns a key's shard and owner.
     pub fn route(&self, key: u64) -> Route {
-        Route::of(key, &self.latest().state.placement)
+        Route::for_key(key, &self.latest().state.placement)
     }
 
     /// Returns a member's peer address, or `None` for a non-member.
@@ -144,8 +144,8 @@ impl Handle {
     }
 
     /// Whether this node belongs to the cluster.
-    pub fn join_state(&self) -> Standing {
-        self.view().standing.clone()
+    pub fn join_state(&self) -> JoinState {
+        self.view().join_state.clone()
     }
 
     /// Registers `waker` to be called after every view change.
@@ -179,7 +179,7 @@ impl Handle {
     ) {
         match &self.shared.driver_queue {
             Some(driver_queue) => driver_queue.submit(request, seen_version, on_result),
-            None => on_result(Err(Refusal::Alone)),
+            None => on_result(Err(Refusal::Standalone)),
         }
     }
 
@@ -217,7 +217,7 @@ impl Watch {
     /// member.
     pub fn changes(&mut self) -> Vec<OwnershipChange> {
         let view = self.handle.view();
-        if view.standing != Standing::Member && self.seen.is_none() {
+        if view.join_state != JoinState::Member && self.seen.is_none() {
             return Vec::new();
         }
         let current = Arc::clone(&view.state.placement);
@@ -255,7 +255,7 @@ mod tests {
             OperatorRequest::Freeze,
             Box::new(move |result| sender.send(result).expect("the receiver is alive")),
         );
-        assert_eq!(receiver.recv(), Ok(Err(Refusal::Alone)));
+        assert_eq!(receiver.recv(), Ok(Err(Refusal::Standalone)));
         assert!(handle.is_standalone());
         assert_eq!(handle.status().members[0].owned_count, 4);
     }

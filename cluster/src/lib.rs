@@ -35,4 +35,4 @@ pub use placement::{Owner, Placement};
 pub use release::Release;
 pub use router::Route;
 pub use state::Refusal;
-pub use view::{Standing, Status, View};
+pub use view::{JoinState, Status, View};

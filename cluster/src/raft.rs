@@ -105,7 +105,7 @@ pub struct ProposalRefused;
 impl Replica {
     /// Creates the first member's log from the initial state.
     pub fn bootstrap(disk: &mut dyn Disk, peer: PeerId, state: Vec<u8>) -> Result<(), DiskError> {
-        let log = Log::born(peer, state);
+        let log = Log::initial(peer, state);
         disk.replace_log(&disk::encode(&log.all_items()))
     }
 
@@ -115,11 +115,11 @@ impl Replica {
         options: ReplicaOptions,
     ) -> Result<(Replica, Option<Snapshot>), DiskError> {
         let LogContent { items, torn } = disk::decode(&disk.read_log()?)?;
-        let log = Log::of(items)?;
+        let log = Log::from_items(items)?;
         if torn {
             disk.replace_log(&disk::encode(&log.all_items()))?;
         }
-        let restored = log.restored();
+        let restored = log.last_snapshot();
         let config = Config {
             id: options.peer.0,
             election_tick: options.election_ticks,
@@ -285,7 +285,7 @@ impl Replica {
             if restored {
                 self.node.mut_store().restore(snapshot);
                 output.committed.clear();
-                output.restored = self.node.store().restored();
+                output.restored = self.node.store().last_snapshot();
             }
             for entry in ready.take_entries() {
                 items.push(LogItem::Entry(entry.clone()));
@@ -293,7 +293,7 @@ impl Replica {
             }
             if let Some(hard_state) = ready.hs() {
                 items.push(LogItem::HardState(hard_state.clone()));
-                self.node.mut_store().set_hard(hard_state.clone());
+                self.node.mut_store().set_hard_state(hard_state.clone());
             }
             if restored {
                 disk.replace_log(&disk::encode(&self.node.store().all_items()))?;
@@ -322,7 +322,7 @@ impl Replica {
     /// Whether [`Replica::compact`] should be called, because the log is long or a lagging peer needs a snapshot.
     pub fn needs_snapshot(&self) -> bool {
         let store = self.node.store();
-        let is_requested = store.take_wanted() && store.snapshot_index() < self.applied();
+        let is_requested = store.take_snapshot_request() && store.snapshot_index() < self.applied();
         is_requested || store.entry_count() > ENTRIES_MAX
     }
 
@@ -336,7 +336,7 @@ impl Replica {
         let mut hard_state = self.node.raft.hard_state();
         hard_state.commit = hard_state.commit.max(applied);
         let store = self.node.mut_store();
-        store.set_hard(hard_state);
+        store.set_hard_state(hard_state);
         store.compact(applied, roles, state);
         disk.replace_log(&disk::encode(&store.all_items()))
     }

@@ -18,13 +18,13 @@ impl Release {
         Release { version: 1, name: "0.2.0".to_owned() }
     }
 
-    /// That of a member that has not been started since the upgrade to [`Release::first`].
+    /// The release assumed for a member that has not restarted since the upgrade to [`Release::first`].
     pub(crate) fn unreported() -> Release {
         Release { version: 1, name: "0.1.0".to_owned() }
     }
 
-    /// A release serves at its own cluster version and at the one before.
-    pub fn check_serves(&self, finalized: &Release) -> Result<(), Refusal> {
+    /// Checks compatibility: a release supports its own cluster version and the previous one.
+    pub fn check_compatible(&self, finalized: &Release) -> Result<(), Refusal> {
         let (release, needed) = (self.name.clone(), finalized.name.clone());
         match self.version.checked_sub(finalized.version) {
             Some(0 | 1) => Ok(()),

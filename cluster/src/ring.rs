@@ -1,15 +1,14 @@
 //! The consistent-hash ring: proposes an owner for each shard, so that few move when a node comes or goes.
 //!
-//! Only proposes: the placement is what was agreed.
+//! The ring is advisory. The committed placement decides ownership.
 
 use crate::id::{NodeId, ShardCount, ShardId};
 use hashring::HashRing;
 
-/// Points a node has on the ring: the more, the more even; 128 keep the spread of loads within a few tens of percent,
-/// and the planner evens out the rest.
+/// Virtual nodes per node. With 128, loads differ by a few tens of percent, and the planner balances the rest.
 const POINTS_PER_NODE: usize = 128;
 
-/// Nodes on a ring.
+/// A consistent-hash ring of nodes.
 pub struct Ring(HashRing<Point>);
 
 #[derive(Clone, Hash)]
@@ -20,7 +19,7 @@ struct Point {
 
 impl Ring {
     /// A ring of these nodes; their order does not matter.
-    pub fn of(nodes: &[NodeId]) -> Self {
+    pub fn new(nodes: &[NodeId]) -> Self {
         let mut ring = HashRing::new();
         for node in nodes {
             ring.batch_add((0..POINTS_PER_NODE).map(|number| Point { node: node.clone(), number }).collect());
@@ -48,22 +47,22 @@ mod tests {
     }
 
     #[test]
-    fn a_new_node_only_takes_and_never_shuffles_the_others() {
+    fn adding_a_node_moves_shards_only_to_it() {
         let shards = ShardCount::new(4096).expect("a power of two");
         let (before, after) = (nodes(4), nodes(5));
-        let (old, new) = (Ring::of(&before), Ring::of(&after));
-        let mut taken = 0;
-        for (was, is) in old.propose_all(shards).into_iter().zip(new.propose_all(shards)) {
-            if was != is {
-                assert_eq!(is.as_str(), "n4", "only the new node takes");
-                taken += 1;
+        let (old, new) = (Ring::new(&before), Ring::new(&after));
+        let mut moved = 0;
+        for (old_owner, new_owner) in old.propose_all(shards).into_iter().zip(new.propose_all(shards)) {
+            if old_owner != new_owner {
+                assert_eq!(new_owner.as_str(), "n4", "only the new node takes");
+                moved += 1;
             }
         }
-        assert!((400..1300).contains(&taken), "about a fifth: {taken}");
+        assert!((400..1300).contains(&moved), "about a fifth: {moved}");
     }
 
     #[test]
-    fn an_empty_ring_proposes_nobody() {
-        assert!(Ring::of(&[]).propose(ShardId(1)).is_none());
+    fn empty_ring_proposes_no_owner() {
+        assert!(Ring::new(&[]).propose(ShardId(1)).is_none());
     }
 }

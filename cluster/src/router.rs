@@ -1,9 +1,9 @@
-//! From a key to the shard it belongs to and the shard's owner.
+//! Routes a key to its shard and that shard's owner.
 
 use crate::id::{Epoch, NodeId, ShardId};
 use crate::placement::Placement;
 
-/// Where a call goes, and the epoch it was routed by.
+/// A call's destination, and the epoch under which it was routed.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Route {
     /// The key's shard.
@@ -16,13 +16,13 @@ pub struct Route {
 
 impl Route {
     /// The route of a key under a placement.
-    pub fn of(key: u64, placement: &Placement) -> Route {
+    pub fn for_key(key: u64, placement: &Placement) -> Route {
         let shard = placement.shard_count().shard_of(key);
-        Route::to(shard, placement).expect("a placement has an owner for every shard of its count")
+        Route::for_shard(shard, placement).expect("a placement has an owner for every shard of its count")
     }
 
     /// The route to a shard; `None` when there is no such shard.
-    pub fn to(shard: ShardId, placement: &Placement) -> Option<Route> {
+    pub fn for_shard(shard: ShardId, placement: &Placement) -> Option<Route> {
         placement.owner(shard).map(|owner| Route { shard, node: owner.node, epoch: owner.epoch })
     }
 }
@@ -34,11 +34,11 @@ mod tests {
 
     proptest! {
         #[test]
-        fn every_key_has_one_shard_and_twice_the_shards_only_split_it(key: u64, bits in 0u32..16) {
-            let few = ShardCount::new(1 << bits).expect("a power of two");
-            let many = ShardCount::new(2 << bits).expect("a power of two");
-            prop_assert!(few.shard_of(key).0 < few.get());
-            prop_assert_eq!(many.shard_of(key).0 / 2, few.shard_of(key).0);
+        fn doubling_the_shard_count_splits_each_shard_in_two(key: u64, bits in 0u32..16) {
+            let count = ShardCount::new(1 << bits).expect("a power of two");
+            let doubled = ShardCount::new(2 << bits).expect("a power of two");
+            prop_assert!(count.shard_of(key).0 < count.get());
+            prop_assert_eq!(doubled.shard_of(key).0 / 2, count.shard_of(key).0);
         }
     }
 }

@@ -1,7 +1,7 @@
-//! One machine that owns every shard: a node without a cluster.
+//! Standalone mode, in which one node owns every shard.
 //!
-//! Remembers in its own directory how often it was started. Every start is a new epoch: whatever an earlier process
-//! left on its way to the store is then a former owner's.
+//! The node counts its starts in its data directory. Each start is a new epoch, which fences any writes that an earlier process left in
+//! flight.
 
 use crate::error::ClusterError;
 use crate::handle::Handle;
@@ -14,10 +14,10 @@ use std::fs::{self, File};
 use std::io::Write;
 use std::path::Path;
 
-/// The file beside the store that remembers the starts of the node.
+/// The file, next to the store, that holds the start count.
 pub const FILE: &str = "ownership.msgpack";
 
-/// What a lone node remembers of itself.
+/// A standalone node's persistent identity.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 struct Ownership {
     node: NodeId,
@@ -27,18 +27,18 @@ struct Ownership {
 
 /// Claims every shard for `options.node` under a new epoch, durable before it returns.
 ///
-/// The caller holds the directory for itself (the embedded store's lock).
+/// The caller must hold the directory's lock, which the embedded store takes.
 ///
 /// # Errors
 /// [`ClusterError::OtherNode`] when the directory belongs to another node, [`ClusterError::Unreadable`] when the file
 /// is damaged, [`ClusterError::Io`] when the directory can't be written.
 pub fn claim(dir: &Path, options: &ClusterOptions) -> Result<Handle, ClusterError> {
-    let before = read(dir)?;
-    let next = match before {
-        Some(before) if before.node != options.node => {
-            return Err(ClusterError::OtherNode { found: before.node, ours: options.node.clone() });
+    let previous = read(dir)?;
+    let next = match previous {
+        Some(previous) if previous.node != options.node => {
+            return Err(ClusterError::OtherNode { found: previous.node, ours: options.node.clone() });
         }
-        Some(before) => Ownership { incarnation: Incarnation(before.incarnation.0 + 1), ..before },
+        Some(previous) => Ownership { incarnation: Incarnation(previous.incarnation.0 + 1), ..previous },
         None => Ownership {
             node: options.node.clone(),
             incarnation: Incarnation(1),
@@ -62,21 +62,21 @@ fn read(dir: &Path) -> Result<Option<Ownership>, ClusterError> {
     }
 }
 
-/// Written beside and renamed over, so that a crash leaves the old or the new file, never half of one.
+/// Replaces the file atomically, by renaming a synced temporary file.
 fn write(dir: &Path, ownership: &Ownership) -> Result<(), ClusterError> {
     let path = dir.join(FILE);
-    let fresh = dir.join(format!("{FILE}.new"));
+    let temp_path = dir.join(format!("{FILE}.new"));
     let bytes = rmp_serde::to_vec_named(ownership)
         .map_err(|error| ClusterError::Unreadable { path: path.clone(), detail: error.to_string() })?;
-    let written = || -> std::io::Result<()> {
+    let write_and_rename = || -> std::io::Result<()> {
         fs::create_dir_all(dir)?;
-        let mut file = File::create(&fresh)?;
+        let mut file = File::create(&temp_path)?;
         file.write_all(&bytes)?;
         file.sync_all()?;
-        fs::rename(&fresh, &path)?;
+        fs::rename(&temp_path, &path)?;
         File::open(dir)?.sync_all()
     };
-    written().map_err(|error| ClusterError::Io { path, detail: error.to_string() })
+    write_and_rename().map_err(|error| ClusterError::Io { path, detail: error.to_string() })
 }
 
 #[cfg(test)]
@@ -92,8 +92,8 @@ mod tests {
     #[test]
     fn every_start_is_a_new_epoch_and_the_shard_count_stays() {
         let dir = tempfile::tempdir().expect("a directory");
-        for (start, asked) in [(1, 64), (2, 128), (3, 64)] {
-            let handle = claim(dir.path(), &options("n1", asked)).expect("claimed");
+        for (start, configured_shards) in [(1, 64), (2, 128), (3, 64)] {
+            let handle = claim(dir.path(), &options("n1", configured_shards)).expect("claimed");
             assert_eq!(handle.owned_epoch(ShardId(0)), Some(Epoch(start)));
             assert_eq!(handle.shard_count().get(), 64, "fixed at birth");
         }
@@ -108,7 +108,7 @@ mod tests {
     }
 
     #[test]
-    fn a_damaged_file_is_named() {
+    fn corrupt_file_error_includes_the_path() {
         let dir = tempfile::tempdir().expect("a directory");
         fs::write(dir.path().join(FILE), b"rubbish").expect("written");
         let error = claim(dir.path(), &options("n1", 64)).expect_err("damaged");

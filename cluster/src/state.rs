@@ -25,11 +25,11 @@ pub struct State {
     pub version: u64,
     /// The version of the last membership or operator change. An operator's view from then on is still valid, despite automatic
     /// handovers.
-    #[serde(default)]
-    pub shaped_at: u64,
+    #[serde(rename = "shaped_at", default)]
+    pub last_reconfigured_version: u64,
     pub members: Arc<Membership>,
     pub placement: Arc<Placement>,
-    /// Who votes, by raft's own configuration.
+    /// The voters in Raft's configuration.
     pub voters: BTreeSet<PeerId>,
     /// Whether non-essential moves are suspended.
     pub frozen: bool,
@@ -42,32 +42,32 @@ pub struct State {
 
 impl State {
     /// The initial state, in which one node owns every shard.
-    pub fn born(cluster: ClusterId, shard_count: ShardCount, first: &Admission) -> State {
+    pub fn initial(cluster: ClusterId, shard_count: ShardCount, founder: &Admission) -> State {
         let mut members = Membership::default();
         let peer = members.next_peer();
-        members.insert(first.node.clone(), member_of(first, peer, Phase::Active));
+        members.insert(founder.node.clone(), new_member(founder, peer, Phase::Active));
         State {
             cluster,
             version: 1,
-            shaped_at: 1,
+            last_reconfigured_version: 1,
             members: Arc::new(members),
-            placement: Arc::new(Placement::single_owner(&first.node, Epoch(1), shard_count)),
+            placement: Arc::new(Placement::single_owner(&founder.node, Epoch(1), shard_count)),
             voters: [peer].into(),
-            finalized: first.release.clone(),
+            finalized: founder.release.clone(),
             frozen: false,
             playbook: None,
         }
     }
 
     /// A placeholder until the node receives the real state. No member owns a shard.
-    pub fn unknown(shard_count: ShardCount) -> State {
-        let nobody = NodeId::new("nobody").expect("a name");
+    pub fn placeholder(shard_count: ShardCount) -> State {
+        let placeholder_owner = NodeId::new("nobody").expect("a name");
         State {
             cluster: ClusterId(0),
             version: 0,
-            shaped_at: 0,
+            last_reconfigured_version: 0,
             members: Arc::default(),
-            placement: Arc::new(Placement::single_owner(&nobody, Epoch(0), shard_count)),
+            placement: Arc::new(Placement::single_owner(&placeholder_owner, Epoch(0), shard_count)),
             voters: BTreeSet::new(),
             finalized: Release::first(),
             frozen: false,
@@ -75,28 +75,29 @@ impl State {
         }
     }
 
-    /// Applies a command. A command that changes nothing is fine and leaves the version. What it does depends on the two alone, never
-    /// on the program: members of two versions hold the same state.
+    /// Applies a command. A no-op succeeds without incrementing the version. The result must depend only on the state and the command,
+    /// never on the release, so that members running different releases agree.
     ///
     /// # Errors
-    /// [`Refusal`], with no effect.
+    /// [`Refusal`], in which case the state is unchanged.
     pub fn apply(&mut self, command: &Command) -> Result<(), Refusal> {
         let changed = match command {
             Command::Admit(admission) => self.admit(admission)?,
-            Command::Ready { node, incarnation } => self
-                .turn_phase(node, *incarnation, |phase| (phase == Phase::Joining).then_some(Phase::Active)),
+            Command::Ready { node, incarnation } => self.transition_phase(node, *incarnation, |phase| {
+                (phase == Phase::Joining).then_some(Phase::Active)
+            }),
             Command::Lost { node, incarnation } => {
-                self.turn_phase(node, *incarnation, |phase| phase.is_up().then_some(Phase::Lost))
+                self.transition_phase(node, *incarnation, |phase| phase.is_up().then_some(Phase::Lost))
             }
             Command::Reassign(moves) => self.reassign(moves),
-            Command::BeginHandovers(moves) => self.begin(moves),
+            Command::BeginHandovers(moves) => self.begin_handovers(moves),
             Command::CompleteHandovers(shards) => self.end_handovers(shards, HandoverEnd::Moved),
-            Command::CancelHandovers(shards) => self.end_handovers(shards, HandoverEnd::CalledOff),
-            Command::Operator { request, seen_version } => self.operator(request, *seen_version)?,
+            Command::CancelHandovers(shards) => self.end_handovers(shards, HandoverEnd::Cancelled),
+            Command::Operator { request, seen_version } => self.apply_request(request, *seen_version)?,
         };
         self.version += u64::from(changed);
         if changed && command.invalidates_operator_view() {
-            self.shaped_at = self.version;
+            self.last_reconfigured_version = self.version;
         }
         Ok(())
     }
@@ -108,115 +109,130 @@ impl State {
         }
     }
 
-    fn admit(&mut self, new: &Admission) -> Result<bool, Refusal> {
-        if let Some(theirs) = new.cluster.filter(|theirs| *theirs != self.cluster) {
+    fn admit(&mut self, admission: &Admission) -> Result<bool, Refusal> {
+        if let Some(theirs) = admission.cluster.filter(|theirs| *theirs != self.cluster) {
             return Err(Refusal::WrongCluster { theirs, ours: self.cluster });
         }
-        if new.store_cluster != self.cluster {
-            return Err(Refusal::OtherCluster { theirs: new.store_cluster, ours: self.cluster });
+        if admission.store_cluster != self.cluster {
+            return Err(Refusal::OtherCluster { theirs: admission.store_cluster, ours: self.cluster });
         }
-        new.release.check_serves(&self.finalized)?;
-        let Some(known) = self.members.get(&new.node) else { return self.admit_new(new) };
-        let node = new.node.clone();
-        match (known.disk == new.disk, known.phase) {
+        admission.release.check_compatible(&self.finalized)?;
+        let Some(existing) = self.members.get(&admission.node) else { return self.admit_new(admission) };
+        let node = admission.node.clone();
+        match (existing.disk == admission.disk, existing.phase) {
             (true, Phase::Left) => Err(Refusal::Removed { node }),
-            (true, _) if new.incarnation < known.incarnation => Err(Refusal::OldStart { node }),
-            (true, phase) if new.incarnation == known.incarnation && phase != Phase::Lost => Ok(false),
-            (true, _) => self.admit_again(new),
-            (false, Phase::Left) => self.admit_new(new),
+            (true, _) if admission.incarnation < existing.incarnation => {
+                Err(Refusal::StaleIncarnation { node })
+            }
+            (true, phase) if admission.incarnation == existing.incarnation && phase != Phase::Lost => {
+                Ok(false)
+            }
+            (true, _) => self.readmit(admission),
+            (false, Phase::Left) => self.admit_new(admission),
             (false, Phase::Lost) => Err(Refusal::WipedDisk { node }),
-            (false, _) => Err(Refusal::UsedId { node }),
+            (false, _) => Err(Refusal::NodeIdInUse { node }),
         }
     }
 
-    fn admit_new(&mut self, new: &Admission) -> Result<bool, Refusal> {
-        if new.cluster.is_some() {
-            // It was a member once, and left so long ago that nobody remembers it.
-            return Err(Refusal::Removed { node: new.node.clone() });
+    fn admit_new(&mut self, admission: &Admission) -> Result<bool, Refusal> {
+        if admission.cluster.is_some() {
+            // The node is a former member whose entry has since been evicted.
+            return Err(Refusal::Removed { node: admission.node.clone() });
         }
-        let is_full = self.members.get(&new.node).is_none() && self.members.count() >= Membership::MAX;
-        let forgotten = is_full.then(|| self.members.oldest_removed(&self.voters).cloned());
-        if forgotten == Some(None) {
+        let is_full = self.members.get(&admission.node).is_none() && self.members.count() >= Membership::MAX;
+        let evicted = is_full.then(|| self.members.oldest_removed(&self.voters).cloned());
+        if evicted == Some(None) {
             return Err(Refusal::TooManyMembers);
         }
-        let at_its_address =
-            |(_, member): &(&NodeId, &Member)| member.phase.is_up() && member.address == new.address;
-        if let Some((other, _)) = self.members.iter().find(at_its_address) {
-            return Err(Refusal::UsedAddress { address: new.address.clone(), node: other.clone() });
+        let has_same_address =
+            |(_, member): &(&NodeId, &Member)| member.phase.is_up() && member.address == admission.address;
+        if let Some((other, _)) = self.members.iter().find(has_same_address) {
+            return Err(Refusal::AddressInUse { address: admission.address.clone(), node: other.clone() });
         }
         let members = Arc::make_mut(&mut self.members);
-        if let Some(node) = forgotten.flatten() {
+        if let Some(node) = evicted.flatten() {
             members.remove(&node);
         }
         let peer = members.next_peer();
-        members.insert(new.node.clone(), member_of(new, peer, Phase::Joining));
+        members.insert(admission.node.clone(), new_member(admission, peer, Phase::Joining));
         Ok(true)
     }
 
     /// Readmits a member after a restart or lease expiry. Its shards get new epochs, which fences the old process's writes. A
     /// member without shards gets none until it has caught up.
-    fn admit_again(&mut self, new: &Admission) -> Result<bool, Refusal> {
+    fn readmit(&mut self, admission: &Admission) -> Result<bool, Refusal> {
         let placement = Arc::make_mut(&mut self.placement);
-        let own: Vec<ShardId> =
-            placement.owners().filter(|(_, owner, _)| **owner == new.node).map(|(shard, ..)| shard).collect();
-        if let Some(shard) = own.iter().find(|shard| placement.epoch(**shard) == Some(Epoch::MAX)) {
+        let owned_shards: Vec<ShardId> = placement
+            .owners()
+            .filter(|(_, owner, _)| **owner == admission.node)
+            .map(|(shard, ..)| shard)
+            .collect();
+        if let Some(shard) = owned_shards.iter().find(|shard| placement.epoch(**shard) == Some(Epoch::MAX)) {
             return Err(Refusal::EpochsUsedUp { shard: *shard });
         }
-        let phase = if own.is_empty() { Phase::Joining } else { Phase::Active };
-        for shard in own {
-            placement.assign(shard, &new.node);
+        let phase = if owned_shards.is_empty() { Phase::Joining } else { Phase::Active };
+        for shard in owned_shards {
+            placement.assign(shard, &admission.node);
         }
         let members = Arc::make_mut(&mut self.members);
-        let known = members.get(&new.node).expect("a member that is let in again");
-        let again = Member { cordoned: known.cordoned, ..member_of(new, known.peer, phase) };
-        members.insert(new.node.clone(), again);
+        let existing = members.get(&admission.node).expect("a member that is let in again");
+        let readmitted =
+            Member { cordoned: existing.cordoned, ..new_member(admission, existing.peer, phase) };
+        members.insert(admission.node.clone(), readmitted);
         Ok(true)
     }
 
-    fn turn_phase(&mut self, node: &NodeId, of: Incarnation, next: impl Fn(Phase) -> Option<Phase>) -> bool {
-        let known = self.members.get(node).filter(|member| member.incarnation == of);
-        let Some(phase) = known.and_then(|member| next(member.phase)) else { return false };
+    fn transition_phase(
+        &mut self,
+        node: &NodeId,
+        incarnation: Incarnation,
+        next: impl Fn(Phase) -> Option<Phase>,
+    ) -> bool {
+        let existing = self.members.get(node).filter(|member| member.incarnation == incarnation);
+        let Some(phase) = existing.and_then(|member| next(member.phase)) else { return false };
         let member = Arc::make_mut(&mut self.members).get_mut(node).expect("a member that was found");
         member.phase = phase;
         true
     }
 
     fn reassign(&mut self, moves: &[Move]) -> bool {
-        self.for_each(moves, |placement, members, one, owner| {
-            let gone = !members.get(owner).is_some_and(|member| member.phase.is_up());
-            let takes = members.get(&one.to).is_some_and(Member::accepts_shards);
-            gone && takes && placement.assign(one.shard, &one.to)
+        self.apply_moves(moves, |placement, members, shard_move, owner| {
+            let is_owner_down = !members.get(owner).is_some_and(|member| member.phase.is_up());
+            let target_accepts = members.get(&shard_move.to).is_some_and(Member::accepts_shards);
+            is_owner_down && target_accepts && placement.assign(shard_move.shard, &shard_move.to)
         })
     }
 
-    fn begin(&mut self, moves: &[Move]) -> bool {
+    fn begin_handovers(&mut self, moves: &[Move]) -> bool {
         if self.frozen {
             return false;
         }
-        self.for_each(moves, |placement, members, one, owner| {
-            let takes = members.get(&one.to).is_some_and(Member::accepts_shards);
-            let gives = members.get(owner).is_some_and(|member| member.phase.is_up()) && *owner != one.to;
-            let free =
-                !placement.paused().contains(&one.shard) && !placement.handovers().contains_key(&one.shard);
-            let fits = takes && gives && free && one.epoch < Epoch::MAX;
-            if fits {
-                placement.begin_handover(one.shard, &one.to);
+        self.apply_moves(moves, |placement, members, shard_move, owner| {
+            let target_accepts = members.get(&shard_move.to).is_some_and(Member::accepts_shards);
+            let owner_can_hand_over =
+                members.get(owner).is_some_and(|member| member.phase.is_up()) && *owner != shard_move.to;
+            let is_movable = !placement.paused().contains(&shard_move.shard)
+                && !placement.handovers().contains_key(&shard_move.shard);
+            let is_valid =
+                target_accepts && owner_can_hand_over && is_movable && shard_move.epoch < Epoch::MAX;
+            if is_valid {
+                placement.begin_handover(shard_move.shard, &shard_move.to);
             }
-            fits
+            is_valid
         })
     }
 
     /// Applies `change` to each move whose epoch is current. Returns whether anything changed.
-    fn for_each(
+    fn apply_moves(
         &mut self,
         moves: &[Move],
         change: impl Fn(&mut Placement, &Membership, &Move, &NodeId) -> bool,
     ) -> bool {
         let placement = Arc::make_mut(&mut self.placement);
         let mut changed = false;
-        for one in moves {
-            let owner = placement.owner(one.shard).filter(|owner| owner.epoch == one.epoch);
-            changed |= owner.is_some_and(|owner| change(placement, &self.members, one, &owner.node));
+        for shard_move in moves {
+            let owner = placement.owner(shard_move.shard).filter(|owner| owner.epoch == shard_move.epoch);
+            changed |= owner.is_some_and(|owner| change(placement, &self.members, shard_move, &owner.node));
         }
         changed
     }
@@ -229,10 +245,10 @@ impl State {
             let (Some(owner), Some(to)) = (owner, placement.handovers().get(shard).cloned()) else {
                 continue;
             };
-            // A target that went away in the meantime must not get it: the owner goes on.
-            let up = self.members.get(&to).is_some_and(|member| member.phase.is_up());
-            let next = if end == HandoverEnd::Moved && up { to } else { owner.node };
-            changed |= placement.assign(*shard, &next);
+            // If the target has gone down meanwhile, the owner keeps the shard.
+            let is_target_up = self.members.get(&to).is_some_and(|member| member.phase.is_up());
+            let next_owner = if end == HandoverEnd::Moved && is_target_up { to } else { owner.node };
+            changed |= placement.assign(*shard, &next_owner);
         }
         changed
     }
@@ -242,10 +258,10 @@ impl State {
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum HandoverEnd {
     Moved,
-    CalledOff,
+    Cancelled,
 }
 
-fn member_of(admission: &Admission, peer: PeerId, phase: Phase) -> Member {
+fn new_member(admission: &Admission, peer: PeerId, phase: Phase) -> Member {
     Member {
         peer,
         disk: admission.disk,

@@ -11,62 +11,61 @@ use crate::state::{Refusal, State};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-/// Whether a node belongs to the cluster.
+/// A node's progress in joining the cluster.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Standing {
-    /// It has asked to be let in, or has to catch up first.
+pub enum JoinState {
+    /// The node is waiting for admission, or catching up.
     Joining,
-    /// It is a member, and this start of it is known.
+    /// The node's current incarnation is a member.
     Member,
-    /// It was not let in: an operator has to do something.
+    /// Admission was refused, and an operator must intervene.
     Refused(Refusal),
-    /// It has stopped for the given reason and owns nothing. The process must exit.
-    Over(String),
+    /// The node has stopped for the given reason and owns nothing. The process must exit.
+    Stopped(String),
 }
 
 /// One node's view.
 #[derive(Clone, Debug)]
 pub struct View {
-    /// Whose view this is.
-    pub of: NodeId,
-    /// Whether that node belongs to the cluster.
-    pub standing: Standing,
+    /// The node that has this view.
+    pub node: NodeId,
+    pub join_state: JoinState,
     /// The replicated state, as applied locally.
     pub state: Arc<State>,
     /// The applied index.
     pub applied: u64,
     /// Raft's term.
     pub term: u64,
-    /// Who leads; `None` when the node knows of nobody.
+    /// The leader, if the node knows one.
     pub leader: Option<NodeId>,
     /// The time since each member's last renewal; empty except on the leader.
     pub silent_ms: BTreeMap<NodeId, u64>,
-    pub reach: Reach,
+    pub reachability: Reachability,
 }
 
 /// The members that a node considers down, and whether a quorum remains.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Reach {
-    /// Members that are lost or do not answer.
+pub struct Reachability {
+    /// Members that are lost or unreachable.
     pub down: BTreeMap<NodeId, Down>,
-    /// How many voters are not down, the node itself counted if it votes.
-    pub voters_answering: usize,
+    /// The number of voters that are not down, including this node if it is a voter.
+    pub reachable_voters: usize,
     /// Whether the node knows of a leader.
-    pub is_led: bool,
-    /// Whether somebody leads, or enough voters answer to elect somebody.
+    pub has_leader: bool,
+    /// Whether there is a leader, or enough reachable voters to elect one.
     pub has_majority: bool,
 }
 
 /// A member that is down.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Down {
-    /// Since when, on the clock of the node whose view it is; `None`: since before that node was started.
+    /// When the member went down, on the observing node's clock. `None` if that was before the node started.
     pub since_ms: Option<u64>,
 }
 
 impl View {
     /// The view of a standalone node with a fixed placement.
-    pub fn alone(node: NodeId, placement: Placement) -> View {
+    pub fn standalone(node: NodeId, placement: Placement) -> View {
         let mut members = Membership::default();
         let peer = members.next_peer();
         let member = Member {
@@ -83,7 +82,7 @@ impl View {
         let state = State {
             cluster: ClusterId(0),
             version: 1,
-            shaped_at: 1,
+            last_reconfigured_version: 1,
             members: Arc::new(members),
             placement: Arc::new(placement),
             voters: [peer].into(),
@@ -92,14 +91,19 @@ impl View {
             finalized: Release::first(),
         };
         View {
-            of: node.clone(),
-            standing: Standing::Member,
+            node: node.clone(),
+            join_state: JoinState::Member,
             state: Arc::new(state),
             applied: 0,
             term: 0,
             leader: Some(node),
             silent_ms: BTreeMap::new(),
-            reach: Reach { down: BTreeMap::new(), voters_answering: 1, is_led: true, has_majority: true },
+            reachability: Reachability {
+                down: BTreeMap::new(),
+                reachable_voters: 1,
+                has_leader: true,
+                has_majority: true,
+            },
         }
     }
 
@@ -118,19 +122,19 @@ impl View {
                 *outgoing.entry(owner.node).or_default() += 1;
             }
         }
-        let told = |(node, member): (&NodeId, &Member)| MemberStatus {
+        let member_status = |(node, member): (&NodeId, &Member)| MemberStatus {
             node: node.clone(),
             member: member.clone(),
-            votes: voters.contains(&member.peer),
+            is_voter: voters.contains(&member.peer),
             owned_count: counts.get(node).copied().unwrap_or(0),
             incoming_count: incoming.get(node).copied().unwrap_or(0),
             outgoing_count: outgoing.get(node).copied().unwrap_or(0),
             silent_ms: self.silent_ms.get(node).copied(),
-            down: self.reach.down.get(node).copied(),
+            down: self.reachability.down.get(node).copied(),
         };
         Status {
-            view_of: self.of.clone(),
-            standing: self.standing.clone(),
+            view_of: self.node.clone(),
+            join_state: self.join_state.clone(),
             leader: self.leader.clone(),
             term: self.term,
             applied: self.applied,
@@ -139,53 +143,53 @@ impl View {
             shard_count: placement.shard_count(),
             frozen: self.state.frozen,
             playbook: self.state.playbook.clone(),
-            members: members.iter().map(told).collect(),
+            members: members.iter().map(member_status).collect(),
             handovers: self.handovers(),
             paused: placement.paused().clone(),
             voters_count: voters.len(),
-            voters_answering: self.reach.voters_answering,
-            has_majority: self.reach.has_majority,
+            reachable_voters: self.reachability.reachable_voters,
+            has_majority: self.reachability.has_majority,
         }
     }
 
-    /// What the planner would do about this view.
+    /// Returns the state version, and the moves that the planner would make.
     pub fn plan(&self, policy: &Policy) -> (u64, Plan) {
         let State { members, placement, frozen, version, .. } = &*self.state;
         (*version, plan(PlannerInput { members, placement, frozen: *frozen, policy }))
     }
 
     /// Previews the plan that would follow a request.
-    pub fn plan_after(&self, ask: &OperatorRequest, policy: &Policy) -> Result<(u64, Plan), Refusal> {
+    pub fn plan_after(&self, request: &OperatorRequest, policy: &Policy) -> Result<(u64, Plan), Refusal> {
         let mut state = State::clone(&self.state);
-        state.apply(&Command::Operator { request: ask.clone(), seen_version: None })?;
+        state.apply(&Command::Operator { request: request.clone(), seen_version: None })?;
         let (_, plan) = View { state: Arc::new(state), ..self.clone() }.plan(policy);
         Ok((self.state.version, plan))
     }
 
     fn handovers(&self) -> Vec<Handover> {
         let placement = &self.state.placement;
-        let told = |(shard, to): (&ShardId, &NodeId)| {
+        let to_handover = |(shard, to): (&ShardId, &NodeId)| {
             let owner = placement.owner(*shard)?;
             Some(Handover { shard: *shard, from: owner.node, epoch: owner.epoch, to: to.clone() })
         };
-        placement.handovers().iter().filter_map(told).collect()
+        placement.handovers().iter().filter_map(to_handover).collect()
     }
 }
 
 /// The cluster status for operators, as seen by one node.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Status {
-    /// Whose view this is.
+    /// The node that reports this status.
     pub view_of: NodeId,
-    /// Whether that node belongs to the cluster.
-    pub standing: Standing,
-    /// Who leads, if the node knows.
+    /// The reporting node's membership state.
+    pub join_state: JoinState,
+    /// The leader, if known.
     pub leader: Option<NodeId>,
     /// Raft's term.
     pub term: u64,
     /// The applied index.
     pub applied: u64,
-    /// The version of the state: what a later request may be bound to.
+    /// The state version, on which a later request can be made conditional.
     pub version: u64,
     pub cluster: ClusterId,
     pub shard_count: ShardCount,
@@ -193,16 +197,15 @@ pub struct Status {
     pub frozen: bool,
     /// The id of the active playbook.
     pub playbook: Option<String>,
-    /// The members, those that left included, by name.
+    /// All members by name, including removed ones.
     pub members: Vec<MemberStatus>,
-    /// Shards on their way.
+    /// Handovers in progress.
     pub handovers: Vec<Handover>,
-    /// Shards that stay where they are.
+    /// Shards pinned to their owners.
     pub paused: BTreeSet<ShardId>,
-    /// How many members vote.
     pub voters_count: usize,
-    /// How many of them are not down, in this view.
-    pub voters_answering: usize,
+    /// The number of voters that this node does not consider down.
+    pub reachable_voters: usize,
     /// Whether a quorum is available, in this view.
     pub has_majority: bool,
 }
@@ -210,30 +213,30 @@ pub struct Status {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct MemberStatus {
     pub node: NodeId,
-    /// What was agreed about it.
+    /// The member's replicated state.
     pub member: Member,
-    pub votes: bool,
-    /// How many shards it owns.
+    pub is_voter: bool,
+    /// The number of owned shards.
     pub owned_count: usize,
-    /// How many are on their way to it.
+    /// The number of shards being handed over to the member.
     pub incoming_count: usize,
-    /// How many are on their way from it.
+    /// The number of shards that the member is handing over.
     pub outgoing_count: usize,
     /// The time since its last renewal; `None` except on the leader.
     pub silent_ms: Option<u64>,
-    /// Whether it is down, and since when.
+    /// Set if the member is down.
     pub down: Option<Down>,
 }
 
-/// A shard on its way.
+/// A shard handover in progress.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Handover {
     pub shard: ShardId,
-    /// Its owner until the handover is agreed.
+    /// The owner until the handover commits.
     pub from: NodeId,
     /// The epoch of that owner.
     pub epoch: Epoch,
-    /// Its next owner.
+    /// The next owner.
     pub to: NodeId,
 }
 

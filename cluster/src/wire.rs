@@ -8,15 +8,15 @@ use crate::id::{ClusterId, DiskId, Epoch, Incarnation, NodeId, PeerId, ShardCoun
 use crate::state::Refusal;
 use serde::{Deserialize, Serialize};
 
-/// A message and whom it is from.
+/// A message with its sender's identity.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub(crate) struct Envelope {
-    /// The sender's cluster; `None` from one that was never in any.
+    /// The sender's cluster, or `None` if it never joined one.
     pub cluster: Option<ClusterId>,
     pub from: NodeId,
-    /// Where the sender is reached.
+    /// The sender's peer address.
     pub address: String,
-    /// Raft's number of the sender, once it has one.
+    /// The sender's Raft id, once it has one.
     pub peer: Option<PeerId>,
     pub incarnation: Incarnation,
     pub body: Body,
@@ -27,14 +27,14 @@ impl Envelope {
         encode_as(PROTOCOL, self)
     }
 
-    pub fn read(bytes: &[u8]) -> Result<Envelope, DecodeError> {
+    pub fn from_bytes(bytes: &[u8]) -> Result<Envelope, DecodeError> {
         decode_as(PROTOCOL, "a message of a peer", bytes)
     }
 }
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub(crate) enum Body {
-    /// Raft's own.
+    /// An encoded raft-rs message.
     Raft(#[serde(with = "serde_bytes")] Vec<u8>),
     /// A join request, sent to any member.
     Admit(Admission),
@@ -43,17 +43,32 @@ pub(crate) enum Body {
     /// Accepts a join request, for the requesting disk only. A wiped node is a new member with a new Raft id.
     Welcome { disk: DiskId, cluster: ClusterId, peer: PeerId, shard_count: ShardCount },
     /// A "not leader" reply, with the leader's address if known.
-    Elsewhere { leader: Option<String>, ticket: Option<u64> },
+    #[serde(rename = "Elsewhere")]
+    NotLeader { leader: Option<String>, ticket: Option<u64> },
     /// Rejects a join request.
     Refused { incarnation: Incarnation, refusal: Refusal },
     /// Asks the leader for a lease renewal.
     Renew { sent_at_ms: u64 },
     /// Grants a lease from `sent_at_ms`, valid once the receiver has applied up to `applied`.
     Granted { incarnation: Incarnation, sent_at_ms: u64, applied: u64 },
-    /// Nothing is in flight in these shards. To the leader.
+    /// Reports drained shards to the leader.
     Released(Vec<(ShardId, Epoch)>),
     /// An operator request, sent to the leader.
-    Ask { ticket: u64, ask: OperatorRequest, seen: Option<u64> },
+    #[serde(rename = "Ask")]
+    Request {
+        ticket: u64,
+        #[serde(rename = "ask")]
+        request: OperatorRequest,
+        #[serde(rename = "seen")]
+        seen_version: Option<u64>,
+    },
     /// A request's result, visible from the index `applied`.
-    Answered { incarnation: Incarnation, ticket: u64, answer: Result<RequestApplied, Refusal>, applied: u64 },
+    #[serde(rename = "Answered")]
+    Reply {
+        incarnation: Incarnation,
+        ticket: u64,
+        #[serde(rename = "answer")]
+        result: Result<RequestApplied, Refusal>,
+        applied: u64,
+    },
 }

@@ -78,7 +78,7 @@ struct Confirmations(Released);
 
 impl DriverQueue for Confirmations {
     fn submit(&self, _: OperatorRequest, _: Option<u64>, answer: ResultCallback) {
-        answer(Err(Refusal::Alone));
+        answer(Err(Refusal::Standalone));
     }
 
     fn confirm_handover(&self, shard: ShardId, epoch: Epoch) {

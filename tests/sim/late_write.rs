@@ -49,7 +49,7 @@ fn owner(epoch: u64, breaks: Breaks) -> Actors {
     let placement = Placement::single_owner(&node, Epoch(epoch), ShardCount::new(4).expect("a power of two"));
     let clocks = Clocks { uptime: Uptime::new(|| 0), wall: Arc::new(|| Timestamp::from_ms(0)) };
     Actors::start(
-        View::alone(node, placement),
+        View::standalone(node, placement),
         Arc::new(Lease::never_expiring()),
         breaks,
         clocks,

@@ -8,7 +8,7 @@ use cluster::driver::Driver;
 use cluster::handoff::changes;
 use cluster::placement::policy::Policy;
 use cluster::{
-    Lease, MemberOptions, NodeId, OwnershipChange, Placement, Refusal, ShardCount, Standing, View,
+    JoinState, Lease, MemberOptions, NodeId, OwnershipChange, Placement, Refusal, ShardCount, View,
 };
 use playbook::Timestamp;
 use std::sync::Arc;
@@ -146,7 +146,7 @@ impl Node {
 impl Process {
     /// What the process has to do about its shards since it last looked.
     pub fn ownership_changes(&mut self, me: &NodeId) -> Vec<OwnershipChange> {
-        if self.view.standing != Standing::Member && self.seen.is_none() {
+        if self.view.join_state != JoinState::Member && self.seen.is_none() {
             return Vec::new();
         }
         let now = Arc::clone(&self.view.state.placement);
@@ -157,8 +157,8 @@ impl Process {
 
     /// Why the process was not let in, if so: its operator would see it exit.
     pub fn refused(&self) -> Option<Refusal> {
-        match &self.view.standing {
-            Standing::Refused(refusal) => Some(refusal.clone()),
+        match &self.view.join_state {
+            JoinState::Refused(refusal) => Some(refusal.clone()),
             _ => None,
         }
     }

@@ -660,7 +660,7 @@ impl<'a> World<'a> {
             Some(process) => format!(
                 "{}: {:?}, leader {:?}, term {}, lease {}, owns {}, handovers {:?}",
                 node.name,
-                process.view.standing,
+                process.view.join_state,
                 process.view.leader,
                 process.view.term,
                 process.lease.is_valid_at(node.clock.now_ms(self.now_us)),

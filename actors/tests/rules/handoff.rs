@@ -14,7 +14,7 @@ use cluster::handle::{DriverQueue, ResultCallback as Responder, Shared};
 use cluster::id::{ClusterId, DiskId};
 use cluster::placement::policy::Policy;
 use cluster::state::{Refusal, State};
-use cluster::view::{Standing, View};
+use cluster::view::{JoinState, View};
 use cluster::{Epoch, Handle, Incarnation, Lease, NodeId, ShardCount, ShardId};
 use engine::command::event::Event;
 use engine::command::{Command, Reply};
@@ -34,7 +34,7 @@ struct Confirmations(Released);
 
 impl DriverQueue for Confirmations {
     fn submit(&self, _: OperatorRequest, _: Option<u64>, answer: Responder) {
-        answer(Err(Refusal::Alone));
+        answer(Err(Refusal::Standalone));
     }
 
     fn confirm_handover(&self, shard: ShardId, epoch: Epoch) {
@@ -76,14 +76,14 @@ fn admission(name: &str) -> Admission {
 
 fn view(of: &NodeId, state: &State) -> View {
     View {
-        of: of.clone(),
-        standing: Standing::Member,
+        node: of.clone(),
+        join_state: JoinState::Member,
         state: Arc::new(state.clone()),
         applied: 1,
         term: 1,
         leader: Some(node_id("n1")),
         silent_ms: BTreeMap::new(),
-        reach: Default::default(),
+        reachability: Default::default(),
     }
 }
 
@@ -94,7 +94,7 @@ impl Bench {
 
     fn with(playbook: &Arc<Playbook>, options: &RegionOptions) -> Bench {
         let mut state =
-            State::born(ClusterId(7), ShardCount::new(16).expect("a power of two"), &admission("n1"));
+            State::initial(ClusterId(7), ShardCount::new(16).expect("a power of two"), &admission("n1"));
         state.apply(&Step::Admit(admission("n2"))).expect("let in");
         state.apply(&Step::Ready { node: node_id("n2"), incarnation: Incarnation(1) }).expect("ready");
         let memory: Arc<dyn Store> = Arc::new(Memory::new());

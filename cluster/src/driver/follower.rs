@@ -8,7 +8,7 @@ use crate::id::{ClusterId, Epoch, PeerId, ShardCount, ShardId};
 use crate::placement::Placement;
 use crate::raft::{DiskError, Replica};
 use crate::state::Refusal;
-use crate::view::Standing;
+use crate::view::JoinState;
 use crate::wire::Body;
 use std::collections::BTreeSet;
 use tracing::{info, warn};
@@ -42,7 +42,7 @@ impl Driver {
             self.join_cluster(record)?;
         }
         self.activate_grants();
-        if !matches!(self.join_state, Standing::Refused(_)) {
+        if !matches!(self.join_state, JoinState::Refused(_)) {
             self.request_admission();
             self.renew();
         }
@@ -107,15 +107,15 @@ impl Driver {
     }
 
     pub(super) fn on_refused(&mut self, refusal: Refusal) {
-        let is_final = matches!(refusal, Refusal::Removed { .. } | Refusal::OldStart { .. });
+        let is_final = matches!(refusal, Refusal::Removed { .. } | Refusal::StaleIncarnation { .. });
         let is_ignored =
-            if self.join_state == Standing::Member { !is_final } else { self.rejoins_after(&refusal) };
+            if self.join_state == JoinState::Member { !is_final } else { self.rejoins_after(&refusal) };
         if is_ignored {
             return;
         }
         warn!(%refusal, "the join request was refused");
         self.lease.revoke();
-        self.join_state = Standing::Refused(refusal);
+        self.join_state = JoinState::Refused(refusal);
     }
 
     /// Renews the lease when due, and immediately after a change of leader.

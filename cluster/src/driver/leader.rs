@@ -174,7 +174,7 @@ impl Driver {
             PendingProposal::Operator { address, incarnation, ticket } => {
                 let result = outcome.map(|()| RequestApplied { version: self.state.version });
                 let applied = self.replica.as_ref().map_or(0, Replica::applied);
-                self.send(&address, Body::Answered { incarnation, ticket, answer: result, applied });
+                self.send(&address, Body::Reply { incarnation, ticket, result, applied });
             }
             PendingProposal::Admission { address, admission } => match outcome {
                 Ok(()) => self.send_welcome(&address, &admission.node),
@@ -195,7 +195,7 @@ impl Driver {
     fn send_refusal(&mut self, address: &str, admission: Admission, refusal: Refusal) {
         let refusal = match refusal {
             // The node was a member, and a replacement now has its name.
-            Refusal::UsedId { .. } | Refusal::WipedDisk { .. } if admission.cluster.is_some() => {
+            Refusal::NodeIdInUse { .. } | Refusal::WipedDisk { .. } if admission.cluster.is_some() => {
                 Refusal::Removed { node: admission.node }
             }
             refusal => refusal,
@@ -213,7 +213,7 @@ impl Driver {
         let is_ready = self.replica.as_ref().is_some_and(Replica::is_ready_leader);
         let Some(leader_state) = self.leader_state.as_ref().filter(|_| is_ready) else {
             let leader = self.leader_address();
-            return self.send(&address, Body::Elsewhere { leader, ticket: None });
+            return self.send(&address, Body::NotLeader { leader, ticket: None });
         };
         let existing = self.state.members.get(&admission.node).filter(|member| member.disk == admission.disk);
         if existing.is_some() && self.is_leaving_voter(&admission.node) {
@@ -260,7 +260,7 @@ impl Driver {
         let is_ready = self.replica.as_ref().is_some_and(Replica::is_ready_leader);
         let Some(leader_state) = self.leader_state.as_mut().filter(|_| is_ready) else {
             let leader = self.leader_address();
-            return self.send(&address, Body::Elsewhere { leader, ticket: Some(ticket) });
+            return self.send(&address, Body::NotLeader { leader, ticket: Some(ticket) });
         };
         if request == OperatorRequest::ReadBarrier {
             if leader_state.to_confirm.len() < PENDING_MAX {
@@ -271,7 +271,7 @@ impl Driver {
                 });
             } else {
                 let result = Err(Refusal::Overloaded);
-                self.send(&address, Body::Answered { incarnation, ticket, answer: result, applied: 0 });
+                self.send(&address, Body::Reply { incarnation, ticket, result, applied: 0 });
             }
             return;
         }
@@ -286,7 +286,7 @@ impl Driver {
             }
             None => {
                 let leader = self.leader_address();
-                self.send(&address, Body::Elsewhere { leader, ticket: Some(ticket) });
+                self.send(&address, Body::NotLeader { leader, ticket: Some(ticket) });
             }
         }
     }

@@ -72,7 +72,7 @@ impl NodeRecord {
     fn bootstrap(&self, options: &MemberOptions, disk: &mut dyn Disk) -> Result<ClusterRecord, DiskError> {
         let cluster = options.cluster;
         let founder = Admission { cluster: None, ..self.admission(options) };
-        let mut state = State::born(cluster, options.shard_count, &founder);
+        let mut state = State::initial(cluster, options.shard_count, &founder);
         let placement = Placement::single_owner(&options.node, options.first_epoch, options.shard_count);
         state.placement = Arc::new(placement);
         state.finalized = options.finalized.clone();

@@ -7,7 +7,7 @@ use super::Driver;
 use crate::id::NodeId;
 use crate::membership::Phase;
 use crate::raft::Replica;
-use crate::view::{Down, Reach, Standing};
+use crate::view::{Down, JoinState, Reachability};
 use std::collections::BTreeMap;
 
 /// The number of elections that a member may miss through message loss before it counts as down.
@@ -21,7 +21,7 @@ pub(super) struct FailureDetector {
     leaderless_since_ms: Option<u64>,
     has_known_leader: bool,
     updated_at_ms: u64,
-    pub reachability: Reach,
+    pub reachability: Reachability,
 }
 
 impl Driver {
@@ -35,7 +35,7 @@ impl Driver {
     pub(super) fn update_reachability(&mut self) {
         let has_leader = self.replica.as_ref().and_then(Replica::leader).is_some();
         let detector = &self.detector;
-        let has_changed = has_leader != detector.reachability.is_led;
+        let has_changed = has_leader != detector.reachability.has_leader;
         if !has_changed && self.now_ms < detector.updated_at_ms + self.options.timings.tick_ms {
             return;
         }
@@ -58,8 +58,7 @@ impl Driver {
         let voters = self.state.voters.iter().filter_map(|peer| members.by_peer(*peer));
         let reachable_voters = voters.filter(|(node, _)| is_reachable(node)).count();
         let has_majority = has_leader || 2 * reachable_voters > self.state.voters.len();
-        self.detector.reachability =
-            Reach { down, voters_answering: reachable_voters, is_led: has_leader, has_majority };
+        self.detector.reachability = Reachability { down, reachable_voters, has_leader, has_majority };
     }
 
     fn find_down(&self, node: &NodeId, phase: Phase) -> Option<Down> {
@@ -67,7 +66,7 @@ impl Driver {
         match phase {
             Phase::Left => None,
             // The loss was committed while this member was up to date, so the lease has only just expired.
-            Phase::Lost if self.join_state == Standing::Member => {
+            Phase::Lost if self.join_state == JoinState::Member => {
                 let lease_ms = timings.lease_ms + timings.margin_ms;
                 Some(Down { since_ms: Some(self.now_ms.saturating_sub(lease_ms)) })
             }

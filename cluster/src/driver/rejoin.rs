@@ -9,7 +9,7 @@ use crate::id::DiskId;
 use crate::membership::Phase;
 use crate::raft::DiskError;
 use crate::state::{Refusal, State};
-use crate::view::Standing;
+use crate::view::JoinState;
 use tracing::{info, warn};
 
 /// The number of lease periods that a node waits for its predecessor to be removed. A dead member is declared lost after one.
@@ -37,7 +37,7 @@ impl Driver {
                 self.rejoin.must_reset = true;
                 true
             }
-            Refusal::UsedId { .. } | Refusal::WipedDisk { .. } => {
+            Refusal::NodeIdInUse { .. } | Refusal::WipedDisk { .. } => {
                 let since_ms = *self.rejoin.waiting_since_ms.get_or_insert_with(|| {
                     info!("waiting for the cluster to remove the former member of this name");
                     self.now_ms
@@ -50,7 +50,7 @@ impl Driver {
 
     /// Gives the directory of a removed member a new identity. Its log is discarded when the node is admitted.
     pub(super) fn reset_if_removed(&mut self) -> Result<(), DiskError> {
-        self.rejoin.has_been_member |= self.join_state == Standing::Member;
+        self.rejoin.has_been_member |= self.join_state == JoinState::Member;
         if !std::mem::take(&mut self.rejoin.must_reset) || !self.may_rejoin() {
             return Ok(());
         }
@@ -67,7 +67,7 @@ impl Driver {
     pub(super) fn remove_predecessor(&mut self, admission: &Admission) -> bool {
         let may_join = admission.cluster.is_none()
             && admission.store_cluster == self.state.cluster
-            && admission.release.check_serves(&self.state.finalized).is_ok();
+            && admission.release.check_compatible(&self.state.finalized).is_ok();
         let existing = self.state.members.get(&admission.node);
         if may_join && existing.is_some_and(|old| old.disk != admission.disk && old.phase == Phase::Lost) {
             // Bound to this version, so that it fails if the member returns first.

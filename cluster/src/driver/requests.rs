@@ -103,10 +103,10 @@ impl Driver {
                 RequestStage::ToSend { after_ms } if *after_ms == u64::MAX => *after_ms = now_ms + retry_ms,
                 RequestStage::ToSend { after_ms } if *after_ms <= now_ms && leader.is_some() => {
                     pending.stage = RequestStage::Sent;
-                    to_send.push(Body::Ask {
+                    to_send.push(Body::Request {
                         ticket: *ticket,
-                        ask: pending.request.clone(),
-                        seen: pending.seen_version,
+                        request: pending.request.clone(),
+                        seen_version: pending.seen_version,
                     });
                 }
                 _ => {}

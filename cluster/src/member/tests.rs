@@ -5,7 +5,7 @@ use crate::handoff::OwnershipChange;
 use crate::id::{ClusterId, DiskId, Incarnation, NodeId, PeerId, ShardCount};
 use crate::options::{DisabledSafetyRules, Timings};
 use crate::placement::policy::Policy;
-use crate::view::Standing;
+use crate::view::JoinState;
 use crate::wire::{Body, Envelope};
 use std::sync::Mutex;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -169,7 +169,7 @@ fn a_member_that_cannot_write_owns_nothing_and_says_that_it_is_over() {
     let refused = ask(&handle, OperatorRequest::Freeze).expect_err("nothing can be agreed");
     assert!(matches!(refused, Refusal::Unconfirmed | Refusal::Stopping), "{refused}");
     assert!(!handle.lease().is_valid_at(0));
-    assert!(matches!(handle.join_state(), Standing::Over(why) if why.contains("no space left")));
+    assert!(matches!(handle.join_state(), JoinState::Stopped(why) if why.contains("no space left")));
     running.stop();
 }
 
@@ -181,7 +181,7 @@ fn three_nodes_share_the_shards_lose_one_and_take_it_back() {
     for (n, join) in [(1usize, &[][..]), (2, &["n1"]), (3, &["n2"])] {
         let node =
             start_node(&network, dirs[n - 1].path(), options(&format!("n{n}"), join)).expect("started");
-        wait(&node.handle, "let in", |handle| handle.join_state() == Standing::Member);
+        wait(&node.handle, "let in", |handle| handle.join_state() == JoinState::Member);
         follow(&node.handle);
         nodes.push(node);
     }
@@ -190,7 +190,7 @@ fn three_nodes_share_the_shards_lose_one_and_take_it_back() {
     for node in &nodes {
         wait(&node.handle, "even", even);
         wait(&node.handle, "voters", |handle| {
-            handle.status().members.iter().filter(|member| member.votes).count() == 3
+            handle.status().members.iter().filter(|member| member.is_voter).count() == 3
         });
     }
     assert_eq!(
@@ -232,10 +232,10 @@ fn three_nodes_share_the_shards_lose_one_and_take_it_back() {
     let impostor = tempfile::tempdir().expect("a directory");
     let copy = MemberOptions { random: 5, address: "elsewhere:1".to_owned(), ..options("n2", &["n3"]) };
     let copy = start_node(&network, impostor.path(), copy).expect("started");
-    wait(&copy.handle, "refused", |handle| matches!(handle.join_state(), Standing::Refused(_)));
+    wait(&copy.handle, "refused", |handle| matches!(handle.join_state(), JoinState::Refused(_)));
     assert_eq!(
         copy.handle.join_state(),
-        Standing::Refused(Refusal::UsedId { node: NodeId::new("n2").expect("a name") })
+        JoinState::Refused(Refusal::NodeIdInUse { node: NodeId::new("n2").expect("a name") })
     );
 
     // Nobody is left to agree that the second one is lost; the last one says so all the same.
@@ -246,7 +246,7 @@ fn three_nodes_share_the_shards_lose_one_and_take_it_back() {
         let status = handle.status();
         is_down(handle, "n3")
             && !status.has_majority
-            && (status.voters_answering, status.voters_count) == (1, 3)
+            && (status.reachable_voters, status.voters_count) == (1, 3)
     });
 }
 
@@ -310,7 +310,7 @@ fn a_wiped_disk_ignores_a_stale_welcome() {
         now_ms += 1_000;
         let told = driver.pump(now_ms).expect("written").messages;
         let (_, last) = told.last().expect("it asks again");
-        Envelope::read(last).expect("a message").cluster
+        Envelope::from_bytes(last).expect("a message").cluster
     };
     assert_eq!(belongs_after_welcome_of(DiskId(ours.0 + 1)), None);
     assert_eq!(belongs_after_welcome_of(ours), Some(ClusterId(7)));

@@ -111,7 +111,7 @@ pub fn plan(input: PlannerInput<'_>) -> Plan {
         blockers.push(PlanBlocker::NoEligibleMember);
         return Plan { moves: Vec::new(), blockers };
     }
-    let ring = Ring::of(&targets.iter().map(|node| (*node).clone()).collect::<Vec<_>>());
+    let ring = Ring::new(&targets.iter().map(|node| (*node).clone()).collect::<Vec<_>>());
     let mut balancer = Balancer::new(input, &targets, &groups, &ring);
     balancer.assign(&groups.orphans, MoveReason::OwnerGone);
     if !input.frozen {

@@ -1,4 +1,4 @@
-//! The log as the raft-rs core reads it: the last snapshot and all entries since, in memory. The disk holds the same.
+//! The in-memory log that raft-rs reads: the last snapshot and all later entries. It mirrors the disk.
 
 use super::disk::{DiskError, LogItem};
 use crate::id::PeerId;
@@ -7,37 +7,37 @@ use raft::{Error, GetEntriesContext, RaftState, Result, Storage, StorageError};
 use std::cell::Cell;
 
 pub(super) struct Log {
-    hard: HardState,
+    hard_state: HardState,
     /// Empty (index 0) until the member receives one.
     snapshot: Snapshot,
-    /// Those right behind the snapshot.
+    /// The entries after the snapshot.
     entries: Vec<Entry>,
-    /// Somebody needs a newer snapshot than there is.
-    wanted: Cell<bool>,
+    /// Set when a peer needs a newer snapshot.
+    snapshot_requested: Cell<bool>,
 }
 
 impl Log {
     /// The first member's log: a snapshot of the initial state at index 1.
-    pub fn born(peer: PeerId, state: Vec<u8>) -> Log {
+    pub fn initial(peer: PeerId, state: Vec<u8>) -> Log {
         let mut snapshot = Snapshot { data: state.into(), ..Snapshot::default() };
         let meta = snapshot.mut_metadata();
         (meta.index, meta.term) = (1, 1);
         meta.mut_conf_state().voters = vec![peer.0];
-        let hard = HardState { term: 1, commit: 1, ..HardState::default() };
-        Log { hard, snapshot, entries: Vec::new(), wanted: Cell::new(false) }
+        let hard_state = HardState { term: 1, commit: 1, ..HardState::default() };
+        Log { hard_state, snapshot, entries: Vec::new(), snapshot_requested: Cell::new(false) }
     }
 
-    /// The log made of what a disk held.
-    pub fn of(items: Vec<LogItem>) -> std::result::Result<Log, DiskError> {
+    /// Rebuilds the log from the items read from disk.
+    pub fn from_items(items: Vec<LogItem>) -> std::result::Result<Log, DiskError> {
         let mut log = Log {
-            hard: HardState::default(),
+            hard_state: HardState::default(),
             snapshot: Snapshot::default(),
             entries: Vec::new(),
-            wanted: Cell::new(false),
+            snapshot_requested: Cell::new(false),
         };
         for item in items {
             match item {
-                LogItem::HardState(hard) => log.hard = hard,
+                LogItem::HardState(hard_state) => log.hard_state = hard_state,
                 LogItem::Snapshot(snapshot) => log.restore(snapshot),
                 LogItem::Entry(entry) => {
                     let next = log.snapshot_index() + log.entries.len() as u64 + 1;
@@ -49,13 +49,13 @@ impl Log {
             }
         }
         let last = log.snapshot_index() + log.entries.len() as u64;
-        if log.hard.commit > last {
+        if log.hard_state.commit > last {
             return Err(DiskError::Damaged(format!(
                 "committed up to {}, but the log ends at {last}",
-                log.hard.commit
+                log.hard_state.commit
             )));
         }
-        log.hard.commit = log.hard.commit.max(log.snapshot_index());
+        log.hard_state.commit = log.hard_state.commit.max(log.snapshot_index());
         Ok(log)
     }
 
@@ -66,11 +66,11 @@ impl Log {
             items.push(LogItem::Snapshot(self.snapshot.clone()));
         }
         items.extend(self.entries.iter().cloned().map(LogItem::Entry));
-        items.push(LogItem::HardState(self.hard.clone()));
+        items.push(LogItem::HardState(self.hard_state.clone()));
         items
     }
 
-    pub fn restored(&self) -> Option<super::Snapshot> {
+    pub fn last_snapshot(&self) -> Option<super::Snapshot> {
         let state = self.snapshot.get_metadata().get_conf_state();
         let voters = state.voters.iter().chain(&state.voters_outgoing).copied().map(PeerId).collect();
         (self.snapshot_index() > 0).then(|| super::Snapshot { state: self.snapshot.data.to_vec(), voters })
@@ -84,41 +84,41 @@ impl Log {
         self.entries.len()
     }
 
-    /// Whether somebody has needed a newer snapshot since this was asked.
-    pub fn take_wanted(&self) -> bool {
-        self.wanted.take()
+    /// Returns and clears the flag that a peer needs a newer snapshot.
+    pub fn take_snapshot_request(&self) -> bool {
+        self.snapshot_requested.take()
     }
 
-    pub fn set_hard(&mut self, hard: HardState) {
-        self.hard = hard;
+    pub fn set_hard_state(&mut self, hard_state: HardState) {
+        self.hard_state = hard_state;
     }
 
     pub fn set_commit(&mut self, commit: u64) {
-        self.hard.commit = commit;
+        self.hard_state.commit = commit;
     }
 
     pub fn restore(&mut self, snapshot: Snapshot) {
         let meta = snapshot.get_metadata();
-        self.hard.commit = self.hard.commit.max(meta.index);
-        self.hard.term = self.hard.term.max(meta.term);
+        self.hard_state.commit = self.hard_state.commit.max(meta.index);
+        self.hard_state.term = self.hard_state.term.max(meta.term);
         self.entries.clear();
         self.snapshot = snapshot;
     }
 
-    /// Puts an entry at its index; whatever was there and behind it was never agreed.
+    /// Appends an entry, first truncating any entries from its index on. Those were never committed.
     pub fn append(&mut self, entry: Entry) {
-        let at =
+        let position =
             entry.index.checked_sub(self.snapshot_index() + 1).expect("the core never rewrites a snapshot")
                 as usize;
-        self.entries.truncate(at);
-        assert_eq!(self.entries.len(), at, "the core leaves no gap");
+        self.entries.truncate(position);
+        assert_eq!(self.entries.len(), position, "the core leaves no gap");
         self.entries.push(entry);
     }
 
     pub fn compact(&mut self, index: u64, roles: ConfState, state: Vec<u8>) {
         let Ok(term) = self.term(index) else { return };
-        let gone = (index - self.snapshot_index()) as usize;
-        self.entries.drain(..gone);
+        let compacted_count = (index - self.snapshot_index()) as usize;
+        self.entries.drain(..compacted_count);
         self.snapshot = Snapshot { data: state.into(), ..Snapshot::default() };
         let meta = self.snapshot.mut_metadata();
         (meta.index, meta.term) = (index, term);
@@ -133,7 +133,7 @@ impl Log {
 impl Storage for Log {
     fn initial_state(&self) -> Result<RaftState> {
         let roles = self.snapshot.get_metadata().get_conf_state().clone();
-        Ok(RaftState::new(self.hard.clone(), roles))
+        Ok(RaftState::new(self.hard_state.clone(), roles))
     }
 
     fn entries(
@@ -146,11 +146,11 @@ impl Storage for Log {
         if low <= self.snapshot_index() {
             return Err(Error::Store(StorageError::Compacted));
         }
-        let at = |index: u64| (index - self.snapshot_index() - 1) as usize;
-        let Some(found) = self.entries.get(at(low)..at(high)) else {
+        let position = |index: u64| (index - self.snapshot_index() - 1) as usize;
+        let Some(slice) = self.entries.get(position(low)..position(high)) else {
             return Err(Error::Store(StorageError::Unavailable));
         };
-        let mut entries = found.to_vec();
+        let mut entries = slice.to_vec();
         raft::util::limit_size(&mut entries, max_size.into());
         Ok(entries)
     }
@@ -175,10 +175,10 @@ impl Storage for Log {
 
     fn snapshot(&self, request_index: u64, to: u64) -> Result<Snapshot> {
         let roles = self.snapshot.get_metadata().get_conf_state();
-        let named = [&roles.voters, &roles.learners, &roles.voters_outgoing, &roles.learners_next];
-        // A member takes only a snapshot that knows it; a newer one will.
-        if self.snapshot_index() < request_index.max(1) || !named.iter().any(|ids| ids.contains(&to)) {
-            self.wanted.set(true);
+        let peer_lists = [&roles.voters, &roles.learners, &roles.voters_outgoing, &roles.learners_next];
+        // A peer accepts only a snapshot whose configuration includes it, as a newer one will.
+        if self.snapshot_index() < request_index.max(1) || !peer_lists.iter().any(|ids| ids.contains(&to)) {
+            self.snapshot_requested.set(true);
             return Err(Error::Store(StorageError::SnapshotTemporarilyUnavailable));
         }
         Ok(self.snapshot.clone())

@@ -7,16 +7,21 @@ use crate::membership::{Member, Phase};
 use crate::placement::Pause;
 use std::sync::Arc;
 
-/// A playbook's id is a hash in text; longer is something else.
+/// A generous limit, since a playbook id is a hash in text form.
 const PLAYBOOK_ID_BYTES_MAX: usize = 128;
 
 impl State {
-    pub(super) fn operator(&mut self, ask: &OperatorRequest, seen: Option<u64>) -> Result<bool, Refusal> {
-        let holds = self.shaped_at..=self.version;
-        if let Some(seen) = seen.filter(|seen| !holds.contains(seen)) {
-            return Err(Refusal::Outdated { seen, version: self.version });
+    pub(super) fn apply_request(
+        &mut self,
+        request: &OperatorRequest,
+        seen_version: Option<u64>,
+    ) -> Result<bool, Refusal> {
+        let valid_versions = self.last_reconfigured_version..=self.version;
+        if let Some(seen_version) = seen_version.filter(|seen_version| !valid_versions.contains(seen_version))
+        {
+            return Err(Refusal::Outdated { seen: seen_version, version: self.version });
         }
-        match ask {
+        match request {
             OperatorRequest::Drain { node } => self.drain(node),
             OperatorRequest::Undrain { node } => self.undrain(node),
             OperatorRequest::Remove { node } => self.remove(node),
@@ -33,7 +38,7 @@ impl State {
         }
     }
 
-    /// A lost member counts too: it may come back.
+    /// Lost members must be upgraded too, since they may return.
     fn finalize(&mut self) -> Result<bool, Refusal> {
         let members = || self.members.iter().filter(|(_, member)| member.phase != Phase::Left);
         let newest = members().map(|(_, member)| &member.release).max_by_key(|release| release.version);
@@ -56,10 +61,10 @@ impl State {
         if self.frozen {
             return Err(Refusal::Frozen);
         }
-        if !self.another_takes(node) {
-            return Err(Refusal::NobodyElse { node: node.clone() });
+        if !self.another_accepts_shards(node) {
+            return Err(Refusal::NoOtherEligibleMember { node: node.clone() });
         }
-        self.change(node, |member| member.phase = Phase::Draining);
+        self.update_member(node, |member| member.phase = Phase::Draining);
         Ok(true)
     }
 
@@ -67,7 +72,7 @@ impl State {
         match self.member(node)?.phase {
             Phase::Active => Ok(false),
             Phase::Draining => {
-                self.change(node, |member| member.phase = Phase::Active);
+                self.update_member(node, |member| member.phase = Phase::Active);
                 Ok(true)
             }
             phase => Err(Refusal::NotUp { node: node.clone(), phase }),
@@ -84,26 +89,30 @@ impl State {
         if count > 0 {
             return Err(Refusal::OwnsShards { node: node.clone(), count, phase });
         }
-        if phase == Phase::Active && !self.another_takes(node) {
-            return Err(Refusal::NobodyElse { node: node.clone() });
+        if phase == Phase::Active && !self.another_accepts_shards(node) {
+            return Err(Refusal::NoOtherEligibleMember { node: node.clone() });
         }
-        self.change(node, |member| member.phase = Phase::Left);
+        self.update_member(node, |member| member.phase = Phase::Left);
         Ok(true)
     }
 
     fn cordon(&mut self, node: &NodeId, cordoned: bool) -> Result<bool, Refusal> {
         let changed = self.member(node)?.cordoned != cordoned;
-        self.change(node, |member| member.cordoned = cordoned);
+        self.update_member(node, |member| member.cordoned = cordoned);
         Ok(changed)
     }
 
     fn move_shard(&mut self, shard: ShardId, to: &NodeId) -> Result<bool, Refusal> {
-        let owner = self.placement.owner(shard).ok_or_else(|| self.no_such(shard))?;
+        let owner = self.placement.owner(shard).ok_or_else(|| self.no_such_shard(shard))?;
         if !self.member(to)?.accepts_shards() {
-            return Err(Refusal::TakesNone { node: to.clone() });
+            return Err(Refusal::NotAcceptingShards { node: to.clone() });
         }
         if let Some(other) = self.placement.handovers().get(&shard) {
-            return if other == to { Ok(false) } else { Err(Refusal::OnItsWay { shard, to: other.clone() }) };
+            return if other == to {
+                Ok(false)
+            } else {
+                Err(Refusal::HandoverInProgress { shard, to: other.clone() })
+            };
         }
         if owner.node == *to {
             return Ok(false);
@@ -126,7 +135,7 @@ impl State {
     }
 
     fn pause(&mut self, shard: ShardId, pause: Pause) -> Result<bool, Refusal> {
-        self.placement.owner(shard).ok_or_else(|| self.no_such(shard))?;
+        self.placement.owner(shard).ok_or_else(|| self.no_such_shard(shard))?;
         let changed = self.placement.paused().contains(&shard) != (pause == Pause::On);
         if changed {
             Arc::make_mut(&mut self.placement).set_paused(shard, pause);
@@ -136,7 +145,7 @@ impl State {
 
     fn set_playbook(&mut self, id: &str) -> Result<bool, Refusal> {
         if !(1..=PLAYBOOK_ID_BYTES_MAX).contains(&id.len()) {
-            return Err(Refusal::NoPlaybookId);
+            return Err(Refusal::InvalidPlaybookId);
         }
         let changed = self.playbook.as_deref() != Some(id);
         self.playbook = Some(id.to_owned());
@@ -145,19 +154,19 @@ impl State {
 
     /// A member that has not left.
     fn member(&self, node: &NodeId) -> Result<&Member, Refusal> {
-        let here = self.members.get(node).filter(|member| member.phase != Phase::Left);
-        here.ok_or_else(|| Refusal::NotMember { node: node.clone() })
+        let member = self.members.get(node).filter(|member| member.phase != Phase::Left);
+        member.ok_or_else(|| Refusal::NotMember { node: node.clone() })
     }
 
-    fn another_takes(&self, node: &NodeId) -> bool {
+    fn another_accepts_shards(&self, node: &NodeId) -> bool {
         self.members.iter().any(|(other, member)| other != node && member.accepts_shards())
     }
 
-    fn change(&mut self, node: &NodeId, change: impl FnOnce(&mut Member)) {
-        change(Arc::make_mut(&mut self.members).get_mut(node).expect("a member that was found"));
+    fn update_member(&mut self, node: &NodeId, update: impl FnOnce(&mut Member)) {
+        update(Arc::make_mut(&mut self.members).get_mut(node).expect("a member that was found"));
     }
 
-    fn no_such(&self, shard: ShardId) -> Refusal {
+    fn no_such_shard(&self, shard: ShardId) -> Refusal {
         Refusal::NoSuchShard { shard, count: self.placement.shard_count().get() }
     }
 }

@@ -4,15 +4,16 @@ use crate::id::{ClusterId, NodeId, ShardId};
 use crate::membership::Phase;
 use serde::{Deserialize, Serialize};
 
-/// Not done, with no effect (except [`Refusal::Unconfirmed`], which may have been done). The text says the right command.
+/// A rejected request. It had no effect, except that [`Refusal::Unconfirmed`] may have been applied. Messages include the remedy.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, thiserror::Error)]
 pub enum Refusal {
-    /// Another directory has this name, and its node runs.
+    /// A running member with another data directory has this name.
     #[error(
         "{node} is a running member with another data directory; start this node with another --node-id, or with the \
          member's own --data-dir"
     )]
-    UsedId { node: NodeId },
+    #[serde(rename = "UsedId")]
+    NodeIdInUse { node: NodeId },
     /// A member returned without its Raft state.
     #[error(
         "{node} is a lost member that had a different data directory, so its Raft log is gone. Remove the \
@@ -25,9 +26,10 @@ pub enum Refusal {
          shared store) and start it with --join"
     )]
     Removed { node: NodeId },
-    /// A later start of the same node is known.
+    /// A later incarnation of the node has been admitted.
     #[error("{node} has been started again since; stop this process")]
-    OldStart { node: NodeId },
+    #[serde(rename = "OldStart")]
+    StaleIncarnation { node: NodeId },
     /// The directory belongs to another cluster.
     #[error(
         "this data directory belongs to cluster {theirs}, the nodes of --join to {ours}; check --join, or use an empty --data-dir"
@@ -35,7 +37,7 @@ pub enum Refusal {
     WrongCluster {
         /// The node's cluster.
         theirs: ClusterId,
-        /// The cluster it asked.
+        /// The cluster that it tried to join.
         ours: ClusterId,
     },
     /// The node's store has another cluster's customers.
@@ -45,9 +47,9 @@ pub enum Refusal {
          and use an empty --data-dir"
     )]
     OtherCluster {
-        /// Whose customers they are.
+        /// The cluster that owns the node's store.
         theirs: ClusterId,
-        /// The cluster it asked.
+        /// The cluster that it tried to join.
         ours: ClusterId,
     },
     /// The node speaks another protocol.
@@ -55,9 +57,9 @@ pub enum Refusal {
         "this node speaks protocol {theirs}, the cluster {ours}; install the cluster's version of rapport on it"
     )]
     Protocol {
-        /// The node's.
+        /// The node's protocol version.
         theirs: u16,
-        /// The cluster's.
+        /// The cluster's protocol version.
         ours: u16,
     },
     /// The node cannot read what the cluster writes.
@@ -76,12 +78,13 @@ pub enum Refusal {
     #[error(
         "{address} is the address of {node}; start this node with another --peer, or another peer_address"
     )]
-    UsedAddress {
+    #[serde(rename = "UsedAddress")]
+    AddressInUse {
         address: String,
-        /// Whose it is.
+        /// The member that has the address.
         node: NodeId,
     },
-    /// There are as many members as a cluster can have.
+    /// The member limit has been reached.
     #[error(
         "the cluster has reached its member limit; `rapport node remove` members that are permanently lost"
     )]
@@ -89,10 +92,10 @@ pub enum Refusal {
     /// There is no such member.
     #[error("{node} is not a member; `rapport node list` shows the members")]
     NotMember { node: NodeId },
-    /// The member does not run.
+    /// The member is not running.
     #[error("{node} is {phase}, not running", phase = .phase.as_str())]
     NotUp { node: NodeId, phase: Phase },
-    /// Without this member, nothing could be agreed any more.
+    /// Removing this member would leave no quorum.
     #[error(
         "{node} is the last voter: without it there is no quorum. Start two more nodes with --join first"
     )]
@@ -101,26 +104,29 @@ pub enum Refusal {
     #[error("{node} is {phase} and owns {count} shards; `rapport node drain {node}` first, or wait until a lost node's are taken over",
         phase = .phase.as_str())]
     OwnsShards { node: NodeId, count: usize, phase: Phase },
-    /// No other member would take the shards.
+    /// No other member accepts shards.
     #[error(
         "no other member accepts shards, so {node} has to keep them; `rapport node uncordon` one, or start \
          another node with --join"
     )]
-    NobodyElse { node: NodeId },
-    /// The member takes no shards.
+    #[serde(rename = "NobodyElse")]
+    NoOtherEligibleMember { node: NodeId },
+    /// The member accepts no shards.
     #[error("{node} accepts no shards (it is not active, or cordoned); see `rapport node list`")]
-    TakesNone { node: NodeId },
+    #[serde(rename = "TakesNone")]
+    NotAcceptingShards { node: NodeId },
     /// There is no such shard.
     #[error("there is no shard {shard}: they are numbered 0 to {last}", last = .count - 1)]
     NoSuchShard {
-        /// The number asked for.
+        /// The requested shard.
         shard: ShardId,
-        /// How many there are.
+        /// The number of shards.
         count: u32,
     },
-    /// The shard is being handed over to another.
+    /// The shard is already being handed over to another node.
     #[error("shard {shard} is moving to {to}; try again when the move is complete")]
-    OnItsWay { shard: ShardId, to: NodeId },
+    #[serde(rename = "OnItsWay")]
+    HandoverInProgress { shard: ShardId, to: NodeId },
     /// The shard is paused.
     #[error("shard {shard} is paused; `rapport shard unpause {shard}` first")]
     Paused { shard: ShardId },
@@ -130,7 +136,7 @@ pub enum Refusal {
     /// The shard has reached the highest epoch that a store can represent.
     #[error("shard {shard} has run out of epochs; export the store into a new cluster")]
     EpochsUsedUp { shard: ShardId },
-    /// Something changed since the operator looked.
+    /// The cluster has changed since the version that the request was based on.
     #[error(
         "the cluster has changed since (version {seen} then, {version} now); check again with `rapport \
          cluster plan`, then repeat"
@@ -138,31 +144,33 @@ pub enum Refusal {
     Outdated {
         /// The version that was seen.
         seen: u64,
-        /// The version now.
+        /// The current version.
         version: u64,
     },
-    /// Not the id of a playbook.
+    /// The playbook id is invalid.
     #[error("a playbook's id has 1 to 128 bytes; `rapport playbook list` shows them")]
-    NoPlaybookId,
-    /// Nobody leads at the moment, as far as this node knows.
+    #[serde(rename = "NoPlaybookId")]
+    InvalidPlaybookId,
+    /// This node knows no leader.
     #[error(
         "this node knows no leader; wait a few seconds. If this persists, most voters are down: see \
          `rapport cluster status`"
     )]
     NoLeader,
-    /// Nobody answered in time.
+    /// No reply arrived before the timeout.
     #[error(
         "timed out: the change may or may not be applied; check `rapport cluster status` before you retry"
     )]
     Unconfirmed,
-    /// Too much is being asked at once.
+    /// Too many requests are pending.
     #[error("too many concurrent requests; wait and retry")]
     Overloaded,
-    /// The node is alone and has no cluster to ask.
+    /// The node is standalone.
     #[error(
         "this node is standalone and has no cluster; to form one, start it with --store scylla and --peer"
     )]
-    Alone,
+    #[serde(rename = "Alone")]
+    Standalone,
     /// The node is stopping.
     #[error("this node is stopping; use another node")]
     Stopping,
@@ -172,35 +180,35 @@ impl Refusal {
     /// The machine-readable error code.
     pub fn kind(&self) -> &'static str {
         match self {
-            Refusal::UsedId { .. } => "used_id",
+            Refusal::NodeIdInUse { .. } => "used_id",
             Refusal::WipedDisk { .. } => "wiped_disk",
             Refusal::Removed { .. } => "removed",
-            Refusal::OldStart { .. } => "old_start",
+            Refusal::StaleIncarnation { .. } => "old_start",
             Refusal::WrongCluster { .. } => "wrong_cluster",
             Refusal::OtherCluster { .. } => "other_cluster",
             Refusal::Protocol { .. } => "wrong_protocol",
             Refusal::ReleaseTooOld { .. } => "release_too_old",
             Refusal::ReleaseTooNew { .. } => "release_too_new",
             Refusal::NotUpgraded { .. } => "not_upgraded",
-            Refusal::UsedAddress { .. } => "used_address",
+            Refusal::AddressInUse { .. } => "used_address",
             Refusal::TooManyMembers => "too_many_members",
             Refusal::NotMember { .. } => "not_member",
             Refusal::NotUp { .. } => "not_up",
             Refusal::LastVoter { .. } => "last_voter",
             Refusal::OwnsShards { .. } => "owns_shards",
-            Refusal::NobodyElse { .. } => "nobody_else",
-            Refusal::TakesNone { .. } => "takes_none",
+            Refusal::NoOtherEligibleMember { .. } => "nobody_else",
+            Refusal::NotAcceptingShards { .. } => "takes_none",
             Refusal::NoSuchShard { .. } => "no_such_shard",
-            Refusal::OnItsWay { .. } => "on_its_way",
+            Refusal::HandoverInProgress { .. } => "on_its_way",
             Refusal::Paused { .. } => "paused",
             Refusal::Frozen => "frozen",
             Refusal::EpochsUsedUp { .. } => "epochs_used_up",
             Refusal::Outdated { .. } => "outdated",
-            Refusal::NoPlaybookId => "no_playbook_id",
+            Refusal::InvalidPlaybookId => "no_playbook_id",
             Refusal::NoLeader => "no_leader",
             Refusal::Unconfirmed => "unconfirmed",
             Refusal::Overloaded => "overloaded",
-            Refusal::Alone => "alone",
+            Refusal::Standalone => "alone",
             Refusal::Stopping => "stopping",
         }
     }
@@ -213,7 +221,7 @@ impl Refusal {
                 | Refusal::Unconfirmed
                 | Refusal::Overloaded
                 | Refusal::Stopping
-                | Refusal::OnItsWay { .. }
+                | Refusal::HandoverInProgress { .. }
         )
     }
 }

@@ -26,7 +26,7 @@ fn admission(n: u64) -> Admission {
 /// Members n1 to n`count`, all active, shards on n1.
 fn cluster(count: u64) -> State {
     let shards = ShardCount::new(16).expect("a power of two");
-    let mut state = State::born(ClusterId(7), shards, &admission(1));
+    let mut state = State::initial(ClusterId(7), shards, &admission(1));
     for n in 2..=count {
         state.apply(&Command::Admit(admission(n))).expect("let in");
         state.apply(&Command::Ready { node: node(n), incarnation: Incarnation(1) }).expect("ready");
@@ -271,7 +271,7 @@ proptest! {
     fn epochs_only_grow_owners_change_only_with_them_and_bytes_read_back(
         commands in prop::collection::vec(any_command(), 0..80),
     ) {
-        let mut state = State::born(ClusterId(7), ShardCount::new(16).expect("16"), &admission(1));
+        let mut state = State::initial(ClusterId(7), ShardCount::new(16).expect("16"), &admission(1));
         for command in commands {
             let before = state.clone();
             let refused = state.apply(&command).is_err();

@@ -7,7 +7,7 @@ use crate::enums::{EnumStr, PhaseWord, StandingWord};
 use crate::time::Time;
 use cluster::placement::Placement;
 use cluster::placement::planner::{Plan, PlannedMove};
-use cluster::view::{Handover, MemberStatus, Standing, Status};
+use cluster::view::{Handover, JoinState, MemberStatus, Status};
 use cluster::{NodeId, ShardId};
 use playbook::Timestamp;
 use schemars::JsonSchema;
@@ -232,11 +232,11 @@ impl AgreedAnswer {
     pub fn new(clocks: Clocks, status: &Status) -> Self {
         AgreedAnswer {
             cluster: status.cluster.to_string(),
-            standing: match status.standing {
-                Standing::Joining => "joining",
-                Standing::Member => "member",
-                Standing::Refused(_) => "refused",
-                Standing::Over(_) => "over",
+            standing: match status.join_state {
+                JoinState::Joining => "joining",
+                JoinState::Member => "member",
+                JoinState::Refused(_) => "refused",
+                JoinState::Stopped(_) => "over",
             }
             .into(),
             state_version: status.version,
@@ -249,7 +249,7 @@ impl AgreedAnswer {
             handovers: status.handovers.iter().map(HandoverAnswer::from).collect(),
             paused: status.paused.iter().map(|shard| shard.0).collect(),
             voters: status.voters_count,
-            voters_answering: status.voters_answering,
+            voters_answering: status.reachable_voters,
             majority: status.has_majority,
         }
     }
@@ -261,7 +261,7 @@ impl MemberAnswer {
             node: status.node.to_string(),
             phase: status.member.phase.as_str().into(),
             cordoned: status.member.cordoned,
-            votes: status.votes,
+            votes: status.is_voter,
             incarnation: status.member.incarnation.0,
             address: status.member.address.clone(),
             zone: status.member.zone.clone(),

@@ -10,7 +10,7 @@ use super::phases::with_playbook;
 use super::{PlaybookError, Playbooks, ScheduledPlaybook};
 use cluster::command::OperatorRequest;
 use cluster::state::Refusal;
-use cluster::view::Standing;
+use cluster::view::JoinState;
 use learning::EvidenceTable;
 use learning::active::PlaybookState;
 use node_runtime::routing::NodeState;
@@ -181,7 +181,7 @@ impl Playbooks {
         for _ in 0..ATTEMPTS_MAX {
             // Propose nothing without a majority: the proposal could be committed later, when the other nodes return.
             let state = match confirmed_state(cluster).await {
-                Err(PlaybookError::Refused(_)) if cluster.join_state() != Standing::Member => {
+                Err(PlaybookError::Refused(_)) if cluster.join_state() != JoinState::Member => {
                     return Err(PlaybookError::NotAdmitted);
                 }
                 state => state?,

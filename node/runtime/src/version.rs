@@ -93,7 +93,7 @@ pub(crate) fn check_migration(record: &str) -> Result<(), StoreError> {
 }
 
 fn check(finalized: &Release) -> Result<(), StoreError> {
-    release().check_serves(finalized).map_err(|refusal| StoreError::Unavailable(refusal.to_string()))
+    release().check_compatible(finalized).map_err(|refusal| StoreError::Unavailable(refusal.to_string()))
 }
 
 fn document(store: &dyn Store) -> Document<'_, Release> {

@@ -11,7 +11,7 @@ use cluster::member::{MonotonicMs, RunningMember, Transport};
 use cluster::membership::{Member, Phase};
 use cluster::options::{DisabledSafetyRules, Timings};
 use cluster::placement::policy::Policy;
-use cluster::view::Standing;
+use cluster::view::JoinState;
 use cluster::{Handle, MemberOptions, NodeId, OwnershipChange, Release, ShardCount};
 use node_playbooks::catalogue_versions::authored_id;
 use node_playbooks::{PlaybookError, Playbooks};
@@ -93,7 +93,7 @@ impl Membership {
         wait: &StartWait,
     ) -> Result<Membership, NodeError> {
         let release = version::release();
-        release.check_serves(&finalized).map_err(NodeError::NotAdmitted)?;
+        release.check_compatible(&finalized).map_err(NodeError::NotAdmitted)?;
         let Environment { clock, uptime, network, .. } = environment;
         let invalid = |option: &str| NodeError::Options(format!("{option} is wrong"));
         let node = NodeId::new(&options.node_id).ok_or_else(|| invalid("node_id"))?;
@@ -172,16 +172,16 @@ impl Membership {
 
     async fn await_admission(&self, wait: &StartWait) -> Result<(), NodeError> {
         // Return early: wakers are never removed, so repeated calls must not each register one.
-        if self.handle.join_state() == Standing::Member {
+        if self.handle.join_state() == JoinState::Member {
             return Ok(());
         }
         let changed = self.subscribe();
         loop {
             match self.handle.join_state() {
-                Standing::Member => return Ok(()),
-                Standing::Refused(refusal) => return Err(NodeError::NotAdmitted(refusal)),
-                Standing::Over(reason) => return Err(NodeError::LeftCluster(reason)),
-                Standing::Joining => {}
+                JoinState::Member => return Ok(()),
+                JoinState::Refused(refusal) => return Err(NodeError::NotAdmitted(refusal)),
+                JoinState::Stopped(reason) => return Err(NodeError::LeftCluster(reason)),
+                JoinState::Joining => {}
             }
             if timeout(ADMISSION_CHECK_INTERVAL, changed.notified()).await.is_err() {
                 if let Some(refusal) = self.peers.handshake().protocol_mismatch() {
@@ -198,7 +198,7 @@ impl Membership {
     pub async fn wait_until_ended(&self) -> NodeError {
         let changed = self.subscribe();
         loop {
-            if let Standing::Over(reason) = self.handle.join_state() {
+            if let JoinState::Stopped(reason) = self.handle.join_state() {
                 return NodeError::LeftCluster(reason);
             }
             changed.notified().await;

@@ -212,14 +212,14 @@ impl World<'_> {
         self.crash(node);
         match refusal {
             // A restart is enough.
-            Refusal::Removed { .. } | Refusal::UsedId { .. } | Refusal::WipedDisk { .. }
+            Refusal::Removed { .. } | Refusal::NodeIdInUse { .. } | Refusal::WipedDisk { .. }
                 if self.scenario.auto_rejoin => {}
             Refusal::Removed { .. } => {
                 self.report.wiped += 1;
                 self.nodes[node].wipe();
             }
             // A disk was lost, and the member that had it is still one.
-            Refusal::UsedId { .. } | Refusal::WipedDisk { .. } if self.nodes[node].disks > 1 => {
+            Refusal::NodeIdInUse { .. } | Refusal::WipedDisk { .. } if self.nodes[node].disks > 1 => {
                 self.strike(Fault::Remove { node });
             }
             _ => return Err(format!("node {node} was not let in: {refusal}")),

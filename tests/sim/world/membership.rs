@@ -4,7 +4,7 @@ use super::{Event, HEALED_WITHIN_MS, What, World, in_paused_time};
 use crate::scenario::{Breaks, Faults, MS, Scenario};
 use cluster::membership::Phase;
 use cluster::state::State;
-use cluster::{OperatorRequest, Standing};
+use cluster::{JoinState, OperatorRequest};
 
 fn scenario(zones: &'static [&'static str]) -> Scenario {
     let faults_end_ms = 1_000_000;
@@ -65,7 +65,7 @@ fn a_minority_replaces_no_member() {
         world.nodes[wiped].wipe();
         world.start(wiped);
         world.run_for_leases(5).await;
-        assert_eq!(world.standing(wiped), Some(&Standing::Joining));
+        assert_eq!(world.standing(wiped), Some(&JoinState::Joining));
         world.nodes[cut_off].group = 0;
         world.run_until_complete(4).await;
     });
@@ -83,7 +83,7 @@ fn a_running_member_is_replaced_only_when_it_is_cut_off_and_then_stays_out() {
         world.nodes[new].wipe();
         world.start(new);
         world.run_for_leases(4).await;
-        assert_eq!(world.standing(new), Some(&Standing::Joining));
+        assert_eq!(world.standing(new), Some(&JoinState::Joining));
         world.nodes[old].group = 1;
         world.run_until_complete(4).await;
         // The old process is refused and restarted, and must not displace its successor.
@@ -92,7 +92,7 @@ fn a_running_member_is_replaced_only_when_it_is_cut_off_and_then_stays_out() {
         world.run_for_leases(5).await;
         assert_eq!(
             [old, new].map(|node| world.standing(node)),
-            [Some(&Standing::Joining), Some(&Standing::Member)]
+            [Some(&JoinState::Joining), Some(&JoinState::Member)]
         );
         world.run_until_complete(4).await;
     });
@@ -160,7 +160,7 @@ impl World<'_> {
         Some(&self.nodes[self.leader()?].process.as_ref()?.view.state)
     }
 
-    fn standing(&self, node: usize) -> Option<&Standing> {
-        Some(&self.nodes[node].process.as_ref()?.view.standing)
+    fn standing(&self, node: usize) -> Option<&JoinState> {
+        Some(&self.nodes[node].process.as_ref()?.view.join_state)
     }
 }

@@ -100,7 +100,7 @@ impl Driver {
                 }
                 ConfirmationRequest::ReadBarrier { address, incarnation, ticket } => {
                     let result = Ok(RequestApplied { version: self.state.version });
-                    self.send(&address, Body::Answered { incarnation, ticket, answer: result, applied });
+                    self.send(&address, Body::Reply { incarnation, ticket, result, applied });
                 }
             }
         }

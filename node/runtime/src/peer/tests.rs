@@ -223,7 +223,7 @@ impl PeerHandler for Echo {
 fn handshake(name: &str, cluster: u64) -> Handshake {
     let handshake = Handshake::new(node(name));
     let placement = Placement::single_owner(&node(name), Epoch(1), ShardCount::new(1).expect("one"));
-    let mut view = View::alone(node(name), placement);
+    let mut view = View::standalone(node(name), placement);
     Arc::make_mut(&mut view.state).cluster = ClusterId(cluster);
     let lease = Arc::new(Lease::never_expiring());
     handshake.set_cluster(cluster::Handle::from_parts(

@@ -7,7 +7,7 @@ use actors::serving::options::Uptime;
 use actors::serving::region::{Region, Residency};
 use cluster::membership::Phase;
 use cluster::state::Refusal;
-use cluster::view::{Standing, View};
+use cluster::view::{JoinState, View};
 use engine::decision::Decision;
 use learning::active::{ActivePlaybook, PlaybookState};
 use learning::scoring_time::SCORING_MAX;
@@ -153,7 +153,7 @@ impl NodeState {
             return Err(NotReady::ClaimLost);
         }
         if is_set(&self.needs_lease) && !self.holds_lease() {
-            return Err(match view.reach.has_majority {
+            return Err(match view.reachability.has_majority {
                 true => NotReady::WithoutLeader,
                 false => NotReady::CutOff(down_voter_names(&view)),
             });
@@ -312,14 +312,14 @@ impl NodeState {
 
 /// Checks that the node is a member of its cluster.
 pub fn check_membership(view: &View) -> Result<(), NotReady> {
-    let node = &view.of;
-    match &view.standing {
-        Standing::Member => Ok(()),
-        Standing::Refused(refusal) => Err(NotReady::Refused(refusal.clone())),
-        Standing::Over(reason) => Err(NotReady::Ended(reason.clone())),
-        Standing::Joining => Err(match view.state.members.get(node).map(|member| member.phase) {
+    let node = &view.node;
+    match &view.join_state {
+        JoinState::Member => Ok(()),
+        JoinState::Refused(refusal) => Err(NotReady::Refused(refusal.clone())),
+        JoinState::Stopped(reason) => Err(NotReady::Ended(reason.clone())),
+        JoinState::Joining => Err(match view.state.members.get(node).map(|member| member.phase) {
             Some(Phase::Left) => NotReady::Refused(Refusal::Removed { node: node.clone() }),
-            _ if view.reach.down.is_empty() || view.reach.has_majority => NotReady::Joining,
+            _ if view.reachability.down.is_empty() || view.reachability.has_majority => NotReady::Joining,
             _ => NotReady::JoiningWithoutMajority(down_voter_names(view)),
         }),
     }
@@ -329,6 +329,7 @@ fn down_voter_names(view: &View) -> String {
     let is_voter = |node: &&cluster::NodeId| {
         view.state.members.get(node).is_some_and(|member| view.state.voters.contains(&member.peer))
     };
-    let names: Vec<&str> = view.reach.down.keys().filter(is_voter).map(cluster::NodeId::as_str).collect();
+    let names: Vec<&str> =
+        view.reachability.down.keys().filter(is_voter).map(cluster::NodeId::as_str).collect();
     names.join(", ")
 }
