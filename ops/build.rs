@@ -1,4 +1,5 @@
-//! Finds the commit for `--version`: `RAPPORT_COMMIT`, or else Git's. No crate depends on this one, so a commit rebuilds no other.
+//! Finds the commit for `--version`, from `RAPPORT_COMMIT` or else from Git. No crate depends on `ops`, so a new commit rebuilds only this
+//! crate.
 
 use std::path::Path;
 use std::process::Command;
@@ -6,8 +7,8 @@ use std::process::Command;
 fn main() {
     println!("cargo::rerun-if-env-changed=RAPPORT_COMMIT");
     let mut version = env!("CARGO_PKG_VERSION").to_owned();
-    let given = std::env::var("RAPPORT_COMMIT").ok().filter(|commit| !commit.is_empty());
-    if let Some(commit) = given.or_else(checked_out_commit) {
+    let env_commit = std::env::var("RAPPORT_COMMIT").ok().filter(|commit| !commit.is_empty());
+    if let Some(commit) = env_commit.or_else(checked_out_commit) {
         println!("cargo::rustc-env=BUILD_COMMIT={commit:.8}");
         version += &format!(" ({commit:.8})");
     }
@@ -25,7 +26,7 @@ fn checked_out_commit() -> Option<String> {
     git(&["rev-parse", "HEAD"])
 }
 
-/// Names the repository, because a source archive may be unpacked inside another one.
+/// Passes the repository explicitly, because a source archive may be unpacked inside another repository.
 fn git(arguments: &[&str]) -> Option<String> {
     let output = Command::new("git").arg("--git-dir=../.git").args(arguments).output().ok()?;
     output.status.success().then(|| String::from_utf8_lossy(&output.stdout).trim().to_owned())

@@ -22,28 +22,27 @@ use ureq::http::{Method, Request, Response};
 use ureq::tls::{Certificate, TlsConfig};
 
 /// The call timeout. Longer than the node's own deadline, so that the node's error arrives first.
-const CALL_MAX: Duration = Duration::from_secs(30);
-/// How long connecting may take; a node on the same continent answers in a tenth of that.
-const CONNECT_MAX: Duration = Duration::from_secs(3);
-/// Connections kept open between calls: as many as a load generator or an import uses at once.
-const CONNECTIONS_KEPT: usize = 256;
-/// How often a call is repeated when the node says 429 or 503: with the waits below, for about a minute.
-const REPEATS_MAX: u32 = 12;
-/// How often a patient caller repeats a call that broke off or found nobody: with the waits below, for about half a minute, in which
-/// a node has started again.
-const INTERRUPTIONS_MAX: u32 = 9;
-/// The longest wait between two tries, whatever `Retry-After` says.
-const WAIT_MAX: Duration = Duration::from_secs(10);
-/// An answer larger than this is not read: an export of one customer stays far below.
-const ANSWER_BYTES_MAX: u64 = 64 << 20;
-/// The same for a playbook: 128 MiB of files, as a document that also names what they leave out.
-const PLAYBOOK_ANSWER_BYTES_MAX: u64 = 1 << 30;
-/// How long a call with such a playbook may take: a minute on a slow line, and as long again for the node's work.
-const PLAYBOOK_CALL_MAX: Duration = Duration::from_secs(120);
-/// Answers that are final although their status says "not now": the node has waited for its cluster before it gave them.
+const CALL_TIMEOUT: Duration = Duration::from_secs(30);
+/// A node on the same continent accepts a connection in a tenth of this time.
+const CONNECT_TIMEOUT: Duration = Duration::from_secs(3);
+/// Matches the concurrency of a load generator or an import.
+const IDLE_CONNECTIONS_MAX: usize = 256;
+/// Retries after status 429 or 503. With backoff, they span about a minute.
+const RETRIES_MAX: u32 = 12;
+/// Retries after a broken or refused connection, if enabled. With backoff, they span about 30 seconds, enough for a node to restart.
+const RECONNECTS_MAX: u32 = 9;
+/// The maximum delay between attempts, even if `Retry-After` is longer.
+const BACKOFF_MAX: Duration = Duration::from_secs(10);
+/// The response size limit. An export of one customer is far smaller.
+const RESPONSE_BYTES_MAX: u64 = 64 << 20;
+/// The response size limit for playbooks: up to 128 MiB of files, as a document that also spells out omitted settings.
+const PLAYBOOK_RESPONSE_BYTES_MAX: u64 = 1 << 30;
+/// Allows a minute to transfer a large playbook over a slow link, and a minute for the node to process it.
+const PLAYBOOK_CALL_TIMEOUT: Duration = Duration::from_secs(120);
+/// Error codes that are not retried despite a retryable status, because the node has already waited for its cluster.
 const FINAL_CODES: [&str; 2] = ["no_leader", "unconfirmed"];
 
-/// Something that nobody may read in a log or a message.
+/// A string that is redacted in logs and messages.
 #[derive(Clone)]
 pub struct Secret(String);
 
@@ -52,7 +51,6 @@ impl Secret {
         Secret(text.trim().to_owned())
     }
 
-    /// Whether there is none.
     pub fn is_empty(&self) -> bool {
         self.0.is_empty()
     }
@@ -64,12 +62,12 @@ impl std::fmt::Debug for Secret {
     }
 }
 
-/// By what a node knows its caller, and the caller the node.
+/// The credentials with which client and node authenticate each other.
 #[derive(Clone, Debug, Default)]
 pub struct Credentials {
-    /// What is shown with every call.
+    /// The bearer token sent with every call.
     pub token: Option<Secret>,
-    /// Who vouches for a node that speaks TLS.
+    /// The certificate authorities trusted for TLS.
     pub authorities: CertificateAuthorities,
 }
 
@@ -79,74 +77,70 @@ pub struct Client {
     agent: ureq::Agent,
     server: String,
     token: Option<Secret>,
-    call_max: Duration,
-    answer_bytes_max: u64,
-    repeats_max: u32,
-    interruptions_max: u32,
+    call_timeout: Duration,
+    response_bytes_max: u64,
+    retries_max: u32,
+    reconnects_max: u32,
 }
 
-/// Why a call gave no answer to work with.
+/// The failure of a call to a node.
 #[derive(Debug, thiserror::Error)]
 pub enum CallError {
-    /// Certainly not applied: nobody listens there. Start a node, or name another with `--server`.
+    /// The connection could not be established, so the call was certainly not applied.
     #[error(
         "no node answers at {server} ({detail}); start one with `rapport demo` or `rapport node`, or name it with --server"
     )]
     NoNode {
-        /// The address asked.
         server: String,
-        /// What the connection said.
+        /// The transport error.
         detail: String,
     },
-    /// May or may not be applied: the connection broke or time ran out. Repeat the call, or read before writing again.
+    /// The connection broke or timed out, so the call may have been applied. Retry it, or read before writing again.
     #[error("{server} stopped answering in the middle of a call: {detail}")]
     Interrupted {
-        /// The address asked.
         server: String,
-        /// What the connection said.
+        /// The transport error.
         detail: String,
     },
-    /// The node answered that it won't; the problem says why.
+    /// The node rejected the call with a problem document.
     #[error("{0}")]
     Refused(Box<ProblemAnswer>),
-    /// An answer that is not the API's: another program listens there, or another version.
+    /// The response does not match the API. The server is another program or an incompatible version.
     #[error("{server} returned a response that is not from the Rapport API: {detail}")]
     NotRapport {
-        /// The address asked.
         server: String,
-        /// What was wrong with the answer.
+        /// A description of the mismatch.
         detail: String,
     },
 }
 
-/// A typed answer, and the JSON that it was read from.
+/// A deserialised response together with its original JSON.
 #[derive(Debug)]
-pub struct Answer<T> {
+pub struct TypedResponse<T> {
     typed: T,
     body: Vec<u8>,
 }
 
-impl<T> Answer<T> {
-    /// The typed answer alone.
+impl<T> TypedResponse<T> {
     pub fn into_inner(self) -> T {
         self.typed
     }
 
-    /// The answer as the node sent it, including fields that `T` does not know.
+    /// The raw response, including fields that `T` does not know.
     pub fn json(&self) -> Value {
-        json_of(&self.body)
+        parse_json(&self.body)
     }
 
-    /// Prints `text`, or with `--json` the answer as the node sent it.
-    pub fn print(&self, shape: Shape, text: &dyn Display) {
-        match shape {
+    /// Prints `text`, or the raw response with `--json`.
+    pub fn print(&self, format: Shape, text: &dyn Display) {
+        match format {
             Shape::Json => print_json(&self.json()),
             Shape::Text => print(text),
         }
     }
 }
 
-impl<T> Deref for Answer<T> {
+impl<T> Deref for TypedResponse<T> {
     type Target = T;
 
     fn deref(&self) -> &T {
@@ -154,11 +148,11 @@ impl<T> Deref for Answer<T> {
     }
 }
 
-fn json_of(body: &[u8]) -> Value {
+fn parse_json(body: &[u8]) -> Value {
     serde_json::from_slice(body).unwrap_or_default()
 }
 
-/// The items of a list in an [`Answer`] as the node sent them: `raw_items!(page.entries)`. The compiler checks the field names.
+/// The raw JSON items of a list in a [`TypedResponse`]: `raw_items!(page.entries)`. The compiler checks the field names.
 macro_rules! raw_items {
     ($answer:ident $(.$field:ident)+) => {{
         let mut items = Vec::with_capacity($answer$(.$field)+.len());
@@ -170,10 +164,10 @@ macro_rules! raw_items {
 }
 pub(crate) use raw_items;
 
-/// Every page of a paginated answer, up to the first error. `fetch` gets the cursor, which is `None` for the first page.
+/// Iterates over the pages of a response, up to the first error. `fetch` gets the cursor, which is `None` for the first page.
 pub fn pages<T: Page>(
-    mut fetch: impl FnMut(Option<String>) -> Result<Answer<T>, CallError>,
-) -> impl Iterator<Item = Result<Answer<T>, CallError>> {
+    mut fetch: impl FnMut(Option<String>) -> Result<TypedResponse<T>, CallError>,
+) -> impl Iterator<Item = Result<TypedResponse<T>, CallError>> {
     let mut next = Some(None);
     std::iter::from_fn(move || {
         let page = fetch(next.take()?);
@@ -182,36 +176,35 @@ pub fn pages<T: Page>(
     })
 }
 
-/// What is sent along with a call.
+/// A request body.
 #[derive(Clone, Copy)]
 pub enum Body<'a> {
-    /// Nothing.
     None,
-    /// One JSON value, already written.
+    /// One serialised JSON value.
     Json(&'a [u8]),
-    /// One JSON value a line.
+    /// Newline-delimited JSON.
     Lines(&'a [u8]),
-    /// One CloudEvent, structured.
+    /// One CloudEvent in structured mode.
     Event(&'a [u8]),
 }
 
-/// Lines as the node sent them.
+/// A raw line-delimited response.
 pub struct Lines {
-    /// Each ends with a line break.
+    /// The body. Every line ends with a line break.
     pub lines: Vec<u8>,
-    /// Where to go on, where the node says so.
+    /// The offset to resume from, if the node returned one.
     pub position: Option<String>,
 }
 
-struct RawAnswer {
+struct RawResponse {
     status: u16,
     position: Option<String>,
     retry_after: Option<Duration>,
     body: Vec<u8>,
 }
 
-impl RawAnswer {
-    /// Whether the same call would only wait for the same answer again.
+impl RawResponse {
+    /// Whether a retry would only wait for the same error again.
     fn is_final(&self) -> bool {
         serde_json::from_slice::<ProblemAnswer>(&self.body)
             .is_ok_and(|problem| FINAL_CODES.contains(&problem.code.as_str()))
@@ -225,20 +218,20 @@ fn tls_config(authorities: &CertificateAuthorities) -> TlsConfig {
 }
 
 impl Client {
-    /// Talks to the node at `server`, such as `http://127.0.0.1:8080`. Connects with the first call.
+    /// Creates a client for `server`, such as `http://127.0.0.1:8080`. Connects on the first call.
     #[cfg(test)]
     pub fn new(server: &str) -> Self {
         Client::with_credentials(server, Credentials::default())
     }
 
-    /// Calls the node at `server`, with a token and certificate authorities where it needs them.
+    /// Creates a client for `server` with an optional token and certificate authorities.
     pub fn with_credentials(server: &str, credentials: Credentials) -> Self {
         let agent = ureq::Agent::config_builder()
             .http_status_as_error(false)
             .proxy(None)
-            .timeout_connect(Some(CONNECT_MAX))
-            .max_idle_connections(CONNECTIONS_KEPT)
-            .max_idle_connections_per_host(CONNECTIONS_KEPT)
+            .timeout_connect(Some(CONNECT_TIMEOUT))
+            .max_idle_connections(IDLE_CONNECTIONS_MAX)
+            .max_idle_connections_per_host(IDLE_CONNECTIONS_MAX)
             .user_agent(concat!("rapport/", env!("CARGO_PKG_VERSION")))
             .tls_config(tls_config(&credentials.authorities))
             .build()
@@ -247,37 +240,41 @@ impl Client {
             agent,
             server: server.trim_end_matches('/').to_owned(),
             token: credentials.token,
-            call_max: CALL_MAX,
-            answer_bytes_max: ANSWER_BYTES_MAX,
-            repeats_max: REPEATS_MAX,
-            interruptions_max: 0,
+            call_timeout: CALL_TIMEOUT,
+            response_bytes_max: RESPONSE_BYTES_MAX,
+            retries_max: RETRIES_MAX,
+            reconnects_max: 0,
         }
     }
 
-    /// The same node, with time and room for a whole playbook.
+    /// Raises the timeout and response size limit to fit a whole playbook.
     pub fn for_playbooks(self) -> Self {
-        Client { call_max: PLAYBOOK_CALL_MAX, answer_bytes_max: PLAYBOOK_ANSWER_BYTES_MAX, ..self }
+        Client {
+            call_timeout: PLAYBOOK_CALL_TIMEOUT,
+            response_bytes_max: PLAYBOOK_RESPONSE_BYTES_MAX,
+            ..self
+        }
     }
 
     /// Disables retries, for benchmarks.
-    pub fn without_repeats(self) -> Self {
-        Client { repeats_max: 0, ..self }
+    pub fn without_retries(self) -> Self {
+        Client { retries_max: 0, ..self }
     }
 
     /// Also retries broken and refused connections, to survive a node restart. Calls must be idempotent, and the node must be
     /// reachable now.
-    pub fn surviving_restarts(self) -> Result<Self, CallError> {
+    pub fn with_reconnects(self) -> Result<Self, CallError> {
         self.get::<IgnoredAny>("/healthz")?;
-        Ok(Client { interruptions_max: INTERRUPTIONS_MAX, ..self })
+        Ok(Client { reconnects_max: RECONNECTS_MAX, ..self })
     }
 
-    /// The address as given.
+    /// The node's base URL.
     pub fn server(&self) -> &str {
         &self.server
     }
 
-    pub fn get<T: DeserializeOwned>(&self, path: &str) -> Result<Answer<T>, CallError> {
-        self.parse_answer(self.fetch_raw(&Method::GET, path, Body::None))
+    pub fn get<T: DeserializeOwned>(&self, path: &str) -> Result<TypedResponse<T>, CallError> {
+        self.parse_response(self.fetch_raw(&Method::GET, path, Body::None))
     }
 
     /// Reads `path` with a query.
@@ -285,7 +282,7 @@ impl Client {
         &self,
         path: &str,
         query: &impl Serialize,
-    ) -> Result<Answer<T>, CallError> {
+    ) -> Result<TypedResponse<T>, CallError> {
         self.get(&with_query(path, query))
     }
 
@@ -294,7 +291,7 @@ impl Client {
         let response = self.fetch_raw(&Method::GET, path, Body::None)?;
         match response.status {
             200 => Ok(Lines { lines: response.body, position: response.position }),
-            _ => Err(self.refusal(&response)),
+            _ => Err(self.error_from_response(&response)),
         }
     }
 
@@ -303,23 +300,23 @@ impl Client {
         &self,
         path: &str,
         body: &impl Serialize,
-    ) -> Result<Answer<T>, CallError> {
-        self.parse_answer(self.fetch_raw(&Method::POST, path, Body::Json(&to_body(body))))
+    ) -> Result<TypedResponse<T>, CallError> {
+        self.parse_response(self.fetch_raw(&Method::POST, path, Body::Json(&to_body(body))))
     }
 
     /// Posts to a route that takes no fields.
-    pub fn post_empty<T: DeserializeOwned>(&self, path: &str) -> Result<Answer<T>, CallError> {
-        self.parse_answer(self.fetch_raw(&Method::POST, path, Body::Json(b"{}")))
+    pub fn post_empty<T: DeserializeOwned>(&self, path: &str) -> Result<TypedResponse<T>, CallError> {
+        self.parse_response(self.fetch_raw(&Method::POST, path, Body::Json(b"{}")))
     }
 
-    /// Asks for a change that a cluster has to agree on, and takes the first word for an answer: the node itself waits some seconds
-    /// for a leader, and a second wish could be refused for what the first one did.
-    pub fn ask_cluster(
+    /// Requests a change that needs consensus, without retries. The node itself waits several seconds for a leader, and a retry could be
+    /// refused because of the first request's effect.
+    pub fn post_cluster_change(
         &self,
         path: &str,
         query: &ClusterChangeQuery,
-    ) -> Result<Answer<ClusterChangeAnswer>, CallError> {
-        self.parse_answer(self.call_once(&Method::POST, &with_query(path, query), Body::Json(b"{}")))
+    ) -> Result<TypedResponse<ClusterChangeAnswer>, CallError> {
+        self.parse_response(self.call_once(&Method::POST, &with_query(path, query), Body::Json(b"{}")))
     }
 
     /// Puts one JSON value.
@@ -327,34 +324,38 @@ impl Client {
         &self,
         path: &str,
         body: &impl Serialize,
-    ) -> Result<Answer<T>, CallError> {
-        self.parse_answer(self.fetch_raw(&Method::PUT, path, Body::Json(&to_body(body))))
+    ) -> Result<TypedResponse<T>, CallError> {
+        self.parse_response(self.fetch_raw(&Method::PUT, path, Body::Json(&to_body(body))))
     }
 
-    pub fn delete<T: DeserializeOwned>(&self, path: &str) -> Result<Answer<T>, CallError> {
-        self.parse_answer(self.fetch_raw(&Method::DELETE, path, Body::None))
+    pub fn delete<T: DeserializeOwned>(&self, path: &str) -> Result<TypedResponse<T>, CallError> {
+        self.parse_response(self.fetch_raw(&Method::DELETE, path, Body::None))
     }
 
-    pub fn post_event(&self, event: &Value) -> Result<Answer<EventsAnswer>, CallError> {
-        self.parse_answer(self.fetch_raw(&Method::POST, "/v1/events", Body::Event(&to_body(event))))
+    pub fn post_event(&self, event: &Value) -> Result<TypedResponse<EventsAnswer>, CallError> {
+        self.parse_response(self.fetch_raw(&Method::POST, "/v1/events", Body::Event(&to_body(event))))
     }
 
     /// Posts NDJSON. Every line must be idempotent, through an id or an `as_of`.
-    pub fn post_lines<T: DeserializeOwned>(&self, path: &str, lines: &[u8]) -> Result<Answer<T>, CallError> {
+    pub fn post_lines<T: DeserializeOwned>(
+        &self,
+        path: &str,
+        lines: &[u8],
+    ) -> Result<TypedResponse<T>, CallError> {
         let send = || self.fetch_raw(&Method::POST, path, Body::Lines(lines));
-        self.parse_answer(match send() {
+        self.parse_response(match send() {
             Err(CallError::Interrupted { .. }) => send(),
             other => other,
         })
     }
 
-    /// The answer to one call, repeated while the node says that it has too much to do.
-    fn fetch_raw(&self, method: &Method, path: &str, body: Body<'_>) -> Result<RawAnswer, CallError> {
+    /// Makes a call, retrying while the node reports overload.
+    fn fetch_raw(&self, method: &Method, path: &str, body: Body<'_>) -> Result<RawResponse, CallError> {
         for attempt in 0.. {
-            let response = self.call_despite_interruptions(method, path, body)?;
+            let response = self.call_with_reconnects(method, path, body)?;
             match response.status {
-                429 | 503 if attempt < self.repeats_max && !response.is_final() => {
-                    std::thread::sleep(wait_before(attempt, response.retry_after));
+                429 | 503 if attempt < self.retries_max && !response.is_final() => {
+                    std::thread::sleep(retry_delay(attempt, response.retry_after));
                 }
                 _ => return Ok(response),
             }
@@ -362,34 +363,34 @@ impl Client {
         unreachable!("the loop returns at the last attempt")
     }
 
-    /// One answer, asked for again where a call may be interrupted.
-    fn call_despite_interruptions(
+    /// Makes a call, retrying after connection errors if reconnects are enabled.
+    fn call_with_reconnects(
         &self,
         method: &Method,
         path: &str,
         body: Body<'_>,
-    ) -> Result<RawAnswer, CallError> {
-        let mut interruptions = 0;
+    ) -> Result<RawResponse, CallError> {
+        let mut reconnects = 0;
         loop {
             match self.call_once(method, path, body) {
                 Err(CallError::Interrupted { .. } | CallError::NoNode { .. })
-                    if interruptions < self.interruptions_max =>
+                    if reconnects < self.reconnects_max =>
                 {
-                    std::thread::sleep(wait_before(interruptions, None));
-                    interruptions += 1;
+                    std::thread::sleep(retry_delay(reconnects, None));
+                    reconnects += 1;
                 }
                 response => return response,
             }
         }
     }
 
-    fn call_once(&self, method: &Method, path: &str, body: Body<'_>) -> Result<RawAnswer, CallError> {
+    fn call_once(&self, method: &Method, path: &str, body: Body<'_>) -> Result<RawResponse, CallError> {
         let request = Request::builder().method(method).uri(format!("{}{path}", self.server));
         let request = match &self.token {
             Some(Secret(token)) => request.header("authorization", format!("Bearer {token}")),
             None => request,
         };
-        let answer = match body {
+        let response = match body {
             Body::None => request.body(()).map_err(ureq::Error::from).and_then(|request| self.run(request)),
             Body::Json(bytes) => self.send(request.header("content-type", "application/json"), bytes),
             Body::Lines(bytes) => self.send(request.header("content-type", "application/x-ndjson"), bytes),
@@ -397,18 +398,18 @@ impl Client {
                 self.send(request.header("content-type", "application/cloudevents+json"), bytes)
             }
         };
-        let mut answer = answer.map_err(|error| self.call_error(&error))?;
+        let mut response = response.map_err(|error| self.call_error(&error))?;
         let retry_after =
-            answer.headers().get("retry-after").and_then(|value| value.to_str().ok()?.parse().ok());
-        let position = answer.headers().get("x-rapport-position");
+            response.headers().get("retry-after").and_then(|value| value.to_str().ok()?.parse().ok());
+        let position = response.headers().get("x-rapport-position");
         let position = position.and_then(|value| value.to_str().ok().map(str::to_owned));
-        if answer.headers().contains_key("x-rapport-incomplete") {
+        if response.headers().contains_key("x-rapport-incomplete") {
             say(&"warning: unreadable records were omitted; see the node's log");
         }
-        let status = answer.status().as_u16();
-        let body = answer.body_mut().with_config().limit(self.answer_bytes_max).read_to_vec();
+        let status = response.status().as_u16();
+        let body = response.body_mut().with_config().limit(self.response_bytes_max).read_to_vec();
         let body = body.map_err(|error| self.call_error(&error))?;
-        Ok(RawAnswer { status, position, retry_after: retry_after.map(Duration::from_secs), body })
+        Ok(RawResponse { status, position, retry_after: retry_after.map(Duration::from_secs), body })
     }
 
     fn send(&self, request: RequestBuilder, body: &[u8]) -> Result<Response<ureq::Body>, ureq::Error> {
@@ -416,49 +417,52 @@ impl Client {
     }
 
     fn run(&self, request: Request<impl ureq::AsSendBody>) -> Result<Response<ureq::Body>, ureq::Error> {
-        let request = self.agent.configure_request(request).timeout_global(Some(self.call_max)).build();
+        let request = self.agent.configure_request(request).timeout_global(Some(self.call_timeout)).build();
         self.agent.run(request)
     }
 
-    /// The only place where answers are deserialized, so that the code of each type is generated once.
-    fn parse_answer<T: DeserializeOwned>(
+    /// The only place where responses are deserialized, so that the code for each type is generated once.
+    fn parse_response<T: DeserializeOwned>(
         &self,
-        answer: Result<RawAnswer, CallError>,
-    ) -> Result<Answer<T>, CallError> {
-        let body = self.success_body(answer?)?;
-        let typed = serde_json::from_slice(&body).map_err(|error| self.foreign(error.to_string()))?;
-        Ok(Answer { typed, body })
+        response: Result<RawResponse, CallError>,
+    ) -> Result<TypedResponse<T>, CallError> {
+        let body = self.success_body(response?)?;
+        let typed =
+            serde_json::from_slice(&body).map_err(|error| self.unexpected_response(error.to_string()))?;
+        Ok(TypedResponse { typed, body })
     }
 
-    fn success_body(&self, answer: RawAnswer) -> Result<Vec<u8>, CallError> {
-        match answer.status {
-            200..300 if answer.body.is_empty() => Ok(b"null".to_vec()),
-            200..300 => Ok(answer.body),
-            _ => Err(self.refusal(&answer)),
+    fn success_body(&self, response: RawResponse) -> Result<Vec<u8>, CallError> {
+        match response.status {
+            200..300 if response.body.is_empty() => Ok(b"null".to_vec()),
+            200..300 => Ok(response.body),
+            _ => Err(self.error_from_response(&response)),
         }
     }
 
-    fn refusal(&self, response: &RawAnswer) -> CallError {
+    fn error_from_response(&self, response: &RawResponse) -> CallError {
         match serde_json::from_slice::<ProblemAnswer>(&response.body) {
             Ok(problem) => CallError::Refused(Box::new(ProblemAnswer { status: response.status, ..problem })),
-            Err(_) => self.foreign(format!("HTTP {} without a problem document", response.status)),
+            Err(_) => {
+                self.unexpected_response(format!("HTTP {} without a problem document", response.status))
+            }
         }
     }
 
-    fn foreign(&self, detail: String) -> CallError {
+    fn unexpected_response(&self, detail: String) -> CallError {
         CallError::NotRapport { server: self.server.clone(), detail }
     }
 
     fn call_error(&self, error: &ureq::Error) -> CallError {
         let server = self.server.clone();
         let detail = error.to_string();
-        let unreached = match error {
+        let never_connected = match error {
             ureq::Error::HostNotFound | ureq::Error::ConnectionFailed | ureq::Error::BadUri(_) => true,
             ureq::Error::Io(error) => error.kind() == std::io::ErrorKind::ConnectionRefused,
-            ureq::Error::Timeout(at) => matches!(at, ureq::Timeout::Connect | ureq::Timeout::Resolve),
+            ureq::Error::Timeout(phase) => matches!(phase, ureq::Timeout::Connect | ureq::Timeout::Resolve),
             _ => false,
         };
-        if unreached {
+        if never_connected {
             CallError::NoNode { server, detail }
         } else {
             CallError::Interrupted { server, detail }
@@ -466,9 +470,9 @@ impl Client {
     }
 }
 
-/// What the node asked for; else twice as long each time, from a tenth of a second.
-fn wait_before(attempt: u32, asked: Option<Duration>) -> Duration {
-    asked.unwrap_or_else(|| Duration::from_millis(100 << attempt.min(10))).min(WAIT_MAX)
+/// Uses the node's `Retry-After`, or else exponential backoff from 100 ms.
+fn retry_delay(attempt: u32, retry_after: Option<Duration>) -> Duration {
+    retry_after.unwrap_or_else(|| Duration::from_millis(100 << attempt.min(10))).min(BACKOFF_MAX)
 }
 
 fn to_body(request: &impl Serialize) -> Vec<u8> {
@@ -484,9 +488,9 @@ mod tests {
     use std::net::TcpListener;
 
     #[test]
-    fn waiting_follows_the_node_and_is_bounded() {
-        let check = |attempt, asked: Option<u64>, expected_ms: u128| {
-            assert_eq!(wait_before(attempt, asked.map(Duration::from_secs)).as_millis(), expected_ms);
+    fn retry_delay_honours_retry_after_up_to_a_limit() {
+        let check = |attempt, retry_after_s: Option<u64>, expected_ms: u128| {
+            assert_eq!(retry_delay(attempt, retry_after_s.map(Duration::from_secs)).as_millis(), expected_ms);
         };
         check(0, None, 100);
         check(3, None, 800);
@@ -496,7 +500,7 @@ mod tests {
     }
 
     #[test]
-    fn nobody_there_says_how_to_start_one() {
+    fn connection_error_explains_how_to_start_a_node() {
         let error = Client::new("http://127.0.0.1:1/")
             .get::<Value>("/healthz")
             .expect_err("nobody listens on port 1");
@@ -505,11 +509,11 @@ mod tests {
     }
 
     #[test]
-    fn a_node_that_has_waited_for_its_cluster_is_not_asked_again() {
+    fn cluster_timeouts_are_not_retried() {
         let check = |code: &str, expected: bool| {
             let body = format!("{{\"code\":\"{code}\"}}").into_bytes();
             assert_eq!(
-                RawAnswer { status: 503, position: None, retry_after: None, body }.is_final(),
+                RawResponse { status: 503, position: None, retry_after: None, body }.is_final(),
                 expected,
                 "{code}"
             );
@@ -520,52 +524,49 @@ mod tests {
     }
 
     #[test]
-    fn a_playbook_may_be_larger_than_other_answers() {
+    fn playbook_responses_have_a_higher_size_limit() {
         let listener = TcpListener::bind("127.0.0.1:0").expect("a port");
         let client = Client::new(&format!("http://{}", listener.local_addr().expect("an address")));
-        let letters = usize::try_from(ANSWER_BYTES_MAX).expect("fits");
-        let answering = std::thread::spawn(move || {
+        let text_len = usize::try_from(RESPONSE_BYTES_MAX).expect("fits");
+        let server_thread = std::thread::spawn(move || {
             for _ in 0..2 {
                 let (mut stream, _) = listener.accept().expect("a call");
                 let _ = stream.read(&mut [0; 4_096]).expect("a request");
                 let head = format!(
                     "HTTP/1.1 200 OK\r\nconnection: close\r\ncontent-length: {}\r\n\r\n\"",
-                    letters + 2
+                    text_len + 2
                 );
-                // Who finds it too large hangs up.
-                let _ = stream.write_all(&[head.as_bytes(), &vec![b'a'; letters], b"\""].concat());
+                // The client disconnects if the response exceeds its limit.
+                let _ = stream.write_all(&[head.as_bytes(), &vec![b'a'; text_len], b"\""].concat());
             }
         });
         assert!(client.get::<Value>("/").is_err());
-        let answer = client.for_playbooks().get::<Value>("/").expect("an answer");
-        assert_eq!(answer.as_str().map(str::len), Some(letters));
-        answering.join().expect("both answered");
+        let response = client.for_playbooks().get::<Value>("/").expect("an answer");
+        assert_eq!(response.as_str().map(str::len), Some(text_len));
+        server_thread.join().expect("both answered");
     }
 
     #[test]
-    fn a_cluster_that_can_not_agree_is_asked_once() {
+    fn cluster_changes_are_not_retried() {
         let listener = TcpListener::bind("127.0.0.1:0").expect("a port");
         let server = format!("http://{}", listener.local_addr().expect("an address"));
         let node = std::thread::spawn(move || {
-            let (mut asked, _) = listener.accept().expect("a call");
+            let (mut stream, _) = listener.accept().expect("a call");
             let mut request = [0; 4096];
-            assert!(asked.read(&mut request).expect("a request") > 0);
+            assert!(stream.read(&mut request).expect("a request") > 0);
             let body = r#"{"detail":"no leader is known here","code":"no_leader"}"#;
             let head = "HTTP/1.1 503 Service Unavailable\r\nretry-after: 1\r\nconnection: close";
-            write!(asked, "{head}\r\ncontent-length: {}\r\n\r\n{body}", body.len()).expect("an answer");
+            write!(stream, "{head}\r\ncontent-length: {}\r\n\r\n{body}", body.len()).expect("an answer");
             // Closing with a part of the request unread would reset the connection.
-            asked.set_read_timeout(Some(Duration::from_secs(30))).expect("a deadline");
-            let _ = asked.read_to_end(&mut Vec::new());
+            stream.set_read_timeout(Some(Duration::from_secs(30))).expect("a deadline");
+            let _ = stream.read_to_end(&mut Vec::new());
             // A retry would fail with "connection refused".
         });
-        let refused = Client::new(&server)
-            .ask_cluster("/v1/cluster/freeze", &ClusterChangeQuery::default())
+        let error = Client::new(&server)
+            .post_cluster_change("/v1/cluster/freeze", &ClusterChangeQuery::default())
             .expect_err("no leader");
         node.join().expect("no panic");
-        assert!(
-            refused.to_string().contains("no leader is known here (code no_leader, HTTP 503)"),
-            "{refused}"
-        );
+        assert!(error.to_string().contains("no leader is known here (code no_leader, HTTP 503)"), "{error}");
     }
 
     #[test]
@@ -575,7 +576,7 @@ mod tests {
             let next = cursor.is_none().then_some("2");
             let item = json!({"customer": "c", "engaged_until": "2026-03-01T09:00:00Z", "newer": cursor});
             let body = to_body(&json!({"engaged": [item], "walked": 1, "next_cursor": next}));
-            client.parse_answer::<EngagedPage>(Ok(RawAnswer {
+            client.parse_response::<EngagedPage>(Ok(RawResponse {
                 status: 200,
                 position: None,
                 retry_after: None,
@@ -584,19 +585,19 @@ mod tests {
         };
         let items: Vec<Value> = pages(fetch).flatten().flat_map(|page| raw_items!(page.engaged)).collect();
         assert_eq!(items.iter().map(|item| item["newer"].as_str()).collect::<Vec<_>>(), [None, Some("2")]);
-        assert_eq!(pages::<EngagedPage>(|_| Err(client.foreign(String::new()))).count(), 1);
+        assert_eq!(pages::<EngagedPage>(|_| Err(client.unexpected_response(String::new()))).count(), 1);
     }
 
     #[test]
     fn a_problem_is_shown_with_its_code() {
-        let response = RawAnswer {
+        let response = RawResponse {
             status: 422,
             position: None,
             retry_after: None,
             body: br#"{"title":"Invalid","detail":"tag x is unknown","code":"unknown_tag","newer":[1]}"#
                 .to_vec(),
         };
-        let Err(CallError::Refused(problem)) = Client::new("http://h").parse_answer::<Value>(Ok(response))
+        let Err(CallError::Refused(problem)) = Client::new("http://h").parse_response::<Value>(Ok(response))
         else {
             panic!("a problem")
         };

@@ -1,6 +1,6 @@
-//! The command line: one file for each noun, with its flags beside what they do.
+//! The CLI. Each subcommand has a module with its flags and implementation.
 //!
-//! This file has the list of nouns, and their groups in `rapport --help`.
+//! This file lists the subcommands and their groups in `rapport --help`.
 
 pub mod demo;
 pub mod node;
@@ -39,7 +39,7 @@ use crate::error::Failure;
 use clap::{CommandFactory, FromArgMatches, Parser, Subcommand};
 use remote::Remote;
 
-/// The sections of `rapport --help`: commands by audience.
+/// The sections of `rapport --help`, which group commands by the kind of user.
 const GROUPS: [(&str, &[&str]); 5] = [
     ("Getting started", &["demo"]),
     ("Marketers", &["playbook", "campaign", "journey", "customer", "voucher", "partner", "report"]),
@@ -63,7 +63,7 @@ pub struct Cli {
     pub command: Command,
 }
 
-/// The nouns.
+/// The top-level subcommands.
 #[derive(Debug, Subcommand)]
 pub enum Command {
     /// Start a node and its console with 90 days of simulated customers and campaigns
@@ -154,18 +154,18 @@ pub fn parse() -> Cli {
 fn grouped_command() -> clap::Command {
     let command = Cli::command();
     let mut lines = vec!["{about-with-newline}\n{usage-heading} {usage}".to_owned()];
-    for (audience, names) in GROUPS {
-        lines.push(format!("\n{audience}:"));
-        for one in names.iter().filter_map(|name| command.find_subcommand(name)) {
-            let about = one.get_about().map(ToString::to_string).unwrap_or_default();
-            lines.push(format!("  {:<12}{about}", one.get_name()));
+    for (heading, names) in GROUPS {
+        lines.push(format!("\n{heading}:"));
+        for subcommand in names.iter().filter_map(|name| command.find_subcommand(name)) {
+            let about = subcommand.get_about().map(ToString::to_string).unwrap_or_default();
+            lines.push(format!("  {:<12}{about}", subcommand.get_name()));
         }
     }
     lines.push("\nOptions:\n{options}{after-help}".to_owned());
     command.help_template(lines.join("\n"))
 }
 
-/// Runs the command that was asked for.
+/// Runs the selected subcommand.
 pub fn run(cli: Cli) -> Result<(), Failure> {
     match cli.command {
         Command::Demo(args) => demo::run(&args),
@@ -223,10 +223,10 @@ mod tests {
     }
 
     #[test]
-    fn commands_of_the_contract_are_understood_and_others_are_wrong_usage() {
-        let check = |line: &str, right: bool| {
-            let words = std::iter::once("rapport").chain(line.split_whitespace());
-            assert_eq!(Cli::try_parse_from(words).is_ok(), right, "{line}");
+    fn valid_commands_parse_and_others_are_usage_errors() {
+        let check = |line: &str, is_valid: bool| {
+            let args = std::iter::once("rapport").chain(line.split_whitespace());
+            assert_eq!(Cli::try_parse_from(args).is_ok(), is_valid, "{line}");
         };
         check("demo", true);
         check("demo --customers 20000 --seed 7 --http 127.0.0.1:8080 --exit --data-dir d", true);
@@ -366,8 +366,8 @@ mod tests {
         }
         let avoided =
             "asked|question|read out|told|in force|in hand|walk|mistakes|of per |: per |\"each|\"a |\"95 %\"";
-        let found =
+        let violations =
             Vec::from_iter(texts.iter().filter(|text| avoided.split('|').any(|word| text.contains(word))));
-        assert!(texts.len() > 150 && found.is_empty(), "{found:#?} of {}", texts.len());
+        assert!(texts.len() > 150 && violations.is_empty(), "{violations:#?} of {}", texts.len());
     }
 }

@@ -1,6 +1,6 @@
-//! `rapport access`: tokens, and whether a store asks for them.
+//! `rapport access`: manages tokens and enables authentication.
 
-use crate::client::Answer;
+use crate::client::TypedResponse;
 use crate::cmd::flags::{CallArgs, optional_time};
 use crate::error::Failure;
 use crate::output::{Shape, Show, Table, say};
@@ -66,9 +66,9 @@ pub struct CreateArgs {
     expires_at: Option<String>,
 }
 
-/// Runs one verb.
+/// Runs an `access` subcommand.
 pub fn run(command: &AccessCommand, call: &CallArgs) -> Result<(), Failure> {
-    let (client, shape) = call.open();
+    let (client, format) = call.open();
     match command {
         AccessCommand::Token(TokenCommand::Create(args)) => {
             let body = TokenBody {
@@ -80,29 +80,32 @@ pub fn run(command: &AccessCommand, call: &CallArgs) -> Result<(), Failure> {
                 rate: args.rate.map(i64::from),
                 expires_at: optional_time("--expires-at", args.expires_at.as_deref())?,
             };
-            show_made(&client.without_repeats().post("/v1/access/tokens", &body)?, shape);
+            print_created_token(&client.without_retries().post("/v1/access/tokens", &body)?, format);
         }
         AccessCommand::Token(TokenCommand::Rotate { id }) => {
-            show_made(&client.without_repeats().post_empty(&format!("{}/rotate", token_path(id)))?, shape);
+            print_created_token(
+                &client.without_retries().post_empty(&format!("{}/rotate", token_path(id)))?,
+                format,
+            );
             say(&format_args!(
                 "{id} stays valid for a day; `rapport access token revoke {id}` revokes it sooner"
             ));
         }
         AccessCommand::Token(TokenCommand::List) => {
-            let answer = client.get::<TokensAnswer>("/v1/access/tokens")?;
-            answer.print(shape, &render(&answer.tokens, crate::clock::now()));
+            let response = client.get::<TokensAnswer>("/v1/access/tokens")?;
+            response.print(format, &render(&response.tokens, crate::clock::now()));
         }
         AccessCommand::Token(TokenCommand::Revoke { id }) => {
             let token = client.delete::<TokenAnswer>(&token_path(id))?;
             token.print(
-                shape,
+                format,
                 &format!("revoked {id} of {}; every node rejects it within seconds", token.name),
             );
         }
         AccessCommand::Close => {
-            let closed = client.post_empty::<IgnoredAny>("/v1/access/close")?;
-            closed.print(
-                shape,
+            let response = client.post_empty::<IgnoredAny>("/v1/access/close")?;
+            response.print(
+                format,
                 &"authentication enabled: within seconds every node requires tokens, \
              according to its configuration",
             );
@@ -115,26 +118,26 @@ fn token_path(id: &str) -> String {
     format!("/v1/access/tokens/{}", encode(id))
 }
 
-/// The token alone goes to stdout: `rapport access token create .. > file` makes a token file.
-fn show_made(made: &Answer<MadeTokenAnswer>, shape: Shape) {
-    if shape == Shape::Text {
-        say(&format_args!("created {}; this is the only time that its secret is shown", made.id));
-        if let Some(secret) = &made.site_secret {
+/// Prints only the token to stdout, so that `rapport access token create .. > file` writes a token file.
+fn print_created_token(created: &TypedResponse<MadeTokenAnswer>, format: Shape) {
+    if format == Shape::Text {
+        say(&format_args!("created {}; this is the only time that its secret is shown", created.id));
+        if let Some(secret) = &created.site_secret {
             say(&format_args!("site secret, for signing user ids on your server, never in a page: {secret}"));
         }
     }
-    made.print(shape, &made.token);
+    created.print(format, &created.token);
 }
 
 fn render(tokens: &[TokenAnswer], now: Timestamp) -> String {
     let mut table = Table::new(&["id", "name", "role", "for", "rate>", "expires", "last used here"]);
     for token in tokens {
-        let ends = match (token.revoked_at, token.expires_at) {
+        let expiry = match (token.revoked_at, token.expires_at) {
             (Some(at), _) => format!("revoked {}", at.show()),
             (None, Some(at)) if at.0 <= now => format!("expired {}", at.show()),
             (None, at) => at.show(),
         };
-        let limits: Vec<&str> = token
+        let restrictions: Vec<&str> = token
             .channels
             .iter()
             .chain(&token.events)
@@ -146,9 +149,9 @@ fn render(tokens: &[TokenAnswer], now: Timestamp) -> String {
             &token.id,
             &token.name,
             &token.role,
-            &limits.join(", "),
+            &restrictions.join(", "),
             &token.rate,
-            &ends,
+            &expiry,
             &token.used_at,
         ]);
     }
@@ -162,15 +165,18 @@ mod tests {
     use serde_json::json;
 
     #[test]
-    fn a_list_of_tokens_says_which_are_over() {
+    fn token_list_marks_expired_and_revoked_tokens() {
         let token = |id: &str, expires_at: Option<&str>, revoked_at: Option<&str>| {
             fixture(json!({"id": id, "name": "crm", "expires_at": expires_at, "revoked_at": revoked_at}))
         };
-        let (past, ahead) = ("2026-01-01T00:00:00Z", "2027-01-01T00:00:00Z");
+        let (past, future) = ("2026-01-01T00:00:00Z", "2027-01-01T00:00:00Z");
         let now = Timestamp::parse("2026-06-01T00:00:00Z").expect("a time");
-        let all =
-            [token("t-1", None, None), token("t-2", Some(past), None), token("t-3", Some(ahead), Some(past))];
-        let table = render(&all, now);
+        let tokens = [
+            token("t-1", None, None),
+            token("t-2", Some(past), None),
+            token("t-3", Some(future), Some(past)),
+        ];
+        let table = render(&tokens, now);
         let lines: Vec<&str> = table.lines().collect();
         assert!(
             !lines[1].contains("expired") && lines[2].contains("expired") && lines[3].contains("revoked"),

@@ -1,6 +1,6 @@
-//! `rapport audit`: who did what, for people as a table and for other systems as lines.
+//! `rapport audit`: shows the audit log as a table, or exports it as NDJSON.
 
-use crate::client::{Answer, CallError, Client, pages, raw_items};
+use crate::client::{CallError, Client, TypedResponse, pages, raw_items};
 use crate::cmd::flags::{CallArgs, optional_time};
 use crate::error::{Failure, file_failure};
 use crate::output::{Shape, Show, Table, print, print_json, say, show_or};
@@ -11,7 +11,7 @@ use std::fs::File;
 use std::io::{BufWriter, Write};
 use std::path::{Path, PathBuf};
 
-/// Entries that one call brings at most.
+/// The maximum page size.
 const PAGE_ENTRIES: usize = 1_000;
 
 /// `rapport audit`.
@@ -39,22 +39,22 @@ pub struct AuditArgs {
     call: CallArgs,
 }
 
-/// Shows or exports the audit.
+/// Shows or exports the audit log.
 pub fn run(args: &AuditArgs) -> Result<(), Failure> {
-    let (client, shape) = args.call.open();
+    let (client, format) = args.call.open();
     let query = AuditQuery {
         who: args.who.clone(),
         customer: args.customer.clone(),
-        ..period(args.from.as_deref(), args.to.as_deref())?
+        ..period_query(args.from.as_deref(), args.to.as_deref())?
     };
     if let Some(file) = &args.out {
         return export(&client, query, file);
     }
     let limit = args.limit as usize;
     let (mut entries, mut raw) = (Vec::new(), Vec::new());
-    for page in read(&client, AuditQuery { limit: Some(limit.min(PAGE_ENTRIES) as i64), ..query }) {
+    for page in read_pages(&client, AuditQuery { limit: Some(limit.min(PAGE_ENTRIES) as i64), ..query }) {
         let page = page?;
-        match shape {
+        match format {
             Shape::Json => raw.extend(raw_items!(page.entries)),
             Shape::Text => entries.extend(page.into_inner().entries),
         }
@@ -62,39 +62,39 @@ pub fn run(args: &AuditArgs) -> Result<(), Failure> {
             break;
         }
     }
-    match shape {
+    match format {
         Shape::Json => print_json(&json!({ "entries": raw[..limit.min(raw.len())] })),
         Shape::Text => print(&render(&entries[..limit.min(entries.len())])),
     }
     Ok(())
 }
 
-/// The query for all entries between `--from` and `--to`, in the largest pages.
-pub fn period(from: Option<&str>, to: Option<&str>) -> Result<AuditQuery, Failure> {
+/// Builds the query for all entries between `--from` and `--to`, with the maximum page size.
+pub fn period_query(from: Option<&str>, to: Option<&str>) -> Result<AuditQuery, Failure> {
     let (from, to) = (optional_time("--from", from)?, optional_time("--to", to)?);
     Ok(AuditQuery { from, to, limit: Some(PAGE_ENTRIES as i64), ..AuditQuery::default() })
 }
 
 /// Pages of entries, newest first.
-pub fn read(
+pub fn read_pages(
     client: &Client,
     query: AuditQuery,
-) -> impl Iterator<Item = Result<Answer<AuditPage>, CallError>> {
+) -> impl Iterator<Item = Result<TypedResponse<AuditPage>, CallError>> {
     pages(move |cursor| client.query("/v1/audit", &AuditQuery { cursor, ..query.clone() }))
 }
 
 fn export(client: &Client, query: AuditQuery, file: &Path) -> Result<(), Failure> {
-    let failed = |error: &std::io::Error| file_failure("write", file, error);
-    let mut out = BufWriter::new(File::create(file).map_err(|error| failed(&error))?);
+    let write_error = |error: &std::io::Error| file_failure("write", file, error);
+    let mut out = BufWriter::new(File::create(file).map_err(|error| write_error(&error))?);
     let mut count = 0_u64;
-    for page in read(client, query) {
+    for page in read_pages(client, query) {
         let page = page?;
         for entry in raw_items!(page.entries) {
-            writeln!(out, "{entry}").map_err(|error| failed(&error))?;
+            writeln!(out, "{entry}").map_err(|error| write_error(&error))?;
             count += 1;
         }
     }
-    out.flush().map_err(|error| failed(&error))?;
+    out.flush().map_err(|error| write_error(&error))?;
     say(&format_args!("wrote {count} entries to {}", file.display()));
     Ok(())
 }
@@ -107,16 +107,27 @@ fn render(entries: &[AuditEntry]) -> String {
             (before, after) => before.or(after).unwrap_or_default().to_owned(),
         };
         let customer = entry.customer.as_deref().map(|pseudonym| format!("customer {pseudonym}"));
-        let about = entry.about.as_deref().filter(|about| !change.contains(about)).map(str::to_owned);
-        let to: Vec<String> = customer
+        let subject = entry.about.as_deref().filter(|subject| !change.contains(subject)).map(str::to_owned);
+        let targets: Vec<String> = customer
             .into_iter()
-            .chain(about)
+            .chain(subject)
             .chain(Some(change).filter(|change| !change.is_empty()))
             .collect();
-        let done = if entry.dry_run { "dry run" } else { "done" };
-        let result =
-            if entry.status < 400 { done.to_owned() } else { show_or(&entry.code, &entry.status.show()) };
-        table.push(&[&entry.at, &entry.who, &entry.role, &entry.what, &to.join(", "), &result, &entry.from]);
+        let success_label = if entry.dry_run { "dry run" } else { "done" };
+        let result = if entry.status < 400 {
+            success_label.to_owned()
+        } else {
+            show_or(&entry.code, &entry.status.show())
+        };
+        table.push(&[
+            &entry.at,
+            &entry.who,
+            &entry.role,
+            &entry.what,
+            &targets.join(", "),
+            &result,
+            &entry.from,
+        ]);
     }
     table.or_if_empty("no audit entries found")
 }
@@ -127,19 +138,19 @@ mod tests {
     use crate::fixture::fixture;
 
     #[test]
-    fn an_entry_says_who_did_what_and_whether_it_was_done() {
+    fn entry_shows_actor_action_and_result() {
         let entry = |status: u16, code: Option<&str>| {
             fixture(
                 json!({"at": "2026-03-01T09:00:00Z", "who": "ann", "role": "publisher", "what": "activatePlaybook", "about": "p2",
                    "before": "p1", "after": "p2", "customer": null, "status": status, "code": code, "from": "10.0.0.7"}),
             )
         };
-        let told = render(&[entry(200, None), entry(403, Some("forbidden"))]);
-        let lines: Vec<&str> = told.lines().collect();
+        let output = render(&[entry(200, None), entry(403, Some("forbidden"))]);
+        let lines: Vec<&str> = output.lines().collect();
         assert!(
             lines[1].contains("p1 -> p2") && lines[1].contains("done") && !lines[1].contains("p2, "),
-            "{told}"
+            "{output}"
         );
-        assert!(lines[2].contains("forbidden"), "{told}");
+        assert!(lines[2].contains("forbidden"), "{output}");
     }
 }

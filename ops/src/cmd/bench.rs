@@ -144,7 +144,7 @@ fn measure(args: &LoadArgs) -> Result<(), Failure> {
     let (client, shape) = args.call.open();
     let interrupt = Interrupt::listen()?;
     let load =
-        LoadRun { args, mix: &mix, zipf: &zipf, client: client.without_repeats(), interrupt: &interrupt };
+        LoadRun { args, mix: &mix, zipf: &zipf, client: client.without_retries(), interrupt: &interrupt };
     let report: LoadReport = load.run()?;
     match shape {
         Shape::Json => print_json(&report.json()),

@@ -6,7 +6,7 @@ mod follow;
 mod reach;
 mod run_text;
 
-use crate::client::Answer;
+use crate::client::TypedResponse;
 use crate::cmd::flags::{CallArgs, run_name};
 use crate::error::Failure;
 use clap::{Args, Subcommand};
@@ -209,7 +209,7 @@ pub fn run(command: &CampaignCommand) -> Result<(), Failure> {
 fn show(named: &NamedRun, verb: Option<&str>) -> Result<(), Failure> {
     let (client, shape) = named.call.open();
     let path = path_of(&named.run);
-    let run: Answer<CampaignAnswer> = match verb {
+    let run: TypedResponse<CampaignAnswer> = match verb {
         None => client.get(&path)?,
         Some(verb) => client.post_empty(&format!("{path}/{verb}"))?,
     };

@@ -2,7 +2,7 @@
 
 mod rollout;
 
-use crate::client::{Answer, CallError, Client};
+use crate::client::{CallError, Client, TypedResponse};
 use crate::cmd::flags::CallArgs;
 use crate::cmd::hold::hold_line;
 use crate::cmd::store::KeyspaceArgs;
@@ -98,7 +98,7 @@ pub fn run(command: &ClusterCommand) -> Result<(), Failure> {
         ClusterCommand::Version { call } => show_version(call)?,
         ClusterCommand::Finalize { call } => {
             let (client, _) = call.open();
-            client.ask_cluster("/v1/cluster/finalize", &ClusterChangeQuery::default())?;
+            client.post_cluster_change("/v1/cluster/finalize", &ClusterChangeQuery::default())?;
             show_version(call)?;
         }
         ClusterCommand::Recover { keyspace, yes, json } => {
@@ -171,9 +171,9 @@ pub fn change(
     client: &Client,
     what: &str,
     shown: &ClusterAnswer,
-) -> Result<Answer<ClusterChangeAnswer>, CallError> {
+) -> Result<TypedResponse<ClusterChangeAnswer>, CallError> {
     let query = ClusterChangeQuery { seen: Some(shown.agreed.state_version), to: None };
-    client.ask_cluster(&format!("/v1/cluster/{what}"), &query)
+    client.post_cluster_change(&format!("/v1/cluster/{what}"), &query)
 }
 
 /// Where the cluster stands, on stderr: the plan before something is changed.

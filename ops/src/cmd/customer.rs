@@ -13,7 +13,7 @@ mod count;
 mod overrides;
 pub mod words;
 
-use crate::client::{Answer, Client, raw_items};
+use crate::client::{Client, TypedResponse, raw_items};
 use crate::cmd::flags::CallArgs;
 use crate::error::Failure;
 use crate::output::{Shape, print, print_json};
@@ -138,7 +138,7 @@ fn show(id: &str, call: &CallArgs) -> Result<(), Failure> {
 /// What an agent would offer now; nothing is decided by it. `None` where it can't be said: not every playbook has a desk.
 fn look_at_desk(id: &str, client: Client) -> Option<ExplanationAnswer> {
     let question = LookQuestion { channel: "desk".into(), limit: Some(1), ..LookQuestion::default() };
-    client.for_playbooks().post(&customer_path(id, "/looks"), &question).ok().map(Answer::into_inner)
+    client.for_playbooks().post(&customer_path(id, "/looks"), &question).ok().map(TypedResponse::into_inner)
 }
 
 fn history(id: &str, limit: u32, call: &CallArgs) -> Result<(), Failure> {

@@ -3,7 +3,7 @@
 //! One customer who can't be decided ends nothing: the run goes on and names it. Whatever else goes wrong ends the page, which is
 //! asked again as a whole. Leaves out what a decision counts as.
 
-use crate::client::{Answer, CallError, Client};
+use crate::client::{CallError, Client, TypedResponse};
 use crate::error::Failure;
 use actors::serving::rate_limiter::RateLimiter;
 use node_api::decision::{DecisionAnswer, DecisionQuestion};
@@ -26,7 +26,7 @@ const CATCH_UP: Duration = Duration::from_secs(1);
 #[derive(Debug)]
 pub enum DecideOutcome {
     /// It decided.
-    Decided(Box<Answer<DecisionAnswer>>),
+    Decided(Box<TypedResponse<DecisionAnswer>>),
     /// The question is not for this customer.
     Refused(Box<ProblemAnswer>),
     /// It could not decide for this customer, and would not next time.
@@ -84,7 +84,7 @@ pub fn decide_all(
     }
 }
 
-fn outcome_of(heard: Result<Answer<DecisionAnswer>, CallError>) -> Result<DecideOutcome, CallError> {
+fn outcome_of(heard: Result<TypedResponse<DecisionAnswer>, CallError>) -> Result<DecideOutcome, CallError> {
     match heard {
         Ok(decision) => Ok(DecideOutcome::Decided(Box::new(decision))),
         Err(CallError::Refused(problem)) if problem.status == 422 => Ok(DecideOutcome::Refused(problem)),
@@ -172,7 +172,7 @@ mod tests {
         let calls = Arc::new(Mutex::new(Vec::new()));
         let heard = Arc::clone(&calls);
         thread::spawn(move || node(&listener, &heard));
-        let client = Client::new(&server).surviving_restarts().expect("somebody is there");
+        let client = Client::new(&server).with_reconnects().expect("somebody is there");
         let customers = ["ann", "bad", "cut", "dee"].map(str::to_owned);
         let answers = decide_all(&client, &RateLimit::of(1_000), &customers, |_| DecisionQuestion::default())
             .expect("answers");

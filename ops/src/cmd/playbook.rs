@@ -6,7 +6,7 @@ mod preflight;
 mod pull;
 mod uses;
 
-use crate::client::{Answer, CallError, Client, raw_items};
+use crate::client::{CallError, Client, TypedResponse, raw_items};
 use crate::cmd::flags::CallArgs;
 use crate::error::Failure;
 use crate::output::{Shape, Show, Table, print, print_json, say, show_or};
@@ -437,7 +437,7 @@ fn list_scheduled(call: &CallArgs) -> Result<(), Failure> {
     Ok(())
 }
 
-fn print_scheduled(answer: &Answer<ScheduledAnswer>, shape: Shape) {
+fn print_scheduled(answer: &TypedResponse<ScheduledAnswer>, shape: Shape) {
     let mut table = Table::new(&["playbook", "active from", "why not"]);
     for one in &answer.scheduled {
         let lacks = format!("would overwrite later changes: {}", one.overwrites.join("; "));

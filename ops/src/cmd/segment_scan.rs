@@ -1,6 +1,6 @@
 //! Shared by counts, campaign runs and exports: following a scan, and progress and reject files that survive a kill.
 
-use crate::client::{Answer, Client};
+use crate::client::{Client, TypedResponse};
 use crate::error::{Failure, file_failure};
 use crate::output::say;
 use indicatif::{ProgressBar, ProgressStyle};
@@ -21,7 +21,7 @@ pub fn run_count<T: DeserializeOwned>(
     path: &str,
     body: &impl Serialize,
     job: fn(&T) -> &ScanAnswer,
-) -> Result<Answer<T>, Failure> {
+) -> Result<TypedResponse<T>, Failure> {
     let mut answer = client.post::<T>(path, body)?;
     let id = job(&answer).id.clone();
     let (bar, mut pause) = (spinner(&id), PAUSE_RANGE.0);

@@ -78,7 +78,7 @@ fn move_shard(client: &Client, shape: Shape, shard: u32, to: &str) -> Result<(),
     let (from, epoch_before) = owner(&before);
     say(&format_args!("shard {shard} is moving from {from} to {to}"));
     let query = ClusterChangeQuery { seen: Some(before.state_version), to: Some(to.to_owned()) };
-    client.ask_cluster(&format!("/v1/cluster/shards/{shard}/move"), &query)?;
+    client.post_cluster_change(&format!("/v1/cluster/shards/{shard}/move"), &query)?;
     for _ in 0..LOOKS_MAX {
         let (node, epoch) = owner(&*client.get("/v1/cluster/shards")?);
         if node == to {

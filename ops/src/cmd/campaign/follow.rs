@@ -112,7 +112,7 @@ pub fn run(args: &CampaignRunArgs) -> Result<(), Failure> {
     let (client, shape) = args.call.open();
     let file = args.progress.clone().unwrap_or_else(|| format!("{}.campaign.json", args.run).into());
     let mut progress = open_progress(args, &file)?;
-    let client = client.surviving_restarts()?;
+    let client = client.with_reconnects()?;
     let is_new = !is_known(&client, &args.run)?;
     // A run that the node knows gets the flags even when it is over, so that it can refuse a change.
     if !progress.done || !is_new {

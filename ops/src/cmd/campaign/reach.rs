@@ -23,7 +23,7 @@ const EXAMPLES_MAX: usize = 10;
 /// Counts, and prints what was counted.
 pub fn run(args: &CampaignRunArgs) -> Result<(), Failure> {
     let (client, shape) = args.call.open();
-    let reach = count(&client.surviving_restarts()?, args)?;
+    let reach = count(&client.with_reconnects()?, args)?;
     match shape {
         Shape::Json => {
             let counts = json!({

@@ -22,7 +22,7 @@ pub struct CountArgs {
 /// Counts. The job goes on if the command is interrupted, and repeating the command joins it.
 pub fn run(args: &CountArgs, call: &CallArgs) -> Result<(), Failure> {
     let (client, shape) = call.open();
-    let client = client.surviving_restarts()?;
+    let client = client.with_reconnects()?;
     let body = CountBody { segment: args.segment.clone(), channel: args.channel.clone() };
     let answer = run_count(&client, "/v1/counts", &body, |answer: &CountAnswer| &answer.job)?;
     let count = answer.count.ok_or_else(|| Failure::Failed("the node returned no count".to_owned()))?;

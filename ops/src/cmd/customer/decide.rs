@@ -2,7 +2,7 @@
 //! why an offer is missing.
 
 use super::{decision_text, path, summary};
-use crate::client::{Answer, CallError, Client};
+use crate::client::{CallError, Client, TypedResponse};
 use crate::clock;
 use crate::cmd::flags::CallArgs;
 use crate::cmd::playbook;
@@ -100,7 +100,7 @@ fn print_page(
     decision: &DecisionAnswer,
     explanation: Option<&ExplanationAnswer>,
 ) {
-    let view = client.get(&customer_path(&args.id, "")).map(Answer::into_inner).unwrap_or_default();
+    let view = client.get(&customer_path(&args.id, "")).map(TypedResponse::into_inner).unwrap_or_default();
     let summary = summary::render(Some(decision), explanation, &view);
     print(&format_args!("{summary}\n\n{}", decision_text::render(decision, explanation)));
     if let (Some(offer), Some(explanation)) = (&args.why_not, explanation) {
@@ -121,7 +121,7 @@ fn look(args: &DecideArgs, client: &Client, shape: Shape) -> Result<(), Failure>
         let question =
             LookQuestion { channel, direction, placement, purpose, files, offer, ..LookQuestion::default() };
         let answer = client.clone().for_playbooks().post(&path(&args.id, "/looks")?, &question);
-        let answer: Answer<ExplanationAnswer> = answer.map_err(playbook::print_diagnostics)?;
+        let answer: TypedResponse<ExplanationAnswer> = answer.map_err(playbook::print_diagnostics)?;
         match (shape, &args.why_not) {
             (Shape::Json, None) => print_json(&answer.json()),
             (Shape::Json, Some(_)) => {
@@ -154,7 +154,7 @@ pub fn explain(
     decision: &DecisionAnswer,
     customer: &str,
     offer: &str,
-) -> Result<Answer<ExplanationAnswer>, CallError> {
+) -> Result<TypedResponse<ExplanationAnswer>, CallError> {
     let path = customer_path(customer, &format!("/decisions/{}", encode(&decision.decision_id)));
     client.query(&path, &OfferQuery { offer: Some(offer.to_owned()) })
 }

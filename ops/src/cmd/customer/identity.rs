@@ -1,7 +1,7 @@
 //! `rapport customer alias|merge|unmerge`: which ids are one customer.
 
 use super::path;
-use crate::client::Answer;
+use crate::client::TypedResponse;
 use crate::cmd::flags::CallArgs;
 use crate::error::Failure;
 use crate::output::Shape;
@@ -41,7 +41,7 @@ pub enum AliasCommand {
 /// Adds or removes an alias.
 pub fn alias(command: AliasCommand, call: &CallArgs) -> Result<(), Failure> {
     let (client, shape) = call.open();
-    let (answer, done): (Answer<AliasAnswer>, _) = match command {
+    let (answer, done): (TypedResponse<AliasAnswer>, _) = match command {
         AliasCommand::Retire { id, alias } => {
             let path = format!("{}/retire", alias_path(&id, &alias)?);
             (client.post_empty(&path)?, "is free for its next owner and no longer")
@@ -71,7 +71,7 @@ pub fn unmerge(id: &str, merge_id: &str, call: &CallArgs) -> Result<(), Failure>
     Ok(())
 }
 
-fn print_merge(answer: &Answer<MergeAnswer>, shape: Shape, done: &str) {
+fn print_merge(answer: &TypedResponse<MergeAnswer>, shape: Shape, done: &str) {
     let MergeAnswer { from, customer, merge_id, applied } = &**answer;
     let before = if *applied { "" } else { ", as before" };
     answer.print(shape, &format!("merge {merge_id}: customer {from} {done} customer {customer}{before}"));

@@ -1,7 +1,7 @@
 //! `rapport customer override`: an offer put first or kept away by hand, for a reason and a time.
 
 use super::path;
-use crate::client::Answer;
+use crate::client::TypedResponse;
 use crate::cmd::flags::CallArgs;
 use crate::error::Failure;
 use crate::output::Shape;
@@ -74,7 +74,11 @@ fn put(action: ActionWord, done: &str, args: &OverrideArgs, call: &CallArgs) -> 
     print_outcome(&answer, call, &format!("{} {done} until {until}", args.offer))
 }
 
-fn print_outcome(answer: &Answer<OverrideChangeAnswer>, call: &CallArgs, done: &str) -> Result<(), Failure> {
+fn print_outcome(
+    answer: &TypedResponse<OverrideChangeAnswer>,
+    call: &CallArgs,
+    done: &str,
+) -> Result<(), Failure> {
     answer.print(Shape::of(call.json), &if answer.applied { done } else { "there was no override" });
     Ok(())
 }

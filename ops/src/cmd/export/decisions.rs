@@ -5,7 +5,7 @@
 //! it. It counts as shown only once a response says so; where a cap counts what is shown, it takes its slot. The file
 //! and the progress are on disk page by page: a run that was killed cuts off what was not, and goes on. Leaves out the deciding.
 
-use crate::client::{Answer, Client};
+use crate::client::{Client, TypedResponse};
 use crate::cmd::decide_many::{DecideOutcome, RateLimit, decide_all};
 use crate::cmd::flags::{CallArgs, run_name};
 use crate::cmd::segment_scan::{self, RejectedCustomers};
@@ -106,7 +106,7 @@ pub fn run(args: &ExportDecisionsArgs) -> Result<(), Failure> {
     out.seek(SeekFrom::End(0)).map_err(trouble)?;
     let rejects = RejectedCustomers::of(beside(args, ".rejects.ndjson"));
     rejects.cut(progress.reject_bytes)?;
-    let client = client.surviving_restarts()?;
+    let client = client.with_reconnects()?;
     let bar = segment_scan::spinner(&args.run);
     let rate_limit = RateLimit::of(args.rate);
     while !progress.done {
@@ -211,7 +211,7 @@ fn export_page(
 }
 
 /// A line for each decision that has something to show.
-fn add_line(counts: &mut ExportCounts, lines: &mut Vec<u8>, decision: &Answer<DecisionAnswer>) {
+fn add_line(counts: &mut ExportCounts, lines: &mut Vec<u8>, decision: &TypedResponse<DecisionAnswer>) {
     if decision.items.is_empty() {
         counts.nothing += 1;
         return;

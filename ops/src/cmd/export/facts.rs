@@ -57,7 +57,7 @@ pub fn run(args: &ExportFactsArgs) -> Result<(), Failure> {
         )));
     }
     let mut position = args.after.clone().or(last);
-    let client = client.surviving_restarts()?;
+    let client = client.with_reconnects()?;
     let mut count = 0;
     while !interrupt.is_raised() {
         let page = page(&client, position.as_deref(), args.types.as_deref())?;

@@ -1,6 +1,6 @@
 //! The types of tags and event fields that the active playbook declares.
 
-use crate::client::{Answer, CallError, Client};
+use crate::client::{CallError, Client, TypedResponse};
 use node_api::playbook::PlaybookSummary;
 use node_tables::fields::{FieldKind, FieldList};
 use playbook::TagKind;
@@ -39,7 +39,7 @@ pub fn event_data(client: &Client) -> Result<FieldList, CallError> {
 }
 
 fn active(client: &Client) -> Result<PlaybookSummary<Document>, CallError> {
-    client.clone().for_playbooks().get("/v1/playbooks/active").map(Answer::into_inner)
+    client.clone().for_playbooks().get("/v1/playbooks/active").map(TypedResponse::into_inner)
 }
 
 fn kind(word: &str) -> FieldKind {

@@ -138,7 +138,7 @@ fn changed_at(path: &Path) -> Result<Timestamp, Failure> {
         .map_err(|error| open_failure(path, &error))?;
     let now = clock::now();
     // A node refuses times that are years ago. What was last true then is older than nearly all it knows, and no mistake.
-    let at = clock::timestamp_of(changed).min(now).max(now.plus_ms(DAY_MS - PAST_MAX_MS));
+    let at = clock::to_timestamp(changed).min(now).max(now.plus_ms(DAY_MS - PAST_MAX_MS));
     say(&format_args!("no --as-of: rows without a time are dated {at}, when the file was last changed"));
     Ok(at)
 }

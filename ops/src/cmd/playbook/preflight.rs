@@ -2,7 +2,7 @@
 //! findings.
 
 use super::files::Files;
-use crate::client::{Answer, Client};
+use crate::client::{Client, TypedResponse};
 use crate::cmd::flags::CallArgs;
 use crate::error::Failure;
 use crate::output::{Shape, Show, Table, print, print_json, say};
@@ -51,7 +51,7 @@ const FINDINGS_PRINTED_MAX: usize = 20;
 
 /// A preflight that has come to its end.
 pub struct Finished {
-    answer: Answer<PreflightAnswer>,
+    answer: TypedResponse<PreflightAnswer>,
     report: PreflightReport,
 }
 
@@ -112,7 +112,7 @@ pub fn say_findings(ended: &Finished) {
 }
 
 /// Waits for the end of this preflight and no other.
-fn wait(client: &Client, preflight: &str) -> Result<Answer<PreflightAnswer>, Failure> {
+fn wait(client: &Client, preflight: &str) -> Result<TypedResponse<PreflightAnswer>, Failure> {
     let bar = ProgressBar::new_spinner().with_prefix("scanning customers");
     loop {
         let answer = client.get::<PreflightAnswer>(PATH)?;

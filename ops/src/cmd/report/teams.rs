@@ -31,9 +31,9 @@ const COLUMNS: [&str; 8] =
 impl TeamsArgs {
     /// Scans the audit log and prints each team's activity.
     pub fn run(&self) -> Result<(), Failure> {
-        let query = audit::period(self.from.as_deref(), self.to.as_deref())?;
+        let query = audit::period_query(self.from.as_deref(), self.to.as_deref())?;
         let mut work = TeamWork::default();
-        for page in audit::read(&self.print.call.open().0, query) {
+        for page in audit::read_pages(&self.print.call.open().0, query) {
             page?.entries.iter().for_each(|entry| work.add(entry));
         }
         let object = |row: Vec<Value>| COLUMNS.into_iter().zip(row).collect::<Value>();
