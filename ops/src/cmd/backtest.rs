@@ -1,9 +1,10 @@
-//! `rapport backtest`: what another policy would have brought, from a log of what was shown by chance. A playbook is tried by the node on
-//! its own decisions ([`playbook`]).
+//! `rapport backtest`: estimates a policy's reward from a log of randomised impressions. A playbook is instead evaluated by the node, on
+//! its logged decisions ([`playbook`]).
 //!
-//! A log of any system is lines of `{id, arm, probability, reward, ..features}`: what was shown, how likely that was, what came of it,
-//! and whatever the policy goes by. A policy is lines of `{arm, probability, ..features}`: how likely it shows each arm where the
-//! features are these, and perhaps the `reward` that is expected of it. Leaves out the formulas ([`::playbook::statistics::off_policy`]).
+//! The log may come from any system. Each line is `{id, arm, probability, reward, ..features}`: the arm shown, its sampling probability,
+//! the observed reward and the features that the policy uses. Each policy line is `{arm, probability, ..features}`: the probability of
+//! showing the arm given these features, optionally with its expected `reward`. The estimators are in
+//! [`::playbook::statistics::off_policy`].
 
 mod playbook;
 
@@ -19,12 +20,12 @@ use std::fs::File;
 use std::io::{BufRead, BufReader};
 use std::path::{Path, PathBuf};
 
-/// Rows that a guess of a reward starts from, each with the log's mean: what was rarely shown is guessed to be like the rest.
+/// Weight of the prior, in rows: the predicted reward of a rarely shown arm shrinks towards the log's mean.
 const PRIOR_ROWS: f64 = 100.0;
-/// So far the probabilities of a policy may be from 1: tables are rounded.
-const SUM_OFF_MAX: f64 = 0.01;
+/// How far the sum of a policy's probabilities may be from 1, to allow for rounding.
+const SUM_TOLERANCE: f64 = 0.01;
 
-/// What to judge, and by which log.
+/// `rapport backtest`.
 #[derive(Debug, Args)]
 pub struct BacktestArgs {
     /// The playbook to try on the node's logged decisions: a directory of YAML or JSON files
@@ -50,7 +51,7 @@ pub struct BacktestArgs {
     call: CallArgs,
 }
 
-/// Judges the policy.
+/// Evaluates the policy or playbook and prints the estimates.
 pub fn run(args: &BacktestArgs) -> Result<(), Failure> {
     let (log, policy) = match (&args.log, &args.policy, &args.dir) {
         (Some(log), Some(policy), _) => (log, policy),
@@ -59,23 +60,23 @@ pub fn run(args: &BacktestArgs) -> Result<(), Failure> {
     };
     let policy = Policy::read(policy)?;
     let rows = read_log(log, &policy)?;
-    let value = evaluate_policy(&weighed(&rows, &policy))
+    let value = evaluate_policy(&weighted_rows(&rows, &policy))
         .ok_or_else(|| Failure::Usage(format!("{} has no rows", log.display())))?;
     match Shape::of(args.call.json) {
-        Shape::Json => print_json(&document(&value)),
-        Shape::Text => print(&table(&value)),
+        Shape::Json => print_json(&to_json(&value)),
+        Shape::Text => print(&render_table(&value)),
     }
     Ok(())
 }
 
-/// How likely each arm is shown, by the features that the policy goes by.
+/// The probability of each arm, given the feature values.
 #[derive(Debug)]
 struct Policy {
     features: Vec<String>,
-    /// Numbers of contexts by the values of their features.
+    /// Maps feature values to a context index.
     contexts: HashMap<Vec<String>, usize>,
     arms: HashMap<String, usize>,
-    /// By context and arm.
+    /// Keyed by context index and arm index.
     choices: HashMap<(usize, usize), Choice>,
 }
 
@@ -85,7 +86,7 @@ struct Choice {
     reward: Option<f64>,
 }
 
-/// A row of the log, as the policy sees it.
+/// A log row, with its context and arm resolved to the policy's indexes.
 struct LogRow {
     context: usize,
     arm: usize,
@@ -93,11 +94,11 @@ struct LogRow {
     reward: f64,
 }
 
-const OF_POLICY: [&str; 3] = ["arm", "probability", "reward"];
+const RESERVED_FIELDS: [&str; 3] = ["arm", "probability", "reward"];
 
 impl Policy {
     fn read(path: &Path) -> Result<Self, Failure> {
-        let lines = lines_of(path)?;
+        let lines = read_lines(path)?;
         let mut policy = Policy {
             features: Vec::new(),
             contexts: HashMap::new(),
@@ -106,26 +107,30 @@ impl Policy {
         };
         for line in lines {
             let line = line?;
-            let features: BTreeSet<String> =
-                line.fields.keys().filter(|name| !OF_POLICY.contains(&name.as_str())).cloned().collect();
+            let features: BTreeSet<String> = line
+                .fields
+                .keys()
+                .filter(|name| !RESERVED_FIELDS.contains(&name.as_str()))
+                .cloned()
+                .collect();
             let features = Vec::from_iter(features);
             if policy.choices.is_empty() {
                 policy.features = features;
             } else if policy.features != features {
                 let expected = policy.features.join(", ");
                 return Err(
-                    line.wrong(&format!("has different features from the previous lines ({expected})"))
+                    line.error(&format!("has different features from the previous lines ({expected})"))
                 );
             }
-            let (context, arm) = (policy.context_of(&line)?, line.name("arm")?);
-            let next = policy.contexts.len();
-            let context = *policy.contexts.entry(context).or_insert(next);
-            let next = policy.arms.len();
-            let arm = *policy.arms.entry(arm).or_insert(next);
+            let (context, arm) = (policy.context_of(&line)?, line.label("arm")?);
+            let next_ix = policy.contexts.len();
+            let context = *policy.contexts.entry(context).or_insert(next_ix);
+            let next_ix = policy.arms.len();
+            let arm = *policy.arms.entry(arm).or_insert(next_ix);
             let reward = line.fields.get("reward").map(|_| line.number("reward")).transpose()?;
-            let choice = Choice { probability: line.share("probability")?, reward };
+            let choice = Choice { probability: line.probability("probability")?, reward };
             if policy.choices.insert((context, arm), choice).is_some() {
-                return Err(line.wrong("lists the same arm twice"));
+                return Err(line.error("lists the same arm twice"));
             }
         }
         policy.check_sums(path)?;
@@ -136,45 +141,52 @@ impl Policy {
         let mut sums = vec![0.0; self.contexts.len()];
         self.choices.iter().for_each(|((context, _), choice)| sums[*context] += choice.probability);
         for (values, context) in &self.contexts {
-            if (sums[*context] - 1.0).abs() > SUM_OFF_MAX {
-                let named = self.features.iter().zip(values).map(|(name, value)| format!("{name}={value}"));
-                let named: Vec<String> = named.collect();
-                let place =
-                    if named.is_empty() { String::new() } else { format!(" where {}", named.join(", ")) };
-                let what =
-                    format!("the probabilities add up to {:.4}{place}; they must sum to 1", sums[*context]);
-                return Err(Failure::Usage(format!("{}: {what}", path.display())));
+            if (sums[*context] - 1.0).abs() > SUM_TOLERANCE {
+                let conditions =
+                    self.features.iter().zip(values).map(|(name, value)| format!("{name}={value}"));
+                let conditions: Vec<String> = conditions.collect();
+                let where_clause = if conditions.is_empty() {
+                    String::new()
+                } else {
+                    format!(" where {}", conditions.join(", "))
+                };
+                let message = format!(
+                    "the probabilities add up to {:.4}{where_clause}; they must sum to 1",
+                    sums[*context]
+                );
+                return Err(Failure::Usage(format!("{}: {message}", path.display())));
             }
         }
         Ok(())
     }
 
     fn context_of(&self, line: &Line) -> Result<Vec<String>, Failure> {
-        self.features.iter().map(|feature| line.name(feature)).collect()
+        self.features.iter().map(|feature| line.label(feature)).collect()
     }
 }
 
 fn read_log(path: &Path, policy: &Policy) -> Result<Vec<LogRow>, Failure> {
     let mut rows = Vec::new();
-    // An arm that the policy never shows has a number as well.
-    let mut others: HashMap<String, usize> = HashMap::new();
-    for line in lines_of(path)? {
+    // Arms that the policy never shows need indexes too.
+    let mut unlisted_arms: HashMap<String, usize> = HashMap::new();
+    for line in read_lines(path)? {
         let line = line?;
         let values = policy.context_of(&line)?;
         let Some(context) = policy.contexts.get(&values) else {
-            let named = policy.features.iter().zip(&values).map(|(name, value)| format!("{name}={value}"));
-            let named = Vec::from_iter(named).join(", ");
-            return Err(line.wrong(&format!("has {named}, which the policy does not cover")));
+            let conditions =
+                policy.features.iter().zip(&values).map(|(name, value)| format!("{name}={value}"));
+            let conditions = Vec::from_iter(conditions).join(", ");
+            return Err(line.error(&format!("has {conditions}, which the policy does not cover")));
         };
-        let arm = line.name("arm")?;
+        let arm = line.label("arm")?;
         let arm = policy.arms.get(&arm).copied().unwrap_or_else(|| {
-            let next = policy.arms.len() + others.len();
-            *others.entry(arm).or_insert(next)
+            let next_ix = policy.arms.len() + unlisted_arms.len();
+            *unlisted_arms.entry(arm).or_insert(next_ix)
         });
-        let probability = line.share("probability")?;
+        let probability = line.probability("probability")?;
         if probability == 0.0 {
             return Err(
-                line.wrong("was shown with probability 0; give the probability with which it was sampled")
+                line.error("was shown with probability 0; give the probability with which it was sampled")
             );
         }
         rows.push(LogRow { context: *context, arm, probability, reward: line.number("reward")? });
@@ -182,99 +194,100 @@ fn read_log(path: &Path, policy: &Policy) -> Result<Vec<LogRow>, Failure> {
     Ok(rows)
 }
 
-/// Each row under the policy, with what is guessed of rewards: as the policy says, else as the log does.
-fn weighed(rows: &[LogRow], policy: &Policy) -> Vec<WeightedRow> {
+/// Adds importance weights and predicted rewards to the rows. A prediction comes from the policy if it has one, otherwise from the log.
+fn weighted_rows(rows: &[LogRow], policy: &Policy) -> Vec<WeightedRow> {
     let mean = rows.iter().map(|row| row.reward).sum::<f64>() / rows.len().max(1) as f64;
-    let mut seen: HashMap<(usize, usize), (f64, f64)> = HashMap::new();
+    let mut observed: HashMap<(usize, usize), (f64, f64)> = HashMap::new();
     for row in rows {
-        let (count, sum) = seen.entry((row.context, row.arm)).or_default();
+        let (count, sum) = observed.entry((row.context, row.arm)).or_default();
         (*count, *sum) = (*count + 1.0, *sum + row.reward);
     }
-    let guess = |place: (usize, usize)| {
-        let of_policy = policy.choices.get(&place).and_then(|choice| choice.reward);
-        of_policy.unwrap_or_else(|| {
-            let (count, sum) = seen.get(&place).copied().unwrap_or_default();
+    let predict_reward = |key: (usize, usize)| {
+        let declared = policy.choices.get(&key).and_then(|choice| choice.reward);
+        declared.unwrap_or_else(|| {
+            let (count, sum) = observed.get(&key).copied().unwrap_or_default();
             (sum + PRIOR_ROWS * mean) / (count + PRIOR_ROWS)
         })
     };
     let mut expected = vec![0.0; policy.contexts.len()];
-    // In order: sums of the same numbers are the same.
-    let places: std::collections::BTreeMap<_, _> = policy.choices.iter().collect();
-    for (place, choice) in places {
-        expected[place.0] += choice.probability * guess(*place);
+    // Sorted, so that the floating-point sums are deterministic.
+    let sorted_choices: std::collections::BTreeMap<_, _> = policy.choices.iter().collect();
+    for (key, choice) in sorted_choices {
+        expected[key.0] += choice.probability * predict_reward(*key);
     }
-    let row = |row: &LogRow| {
-        let place = (row.context, row.arm);
-        let chosen = policy.choices.get(&place).map_or(0.0, |choice| choice.probability);
+    let weigh_row = |row: &LogRow| {
+        let key = (row.context, row.arm);
+        let policy_probability = policy.choices.get(&key).map_or(0.0, |choice| choice.probability);
         WeightedRow {
-            weight: chosen / row.probability,
+            weight: policy_probability / row.probability,
             reward: row.reward,
-            predicted_reward: guess(place),
+            predicted_reward: predict_reward(key),
             policy_estimate: expected[row.context],
         }
     };
-    rows.iter().map(row).collect()
+    rows.iter().map(weigh_row).collect()
 }
 
-/// A line of a file, as an object.
+/// An input line, parsed as a JSON object.
 struct Line {
-    place: String,
+    location: String,
     fields: Map<String, Value>,
 }
 
 impl Line {
-    fn wrong(&self, what: &str) -> Failure {
-        Failure::Usage(format!("{} {what}", self.place))
+    fn error(&self, message: &str) -> Failure {
+        Failure::Usage(format!("{} {message}", self.location))
     }
 
-    /// A word or a number that names something.
-    fn name(&self, key: &str) -> Result<String, Failure> {
+    /// Reads a string, number or boolean field as a categorical label.
+    fn label(&self, key: &str) -> Result<String, Failure> {
         match self.fields.get(key) {
             Some(Value::String(text)) => Ok(text.clone()),
             Some(value @ (Value::Number(_) | Value::Bool(_))) => Ok(value.to_string()),
-            Some(_) => Err(self.wrong(&format!("has no text or number as {key}"))),
-            None => Err(self.wrong(&format!("lacks {key}"))),
+            Some(_) => Err(self.error(&format!("has no text or number as {key}"))),
+            None => Err(self.error(&format!("lacks {key}"))),
         }
     }
 
     fn number(&self, key: &str) -> Result<f64, Failure> {
         match self.fields.get(key) {
-            Some(Value::Bool(yes)) => Ok(f64::from(u8::from(*yes))),
+            Some(Value::Bool(flag)) => Ok(f64::from(u8::from(*flag))),
             Some(value) => {
                 let number = value.as_f64().filter(|number| number.is_finite());
-                number.ok_or_else(|| self.wrong(&format!("has no number as {key}")))
+                number.ok_or_else(|| self.error(&format!("has no number as {key}")))
             }
-            None => Err(self.wrong(&format!("lacks {key}"))),
+            None => Err(self.error(&format!("lacks {key}"))),
         }
     }
 
-    fn share(&self, key: &str) -> Result<f64, Failure> {
-        let share = self.number(key)?;
-        match (0.0..=1.0).contains(&share) {
-            true => Ok(share),
-            false => Err(self.wrong(&format!("has {share} as {key}; give a number from 0 to 1"))),
+    fn probability(&self, key: &str) -> Result<f64, Failure> {
+        let probability = self.number(key)?;
+        match (0.0..=1.0).contains(&probability) {
+            true => Ok(probability),
+            false => Err(self.error(&format!("has {probability} as {key}; give a number from 0 to 1"))),
         }
     }
 }
 
-fn lines_of(path: &Path) -> Result<impl Iterator<Item = Result<Line, Failure>>, Failure> {
+fn read_lines(path: &Path) -> Result<impl Iterator<Item = Result<Line, Failure>>, Failure> {
     let file = File::open(path).map_err(|error| file_failure("read", path, &error))?;
     let path = path.to_owned();
-    let lines = BufReader::new(file).lines().enumerate().filter_map(move |(at, line)| {
-        let place = format!("{}, line {}", path.display(), at + 1);
+    let lines = BufReader::new(file).lines().enumerate().filter_map(move |(ix, line)| {
+        let location = format!("{}, line {}", path.display(), ix + 1);
         let text = match line {
             Ok(text) if text.trim().is_empty() => return None,
             Ok(text) => text,
             Err(error) => return Some(Err(file_failure("read", &path, &error))),
         };
-        let read = serde_json::from_str(text.trim_start_matches('\u{feff}'));
-        let read = read.map_err(|error| Failure::Usage(format!("{place} is not a JSON object: {error}")));
-        Some(read.map(|fields| Line { place, fields }))
+        let parsed = serde_json::from_str(text.trim_start_matches('\u{feff}'));
+        let parsed =
+            parsed.map_err(|error| Failure::Usage(format!("{location} is not a JSON object: {error}")));
+        Some(parsed.map(|fields| Line { location, fields }))
     });
     Ok(lines)
 }
 
-fn document(value: &PolicyValue) -> Value {
+fn to_json(value: &PolicyValue) -> Value {
     let estimate = EstimateAnswer::from;
     json!({
         "rows": value.rows,
@@ -294,18 +307,18 @@ fn document(value: &PolicyValue) -> Value {
     })
 }
 
-fn table(value: &PolicyValue) -> String {
+fn render_table(value: &PolicyValue) -> String {
     let mut table = Table::new(&["estimate", "reward>", "95 % interval"]);
-    for (name, one) in [
+    for (name, estimate) in [
         ("as logged", value.logged),
         ("IPS", value.ips),
         ("SNIPS", value.snips),
         ("doubly robust", value.doubly_robust),
         ("direct (biased)", value.direct),
     ] {
-        let interval = one.interval();
-        let range = format!("{} to {}", short(interval.low), short(interval.high));
-        table.row([name.to_owned(), short(one.value), range]);
+        let interval = estimate.interval();
+        let range = format!("{} to {}", format_reward(interval.low), format_reward(interval.high));
+        table.row([name.to_owned(), format_reward(estimate.value), range]);
     }
     format!(
         "{table}\n\n{} rows, effective sample size {}; the largest weight is {}, the mean {}\n{}",
@@ -317,8 +330,8 @@ fn table(value: &PolicyValue) -> String {
     )
 }
 
-/// Rewards are often shares of a percent.
-fn short(number: f64) -> String {
+/// Uses five decimals, because rewards are often fractions of a percent.
+fn format_reward(number: f64) -> String {
     format!("{number:.5}")
 }
 
@@ -328,12 +341,15 @@ fn describe(value: &PolicyValue) -> String {
         return "not enough data: the log rarely contains the actions that this policy would choose"
             .to_owned();
     }
-    let words = match (interval.low > 0.0, interval.high < 0.0) {
+    let verdict = match (interval.low > 0.0, interval.high < 0.0) {
         (true, _) => "this policy would have performed better than the logged one",
         (_, true) => "this policy would have performed worse than the logged one",
         _ => "no significant difference from the logged policy",
     };
-    format!("{words}: {:+.5} per decision ({:+.5} to {:+.5})", value.gain.value, interval.low, interval.high)
+    format!(
+        "{verdict}: {:+.5} per decision ({:+.5} to {:+.5})",
+        value.gain.value, interval.low, interval.high
+    )
 }
 
 #[cfg(test)]
@@ -341,18 +357,18 @@ mod tests {
     use super::*;
     use std::io::Write;
 
-    fn file(lines: &[&str]) -> tempfile::NamedTempFile {
+    fn temp_file(lines: &[&str]) -> tempfile::NamedTempFile {
         let mut file = tempfile::NamedTempFile::new().expect("a file");
         file.write_all(lines.join("\n").as_bytes()).expect("written");
         file
     }
 
-    fn value(log: &[&str], policy: &[&str]) -> Result<PolicyValue, String> {
-        let (log, policy) = (file(log), file(policy));
+    fn evaluate(log: &[&str], policy: &[&str]) -> Result<PolicyValue, String> {
+        let (log, policy) = (temp_file(log), temp_file(policy));
         let read = || {
             let policy = Policy::read(policy.path())?;
             let rows = read_log(log.path(), &policy)?;
-            Ok(evaluate_policy(&weighed(&rows, &policy)).expect("rows"))
+            Ok(evaluate_policy(&weighted_rows(&rows, &policy)).expect("rows"))
         };
         read().map_err(|failure: Failure| failure.to_string())
     }
@@ -364,33 +380,33 @@ mod tests {
         r#"{"id": 4, "arm": "c", "probability": 0.5, "reward": 1, "place": 2}"#,
     ];
 
-    /// Weights 2, 0, 2 and 0; guesses of one half.
+    /// The importance weights are 2, 0, 2 and 0, and the policy predicts a reward of 0.5.
     #[test]
-    fn a_policy_is_judged_by_the_rows_that_it_would_have_made() {
+    fn policy_is_evaluated_on_rows_that_match_its_choices() {
         let policy = [
             r#"{"arm": "a", "probability": 1, "reward": 0.5, "place": 1}"#,
             r#"{"arm": "a", "probability": 0.5, "reward": 0.5, "place": 2}"#,
             r#"{"arm": "b", "probability": 0.5, "reward": 0.5, "place": 2}"#,
         ];
-        let value = value(&LOG, &policy).expect("readable");
+        let value = evaluate(&LOG, &policy).expect("readable");
         assert_eq!((value.ips.value, value.snips.value, value.direct.value), (0.5, 0.5, 0.5));
         assert_eq!((value.weight_max, value.effective_rows, value.doubly_robust.value), (2.0, 2.0, 0.5));
         assert!(describe(&value).starts_with("not enough data"));
-        assert_eq!(document(&value)["estimates"]["ips"]["value"], 0.5);
+        assert_eq!(to_json(&value)["estimates"]["ips"]["value"], 0.5);
     }
 
     #[test]
-    fn what_is_wrong_is_named_with_its_line() {
+    fn errors_include_the_line_number() {
         let check = |log: &[&str], policy: &[&str], expected: &str| {
-            let error = value(log, policy).expect_err("wrong");
+            let error = evaluate(log, policy).expect_err("the input is invalid");
             assert!(error.contains(expected), "{error}");
         };
-        let whole = r#"{"arm": "a", "probability": 1}"#;
-        check(&["{"], &[whole], "line 1 is not a JSON object");
-        check(&[r#"{"arm": "a", "reward": 1}"#], &[whole], "line 1 lacks probability");
-        check(&[r#"{"arm": "a", "probability": 0, "reward": 1}"#], &[whole], "with probability 0");
+        let always_a = r#"{"arm": "a", "probability": 1}"#;
+        check(&["{"], &[always_a], "line 1 is not a JSON object");
+        check(&[r#"{"arm": "a", "reward": 1}"#], &[always_a], "line 1 lacks probability");
+        check(&[r#"{"arm": "a", "probability": 0, "reward": 1}"#], &[always_a], "with probability 0");
         check(&LOG, &[r#"{"arm": "a", "probability": 0.5}"#], "add up to 0.5");
         check(&LOG, &[r#"{"arm": "a", "probability": 1, "place": 1}"#], "line 3 has place=2");
-        check(&LOG, &[whole, r#"{"arm": "b", "probability": 0, "place": 1}"#], "different features");
+        check(&LOG, &[always_a, r#"{"arm": "b", "probability": 0, "place": 1}"#], "different features");
     }
 }

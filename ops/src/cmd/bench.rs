@@ -1,8 +1,8 @@
-//! `rapport bench`: made-up catalogue, made-up customers, and calls sent as channels would send them.
+//! `rapport bench`: a load generator with a synthetic catalogue and synthetic customers.
 //!
-//! Everything goes over HTTP like any channel's calls. At a constant rate a call's time runs from when it was due, not from
-//! when it could be sent: a node that stands still for a second is seen by every call due in it (no coordinated
-//! omission). Leaves out what a good figure is: compare two runs on one machine.
+//! All requests go over HTTP, like those of a real channel. At a constant rate, latency is measured from when a request was due, not from
+//! when it was sent, so a one-second stall affects every request due in that second (no coordinated omission). There are no target figures:
+//! compare two runs on one machine.
 
 mod zipf;
 mod catalogue;
@@ -24,7 +24,7 @@ use catalogue::Catalogue;
 use clap::Subcommand;
 use load::{LoadArgs, LoadRun};
 use mix::Mix;
-use population::{PeopleArgs, Population};
+use population::{Population, PopulationArgs};
 use report::LoadReport;
 use std::fs::File;
 use std::io::Write;
@@ -57,7 +57,7 @@ pub enum BenchCommand {
     /// Create synthetic customers: import their tags, then record their consents
     Fill {
         #[command(flatten)]
-        people: PeopleArgs,
+        people: PopulationArgs,
         /// Tags per customer
         #[arg(long, default_value_t = 600, value_parser = clap::value_parser!(u32).range(1..=2_000))]
         tags: u32,
@@ -77,7 +77,7 @@ pub enum BenchCommand {
 pub fn run(command: &BenchCommand) -> Result<(), Failure> {
     match command {
         BenchCommand::World { dir, offers, dictionary, seed } => {
-            write_world(dir, &Catalogue { offers: *offers, dictionary: *dictionary, seed: *seed })
+            write_playbook(dir, &Catalogue { offers: *offers, dictionary: *dictionary, seed: *seed })
         }
         BenchCommand::Fill { people, tags, from, consents, call } => {
             fill(people, *tags, *from, *consents, call)
@@ -86,18 +86,18 @@ pub fn run(command: &BenchCommand) -> Result<(), Failure> {
     }
 }
 
-fn write_world(dir: &Path, catalogue: &Catalogue) -> Result<(), Failure> {
+fn write_playbook(dir: &Path, catalogue: &Catalogue) -> Result<(), Failure> {
     std::fs::create_dir_all(dir).map_err(|error| file_failure("make", dir, &error))?;
-    let there = std::fs::read_dir(dir).map_err(|error| file_failure("read", dir, &error))?;
+    let entries = std::fs::read_dir(dir).map_err(|error| file_failure("read", dir, &error))?;
     let files: Vec<(String, String)> = catalogue.files().collect();
-    let is_ours = |there: &str| files.iter().any(|(name, _)| name == there);
-    let mut there = there.flatten().map(|file| file.file_name().to_string_lossy().into_owned());
-    if let Some(other) = there.find(|there| !is_ours(there)) {
-        let what = format!(
+    let is_generated = |file_name: &str| files.iter().any(|(name, _)| name == file_name);
+    let mut existing_names = entries.flatten().map(|file| file.file_name().to_string_lossy().into_owned());
+    if let Some(other) = existing_names.find(|file_name| !is_generated(file_name)) {
+        let message = format!(
             "{} contains {other}, which belongs to another playbook; name an empty folder",
             dir.display()
         );
-        return Err(Failure::Usage(what));
+        return Err(Failure::Usage(message));
     }
     for (name, text) in files {
         let path = dir.join(name);
@@ -113,46 +113,50 @@ fn write_world(dir: &Path, catalogue: &Catalogue) -> Result<(), Failure> {
 }
 
 fn fill(
-    people: &PeopleArgs,
+    population_args: &PopulationArgs,
     tags: u32,
     from: u32,
     consents: Option<u32>,
     call: &CallArgs,
 ) -> Result<(), Failure> {
-    if from >= people.customers {
-        return Err(Failure::Usage(format!("--from {from}: there are {} customers", people.customers)));
+    if from >= population_args.customers {
+        return Err(Failure::Usage(format!(
+            "--from {from}: there are {} customers",
+            population_args.customers
+        )));
     }
-    let (client, shape) = call.open();
+    let (client, format) = call.open();
     let interrupt = Interrupt::listen()?;
-    let population = Population::of(people, tags);
-    let filled = population.fill(&client, from, consents.unwrap_or(people.customers), &interrupt)?;
-    match shape {
-        Shape::Json => print_json(&filled.json()),
-        Shape::Text => print(&filled),
+    let population = Population::new(population_args, tags);
+    let report = population.fill(&client, from, consents.unwrap_or(population_args.customers), &interrupt)?;
+    match format {
+        Shape::Json => print_json(&report.to_json()),
+        Shape::Text => print(&report),
     }
-    filled.check_success()
+    report.check_success()
 }
 
 fn measure(args: &LoadArgs) -> Result<(), Failure> {
-    let mix = Mix::parse(&args.mix).map_err(|what| Failure::Usage(format!("--mix {}: {what}", args.mix)))?;
+    let mix =
+        Mix::parse(&args.mix).map_err(|error| Failure::Usage(format!("--mix {}: {error}", args.mix)))?;
     let zipf = Zipf::new(args.people.customers.into(), args.zipf)
         .ok_or_else(|| Failure::Usage(format!("--zipf {}: expected a number from 0 to 10", args.zipf)))?;
-    // Made before the run: a place where nothing can be written is known before anything was measured.
+    // Create the file first, so that an unwritable path fails before the measurement.
     let plot = args.plot.as_ref().map(|path| File::create(path).map(|file| (path, file)));
     let plot =
         plot.transpose().map_err(|error| Failure::Usage(format!("--plot: can't write there: {error}")))?;
-    let (client, shape) = args.call.open();
+    let (client, format) = args.call.open();
     let interrupt = Interrupt::listen()?;
     let load =
         LoadRun { args, mix: &mix, zipf: &zipf, client: client.without_retries(), interrupt: &interrupt };
     let report: LoadReport = load.run()?;
-    match shape {
-        Shape::Json => print_json(&report.json()),
+    match format {
+        Shape::Json => print_json(&report.to_json()),
         Shape::Text => print(&report),
     }
     if let Some((path, mut file)) = plot {
-        let drawn = file.write_all(plot::of(&report).as_bytes());
-        drawn.map_err(|error| file_failure("write", path, &error))?;
+        let result = file.write_all(plot::render_svg(&report).as_bytes());
+        result.map_err(|error| file_failure("write", path, &error))?;
         say(&format_args!("latency by percentile: {}", path.display()));
     }
     interrupt.check()?;

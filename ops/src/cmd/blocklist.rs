@@ -1,4 +1,4 @@
-//! `rapport blocklist`: repairs of the built-in list. `rapport import blocklist` adds and removes addresses.
+//! `rapport blocklist`: corrects the built-in suppression list. `rapport import blocklist` adds and removes addresses.
 
 use crate::cmd::flags::{CallArgs, optional_time, parse_time};
 use crate::error::Failure;
@@ -17,13 +17,12 @@ pub enum BlocklistCommand {
         /// The start of the period
         #[arg(long, value_name = "TIME")]
         from: String,
-        /// Its end [default: now]
+        /// The end of the period [default: now]
         #[arg(long, value_name = "TIME")]
         to: Option<String>,
     },
 }
 
-/// Runs one verb.
 pub fn run(command: &BlocklistCommand, call: &CallArgs) -> Result<(), Failure> {
     let BlocklistCommand::Lift { cause, from, to } = command;
     let lift = BlocklistLift {
@@ -31,11 +30,11 @@ pub fn run(command: &BlocklistCommand, call: &CallArgs) -> Result<(), Failure> {
         from: Time(parse_time("--from", from)?),
         to: optional_time("--to", to.as_deref())?,
     };
-    let (client, shape) = call.open();
-    let answer = client.post::<BlocklistLiftAnswer>("/v1/blocklists/suppression/lifts", &lift)?;
-    let (Time(from), Time(to)) = (answer.from, answer.to);
-    answer.print(
-        shape,
+    let (client, format) = call.open();
+    let response = client.post::<BlocklistLiftAnswer>("/v1/blocklists/suppression/lifts", &lift)?;
+    let (Time(from), Time(to)) = (response.from, response.to);
+    response.print(
+        format,
         &format!("addresses that {cause} from {from} to {to} are no longer blocked for that cause"),
     );
     Ok(())

@@ -46,7 +46,7 @@ const CAMPAIGN_HELP: &str = "The run continues in the cluster, even if this comm
  fails. Repeat the command to reattach; a changed flag is either applied or rejected. No customer is \
  contacted or counted twice.";
 
-/// One run.
+/// Selects a run by name.
 #[derive(Debug, Args)]
 pub struct NamedRun {
     /// The run's name
@@ -98,13 +98,13 @@ pub struct CampaignRunArgs {
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u64).range(1..))]
     pub budget: Option<u64>,
     /// Budget for messages in the playbook's currency, at the channel's cost
-    #[arg(long, value_name = "AMOUNT", conflicts_with_all = ["budget", "journey"], value_parser = amount)]
+    #[arg(long, value_name = "AMOUNT", conflicts_with_all = ["budget", "journey"], value_parser = parse_amount)]
     pub budget_amount: Option<f64>,
     /// Spend the budget on the customers with the highest priority
     #[arg(long)]
     pub best_first: bool,
     /// Withhold this share of the eligible customers as the run's own control group, such as 0.1
-    #[arg(long, value_name = "SHARE", value_parser = share)]
+    #[arg(long, value_name = "SHARE", value_parser = parse_share)]
     pub control: Option<f64>,
     /// Run only at these times of day, such as 09:00-18:00. Can be repeated
     #[arg(long, value_name = "FROM-TO")]
@@ -136,14 +136,14 @@ impl CampaignRunArgs {
         self.channel.as_deref().unwrap_or("preferred")
     }
 
-    /// Whom it asks for what, as the node takes it.
-    fn question(&self) -> ReachBody {
+    /// The targeting parameters, as the body of a reach request.
+    fn reach_body(&self) -> ReachBody {
         ReachBody {
             segment: self.segment.clone(),
             audience: self.audience.clone(),
             channel: self.channel().into(),
             purpose: Some(self.purpose.as_str().into()),
-            offers: given(&self.offer),
+            offers: non_empty(&self.offer),
             use_case: self.use_case.clone(),
             journey: self.journey.clone(),
             run: Some(self.run.clone()),
@@ -152,8 +152,8 @@ impl CampaignRunArgs {
         }
     }
 
-    /// The whole run, as the node takes it.
-    fn body(&self, after: Option<String>) -> CampaignBody {
+    /// The body of the request that starts the run.
+    fn campaign_body(&self, after: Option<String>) -> CampaignBody {
         CampaignBody {
             rate: self.rate,
             start: self.start.clone(),
@@ -163,34 +163,33 @@ impl CampaignRunArgs {
             budget_amount: self.budget_amount,
             control_share: self.control,
             best_first: self.best_first.then_some(true),
-            hours: given(&self.hours),
-            days: given(&self.days),
+            hours: non_empty(&self.hours),
+            days: non_empty(&self.days),
             after,
-            ..self.question().into_campaign(self.run.clone())
+            ..self.reach_body().into_campaign(self.run.clone())
         }
     }
 }
 
-fn amount(text: &str) -> Result<f64, &'static str> {
+fn parse_amount(text: &str) -> Result<f64, &'static str> {
     text.parse::<f64>()
         .ok()
         .filter(|amount| amount.is_finite() && *amount > 0.0)
         .ok_or("write an amount above 0, such as 250.50")
 }
 
-fn share(text: &str) -> Result<f64, &'static str> {
+fn parse_share(text: &str) -> Result<f64, &'static str> {
     text.parse::<f64>()
         .ok()
         .filter(|share| (0.0..=0.5).contains(share))
         .ok_or("write 0 to 0.5, such as 0.1 for 10 %")
 }
 
-/// A list that was given, or nothing.
-fn given<T: Clone>(words: &[T]) -> Option<Vec<T>> {
-    (!words.is_empty()).then(|| words.to_vec())
+fn non_empty<T: Clone>(values: &[T]) -> Option<Vec<T>> {
+    (!values.is_empty()).then(|| values.to_vec())
 }
 
-fn path_of(run: &str) -> String {
+fn run_path(run: &str) -> String {
     format!("/v1/campaigns/{}", encode(run))
 }
 
@@ -199,27 +198,27 @@ pub fn run(command: &CampaignCommand) -> Result<(), Failure> {
         CampaignCommand::Run(args) if args.dry_run => reach::run(args),
         CampaignCommand::Run(args) => follow::run(args),
         CampaignCommand::List { call } => show_all(call),
-        CampaignCommand::Show(named) => show(named, None),
-        CampaignCommand::Pause(named) => show(named, Some("pause")),
-        CampaignCommand::Resume(named) => show(named, Some("resume")),
+        CampaignCommand::Show(args) => show(args, None),
+        CampaignCommand::Pause(args) => show(args, Some("pause")),
+        CampaignCommand::Resume(args) => show(args, Some("resume")),
         CampaignCommand::End { named, cancel } => show(named, Some(if *cancel { "cancel" } else { "end" })),
     }
 }
 
-fn show(named: &NamedRun, verb: Option<&str>) -> Result<(), Failure> {
-    let (client, shape) = named.call.open();
-    let path = path_of(&named.run);
-    let run: TypedResponse<CampaignAnswer> = match verb {
+fn show(args: &NamedRun, action: Option<&str>) -> Result<(), Failure> {
+    let (client, format) = args.call.open();
+    let path = run_path(&args.run);
+    let run: TypedResponse<CampaignAnswer> = match action {
         None => client.get(&path)?,
-        Some(verb) => client.post_empty(&format!("{path}/{verb}"))?,
+        Some(action) => client.post_empty(&format!("{path}/{action}"))?,
     };
-    run.print(shape, &run_text::in_full(&run));
+    run.print(format, &run_text::in_full(&run));
     Ok(())
 }
 
 fn show_all(call: &CallArgs) -> Result<(), Failure> {
-    let (client, shape) = call.open();
-    let answer = client.get::<CampaignsAnswer>("/v1/campaigns")?;
-    answer.print(shape, &run_text::as_table(&answer.campaigns));
+    let (client, format) = call.open();
+    let response = client.get::<CampaignsAnswer>("/v1/campaigns")?;
+    response.print(format, &run_text::as_table(&response.campaigns));
     Ok(())
 }

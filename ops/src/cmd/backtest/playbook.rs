@@ -1,6 +1,6 @@
-//! `rapport backtest DIR`: the node takes its logged decisions again under another playbook; here its progress and what it found.
+//! `rapport backtest DIR`: has the node replay its logged decisions under another playbook, and prints the progress and the report.
 
-use super::{BacktestArgs, short};
+use super::{BacktestArgs, format_reward};
 use crate::cmd::flags::optional_time;
 use crate::cmd::playbook::{files, print_diagnostics, request_files};
 use crate::error::Failure;
@@ -13,37 +13,36 @@ use std::path::Path;
 use std::thread::sleep;
 use std::time::Duration;
 
-/// How often the node is asked how far it is.
-const ASK_EVERY: Duration = Duration::from_millis(200);
+const POLL_INTERVAL: Duration = Duration::from_millis(200);
 /// Maximum offers printed: one screen. `--json` prints all.
 const OFFERS_MAX: usize = 20;
 
-/// Tries the playbook and prints what was found.
+/// Starts the backtest, waits for it and prints the report.
 pub fn run(dir: &Path, args: &BacktestArgs) -> Result<(), Failure> {
-    let (client, shape) = args.call.open();
-    let question = BacktestQuestion {
+    let (client, format) = args.call.open();
+    let request = BacktestQuestion {
         files: request_files(&files::read(dir)?),
         from: optional_time("--from", args.from.as_deref())?,
         to: optional_time("--to", args.to.as_deref())?,
         decisions_max: args.decisions_max,
     };
-    let begun = client.post::<BacktestAnswer>("/v1/backtests", &question).map_err(print_diagnostics)?;
-    let path = format!("/v1/backtests/{}", begun.backtest);
+    let started = client.post::<BacktestAnswer>("/v1/backtests", &request).map_err(print_diagnostics)?;
+    let path = format!("/v1/backtests/{}", started.backtest);
     let bar = ProgressBar::new_spinner().with_prefix("replaying decisions");
-    let ended = loop {
-        let answer = client.get::<BacktestAnswer>(&path)?;
-        if answer.state != BacktestState::Running {
-            break answer;
+    let finished = loop {
+        let response = client.get::<BacktestAnswer>(&path)?;
+        if response.state != BacktestState::Running {
+            break response;
         }
-        bar.set_message(answer.decisions.show());
+        bar.set_message(response.decisions.show());
         bar.tick();
-        sleep(ASK_EVERY);
+        sleep(POLL_INTERVAL);
     };
     bar.finish_and_clear();
-    let Some(report) = &ended.report else {
-        return Err(Failure::Failed(format!("the backtest did not finish: {}", ended.detail.show())));
+    let Some(report) = &finished.report else {
+        return Err(Failure::Failed(format!("the backtest did not finish: {}", finished.detail.show())));
     };
-    ended.print(shape, &render(report));
+    finished.print(format, &render(report));
     Ok(())
 }
 
@@ -57,35 +56,41 @@ fn render(report: &BacktestReport) -> String {
         ]);
     }
     let [decisions, logged, changed] = [report.decisions, report.logged, report.changed].map(format_count);
-    let mut head = format!(
+    let mut headline = format!(
         "{decisions} of {logged} decisions replayed, {changed} of them with a different top recommendation"
     );
     if report.inputs_expired > 0 {
-        head +=
+        headline +=
             &format!("; {} skipped because their inputs have expired", format_count(report.inputs_expired));
     }
-    let acceptance = judged("acceptance", report.acceptance.as_ref());
+    let acceptance = describe_metric("acceptance", report.acceptance.as_ref());
     let value = match (&report.acceptance, &report.value) {
         (Some(_), None) => "value: not compared, because the two playbooks have different KPIs".to_owned(),
-        (_, value) => judged(&format!("value ({})", report.kpi.show()), value.as_ref()),
+        (_, value) => describe_metric(&format!("value ({})", report.kpi.show()), value.as_ref()),
     };
-    format!("{head}\n\n{offers}\n\n{acceptance}\n{value}")
+    format!("{headline}\n\n{offers}\n\n{acceptance}\n{value}")
 }
 
-fn judged(what: &str, policy: Option<&PolicyAnswer>) -> String {
+fn describe_metric(metric: &str, policy: Option<&PolicyAnswer>) -> String {
     let Some(policy) = policy.filter(|policy| policy.enough) else {
         return format!(
-            "{what}: not enough data; exploration rarely chose the offers that this playbook would"
+            "{metric}: not enough data; exploration rarely chose the offers that this playbook would"
         );
     };
-    let number =
-        |one: EstimateAnswer| format!("{} ({} to {})", short(one.value), short(one.low), short(one.high));
+    let format_estimate = |estimate: EstimateAnswer| {
+        format!(
+            "{} ({} to {})",
+            format_reward(estimate.value),
+            format_reward(estimate.low),
+            format_reward(estimate.high)
+        )
+    };
     format!(
-        "{what} per decision: {} as decided, {} under this playbook, a gain of {} over the active one; \
+        "{metric} per decision: {} as decided, {} under this playbook, a gain of {} over the active one; \
          effective sample size {}, largest weight {}",
-        number(policy.logged),
-        number(policy.dr),
-        number(policy.gain),
+        format_estimate(policy.logged),
+        format_estimate(policy.dr),
+        format_estimate(policy.gain),
         policy.effective_sample_size.show(),
         policy.largest_weight.show(),
     )

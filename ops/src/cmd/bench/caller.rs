@@ -1,4 +1,4 @@
-//! The calls of one connection.
+//! Generates and sends the requests of one benchmark connection.
 
 use super::mix::Operation;
 use super::population::customer_id;
@@ -17,30 +17,30 @@ use serde::de::IgnoredAny;
 use serde_json::{Value, json};
 use std::fmt::Write;
 
-/// Decisions remembered for responses: the last 64 of a connection.
+/// Recent decisions that each connection keeps, to send responses to them.
 const DECISIONS_MAX: usize = 64;
 
-/// One connection's calls.
+/// The request generator of one connection.
 pub struct Caller<'a> {
     client: &'a Client,
     zipf: &'a Zipf,
     rng: Rng,
     /// Makes ids unique to this connection and run.
-    name: String,
+    id_prefix: String,
     sent: u64,
-    bulk: u16,
+    bulk_size: u16,
     decisions: Vec<PastDecision>,
 }
 
 /// The fields of a decision that the services of `benches/baselines` return too.
 #[derive(Deserialize)]
-struct Decided {
+struct MinimalDecision {
     decision_id: String,
-    items: Vec<DecidedItem>,
+    items: Vec<MinimalDecisionItem>,
 }
 
 #[derive(Deserialize)]
-struct DecidedItem {
+struct MinimalDecisionItem {
     offer: Name,
 }
 
@@ -50,22 +50,37 @@ struct PastDecision {
     offer: Name,
 }
 
-/// A call that was made: what it turned out to be, and how it ended.
+/// The operation that was actually sent, and its result.
 pub struct CallOutcome {
-    /// A response without a decision to answer becomes a question.
+    /// `Inbound` replaces `Response` when there is no decision to respond to.
     pub operation: Operation,
-    /// Why it did not succeed.
-    pub failed: Option<String>,
+    /// `None` on success.
+    pub error_code: Option<String>,
 }
 
 impl<'a> Caller<'a> {
-    /// The calls of connection `number` in the run named `run`.
-    pub fn new(client: &'a Client, zipf: &'a Zipf, run: &str, number: u64, seed: u64, bulk: u16) -> Self {
+    /// Creates the caller for connection `number` of the run named `run`.
+    pub fn new(
+        client: &'a Client,
+        zipf: &'a Zipf,
+        run: &str,
+        number: u64,
+        seed: u64,
+        bulk_size: u16,
+    ) -> Self {
         let rng = Rng::new(seed, number);
-        Caller { client, zipf, rng, name: format!("{run}-{number}"), sent: 0, bulk, decisions: Vec::new() }
+        Caller {
+            client,
+            zipf,
+            rng,
+            id_prefix: format!("{run}-{number}"),
+            sent: 0,
+            bulk_size,
+            decisions: Vec::new(),
+        }
     }
 
-    /// Which operation comes next, and what depends on nothing but chance.
+    /// The connection's random number generator, also used to pick the next operation.
     pub fn rng(&mut self) -> &mut Rng {
         &mut self.rng
     }
@@ -76,25 +91,25 @@ impl<'a> Caller<'a> {
             Operation::Response if self.decisions.is_empty() => Operation::Inbound,
             other => other,
         };
-        let ended = match operation {
-            Operation::Event => self.event(),
-            Operation::Bulk => self.bulk(),
+        let result = match operation {
+            Operation::Event => self.send_event(),
+            Operation::Bulk => self.send_bulk(),
             Operation::Inbound => self.decide("app", DirectionWord::Inbound),
             Operation::Outbound => self.decide("sms", DirectionWord::Outbound),
             Operation::Response => self.respond(),
-            Operation::View => self.view(),
+            Operation::View => self.view_customer(),
         };
-        CallOutcome { operation, failed: ended.err() }
+        CallOutcome { operation, error_code: result.err() }
     }
 
-    fn customer(&mut self) -> String {
-        customer_id(self.zipf.draw(&mut self.rng))
+    fn sample_customer(&mut self) -> String {
+        customer_id(self.zipf.sample(&mut self.rng))
     }
 
-    fn one_event(&mut self, number: u64) -> Value {
+    fn generate_event(&mut self, number: u64) -> Value {
         json!({
-            "specversion": "1.0", "id": format!("{}-{}-{number}", self.name, self.sent), "source": "bench",
-            "type": "bench.used", "subject": self.customer(), "time": now().to_string(),
+            "specversion": "1.0", "id": format!("{}-{}-{number}", self.id_prefix, self.sent), "source": "bench",
+            "type": "bench.used", "subject": self.sample_customer(), "time": now().to_string(),
             "data": {
                 "mb": self.rng.between(0.1, 400.0), "cost": self.rng.between(0.0, 2.0),
                 "cell": format!("cell-{}", self.rng.whole(0, 999)), "roaming": self.rng.happens(0.1),
@@ -102,34 +117,35 @@ impl<'a> Caller<'a> {
         })
     }
 
-    fn event(&mut self) -> Result<(), String> {
-        let event = self.one_event(0);
-        let answer = self.client.post_event(&event).map_err(|error| failure_code(&error))?;
-        all_taken(&answer, 1)
+    fn send_event(&mut self) -> Result<(), String> {
+        let event = self.generate_event(0);
+        let response = self.client.post_event(&event).map_err(|error| failure_code(&error))?;
+        check_all_accepted(&response, 1)
     }
 
-    fn bulk(&mut self) -> Result<(), String> {
+    fn send_bulk(&mut self) -> Result<(), String> {
         let mut lines = String::new();
-        for number in 0..self.bulk {
-            let _ = writeln!(lines, "{}", self.one_event(number.into()));
+        for number in 0..self.bulk_size {
+            let _ = writeln!(lines, "{}", self.generate_event(number.into()));
         }
-        let answer = self
+        let response = self
             .client
             .post_lines::<EventsAnswer>("/v1/events", lines.as_bytes())
             .map_err(|error| failure_code(&error))?;
-        all_taken(&answer, self.bulk.into())
+        check_all_accepted(&response, self.bulk_size.into())
     }
 
     fn decide(&mut self, channel: &str, direction: DirectionWord) -> Result<(), String> {
-        let customer = self.customer();
-        let question = DecisionQuestion {
+        let customer = self.sample_customer();
+        let request = DecisionQuestion {
             channel: channel.into(),
             direction: Some(direction),
             limit: Some(13),
             ..DecisionQuestion::default()
         };
-        let answer = self.client.post::<Decided>(&customer_path(&customer, "/decisions"), &question);
-        let Decided { decision_id, items } = answer.map_err(|error| failure_code(&error))?.into_inner();
+        let response = self.client.post::<MinimalDecision>(&customer_path(&customer, "/decisions"), &request);
+        let MinimalDecision { decision_id, items } =
+            response.map_err(|error| failure_code(&error))?.into_inner();
         if let Some(first) = items.into_iter().next() {
             if self.decisions.len() == DECISIONS_MAX {
                 self.decisions.remove(0);
@@ -140,30 +156,30 @@ impl<'a> Caller<'a> {
     }
 
     fn respond(&mut self) -> Result<(), String> {
-        let Some(decided) = self.decisions.pop() else { return Ok(()) };
-        let id = format!("{}-{}", self.name, self.sent);
+        let Some(decision) = self.decisions.pop() else { return Ok(()) };
+        let id = format!("{}-{}", self.id_prefix, self.sent);
         let mut report =
-            ResponseReport::for_offer(&decided.decision_id, &decided.offer, ResponseWord::Clicked, id);
+            ResponseReport::for_offer(&decision.decision_id, &decision.offer, ResponseWord::Clicked, id);
         report.at = Some(Time(now()));
-        let path = customer_path(&decided.customer, "/responses");
+        let path = customer_path(&decision.customer, "/responses");
         self.client.post::<IgnoredAny>(&path, &report).map(|_| ()).map_err(|error| failure_code(&error))
     }
 
-    fn view(&mut self) -> Result<(), String> {
-        let path = customer_path(&self.customer(), "");
+    fn view_customer(&mut self) -> Result<(), String> {
+        let path = customer_path(&self.sample_customer(), "");
         self.client.get::<IgnoredAny>(&path).map(|_| ()).map_err(|error| failure_code(&error))
     }
 }
 
 /// Duplicates count as accepted, since the call may have been retried.
-fn all_taken(answer: &EventsAnswer, sent: u64) -> Result<(), String> {
-    if answer.accepted + answer.duplicate == sent {
+fn check_all_accepted(response: &EventsAnswer, sent: u64) -> Result<(), String> {
+    if response.accepted + response.duplicate == sent {
         return Ok(());
     }
-    Err(answer.rejected.first().map_or("not_all_events_taken", |event| &event.code).to_owned())
+    Err(response.rejected.first().map_or("not_all_events_taken", |event| &event.code).to_owned())
 }
 
-/// One word for a failure, to count by.
+/// The code under which the report counts a failure.
 fn failure_code(error: &CallError) -> String {
     match error {
         CallError::NoNode { .. } => "no_node".to_owned(),

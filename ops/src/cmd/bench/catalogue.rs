@@ -1,33 +1,30 @@
-//! A made-up playbook: many offers, each with three conditions over tags that everybody has and thirty weights over a large
-//! dictionary.
+//! A synthetic playbook: many offers, each with three conditions on core tags and thirty affinity weights over a large tag dictionary.
 //!
-//! Which tags are weighed follows Zipf's law, as with real interests: a few are everywhere, most are rare.
+//! The weighted tags follow a Zipf distribution, like real interests: a few are common and most are rare.
 
-use super::population::{CORE_TAGS, core_tag, is_yes_or_no, weighed_tag};
+use super::population::{CORE_TAGS, core_tag, is_bool_tag, weighted_tag};
 use super::zipf::Zipf;
 use crate::rng::Rng;
 use std::collections::BTreeSet;
 use std::fmt::Write;
 
-/// Weights of an offer.
-const WEIGHTS: usize = 30;
-/// Offers in a file: some megabytes of text.
-const OFFERS_IN_FILE: u32 = 4_000;
-/// Offers of one family, and how many groups there are.
-const FAMILY: u32 = 20;
-const GROUPS: u32 = 40;
+const WEIGHTS_PER_OFFER: usize = 30;
+/// Keeps each file to a few megabytes.
+const OFFERS_PER_FILE: u32 = 4_000;
+const OFFERS_PER_FAMILY: u32 = 20;
+const GROUP_COUNT: u32 = 40;
 
-/// What is written.
+/// Parameters of the synthetic playbook.
 pub struct Catalogue {
-    /// Offers.
+    /// Number of offers.
     pub offers: u32,
-    /// Tags that offers weigh.
+    /// Number of tags that affinity weights can refer to.
     pub dictionary: u32,
     /// The same seed writes the same playbook.
     pub seed: u64,
 }
 
-/// The event that load consists of, with five updates.
+/// The event type that the benchmark sends. It updates five tags.
 const EVENTS: &str = "\
 events:
   - type: bench.used
@@ -50,21 +47,21 @@ tenant: {zone: Europe/Berlin, currency: EUR}
 ";
 
 impl Catalogue {
-    /// File names and texts.
+    /// Yields the name and content of each file.
     pub fn files(&self) -> impl Iterator<Item = (String, String)> + '_ {
         let fixed = [
             ("rules.yaml".to_owned(), RULES.to_owned()),
             ("events.yaml".to_owned(), EVENTS.to_owned()),
-            ("tags.yaml".to_owned(), self.tags()),
+            ("tags.yaml".to_owned(), self.tags_yaml()),
         ];
-        let numbers = (0..self.offers).step_by(OFFERS_IN_FILE as usize);
-        fixed.into_iter().chain(numbers.map(|from| {
-            let to = (from + OFFERS_IN_FILE).min(self.offers);
-            (format!("offers-{from:06}.yaml"), self.offers(from, to))
+        let chunk_starts = (0..self.offers).step_by(OFFERS_PER_FILE as usize);
+        fixed.into_iter().chain(chunk_starts.map(|from| {
+            let to = (from + OFFERS_PER_FILE).min(self.offers);
+            (format!("offers-{from:06}.yaml"), self.offers_yaml(from, to))
         }))
     }
 
-    fn tags(&self) -> String {
+    fn tags_yaml(&self) -> String {
         let mut text = String::from("tags:\n");
         for (id, kind) in [
             ("used_mb_30d", "number"),
@@ -79,28 +76,28 @@ impl Catalogue {
             let _ = writeln!(text, "  - {{id: {}, type: number}}", core_tag(number));
         }
         for number in 0..u64::from(self.dictionary) {
-            let kind = if is_yes_or_no(number) { "bool" } else { "number" };
-            let _ = writeln!(text, "  - {{id: {}, type: {kind}}}", weighed_tag(number));
+            let kind = if is_bool_tag(number) { "bool" } else { "number" };
+            let _ = writeln!(text, "  - {{id: {}, type: {kind}}}", weighted_tag(number));
         }
         text
     }
 
-    fn offers(&self, from: u32, to: u32) -> String {
+    fn offers_yaml(&self, from: u32, to: u32) -> String {
         let Some(zipf) = Zipf::new(self.dictionary.into(), 1.0) else {
             unreachable!("a dictionary has tags");
         };
         let mut text = String::from("offers:\n");
         for number in from..to {
-            self.offer(number, &zipf, &mut text);
+            self.write_offer(number, &zipf, &mut text);
         }
         text
     }
 
-    fn offer(&self, number: u32, zipf: &Zipf, text: &mut String) {
+    fn write_offer(&self, number: u32, zipf: &Zipf, text: &mut String) {
         let mut rng = Rng::new(self.seed, number.into());
         let purpose = if number.is_multiple_of(50) { "service" } else { "marketing" };
         let owner = if number.is_multiple_of(3) { "partner:cafe" } else { "own" };
-        let (family, group) = (number / FAMILY, number % GROUPS);
+        let (family, group) = (number / OFFERS_PER_FAMILY, number % GROUP_COUNT);
         let conditions: Vec<String> = (0..3).map(|_| condition(&mut rng)).collect();
         let _ = writeln!(
             text,
@@ -112,14 +109,14 @@ impl Catalogue {
             rng.between(0.005, 0.055),
             conditions.join(" && "),
         );
-        let mut weighed = BTreeSet::new();
-        while weighed.len() < WEIGHTS {
-            weighed.insert(zipf.draw(&mut rng));
+        let mut weighted_tags = BTreeSet::new();
+        while weighted_tags.len() < WEIGHTS_PER_OFFER {
+            weighted_tags.insert(zipf.sample(&mut rng));
         }
-        for tag in weighed {
+        for tag in weighted_tags {
             let weight = rng.between(-0.4, 0.6);
-            let id = weighed_tag(tag);
-            let _ = if is_yes_or_no(tag) {
+            let id = weighted_tag(tag);
+            let _ = if is_bool_tag(tag) {
                 writeln!(text, "      - {{tag: {id}, equals: true, weight: {weight:.3}}}")
             } else {
                 let center = rng.pick(&[40, 60]);
@@ -129,11 +126,11 @@ impl Catalogue {
     }
 }
 
-/// Passes for about 62 of 100 customers.
+/// A random condition that about 62 % of customers pass.
 fn condition(rng: &mut Rng) -> String {
     let tag = core_tag(rng.whole(0, CORE_TAGS - 1));
-    let share = rng.whole(57, 67);
-    if rng.happens(0.5) { format!("t.{tag} < {share}") } else { format!("t.{tag} >= {}", 100 - share) }
+    let percent = rng.whole(57, 67);
+    if rng.happens(0.5) { format!("t.{tag} < {percent}") } else { format!("t.{tag} >= {}", 100 - percent) }
 }
 
 #[cfg(test)]
@@ -143,13 +140,13 @@ mod tests {
     use playbook::Dictionary;
 
     #[test]
-    fn the_made_up_playbook_is_a_playbook() {
+    fn synthetic_playbook_compiles() {
         let catalogue = Catalogue { offers: 4_100, dictionary: 600, seed: 7 };
         let files: Vec<(String, String)> = catalogue.files().collect();
         assert_eq!(files.len(), 5);
         match compile(&files, &Dictionary::default()) {
             Ok(compiled) => assert_eq!(compiled.playbook.offers.len(), 4_100),
-            Err(mistakes) => panic!("{}", mistakes[0]),
+            Err(diagnostics) => panic!("{}", diagnostics[0]),
         }
         assert_eq!(files, catalogue.files().collect::<Vec<_>>(), "the same seed writes the same");
     }

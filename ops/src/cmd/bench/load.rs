@@ -1,8 +1,8 @@
-//! The run: connections that take the next call as it is due, a warm-up that is not counted, a measured part that is.
+//! Runs the load: a warm-up phase, then a measured phase. Each connection takes the next call from a shared schedule.
 
 use super::caller::Caller;
 use super::mix::Mix;
-use super::population::PeopleArgs;
+use super::population::PopulationArgs;
 use super::report::{CallCounts, LoadReport};
 use super::schedule::Schedule;
 use super::zipf::Zipf;
@@ -23,7 +23,7 @@ use std::time::Duration;
 #[derive(Clone, Debug, Args)]
 pub struct LoadArgs {
     #[command(flatten)]
-    pub people: PeopleArgs,
+    pub people: PopulationArgs,
     /// Request types with their weights: event, bulk, inbound, outbound, response, view
     #[arg(long, default_value = "event=70,inbound=20,response=5,view=5", value_name = "MIX")]
     pub mix: String,
@@ -61,20 +61,15 @@ pub struct LoadArgs {
     pub call: CallArgs,
 }
 
-/// How often the progress bar moves: 250 ms.
-const BAR_EVERY: Duration = Duration::from_millis(250);
+const PROGRESS_INTERVAL: Duration = Duration::from_millis(250);
 
-/// What is run.
+/// A configured benchmark run.
 pub struct LoadRun<'a> {
-    /// As the operator said.
     pub args: &'a LoadArgs,
-    /// What is sent.
     pub mix: &'a Mix,
-    /// To whom.
+    /// Selects the customer of each call.
     pub zipf: &'a Zipf,
-    /// The node.
     pub client: Client,
-    /// Ctrl-C.
     pub interrupt: &'a Interrupt,
 }
 
@@ -83,83 +78,88 @@ impl LoadRun<'_> {
     pub fn run(&self) -> Result<LoadReport, Failure> {
         let run = now().ms().to_string();
         if self.args.warm_up > 0 {
-            self.part(&format!("{run}w"), "warm-up", self.args.warm_up, None);
+            self.run_phase(&format!("{run}w"), "warm-up", self.args.warm_up, None);
             self.interrupt.check()?;
         }
         let pids = &self.args.pid;
-        let cpu_before = if pids.is_empty() { None } else { Some(cpu::seconds_of(pids)?) };
-        let measured = self.part(&run, "measuring", self.args.seconds, self.args.chaos.as_deref());
-        // A node that was killed by the chaos has taken its count with it.
-        let cpu_after = cpu::seconds_of(pids).ok();
+        let cpu_before = if pids.is_empty() { None } else { Some(cpu::total_seconds(pids)?) };
+        let measured = self.run_phase(&run, "measuring", self.args.seconds, self.args.chaos.as_deref());
+        // If the chaos command killed the node, its CPU time is no longer available.
+        let cpu_after = cpu::total_seconds(pids).ok();
         let cpu = cpu_before.zip(cpu_after).map(|(before, after)| after - before);
         Ok(LoadReport { cpu_seconds: cpu, ..measured })
     }
 
-    fn part(&self, run: &str, title: &'static str, seconds: u32, chaos: Option<&str>) -> LoadReport {
+    fn run_phase(&self, run: &str, title: &'static str, seconds: u32, chaos: Option<&str>) -> LoadReport {
         let schedule = Schedule::start(self.args.rate, Duration::from_secs(seconds.into()));
-        let over = AtomicBool::new(false);
-        let is_over = || over.load(Ordering::Relaxed) || self.interrupt.is_raised();
-        let (taken, failures) = thread::scope(|scope| {
+        let finished = AtomicBool::new(false);
+        let is_over = || finished.load(Ordering::Relaxed) || self.interrupt.is_raised();
+        let (connection_counts, chaos_runs) = thread::scope(|scope| {
             let connections: Vec<_> = (0..self.args.connections)
                 .map(|number| {
                     scope.spawn({
                         let schedule = &schedule;
-                        move || self.connection(run, number.into(), schedule)
+                        move || self.run_connection(run, number.into(), schedule)
                     })
                 })
                 .collect();
-            let stirring = chaos.zip(self.args.chaos_every).map(|(command, every)| {
+            let chaos_thread = chaos.zip(self.args.chaos_every).map(|(command, interval_secs)| {
                 let (schedule, is_over) = (&schedule, &is_over);
                 scope.spawn(move || {
-                    chaos::run_repeatedly(command, Duration::from_secs(every.into()), schedule, is_over)
+                    chaos::run_repeatedly(
+                        command,
+                        Duration::from_secs(interval_secs.into()),
+                        schedule,
+                        is_over,
+                    )
                 })
             });
-            self.show(title, &schedule);
-            let taken: Vec<CallCounts> = connections
+            self.show_progress(title, &schedule);
+            let connection_counts: Vec<CallCounts> = connections
                 .into_iter()
-                .map(|it| it.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic)))
+                .map(|handle| handle.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic)))
                 .collect();
-            over.store(true, Ordering::Relaxed);
-            let failures =
-                stirring.map(|it| it.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic)));
-            (taken, failures)
+            finished.store(true, Ordering::Relaxed);
+            let chaos_runs = chaos_thread
+                .map(|handle| handle.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic)));
+            (connection_counts, chaos_runs)
         });
-        let took = schedule.elapsed();
-        let mut sum = CallCounts::new();
-        for part in &taken {
-            sum.add(part);
+        let elapsed = schedule.elapsed();
+        let mut total = CallCounts::new();
+        for counts in &connection_counts {
+            total.add(counts);
         }
         LoadReport {
             due_count: schedule.due_count().filter(|_| !self.interrupt.is_raised()),
-            rows: sum.rows(),
-            took,
+            rows: total.into_rows(),
+            elapsed,
             cpu_seconds: None,
-            failures: failures.unwrap_or(0),
+            chaos_runs: chaos_runs.unwrap_or(0),
             rate: self.args.rate,
             connections: self.args.connections,
         }
     }
 
-    fn connection(&self, run: &str, number: u64, schedule: &Schedule) -> CallCounts {
+    fn run_connection(&self, run: &str, number: u64, schedule: &Schedule) -> CallCounts {
         let args = self.args;
-        let mut work = Caller::new(&self.client, self.zipf, run, number, args.people.seed, args.bulk);
-        let mut taken = CallCounts::new();
+        let mut caller = Caller::new(&self.client, self.zipf, run, number, args.people.seed, args.bulk);
+        let mut counts = CallCounts::new();
         while let Some(due) = schedule.next() {
             if self.interrupt.is_raised() {
                 break;
             }
-            let operation = self.mix.draw(work.rng());
-            let made = work.make_call(operation);
-            taken.note(&made, schedule.elapsed().saturating_sub(due));
+            let operation = self.mix.sample(caller.rng());
+            let outcome = caller.make_call(operation);
+            counts.record(&outcome, schedule.elapsed().saturating_sub(due));
         }
-        taken
+        counts
     }
 
-    /// A bar over the seconds, on a terminal.
-    fn show(&self, title: &'static str, schedule: &Schedule) {
-        let bar = bar(schedule.lasts().as_secs(), title);
-        while schedule.elapsed() < schedule.lasts() && !self.interrupt.is_raised() {
-            thread::sleep(BAR_EVERY.min(schedule.lasts().saturating_sub(schedule.elapsed())));
+    /// Blocks until the phase ends, showing a progress bar on a terminal.
+    fn show_progress(&self, title: &'static str, schedule: &Schedule) {
+        let bar = bar(schedule.duration().as_secs(), title);
+        while schedule.elapsed() < schedule.duration() && !self.interrupt.is_raised() {
+            thread::sleep(PROGRESS_INTERVAL.min(schedule.duration().saturating_sub(schedule.elapsed())));
             bar.set_position(schedule.elapsed().as_secs());
         }
         bar.finish_and_clear();

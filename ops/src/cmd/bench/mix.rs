@@ -1,20 +1,20 @@
-//! What is sent, and how often each.
+//! The operations of a benchmark and their relative frequencies.
 
 use crate::rng::Rng;
 
 playbook::word_enum! {
-    /// One kind of call, in the order of reports.
+    /// A kind of call. Reports list them in this order.
     #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
     pub enum Operation {
         /// One event.
         Event = "event",
-        /// Many events of many customers as lines in one call.
+        /// A batch of events for many customers, as NDJSON.
         Bulk = "bulk",
-        /// The customer came to us.
+        /// An inbound decision request.
         Inbound = "inbound",
-        /// We go to the customer: reserves a contact.
+        /// An outbound decision request, which reserves a contact.
         Outbound = "outbound",
-        /// What the customer said to a decision just taken.
+        /// A customer's response to a recent decision.
         Response = "response",
         /// The 360-degree view.
         View = "view",
@@ -29,13 +29,13 @@ pub struct Mix(Vec<(Operation, u32)>);
 const SHARE_MAX: u32 = 1_000_000;
 
 impl Mix {
-    /// Reads `event=70,inbound=20`. The error says what is wrong and what would be right.
+    /// Parses a mix such as `event=70,inbound=20`.
     pub fn parse(text: &str) -> Result<Self, String> {
         let mut shares: Vec<(Operation, u32)> = Vec::new();
         for part in text.split(',').map(str::trim) {
             let (name, share) = part.split_once('=').ok_or_else(|| format!("{part:?} is not NAME=SHARE"))?;
-            let known = Operation::from_name(name);
-            let operation = known.ok_or_else(|| {
+            let parsed = Operation::from_name(name);
+            let operation = parsed.ok_or_else(|| {
                 let names = Operation::ALL.map(Operation::as_str).join(", ");
                 format!("unknown request type {name:?}; use one of {names}")
             })?;
@@ -51,8 +51,8 @@ impl Mix {
         if shares.is_empty() { Err("every share is 0".to_owned()) } else { Ok(Mix(shares)) }
     }
 
-    /// Which comes next.
-    pub fn draw(&self, rng: &mut Rng) -> Operation {
+    /// Picks an operation with probability proportional to its share.
+    pub fn sample(&self, rng: &mut Rng) -> Operation {
         rng.weigh(&self.0)
     }
 }
@@ -62,12 +62,12 @@ mod tests {
     use super::*;
 
     #[test]
-    fn shares_are_read_and_mistakes_are_named() {
+    fn parses_shares_and_reports_errors() {
         let check =
             |text: &str, expected: Result<&[(Operation, u32)], &str>| match (Mix::parse(text), expected) {
                 (Ok(mix), Ok(shares)) => assert_eq!(mix.0, shares, "{text}"),
-                (Err(what), Err(named)) => assert!(what.contains(named), "{text}: {what}"),
-                (read, _) => panic!("{text}: {read:?}"),
+                (Err(error), Err(fragment)) => assert!(error.contains(fragment), "{text}: {error}"),
+                (result, _) => panic!("{text}: {result:?}"),
             };
         check("event=70, inbound=20", Ok(&[(Operation::Event, 70), (Operation::Inbound, 20)]));
         check("event=1,view=0", Ok(&[(Operation::Event, 1)]));

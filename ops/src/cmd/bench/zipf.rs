@@ -1,40 +1,40 @@
-//! Few customers call often, most call rarely: ranks drawn by Zipf's law.
+//! Samples ranks from a Zipf distribution, so that a few customers are accessed often and most rarely.
 //!
-//! Rejection-inversion (W. Hörmann, G. Derflinger: Rejection-inversion to generate variates from monotone discrete
-//! distributions, 1996): constant time a draw, no table, any number of customers.
+//! Uses rejection-inversion (W. Hörmann, G. Derflinger: Rejection-inversion to generate variates from monotone discrete distributions,
+//! 1996), which takes constant time per sample and needs no table, for any number of customers.
 
 use crate::rng::Rng;
 
-/// Draws ranks from 0 to count - 1; rank k is drawn in proportion to 1 / (k + 1)^exponent.
+/// Samples ranks from 0 to count - 1; the probability of rank k is proportional to 1 / (k + 1)^exponent.
 #[derive(Clone, Copy, Debug)]
 pub struct Zipf {
     count: f64,
     exponent: f64,
     area_from: f64,
     area_to: f64,
-    sure: f64,
+    accept_threshold: f64,
 }
 
 impl Zipf {
-    /// Over `count` ranks; none for no rank at all, or an exponent that is not a number from 0 to 10.
+    /// Returns `None` if `count` is 0 or the exponent is not between 0 and 10.
     pub fn new(count: u64, exponent: f64) -> Option<Self> {
         if count == 0 || !(0.0..=10.0).contains(&exponent) {
             return None;
         }
-        let mut zipf = Zipf { count: count as f64, exponent, area_from: 0.0, area_to: 0.0, sure: 0.0 };
+        let mut zipf =
+            Zipf { count: count as f64, exponent, area_from: 0.0, area_to: 0.0, accept_threshold: 0.0 };
         zipf.area_from = zipf.area(1.5) - 1.0;
         zipf.area_to = zipf.area(zipf.count + 0.5);
-        zipf.sure = 2.0 - zipf.area_inverse(zipf.area(2.5) - zipf.weight(2.0));
+        zipf.accept_threshold = 2.0 - zipf.area_inverse(zipf.area(2.5) - zipf.weight(2.0));
         Some(zipf)
     }
 
-    /// A rank.
-    pub fn draw(&self, rng: &mut Rng) -> u64 {
+    pub fn sample(&self, rng: &mut Rng) -> u64 {
         loop {
             let area = self.area_to + rng.unit() * (self.area_from - self.area_to);
             let x = self.area_inverse(area);
             let rank = x.round().clamp(1.0, self.count);
-            if rank - x <= self.sure || area >= self.area(rank + 0.5) - self.weight(rank) {
+            if rank - x <= self.accept_threshold || area >= self.area(rank + 0.5) - self.weight(rank) {
                 return rank as u64 - 1;
             }
         }
@@ -51,17 +51,17 @@ impl Zipf {
     }
 
     fn area_inverse(&self, area: f64) -> f64 {
-        let bent = (area * (1.0 - self.exponent)).max(-1.0);
-        (ln_1p_over_x(bent) * area).exp()
+        let scaled = (area * (1.0 - self.exponent)).max(-1.0);
+        (ln_1p_over_x(scaled) * area).exp()
     }
 }
 
-/// (e^x - 1) / x, also where x is next to nothing.
+/// (e^x - 1) / x, numerically stable near 0.
 fn exp_m1_over_x(x: f64) -> f64 {
     if x.abs() > 1e-8 { x.exp_m1() / x } else { 1.0 + x / 2.0 }
 }
 
-/// ln(1 + x) / x, also where x is next to nothing.
+/// ln(1 + x) / x, numerically stable near 0.
 fn ln_1p_over_x(x: f64) -> f64 {
     if x.abs() > 1e-8 { x.ln_1p() / x } else { 1.0 - x / 2.0 }
 }
@@ -71,28 +71,28 @@ mod tests {
     use super::*;
 
     #[test]
-    fn ranks_come_as_often_as_the_law_says() {
+    fn rank_frequencies_match_the_distribution() {
         for exponent in [0.0, 0.5, 0.9, 1.0, 1.3] {
-            let (count, draws) = (50u64, 200_000);
+            let (count, sample_count) = (50u64, 200_000);
             let zipf = Zipf::new(count, exponent).expect("a law");
             let mut rng = Rng::new(7, 1);
-            let mut seen = vec![0f64; count as usize];
-            for _ in 0..draws {
-                seen[zipf.draw(&mut rng) as usize] += 1.0;
+            let mut frequencies = vec![0f64; count as usize];
+            for _ in 0..sample_count {
+                frequencies[zipf.sample(&mut rng) as usize] += 1.0;
             }
-            let whole: f64 = (1..=count).map(|rank| (rank as f64).powf(-exponent)).sum();
-            for (at, seen) in seen.iter().enumerate() {
-                let expected = f64::from(draws) * ((at + 1) as f64).powf(-exponent) / whole;
-                let off = (seen - expected).abs() / expected.sqrt();
-                assert!(off < 5.0, "exponent {exponent}, rank {at}: {seen} for {expected}");
+            let total_weight: f64 = (1..=count).map(|rank| (rank as f64).powf(-exponent)).sum();
+            for (rank, observed) in frequencies.iter().enumerate() {
+                let expected = f64::from(sample_count) * ((rank + 1) as f64).powf(-exponent) / total_weight;
+                let z_score = (observed - expected).abs() / expected.sqrt();
+                assert!(z_score < 5.0, "exponent {exponent}, rank {rank}: {observed} for {expected}");
             }
         }
     }
 
     #[test]
-    fn one_customer_is_always_the_first_and_nonsense_is_no_law() {
+    fn single_rank_samples_zero_and_invalid_parameters_are_rejected() {
         let zipf = Zipf::new(1, 0.9).expect("a law");
-        assert_eq!(zipf.draw(&mut Rng::new(7, 1)), 0);
+        assert_eq!(zipf.sample(&mut Rng::new(7, 1)), 0);
         for (count, exponent) in [(0, 1.0), (5, -0.1), (5, f64::NAN), (5, 11.0)] {
             assert!(Zipf::new(count, exponent).is_none(), "{count} {exponent}");
         }

@@ -4,7 +4,7 @@
 //! which the CLI drove the run, the node resumes after its last page.
 
 use super::run_text::{headline, hidden, schedule};
-use super::{CampaignRunArgs, path_of};
+use super::{CampaignRunArgs, run_path};
 use crate::client::{CallError, Client, raw_items};
 use crate::cmd::segment_scan::{self, RejectedCustomers};
 use crate::error::Failure;
@@ -19,42 +19,46 @@ use std::path::Path;
 use std::thread::sleep;
 use std::time::Duration;
 
-/// How often the node is asked how far it is.
-const ASK_EVERY: Duration = Duration::from_millis(300);
+const POLL_INTERVAL: Duration = Duration::from_millis(300);
 
-/// How far a run has come, as it is written down.
+/// The contents of the progress file.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 struct CampaignProgress {
     run: String,
     channel: String,
     purpose: String,
     segment: Option<String>,
-    /// Where the next page begins, while this command asked every customer itself.
+    /// The next page. Only set by releases in which the CLI drove the run.
     cursor: Option<String>,
     done: bool,
     counts: RunCounts,
-    /// The length of the file of rejects.
+    /// The length of the rejects file.
     #[serde(default)]
     reject_bytes: u64,
-    /// What this command had counted itself before the node took over.
-    #[serde(default)]
-    before: RunCounts,
+    /// The counts that the CLI accumulated before the node took over the run.
+    #[serde(rename = "before", default)]
+    legacy_counts: RunCounts,
 }
 
-/// What became of the customers.
+/// Customer counts by outcome.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub(super) struct RunCounts {
-    walked: u64,
-    not_looked_at: u64,
-    asked: u64,
-    would_be_asked: u64,
+    #[serde(rename = "walked")]
+    scanned: u64,
+    #[serde(rename = "not_looked_at")]
+    without_profiling_consent: u64,
+    #[serde(rename = "asked")]
+    evaluated: u64,
+    #[serde(rename = "would_be_asked")]
+    would_be_evaluated: u64,
     delivered: u64,
     #[serde(skip_serializing_if = "is_zero")]
     entered: u64,
     deferred: u64,
-    nothing: u64,
-    /// Included in `nothing`.
+    #[serde(rename = "nothing")]
+    withheld: u64,
+    /// Included in `withheld`.
     #[serde(skip)]
     control: u64,
     refused: u64,
@@ -67,109 +71,116 @@ fn is_zero(count: &u64) -> bool {
 }
 
 impl RunCounts {
-    pub(super) fn plus(&self, node: &CampaignCounts) -> RunCounts {
+    pub(super) fn plus(&self, node_counts: &CampaignCounts) -> RunCounts {
         RunCounts {
-            walked: self.walked + node.walked,
-            not_looked_at: self.not_looked_at + node.not_looked_at,
-            asked: self.asked + node.asked,
-            would_be_asked: self.would_be_asked,
-            delivered: self.delivered + node.delivered,
-            entered: self.entered + node.entered,
-            deferred: self.deferred + node.deferred,
-            nothing: self.nothing + node.nothing,
-            control: node.reasons.get("holdout").copied().unwrap_or(0),
-            refused: self.refused + node.refused,
-            failed: self.failed + node.failed,
-            parts: self.parts + node.parts,
+            scanned: self.scanned + node_counts.walked,
+            without_profiling_consent: self.without_profiling_consent + node_counts.not_looked_at,
+            evaluated: self.evaluated + node_counts.asked,
+            would_be_evaluated: self.would_be_evaluated,
+            delivered: self.delivered + node_counts.delivered,
+            entered: self.entered + node_counts.entered,
+            deferred: self.deferred + node_counts.deferred,
+            withheld: self.withheld + node_counts.nothing,
+            control: node_counts.reasons.get("holdout").copied().unwrap_or(0),
+            refused: self.refused + node_counts.refused,
+            failed: self.failed + node_counts.failed,
+            parts: self.parts + node_counts.parts,
         }
     }
 
-    /// What became of the customers, in one line.
+    /// A one-line summary of the outcomes.
     pub(super) fn summary(&self) -> String {
-        let [walked, asked, delivered, deferred, nothing, refused, failed] =
-            [self.walked, self.asked, self.delivered, self.deferred, self.nothing, self.refused, self.failed]
-                .map(format_count);
+        let [scanned, evaluated, delivered, deferred, withheld, refused, failed] = [
+            self.scanned,
+            self.evaluated,
+            self.delivered,
+            self.deferred,
+            self.withheld,
+            self.refused,
+            self.failed,
+        ]
+        .map(format_count);
         let control = match self.control {
             0 => String::new(),
             count => format!(" ({} of them in a control group)", format_count(count)),
         };
         let outcomes = match self.entered {
             0 => {
-                format!("{delivered} queued, {deferred} deferred, {nothing} withheld")
+                format!("{delivered} queued, {deferred} deferred, {withheld} withheld")
             }
-            entered => format!("{} entered the journey, {nothing} did not", format_count(entered)),
+            entered => format!("{} entered the journey, {withheld} did not", format_count(entered)),
         };
         format!(
-            "{walked} customers scanned, {asked} evaluated: {outcomes}{control}, {refused} refused, {failed} \
+            "{scanned} customers scanned, {evaluated} evaluated: {outcomes}{control}, {refused} refused, {failed} \
              failed{}",
-            hidden(self.not_looked_at),
+            hidden(self.without_profiling_consent),
         )
     }
 }
 
-/// Begins the run and follows it.
+/// Starts the run and follows its progress.
 pub fn run(args: &CampaignRunArgs) -> Result<(), Failure> {
-    let (client, shape) = args.call.open();
+    let (client, format) = args.call.open();
     let file = args.progress.clone().unwrap_or_else(|| format!("{}.campaign.json", args.run).into());
     let mut progress = open_progress(args, &file)?;
     let client = client.with_reconnects()?;
-    let is_new = !is_known(&client, &args.run)?;
-    // A run that the node knows gets the flags even when it is over, so that it can refuse a change.
+    let is_new = !run_exists(&client, &args.run)?;
+    // Send the flags even if the run exists and has ended, so that the node can reject a change.
     if !progress.done || !is_new {
         let after = progress.cursor.take().filter(|_| is_new);
         if after.is_some() {
-            progress.before = progress.counts.clone();
+            progress.legacy_counts = progress.counts.clone();
         }
         if is_new {
             check_warnings(&client, args)?;
         }
-        let begun = client.post::<CampaignAnswer>("/v1/campaigns", &args.body(after))?;
-        let schedule = schedule(&begun);
+        let started = client.post::<CampaignAnswer>("/v1/campaigns", &args.campaign_body(after))?;
+        let schedule = schedule(&started);
         if args.detach {
-            begun.print(
-                shape,
-                &[headline(&begun)].into_iter().chain(schedule).collect::<Vec<_>>().join("\n  "),
+            started.print(
+                format,
+                &[headline(&started)].into_iter().chain(schedule).collect::<Vec<_>>().join("\n  "),
             );
             return Ok(());
         }
         schedule.iter().for_each(|schedule| say(schedule));
-        follow(&client, args, &file, &mut progress, begun.into_inner())?;
+        follow(&client, args, &file, &mut progress, started.into_inner())?;
     }
     let counts = &progress.counts;
-    match shape {
+    match format {
         Shape::Json => print_json(&json!({ "run": progress.run, "dry_run": false, "counts": counts })),
         Shape::Text => print(&counts.summary()),
     }
     Ok(())
 }
 
-/// A run that was written down, or a new one.
+/// Loads the progress file if it exists, and checks that it belongs to this run.
 fn open_progress(args: &CampaignRunArgs, file: &Path) -> Result<CampaignProgress, Failure> {
-    let new = CampaignProgress {
+    let initial = CampaignProgress {
         run: args.run.clone(),
         channel: args.channel().to_owned(),
         purpose: args.purpose.clone(),
         segment: args.segment.clone(),
         ..CampaignProgress::default()
     };
-    let Some(known) = segment_scan::read_progress::<CampaignProgress>(file)? else { return Ok(new) };
-    let asks = |one: &CampaignProgress| {
-        (one.run.clone(), one.channel.clone(), one.purpose.clone(), one.segment.clone())
+    let Some(saved) = segment_scan::read_progress::<CampaignProgress>(file)? else { return Ok(initial) };
+    let parameters = |progress: &CampaignProgress| {
+        (progress.run.clone(), progress.channel.clone(), progress.purpose.clone(), progress.segment.clone())
     };
-    if asks(&known) != asks(&new) {
+    if parameters(&saved) != parameters(&initial) {
         let name = file.display();
         return Err(Failure::Usage(format!(
             "{name} is the progress file of another run or of different parameters; give the run another \
              --run"
         )));
     }
-    say(&format!("resuming after {}", known.counts.summary()));
-    Ok(known)
+    say(&format!("resuming after {}", saved.counts.summary()));
+    Ok(saved)
 }
 
 /// Whether the node has a run of this name.
-fn is_known(client: &Client, run: &str) -> Result<bool, Failure> {
-    match client.get::<IgnoredAny>(&path_of(run)) {
+fn run_exists(client: &Client, run: &str) -> Result<bool, Failure> {
+    match client.get::<IgnoredAny>(&run_path(run)) {
         Ok(_) => Ok(true),
         Err(CallError::Refused(problem)) if problem.code == "unknown_run" => Ok(false),
         Err(error) => Err(error.into()),
@@ -179,7 +190,7 @@ fn is_known(client: &Client, run: &str) -> Result<bool, Failure> {
 /// Prints warnings before a run starts. On a terminal, asks for confirmation if there is no control group.
 fn check_warnings(client: &Client, args: &CampaignRunArgs) -> Result<(), Failure> {
     let path = with_query("/v1/campaigns", &CampaignQuery { dry_run: true, ..CampaignQuery::default() });
-    let warnings = &client.post::<CampaignAnswer>(&path, &args.body(None))?.warnings;
+    let warnings = &client.post::<CampaignAnswer>(&path, &args.campaign_body(None))?.warnings;
     for warning in warnings {
         say(&format!("warning: {}", warning.text.show()));
     }
@@ -188,9 +199,9 @@ fn check_warnings(client: &Client, args: &CampaignRunArgs) -> Result<(), Failure
         return Ok(());
     }
     say(&"start it anyway? [y/N]");
-    let mut answer = String::new();
-    let heard = stdin().read_line(&mut answer);
-    match heard.is_ok() && matches!(answer.trim().to_lowercase().as_str(), "y" | "yes") {
+    let mut input = String::new();
+    let read_result = stdin().read_line(&mut input);
+    match read_result.is_ok() && matches!(input.trim().to_lowercase().as_str(), "y" | "yes") {
         true => Ok(()),
         false => Err(Failure::Failed("not started".to_owned())),
     }
@@ -212,27 +223,28 @@ fn follow(
     if run.state == "paused" {
         say(&format!("{0} is paused: `rapport campaign resume {0}` resumes it", args.run));
     }
-    let named =
+    let rejects_path =
         args.rejects.clone().unwrap_or_else(|| format!("{}.campaign.rejects.ndjson", args.run).into());
-    let rejects = RejectedCustomers::of(named);
+    let rejects = RejectedCustomers::of(rejects_path);
     let bar = segment_scan::spinner(&args.run);
-    let mut trouble = None;
+    let mut last_stall_reason = None;
     loop {
-        let before = progress.clone();
-        progress.counts = progress.before.plus(&run.counts);
+        let previous = progress.clone();
+        progress.counts = progress.legacy_counts.plus(&run.counts);
         progress.done = run.state == "ended";
-        if (progress.counts.refused, progress.counts.failed) != (before.counts.refused, before.counts.failed)
+        if (progress.counts.refused, progress.counts.failed)
+            != (previous.counts.refused, previous.counts.failed)
         {
             progress.reject_bytes = write_rejects(client, args, &rejects)?;
         }
-        if *progress != before {
+        if *progress != previous {
             segment_scan::write_progress(file, progress)?;
         }
-        let why = run.trouble.as_ref().map(|trouble| trouble.why.clone());
-        if why != trouble {
-            trouble = why;
-            if let Some(why) = &trouble {
-                bar.suspend(|| say(&format!("it is stalled: {why}")));
+        let stall_reason = run.trouble.as_ref().map(|stall| stall.why.clone());
+        if stall_reason != last_stall_reason {
+            last_stall_reason = stall_reason;
+            if let Some(reason) = &last_stall_reason {
+                bar.suspend(|| say(&format!("it is stalled: {reason}")));
             }
         }
         bar.set_message(headline(&run));
@@ -242,15 +254,15 @@ fn follow(
             rejects.print_location(progress.reject_bytes);
             return Ok(());
         }
-        sleep(ASK_EVERY);
-        run = client.get::<CampaignAnswer>(&path_of(&args.run))?.into_inner();
+        sleep(POLL_INTERVAL);
+        run = client.get::<CampaignAnswer>(&run_path(&args.run))?.into_inner();
     }
 }
 
-/// Writes down for whom nothing was decided; how long the file is.
+/// Rewrites the file of rejected and failed customers, and returns its length.
 fn write_rejects(client: &Client, args: &CampaignRunArgs, file: &RejectedCustomers) -> Result<u64, Failure> {
-    let answer = client.get::<CampaignRejects>(&format!("{}/rejects", path_of(&args.run)))?;
-    let lines: String = raw_items!(answer.rejects).iter().map(|reject| format!("{reject}\n")).collect();
+    let response = client.get::<CampaignRejects>(&format!("{}/rejects", run_path(&args.run)))?;
+    let lines: String = raw_items!(response.rejects).iter().map(|reject| format!("{reject}\n")).collect();
     file.cut(0)?;
     file.add(0, lines.as_bytes())
 }
@@ -261,13 +273,13 @@ mod tests {
     use crate::fixture::fixture;
 
     #[test]
-    fn a_progress_file_of_an_earlier_release_is_read_and_its_counts_are_added_to() {
+    fn counts_continue_from_a_legacy_progress_file() {
         let text = r#"{"run": "spring", "channel": "sms", "purpose": "marketing", "segment": null, "cursor": "42", "done": false,
             "counts": {"walked": 200, "not_looked_at": 0, "asked": 180, "would_be_asked": 0, "delivered": 170, "deferred": 0,
                        "nothing": 10, "refused": 0, "failed": 0}, "reject_bytes": 0}"#;
-        let known: CampaignProgress = serde_json::from_str(text).expect("readable");
-        let after =
-            known.counts.plus(&fixture(json!({"walked": 60, "asked": 60, "delivered": 60, "parts": 60})));
-        assert_eq!((after.walked, after.asked, after.delivered, after.nothing), (260, 240, 230, 10));
+        let saved: CampaignProgress = serde_json::from_str(text).expect("readable");
+        let total =
+            saved.counts.plus(&fixture(json!({"walked": 60, "asked": 60, "delivered": 60, "parts": 60})));
+        assert_eq!((total.scanned, total.evaluated, total.delivered, total.withheld), (260, 240, 230, 10));
     }
 }

@@ -1,4 +1,4 @@
-//! `rapport campaign run --dry-run`: whom it would reach, estimated from a sample and then counted by all nodes.
+//! `rapport campaign run --dry-run`: estimates the reach from a sample, then has all nodes count it.
 
 use super::CampaignRunArgs;
 use super::run_text::{hidden, reasons};
@@ -13,25 +13,25 @@ use node_api::estimate::{bounds, extrapolate};
 use serde_json::json;
 use std::time::Duration;
 
-/// Customers looked at in one call.
+/// Customers scanned per request.
 const PAGE_ROWS: i64 = 100;
 /// How long the sample may take.
 const SAMPLE_TIME: Duration = Duration::from_millis(600);
 /// Example customers in the JSON output.
 const EXAMPLES_MAX: usize = 10;
 
-/// Counts, and prints what was counted.
+/// Counts the reach and prints it.
 pub fn run(args: &CampaignRunArgs) -> Result<(), Failure> {
-    let (client, shape) = args.call.open();
+    let (client, format) = args.call.open();
     let reach = count(&client.with_reconnects()?, args)?;
-    match shape {
+    match format {
         Shape::Json => {
             let counts = json!({
                 "walked": reach.walked, "not_looked_at": reach.not_looked_at, "asked": 0,
                 "would_be_asked": reach.customers, "delivered": 0, "deferred": 0, "nothing": 0, "refused": 0, "failed": 0,
             });
             let mut reach = json!(reach);
-            reach.as_object_mut().into_iter().for_each(|sums| sums.retain(|_, sum| !sum.is_null()));
+            reach.as_object_mut().into_iter().for_each(|fields| fields.retain(|_, field| !field.is_null()));
             print_json(&json!({ "run": args.run, "dry_run": true, "counts": counts, "reach": reach }));
         }
         Shape::Text => print(&describe(&reach, args.journey.as_deref())),
@@ -44,41 +44,45 @@ fn count(client: &Client, args: &CampaignRunArgs) -> Result<ReachPage, Failure> 
     if let Some(estimate) = share.and_then(|share| describe_estimate(&sample, share)) {
         say(&estimate);
     }
-    let answer =
-        run_count(client, "/v1/reach/counts", &args.question(), |answer: &ReachCountAnswer| &answer.job)?;
-    let reach =
-        answer.into_inner().reach.ok_or_else(|| Failure::Failed("the node returned no count".to_owned()))?;
+    let response =
+        run_count(client, "/v1/reach/counts", &args.reach_body(), |response: &ReachCountAnswer| {
+            &response.job
+        })?;
+    let reach = response
+        .into_inner()
+        .reach
+        .ok_or_else(|| Failure::Failed("the node returned no count".to_owned()))?;
     Ok(ReachPage { examples: sample.examples, ..reach })
 }
 
-/// The sums of the first pages, and their share of all customers.
+/// Returns the totals of the first pages, and the share of all customers that they cover.
 fn sample(client: &Client, args: &CampaignRunArgs) -> Result<(ReachPage, Option<f64>), Failure> {
-    let (mut sums, stopwatch) = (ReachPage::default(), Stopwatch::start());
-    let question = |cursor| ReachBody { limit: Some(PAGE_ROWS), cursor, ..args.question() };
-    for page in pages(|cursor| client.post::<ReachPage>("/v1/reach", &question(cursor))) {
+    let (mut totals, stopwatch) = (ReachPage::default(), Stopwatch::start());
+    let request = |cursor| ReachBody { limit: Some(PAGE_ROWS), cursor, ..args.reach_body() };
+    for page in pages(|cursor| client.post::<ReachPage>("/v1/reach", &request(cursor))) {
         let page = page?;
-        sums.add(&page, EXAMPLES_MAX);
+        totals.add(&page, EXAMPLES_MAX);
         if let Some(cursor) = page.next_cursor.as_ref().filter(|_| stopwatch.elapsed() >= SAMPLE_TIME) {
-            return Ok((sums, parse_store_cursor(cursor).ok().and_then(|place| place.progress())));
+            return Ok((totals, parse_store_cursor(cursor).ok().and_then(|position| position.progress())));
         }
     }
-    Ok((sums, Some(1.0)))
+    Ok((totals, Some(1.0)))
 }
 
-/// `None` for rounded counts, which appear only when they are complete.
+/// Extrapolates the sample to all customers. Returns `None` for rounded counts, which are shown only once the count is complete.
 fn describe_estimate(sample: &ReachPage, share: f64) -> Option<String> {
-    let figure = |seen: u64| {
-        let (low, high) = bounds(seen, share, None);
+    let extrapolate = |observed: u64| {
+        let (low, high) = bounds(observed, share, None);
         format!(
             "about {} ({} to {})",
-            format_count(extrapolate(seen, share)),
+            format_count(extrapolate(observed, share)),
             format_count(low),
             format_count(high)
         )
     };
     (!sample.rounded && share > 0.0).then(|| {
         let (size, members, reached) =
-            (format_count(sample.walked as u64), figure(sample.customers), figure(sample.gets_now));
+            (format_count(sample.walked as u64), extrapolate(sample.customers), extrapolate(sample.gets_now));
         format!("estimate from {size} customers: {members} in the segment, {reached} get it now")
     })
 }
@@ -105,7 +109,7 @@ fn describe(reach: &ReachPage, journey: Option<&str>) -> String {
             ),
         ]),
     }
-    lines.extend(reasons(&reach.out).map(|told| format!("excluded: {told}")));
+    lines.extend(reasons(&reach.out).map(|summary| format!("excluded: {summary}")));
     lines.extend(reach.rounded.then(|| "the counts depend on a private tag, so they are rounded".to_owned()));
     lines.push("a dry run makes no decision requests".to_owned());
     lines.join("\n")
@@ -128,13 +132,14 @@ mod tests {
     fn pages_add_up() {
         let page: ReachPage =
             fixture(json!({"walked": 5, "could_get": 4, "gets_now": 1, "out": {"cap": 2, "consent": 1}}));
-        let mut sums = ReachPage::default();
-        sums.add(&page, EXAMPLES_MAX);
-        sums.add(&page, EXAMPLES_MAX);
-        assert_eq!((sums.walked, sums.could_get, sums.gets_now), (10, 8, 2));
+        let mut totals = ReachPage::default();
+        totals.add(&page, EXAMPLES_MAX);
+        totals.add(&page, EXAMPLES_MAX);
+        assert_eq!((totals.walked, totals.could_get, totals.gets_now), (10, 8, 2));
         assert!(
-            describe(&sums, Some("welcome")).contains("segment\n2 would enter journey welcome now\nexcluded")
+            describe(&totals, Some("welcome"))
+                .contains("segment\n2 would enter journey welcome now\nexcluded")
         );
-        assert!(describe(&sums, None).contains("excluded: 4 frequency cap reached; 2 no consent"));
+        assert!(describe(&totals, None).contains("excluded: 4 frequency cap reached; 2 no consent"));
     }
 }
