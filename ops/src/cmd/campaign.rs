@@ -212,13 +212,13 @@ fn show(args: &NamedRun, action: Option<&str>) -> Result<(), Failure> {
         None => client.get(&path)?,
         Some(action) => client.post_empty(&format!("{path}/{action}"))?,
     };
-    run.print(format, &run_text::in_full(&run));
+    run.print(format, &run_text::render_details(&run));
     Ok(())
 }
 
 fn show_all(call: &CallArgs) -> Result<(), Failure> {
     let (client, format) = call.open();
     let response = client.get::<CampaignsAnswer>("/v1/campaigns")?;
-    response.print(format, &run_text::as_table(&response.campaigns));
+    response.print(format, &run_text::render_table(&response.campaigns));
     Ok(())
 }

@@ -1,4 +1,4 @@
-//! `rapport cluster`: which nodes there are, what they own and what should move, as the node asked sees it.
+//! `rapport cluster`: members, shard ownership and rebalancing, as seen by the queried node.
 
 mod rollout;
 
@@ -72,21 +72,20 @@ pub enum ClusterCommand {
     },
 }
 
-/// Moves shown to a person at most; `--json` has all of them.
+/// Maximum moves in text output; `--json` prints all.
 const MOVES_SHOWN: usize = 20;
 
-/// Runs one verb.
 pub fn run(command: &ClusterCommand) -> Result<(), Failure> {
     match command {
         ClusterCommand::Status { call } => {
-            let (client, shape) = call.open();
+            let (client, format) = call.open();
             let cluster = client.get::<ClusterAnswer>("/v1/cluster")?;
-            cluster.print(shape, &render(&cluster, client.server()));
+            cluster.print(format, &render(&cluster, client.server()));
         }
         ClusterCommand::Plan { call } => {
-            let (client, shape) = call.open();
+            let (client, format) = call.open();
             let plan = client.get::<MovePlanAnswer>("/v1/cluster/plan")?;
-            plan.print(shape, &render_plan(&plan, client.server()));
+            plan.print(format, &render_plan(&plan, client.server()));
         }
         ClusterCommand::PrepareRollout { args, call } => rollout::run(args, call)?,
         ClusterCommand::Freeze { call } => {
@@ -102,15 +101,15 @@ pub fn run(command: &ClusterCommand) -> Result<(), Failure> {
             show_version(call)?;
         }
         ClusterCommand::Recover { keyspace, yes, json } => {
-            let sure = if *yes { RecoveryMode::Apply } else { RecoveryMode::DryRun };
-            recover(&super::store::keyspace_options(keyspace)?, sure, *json)?;
+            let mode = if *yes { RecoveryMode::Apply } else { RecoveryMode::DryRun };
+            recover(&super::store::keyspace_options(keyspace)?, mode, *json)?;
         }
     }
     Ok(())
 }
 
 fn show_version(call: &CallArgs) -> Result<(), Failure> {
-    let (client, shape) = call.open();
+    let (client, format) = call.open();
     let cluster = client.get::<ClusterVersionAnswer>("/v1/cluster/version")?;
     let mut table = Table::new(&["node", "release", "supports>"]);
     for node in &cluster.nodes {
@@ -122,26 +121,26 @@ fn show_version(call: &CallArgs) -> Result<(), Failure> {
         (false, false) => "upgrade the remaining nodes, or roll back",
     };
     let (version, release) = (cluster.version, &cluster.release);
-    cluster.print(shape, &format!("cluster version {version} (release {release}): {state}\n\n{table}"));
+    cluster.print(format, &format!("cluster version {version} (release {release}): {state}\n\n{table}"));
     Ok(())
 }
 
 /// Prints the recovery plan, and executes it if confirmed.
-fn recover(options: &NodeOptions, sure: RecoveryMode, json: bool) -> Result<(), Failure> {
-    if sure == RecoveryMode::Apply {
+fn recover(options: &NodeOptions, mode: RecoveryMode, json: bool) -> Result<(), Failure> {
+    if mode == RecoveryMode::Apply {
         say(&"looking for running nodes");
     }
     let Recovery { founder, epoch, next_epoch } =
-        node::recover_cluster(options, sure).map_err(Failure::Failed)?;
-    let (keyspace, given_up) = (&options.keyspace, sure == RecoveryMode::Apply);
+        node::recover_cluster(options, mode).map_err(Failure::Failed)?;
+    let (keyspace, abandoned) = (&options.keyspace, mode == RecoveryMode::Apply);
     if json {
         print_json(&json!({
-            "keyspace": keyspace, "founder": founder, "epoch": epoch, "next_epoch": next_epoch, "given_up": given_up,
+            "keyspace": keyspace, "founder": founder, "epoch": epoch, "next_epoch": next_epoch, "given_up": abandoned,
         }));
         return Ok(());
     }
     let cluster = format!("the cluster that {founder} founded on keyspace {keyspace}");
-    if given_up {
+    if abandoned {
         print(&format_args!(
             "abandoned {cluster}: start its nodes with empty data directories, the first without --join. \
              New epochs start above {next_epoch}"
@@ -156,33 +155,32 @@ fn recover(options: &NodeOptions, sure: RecoveryMode, json: bool) -> Result<(), 
     Ok(())
 }
 
-/// Says whose view the operator goes by, asks for a change that is bound to it, and says that it was agreed.
-pub fn request_change(call: &CallArgs, what: &str, told: &str) -> Result<(), Failure> {
-    let (client, shape) = call.open();
+/// Prints which node's view is used, requests a change conditional on that state version, and prints `success_message`.
+pub fn request_change(call: &CallArgs, action: &str, success_message: &str) -> Result<(), Failure> {
+    let (client, format) = call.open();
     let cluster = client.get::<ClusterAnswer>("/v1/cluster")?;
-    say_whose_view(&cluster, client.server());
-    let step = change(&client, what, &cluster)?;
-    step.print(shape, &format!("{told} (state version {})", step.state_version));
+    print_view_header(&cluster, client.server());
+    let response = change(&client, action, &cluster)?;
+    response.print(format, &format!("{success_message} (state version {})", response.state_version));
     Ok(())
 }
 
-/// Requests a change, bound to the state that the operator was shown.
+/// Requests a change, conditional on the state version that the operator was shown.
 pub fn change(
     client: &Client,
-    what: &str,
+    action: &str,
     shown: &ClusterAnswer,
 ) -> Result<TypedResponse<ClusterChangeAnswer>, CallError> {
     let query = ClusterChangeQuery { seen: Some(shown.agreed.state_version), to: None };
-    client.post_cluster_change(&format!("/v1/cluster/{what}"), &query)
+    client.post_cluster_change(&format!("/v1/cluster/{action}"), &query)
 }
 
-/// Where the cluster stands, on stderr: the plan before something is changed.
-pub fn say_whose_view(cluster: &ClusterAnswer, server: &str) {
-    say(&whose_view(&cluster.node, cluster.agreed.state_version, server));
+/// Prints [`view_header`] to stderr, before a change is made.
+pub fn print_view_header(cluster: &ClusterAnswer, server: &str) {
+    say(&view_header(&cluster.node, cluster.agreed.state_version, server));
 }
 
-/// The members, one a row.
-pub fn members_table(agreed: &AgreedAnswer) -> Table {
+pub fn members_table(state: &AgreedAnswer) -> Table {
     let mut table = Table::new(&[
         "node",
         "phase",
@@ -195,14 +193,14 @@ pub fn members_table(agreed: &AgreedAnswer) -> Table {
         "address",
         "zone",
     ]);
-    for member in &agreed.members {
-        // What was agreed last is old where nobody can agree on anything.
+    for member in &state.members {
+        // Without a quorum, the committed phase may be stale.
         let phase = if member.down && member.phase != "lost" { "down" } else { &member.phase };
-        let leads = if agreed.leader.as_ref() == Some(&member.node) { "leads" } else { "yes" };
+        let voter_label = if state.leader.as_ref() == Some(&member.node) { "leads" } else { "yes" };
         table.push(&[
             &member.node,
             &format!("{phase}{}", if member.cordoned { ", cordoned" } else { "" }),
-            &if member.votes { leads } else { "no" },
+            &if member.votes { voter_label } else { "no" },
             &member.owned_count,
             &member.incoming_count,
             &member.outgoing_count,
@@ -215,15 +213,16 @@ pub fn members_table(agreed: &AgreedAnswer) -> Table {
     table
 }
 
-/// Says whose view it is: another node may know more or less.
-pub fn whose_view(node: &str, state_version: u64, server: &str) -> String {
+/// Identifies the responding node and its state version, since other nodes may be ahead or behind.
+pub fn view_header(node: &str, state_version: u64, server: &str) -> String {
     format!("as seen by {node} at {server}, state version {state_version}")
 }
 
 /// The slowest instance of each job on each node.
 fn consumers_table(consumers: &[ConsumerAnswer]) -> Option<String> {
     let mut table = Table::new(&["consumer of facts", "key", "on", "lag>"]);
-    for instances in consumers.chunk_by(|one, other| (&one.node, &one.name) == (&other.node, &other.name)) {
+    for instances in consumers.chunk_by(|left, right| (&left.node, &left.name) == (&right.node, &right.name))
+    {
         let ConsumerAnswer { node, name, key, lag_ms } =
             instances.iter().max_by_key(|consumer| consumer.lag_ms)?;
         table.push(&[
@@ -252,60 +251,60 @@ fn render(cluster: &ClusterAnswer, server: &str) -> String {
         &cluster.calls_in_hand,
     ]);
     let commit = cluster.commit.as_ref().map(|commit| format!(" ({commit})")).unwrap_or_default();
-    let head = format!(
+    let header = format!(
         "as seen by {node} at {server}, version {version}{commit}, playbook {}",
         cluster.playbook.show()
     );
-    let mut paragraphs = vec![head, table.to_string()];
+    let mut paragraphs = vec![header, table.to_string()];
     let misspelt: String = cluster.misspelt_rules.iter().map(|rule| format!("\n  {}", rule.show())).collect();
     if !misspelt.is_empty() {
         paragraphs.push(format!(
             "the playbook has rules that refer to unknown names, and may protect nobody:{misspelt}"
         ));
     }
-    paragraphs.extend(cluster.not_ready.as_ref().map(|why| format!("{node} is not ready: {why}")));
+    paragraphs.extend(cluster.not_ready.as_ref().map(|reason| format!("{node} is not ready: {reason}")));
     paragraphs.push(Vec::from_iter(cluster.holds.iter().map(hold_line)).join("\n"));
-    paragraphs.push(Vec::from_iter(cluster.gateways.iter().filter_map(gateway_down)).join("\n"));
-    paragraphs.push(Vec::from_iter(cluster.sources.iter().map(source_text)).join("\n"));
+    paragraphs.push(Vec::from_iter(cluster.gateways.iter().filter_map(describe_gateway_outage)).join("\n"));
+    paragraphs.push(Vec::from_iter(cluster.sources.iter().map(describe_source)).join("\n"));
     paragraphs.extend(consumers_table(&cluster.consumers));
     paragraphs.extend(cluster.token_warnings.iter().chain(&cluster.configuration_warnings).cloned());
-    if let Some(CertificateAnswer { expires_at, warning: Some(why) }) = &cluster.certificate {
-        paragraphs.push(format!("{why} ({})", expires_at.0));
+    if let Some(CertificateAnswer { expires_at, warning: Some(warning) }) = &cluster.certificate {
+        paragraphs.push(format!("{warning} ({})", expires_at.0));
     }
     paragraphs.extend(cluster.access_warning.as_deref().map(str::to_owned));
     if agreed.members.len() > 1 {
-        paragraphs.extend([agreement(cluster), members_table(agreed).to_string()]);
+        paragraphs.extend([describe_consensus(cluster), members_table(agreed).to_string()]);
     }
     paragraphs.retain(|paragraph| !paragraph.is_empty());
     paragraphs.join("\n\n")
 }
 
 /// Leader, majority and members that need attention.
-fn agreement(cluster: &ClusterAnswer) -> String {
-    let AgreedAnswer { cluster: id, standing, state_version, .. } = &cluster.agreed;
-    let (agreed, leader) = (&cluster.agreed, show_or(&cluster.agreed.leader, "nobody"));
+fn describe_consensus(cluster: &ClusterAnswer) -> String {
+    let AgreedAnswer { cluster: id, standing: membership, state_version, .. } = &cluster.agreed;
+    let (state, leader) = (&cluster.agreed, show_or(&cluster.agreed.leader, "nobody"));
     let mut lines = vec![
-        format!("cluster {id}: {standing} here, led by {leader}, state version {state_version}"),
-        majority(agreed),
+        format!("cluster {id}: {membership} here, led by {leader}, state version {state_version}"),
+        describe_quorum(state),
     ];
     lines.extend(
-        agreed.members.iter().filter(|member| member.down).map(|member| down_member(cluster, member)),
+        state.members.iter().filter(|member| member.down).map(|member| describe_down_member(cluster, member)),
     );
-    lines.extend(agreed.members.iter().filter_map(|member| {
+    lines.extend(state.members.iter().filter_map(|member| {
         Some(format!("{} has no connection to {}: {}", cluster.node, member.node, member.unreached.as_ref()?))
     }));
-    lines.extend(other_time_zones(cluster));
-    if agreed.frozen {
+    lines.extend(tzdata_warning(cluster));
+    if state.frozen {
         lines.push(
             "frozen: only shards without a running owner move; `rapport cluster thaw` ends it".to_owned(),
         );
     }
-    lines.push(format!("{} shards moving, {} paused", agreed.handovers.len(), agreed.paused.len()));
+    lines.push(format!("{} shards moving, {} paused", state.handovers.len(), state.paused.len()));
     lines.join("\n")
 }
 
-/// A gateway that is down, with what waits for it and where to look.
-fn gateway_down(gateway: &GatewayAnswer) -> Option<String> {
+/// Describes the gateway's outage and backlog; `None` if it is up.
+fn describe_gateway_outage(gateway: &GatewayAnswer) -> Option<String> {
     let GatewayAnswer { channel, waiting, .. } = gateway;
     let (since, error) = (gateway.down_since?.show(), gateway.last_error.show());
     Some(format!(
@@ -314,71 +313,77 @@ fn gateway_down(gateway: &GatewayAnswer) -> Option<String> {
     ))
 }
 
-/// How a source of events is, and why it stands still.
-fn source_text(SourceAnswer { source, partitions, lag, waiting, last_error, .. }: &SourceAnswer) -> String {
-    let read = format!("source {source}: {partitions} partitions read here, {lag} records behind");
+/// Describes an event source's lag and, if it is stalled, the error.
+fn describe_source(
+    SourceAnswer { source, partitions, lag, waiting, last_error, .. }: &SourceAnswer,
+) -> String {
+    let summary = format!("source {source}: {partitions} partitions read here, {lag} records behind");
     match last_error {
-        Some(why) => format!("{read}\nit is stalled, with {waiting} records in flight: {why}"),
-        None => read,
+        Some(error) => format!("{summary}\nit is stalled, with {waiting} records in flight: {error}"),
+        None => summary,
     }
 }
 
-/// Whether anything can be agreed on, and what to do when not.
-fn majority(agreed: &AgreedAnswer) -> String {
-    let counted = format!("{} of {} voters answer", agreed.voters_answering, agreed.voters);
-    if agreed.majority {
-        let elects = if agreed.leader.is_none() { "; they elect a leader within seconds" } else { "" };
-        return format!("{counted}, a majority{elects}");
+/// Reports whether there is a quorum and, if not, how to restore it.
+fn describe_quorum(state: &AgreedAnswer) -> String {
+    let voter_summary = format!("{} of {} voters answer", state.voters_answering, state.voters);
+    if state.majority {
+        let election_hint = if state.leader.is_none() { "; they elect a leader within seconds" } else { "" };
+        return format!("{voter_summary}, a majority{election_hint}");
     }
-    let silent: Vec<&str> =
-        agreed.members.iter().filter(|one| one.votes && one.down).map(|one| &*one.node).collect();
-    let start = if silent.is_empty() { "them".to_owned() } else { silent.join(", ") };
+    let down_voters: Vec<&str> = state
+        .members
+        .iter()
+        .filter(|member| member.votes && member.down)
+        .map(|member| &*member.node)
+        .collect();
+    let to_restart = if down_voters.is_empty() { "them".to_owned() } else { down_voters.join(", ") };
     format!(
-        "{counted}, NO MAJORITY: shards of failed nodes are not taken over, and no node can join or \
-         leave\nstart {start} again, with the same data directories. Only if most of them are \
+        "{voter_summary}, NO MAJORITY: shards of failed nodes are not taken over, and no node can join or \
+         leave\nstart {to_restart} again, with the same data directories. Only if most of them are \
          permanently lost: `rapport cluster recover`"
     )
 }
 
-/// Who is down, since when, and what to do about it.
-fn down_member(cluster: &ClusterAnswer, member: &MemberAnswer) -> String {
+/// Describes a member's outage and the remedy.
+fn describe_down_member(cluster: &ClusterAnswer, member: &MemberAnswer) -> String {
     let node = &member.node;
     let since = member
         .down_since
         .map_or_else(|| format!("before {} was started", cluster.node), |at| at.0.to_string());
-    let served = match (member.owned_count, cluster.agreed.majority) {
+    let shard_status = match (member.owned_count, cluster.agreed.majority) {
         (0, _) => "other nodes own its shards".to_owned(),
         (shards, true) => format!("other nodes take over its {shards} shards"),
         (shards, false) => format!("its {shards} shards are unavailable"),
     };
-    let next = match cluster.agreed.majority {
+    let remedy = match cluster.agreed.majority {
         true => format!(". Start it again; if its disk is lost, `rapport node remove {node}`"),
         false => String::new(),
     };
-    format!("{node} is down since {since}; {served}{next}")
+    format!("{node} is down since {since}; {shard_status}{remedy}")
 }
 
-/// Which nodes go by other time zones than the node asked, and what to do about it.
-fn other_time_zones(cluster: &ClusterAnswer) -> Option<String> {
-    let ours = &cluster.time_zones;
-    let other = |member: &MemberAnswer| {
-        let theirs = member.time_zones.as_ref().filter(|theirs| *theirs != ours)?;
-        Some(format!("{} by {theirs}", member.node))
+/// Warns about members whose time zone data differs from the queried node's.
+fn tzdata_warning(cluster: &ClusterAnswer) -> Option<String> {
+    let local_version = &cluster.time_zones;
+    let describe_mismatch = |member: &MemberAnswer| {
+        let version = member.time_zones.as_ref().filter(|version| *version != local_version)?;
+        Some(format!("{} by {version}", member.node))
     };
-    let others: Vec<String> = cluster.agreed.members.iter().filter_map(other).collect();
-    (!others.is_empty()).then(|| {
+    let mismatches: Vec<String> = cluster.agreed.members.iter().filter_map(describe_mismatch).collect();
+    (!mismatches.is_empty()).then(|| {
         format!(
-            "{} uses time zone data {ours}, {}: local days may differ. Bring the tzdata of all machines \
+            "{} uses time zone data {local_version}, {}: local days may differ. Bring the tzdata of all machines \
              to the same version, and restart their nodes",
             cluster.node,
-            others.join(", ")
+            mismatches.join(", ")
         )
     })
 }
 
 fn render_plan(plan: &MovePlanAnswer, server: &str) -> String {
     let moves = &plan.moves;
-    let mut text = whose_view(&plan.node, plan.state_version, server);
+    let mut text = view_header(&plan.node, plan.state_version, server);
     for note in &plan.notes {
         text.push_str(&format!("\nnote: {}", note.show()));
     }
@@ -386,8 +391,8 @@ fn render_plan(plan: &MovePlanAnswer, server: &str) -> String {
         return text + "\n\nnothing should move";
     }
     let mut table = Table::new(&["shard>", "from", "to", "why"]);
-    for one in moves.iter().take(MOVES_SHOWN) {
-        table.push(&[&one.shard, &one.from, &one.to, &one.reason]);
+    for shard_move in moves.iter().take(MOVES_SHOWN) {
+        table.push(&[&shard_move.shard, &shard_move.from, &shard_move.to, &shard_move.reason]);
     }
     text.push_str(&format!("\n\n{} shards should move\n\n{table}", moves.len()));
     if moves.len() > MOVES_SHOWN {
@@ -416,7 +421,7 @@ mod tests {
     }
 
     #[test]
-    fn the_state_of_a_node_is_one_row_and_says_whose_view_it_is() {
+    fn status_has_one_row_and_names_the_responding_node() {
         let expected = "as seen by n1 at http://h:1, version 0.1.0, playbook -\n\n\
             node  ready  shards     of  epoch  customers   memory  calls\n\
             n1    no      16384  16384      3      20000  30.0 MB      2";
@@ -424,7 +429,7 @@ mod tests {
     }
 
     #[test]
-    fn rules_that_protect_nobody_are_named() {
+    fn status_lists_rules_with_unknown_names() {
         let mut cluster = cluster();
         assert!(!status(&cluster).contains("protect"));
         cluster["misspelt_rules"] = json!(["cap week: c.channel is never 'smss'; did you mean sms?"]);
@@ -443,8 +448,8 @@ mod tests {
             {"channel": "sms", "up": false, "down_since": "2026-03-01T03:00:00.2Z", "waiting": 12, "last_error": "nobody listens"},
         ]);
         let text = status(&cluster);
-        let told = "\n\nthe gateway of sms is down since 2026-03-01 03:00:00Z: nobody listens\n12 messages of this node wait";
-        assert!(text.contains(told) && !text.contains("push"), "{text}");
+        let expected = "\n\nthe gateway of sms is down since 2026-03-01 03:00:00Z: nobody listens\n12 messages of this node wait";
+        assert!(text.contains(expected) && !text.contains("push"), "{text}");
     }
 
     #[test]
@@ -462,7 +467,7 @@ mod tests {
     }
 
     #[test]
-    fn a_cluster_has_a_row_for_each_member_and_says_what_holds_it() {
+    fn status_lists_members_and_blockers() {
         let mut cluster = cluster();
         cluster["agreed"] = json!({
             "cluster": "00ab", "standing": "member", "state_version": 9, "leader": "n2", "frozen": true,
@@ -492,9 +497,9 @@ mod tests {
             json!({"node": node, "phase": phase, "votes": true, "owned_count": shards, "down": !down_since.is_null(),
                    "down_since": down_since})
         };
-        let check = |agreed: Value, expected: &[&str]| {
+        let check = |state: Value, expected: &[&str]| {
             let mut cluster = cluster();
-            cluster["agreed"] = agreed;
+            cluster["agreed"] = state;
             let text = status(&cluster);
             for expected in expected {
                 assert!(text.contains(expected), "{expected:?} in\n{text}");
@@ -553,7 +558,9 @@ mod tests {
             "{text}"
         );
         assert!(text.contains("    7  n1    n2  its owner is draining"), "{text}");
-        let none = json!({"node": "n1", "state_version": 4, "notes": ["frozen"], "moves": []});
-        assert!(render_plan(&fixture(none), "http://h:1").ends_with("note: frozen\n\nnothing should move"));
+        let empty_plan = json!({"node": "n1", "state_version": 4, "notes": ["frozen"], "moves": []});
+        assert!(
+            render_plan(&fixture(empty_plan), "http://h:1").ends_with("note: frozen\n\nnothing should move")
+        );
     }
 }

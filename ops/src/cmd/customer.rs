@@ -1,4 +1,4 @@
-//! `rapport customer`: one customer, as the node that owns it sees it.
+//! `rapport customer`: inspects and changes one customer, through the node that owns it.
 
 mod summary;
 mod show;
@@ -11,7 +11,7 @@ mod identity;
 mod duplicates;
 mod count;
 mod overrides;
-pub mod words;
+pub mod labels;
 
 use crate::client::{Client, TypedResponse, raw_items};
 use crate::cmd::flags::CallArgs;
@@ -108,14 +108,15 @@ pub enum CustomerCommand {
     },
 }
 
-/// Runs one verb.
 pub fn run(command: CustomerCommand, call: &CallArgs) -> Result<(), Failure> {
     match command {
         CustomerCommand::Show { id } => show(&id, call),
         CustomerCommand::Decide(args) => decide::run(&args, call),
         CustomerCommand::Events { id, limit } => history(&id, limit, call),
         CustomerCommand::Deliveries(args) => deliveries::run(&args, call),
-        CustomerCommand::Explain { id, what, offer } => explain::run(&id, &what, offer.as_deref(), call),
+        CustomerCommand::Explain { id, what: subject_id, offer } => {
+            explain::run(&id, &subject_id, offer.as_deref(), call)
+        }
         CustomerCommand::Export { id, text } => export(&id, text, call),
         CustomerCommand::Override(command) => overrides::run(&command, call),
         CustomerCommand::Alias(command) => identity::alias(command, call),
@@ -128,25 +129,26 @@ pub fn run(command: CustomerCommand, call: &CallArgs) -> Result<(), Failure> {
 }
 
 fn show(id: &str, call: &CallArgs) -> Result<(), Failure> {
-    let (client, shape) = call.open();
+    let (client, format) = call.open();
     let view = client.get::<CustomerAnswer>(&path(id, "")?)?;
-    let look = if shape == Shape::Text && view.revision > 0 { look_at_desk(id, client) } else { None };
-    view.print(shape, &show::render(&view, look.as_ref()));
+    let preview =
+        if format == Shape::Text && view.revision > 0 { preview_desk_offer(id, client) } else { None };
+    view.print(format, &show::render(&view, preview.as_ref()));
     Ok(())
 }
 
-/// What an agent would offer now; nothing is decided by it. `None` where it can't be said: not every playbook has a desk.
-fn look_at_desk(id: &str, client: Client) -> Option<ExplanationAnswer> {
-    let question = LookQuestion { channel: "desk".into(), limit: Some(1), ..LookQuestion::default() };
-    client.for_playbooks().post(&customer_path(id, "/looks"), &question).ok().map(TypedResponse::into_inner)
+/// A dry run of what an agent would offer now. Returns `None` on any error: not every playbook has a `desk` channel.
+fn preview_desk_offer(id: &str, client: Client) -> Option<ExplanationAnswer> {
+    let request = LookQuestion { channel: "desk".into(), limit: Some(1), ..LookQuestion::default() };
+    client.for_playbooks().post(&customer_path(id, "/looks"), &request).ok().map(TypedResponse::into_inner)
 }
 
 fn history(id: &str, limit: u32, call: &CallArgs) -> Result<(), Failure> {
-    let (client, shape) = call.open();
+    let (client, format) = call.open();
     let query = PageQuery { limit: Some(limit.into()), ..PageQuery::default() };
     let contacts = client.query::<ContactsPage>(&path(id, "/contacts")?, &query)?;
     let decisions = client.query::<DecisionsPage>(&path(id, "/decisions")?, &query)?;
-    match shape {
+    match format {
         Shape::Json => {
             let (contacts, decisions) = (raw_items!(contacts.contacts), raw_items!(decisions.decisions));
             print_json(&json!({ "contacts": contacts, "decisions": decisions }));
@@ -168,19 +170,19 @@ fn export(id: &str, as_text: bool, call: &CallArgs) -> Result<(), Failure> {
 
 fn erase(id: &str, yes: bool, call: &CallArgs) -> Result<(), Failure> {
     if !yes {
-        let what = "this permanently erases the customer: tags, consents, contacts, decisions. Pass --yes to \
+        let message = "this permanently erases the customer: tags, consents, contacts, decisions. Pass --yes to \
              confirm";
-        return Err(Failure::Usage(what.to_owned()));
+        return Err(Failure::Usage(message.to_owned()));
     }
-    let (client, shape) = call.open();
+    let (client, format) = call.open();
     let receipt = client.delete::<ReceiptAnswer>(&path(id, "")?)?;
-    receipt.print(shape, &show::render_receipt(&receipt));
+    receipt.print(format, &show::render_receipt(&receipt));
     Ok(())
 }
 
-fn path(id: &str, rest: &str) -> Result<String, Failure> {
+fn path(id: &str, suffix: &str) -> Result<String, Failure> {
     match CustomerId::new(id) {
-        Some(_) => Ok(customer_path(id, rest)),
+        Some(_) => Ok(customer_path(id, suffix)),
         None => Err(Failure::Usage("a customer id has 1 to 128 bytes and no control characters".to_owned())),
     }
 }

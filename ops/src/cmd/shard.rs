@@ -53,7 +53,7 @@ pub fn run(command: &ShardCommand, call: &CallArgs) -> Result<(), Failure> {
             let shards =
                 client.query::<ShardsAnswer>("/v1/cluster/shards", &ShardsQuery { node: node.clone() })?;
             if shape == Shape::Text {
-                say(&cluster::whose_view(&shards.node, shards.state_version, client.server()));
+                say(&cluster::view_header(&shards.node, shards.state_version, client.server()));
             }
             shards.print(shape, &render(&shards));
             Ok(())

@@ -3,7 +3,7 @@
 //! The node tracks the progress; the local progress and reject files only mirror it. Given a progress file from a release in
 //! which the CLI drove the run, the node resumes after its last page.
 
-use super::run_text::{headline, hidden, schedule};
+use super::run_text::{describe_unprofiled, headline, schedule};
 use super::{CampaignRunArgs, run_path};
 use crate::client::{CallError, Client, raw_items};
 use crate::cmd::segment_scan::{self, RejectedCustomers};
@@ -113,7 +113,7 @@ impl RunCounts {
         format!(
             "{scanned} customers scanned, {evaluated} evaluated: {outcomes}{control}, {refused} refused, {failed} \
              failed{}",
-            hidden(self.without_profiling_consent),
+            describe_unprofiled(self.without_profiling_consent),
         )
     }
 }

@@ -1,7 +1,7 @@
 //! `rapport campaign run --dry-run`: estimates the reach from a sample, then has all nodes count it.
 
 use super::CampaignRunArgs;
-use super::run_text::{hidden, reasons};
+use super::run_text::{describe_unprofiled, reasons};
 use crate::client::{Client, pages};
 use crate::clock::Stopwatch;
 use crate::cmd::segment_scan::run_count;
@@ -92,7 +92,7 @@ fn describe(reach: &ReachPage, journey: Option<&str>) -> String {
         "{} customers scanned, {} of them in the segment{}",
         format_count(reach.walked as u64),
         format_count(reach.customers),
-        hidden(reach.not_looked_at)
+        describe_unprofiled(reach.not_looked_at)
     )];
     match journey {
         Some(id) => lines.push(format!("{} would enter journey {id} now", format_count(reach.gets_now))),

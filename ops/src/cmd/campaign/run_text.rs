@@ -1,7 +1,7 @@
 //! Formats campaign runs as text.
 
 use super::follow::RunCounts;
-use crate::cmd::customer::words;
+use crate::cmd::customer::labels;
 use crate::output::{Show, Table, format_count};
 use node_api::campaign::{CampaignAnswer, CampaignTrouble, ROUNDING_NOTICE, audience_rule};
 use std::collections::BTreeMap;
@@ -9,8 +9,8 @@ use std::collections::BTreeMap;
 /// Maximum reasons on one line.
 const REASONS_MAX: usize = 8;
 
-/// One line a run.
-pub fn as_table(runs: &[CampaignAnswer]) -> Table {
+/// Renders one row per run.
+pub fn render_table(runs: &[CampaignAnswer]) -> Table {
     let mut table = Table::new(&[
         "run",
         "state",
@@ -25,7 +25,7 @@ pub fn as_table(runs: &[CampaignAnswer]) -> Table {
     ]);
     for run in runs {
         let counts = [run.counts.asked, run.counts.delivered, run.counts.parts, run.asked_per_minute];
-        let sent = match run.legacy {
+        let message_cells = match run.legacy {
             true => ["legacy", "-", "-"].map(str::to_owned),
             false => [
                 format_count(run.messages.sent),
@@ -37,42 +37,41 @@ pub fn as_table(runs: &[CampaignAnswer]) -> Table {
             [run.run.show(), state(run), percent(run)]
                 .into_iter()
                 .chain(counts.map(format_count))
-                .chain(sent),
+                .chain(message_cells),
         );
     }
     table
 }
 
-/// Everything about one run.
-pub fn in_full(run: &CampaignAnswer) -> String {
+pub fn render_details(run: &CampaignAnswer) -> String {
     let mut lines = vec![headline(run)];
     let rule = audience_rule(run.audience.as_deref(), run.segment.as_deref());
     let rule = rule.map_or("all customers".to_owned(), |rule| format!("customers with {rule}"));
     let offers: Vec<&str> = run.offers.iter().flatten().map(|offer| &**offer).collect();
-    let about = match (offers.is_empty(), run.use_case.as_deref()) {
+    let scope = match (offers.is_empty(), run.use_case.as_deref()) {
         (false, _) => format!(", for {}", offers.join(", ")),
         (_, Some(use_case)) => format!(", for use case {use_case}"),
         _ => String::new(),
     };
     let CampaignAnswer { channel, purpose, rate, .. } = run;
-    let what = match &run.journey {
+    let action = match &run.journey {
         Some(journey) => format!("enter journey {journey}"),
-        None => format!("by {channel}, {purpose}{about}{}", if run.best_first { ", best first" } else { "" }),
+        None => format!("by {channel}, {purpose}{scope}{}", if run.best_first { ", best first" } else { "" }),
     };
-    lines.push(format!("  {rule} {what}; {rate} per second at most"));
+    lines.push(format!("  {rule} {action}; {rate} per second at most"));
     if run.control_share > 0.0 {
         lines.push(format!("  its own control group: {} %", (run.control_share * 10_000.0).round() / 100.0));
     }
     lines.extend(schedule(run).map(|schedule| format!("  {schedule}")));
     lines.extend(run.warnings.iter().map(|warning| format!("  warning: {}", warning.text.show())));
-    if let Some(CampaignTrouble { why, since }) = &run.trouble {
-        lines.push(format!("  STALLED since {}: {why}", since.show()));
+    if let Some(CampaignTrouble { why: reason, since }) = &run.trouble {
+        lines.push(format!("  STALLED since {}: {reason}", since.show()));
     }
     lines.push(format!("  {}", RunCounts::default().plus(&run.counts).summary()));
-    lines.extend(reasons(&run.counts.reasons).map(|told| format!("  why not: {told}")));
+    lines.extend(reasons(&run.counts.reasons).map(|summary| format!("  why not: {summary}")));
 
-    let of_budget = run.budget.map_or(String::new(), |budget| format!(" of {}", format_count(budget)));
-    lines.push(format!("  {}{of_budget} billable message parts", format_count(run.counts.parts)));
+    let budget_suffix = run.budget.map_or(String::new(), |budget| format!(" of {}", format_count(budget)));
+    lines.push(format!("  {}{budget_suffix} billable message parts", format_count(run.counts.parts)));
     lines.extend(run.budget_amount.map(|amount| format!("  budget in money: {amount:.2}")));
     let [sent, delivered, accepted] =
         [run.messages.sent, run.messages.delivered, run.messages.accepted].map(format_count);
@@ -83,8 +82,8 @@ pub fn in_full(run: &CampaignAnswer) -> String {
         run.messages.cost
     ));
     lines.extend(run.rounded.then(|| format!("  {ROUNDING_NOTICE}")));
-    for (why, count) in run.messages.unsent_reasons() {
-        lines.push(format!("  {} {why}", format_count(count)));
+    for (reason, count) in run.messages.unsent_reasons() {
+        lines.push(format!("  {} {reason}", format_count(count)));
     }
     if run.waiting > 0 {
         lines.push(format!(
@@ -103,23 +102,23 @@ pub fn schedule(run: &CampaignAnswer) -> Option<String> {
         .filter(|next| next.0 > run.created_at.0)
         .map(|next| format!("next start {}", next.show()));
     let end = run.end.map(|end| format!("ends {}", end.show()));
-    let words: Vec<String> = [every, next, end].into_iter().flatten().collect();
-    (!words.is_empty()).then(|| words.join(", "))
+    let clauses: Vec<String> = [every, next, end].into_iter().flatten().collect();
+    (!clauses.is_empty()).then(|| clauses.join(", "))
 }
 
-/// How far a run is, in one line.
+/// The run's state and progress, in one line.
 pub fn headline(run: &CampaignAnswer) -> String {
-    let of = run.customers_total.map_or(String::new(), |total| {
+    let progress = run.customers_total.map_or(String::new(), |total| {
         format!(", {} of about {} customers", percent(run), format_count(total))
     });
     let round = if run.round > 1 { format!(", round {}", run.round) } else { String::new() };
     let rate = Some(run.asked_per_minute).filter(|rate| *rate > 0 && run.state == "running");
     let rate = rate.map_or(String::new(), |rate| format!(", {} evaluated per minute", format_count(rate)));
-    format!("{}: {}{of}{round}{rate}", run.run, state(run))
+    format!("{}: {}{progress}{round}{rate}", run.run, state(run))
 }
 
 fn state(run: &CampaignAnswer) -> String {
-    let why = match run.ended_by.as_deref() {
+    let detail = match run.ended_by.as_deref() {
         Some("done") => ", all customers evaluated",
         Some("time") => ", its end time has passed",
         Some("budget") => ", its budget is used up",
@@ -130,16 +129,16 @@ fn state(run: &CampaignAnswer) -> String {
     };
     let hold = run.held_by.as_ref().map_or(String::new(), |hold| format!(" for the release of {hold}"));
     let hold = if run.state == "waiting" { hold.as_str() } else { "" };
-    format!("{}{hold}{why}{}", run.state, if run.cancelled { ", unsent messages cancelled" } else { "" })
+    format!("{}{hold}{detail}{}", run.state, if run.cancelled { ", unsent messages cancelled" } else { "" })
 }
 
 fn percent(run: &CampaignAnswer) -> String {
     run.progress.map_or("-".to_owned(), |share| format!("{:.0}%", share * 100.0))
 }
 
-/// Describes the customers for whom the segment can't be evaluated.
-pub fn hidden(not_looked_at: u64) -> String {
-    match not_looked_at {
+/// Describes the customers who have not consented to profiling, so that the segment can't be evaluated for them.
+pub fn describe_unprofiled(unprofiled: u64) -> String {
+    match unprofiled {
         0 => String::new(),
         count => {
             format!(
@@ -150,14 +149,15 @@ pub fn hidden(not_looked_at: u64) -> String {
     }
 }
 
-/// Why customers got nothing, the most frequent reason first; `None`: there is none.
+/// Lists the reasons for exclusion, most frequent first; `None` if there are none.
 pub fn reasons(counts: &BTreeMap<String, u64>) -> Option<String> {
     let mut reasons: Vec<(u64, &String)> = counts.iter().map(|(code, count)| (*count, code)).collect();
     reasons.sort_by(|a, b| b.cmp(a));
-    let told = reasons.iter().take(REASONS_MAX);
-    let told: Vec<String> =
-        told.map(|(count, code)| format!("{} {}", format_count(*count), words::reason(code))).collect();
-    (!told.is_empty()).then(|| told.join("; "))
+    let top_reasons = reasons.iter().take(REASONS_MAX);
+    let descriptions: Vec<String> = top_reasons
+        .map(|(count, code)| format!("{} {}", format_count(*count), labels::reason(code)))
+        .collect();
+    (!descriptions.is_empty()).then(|| descriptions.join("; "))
 }
 
 #[cfg(test)]
@@ -176,7 +176,7 @@ mod tests {
             "counts": {"walked": 1000, "asked": 900, "delivered": 700, "nothing": 200, "parts": 710, "not_looked_at": 3,
                        "reasons": {"consent": 50, "cap": 110, "holdout": 40}}
         }));
-        let told = in_full(&run);
+        let output = render_details(&run);
         for expected in [
             "spring: running, 25% of about 4,000 customers, 600 evaluated per minute",
             "customers with t.age < 30 by sms, marketing, for data-xl",
@@ -189,8 +189,8 @@ mod tests {
             "7 not sent: it waited too long",
             "7 messages wait for the gateway of sms",
         ] {
-            assert!(told.contains(expected), "{expected:?} in\n{told}");
+            assert!(output.contains(expected), "{expected:?} in\n{output}");
         }
-        assert_eq!(as_table(&[run]).to_string().lines().count(), 2);
+        assert_eq!(render_table(&[run]).to_string().lines().count(), 2);
     }
 }

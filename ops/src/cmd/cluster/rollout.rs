@@ -13,7 +13,7 @@ use node_api::url::encode;
 use serde_json::json;
 use std::time::Duration;
 
-const POLL_EVERY: Duration = Duration::from_millis(250);
+const POLL_INTERVAL: Duration = Duration::from_millis(250);
 /// Polls without a change of the cluster's state before the command gives up: at least a minute.
 const IDLE_POLLS_MAX: u32 = 240;
 /// The smallest cluster that tolerates a restart.
@@ -34,7 +34,7 @@ pub struct RolloutArgs {
 }
 
 enum Step<'a> {
-    Change { verb: &'static str, node: &'a str },
+    Change { action: &'static str, node: &'a str },
     Wait(String),
     Done,
 }
@@ -62,70 +62,72 @@ pub fn run(args: &RolloutArgs, call: &CallArgs) -> Result<(), Failure> {
 fn prepare(args: &RolloutArgs, call: &CallArgs, removed: &mut Vec<String>) -> Result<(), Failure> {
     let (mut version, mut idle_polls) = (None, 0);
     loop {
-        // A new connection each time: a load balancer may have led to a node that has since been removed.
+        // Reconnect each time, because a load balancer may have routed to a node that has since been removed.
         let (client, _) = call.open();
         let cluster = client.get::<ClusterAnswer>("/v1/cluster")?;
         let waits_for = match args.next_step(&cluster.agreed).map_err(Failure::Failed)? {
             Step::Done => return Ok(()),
-            Step::Wait(what) => what,
-            Step::Change { verb, node } => {
-                match super::change(&client, &format!("nodes/{}/{verb}", encode(node)), &cluster) {
+            Step::Wait(condition) => condition,
+            Step::Change { action, node } => {
+                match super::change(&client, &format!("nodes/{}/{action}", encode(node)), &cluster) {
                     Ok(_) => {
-                        say(&format_args!("{verb} {node}"));
-                        removed.extend((verb == "remove").then(|| node.to_owned()));
+                        say(&format_args!("{action} {node}"));
+                        removed.extend((action == "remove").then(|| node.to_owned()));
                     }
                     Err(CallError::Refused(problem))
                         if problem.status == 503 || problem.code == "outdated" => {}
                     Err(error) => return Err(error.into()),
                 }
-                format!("the cluster to {verb} {node}")
+                format!("the cluster to {action} {node}")
             }
         };
-        let seen = Some(cluster.agreed.state_version);
-        idle_polls = if seen > version { 0 } else { idle_polls + 1 };
-        version = version.max(seen);
+        let current_version = Some(cluster.agreed.state_version);
+        idle_polls = if current_version > version { 0 } else { idle_polls + 1 };
+        version = version.max(current_version);
         if idle_polls > IDLE_POLLS_MAX {
             return Err(Failure::Failed(format!(
                 "timed out waiting for {waits_for}; see `rapport cluster status` and `rapport cluster plan`"
             )));
         }
-        std::thread::sleep(POLL_EVERY);
+        std::thread::sleep(POLL_INTERVAL);
     }
 }
 
 impl RolloutArgs {
     /// All surplus members are drained before the first is removed. Shards then move once, and a removed node still knows their
     /// owners when it forwards its last requests.
-    fn next_step<'a>(&self, agreed: &'a AgreedAnswer) -> Result<Step<'a>, String> {
-        if agreed.standing != "member" {
+    fn next_step<'a>(&self, state: &'a AgreedAnswer) -> Result<Step<'a>, String> {
+        if state.standing != "member" {
             return Ok(Step::Wait("--server to lead to a member of the cluster".to_owned()));
         }
-        if !agreed.majority {
-            return Err(super::majority(agreed));
+        if !state.majority {
+            return Err(super::describe_quorum(state));
         }
-        if agreed.leader.is_none() {
+        if state.leader.is_none() {
             return Ok(Step::Wait("a leader".to_owned()));
         }
-        if agreed.members.iter().all(|one| self.number(one).is_none()) {
+        if state.members.iter().all(|member| self.ordinal(member).is_none()) {
             return Err(format!("no member is named {}NUMBER; check --prefix and --server", self.prefix));
         }
-        let (surplus, kept): (Vec<_>, Vec<_>) =
-            agreed.members.iter().partition(|one| self.number(one) >= Some(self.replicas.into()));
+        let (surplus, remaining): (Vec<_>, Vec<_>) =
+            state.members.iter().partition(|member| self.ordinal(member) >= Some(self.replicas.into()));
         if !self.force {
-            self.check_quorum(&kept)?;
+            self.check_quorum(&remaining)?;
         }
         let find = |matches: fn(&MemberAnswer) -> bool| {
-            surplus.iter().copied().find(|one| matches(one)).map(|one| one.node.as_str())
+            surplus.iter().copied().find(|member| matches(member)).map(|member| member.node.as_str())
         };
-        Ok(if let Some(node) = find(|one| one.phase == "active") {
-            Step::Change { verb: "drain", node }
-        } else if let Some(node) = find(|one| one.owned_count + one.incoming_count > 0) {
+        Ok(if let Some(node) = find(|member| member.phase == "active") {
+            Step::Change { action: "drain", node }
+        } else if let Some(node) = find(|member| member.owned_count + member.incoming_count > 0) {
             Step::Wait(format!("the shards of {node} to move"))
-        } else if let Some(node) = find(|one| one.phase == "left" && one.votes) {
+        } else if let Some(node) = find(|member| member.phase == "left" && member.votes) {
             Step::Wait(format!("{node} to hand over its vote"))
-        } else if let Some(node) = find(|one| one.down).or_else(|| find(|one| one.phase != "left")) {
-            Step::Change { verb: "remove", node }
-        } else if !self.force && !has_spare_voter(&agreed.members) {
+        } else if let Some(node) =
+            find(|member| member.down).or_else(|| find(|member| member.phase != "left"))
+        {
+            Step::Change { action: "remove", node }
+        } else if !self.force && !has_spare_voter(&state.members) {
             Step::Wait("other members to replace the voters that are down".to_owned())
         } else {
             Step::Done
@@ -133,18 +135,18 @@ impl RolloutArgs {
     }
 
     /// Fails unless a majority of the future voters remains while one more member restarts.
-    fn check_quorum(&self, kept: &[&MemberAnswer]) -> Result<(), String> {
-        let is_needed = |one: &&MemberAnswer| {
-            one.phase != "left" || self.number(one).is_some_and(|number| number < TOLERANT_SIZE_MIN)
+    fn check_quorum(&self, remaining: &[&MemberAnswer]) -> Result<(), String> {
+        let is_needed = |member: &&MemberAnswer| {
+            member.phase != "left" || self.ordinal(member).is_some_and(|number| number < TOLERANT_SIZE_MIN)
         };
-        let is_up = |one: &&MemberAnswer| !one.down && matches!(&*one.phase, "active" | "draining");
-        let (up, down): (Vec<_>, Vec<_>) = kept.iter().copied().filter(is_needed).partition(is_up);
+        let is_up = |member: &&MemberAnswer| !member.down && matches!(&*member.phase, "active" | "draining");
+        let (up, down): (Vec<_>, Vec<_>) = remaining.iter().copied().filter(is_needed).partition(is_up);
         let voters = voter_count(up.len() + down.len());
-        // A complete cluster of one or two nodes has nothing to wait for.
+        // With no member down, even a cluster of one or two nodes may proceed.
         if down.is_empty() || up.len() > voters / 2 + 1 {
             return Ok(());
         }
-        let names = Vec::from_iter(down.iter().map(|one| one.node.as_str())).join(", ");
+        let names = Vec::from_iter(down.iter().map(|member| member.node.as_str())).join(", ");
         Err(format!(
             "restarting a node would lose the quorum: only {} of {} members serve. Start or replace {names} first",
             up.len(),
@@ -152,15 +154,15 @@ impl RolloutArgs {
         ))
     }
 
-    fn number(&self, member: &MemberAnswer) -> Option<usize> {
+    fn ordinal(&self, member: &MemberAnswer) -> Option<usize> {
         member.node.strip_prefix(&self.prefix)?.parse().ok()
     }
 }
 
 /// Whether the current voters keep their majority during a restart. Members without a vote are no help until they are promoted.
 fn has_spare_voter(members: &[MemberAnswer]) -> bool {
-    let voters = members.iter().filter(|one| one.votes).count();
-    let up = members.iter().filter(|one| one.votes && !one.down).count();
+    let voters = members.iter().filter(|member| member.votes).count();
+    let up = members.iter().filter(|member| member.votes && !member.down).count();
     up == voters || up > voters / 2 + 1
 }
 
@@ -169,8 +171,8 @@ mod tests {
     use super::*;
     use crate::fixture::fixture;
 
-    /// One letter per member: active, joining, lost (x), draining with and without shards, removed with and without a vote.
-    /// `l` is active and `y` is lost, both without a vote.
+    /// Describes the next step. `members` has one letter per member: `a` active, `j` joining, `x` lost, `D` and `d` draining with and
+    /// without shards, `R` and `r` removed voter and non-voter, `l` active learner, `y` lost learner.
     fn step(members: &str, prefix: &str, replicas: u16, force: bool) -> String {
         let member = |(number, letter): (usize, char)| {
             let phase = match letter {
@@ -184,11 +186,11 @@ mod tests {
                    "owned_count": u8::from("aD".contains(letter))})
         };
         let members = Vec::from_iter(members.chars().enumerate().map(member));
-        let agreed: AgreedAnswer =
+        let state: AgreedAnswer =
             fixture(json!({"standing": "member", "leader": "n0", "majority": true, "members": members}));
         let args = RolloutArgs { prefix: prefix.to_owned(), replicas, force };
-        match args.next_step(&agreed) {
-            Ok(Step::Change { verb, node }) => format!("{verb} {node}"),
+        match args.next_step(&state) {
+            Ok(Step::Change { action, node }) => format!("{action} {node}"),
             Ok(Step::Wait(text)) | Err(text) => text,
             Ok(Step::Done) => "done".to_owned(),
         }
@@ -219,8 +221,8 @@ mod tests {
             ("axaaa", 3, "lose the quorum"),
             ("axxaa", 5, "replace n1, n2"),
         ] {
-            let found = step(members, "n", replicas, false);
-            assert!(found.contains(expected), "{members} to {replicas}: {found}");
+            let actual = step(members, "n", replicas, false);
+            assert!(actual.contains(expected), "{members} to {replicas}: {actual}");
         }
         assert_eq!(step("axaaa", "n", 3, true), "drain n3");
         assert!(step("aaa", "rapport-", 1, false).contains("check --prefix"));

@@ -8,7 +8,7 @@ use clap::Args;
 use node_api::count::{CountAnswer, CountBody};
 use playbook::Name;
 
-/// Whom to count.
+/// `rapport customer count`.
 #[derive(Debug, Args)]
 pub struct CountArgs {
     /// A rule over the customer, such as "t.age < 30" [default: all customers]
@@ -19,20 +19,20 @@ pub struct CountArgs {
     channel: Option<Name>,
 }
 
-/// Counts. The job goes on if the command is interrupted, and repeating the command joins it.
+/// The job continues if the command is interrupted, and repeating the command reattaches to it.
 pub fn run(args: &CountArgs, call: &CallArgs) -> Result<(), Failure> {
-    let (client, shape) = call.open();
+    let (client, format) = call.open();
     let client = client.with_reconnects()?;
     let body = CountBody { segment: args.segment.clone(), channel: args.channel.clone() };
-    let answer = run_count(&client, "/v1/counts", &body, |answer: &CountAnswer| &answer.job)?;
-    let count = answer.count.ok_or_else(|| Failure::Failed("the node returned no count".to_owned()))?;
-    let mut text = format!("{} of {} customers", format_count(count), format_count(answer.job.walked));
-    if answer.rounded {
+    let response = run_count(&client, "/v1/counts", &body, |response: &CountAnswer| &response.job)?;
+    let count = response.count.ok_or_else(|| Failure::Failed("the node returned no count".to_owned()))?;
+    let mut text = format!("{} of {} customers", format_count(count), format_count(response.job.walked));
+    if response.rounded {
         text += ", rounded because the rule reads a private tag";
     }
-    if answer.not_looked_at > 0 {
-        text += &format!("; {} have not consented to profiling", format_count(answer.not_looked_at));
+    if response.not_looked_at > 0 {
+        text += &format!("; {} have not consented to profiling", format_count(response.not_looked_at));
     }
-    answer.print(shape, &text);
+    response.print(format, &text);
     Ok(())
 }

@@ -51,10 +51,9 @@ pub struct DecideArgs {
     pub why_not: Option<String>,
 }
 
-/// The channel of a look that names none.
-const LOOKED_AT: &str = "app";
+const DEFAULT_DRY_RUN_CHANNEL: &str = "app";
 
-/// Who begins.
+/// Which side initiates the contact.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 pub enum Direction {
     /// The customer contacts us
@@ -66,34 +65,40 @@ pub enum Direction {
 /// Text output explains the decision and summarises the customer; `--why-not` also explains that offer. JSON output combines
 /// decision and explanation in one document.
 pub fn run(args: &DecideArgs, call: &CallArgs) -> Result<(), Failure> {
-    let (client, shape) = call.open();
+    let (client, format) = call.open();
     if args.look || args.playbook.is_some() {
-        return look(args, &client, shape);
+        return dry_run(args, &client, format);
     }
-    // The request id lets the node answer a repeated call once: an outbound decision reserves a contact. One that comes too
-    // late, after a fallback, is given back where nobody can ask for it again.
+    // The request id makes retries idempotent, since an outbound decision reserves a contact. It is omitted with `--fallback`: the node
+    // then releases the reservation of a decision that finishes too late, because no retry can claim it.
     let request_id = (!args.fallback).then(|| format!("cli-{}-{:x}", std::process::id(), clock::now().ms()));
-    let question = DecisionQuestion { request_id, fallback: args.fallback.then_some(true), ..question(args) };
-    let decision = client.post::<DecisionAnswer>(&path(&args.id, "/decisions")?, &question)?;
+    let request =
+        DecisionQuestion { request_id, fallback: args.fallback.then_some(true), ..base_request(args) };
+    let decision = client.post::<DecisionAnswer>(&path(&args.id, "/decisions")?, &request)?;
     let explain = |offer: &str| explain(&client, &decision, &args.id, offer);
-    // Of a fallback nothing is kept that could be explained.
+    // A fallback is not stored, so it can't be explained.
     let why_not = args.why_not.as_deref().filter(|_| decision.basis != "fallback");
-    match (shape, why_not.map(explain).transpose()?) {
+    match (format, why_not.map(explain).transpose()?) {
         (Shape::Json, None) => print_json(&decision.json()),
         (Shape::Json, Some(explanation)) => {
             print_json(&json!({ "decision": decision.json(), "explanation": explanation.json() }));
         }
         (Shape::Text, explanation) => {
-            // The decision is taken, and shown whether it can be explained or not.
+            // The decision has been made, so print it even if fetching the explanation fails.
             let explanation = explanation.or_else(|| explain(&decision.items.first()?.offer).ok());
             let explanation = explanation.as_deref();
-            print_page(args, &client, explanation.map_or(&*decision, |it| &it.decision), explanation);
+            print_page(
+                args,
+                &client,
+                explanation.map_or(&*decision, |explanation| &explanation.decision),
+                explanation,
+            );
         }
     }
     Ok(())
 }
 
-/// What an agent needs first, then the decision, then the offer in question.
+/// Prints the agent's summary, the decision, and the result for the `--why-not` offer.
 fn print_page(
     args: &DecideArgs,
     client: &Client,
@@ -104,30 +109,30 @@ fn print_page(
     let summary = summary::render(Some(decision), explanation, &view);
     print(&format_args!("{summary}\n\n{}", decision_text::render(decision, explanation)));
     if let (Some(offer), Some(explanation)) = (&args.why_not, explanation) {
-        print(&decision_text::render_why(explanation, offer));
+        print(&decision_text::render_candidate(explanation, offer));
     }
 }
 
-/// Shows what would be decided. Nothing of it is kept that could be explained later, so the explanation comes along.
-fn look(args: &DecideArgs, client: &Client, shape: Shape) -> Result<(), Failure> {
-    if shape == Shape::Json && args.playbook.is_none() && args.why_not.is_none() {
-        let question = DecisionQuestion { look: Some(true), ..question(args) };
-        print_json(&client.post::<IgnoredAny>(&path(&args.id, "/decisions")?, &question)?.json());
+/// A dry run is not stored and can't be explained later, so its explanation is requested in the same call.
+fn dry_run(args: &DecideArgs, client: &Client, format: Shape) -> Result<(), Failure> {
+    if format == Shape::Json && args.playbook.is_none() && args.why_not.is_none() {
+        let request = DecisionQuestion { look: Some(true), ..base_request(args) };
+        print_json(&client.post::<IgnoredAny>(&path(&args.id, "/decisions")?, &request)?.json());
     } else {
-        let DecisionQuestion { channel, direction, placement, purpose, .. } = question(args);
+        let DecisionQuestion { channel, direction, placement, purpose, .. } = base_request(args);
         let files = args.playbook.as_deref().map(playbook::files::read).transpose()?;
         let (files, offer) =
             (files.as_ref().map(playbook::request_files), args.why_not.as_deref().map(Name::from));
-        let question =
+        let request =
             LookQuestion { channel, direction, placement, purpose, files, offer, ..LookQuestion::default() };
-        let answer = client.clone().for_playbooks().post(&path(&args.id, "/looks")?, &question);
-        let answer: TypedResponse<ExplanationAnswer> = answer.map_err(playbook::print_diagnostics)?;
-        match (shape, &args.why_not) {
-            (Shape::Json, None) => print_json(&answer.json()),
+        let response = client.clone().for_playbooks().post(&path(&args.id, "/looks")?, &request);
+        let response: TypedResponse<ExplanationAnswer> = response.map_err(playbook::print_diagnostics)?;
+        match (format, &args.why_not) {
+            (Shape::Json, None) => print_json(&response.json()),
             (Shape::Json, Some(_)) => {
-                print_json(&json!({ "decision": answer.json(), "explanation": answer.json() }));
+                print_json(&json!({ "decision": response.json(), "explanation": response.json() }));
             }
-            (Shape::Text, _) => print_page(args, client, &answer.decision, Some(&answer)),
+            (Shape::Text, _) => print_page(args, client, &response.decision, Some(&response)),
         }
     }
     say(&"dry run: nothing was reserved, sent or recorded");
@@ -135,9 +140,9 @@ fn look(args: &DecideArgs, client: &Client, shape: Shape) -> Result<(), Failure>
 }
 
 /// The fields that decisions and previews share.
-fn question(args: &DecideArgs) -> DecisionQuestion {
+fn base_request(args: &DecideArgs) -> DecisionQuestion {
     DecisionQuestion {
-        channel: args.channel.as_deref().unwrap_or(LOOKED_AT).into(),
+        channel: args.channel.as_deref().unwrap_or(DEFAULT_DRY_RUN_CHANNEL).into(),
         direction: Some(match args.direction {
             Direction::Inbound => DirectionWord::Inbound,
             Direction::Outbound => DirectionWord::Outbound,
@@ -148,7 +153,7 @@ fn question(args: &DecideArgs) -> DecisionQuestion {
     }
 }
 
-/// Why an offer was chosen in a decision, or why not.
+/// Fetches the explanation of why a decision did or did not select an offer.
 pub fn explain(
     client: &Client,
     decision: &DecisionAnswer,

@@ -25,48 +25,50 @@ pub struct DeliveriesArgs {
 }
 
 pub fn run(args: &DeliveriesArgs, call: &CallArgs) -> Result<(), Failure> {
-    let (client, shape) = call.open();
+    let (client, format) = call.open();
     if let Some(run) = &args.campaign {
-        let answer =
+        let explanation =
             client.get::<RunExplanation>(&path(&args.id, &format!("/campaigns/{}", encode(run)))?)?;
-        let decision =
-            answer.decision_id.as_ref().map(|id| format!("\ndecision {id} at {}", answer.at.show()));
-        answer.print(shape, &format!("{}{}", answer.summary(), decision.unwrap_or_default()));
+        let decision = explanation
+            .decision_id
+            .as_ref()
+            .map(|id| format!("\ndecision {id} at {}", explanation.at.show()));
+        explanation.print(format, &format!("{}{}", explanation.summary(), decision.unwrap_or_default()));
         return Ok(());
     }
     let (path, limit) = (path(&args.id, "/deliveries")?, usize::from(args.limit));
-    let (mut all, mut raw) = (Vec::new(), Vec::new());
+    let (mut deliveries, mut raw) = (Vec::new(), Vec::new());
     for page in
         pages(|cursor| client.query::<DeliveriesPage>(&path, &PageQuery { cursor, ..PageQuery::default() }))
     {
         let page = page?;
         raw.extend(raw_items!(page.deliveries));
-        all.extend(page.into_inner().deliveries);
-        if all.len() >= limit {
+        deliveries.extend(page.into_inner().deliveries);
+        if deliveries.len() >= limit {
             break;
         }
     }
-    all.truncate(limit);
+    deliveries.truncate(limit);
     raw.truncate(limit);
-    match shape {
+    match format {
         Shape::Json => print_json(&json!({ "deliveries": raw })),
-        Shape::Text => print(&render(&all)),
+        Shape::Text => print(&render(&deliveries)),
     }
     Ok(())
 }
 
 fn render(deliveries: &[DeliveryAnswer]) -> String {
     let mut table = Table::new(&["at", "channel", "origin", "offer", "result", "contact", "detail"]);
-    for one in deliveries {
-        let origin = one.origin.as_ref().map(OriginAnswer::summary);
+    for delivery in deliveries {
+        let origin = delivery.origin.as_ref().map(OriginAnswer::summary);
         table.push(&[
-            &one.at,
-            &one.channel,
+            &delivery.at,
+            &delivery.channel,
             &origin,
-            &one.offer,
-            &one.summary(),
-            &one.contact_id,
-            &one.detail,
+            &delivery.offer,
+            &delivery.summary(),
+            &delivery.contact_id,
+            &delivery.detail,
         ]);
     }
     if table.is_empty() { "no messages".to_owned() } else { table.to_string() }

@@ -1,7 +1,8 @@
 //! `rapport customer duplicates`: customers who share an e-mail address or a phone number, and the commands that merge them.
 //!
-//! Two who share one may stand on pages far apart. What the pages say is put on disk, in parts by the hash of the spelling, and
-//! part after part is read back and sorted. So memory holds one part, and nobody is compared with everybody. Merges nobody.
+//! Duplicates can be many pages apart, so the entries are written to disk, partitioned by the hash of the normalised address, and each
+//! partition is read back and sorted. Only one partition is in memory at a time, and there is no pairwise comparison. The command itself
+//! merges nothing.
 
 use crate::client::{Client, pages};
 use crate::cmd::flags::CallArgs;
@@ -14,89 +15,90 @@ use serde_json::json;
 use std::fs::File;
 use std::io::{self, BufWriter, Read, Seek, Write};
 
-/// Of 100 million customers a part has some 50 MB. Each is an open file, and some systems allow 256.
-const PARTS: usize = 128;
+/// With 100 million customers, a partition is about 50 MB. Each is an open file, and some systems allow only 256.
+const PARTITION_COUNT: usize = 128;
 
-/// Reads all customers and prints those who are one person.
+/// Scans all customers and prints the groups of duplicates.
 pub fn run(call: &CallArgs) -> Result<(), Failure> {
-    let (client, shape) = call.open();
-    let mut parts = Parts::new().map_err(|error| no_room(&error))?;
-    let walked = read_pages(&client, &mut parts)?;
-    let mut people = 0;
-    if shape == Shape::Json {
+    let (client, format) = call.open();
+    let mut partitions = Partitions::new().map_err(|error| temp_file_failure(&error))?;
+    let scanned = read_pages(&client, &mut partitions)?;
+    let mut group_count = 0;
+    if format == Shape::Json {
         print(&"[");
     }
-    parts
-        .each_group(|spelling, customers| {
-            match shape {
+    partitions
+        .for_each_group(|address, customers| {
+            match format {
                 Shape::Json => {
-                    let comma = if people == 0 { "" } else { "," };
-                    print(&format_args!(
-                        "{comma}{}",
-                        json!({ "spelling": spelling, "customers": customers })
-                    ));
+                    let comma = if group_count == 0 { "" } else { "," };
+                    print(&format_args!("{comma}{}", json!({ "spelling": address, "customers": customers })));
                 }
-                Shape::Text => print(&merge_commands(spelling, customers, &call.server)),
+                Shape::Text => print(&merge_commands(address, customers, &call.server)),
             }
-            people += 1;
+            group_count += 1;
         })
-        .map_err(|error| no_room(&error))?;
-    if shape == Shape::Json {
+        .map_err(|error| temp_file_failure(&error))?;
+    if format == Shape::Json {
         print(&"]");
     }
     say(&format_args!(
-        "{walked} customers scanned; {people} addresses and numbers belong to several of them"
+        "{scanned} customers scanned; {group_count} addresses and numbers belong to several of them"
     ));
     Ok(())
 }
 
-fn read_pages(client: &Client, parts: &mut Parts) -> Result<usize, Failure> {
+fn read_pages(client: &Client, partitions: &mut Partitions) -> Result<usize, Failure> {
     let bar = spinner("duplicates");
-    let mut walked = 0;
+    let mut scanned = 0;
     let query = |cursor| EngagedQuery { limit: Some(1_000), cursor };
     for page in pages(|cursor| client.query::<SpellingsPage>("/v1/customers/duplicates", &query(cursor))) {
         let page = page?;
         for customer in &page.customers {
-            parts.add(customer).map_err(|error| no_room(&error))?;
+            partitions.add(customer).map_err(|error| temp_file_failure(&error))?;
         }
-        walked += page.walked;
-        bar.set_message(format!("{walked} customers"));
+        scanned += page.walked;
+        bar.set_message(format!("{scanned} customers"));
     }
-    Ok(walked)
+    Ok(scanned)
 }
 
-fn no_room(error: &io::Error) -> Failure {
+fn temp_file_failure(error: &io::Error) -> Failure {
     let dir = std::env::temp_dir();
     Failure::Failed(format!("{}: {error}; name a directory with more free space in TMPDIR", dir.display()))
 }
 
-/// Lines of spelling, rank and customer. The files have no name, so nobody else opens them, and they go with the process.
-struct Parts(Vec<BufWriter<File>>);
+/// Temporary files with lines of address, rank and customer id. They are unnamed, so other processes can't open them and they disappear on
+/// exit.
+struct Partitions(Vec<BufWriter<File>>);
 
-impl Parts {
+impl Partitions {
     fn new() -> io::Result<Self> {
-        (0..PARTS).map(|_| tempfile::tempfile().map(BufWriter::new)).collect::<io::Result<_>>().map(Parts)
+        (0..PARTITION_COUNT)
+            .map(|_| tempfile::tempfile().map(BufWriter::new))
+            .collect::<io::Result<_>>()
+            .map(Partitions)
     }
 
-    /// Adds a customer of a page. No id has control characters, so a tab ends each.
+    /// Writes one line per address. Tabs are safe separators, because ids contain no control characters.
     fn add(&mut self, CustomerSpellings { customer: id, spellings }: &CustomerSpellings) -> io::Result<()> {
-        for spelling in spellings.values() {
-            // The first of a group stays: best an id that is no address or number, since those get new owners.
+        for address in spellings.values() {
+            // The lowest rank survives the merge. Prefer an id that is not an address or number, since those get new owners.
             let rank = match spellings.contains_key(id) {
                 false => 0,
-                true if id == spelling => 1,
+                true if id == address => 1,
                 true => 2,
             };
-            let part = CustomerId::hash_of(spelling) as usize % PARTS;
-            writeln!(self.0[part], "{spelling}\t{rank}\t{id}")?;
+            let partition_ix = CustomerId::hash_of(address) as usize % PARTITION_COUNT;
+            writeln!(self.0[partition_ix], "{address}\t{rank}\t{id}")?;
         }
         Ok(())
     }
 
-    /// Visits each shared spelling with its customers, the survivor first.
-    fn each_group(self, mut tell: impl FnMut(&str, &[&str])) -> io::Result<()> {
-        for part in self.0 {
-            let mut file = part.into_inner().map_err(io::IntoInnerError::into_error)?;
+    /// Visits each shared address with its customers, the survivor first.
+    fn for_each_group(self, mut visit: impl FnMut(&str, &[&str])) -> io::Result<()> {
+        for partition in self.0 {
+            let mut file = partition.into_inner().map_err(io::IntoInnerError::into_error)?;
             let mut text = String::new();
             file.rewind()?;
             file.read_to_string(&mut text)?;
@@ -104,39 +106,38 @@ impl Parts {
                 text.lines().filter_map(|line| line.split_once('\t')).collect();
             lines.sort_unstable();
             lines.dedup();
-            for group in lines.chunk_by(|one, next| one.0 == next.0).filter(|group| group.len() > 1) {
+            for group in lines.chunk_by(|line, next| line.0 == next.0).filter(|group| group.len() > 1) {
                 let customers: Vec<&str> = group
                     .iter()
                     .filter_map(|(_, ranked)| ranked.split_once('\t'))
                     .map(|(_, id)| id)
                     .collect();
-                tell(group[0].0, &customers);
+                visit(group[0].0, &customers);
             }
         }
         Ok(())
     }
 }
 
-/// Lines for a shell: a comment, and a command for each customer that is merged into the first.
-fn merge_commands(spelling: &str, customers: &[&str], server: &str) -> String {
-    let mut lines = format!("# {spelling}");
+/// Shell commands that merge the other customers into the first, preceded by a comment.
+fn merge_commands(address: &str, customers: &[&str], server: &str) -> String {
+    let mut lines = format!("# {address}");
     for from in &customers[1..] {
         let merge_id = format!("duplicate-{:08x}", CustomerId::hash_of(from) >> 32);
-        let [server, from, stays] = [server, from, customers[0]].map(quoted);
-        // An id that begins with a dash is no flag.
+        let [server, from, survivor] = [server, from, customers[0]].map(shell_quote);
+        // `=` and `--` keep an id that starts with a dash from being parsed as a flag.
         lines += &format!(
-            "\nrapport customer merge --server {server} --merge-id {merge_id} --from={from} -- {stays}"
+            "\nrapport customer merge --server {server} --merge-id {merge_id} --from={from} -- {survivor}"
         );
     }
     lines
 }
 
-/// A word as a shell takes it literally.
-fn quoted(word: &str) -> String {
+fn shell_quote(arg: &str) -> String {
     let is_plain = |c: char| c.is_ascii_alphanumeric() || "@%+:,./-_".contains(c);
-    match word.chars().all(is_plain) {
-        true => word.to_owned(),
-        false => format!("'{}'", word.replace('\'', r"'\''")),
+    match arg.chars().all(is_plain) {
+        true => arg.to_owned(),
+        false => format!("'{}'", arg.replace('\'', r"'\''")),
     }
 }
 
@@ -147,39 +148,41 @@ mod tests {
     use serde_json::Value;
 
     #[test]
-    fn customers_who_share_a_spelling_are_found_on_any_page() {
-        let mut parts = Parts::new().expect("files");
+    fn finds_duplicates_across_pages() {
+        let mut partitions = Partitions::new().expect("files");
         let mut add = |customer: &str, spellings: Value| {
-            parts.add(&fixture(json!({ "customer": customer, "spellings": spellings }))).expect("written");
+            partitions
+                .add(&fixture(json!({ "customer": customer, "spellings": spellings })))
+                .expect("written");
         };
         add("Ann@x.com", json!({"Ann@x.com": "ann@x.com"}));
         add("bob@x.com", json!({"bob@x.com": "bob@x.com"}));
         add("ann@x.com", json!({"ann@x.com": "ann@x.com"}));
         add("0170 1", json!({"0170 1": "+49170 1"}));
         add("crm 1", json!({"ANN@x.com": "ann@x.com", "aNN@x.com": "ann@x.com", "+49170 1": "+49170 1"}));
-        // Customers may move from page to page while they are read.
+        // A scan may return a customer twice.
         add("bob@x.com", json!({"bob@x.com": "bob@x.com"}));
-        let mut found = Vec::new();
-        parts
-            .each_group(|spelling, customers| found.push(format!("{spelling}: {customers:?}")))
+        let mut groups = Vec::new();
+        partitions
+            .for_each_group(|address, customers| groups.push(format!("{address}: {customers:?}")))
             .expect("read");
-        found.sort();
+        groups.sort();
         assert_eq!(
-            found,
+            groups,
             [r#"+49170 1: ["crm 1", "0170 1"]"#, r#"ann@x.com: ["crm 1", "ann@x.com", "Ann@x.com"]"#]
         );
     }
 
     #[test]
-    fn a_shell_takes_ids_as_they_are() {
-        let said = merge_commands("o'hara@x.com", &["-o'hara@x.com", "$(id)@x.com"], "http://n1:8080");
-        let (comment, command) = said.split_once('\n').expect("two lines");
+    fn ids_are_shell_quoted() {
+        let commands = merge_commands("o'hara@x.com", &["-o'hara@x.com", "$(id)@x.com"], "http://n1:8080");
+        let (comment, command) = commands.split_once('\n').expect("two lines");
         assert_eq!(comment, "# o'hara@x.com");
-        let words = r"--from='$(id)@x.com' -- '-o'\''hara@x.com'";
+        let quoted_args = r"--from='$(id)@x.com' -- '-o'\''hara@x.com'";
         assert!(
             command.starts_with("rapport customer merge --server http://n1:8080 --merge-id duplicate-"),
             "{command}"
         );
-        assert!(command.ends_with(words), "{command}");
+        assert!(command.ends_with(quoted_args), "{command}");
     }
 }

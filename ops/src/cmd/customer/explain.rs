@@ -2,7 +2,7 @@
 //!
 //! Prints the result first, then the timeline, then the decision with its reasons.
 
-use super::{decision_text, path, words};
+use super::{decision_text, labels, path};
 use crate::cmd::flags::CallArgs;
 use crate::error::Failure;
 use crate::output::{Show, Table, show_or};
@@ -12,64 +12,65 @@ use node_api::trace::{TraceAnswer, TracedMessage};
 use node_api::url::encode;
 
 /// Fetches and prints the trace.
-pub fn run(id: &str, what: &str, offer: Option<&str>, call: &CallArgs) -> Result<(), Failure> {
-    let (client, shape) = call.open();
+pub fn run(id: &str, subject_id: &str, offer: Option<&str>, call: &CallArgs) -> Result<(), Failure> {
+    let (client, format) = call.open();
     let query = OfferQuery { offer: offer.map(str::to_owned) };
-    let answer = client.query::<TraceAnswer>(&path(id, &format!("/explain/{}", encode(what)))?, &query)?;
-    answer.print(shape, &render(&answer, offer));
+    let trace =
+        client.query::<TraceAnswer>(&path(id, &format!("/explain/{}", encode(subject_id)))?, &query)?;
+    trace.print(format, &render(&trace, offer));
     Ok(())
 }
 
-fn render(answer: &TraceAnswer, offer: Option<&str>) -> String {
-    let mut page = match &answer.message {
-        None => of_decision(answer),
-        Some(message) => of_message(answer, message),
+fn render(trace: &TraceAnswer, offer: Option<&str>) -> String {
+    let mut page = match &trace.message {
+        None => summarize_decision(trace),
+        Some(message) => summarize_message(trace, message),
     };
-    let happened = happened(answer);
-    if !happened.is_empty() {
-        page.push_str(&format!("\n\nWhat happened\n{happened}"));
+    let timeline = timeline_table(trace);
+    if !timeline.is_empty() {
+        page.push_str(&format!("\n\nWhat happened\n{timeline}"));
     }
-    if let Some(why) = &answer.unexplained {
-        page.push_str(&format!("\n\nno decision to explain: {why}"));
+    if let Some(reason) = &trace.unexplained {
+        page.push_str(&format!("\n\nno decision to explain: {reason}"));
     }
-    if let Some(explanation) = &answer.decision {
+    if let Some(explanation) = &trace.decision {
         page.push_str(&format!("\n\n{}", decision_text::render(&explanation.decision, Some(explanation))));
-        let words = decision_text::render_words(&explanation.decision);
-        if !words.is_empty() {
-            page.push_str(&format!("\n\n{words}"));
+        let top_offer = decision_text::render_top_offer(&explanation.decision);
+        if !top_offer.is_empty() {
+            page.push_str(&format!("\n\n{top_offer}"));
         }
         if explanation.inputs_expired {
             page.push_str(
                 "\n\nNot replayed: the inputs of this decision have expired (decision_inputs_days).",
             );
         } else if let Some(offer) = offer {
-            page.push_str(&format!("\n{}", decision_text::render_why(explanation, offer)));
+            page.push_str(&format!("\n{}", decision_text::render_candidate(explanation, offer)));
         }
     }
     page
 }
 
-/// One sentence about a message, or two.
-fn of_message(answer: &TraceAnswer, message: &TracedMessage) -> String {
-    let (customer, channel, state) = (&answer.customer, &message.channel, &*message.state);
-    let items = answer.decision.as_ref().map_or(&[][..], |explanation| &explanation.decision.items);
-    let about = match (&message.offer, &message.journey, &message.step) {
-        (Some(offer), ..) => words::title_in(items, offer),
+/// Summarises the message's outcome in one or two sentences.
+fn summarize_message(trace: &TraceAnswer, message: &TracedMessage) -> String {
+    let (customer, channel, state) = (&trace.customer, &message.channel, &*message.state);
+    let items = trace.decision.as_ref().map_or(&[][..], |explanation| &explanation.decision.items);
+    let subject = match (&message.offer, &message.journey, &message.step) {
+        (Some(offer), ..) => labels::title_in(items, offer),
         (None, Some(journey), Some(step)) => format!("the text of step {step} of journey {journey}"),
         (None, journey, _) => format!("the text of journey {}", journey.show()),
     };
     let sent = match message.sent_at {
-        Some(at) => format!("{customer} got {about} by {channel}, sent {}", at.show()),
-        None => format!("{customer} got {about} by {channel}"),
+        Some(at) => format!("{customer} got {subject} by {channel}, sent {}", at.show()),
+        None => format!("{customer} got {subject} by {channel}"),
     };
     if message.from == "external" {
-        return format!("Another tool contacted {customer} by {channel} about {about}.");
+        return format!("Another tool contacted {customer} by {channel} about {subject}.");
     }
     if let Some(waiting) = &message.waiting {
         let error = waiting.last_error.as_ref().map_or_else(String::new, |error| format!(" ({error})"));
-        let (why, next) = (words::waiting(&waiting.reason), waiting.next_at.show());
+        let (reason, next_attempt) = (labels::waiting(&waiting.reason), waiting.next_at.show());
         return format!(
-            "{about} has not been sent to {customer} yet: {why}{error}. Next try by {channel}: {next}."
+            "{subject} has not been sent to {customer} yet: {reason}{error}. Next try by {channel}: {next_attempt}."
         );
     }
     match (message.answer.as_deref(), state) {
@@ -80,53 +81,57 @@ fn of_message(answer: &TraceAnswer, message: &TracedMessage) -> String {
             format!("{sent}, and has not answered. The message is {state}.")
         }
         (_, "reserved") => {
-            format!("{about} is reserved for {customer} by {channel}; nobody has reported that it was sent.")
+            format!(
+                "{subject} is reserved for {customer} by {channel}; nobody has reported that it was sent."
+            )
         }
         _ => {
-            let why =
-                message.given_up.as_ref().map_or_else(|| format!("it is {state}"), |it| it.detail.clone());
-            format!("{customer} did not get {about} by {channel}: {why}.")
+            let reason = message
+                .given_up
+                .as_ref()
+                .map_or_else(|| format!("it is {state}"), |unsent| unsent.detail.clone());
+            format!("{customer} did not get {subject} by {channel}: {reason}.")
         }
     }
 }
 
-/// One sentence about a decision that reserved no contact.
-fn of_decision(answer: &TraceAnswer) -> String {
-    let customer = &answer.customer;
-    let Some(ExplanationAnswer { decision, .. }) = &answer.decision else {
+/// Summarises a decision that reserved no contact.
+fn summarize_decision(trace: &TraceAnswer) -> String {
+    let customer = &trace.customer;
+    let Some(ExplanationAnswer { decision, .. }) = &trace.decision else {
         return format!("No offer to {customer} is on record.");
     };
     let (channel, at) = (&decision.channel, decision.at.show());
     let Some(first) = decision.items.first() else {
         return format!(
             "{customer} was offered nothing by {channel} {at}{}.",
-            words::main_obstacle(decision)
+            labels::main_exclusion_reason(decision)
         );
     };
-    let said =
-        match answer.steps.iter().rfind(|step| matches!(&*step.event, "accepted" | "rejected" | "clicked")) {
+    let response =
+        match trace.steps.iter().rfind(|step| matches!(&*step.event, "accepted" | "rejected" | "clicked")) {
             Some(step) => {
-                let about = step.detail.as_ref().filter(|detail| **detail != first.offer);
-                let about = about.map_or_else(String::new, |detail| format!(" {detail}"));
-                format!("{customer} {}{about} {}", step.event, step.at.show())
+                let other_offer = step.detail.as_ref().filter(|detail| **detail != first.offer);
+                let other_offer = other_offer.map_or_else(String::new, |detail| format!(" {detail}"));
+                format!("{customer} {}{other_offer} {}", step.event, step.at.show())
             }
             None => "no answer is known".to_owned(),
         };
-    let title = words::title(&first.offer, &first.title);
-    format!("{customer} was offered {title} first, by {channel} {at}; {said}.")
+    let title = labels::title(&first.offer, &first.title);
+    format!("{customer} was offered {title} first, by {channel} {at}; {response}.")
 }
 
-fn happened(answer: &TraceAnswer) -> Table {
+fn timeline_table(trace: &TraceAnswer) -> Table {
     let mut table = Table::new(&["at", "what", ""]).indented(2);
-    if let Some(message) = &answer.message {
-        let decided = if message.from == "external" { "reported" } else { "decided" };
-        table.push(&[&message.decided_at, &decided, &format!("contact {}", message.contact_id)]);
+    if let Some(message) = &trace.message {
+        let label = if message.from == "external" { "reported" } else { "decided" };
+        table.push(&[&message.decided_at, &label, &format!("contact {}", message.contact_id)]);
     }
-    for step in &answer.steps {
+    for step in &trace.steps {
         let times = if step.times > 1 { format!(", {} times", step.times) } else { String::new() };
         table.row([
             show_or(&step.at, "time not known"),
-            words::step(&step.event) + &times,
+            labels::step(&step.event) + &times,
             show_or(&step.detail, ""),
         ]);
     }
@@ -140,14 +145,14 @@ mod tests {
     use serde_json::{Value, json};
 
     fn describe(message: &Value, steps: &Value) -> String {
-        let mut whole = json!({"from": "decision", "offer": "data-m", "journey": null, "step": null, "channel": "sms",
+        let mut merged = json!({"from": "decision", "offer": "data-m", "journey": null, "step": null, "channel": "sms",
             "contact_id": "c-1", "decided_at": "2026-03-01T09:00:00Z", "sent_at": null, "answer": null, "waiting": null, "given_up": null});
-        whole.as_object_mut().unwrap().extend(message.as_object().unwrap().clone());
-        render(&fixture(json!({"customer": "ann", "message": whole, "steps": steps})), None)
+        merged.as_object_mut().unwrap().extend(message.as_object().unwrap().clone());
+        render(&fixture(json!({"customer": "ann", "message": merged, "steps": steps})), None)
     }
 
     #[test]
-    fn the_answer_comes_first_and_in_plain_words() {
+    fn output_starts_with_a_summary() {
         let check = |message: Value, expected: &str| {
             let text = describe(&message, &json!([]));
             assert_eq!(text.lines().next(), Some(expected));
@@ -194,12 +199,12 @@ mod tests {
     }
 
     #[test]
-    fn a_decision_without_a_message_says_what_was_offered_and_answered() {
+    fn decision_without_a_message_shows_offer_and_response() {
         let check = |items: Value, steps: Value, expected: &str| {
             let decision = json!({"channel": "app", "at": "2026-03-01T09:00:00Z", "items": items,
                 "withheld": [{"code": "cap", "offers": 1}, {"code": "consent", "offers": 9}]});
-            let answer = json!({"customer": "ann", "message": null, "steps": steps, "decision": decision, "unexplained": null});
-            assert_eq!(render(&fixture(answer), None).lines().next(), Some(expected));
+            let trace = json!({"customer": "ann", "message": null, "steps": steps, "decision": decision, "unexplained": null});
+            assert_eq!(render(&fixture(trace), None).lines().next(), Some(expected));
         };
         check(
             json!([{"offer": "data-m", "rank": 1}]),

@@ -1,4 +1,4 @@
-//! `rapport customer alias|merge|unmerge`: which ids are one customer.
+//! `rapport customer alias|merge|unmerge`: manages the ids that belong to one customer.
 
 use super::path;
 use crate::client::TypedResponse;
@@ -40,8 +40,8 @@ pub enum AliasCommand {
 
 /// Adds or removes an alias.
 pub fn alias(command: AliasCommand, call: &CallArgs) -> Result<(), Failure> {
-    let (client, shape) = call.open();
-    let (answer, done): (TypedResponse<AliasAnswer>, _) = match command {
+    let (client, format) = call.open();
+    let (response, outcome): (TypedResponse<AliasAnswer>, _) = match command {
         AliasCommand::Retire { id, alias } => {
             let path = format!("{}/retire", alias_path(&id, &alias)?);
             (client.post_empty(&path)?, "is free for its next owner and no longer")
@@ -51,30 +51,31 @@ pub fn alias(command: AliasCommand, call: &CallArgs) -> Result<(), Failure> {
         }
         AliasCommand::Remove { id, alias } => (client.delete(&alias_path(&id, &alias)?)?, "is no longer"),
     };
-    let done = if answer.applied { done } else { "was not" };
-    answer.print(shape, &format!("{} {done} an id of customer {}", answer.alias, answer.customer));
+    let outcome = if response.applied { outcome } else { "was not" };
+    response.print(format, &format!("{} {outcome} an id of customer {}", response.alias, response.customer));
     Ok(())
 }
 
-/// Takes another customer in.
+/// Merges customer `from` into customer `id`.
 pub fn merge(id: &str, from: &str, merge_id: &str, call: &CallArgs) -> Result<(), Failure> {
-    let (client, shape) = call.open();
+    let (client, format) = call.open();
     let body = MergeBody { from: from.to_owned(), merge_id: merge_id.to_owned() };
-    print_merge(&client.post(&path(id, "/merge")?, &body)?, shape, "is merged into");
+    print_merge(&client.post(&path(id, "/merge")?, &body)?, format, "is merged into");
     Ok(())
 }
 
 pub fn unmerge(id: &str, merge_id: &str, call: &CallArgs) -> Result<(), Failure> {
-    let (client, shape) = call.open();
+    let (client, format) = call.open();
     let body = UnmergeBody { merge_id: merge_id.to_owned() };
-    print_merge(&client.post(&path(id, "/unmerge")?, &body)?, shape, "is no longer merged into");
+    print_merge(&client.post(&path(id, "/unmerge")?, &body)?, format, "is no longer merged into");
     Ok(())
 }
 
-fn print_merge(answer: &TypedResponse<MergeAnswer>, shape: Shape, done: &str) {
-    let MergeAnswer { from, customer, merge_id, applied } = &**answer;
-    let before = if *applied { "" } else { ", as before" };
-    answer.print(shape, &format!("merge {merge_id}: customer {from} {done} customer {customer}{before}"));
+fn print_merge(response: &TypedResponse<MergeAnswer>, format: Shape, outcome: &str) {
+    let MergeAnswer { from, customer, merge_id, applied } = &**response;
+    let suffix = if *applied { "" } else { ", as before" };
+    response
+        .print(format, &format!("merge {merge_id}: customer {from} {outcome} customer {customer}{suffix}"));
 }
 
 fn alias_path(id: &str, alias: &str) -> Result<String, Failure> {

@@ -1,4 +1,4 @@
-//! `rapport customer override`: an offer put first or kept away by hand, for a reason and a time.
+//! `rapport customer override`: manually pins or blocks an offer, with a reason and an expiry.
 
 use super::path;
 use crate::client::TypedResponse;
@@ -27,7 +27,7 @@ pub enum OverrideCommand {
     },
 }
 
-/// What is decided by hand.
+/// The arguments of `pin` and `block`.
 #[derive(Debug, Args)]
 pub struct OverrideArgs {
     /// The customer's id
@@ -45,7 +45,6 @@ pub struct OverrideArgs {
     pub until: String,
 }
 
-/// Runs one verb.
 pub fn run(command: &OverrideCommand, call: &CallArgs) -> Result<(), Failure> {
     match command {
         OverrideCommand::Pin(args) => put(ActionWord::Pin, "is pinned", args, call),
@@ -53,13 +52,13 @@ pub fn run(command: &OverrideCommand, call: &CallArgs) -> Result<(), Failure> {
         OverrideCommand::Remove { id, offer } => {
             let (client, _) = call.open();
             let query = OverrideQuery { offer: Some(offer.as_str().into()) };
-            let answer = client.delete(&with_query(&path(id, "/overrides")?, &query))?;
-            print_outcome(&answer, call, &format!("{offer} has no override any more"))
+            let response = client.delete(&with_query(&path(id, "/overrides")?, &query))?;
+            print_outcome(&response, call, &format!("{offer} has no override any more"))
         }
     }
 }
 
-fn put(action: ActionWord, done: &str, args: &OverrideArgs, call: &CallArgs) -> Result<(), Failure> {
+fn put(action: ActionWord, outcome: &str, args: &OverrideArgs, call: &CallArgs) -> Result<(), Failure> {
     let until = crate::cmd::flags::parse_time("--until", &args.until)?;
     let body = OverrideBody {
         offer: args.offer.clone(),
@@ -69,16 +68,16 @@ fn put(action: ActionWord, done: &str, args: &OverrideArgs, call: &CallArgs) -> 
         expires_at: Time(until),
     };
     let (client, _) = call.open();
-    let answer = client.put(&path(&args.id, "/overrides")?, &body)?;
+    let response = client.put(&path(&args.id, "/overrides")?, &body)?;
 
-    print_outcome(&answer, call, &format!("{} {done} until {until}", args.offer))
+    print_outcome(&response, call, &format!("{} {outcome} until {until}", args.offer))
 }
 
 fn print_outcome(
-    answer: &TypedResponse<OverrideChangeAnswer>,
+    response: &TypedResponse<OverrideChangeAnswer>,
     call: &CallArgs,
-    done: &str,
+    outcome: &str,
 ) -> Result<(), Failure> {
-    answer.print(Shape::of(call.json), &if answer.applied { done } else { "there was no override" });
+    response.print(Shape::of(call.json), &if response.applied { outcome } else { "there was no override" });
     Ok(())
 }

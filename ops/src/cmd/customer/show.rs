@@ -1,6 +1,6 @@
-//! The 360-degree view as a page of text: first what an agent needs for the call, then everything that is known.
+//! The 360-degree customer view as text: the agent's summary, then the details.
 
-use super::{summary, words};
+use super::{labels, summary};
 use crate::output::{Show, Table, format_count, show_or};
 use node_api::customer::{ContactAnswer, CustomerAnswer, GivenAnswer, ReceiptAnswer, RemovedRows};
 use node_api::enums::variant_name;
@@ -9,22 +9,25 @@ use node_api::time::Time;
 use playbook::Timestamp;
 use serde_json::Value;
 
-/// Characters of a message in a table.
+/// Maximum characters of a message in a table cell.
 const TEXT_MAX: usize = 50;
 
-/// All sections that have something in them. `look` is what would be offered at the help desk now.
-pub fn render(view: &CustomerAnswer, look: Option<&ExplanationAnswer>) -> String {
+/// Renders all non-empty sections. `preview` is a dry run for the help desk channel.
+pub fn render(view: &CustomerAnswer, preview: Option<&ExplanationAnswer>) -> String {
     let mut page = format!("customer {}, revision {}", view.customer, view.revision);
     match view.revision == 0 {
         true => page.push_str("\nno data; the first event, tag or consent creates the customer"),
         false => {
-            page.push_str(&format!("\n{}", summary::render(look.map(|look| &look.decision), look, view)));
+            page.push_str(&format!(
+                "\n{}",
+                summary::render(preview.map(|preview| &preview.decision), preview, view)
+            ));
         }
     }
     for (title, table) in [
         ("Journeys", journeys(view)),
         ("Contacts", contacts(&view.contacts, &view.answers)),
-        ("Responses", answers(view)),
+        ("Responses", responses(view)),
         ("Orders", orders(view)),
         ("Waiting to be sent", waiting(view)),
         ("Not sent", unsent(view)),
@@ -47,10 +50,18 @@ pub fn render(view: &CustomerAnswer, look: Option<&ExplanationAnswer>) -> String
 
 fn journeys(view: &CustomerAnswer) -> Table {
     let mut table = Table::new(&["journey", "step", "offers", "since", "resumes"]).indented(2);
-    for one in &view.journeys {
-        let offers =
-            one.offer.as_ref().map_or_else(String::new, |offer| words::title_and_id(offer, &one.title));
-        table.push(&[&one.journey, &one.step, &offers, &one.since, &show_or(&one.next_at, "on an event")]);
+    for journey in &view.journeys {
+        let offers = journey
+            .offer
+            .as_ref()
+            .map_or_else(String::new, |offer| labels::title_and_id(offer, &journey.title));
+        table.push(&[
+            &journey.journey,
+            &journey.step,
+            &offers,
+            &journey.since,
+            &show_or(&journey.next_at, "on an event"),
+        ]);
     }
     if let Some(missed) = &view.journey_turned_away {
         table.push(&[&missed.journey, &"not entered: in too many others", &"", &missed.at, &""]);
@@ -71,7 +82,7 @@ fn tags(view: &CustomerAnswer) -> Table {
     for (id, tag) in &view.tags {
         table.push(&[
             id,
-            &value_of(&tag.value),
+            &format_value(&tag.value),
             &tag.as_of,
             &tag.source,
             &if tag.stale { "stale" } else { "" },
@@ -80,8 +91,8 @@ fn tags(view: &CustomerAnswer) -> Table {
     table
 }
 
-/// A time among the values reads like the other times.
-fn value_of(value: &Value) -> String {
+/// Formats a tag value. Timestamps use the same format as the other columns.
+fn format_value(value: &Value) -> String {
     match value {
         Value::String(text) => show_or(&Timestamp::parse(text).map(Time), &text.show()),
         Value::Number(number) if number.is_f64() => {
@@ -94,14 +105,14 @@ fn value_of(value: &Value) -> String {
 
 fn consents(view: &CustomerAnswer) -> Table {
     let mut table = Table::new(&["purpose", "channel", "state", "since", "until", "source"]).indented(2);
-    for one in &view.consents {
+    for consent in &view.consents {
         table.push(&[
-            &one.purpose,
-            &one.channel,
-            &variant_name(one.state),
-            &one.at,
-            &one.expires_at,
-            &one.source,
+            &consent.purpose,
+            &consent.channel,
+            &variant_name(consent.state),
+            &consent.at,
+            &consent.expires_at,
+            &consent.source,
         ]);
     }
     table
@@ -113,56 +124,69 @@ fn products(view: &CustomerAnswer) -> Table {
     table
 }
 
-/// Also used for the history.
-pub fn contacts(contacts: &[ContactAnswer], answers: &[GivenAnswer]) -> Table {
+/// Builds the contacts table, which `rapport customer events` also uses.
+pub fn contacts(contacts: &[ContactAnswer], responses: &[GivenAnswer]) -> Table {
     let mut table = Table::new(&["at", "about", "channel", "purpose", "status", "contact"]).indented(2);
-    for one in contacts {
-        let about = match one.journey {
-            Some(_) => words::subject(one, TEXT_MAX),
-            None => words::title_and_id(&one.offer, &one.title),
+    for contact in contacts {
+        let subject = match contact.journey {
+            Some(_) => labels::subject(contact, TEXT_MAX),
+            None => labels::title_and_id(&contact.offer, &contact.title),
         };
-        let (at, became) = (one.sent_at.unwrap_or(one.at), words::outcome(one, answers));
-        table.push(&[&at, &about, &one.channel, &one.purpose, &became, &one.contact_id]);
+        let (at, status) = (contact.sent_at.unwrap_or(contact.at), labels::outcome(contact, responses));
+        table.push(&[&at, &subject, &contact.channel, &contact.purpose, &status, &contact.contact_id]);
     }
     table
 }
 
-/// Answers to what was shown when the customer came to us: those to messages stand there.
-fn answers(view: &CustomerAnswer) -> Table {
+/// Responses to inbound offers. Responses to messages appear in the contacts table.
+fn responses(view: &CustomerAnswer) -> Table {
     let mut table = Table::new(&["at", "offer", "channel", "response"]).indented(2);
-    for one in view.answers.iter().filter(|one| one.contact_id.is_none()) {
-        let offer = words::title_and_id(&one.offer, &one.title);
-        table.push(&[&one.at, &offer, &one.channel, &words::response_label(&one.answer)]);
+    for response in view.answers.iter().filter(|response| response.contact_id.is_none()) {
+        let offer = labels::title_and_id(&response.offer, &response.title);
+        table.push(&[&response.at, &offer, &response.channel, &labels::response_label(&response.answer)]);
     }
     table
 }
 
-/// What was promised, and whether the system that does it has done it.
+/// Fulfilment orders and their status.
 fn orders(view: &CustomerAnswer) -> Table {
     let mut table = Table::new(&["ordered", "what", "by", "for", "status", "id"]).indented(2);
-    for one in &view.orders {
-        let reason = match &one.offer {
+    for order in &view.orders {
+        let reason = match &order.offer {
             Some(offer) => format!("offer {offer}"),
-            None => format!("journey {}", one.journey.show()),
+            None => format!("journey {}", order.journey.show()),
         };
-        table.push(&[&one.ordered_at, &one.order, &one.to, &reason, &words::order(one), &one.order_id]);
+        table.push(&[
+            &order.ordered_at,
+            &order.order,
+            &order.to,
+            &reason,
+            &labels::order(order),
+            &order.order_id,
+        ]);
     }
     table
 }
 
 fn waiting(view: &CustomerAnswer) -> Table {
     let mut table = Table::new(&["what", "next try", "expires", "tries>", "last error"]).indented(2);
-    for one in &view.outbox.waiting {
-        let contact = view.contacts.iter().find(|contact| contact.contact_id == one.contact_id);
-        let about =
-            contact.map_or_else(|| one.contact_id.clone(), |contact| words::subject(contact, TEXT_MAX));
-        table.push(&[&about, &one.next_at, &one.give_up_at, &one.attempts, &show_or(&one.last_error, "")]);
-    }
-    for one in &view.outbox.deferred {
+    for message in &view.outbox.waiting {
+        let contact = view.contacts.iter().find(|contact| contact.contact_id == message.contact_id);
+        let subject =
+            contact.map_or_else(|| message.contact_id.clone(), |contact| labels::subject(contact, TEXT_MAX));
         table.push(&[
-            &format!("the best offer by {}", one.channel),
-            &one.next_at,
-            &one.give_up_at,
+            &subject,
+            &message.next_at,
+            &message.give_up_at,
+            &message.attempts,
+            &show_or(&message.last_error, ""),
+        ]);
+    }
+    for deferred in &view.outbox.deferred {
+        table.push(&[
+            &format!("the best offer by {}", deferred.channel),
+            &deferred.next_at,
+            &deferred.give_up_at,
             &"0",
             &"",
         ]);
@@ -172,15 +196,15 @@ fn waiting(view: &CustomerAnswer) -> Table {
 
 fn unsent(view: &CustomerAnswer) -> Table {
     let mut table = Table::new(&["at", "channel", "why", "contact"]).indented(2);
-    for one in &view.outbox.unsent {
-        table.push(&[&one.at, &one.channel, &one.detail, &one.contact_id]);
+    for message in &view.outbox.unsent {
+        table.push(&[&message.at, &message.channel, &message.detail, &message.contact_id]);
     }
     table
 }
 
 fn merges(view: &CustomerAnswer) -> Table {
     let mut table = Table::new(&["customer", "since", "merge"]).indented(2);
-    view.merges.iter().for_each(|one| table.push(&[&one.from, &one.at, &one.merge_id]));
+    view.merges.iter().for_each(|merge| table.push(&[&merge.from, &merge.at, &merge.merge_id]));
     table
 }
 
@@ -194,37 +218,44 @@ fn caps(view: &CustomerAnswer) -> Table {
 
 fn refusals(view: &CustomerAnswer) -> Table {
     let mut table = Table::new(&["scope", "what", "why", "since", "until"]).indented(2);
-    for one in &view.refusals {
-        let why = one.after.as_deref().map_or_else(|| "answered before".to_owned(), words::response_label);
-        let what = words::title_and_id(&one.id, &one.title);
-        table.push(&[&one.scope, &what, &why, &one.at, &show_or(&one.until, "for ever")]);
+    for refusal in &view.refusals {
+        let reason =
+            refusal.after.as_deref().map_or_else(|| "answered before".to_owned(), labels::response_label);
+        let subject = labels::title_and_id(&refusal.id, &refusal.title);
+        table.push(&[&refusal.scope, &subject, &reason, &refusal.at, &show_or(&refusal.until, "for ever")]);
     }
     table
 }
 
 fn overrides(view: &CustomerAnswer) -> Table {
     let mut table = Table::new(&["offer", "what", "until", "by", "why"]).indented(2);
-    for one in &view.overrides {
-        table.push(&[&one.offer, &one.action, &one.expires_at, &one.by, &one.reason]);
+    for offer_override in &view.overrides {
+        table.push(&[
+            &offer_override.offer,
+            &offer_override.action,
+            &offer_override.expires_at,
+            &offer_override.by,
+            &offer_override.reason,
+        ]);
     }
     table
 }
 
 fn open_decisions(view: &CustomerAnswer) -> Table {
     let mut table = Table::new(&["decision", "offer", "channel", "valid until"]).indented(2);
-    for one in &view.open_decisions {
-        let offer = words::title_and_id(&one.offer, &one.title);
-        table.push(&[&one.decision_id, &offer, &one.channel, &one.expires_at]);
+    for decision in &view.open_decisions {
+        let offer = labels::title_and_id(&decision.offer, &decision.title);
+        table.push(&[&decision.decision_id, &offer, &decision.channel, &decision.expires_at]);
     }
     table
 }
 
-/// What was removed, and the number to prove it by.
+/// Renders an erasure receipt: its id and the number of removed rows.
 pub fn render_receipt(receipt: &ReceiptAnswer) -> String {
     let RemovedRows { contacts, decisions, plans, snapshots } = receipt.removed;
     let [contacts, decisions, plans, snapshots] = [contacts, decisions, plans, snapshots].map(format_count);
-    let head = format!("erased at {}, receipt {}", receipt.at.show(), receipt.receipt_id);
+    let header = format!("erased at {}, receipt {}", receipt.at.show(), receipt.receipt_id);
     format!(
-        "{head}\n  {contacts} contacts\n  {decisions} decisions\n  {plans} plans\n  {snapshots} snapshots"
+        "{header}\n  {contacts} contacts\n  {decisions} decisions\n  {plans} plans\n  {snapshots} snapshots"
     )
 }

@@ -54,8 +54,8 @@ fn nothing_to_offer_is_said_so() {
 #[test]
 fn why_and_why_not_are_explained_by_stage() {
     let explanation = fixture(answer("explanation.json"));
-    let page =
-        ["data-xl", "save-10-off", "nonsense"].map(|offer| decision_text::render_why(&explanation, offer));
+    let page = ["data-xl", "save-10-off", "nonsense"]
+        .map(|offer| decision_text::render_candidate(&explanation, offer));
     check(&page.join("\n"), "explanation.txt");
 }
 
@@ -63,7 +63,7 @@ fn why_and_why_not_are_explained_by_stage() {
 fn a_replay_that_differs_is_an_alarm() {
     let mut explanation = answer("explanation.json");
     explanation["replay_matches"] = json!(false);
-    assert!(decision_text::render_why(&fixture(explanation), "data-xl").contains("ALARM"));
+    assert!(decision_text::render_candidate(&fixture(explanation), "data-xl").contains("ALARM"));
 }
 
 #[test]

@@ -3,7 +3,7 @@
 //! While a gateway is down a million messages may wait: a person is shown counts and the oldest few, of which alone are kept.
 
 use crate::client::{pages, raw_items};
-use crate::cmd::customer::words;
+use crate::cmd::customer::labels;
 use crate::cmd::flags::CallArgs;
 use crate::error::Failure;
 use crate::output::{Shape, Table, format_count, print, print_json, show_or};
@@ -93,7 +93,7 @@ fn about(one: &WaitingDispatch) -> String {
 
 /// Why messages wait, and what to do.
 fn in_words(reason: &str) -> String {
-    let words = words::waiting(reason);
+    let words = labels::waiting(reason);
     match reason {
         "gateway_down" => format!("{words}: fix it, and they are sent automatically"),
         "retry" => format!("{words}; it is retried automatically"),

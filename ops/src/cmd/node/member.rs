@@ -4,7 +4,7 @@
 //! drain blocks until it completes.
 
 use crate::client::{Client, raw_items};
-use crate::cmd::cluster::{self, members_table, say_whose_view};
+use crate::cmd::cluster::{self, members_table, print_view_header};
 use crate::cmd::flags::CallArgs;
 use crate::error::Failure;
 use crate::output::{Shape, bar, print, print_json, say};
@@ -58,7 +58,7 @@ pub fn run(command: &NodeCommand) -> Result<(), Failure> {
             match shape {
                 Shape::Json => print_json(&raw_items!(cluster.agreed.members).into()),
                 Shape::Text => {
-                    say_whose_view(&cluster, client.server());
+                    print_view_header(&cluster, client.server());
                     print(&members_table(&cluster.agreed));
                 }
             }
@@ -79,7 +79,7 @@ fn change(verb: &NodeChangeArgs, word: &str, told: &str) -> Result<(), Failure> 
 fn drain(verb: &NodeChangeArgs) -> Result<(), Failure> {
     let (client, shape) = verb.call.open();
     let cluster = client.get::<ClusterAnswer>("/v1/cluster")?;
-    say_whose_view(&cluster, client.server());
+    print_view_header(&cluster, client.server());
     let shards = owned_shards(&cluster, &verb.node);
     let plan = client
         .query::<MovePlanAnswer>("/v1/cluster/plan", &MovePlanQuery { drain: Some(verb.node.clone()) })?;

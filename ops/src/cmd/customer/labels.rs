@@ -8,17 +8,17 @@ use node_api::explanation::ExplanationAnswer;
 use node_api::order::OrderAnswer;
 use playbook::Name;
 
-/// An offer as people call it.
+/// The offer's title, or its id if it has none.
 pub fn title(offer: &str, title: &Option<Name>) -> String {
     title.as_deref().unwrap_or(offer).show()
 }
 
-/// The same for an offer that may be among `items`.
+/// Like [`title`], looking the offer up in `items`.
 pub fn title_in(items: &[ItemAnswer], offer: &str) -> String {
     title(offer, &items.iter().find(|item| *item.offer == *offer).and_then(|item| item.title.clone()))
 }
 
-/// The title with the offer's id, which commands ask for.
+/// The title followed by the offer's id, which other commands take as an argument.
 pub fn title_and_id(offer: &str, title: &Option<Name>) -> String {
     match title {
         Some(title) if **title != *offer => format!("{} ({offer})", title.show()),
@@ -26,7 +26,7 @@ pub fn title_and_id(offer: &str, title: &Option<Name>) -> String {
     }
 }
 
-/// What a contact is about: the offer, or what a journey's message said, in so many characters.
+/// The contact's offer title, or a journey message's text truncated to `characters_max`.
 pub fn subject(contact: &ContactAnswer, characters_max: usize) -> String {
     match (contact.text.as_deref().map(Show::show), &contact.journey) {
         (Some(text), _) => match text.char_indices().nth(characters_max) {
@@ -38,8 +38,8 @@ pub fn subject(contact: &ContactAnswer, characters_max: usize) -> String {
     }
 }
 
-/// Why an offer was chosen: `reasons`, then those of the explanation or else of the decision. Without any, its propensity.
-pub fn because(
+/// Joins `reasons` with the explanation's reasons, or else the decision's. Falls back to the propensity if there are none.
+pub fn selection_reasons(
     mut reasons: Vec<String>,
     item: &ItemAnswer,
     explanation: Option<&ExplanationAnswer>,
@@ -52,20 +52,21 @@ pub fn because(
         return reasons.join("; ");
     }
     let share = item.propensity;
-    let (count, of) = if share >= 0.01 { (share * 100.0, "100") } else { (share * 1_000.0, "1,000") };
-    format!("about {:.0} of {of} customers take it", count.max(1.0))
+    let (count, denominator) =
+        if share >= 0.01 { (share * 100.0, "100") } else { (share * 1_000.0, "1,000") };
+    format!("about {:.0} of {denominator} customers take it", count.max(1.0))
 }
 
-/// `: no consent`, the reason that withheld most offers; empty if none was withheld.
-pub fn main_obstacle(decision: &DecisionAnswer) -> String {
-    let most = decision.withheld.iter().max_by_key(|one| one.offers);
-    most.map_or_else(String::new, |one| format!(": {}", reason(&one.code)))
+/// The reason that withheld the most offers, as a suffix such as `: no consent`. Empty if none was withheld.
+pub fn main_exclusion_reason(decision: &DecisionAnswer) -> String {
+    let most_common = decision.withheld.iter().max_by_key(|withheld| withheld.offers);
+    most_common.map_or_else(String::new, |withheld| format!(": {}", reason(&withheld.code)))
 }
 
-/// What became of a contact: the answer, also one that was given elsewhere to the same offer, else how far it came.
-pub fn outcome(contact: &ContactAnswer, answers: &[GivenAnswer]) -> String {
-    match (contact.response(answers), &*contact.state) {
-        (Some(said), _) => response_label(said),
+/// The customer's response to the contact, or to the same offer elsewhere; otherwise the delivery state.
+pub fn outcome(contact: &ContactAnswer, responses: &[GivenAnswer]) -> String {
+    match (contact.response(responses), &*contact.state) {
+        (Some(response), _) => response_label(response),
         (None, _) if contact.is_inbound() => "shown".to_owned(),
         (None, "reserved") => "not sent yet".to_owned(),
         (None, state @ ("sent" | "delivered" | "seen" | "clicked")) if contact.journey.is_none() => {
@@ -75,7 +76,7 @@ pub fn outcome(contact: &ContactAnswer, answers: &[GivenAnswer]) -> String {
     }
 }
 
-/// How far an order to another system has come, and why no further.
+/// The status of a fulfilment order, with its reason or code.
 pub fn order(order: &OrderAnswer) -> String {
     let state = match &*order.state {
         "waiting" => "not acknowledged yet",
@@ -89,11 +90,11 @@ pub fn order(order: &OrderAnswer) -> String {
     }
 }
 
-/// Where a customer stands in a journey, and when it goes on.
-pub fn journey(one: &JourneyAnswer) -> String {
-    let at = match &one.offer {
-        Some(offer) => format!("offers {}", title(offer, &one.title)),
-        None => format!("is at {}", one.step),
+/// The customer's current journey step, and when the journey resumes.
+pub fn journey(enrolment: &JourneyAnswer) -> String {
+    let step = match &enrolment.offer {
+        Some(offer) => format!("offers {}", title(offer, &enrolment.title)),
+        None => format!("is at {}", enrolment.step),
     };
-    format!("journey {} {at}, resumes {}", one.journey, show_or(&one.next_at, "on an event"))
+    format!("journey {} {step}, resumes {}", enrolment.journey, show_or(&enrolment.next_at, "on an event"))
 }
