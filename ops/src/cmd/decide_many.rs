@@ -1,7 +1,7 @@
-//! Asking a node for the decisions of a page of customers, many at once and at a bounded rate: what campaign runs and exports share.
+//! Requests decisions for a page of customers, concurrently and under a rate limit.
 //!
-//! One customer who can't be decided ends nothing: the run goes on and names it. Whatever else goes wrong ends the page, which is
-//! asked again as a whole. Leaves out what a decision counts as.
+//! A failure that is specific to one customer is reported, and the run continues. Any other error aborts the page, which is then retried as
+//! a whole. Callers count the outcomes.
 
 use crate::client::{CallError, Client, TypedResponse};
 use crate::error::Failure;
@@ -17,25 +17,24 @@ use tokio::time::Instant;
 
 /// Enough concurrency for a few thousand customers per second, without crowding out other callers.
 const IN_FLIGHT_MAX: usize = 16;
-/// So many customers of whom none can be decided say that something else is wrong than they.
-const HOPELESS: usize = 10;
-/// What a node that stood still has missed is asked for after it, as far as it is of the last second.
-const CATCH_UP: Duration = Duration::from_secs(1);
+/// If a page has at least this many customers and all of them fail, the node is assumed to be at fault.
+const SYSTEMIC_FAILURE_MIN: usize = 10;
+/// After a stall, the rate limiter catches up on at most this much lost time.
+const CATCH_UP_MAX: Duration = Duration::from_secs(1);
 
-/// What the node said when it was asked for a decision.
+/// The result of one decision request.
 #[derive(Debug)]
 pub enum DecideOutcome {
-    /// It decided.
     Decided(Box<TypedResponse<DecisionAnswer>>),
-    /// The question is not for this customer.
+    /// The request is not valid for this customer (HTTP 422).
     Refused(Box<ProblemAnswer>),
-    /// It could not decide for this customer, and would not next time.
+    /// The decision failed for this customer, and a retry would fail too (HTTP 500).
     Failed(Box<ProblemAnswer>),
 }
 
 impl DecideOutcome {
-    /// A line that names the customer, unless there is a decision.
-    pub fn reject(&self, customer: &str) -> Option<String> {
+    /// The line for the rejects file, or `None` if there is a decision.
+    pub fn reject_line(&self, customer: &str) -> Option<String> {
         let (DecideOutcome::Refused(problem) | DecideOutcome::Failed(problem)) = self else { return None };
         Some(format!("{}\n", json!({"customer": customer, "code": problem.code, "detail": problem.detail})))
     }
@@ -48,44 +47,45 @@ pub fn decide_all(
     client: &Client,
     rate_limit: &RateLimit,
     customers: &[String],
-    question: impl Fn(&str) -> DecisionQuestion + Sync,
+    build_request: impl Fn(&str) -> DecisionQuestion + Sync,
 ) -> Result<Vec<DecideOutcome>, Failure> {
-    let left = Mutex::new(customers.iter().enumerate());
-    let ask_some = || {
-        let mut answers = Vec::new();
+    let remaining = Mutex::new(customers.iter().enumerate());
+    let worker = || {
+        let mut outcomes = Vec::new();
         loop {
-            let Some((place, customer)) = locked(&left).next() else { return Ok(answers) };
+            let Some((ix, customer)) = lock(&remaining).next() else { return Ok(outcomes) };
             rate_limit.wait();
-            let heard = client.post(&customer_path(customer, "/decisions"), &question(customer));
-            match outcome_of(heard) {
-                Ok(answer) => answers.push((place, answer)),
+            let response = client.post(&customer_path(customer, "/decisions"), &build_request(customer));
+            match classify_response(response) {
+                Ok(outcome) => outcomes.push((ix, outcome)),
                 Err(error) => {
-                    locked(&left).by_ref().for_each(drop);
+                    lock(&remaining).by_ref().for_each(drop);
                     return Err(error);
                 }
             }
         }
     };
-    let asked: Result<Vec<Vec<_>>, CallError> = thread::scope(|scope| {
-        let threads: Vec<_> =
-            (0..IN_FLIGHT_MAX.min(customers.len())).map(|_| scope.spawn(ask_some)).collect();
-        threads.into_iter().map(|one| one.join().expect("asking does not panic")).collect()
+    let results: Result<Vec<Vec<_>>, CallError> = thread::scope(|scope| {
+        let threads: Vec<_> = (0..IN_FLIGHT_MAX.min(customers.len())).map(|_| scope.spawn(worker)).collect();
+        threads.into_iter().map(|handle| handle.join().expect("asking does not panic")).collect()
     });
-    let mut answers: Vec<(usize, DecideOutcome)> = asked?.into_iter().flatten().collect();
-    answers.sort_unstable_by_key(|(place, _)| *place);
-    let answers: Vec<DecideOutcome> = answers.into_iter().map(|(_, answer)| answer).collect();
-    match common_failure(&answers) {
+    let mut outcomes: Vec<(usize, DecideOutcome)> = results?.into_iter().flatten().collect();
+    outcomes.sort_unstable_by_key(|(ix, _)| *ix);
+    let outcomes: Vec<DecideOutcome> = outcomes.into_iter().map(|(_, outcome)| outcome).collect();
+    match common_failure(&outcomes) {
         Some(problem) => Err(Failure::Failed(format!(
             "the decisions for all {} customers failed: {problem}. Check the node and start the run \
              again: it resumes here",
-            answers.len()
+            outcomes.len()
         ))),
-        None => Ok(answers),
+        None => Ok(outcomes),
     }
 }
 
-fn outcome_of(heard: Result<TypedResponse<DecisionAnswer>, CallError>) -> Result<DecideOutcome, CallError> {
-    match heard {
+fn classify_response(
+    response: Result<TypedResponse<DecisionAnswer>, CallError>,
+) -> Result<DecideOutcome, CallError> {
+    match response {
         Ok(decision) => Ok(DecideOutcome::Decided(Box::new(decision))),
         Err(CallError::Refused(problem)) if problem.status == 422 => Ok(DecideOutcome::Refused(problem)),
         Err(CallError::Refused(problem)) if problem.status == 500 => Ok(DecideOutcome::Failed(problem)),
@@ -93,37 +93,36 @@ fn outcome_of(heard: Result<TypedResponse<DecisionAnswer>, CallError>) -> Result
     }
 }
 
-/// Why nobody could be decided, if it was so for enough of them.
-fn common_failure(answers: &[DecideOutcome]) -> Option<&ProblemAnswer> {
-    let failed = answers.iter().map_while(|answer| match answer {
+/// Returns the first problem if all customers failed and there are at least `SYSTEMIC_FAILURE_MIN` of them.
+fn common_failure(outcomes: &[DecideOutcome]) -> Option<&ProblemAnswer> {
+    let failed = outcomes.iter().map_while(|outcome| match outcome {
         DecideOutcome::Failed(problem) => Some(&**problem),
         DecideOutcome::Decided(_) | DecideOutcome::Refused(_) => None,
     });
     let failed: Vec<&ProblemAnswer> = failed.collect();
-    (failed.len() == answers.len() && failed.len() >= HOPELESS).then(|| failed[0])
+    (failed.len() == outcomes.len() && failed.len() >= SYSTEMIC_FAILURE_MIN).then(|| failed[0])
 }
 
-/// Keeps a bounded rate for all who ask together.
+/// A blocking rate limiter, shared by all worker threads.
 pub struct RateLimit {
-    began: Instant,
+    started_at: Instant,
     per_second: f64,
     limiter: RateLimiter,
 }
 
 impl RateLimit {
-    /// So many in a second at most.
-    pub fn of(per_second: u32) -> Self {
+    pub fn new(per_second: u32) -> Self {
         let per_second = f64::from(per_second.max(1));
-        RateLimit { began: Instant::now(), per_second, limiter: RateLimiter::new(CATCH_UP) }
+        RateLimit { started_at: Instant::now(), per_second, limiter: RateLimiter::new(CATCH_UP_MAX) }
     }
 
-    /// Waits until the next one may be asked.
+    /// Blocks until the next request is allowed.
     pub fn wait(&self) {
-        thread::sleep(self.limiter.reserve(self.began.elapsed(), self.per_second));
+        thread::sleep(self.limiter.reserve(self.started_at.elapsed(), self.per_second));
     }
 }
 
-fn locked<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
+fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
     mutex.lock()
 }
 
@@ -135,75 +134,81 @@ mod tests {
     use std::net::TcpListener;
     use std::sync::Arc;
 
-    /// A node that can't decide for `bad`, and breaks off the first call for `cut`.
-    fn node(listener: &TcpListener, calls: &Mutex<Vec<String>>) -> std::io::Result<()> {
+    /// A mock node that fails the decision for customer `bad`, and drops the connection on the first call for `cut`.
+    fn run_mock_node(listener: &TcpListener, calls: &Mutex<Vec<String>>) -> std::io::Result<()> {
         loop {
             let (stream, _) = listener.accept()?;
-            let mut lines = BufReader::new(stream);
-            let (mut first, mut line, mut length) = (String::new(), String::new(), 0);
-            lines.read_line(&mut first)?;
+            let mut reader = BufReader::new(stream);
+            let (mut request_line, mut line, mut length) = (String::new(), String::new(), 0);
+            reader.read_line(&mut request_line)?;
             while line != "\r\n" {
                 line.clear();
-                lines.read_line(&mut line)?;
+                reader.read_line(&mut line)?;
                 if let Some(bytes) = line.to_lowercase().strip_prefix("content-length:") {
                     length = bytes.trim().parse().unwrap_or(0);
                 }
             }
-            lines.read_exact(&mut vec![0; length])?;
-            let whose = first.split('/').nth(3).unwrap_or_default().to_owned();
-            let is_cut = whose == "cut" && !locked(calls).contains(&whose);
-            locked(calls).push(whose.clone());
-            if is_cut {
+            reader.read_exact(&mut vec![0; length])?;
+            let customer = request_line.split('/').nth(3).unwrap_or_default().to_owned();
+            let should_disconnect = customer == "cut" && !lock(calls).contains(&customer);
+            lock(calls).push(customer.clone());
+            if should_disconnect {
                 continue;
             }
-            let (status, body) = match &*whose {
+            let (status, body) = match &*customer {
                 "bad" => (500, r#"{"code":"corrupt","detail":"unreadable"}"#.to_owned()),
-                whose => (200, json!(fixture::<DecisionAnswer>(json!({"customer": whose}))).to_string()),
+                customer => {
+                    (200, json!(fixture::<DecisionAnswer>(json!({"customer": customer}))).to_string())
+                }
             };
             let head = format!("HTTP/1.1 {status} So\r\nconnection: close\r\ncontent-length: {}", body.len());
-            write!(lines.get_mut(), "{head}\r\n\r\n{body}")?;
+            write!(reader.get_mut(), "{head}\r\n\r\n{body}")?;
         }
     }
 
     #[test]
-    fn a_call_that_breaks_off_is_repeated_and_one_who_cannot_be_decided_ends_nothing() {
+    fn retries_broken_calls_and_continues_after_a_failed_customer() {
         let listener = TcpListener::bind("127.0.0.1:0").expect("a port");
         let server = format!("http://{}", listener.local_addr().expect("an address"));
         let calls = Arc::new(Mutex::new(Vec::new()));
-        let heard = Arc::clone(&calls);
-        thread::spawn(move || node(&listener, &heard));
+        let received = Arc::clone(&calls);
+        thread::spawn(move || run_mock_node(&listener, &received));
         let client = Client::new(&server).with_reconnects().expect("somebody is there");
         let customers = ["ann", "bad", "cut", "dee"].map(str::to_owned);
-        let answers = decide_all(&client, &RateLimit::of(1_000), &customers, |_| DecisionQuestion::default())
-            .expect("answers");
-        let told = |answer: &DecideOutcome| match answer {
+        let outcomes =
+            decide_all(&client, &RateLimit::new(1_000), &customers, |_| DecisionQuestion::default())
+                .expect("the page completes");
+        let describe = |outcome: &DecideOutcome| match outcome {
             DecideOutcome::Decided(decision) => decision.customer.clone(),
             DecideOutcome::Refused(problem) | DecideOutcome::Failed(problem) => problem.code.clone(),
         };
-        assert_eq!(answers.iter().map(told).collect::<Vec<_>>(), ["ann", "corrupt", "cut", "dee"]);
-        assert_eq!(locked(&calls).iter().filter(|whose| *whose == "cut").count(), 2);
+        assert_eq!(outcomes.iter().map(describe).collect::<Vec<_>>(), ["ann", "corrupt", "cut", "dee"]);
+        assert_eq!(lock(&calls).iter().filter(|customer| *customer == "cut").count(), 2);
     }
 
     #[test]
-    fn one_who_cannot_be_decided_is_named_and_only_many_in_a_row_mean_something_else() {
+    fn single_failure_is_reported_and_many_failures_abort() {
         let problem =
             |status| Box::new(ProblemAnswer { status, code: "corrupt".into(), ..ProblemAnswer::default() });
         let failed =
             |count: usize| (0..count).map(|_| DecideOutcome::Failed(problem(500))).collect::<Vec<_>>();
-        let check = |answers: &[DecideOutcome], expected: bool| {
-            assert_eq!(common_failure(answers).is_some(), expected, "{answers:?}");
+        let check = |outcomes: &[DecideOutcome], expected: bool| {
+            assert_eq!(common_failure(outcomes).is_some(), expected, "{outcomes:?}");
         };
         check(&[], false);
-        check(&failed(HOPELESS - 1), false);
-        check(&failed(HOPELESS), true);
-        let mut mixed = failed(HOPELESS);
+        check(&failed(SYSTEMIC_FAILURE_MIN - 1), false);
+        check(&failed(SYSTEMIC_FAILURE_MIN), true);
+        let mut mixed = failed(SYSTEMIC_FAILURE_MIN);
         mixed.push(DecideOutcome::Refused(problem(422)));
         check(&mixed, false);
-        let told = outcome_of(Err(CallError::Refused(problem(500)))).expect("of this customer");
+        let outcome = classify_response(Err(CallError::Refused(problem(500)))).expect("of this customer");
         assert_eq!(
-            told.reject("ann").expect("a line"),
+            outcome.reject_line("ann").expect("a line"),
             "{\"code\":\"corrupt\",\"customer\":\"ann\",\"detail\":\"\"}\n"
         );
-        assert!(outcome_of(Err(CallError::Refused(problem(400)))).is_err(), "the question is wrong for all");
+        assert!(
+            classify_response(Err(CallError::Refused(problem(400)))).is_err(),
+            "the question is wrong for all"
+        );
     }
 }

@@ -30,7 +30,7 @@ use std::time::Duration;
 use world::World;
 
 const BANNER: &str = "Demo: all customers and results are simulated.";
-/// After each jump of the clock the node reads the timers of every shard, so there are few.
+/// Kept small, because the node reads the timers of every shard after each clock jump.
 const SHARD_COUNT: u32 = 64;
 /// The simulation saturates the node, and on a slow machine it should wait rather than fail.
 const DEADLINE_MS: u64 = 25_000;
@@ -66,8 +66,9 @@ pub fn run(args: &DemoArgs) -> Result<(), Failure> {
     // A store's clock never goes back, so a history can be played only into a new one.
     let is_new = !data_dir.join("store.db").exists();
     let simulated = TestClock::at(if is_new { world.start() } else { ::playbook::Timestamp::MAX });
-    let (past, present) = (simulated.clock(), Environment::system().clock);
-    let environment = Environment { clock: Arc::new(move || past().min(present())), ..Environment::system() };
+    let (simulated_now, system_now) = (simulated.clock(), Environment::system().clock);
+    let environment =
+        Environment { clock: Arc::new(move || simulated_now().min(system_now())), ..Environment::system() };
     // A node that is reachable from other machines requires a token.
     let token_file = (!is_loopback(&args.http)).then(|| data_dir.join("admin-token"));
     let options = NodeOptions {
@@ -87,7 +88,7 @@ pub fn run(args: &DemoArgs) -> Result<(), Failure> {
         if is_new {
             let customers = format_count(args.customers.into());
             say(&format_args!("Simulating {} days of {customers} customers...", args.days));
-            let catch_up = |patience: Duration| node.catch_up(patience);
+            let catch_up = |timeout: Duration| node.catch_up(timeout);
             let history = History { world: &world, client: &client, clock: &simulated, catch_up: &catch_up };
             print(&report::summary(&client, &world, &history.play(&interrupt)?)?);
         } else {
@@ -97,14 +98,14 @@ pub fn run(args: &DemoArgs) -> Result<(), Failure> {
             ));
         }
         if !args.exit {
-            print(&report::invitation(client.server(), token_file.as_deref()));
+            print(&report::ready_message(client.server(), token_file.as_deref()));
             interrupt.wait();
         }
         Ok(())
     };
-    let served: Result<(), Failure> = serve();
+    let result: Result<(), Failure> = serve();
     node.stop().map_err(|error| node_failure(&error))?;
-    served
+    result
 }
 
 fn connect(node: &BackgroundNode, token_file: Option<&Path>) -> Result<Client, Failure> {
@@ -126,8 +127,8 @@ fn data_dir(args: &DemoArgs) -> Result<(Option<tempfile::TempDir>, PathBuf), Fai
     if let Some(dir) = &args.data_dir {
         return Ok((None, dir.clone()));
     }
-    let made = tempfile::Builder::new().prefix("rapport-demo-").tempdir();
-    let dir = made.map_err(|error| file_failure("make a directory in", &std::env::temp_dir(), &error))?;
+    let created = tempfile::Builder::new().prefix("rapport-demo-").tempdir();
+    let dir = created.map_err(|error| file_failure("make a directory in", &std::env::temp_dir(), &error))?;
     let path = dir.path().to_owned();
     Ok((Some(dir), path))
 }

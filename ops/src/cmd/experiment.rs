@@ -1,4 +1,4 @@
-//! `rapport experiment`: what the arms of an experiment gained.
+//! `rapport experiment`: reports the lift of each arm.
 
 use crate::client::pages;
 use crate::cmd::flags::CallArgs;
@@ -22,10 +22,9 @@ pub enum ExperimentCommand {
     },
 }
 
-/// Runs one verb.
 pub fn run(command: &ExperimentCommand, call: &CallArgs) -> Result<(), Failure> {
     let ExperimentCommand::Report { id, control } = command;
-    let (client, shape) = call.open();
+    let (client, format) = call.open();
     let path = format!("/v1/experiments/{}/report", encode(id));
     for page in pages(|cursor| {
         client.query::<ExperimentReport>(&path, &ReportQuery { control: control.clone(), cursor })
@@ -33,7 +32,7 @@ pub fn run(command: &ExperimentCommand, call: &CallArgs) -> Result<(), Failure> 
         let report = page?;
         match report.next_cursor {
             Some(_) => say(&format_args!("{} customers scanned", report.walked)),
-            None => report.print(shape, &render(&report)),
+            None => report.print(format, &render(&report)),
         }
     }
     Ok(())
@@ -50,7 +49,7 @@ fn render(report: &ExperimentReport) -> String {
         "lift>",
         "95 % interval",
     ]);
-    let percent = |part: f64| format!("{:+.1} %", part * 100.0);
+    let percent = |share: f64| format!("{:+.1} %", share * 100.0);
     for ArmReport { arm, customers, shown, clicked, accepted, acceptance, lift, .. } in &report.arms {
         let gain = lift.as_ref().map(|lift| percent(lift.gain));
         let range = lift.as_ref().map(|lift| format!("{} to {}", percent(lift.from), percent(lift.to)));
@@ -65,13 +64,13 @@ fn render(report: &ExperimentReport) -> String {
             &range,
         ]);
     }
-    let told: Vec<&str> = report.arms.iter().map(|arm| &*arm.told).collect();
+    let summaries: Vec<&str> = report.arms.iter().map(|arm| &*arm.told).collect();
     format!(
         "experiment {}, compared with {}; {} customers scanned\n\n{table}\n\n{}",
         report.experiment,
         report.control,
         report.walked,
-        told.join("\n")
+        summaries.join("\n")
     )
 }
 
@@ -82,7 +81,7 @@ mod tests {
     use serde_json::json;
 
     #[test]
-    fn arms_are_shown_beside_what_they_gained() {
+    fn report_shows_the_lift_of_each_arm() {
         let report = json!({
             "experiment": "x", "control": "as-is", "walked": 21_000, "next_cursor": null,
             "arms": [
@@ -93,11 +92,11 @@ mod tests {
                  "told": "list: more"},
             ],
         });
-        let shown = render(&fixture(report));
-        let lines: Vec<&str> = shown.lines().collect();
+        let output = render(&fixture(report));
+        let lines: Vec<&str> = output.lines().collect();
         assert_eq!(lines[0], "experiment x, compared with as-is; 21000 customers scanned");
-        assert!(lines[4].contains("12.00 %") && lines[4].contains("+20.0 %"), "{shown}");
-        assert!(lines[4].ends_with("+10.9 % to +29.9 %"), "{shown}");
+        assert!(lines[4].contains("12.00 %") && lines[4].contains("+20.0 %"), "{output}");
+        assert!(lines[4].ends_with("+10.9 % to +29.9 %"), "{output}");
         assert_eq!(lines[6..], ["as-is: so many", "list: more"]);
     }
 }

@@ -1,4 +1,4 @@
-//! `rapport export`: what other systems need to know, line by line.
+//! `rapport export`: exports customers, decisions, facts and outcomes for other systems.
 
 mod customers;
 mod decisions;
@@ -45,15 +45,15 @@ pub fn run(command: &ExportCommand) -> Result<(), Failure> {
         ExportCommand::Outcomes(args) => outcomes::run(args),
         ExportCommand::Engaged { call } => {
             let (client, _) = call.open();
-            let (mut engaged, mut walked) = (0, 0);
+            let (mut engaged, mut scanned) = (0, 0);
             for page in pages(|cursor| {
                 client.query::<EngagedPage>("/v1/engaged", &EngagedQuery { limit: Some(1_000), cursor })
             }) {
                 let page = page?;
                 raw_items!(page.engaged).iter().for_each(|customer| print(customer));
-                (engaged, walked) = (engaged + page.engaged.len(), walked + page.walked);
+                (engaged, scanned) = (engaged + page.engaged.len(), scanned + page.walked);
             }
-            say(&format!("{engaged} of {walked} customers are engaged"));
+            say(&format!("{engaged} of {scanned} customers are engaged"));
             Ok(())
         }
     }

@@ -171,7 +171,7 @@ fn plan(args: &JourneyArgs) -> Result<(), Failure> {
 fn migrate(args: &JourneyArgs) -> Result<(), Failure> {
     let (client, shape) = args.call.open();
     let (mut moved, mut stayed) = (0, 0);
-    let rate_limit = RateLimit::of(args.rate);
+    let rate_limit = RateLimit::new(args.rate);
     each_page(&client, &args.journey, |page| {
         let mut seen = BTreeSet::new();
         for one in &page.standing {

@@ -1,4 +1,4 @@
-//! What the node cannot see: a customer's tastes, and what it would have done without marketing.
+//! The simulation's hidden state: a customer's preferences, and its behaviour without marketing.
 //!
 //! Every customer buys and leaves on its own, in the control group too. Marketing has two effects: an accepted offer with a price is
 //! an additional purchase, and an accepted retention offer prevents churn. Each customer records its outcomes with and without
@@ -21,10 +21,10 @@ const PURCHASE_PROBABILITY: f64 = 0.003;
 const CHURN_PROBABILITY: f64 = 0.005;
 /// The days between a request to port the number and the end of the contract.
 const NOTICE_DAYS: u32 = 6;
-/// Devices are paid in so many monthly instalments.
+/// Number of monthly instalments for a device.
 const INSTALMENTS: f64 = 24.0;
 
-/// What customers buy on their own, with the monthly price.
+/// Products that customers buy without marketing, with their monthly prices.
 const PRODUCTS: [(&str, f64); 6] = [
     ("data-5g-option", 2.99),
     ("family-card", 9.9),
@@ -36,11 +36,11 @@ const PRODUCTS: [(&str, f64); 6] = [
 
 /// A simulated customer.
 pub struct Customer {
-    /// What the operator knows.
+    /// The profile that is visible to the operator.
     pub subscriber: Subscriber,
-    /// What has happened.
+    /// The observed outcomes.
     pub actual: Outcomes,
-    /// What would have happened without marketing.
+    /// The counterfactual outcomes without marketing.
     pub untreated: Outcomes,
     /// A factor on all probabilities of acceptance.
     openness: f64,
@@ -57,7 +57,7 @@ pub struct Outcomes {
     pub purchases: u32,
     /// Whether the contract has ended.
     pub has_left: bool,
-    /// The worth of both.
+    /// The combined value of the purchases and the churn.
     pub worth: f64,
 }
 
@@ -78,8 +78,8 @@ impl Outcomes {
 impl Customer {
     /// Customer `number` before the first day.
     pub fn new(world: &World, number: u32) -> Self {
-        let subscriber = Subscriber::of(world, number);
-        let mut rng = world.rng(number, 0, Stream::Tastes);
+        let subscriber = Subscriber::new(world, number);
+        let mut rng = world.rng(number, 0, Stream::Preferences);
         let hazard = CHURN_PROBABILITY * subscriber.churn_risk.powi(2);
         Customer {
             subscriber,
@@ -92,7 +92,7 @@ impl Customer {
         }
     }
 
-    /// What the customer does on its own on a day. Call it once for each day, in order.
+    /// Simulates a day's organic purchases and churn. Call it once for each day, in order.
     pub fn act(&mut self, world: &World, day: u32) -> Vec<Event> {
         let mut events = Vec::new();
         if day == self.leaves_on.saturating_sub(NOTICE_DAYS) && !self.is_retained {
@@ -124,19 +124,19 @@ impl Customer {
             _ => 1.0,
         };
         let interest = self.interest(offer) * self.openness * persuasion;
-        let can_answer = matches!(offer.kind, OfferKind::Offer | OfferKind::Retention);
+        let can_reject = matches!(offer.kind, OfferKind::Offer | OfferKind::Retention);
         if rng.happens(interest) {
             ResponseWord::Accepted
         } else if rng.happens(0.04 + interest) {
             ResponseWord::Clicked
-        } else if can_answer && rng.happens(if channel == "desk" { 0.7 } else { 0.1 }) {
+        } else if can_reject && rng.happens(if channel == "desk" { 0.7 } else { 0.1 }) {
             ResponseWord::Rejected
         } else {
             ResponseWord::Ignored
         }
     }
 
-    /// The consequence of an acceptance.
+    /// Applies an acceptance, and returns the event that it causes.
     pub fn accept(&mut self, offer: &Offer) -> Option<Event> {
         if offer.kind == OfferKind::Retention {
             self.is_retained = true;
@@ -148,10 +148,10 @@ impl Customer {
         Some(self.buy(&offer.id, amount))
     }
 
-    /// The hidden taste: the probability of accepting an offer in the app. It differs from the playbook's priors, so there is
+    /// The customer's true probability of accepting an offer in the app. It differs from the playbook's priors, so the models have
     /// something to learn.
     fn interest(&self, offer: &Offer) -> f64 {
-        let favourites: &[&str] = match self.subscriber.kind {
+        let favourites: &[&str] = match self.subscriber.persona {
             Persona::Streamer => &["home-internet", "data-boost", "tv"],
             Persona::Family => &["family-plan", "tv", "home-extras"],
             Persona::Traveller => &["roaming-option", "roaming-pass", "insurance"],
@@ -183,20 +183,20 @@ mod tests {
     #[test]
     fn only_accepted_offers_separate_the_actual_outcomes_from_the_untreated_ones() {
         let world = World::example(7);
-        let live = |accepted: &[&str]| -> Vec<Customer> {
-            let live = |number| {
+        let simulate_all = |accepted: &[&str]| -> Vec<Customer> {
+            let simulate = |number| {
                 let mut customer = Customer::new(&world, number);
                 accepted.iter().for_each(|id| drop(customer.accept(world.playbook.offer(id).unwrap())));
                 (0..world.days).for_each(|day| drop(customer.act(&world, day)));
                 customer
             };
-            (0..world.customers).map(live).collect()
+            (0..world.customers).map(simulate).collect()
         };
-        let control = live(&[]);
-        assert!(control.iter().all(|one| one.actual == one.untreated));
-        assert!(control.iter().any(|one| one.actual.has_left));
-        assert!(control.iter().any(|one| one.actual.purchases > 0));
-        for (treated, control) in live(&["data-m", "term-12-saver"]).iter().zip(&control) {
+        let control = simulate_all(&[]);
+        assert!(control.iter().all(|customer| customer.actual == customer.untreated));
+        assert!(control.iter().any(|customer| customer.actual.has_left));
+        assert!(control.iter().any(|customer| customer.actual.purchases > 0));
+        for (treated, control) in simulate_all(&["data-m", "term-12-saver"]).iter().zip(&control) {
             assert_eq!(treated.untreated, control.actual);
             assert!(treated.actual.purchases > control.actual.purchases && !treated.actual.has_left);
         }

@@ -30,8 +30,8 @@ pub fn on_day(world: &World, subscriber: &Subscriber, day: u32) -> Vec<Event> {
     let rng = &mut world.rng(subscriber.number, day, Stream::Usage);
     let mut events = periodic(world, subscriber, day, rng);
     events.extend(occasional(subscriber, rng));
-    // What ends today is found by repeating the draw of the day on which it began.
-    let began = |days_ago: u32, stream: Stream, probability: f64| {
+    // To find what ends today, repeat the random draw of the day on which it started.
+    let started = |days_ago: u32, stream: Stream, probability: f64| {
         let mut rng = world.rng(subscriber.number, day.checked_sub(days_ago)?, stream);
         rng.happens(probability).then_some(rng)
     };
@@ -39,7 +39,7 @@ pub fn on_day(world: &World, subscriber: &Subscriber, day: u32) -> Vec<Event> {
         let opened_on = day.checked_sub(days_ago).filter(|day| world.complains(subscriber.number, *day))?;
         Some(world.rng(subscriber.number, opened_on, Stream::Complaint))
     };
-    // Some complain twice at once, which leaves the share of those who complain as it is.
+    // Some customers open two complaints at once, which does not change the share of customers who complain.
     let complaint_count = if subscriber.number.is_multiple_of(10) { 2 } else { 1 };
     if let Some(mut rng) = complaint(0) {
         let topic = rng.pick(&["network", "bill", "contract"]);
@@ -51,11 +51,11 @@ pub fn on_day(world: &World, subscriber: &Subscriber, day: u32) -> Vec<Event> {
             complaint_count,
         ));
     }
-    let travels = if subscriber.kind == Persona::Traveller { 0.012 } else { 0.0005 };
-    if let Some(mut rng) = began(TRIP_DAYS, Stream::Trip, travels) {
+    let trip_probability = if subscriber.persona == Persona::Traveller { 0.012 } else { 0.0005 };
+    if let Some(mut rng) = started(TRIP_DAYS, Stream::Trip, trip_probability) {
         events.push(("telco.roaming.ended", json!({"country": rng.pick(&COUNTRIES).0})));
     }
-    if let Some(mut rng) = began(0, Stream::Trip, travels) {
+    if let Some(mut rng) = started(0, Stream::Trip, trip_probability) {
         let (country, zone) = rng.pick(&COUNTRIES);
         events.push(("telco.roaming.started", json!({"country": country, "zone": zone})));
         events.push(("telco.usage.data", json!({"mb": rng.whole(50, 2_500), "roaming": true})));
@@ -67,7 +67,7 @@ fn periodic(world: &World, subscriber: &Subscriber, day: u32, rng: &mut Rng) -> 
     let cycle = day + subscriber.number;
     let amount = subscriber.charges * if subscriber.number.is_multiple_of(23) { 1.5 } else { 1.0 };
     let mut events = Vec::from_iter(cycle.is_multiple_of(7).then(|| data_usage(subscriber, rng)));
-    match (cycle % 30, subscriber.kind) {
+    match (cycle % 30, subscriber.persona) {
         (0 | 15, Persona::Prepaid) => {
             let amount = rng.pick(&[5, 10, 15, 20]);
             let balance = amount + rng.weigh(&[(2, 75), (-4, 15), (55, 10)]);
@@ -129,7 +129,7 @@ fn occasional(subscriber: &Subscriber, rng: &mut Rng) -> Vec<Event> {
     if rng.happens(0.0005) {
         events.push(("telco.shop.visited", json!({"shop": "Central Station"})));
     }
-    let is_sports_fan = subscriber.kind == Persona::Streamer && subscriber.number.is_multiple_of(11);
+    let is_sports_fan = subscriber.persona == Persona::Streamer && subscriber.number.is_multiple_of(11);
     if is_sports_fan && rng.happens(0.33) {
         events.push(("telco.content.clip_watched", json!({"topic": "sports"})));
     }

@@ -13,7 +13,7 @@ use std::thread;
 /// Far above any message of the demo.
 const REQUEST_BYTES_MAX: u64 = 1 << 20;
 
-/// What a customer needs of a message. Orders lack these fields, and are only acknowledged.
+/// The message fields that the simulation uses. Orders lack them, and are only acknowledged.
 #[derive(Deserialize)]
 pub struct Message {
     pub customer: String,
@@ -28,7 +28,6 @@ pub type Inboxes = HashMap<String, Vec<Message>>;
 
 /// A gateway that listens until the process ends.
 pub struct Gateway {
-    /// Where it listens.
     pub address: SocketAddr,
     received: Receiver<Message>,
     /// The node repeats a message when the clock jumps while it is in flight. Like a real gateway, this one delivers it once.
@@ -53,7 +52,9 @@ impl Gateway {
     /// The messages that have arrived since the last call.
     pub fn take_inboxes(&mut self) -> Inboxes {
         let mut inboxes = Inboxes::new();
-        for message in self.received.try_iter().filter(|it| self.contact_ids.insert(it.contact_id.clone())) {
+        for message in
+            self.received.try_iter().filter(|message| self.contact_ids.insert(message.contact_id.clone()))
+        {
             inboxes.entry(message.customer.clone()).or_default().push(message);
         }
         inboxes
@@ -76,7 +77,7 @@ fn serve(mut stream: &TcpStream, received: &Sender<Message>) -> io::Result<()> {
         let mut body = Vec::new();
         request.take(length).read_to_end(&mut body)?;
         if let Ok(message) = serde_json::from_slice(&body) {
-            // Once the history is over, nobody reads.
+            // The receiver is dropped when the history ends.
             drop(received.send(message));
         }
         stream.write_all(b"HTTP/1.1 204 No Content\r\n\r\n")?;

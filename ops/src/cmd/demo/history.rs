@@ -1,4 +1,4 @@
-//! Plays the days one after another, and moves the node's clock along with them.
+//! Simulates the days in order, advancing the node's clock with them.
 
 use super::behaviour::Customer;
 use super::gateway::Gateway;
@@ -22,18 +22,18 @@ use std::time::Duration;
 /// Every call waits for a flush of the store, and concurrent calls share one.
 const CONNECTIONS: usize = 40;
 /// The customers whose events are sent in one request.
-const BATCH: usize = 100;
-const POLL_EVERY: Duration = Duration::from_millis(25);
+const BATCH_SIZE: usize = 100;
+const POLL_INTERVAL: Duration = Duration::from_millis(25);
 /// The experiment that runs only in the last days of the history.
 const SECOND_TEST: &str = "insurance-first";
-/// Customers from this monthly charge (EUR) on are uploaded to the list `vip`.
+/// Customers with at least this monthly charge (EUR) are added to the audience `vip`.
 const VIP_CHARGES: f64 = 90.0;
 
 /// A simulation and the node that it drives.
 pub struct History<'a> {
     pub world: &'a World,
     pub client: &'a Client,
-    /// The node goes by this clock or by the system's, whichever is earlier.
+    /// The node uses this clock or the system's, whichever is earlier.
     pub clock: &'a TestClock,
     /// Waits until the node's jobs have caught up.
     pub catch_up: &'a (dyn Fn(Duration) -> Result<(), String> + Sync),
@@ -52,11 +52,14 @@ impl History<'_> {
         playbook::publish(client, world, Some(gateway.address))?;
         // Publishing it later instead would start a preflight, which costs as much as a month of visits.
         self.post("/v1/holds", &json!({"scope": "experiment", "id": SECOND_TEST, "reason": "starts later"}))?;
-        self.for_batches(&mut customers, 0, &|player, batch| {
+        self.for_each_batch(&mut customers, 0, &|player, batch| {
             interrupt.check()?;
             player.register(batch)?;
-            let vips = batch.iter().map(|one| &one.subscriber).filter(|one| one.charges >= VIP_CHARGES);
-            let ids: Vec<&str> = vips.map(|one| one.id.as_str()).collect();
+            let vips = batch
+                .iter()
+                .map(|customer| &customer.subscriber)
+                .filter(|subscriber| subscriber.charges >= VIP_CHARGES);
+            let ids: Vec<&str> = vips.map(|subscriber| subscriber.id.as_str()).collect();
             if ids.is_empty() { Ok(()) } else { self.post("/v1/audiences/vip", &json!({"add": ids})) }
         })?;
         for day in (0..=world.days).take_while(|day| world.active_hours(*day)[0] < world.end) {
@@ -87,13 +90,13 @@ impl History<'_> {
             self.client.delete::<IgnoredAny>(&format!("/v1/holds/experiment:{SECOND_TEST}"))?;
         }
         if day.is_multiple_of(30) {
-            self.for_batches(customers, day, &|player, batch| player.import_scores(batch))?;
+            self.for_each_batch(customers, day, &|player, batch| player.import_scores(batch))?;
         }
         campaigns::starting_on(self.world, day).iter().try_for_each(|run| self.post("/v1/campaigns", run))?;
         self.wait_for_campaigns(morning, interrupt)?;
         let (inboxes, now) = (gateway.take_inboxes(), self.clock.clock());
         let step = Duration::from_millis(evening.since_ms(morning) as u64) / self.world.customers;
-        self.for_batches(customers, day, &|player, batch| {
+        self.for_each_batch(customers, day, &|player, batch| {
             interrupt.check()?;
             batch.iter_mut().try_for_each(|customer| {
                 self.clock.advance(step);
@@ -101,12 +104,12 @@ impl History<'_> {
                 player.play(customer, inbox, now())
             })
         })?;
-        // The learner runs by real time. This has it learn at least once a simulated week, however fast the machine is.
+        // The learner runs on real time. Waiting makes it train at least once per simulated week, however fast the machine is.
         if day % 7 == 6 { self.wait_for_jobs() } else { Ok(()) }
     }
 
-    fn for_batches(&self, customers: &mut [Customer], day: u32, work: &Work<'_>) -> Result<(), Failure> {
-        let batch_size = BATCH.min(customers.len().div_ceil(CONNECTIONS));
+    fn for_each_batch(&self, customers: &mut [Customer], day: u32, work: &Work<'_>) -> Result<(), Failure> {
+        let batch_size = BATCH_SIZE.min(customers.len().div_ceil(CONNECTIONS));
         let batches = Mutex::new(customers.chunks_mut(batch_size));
         let next = || batches.lock().ok()?.next();
         let worker = || -> Result<(), Failure> {
@@ -131,25 +134,25 @@ impl History<'_> {
             let is_due = run.next_start.as_ref().is_some_and(|start| start.0 <= now);
             run.state == "running" || run.job.is_some() || run.waiting > 0 || is_due
         };
-        let waited = Stopwatch::start();
+        let stopwatch = Stopwatch::start();
         loop {
             let runs = self.client.get::<CampaignsAnswer>("/v1/campaigns")?;
             let Some(run) = runs.campaigns.iter().find(is_busy) else { return Ok(()) };
-            if waited.elapsed() > self.patience() {
+            if stopwatch.elapsed() > self.timeout() {
                 return Err(Failure::Failed(format!("the campaign {} did not finish: {run:?}", run.run)));
             }
             interrupt.check()?;
-            thread::sleep(POLL_EVERY);
+            thread::sleep(POLL_INTERVAL);
         }
     }
 
     fn wait_for_jobs(&self) -> Result<(), Failure> {
-        (self.catch_up)(self.patience())
+        (self.catch_up)(self.timeout())
             .map_err(|jobs| Failure::Failed(format!("the node's background jobs did not finish: {jobs}")))
     }
 
     /// The longest wait for the node. It allows for an unoptimised build on a busy machine.
-    fn patience(&self) -> Duration {
+    fn timeout(&self) -> Duration {
         Duration::from_secs(120) + Duration::from_millis(100) * self.world.customers
     }
 

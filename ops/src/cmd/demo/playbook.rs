@@ -46,12 +46,13 @@ const EDITS: [(&str, &str); 2] = [
 
 /// Publishes the playbook. Messages go to `gateway`, or without one to files.
 pub fn publish(client: &Client, world: &World, gateway: Option<SocketAddr>) -> Result<(), CallError> {
-    let mut own = own_file([world.day_at(60), world.days + 30].map(|day| world.date(day).to_string()));
+    let mut demo_yaml =
+        render_demo_yaml([world.day_at(60), world.days + 30].map(|day| world.date(day).to_string()));
     if let Some(gateway) = gateway {
         let webhook = format!("kind: webhook, in_flight: 32, url: \"http://{gateway}/");
-        own = own.replace("kind: file, path: \"", &webhook);
+        demo_yaml = demo_yaml.replace("kind: file, path: \"", &webhook);
     }
-    let files = files(own).into_iter().map(|(name, text)| PlaybookFile { name, text }).collect();
+    let files = files(demo_yaml).into_iter().map(|(name, text)| PlaybookFile { name, text }).collect();
     let upload = PlaybookUpload { files, activate: true, ..PlaybookUpload::default() };
     client.post::<IgnoredAny>("/v1/playbooks", &upload).map(drop)
 }
@@ -72,25 +73,29 @@ pub fn submit_price_change(client: &Client) -> Result<(), CallError> {
 
 /// The playbook as a node compiles it, apart from the dates of its experiments.
 pub fn compiled() -> Result<Playbook, Failure> {
-    match compile(&files(own_file(["2026-01-01"; 2].map(String::from))), &Dictionary::default()) {
+    match compile(&files(render_demo_yaml(["2026-01-01"; 2].map(String::from))), &Dictionary::default()) {
         Ok(compiled) => Ok(compiled.playbook),
         Err(errors) => Err(Failure::Failed(format!("the demo's playbook is invalid: {errors:#?}"))),
     }
 }
 
 /// `playbook.yaml` with the last days of its two experiments.
-fn own_file([first, second]: [String; 2]) -> String {
+fn render_demo_yaml([first, second]: [String; 2]) -> String {
     include_str!("playbook.yaml").replace("FIRST_TEST_ENDS", &first).replace("SECOND_TEST_ENDS", &second)
 }
 
-fn files(own: String) -> Vec<(String, String)> {
+fn files(demo_yaml: String) -> Vec<(String, String)> {
     let sample = FILES.iter().map(|(name, text)| {
         let is_replaced = |line: &str| REPLACED.iter().any(|section| line.starts_with(section));
         // A section and its comment form one paragraph.
-        let kept: Vec<&str> = text.split("\n\n").filter(|part| !part.lines().any(is_replaced)).collect();
-        ((*name).to_owned(), EDITS.iter().fold(kept.join("\n\n"), |text, (from, to)| text.replace(from, to)))
+        let paragraphs: Vec<&str> =
+            text.split("\n\n").filter(|paragraph| !paragraph.lines().any(is_replaced)).collect();
+        (
+            (*name).to_owned(),
+            EDITS.iter().fold(paragraphs.join("\n\n"), |text, (from, to)| text.replace(from, to)),
+        )
     });
-    sample.chain([("demo.yaml".to_owned(), own)]).collect()
+    sample.chain([("demo.yaml".to_owned(), demo_yaml)]).collect()
 }
 
 #[cfg(test)]
@@ -98,14 +103,14 @@ mod tests {
     use super::*;
 
     #[test]
-    fn every_change_to_the_sample_finds_its_place() {
+    fn every_edit_matches_the_sample_playbook() {
         for text in REPLACED.into_iter().chain(EDITS.map(|(from, _)| from)) {
             assert!(FILES.iter().any(|(_, file)| file.contains(text)), "{text}");
         }
     }
 
     #[test]
-    fn the_program_holds_every_file_of_the_sample_playbook() {
+    fn every_sample_playbook_file_is_embedded() {
         let dir = std::path::Path::new(env!("CARGO_MANIFEST_DIR")).join("../playbooks/telco");
         let entries = std::fs::read_dir(dir).expect("the sample playbook");
         let names = entries.map(|entry| entry.expect("an entry").file_name().to_string_lossy().into_owned());

@@ -55,7 +55,6 @@ struct Import {
 }
 
 impl<'a> Player<'a> {
-    /// A player that has made no call yet.
     pub fn new(world: &'a World, client: &'a Client, day: u32) -> Self {
         Player { world, client, day, events: Vec::new() }
     }
@@ -63,8 +62,11 @@ impl<'a> Player<'a> {
     /// Creates the customers, with their addresses, their plan and four weeks of usage.
     pub fn register(&mut self, batch: &[Customer]) -> Result<(), Failure> {
         let (world, subscribers) = (self.world, batch.iter().map(|customer| &customer.subscriber));
-        self.import("/v1/imports/consents", subscribers.clone().flat_map(|one| one.consents(world)))?;
-        self.import("/v1/imports/tags", subscribers.clone().map(|one| one.tag_line(world)))?;
+        self.import(
+            "/v1/imports/consents",
+            subscribers.clone().flat_map(|subscriber| subscriber.consents(world)),
+        )?;
+        self.import("/v1/imports/tags", subscribers.clone().map(|subscriber| subscriber.tag_line(world)))?;
         for subscriber in subscribers {
             for address in subscriber.addresses() {
                 let path = customer_path(&subscriber.id, &format!("/aliases/{}", encode(&address)));
@@ -100,7 +102,7 @@ impl<'a> Player<'a> {
                 events.extend(self.visit(customer, &mut rng)?);
             }
             for message in inbox {
-                events.extend(self.read(customer, message, &mut rng)?);
+                events.extend(self.read_message(customer, message, &mut rng)?);
             }
         }
         events.into_iter().for_each(|event| self.record(&customer.subscriber, at, event));
@@ -133,8 +135,8 @@ impl<'a> Player<'a> {
         Ok(if is_accepted { customer.accept(offer) } else { None })
     }
 
-    /// Reports only the last stage of a message, which proves the earlier ones.
-    fn read(
+    /// Reports only the last status of a message, which implies the earlier ones.
+    fn read_message(
         &self,
         customer: &mut Customer,
         message: &Message,
@@ -162,7 +164,7 @@ impl<'a> Player<'a> {
         Ok(offer.filter(|_| is_accepted).and_then(|offer| customer.accept(offer)))
     }
 
-    /// Whether the node applied the response. It refuses one that is late or repeated.
+    /// Reports a response, and returns whether the node applied it. Late and repeated responses are not applied.
     fn report(&self, customer: &Customer, report: &ResponseReport) -> Result<bool, Failure> {
         Ok(self
             .client

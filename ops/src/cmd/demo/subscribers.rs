@@ -1,4 +1,4 @@
-//! What the operator's systems know about a simulated customer: addresses, tags and consents.
+//! The profile of a simulated customer, as the operator's systems see it: addresses, tags and consents.
 //!
 //! All of it is a function of the seed and the customer's number.
 
@@ -7,7 +7,7 @@ use crate::rng::Rng;
 use playbook::base::timestamp::{DAY_MS, Timestamp};
 use serde_json::{Map, Value, json};
 
-/// A type of customer. It shapes both the tags and the hidden tastes.
+/// A type of customer, which determines both the tags and the hidden preferences.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum Persona {
     /// Young, much video on the phone.
@@ -16,7 +16,7 @@ pub enum Persona {
     Family,
     /// Often abroad.
     Traveller,
-    /// Calls more than surfs.
+    /// Uses voice more than data.
     Senior,
     /// Tops up when needed.
     Prepaid,
@@ -24,16 +24,16 @@ pub enum Persona {
     Professional,
 }
 
-/// One subscriber.
+/// The profile of a simulated customer.
 #[derive(Clone, Debug)]
 pub struct Subscriber {
-    /// Its number in this world, from 0.
+    /// The zero-based index in the simulation.
     pub number: u32,
     /// The customer id.
     pub id: String,
     name: &'static str,
     /// The type of customer.
-    pub kind: Persona,
+    pub persona: Persona,
     /// Data used in 30 days (MB).
     pub month_mb: f64,
     /// Monthly charges (EUR).
@@ -42,15 +42,15 @@ pub struct Subscriber {
     pub churn_risk: f64,
     tenure: u32,
     monthly_term: bool,
-    marketing: Marketing,
+    marketing: MarketingConsent,
     profiling: bool,
     age: u32,
 }
 
 /// The consent to marketing.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Marketing {
-    Everywhere,
+enum MarketingConsent {
+    AllChannels,
     NotBySms,
     Withdrawn,
     Denied,
@@ -62,7 +62,7 @@ const NAMES: [&str; 24] = [
     "Ewa", "Tom", "Nadia", "Lukas", "Greta", "Omar", "Ida", "Piotr", "Clara", "Mehmet", "Lena", "Viktor",
 ];
 
-const KINDS: [(Persona, u32); 6] = [
+const PERSONAS: [(Persona, u32); 6] = [
     (Persona::Streamer, 22),
     (Persona::Family, 20),
     (Persona::Traveller, 12),
@@ -71,20 +71,20 @@ const KINDS: [(Persona, u32); 6] = [
     (Persona::Professional, 14),
 ];
 
-const MARKETING: [(Marketing, u32); 5] = [
-    (Marketing::Everywhere, 72),
-    (Marketing::NotBySms, 8),
-    (Marketing::Withdrawn, 4),
-    (Marketing::Denied, 9),
-    (Marketing::NeverAsked, 7),
+const MARKETING: [(MarketingConsent, u32); 5] = [
+    (MarketingConsent::AllChannels, 72),
+    (MarketingConsent::NotBySms, 8),
+    (MarketingConsent::Withdrawn, 4),
+    (MarketingConsent::Denied, 9),
+    (MarketingConsent::NeverAsked, 7),
 ];
 
 impl Subscriber {
-    /// Subscriber `number` of the world.
-    pub fn of(world: &World, number: u32) -> Self {
+    /// Generates subscriber `number` from the world's seed.
+    pub fn new(world: &World, number: u32) -> Self {
         let mut rng = world.rng(number, 0, Stream::Profile);
-        let kind = rng.weigh(&KINDS);
-        let (age, month_mb, charges) = match kind {
+        let persona = rng.weigh(&PERSONAS);
+        let (age, month_mb, charges) = match persona {
             Persona::Streamer => {
                 (rng.whole(18, 34), rng.between(12_000.0, 60_000.0), rng.between(25.0, 60.0))
             }
@@ -104,7 +104,7 @@ impl Subscriber {
             number,
             id: World::customer_id(number),
             name: rng.pick(&NAMES),
-            kind,
+            persona,
             month_mb: month_mb.round(),
             charges: (charges * 10.0).round() / 10.0,
             tenure: rng.whole(0, 96),
@@ -125,17 +125,17 @@ impl Subscriber {
     pub fn plan(&self) -> Option<&'static str> {
         let plans = [(45_000.0, "data-xl"), (27_000.0, "data-l"), (16_000.0, "data-m"), (0.0, "data-s")];
         let (_, plan) = plans.into_iter().find(|(from_mb, _)| self.month_mb >= *from_mb)?;
-        let is_oversized = self.kind == Persona::Senior && self.charges >= 55.0;
-        (self.kind != Persona::Prepaid).then_some(if is_oversized { "data-m" } else { plan })
+        let is_oversized = self.persona == Persona::Senior && self.charges >= 55.0;
+        (self.persona != Persona::Prepaid).then_some(if is_oversized { "data-m" } else { plan })
     }
 
     /// The line of the first import of tags.
     pub fn tag_line(&self, world: &World) -> Value {
         let mut rng = world.rng(self.number, 0, Stream::Tags);
-        let mut tags = self.person(&mut rng);
-        tags.extend(self.contract(world, &mut rng));
-        tags.extend(self.device(&mut rng));
-        tags.extend(self.past(world, &mut rng));
+        let mut tags = self.personal_tags(&mut rng);
+        tags.extend(self.contract_tags(world, &mut rng));
+        tags.extend(self.device_tags(&mut rng));
+        tags.extend(self.history_tags(world, &mut rng));
         self.line(tags)
     }
 
@@ -155,8 +155,8 @@ impl Subscriber {
         json!({"customer": self.id, "source": "crm", "set": set})
     }
 
-    fn person(&self, rng: &mut Rng) -> Vec<(&'static str, Value)> {
-        let family = self.kind == Persona::Family;
+    fn personal_tags(&self, rng: &mut Rng) -> Vec<(&'static str, Value)> {
+        let family = self.persona == Persona::Family;
         vec![
             ("first_name", self.name.into()),
             ("age", self.age.into()),
@@ -173,35 +173,35 @@ impl Subscriber {
         ]
     }
 
-    fn contract(&self, world: &World, rng: &mut Rng) -> Vec<(&'static str, Value)> {
+    fn contract_tags(&self, world: &World, rng: &mut Rng) -> Vec<(&'static str, Value)> {
         let mut tags = vec![
-            ("contract", if self.kind == Persona::Prepaid { "prepaid" } else { "postpaid" }.into()),
+            ("contract", if self.persona == Persona::Prepaid { "prepaid" } else { "postpaid" }.into()),
             ("tenure_months", self.tenure.into()),
             ("monthly_charges", self.charges.into()),
             ("total_charges", (self.charges * f64::from(self.tenure)).round().into()),
             ("phone_service", true.into()),
             ("phone_lines", if rng.happens(0.4) { "several" } else { "one" }.into()),
-            ("mobile_lines", if self.kind == Persona::Family { rng.whole(2, 4) } else { 1 }.into()),
+            ("mobile_lines", if self.persona == Persona::Family { rng.whole(2, 4) } else { 1 }.into()),
             ("credit_class", rng.weigh(&[("a", 50), ("b", 30), ("c", 15), ("d", 5)]).into()),
         ];
-        if self.kind == Persona::Prepaid {
+        if self.persona == Persona::Prepaid {
             return tags;
         }
         let term = if self.monthly_term { "monthly" } else { rng.pick(&["one_year", "two_year"]) };
-        let pays = [
+        let payment_methods = [
             ("direct_debit", 50),
             ("bank_transfer", 15),
             ("credit_card", 15),
             ("paypal", 10),
             ("electronic_check", 10),
         ];
-        let internet = match self.kind {
+        let internet = match self.persona {
             Persona::Family => "fiber",
             _ => rng.weigh(&[("none", 50), ("dsl", 35), ("fiber", 15)]),
         };
         tags.extend([
             ("contract_term", term.into()),
-            ("payment_method", rng.weigh(&pays).into()),
+            ("payment_method", rng.weigh(&payment_methods).into()),
             ("paperless_billing", rng.happens(0.7).into()),
             ("data_allowance_mb", (self.month_mb * rng.between(1.2, 2.1)).round().into()),
             ("internet_service", internet.into()),
@@ -217,13 +217,13 @@ impl Subscriber {
         tags
     }
 
-    fn device(&self, rng: &mut Rng) -> Vec<(&'static str, Value)> {
+    fn device_tags(&self, rng: &mut Rng) -> Vec<(&'static str, Value)> {
         let (brand, model, os) = rng.weigh(&[
             (("samsung", "Galaxy S22", "android"), 35),
             (("apple", "iPhone 13", "ios"), 35),
             (("google", "Pixel 7", "android"), 10),
             (("xiaomi", "12T", "android"), 12),
-            (("nokia", "2660", "other"), if self.kind == Persona::Senior { 40 } else { 1 }),
+            (("nokia", "2660", "other"), if self.persona == Persona::Senior { 40 } else { 1 }),
         ]);
         vec![
             ("device_brand", brand.into()),
@@ -233,8 +233,8 @@ impl Subscriber {
         ]
     }
 
-    /// What is known of the months before the demo. Counts over a window expire, so [`super::events`] has to renew them.
-    fn past(&self, world: &World, rng: &mut Rng) -> Vec<(&'static str, Value)> {
+    /// Tags that describe the months before the demo. Windowed counts expire, so [`super::events`] has to renew them.
+    fn history_tags(&self, world: &World, rng: &mut Rng) -> Vec<(&'static str, Value)> {
         let days_ago = |days: u32| Value::from(days_before(world, days).to_string());
         let mut month = || (self.month_mb * rng.between(0.7, 1.2)).round();
         let mut tags = vec![
@@ -242,7 +242,7 @@ impl Subscriber {
             ("usage_mb_month_2", month().into()),
             ("usage_mb_month_3", month().into()),
         ];
-        match self.kind {
+        match self.persona {
             Persona::Prepaid => tags.push(("balance", rng.pick(&[0.5, 4.0, 12.0, 25.0, 65.0]).into())),
             Persona::Traveller => {
                 let zones = ["eu", "europe", "north_america", "gulf", "asia", "world"];
@@ -256,7 +256,7 @@ impl Subscriber {
             Persona::Streamer => tags.push(("sports_clips_30d", rng.whole(0, 30).into())),
             _ => {}
         }
-        if self.kind != Persona::Prepaid {
+        if self.persona != Persona::Prepaid {
             tags.push(("online_backup", rng.happens(0.3).into()));
             tags.push(("device_protection", rng.happens(0.3).into()));
             tags.push(("phone_service", (!rng.happens(0.1)).into()));
@@ -276,7 +276,9 @@ impl Subscriber {
                 ],
             ),
         ];
-        tags.extend(rare.into_iter().filter(|(share, _)| rng.happens(*share)).flat_map(|(_, known)| known));
+        tags.extend(
+            rare.into_iter().filter(|(share, _)| rng.happens(*share)).flat_map(|(_, rare_tags)| rare_tags),
+        );
         tags
     }
 
@@ -284,30 +286,30 @@ impl Subscriber {
     pub fn consents(&self, world: &World) -> Vec<Value> {
         let mut rng = world.rng(self.number, 0, Stream::Consents);
         let mut records = Vec::new();
-        let mut note = |purpose: &str, channel: &str, state: &str, days_ago: u32| {
+        let mut record = |purpose: &str, channel: &str, state: &str, days_ago: u32| {
             records.push(json!({
                 "customer": self.id, "purpose": purpose, "channel": channel, "state": state, "basis": "consent",
                 "source": "contract", "at": days_before(world, days_ago).to_string(),
             }));
         };
-        let asked = rng.whole(40, 900);
+        let consent_age_days = rng.whole(40, 900);
         match self.marketing {
-            Marketing::NeverAsked => {}
-            Marketing::Denied => note("marketing", "any", "denied", asked),
-            Marketing::Everywhere => note("marketing", "any", "granted", asked),
-            Marketing::NotBySms => {
-                note("marketing", "any", "granted", asked);
-                note("marketing", "sms", "denied", asked - 30);
+            MarketingConsent::NeverAsked => {}
+            MarketingConsent::Denied => record("marketing", "any", "denied", consent_age_days),
+            MarketingConsent::AllChannels => record("marketing", "any", "granted", consent_age_days),
+            MarketingConsent::NotBySms => {
+                record("marketing", "any", "granted", consent_age_days);
+                record("marketing", "sms", "denied", consent_age_days - 30);
             }
-            Marketing::Withdrawn => {
-                note("marketing", "any", "granted", asked);
-                note("marketing", "any", "withdrawn", asked - 30);
+            MarketingConsent::Withdrawn => {
+                record("marketing", "any", "granted", consent_age_days);
+                record("marketing", "any", "withdrawn", consent_age_days - 30);
             }
         }
         if self.profiling {
-            note("profiling", "any", "granted", asked);
+            record("profiling", "any", "granted", consent_age_days);
         } else if rng.happens(0.5) {
-            note("profiling", "any", "denied", asked);
+            record("profiling", "any", "denied", consent_age_days);
         }
         records
     }
@@ -325,7 +327,7 @@ mod tests {
     fn the_seed_determines_the_customers() {
         let lines = |seed| {
             let world = World::example(seed);
-            (0..50).map(|number| Subscriber::of(&world, number).tag_line(&world)).collect::<Vec<_>>()
+            (0..50).map(|number| Subscriber::new(&world, number).tag_line(&world)).collect::<Vec<_>>()
         };
         assert_eq!(lines(7), lines(7));
         assert_ne!(lines(7), lines(8));

@@ -21,18 +21,18 @@ pub struct World {
     pub end: Timestamp,
     /// The demo's playbook, for its time zone and its offers.
     pub playbook: Playbook,
-    /// Each customer's position among those on its side of the universal holdout.
+    /// Each customer's position within its group: the universal holdout, or everyone else.
     ranks: Vec<u32>,
 }
 
-/// What random numbers are used for. Each use has its own stream, so marketing changes no other draw.
+/// Independent random streams, one per use, so that marketing does not affect any other draw.
 #[derive(Clone, Copy)]
 pub enum Stream {
     Profile,
     Tags,
     Scores,
     Consents,
-    Tastes,
+    Preferences,
     Usage,
     Complaint,
     Trip,
@@ -58,8 +58,8 @@ impl World {
         format!("c-{number:06}")
     }
 
-    /// Whether a customer is among the one in 500 who complain on a day. Marketing has no effect on that, and sampling
-    /// systematically on each side of the holdout keeps any seed from suggesting one.
+    /// Whether a customer complains on a day, as one in 500 does. Sampling is systematic within the holdout and the treated group, so that
+    /// no seed shows a spurious effect of marketing on complaints.
     pub fn complains(&self, customer: u32, day: u32) -> bool {
         const CYCLE_DAYS: u64 = 500;
         /// Coprime to the cycle and near its golden section, so that any number of customers spreads evenly over any span of days.
@@ -91,7 +91,7 @@ impl World {
         })
     }
 
-    /// The random numbers of a customer on a day. What never changes uses day 0.
+    /// The random number generator for a customer and day. Constant attributes use day 0.
     pub fn rng(&self, customer: u32, day: u32, stream: Stream) -> Rng {
         Rng::new(self.seed, u64::from(customer) << 32 | u64::from(day) << 8 | stream as u64)
     }

@@ -13,7 +13,7 @@ use std::fs::{self, File};
 use std::io::{self, BufWriter, Write};
 use std::path::{Path, PathBuf};
 
-/// With 600 tags a page has some megabytes.
+/// With 600 tags per customer, a page is a few megabytes.
 const PAGE_ROWS: i64 = 500;
 
 /// `rapport export customers`.
@@ -50,26 +50,27 @@ pub fn run(args: &ExportCustomersArgs) -> Result<(), Failure> {
         ));
     }
     let (columns, mut count, mut failure) = (columns(&first), 0_u64, None);
-    let others = pages.map_while(|page| page.map_err(|error| failure = Some(error)).ok());
-    let customers = first.customers.into_iter().chain(others.flat_map(|page| page.into_inner().customers));
+    let remaining_pages = pages.map_while(|page| page.map_err(|error| failure = Some(error)).ok());
+    let customers =
+        first.customers.into_iter().chain(remaining_pages.flat_map(|page| page.into_inner().customers));
     let mut rows = customers.inspect(|_| count += 1).map(|customer| json!(customer));
     let Some((path, write)) = target else {
         rows.all(|row| print_raw(format!("{row}\n").as_bytes()));
         drop(rows);
         return failure.map_or(Ok(()), |error| Err(error.into()));
     };
-    let begun = path.with_added_extension("part");
-    let written = File::create(&begun).and_then(|file| write(&file, &columns, &mut rows));
+    let temp_path = path.with_added_extension("part");
+    let written = File::create(&temp_path).and_then(|file| write(&file, &columns, &mut rows));
     drop(rows);
     let result = match failure {
         Some(error) => Err(error.into()),
         None => written
-            .and_then(|()| fs::rename(&begun, path))
+            .and_then(|()| fs::rename(&temp_path, path))
             .map_err(|error| file_failure("write", path, &error)),
     };
     match &result {
         Ok(()) => say(&format_args!("{} customers exported to {}", format_count(count), path.display())),
-        Err(_) => drop(fs::remove_file(&begun)),
+        Err(_) => drop(fs::remove_file(&temp_path)),
     }
     result
 }
@@ -87,7 +88,7 @@ fn writer_for(path: &Path) -> Result<Writer, Failure> {
 }
 
 fn columns(page: &CustomerExportPage) -> Vec<Column> {
-    let own = [
+    let fixed_columns = [
         ("customer", ColumnKind::Text),
         ("subject_hash", ColumnKind::Text),
         ("exported_at", ColumnKind::Time),
@@ -104,7 +105,7 @@ fn columns(page: &CustomerExportPage) -> Vec<Column> {
         };
         Column { parent: Some("tags"), ..Column::new(id, kind) }
     });
-    own.into_iter().map(|(name, kind)| Column::new(name, kind)).chain(tags).collect()
+    fixed_columns.into_iter().map(|(name, kind)| Column::new(name, kind)).chain(tags).collect()
 }
 
 fn write_parquet(file: &File, columns: &[Column], rows: Rows<'_>) -> io::Result<()> {
@@ -121,7 +122,7 @@ fn write_parquet(file: &File, columns: &[Column], rows: Rows<'_>) -> io::Result<
     parquet::write(file, columns, &mut groups)
 }
 
-/// For programs: values stay as they are, also those that a spreadsheet would take for a formula, such as `+49…`.
+/// Meant for programs, so values that a spreadsheet would treat as formulas, such as `+49…`, are not escaped.
 fn write_csv(file: &File, columns: &[Column], rows: Rows<'_>) -> io::Result<()> {
     let line = |cell: &dyn Fn(&Column) -> String| {
         Vec::from_iter(columns.iter().map(|column| quoted(&cell(column), ','))).join(",")

@@ -1,9 +1,9 @@
-//! `rapport export decisions`: the next best actions of a segment ahead of time, a line of JSON each with its expiry, for systems
-//! that can't ask when they show.
+//! `rapport export decisions`: precomputes a segment's next best actions, one JSON line each with its expiry, for systems that can't
+//! request a decision at display time.
 //!
-//! Each line is a decision like any other, taken by the node: it stands in every channel until it expires, and responses may name
-//! it. It counts as shown only once a response says so; where a cap counts what is shown, it takes its slot. The file
-//! and the progress are on disk page by page: a run that was killed cuts off what was not, and goes on. Leaves out the deciding.
+//! Each line is an ordinary decision made by the node: it is valid in every channel until it expires, and responses may refer to it. It
+//! counts as an impression only once a response reports one; under a cap on impressions, it takes a slot. The output and the progress are
+//! flushed after each page, so a killed export discards its incomplete page and resumes.
 
 use crate::client::{Client, TypedResponse};
 use crate::cmd::decide_many::{DecideOutcome, RateLimit, decide_all};
@@ -25,7 +25,7 @@ pub const EXPORT_HELP: &str = "To resume an interrupted export, run it again wit
  continues from its progress file. No line is truncated, and every customer is counted once. Do not show \
  an offer after its line's `expires_at`.";
 
-/// Customers in a page: at most as many are evaluated again after a kill.
+/// Customers per page. At most this many are evaluated again after a kill.
 const PAGE_ROWS: i64 = 200;
 
 /// `rapport export decisions`.
@@ -59,7 +59,7 @@ pub struct ExportDecisionsArgs {
     pub call: CallArgs,
 }
 
-/// How far an export has come, as it is written down.
+/// The contents of the progress file.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 struct ExportProgress {
     run: String,
@@ -69,49 +69,50 @@ struct ExportProgress {
     limit: u8,
     cursor: Option<String>,
     done: bool,
-    /// The length of the file up to the last page that is whole.
+    /// The length of the output file after the last complete page.
     bytes: u64,
     counts: ExportCounts,
-    /// The same of the file of rejects.
+    /// The length of the rejects file at the same point.
     #[serde(default)]
     reject_bytes: u64,
 }
 
-/// What became of the customers. `asked` = `exported` + `nothing` + `refused` + `failed`.
+/// Customer counts by outcome. `evaluated` = `exported` + `without_offer` + `refused` + `failed`.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 struct ExportCounts {
-    /// Looked at.
-    walked: u64,
-    /// Of the segment.
-    asked: u64,
-    /// A line each.
+    #[serde(rename = "walked")]
+    scanned: u64,
+    /// Customers in the segment.
+    #[serde(rename = "asked")]
+    evaluated: u64,
+    /// Equal to the number of output lines.
     exported: u64,
-    /// For whom nothing fits.
-    nothing: u64,
+    #[serde(rename = "nothing")]
+    without_offer: u64,
     /// Refused by the node.
     refused: u64,
-    /// For whom the node could not decide.
+    /// Customers whose decision failed.
     #[serde(default)]
     failed: u64,
 }
 
 pub fn run(args: &ExportDecisionsArgs) -> Result<(), Failure> {
-    let (client, shape) = args.call.open();
-    let progress_file = args.progress.clone().unwrap_or_else(|| beside(args, ".progress.json"));
+    let (client, format) = args.call.open();
+    let progress_file = args.progress.clone().unwrap_or_else(|| sibling_path(args, ".progress.json"));
     let mut progress = open_progress(args, &progress_file)?;
-    let trouble = |error: std::io::Error| file_failure("write", &args.out, &error);
+    let write_failure = |error: std::io::Error| file_failure("write", &args.out, &error);
     let opened = OpenOptions::new().create(true).write(true).truncate(false).open(&args.out);
-    let mut out = opened.map_err(trouble)?;
-    out.set_len(progress.bytes).map_err(trouble)?;
-    out.seek(SeekFrom::End(0)).map_err(trouble)?;
-    let rejects = RejectedCustomers::of(beside(args, ".rejects.ndjson"));
+    let mut out = opened.map_err(write_failure)?;
+    out.set_len(progress.bytes).map_err(write_failure)?;
+    out.seek(SeekFrom::End(0)).map_err(write_failure)?;
+    let rejects = RejectedCustomers::of(sibling_path(args, ".rejects.ndjson"));
     rejects.cut(progress.reject_bytes)?;
     let client = client.with_reconnects()?;
     let bar = segment_scan::spinner(&args.run);
-    let rate_limit = RateLimit::of(args.rate);
+    let rate_limit = RateLimit::new(args.rate);
     while !progress.done {
         let lines = export_page(&client, args, &mut progress, &rate_limit, &rejects)?;
-        write_durably(&mut out, &lines).map_err(trouble)?;
+        write_durably(&mut out, &lines).map_err(write_failure)?;
         progress.bytes += lines.len() as u64;
         segment_scan::write_progress(&progress_file, &progress)?;
         bar.set_message(summary(&progress.counts));
@@ -119,16 +120,16 @@ pub fn run(args: &ExportDecisionsArgs) -> Result<(), Failure> {
     }
     bar.finish_and_clear();
     rejects.print_location(progress.reject_bytes);
-    match shape {
+    match format {
         Shape::Json => print_json(&json!({"run": progress.run, "file": args.out, "counts": progress.counts})),
         Shape::Text => print(&summary(&progress.counts)),
     }
     Ok(())
 }
 
-fn beside(args: &ExportDecisionsArgs, ending: &str) -> PathBuf {
+fn sibling_path(args: &ExportDecisionsArgs, suffix: &str) -> PathBuf {
     let mut name = args.out.clone().into_os_string();
-    name.push(ending);
+    name.push(suffix);
     name.into()
 }
 
@@ -137,9 +138,9 @@ fn write_durably(out: &mut File, lines: &[u8]) -> std::io::Result<()> {
     out.sync_data()
 }
 
-/// An export that goes on where it was written down, or a new one.
+/// Loads the progress file if it exists, and checks that it belongs to this export.
 fn open_progress(args: &ExportDecisionsArgs, file: &std::path::Path) -> Result<ExportProgress, Failure> {
-    let new = ExportProgress {
+    let initial = ExportProgress {
         run: args.run.clone(),
         channel: args.channel.clone(),
         purpose: args.purpose.clone(),
@@ -147,27 +148,27 @@ fn open_progress(args: &ExportDecisionsArgs, file: &std::path::Path) -> Result<E
         limit: args.limit,
         ..ExportProgress::default()
     };
-    let Some(known) = segment_scan::read_progress::<ExportProgress>(file)? else { return Ok(new) };
-    let question = |one: &ExportProgress| ExportProgress {
+    let Some(saved) = segment_scan::read_progress::<ExportProgress>(file)? else { return Ok(initial) };
+    let parameters = |progress: &ExportProgress| ExportProgress {
         cursor: None,
         done: false,
         bytes: 0,
         reject_bytes: 0,
         counts: ExportCounts::default(),
-        ..one.clone()
+        ..progress.clone()
     };
-    if question(&known) != question(&new) {
+    if parameters(&saved) != parameters(&initial) {
         let name = file.display();
         return Err(Failure::Usage(format!(
             "{name} is the progress file of another run or of different parameters; give the run another \
              --run and --out"
         )));
     }
-    say(&format!("resuming after {}", summary(&known.counts)));
-    Ok(known)
+    say(&format!("resuming after {}", summary(&saved.counts)));
+    Ok(saved)
 }
 
-/// One page: everybody on it is asked, then it counts. Its lines.
+/// Evaluates one page of customers, updates `progress` and returns the output lines.
 fn export_page(
     client: &Client,
     args: &ExportDecisionsArgs,
@@ -182,8 +183,8 @@ fn export_page(
         cursor: progress.cursor.clone(),
         ..SegmentQuery::default()
     };
-    let found = client.query::<SegmentPage>("/v1/customers", &query)?.into_inner();
-    let answers = decide_all(client, rate_limit, &found.customers, |customer| DecisionQuestion {
+    let page = client.query::<SegmentPage>("/v1/customers", &query)?.into_inner();
+    let outcomes = decide_all(client, rate_limit, &page.customers, |customer| DecisionQuestion {
         channel: args.channel.as_str().into(),
         direction: Some(DirectionWord::Inbound),
         purpose: args.purpose.as_deref().map(Name::from),
@@ -194,26 +195,26 @@ fn export_page(
     })?;
     let (mut lines, mut rejected) = (Vec::new(), String::new());
     let counts = &mut progress.counts;
-    for (customer, answer) in found.customers.iter().zip(&answers) {
-        rejected.extend(answer.reject(customer));
-        match answer {
+    for (customer, outcome) in page.customers.iter().zip(&outcomes) {
+        rejected.extend(outcome.reject_line(customer));
+        match outcome {
             DecideOutcome::Decided(decision) => add_line(counts, &mut lines, decision),
             DecideOutcome::Refused(_) => counts.refused += 1,
             DecideOutcome::Failed(_) => counts.failed += 1,
         }
     }
     progress.reject_bytes = rejects.add(progress.reject_bytes, rejected.as_bytes())?;
-    counts.walked += found.walked as u64;
-    counts.asked += answers.len() as u64;
-    progress.cursor = found.next_cursor;
+    counts.scanned += page.walked as u64;
+    counts.evaluated += outcomes.len() as u64;
+    progress.cursor = page.next_cursor;
     progress.done = progress.cursor.is_none();
     Ok(lines)
 }
 
-/// A line for each decision that has something to show.
+/// Counts a decision, and appends its line unless it has no offers.
 fn add_line(counts: &mut ExportCounts, lines: &mut Vec<u8>, decision: &TypedResponse<DecisionAnswer>) {
     if decision.items.is_empty() {
-        counts.nothing += 1;
+        counts.without_offer += 1;
         return;
     }
     counts.exported += 1;
@@ -224,10 +225,10 @@ fn add_line(counts: &mut ExportCounts, lines: &mut Vec<u8>, decision: &TypedResp
 fn summary(counts: &ExportCounts) -> String {
     format!(
         "{} customers scanned, {} evaluated: {} exported, {} without an offer, {} refused, {} failed",
-        format_count(counts.walked),
-        format_count(counts.asked),
+        format_count(counts.scanned),
+        format_count(counts.evaluated),
         format_count(counts.exported),
-        format_count(counts.nothing),
+        format_count(counts.without_offer),
         format_count(counts.refused),
         format_count(counts.failed),
     )

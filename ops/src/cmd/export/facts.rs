@@ -1,7 +1,7 @@
-//! `rapport export facts`: what happened, a line of JSON each, for a warehouse or a report.
+//! `rapport export facts`: exports the outbound event log as JSON lines, for a warehouse or a report.
 //!
-//! Each line has the position from which its reader goes on, so a file needs no progress beside it: an export that was killed
-//! cuts off a line that was begun, and goes on behind the last whole one. Leaves out what facts say.
+//! Each line carries the position to resume from, so no progress file is needed: a killed export truncates a partial line and resumes after
+//! the last complete one.
 
 use crate::client::{Client, Lines};
 use crate::cmd::flags::CallArgs;
@@ -20,9 +20,8 @@ use std::time::Duration;
 pub const FACTS_HELP: &str = "With --out, the export resumes after the last line of the file. Without \
  it, keep the `position` of the last line, and pass it to --after the next time.";
 
-/// How often new facts are asked for.
-const FOLLOW_EVERY: Duration = Duration::from_millis(500);
-/// The end of a file in which its last line is looked for: lines take a few kilobytes.
+const POLL_INTERVAL: Duration = Duration::from_millis(500);
+/// How much of a file's end is searched for its last line. Lines are a few kilobytes long.
 const TAIL_BYTES: u64 = 1 << 20;
 
 /// `rapport export facts`.
@@ -47,7 +46,7 @@ pub struct ExportFactsArgs {
 pub fn run(args: &ExportFactsArgs) -> Result<(), Failure> {
     let (client, _) = args.call.open();
     let interrupt = Interrupt::listen()?;
-    let mut out = args.out.as_deref().map(open_out).transpose()?;
+    let mut out = args.out.as_deref().map(open_output).transpose()?;
     let last = out.as_mut().and_then(|(_, position)| position.take());
     if let (Some(last), Some(after)) = (&last, &args.after)
         && last != after
@@ -60,14 +59,14 @@ pub fn run(args: &ExportFactsArgs) -> Result<(), Failure> {
     let client = client.with_reconnects()?;
     let mut count = 0;
     while !interrupt.is_raised() {
-        let page = page(&client, position.as_deref(), args.types.as_deref())?;
+        let page = fetch_page(&client, position.as_deref(), args.types.as_deref())?;
         match (&mut out, &args.out) {
             (Some((file, _)), Some(path)) => {
                 let written = file.write_all(&page.lines).and_then(|()| file.sync_data());
                 written.map_err(|error| file_failure("write", path, &error))?;
             }
             _ if print_raw(&page.lines) => {}
-            // Nobody reads on.
+            // The reader has closed stdout.
             _ => return Ok(()),
         }
         count += page.lines.iter().filter(|byte| **byte == b'\n').count() as u64;
@@ -77,14 +76,14 @@ pub fn run(args: &ExportFactsArgs) -> Result<(), Failure> {
             break;
         }
         if is_end {
-            std::thread::sleep(FOLLOW_EVERY);
+            std::thread::sleep(POLL_INTERVAL);
         }
     }
     say(&format!("{} facts", format_count(count)));
     Ok(())
 }
 
-pub fn page(client: &Client, after: Option<&str>, types: Option<&str>) -> Result<Lines, Failure> {
+pub fn fetch_page(client: &Client, after: Option<&str>, types: Option<&str>) -> Result<Lines, Failure> {
     let (after, types) = (after.map(str::to_owned), types.map(str::to_owned));
     Ok(client.get_lines(&with_query(
         "/v1/facts",
@@ -92,35 +91,35 @@ pub fn page(client: &Client, after: Option<&str>, types: Option<&str>) -> Result
     ))?)
 }
 
-/// The file, without a line that was begun and not ended, and the position of its last line.
-fn open_out(path: &Path) -> Result<(File, Option<String>), Failure> {
-    let trouble = |error: std::io::Error| file_failure("write", path, &error);
+/// Opens the file for appending, truncates a partial last line, and returns the position of the last fact.
+fn open_output(path: &Path) -> Result<(File, Option<String>), Failure> {
+    let write_failure = |error: std::io::Error| file_failure("write", path, &error);
     let opened = OpenOptions::new().create(true).read(true).write(true).truncate(false).open(path);
-    let mut file = opened.map_err(trouble)?;
-    let length = file.seek(SeekFrom::End(0)).map_err(trouble)?;
-    let from = length.saturating_sub(TAIL_BYTES);
-    file.seek(SeekFrom::Start(from)).map_err(trouble)?;
+    let mut file = opened.map_err(write_failure)?;
+    let length = file.seek(SeekFrom::End(0)).map_err(write_failure)?;
+    let tail_start = length.saturating_sub(TAIL_BYTES);
+    file.seek(SeekFrom::Start(tail_start)).map_err(write_failure)?;
     let mut tail = Vec::new();
-    file.read_to_end(&mut tail).map_err(trouble)?;
-    let (whole, position) = last_position(&tail);
-    if length > 0 && position.is_none() && (whole > 0 || from > 0) {
+    file.read_to_end(&mut tail).map_err(write_failure)?;
+    let (complete_len, position) = last_position(&tail);
+    if length > 0 && position.is_none() && (complete_len > 0 || tail_start > 0) {
         return Err(Failure::Usage(format!(
             "{} does not end with a fact: name another file, or a new one",
             path.display()
         )));
     }
-    file.set_len(from + whole as u64).map_err(trouble)?;
-    file.seek(SeekFrom::End(0)).map_err(trouble)?;
+    file.set_len(tail_start + complete_len as u64).map_err(write_failure)?;
+    file.seek(SeekFrom::End(0)).map_err(write_failure)?;
     Ok((file, position))
 }
 
-/// How much of the end of a file is whole lines, and the position that the last of them names.
+/// Returns the length of the complete lines in `tail`, and the position in the last of them.
 fn last_position(tail: &[u8]) -> (usize, Option<String>) {
-    let whole = tail.iter().rposition(|byte| *byte == b'\n').map_or(0, |end| end + 1);
-    let lines = tail[..whole].trim_ascii_end();
+    let complete_len = tail.iter().rposition(|byte| *byte == b'\n').map_or(0, |end| end + 1);
+    let lines = tail[..complete_len].trim_ascii_end();
     let last = lines.rsplit(|byte| *byte == b'\n').next().unwrap_or_default();
     let fact: Option<Value> = serde_json::from_slice(last).ok();
-    (whole, fact.and_then(|fact| fact["position"].as_str().map(str::to_owned)))
+    (complete_len, fact.and_then(|fact| fact["position"].as_str().map(str::to_owned)))
 }
 
 #[cfg(test)]
@@ -128,9 +127,13 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_file_is_continued_behind_its_last_whole_line() {
-        let check = |text: &str, whole: usize, position: Option<&str>| {
-            assert_eq!(last_position(text.as_bytes()), (whole, position.map(str::to_owned)), "{text:?}");
+    fn resumes_after_the_last_complete_line() {
+        let check = |text: &str, complete_len: usize, position: Option<&str>| {
+            assert_eq!(
+                last_position(text.as_bytes()),
+                (complete_len, position.map(str::to_owned)),
+                "{text:?}"
+            );
         };
         check("", 0, None);
         check("{\"position\":\"a\"}\n{\"position\":\"b\"}\n", 34, Some("b"));

@@ -3,7 +3,7 @@
 //! The log of facts is read twice: for responses and outcomes, of which a few bytes each are kept, and then for the decisions. So a node keeps
 //! nothing between two pages.
 
-use super::facts::page;
+use super::facts::fetch_page;
 use crate::client::{Client, raw_items};
 use crate::clock;
 use crate::cmd::flags::CallArgs;
@@ -93,7 +93,7 @@ impl Reactions {
     fn read(client: &Client, mut position: Option<String>, now: Timestamp) -> Result<Reactions, Failure> {
         let mut found = Reactions::default();
         loop {
-            let page = page(client, position.as_deref(), Some("contact,response,outcome"))?;
+            let page = fetch_page(client, position.as_deref(), Some("contact,response,outcome"))?;
             for fact in serde_json::Deserializer::from_slice(&page.lines).into_iter::<FactAnswer>() {
                 let fact = fact.map_err(|error| Failure::Failed(format!("a fact can't be read: {error}")))?;
                 found.add(fact);
