@@ -68,7 +68,7 @@ pub struct CreateArgs {
 
 /// Runs an `access` subcommand.
 pub fn run(command: &AccessCommand, call: &CallArgs) -> Result<(), Failure> {
-    let (client, format) = call.open();
+    let (client, format) = call.client_and_format();
     match command {
         AccessCommand::Token(TokenCommand::Create(args)) => {
             let body = TokenBody {

@@ -41,7 +41,7 @@ pub struct AuditArgs {
 
 /// Shows or exports the audit log.
 pub fn run(args: &AuditArgs) -> Result<(), Failure> {
-    let (client, format) = args.call.open();
+    let (client, format) = args.call.client_and_format();
     let query = AuditQuery {
         who: args.who.clone(),
         customer: args.customer.clone(),

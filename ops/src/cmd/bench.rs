@@ -125,7 +125,7 @@ fn fill(
             population_args.customers
         )));
     }
-    let (client, format) = call.open();
+    let (client, format) = call.client_and_format();
     let interrupt = Interrupt::listen()?;
     let population = Population::new(population_args, tags);
     let report = population.fill(&client, from, consents.unwrap_or(population_args.customers), &interrupt)?;
@@ -145,7 +145,7 @@ fn measure(args: &LoadArgs) -> Result<(), Failure> {
     let plot = args.plot.as_ref().map(|path| File::create(path).map(|file| (path, file)));
     let plot =
         plot.transpose().map_err(|error| Failure::Usage(format!("--plot: can't write there: {error}")))?;
-    let (client, format) = args.call.open();
+    let (client, format) = args.call.client_and_format();
     let interrupt = Interrupt::listen()?;
     let load =
         LoadRun { args, mix: &mix, zipf: &zipf, client: client.without_retries(), interrupt: &interrupt };

@@ -30,7 +30,7 @@ pub fn run(command: &BlocklistCommand, call: &CallArgs) -> Result<(), Failure> {
         from: Time(parse_time("--from", from)?),
         to: optional_time("--to", to.as_deref())?,
     };
-    let (client, format) = call.open();
+    let (client, format) = call.client_and_format();
     let response = client.post::<BlocklistLiftAnswer>("/v1/blocklists/suppression/lifts", &lift)?;
     let (Time(from), Time(to)) = (response.from, response.to);
     response.print(

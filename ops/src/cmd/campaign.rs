@@ -206,7 +206,7 @@ pub fn run(command: &CampaignCommand) -> Result<(), Failure> {
 }
 
 fn show(args: &NamedRun, action: Option<&str>) -> Result<(), Failure> {
-    let (client, format) = args.call.open();
+    let (client, format) = args.call.client_and_format();
     let path = run_path(&args.run);
     let run: TypedResponse<CampaignAnswer> = match action {
         None => client.get(&path)?,
@@ -217,7 +217,7 @@ fn show(args: &NamedRun, action: Option<&str>) -> Result<(), Failure> {
 }
 
 fn show_all(call: &CallArgs) -> Result<(), Failure> {
-    let (client, format) = call.open();
+    let (client, format) = call.client_and_format();
     let response = client.get::<CampaignsAnswer>("/v1/campaigns")?;
     response.print(format, &run_text::render_table(&response.campaigns));
     Ok(())

@@ -78,12 +78,12 @@ const MOVES_SHOWN: usize = 20;
 pub fn run(command: &ClusterCommand) -> Result<(), Failure> {
     match command {
         ClusterCommand::Status { call } => {
-            let (client, format) = call.open();
+            let (client, format) = call.client_and_format();
             let cluster = client.get::<ClusterAnswer>("/v1/cluster")?;
             cluster.print(format, &render(&cluster, client.server()));
         }
         ClusterCommand::Plan { call } => {
-            let (client, format) = call.open();
+            let (client, format) = call.client_and_format();
             let plan = client.get::<MovePlanAnswer>("/v1/cluster/plan")?;
             plan.print(format, &render_plan(&plan, client.server()));
         }
@@ -96,7 +96,7 @@ pub fn run(command: &ClusterCommand) -> Result<(), Failure> {
         }
         ClusterCommand::Version { call } => show_version(call)?,
         ClusterCommand::Finalize { call } => {
-            let (client, _) = call.open();
+            let (client, _) = call.client_and_format();
             client.post_cluster_change("/v1/cluster/finalize", &ClusterChangeQuery::default())?;
             show_version(call)?;
         }
@@ -109,7 +109,7 @@ pub fn run(command: &ClusterCommand) -> Result<(), Failure> {
 }
 
 fn show_version(call: &CallArgs) -> Result<(), Failure> {
-    let (client, format) = call.open();
+    let (client, format) = call.client_and_format();
     let cluster = client.get::<ClusterVersionAnswer>("/v1/cluster/version")?;
     let mut table = Table::new(&["node", "release", "supports>"]);
     for node in &cluster.nodes {
@@ -157,7 +157,7 @@ fn recover(options: &NodeOptions, mode: RecoveryMode, json: bool) -> Result<(), 
 
 /// Prints which node's view is used, requests a change conditional on that state version, and prints `success_message`.
 pub fn request_change(call: &CallArgs, action: &str, success_message: &str) -> Result<(), Failure> {
-    let (client, format) = call.open();
+    let (client, format) = call.client_and_format();
     let cluster = client.get::<ClusterAnswer>("/v1/cluster")?;
     print_view_header(&cluster, client.server());
     let response = change(&client, action, &cluster)?;

@@ -129,7 +129,7 @@ pub fn run(command: CustomerCommand, call: &CallArgs) -> Result<(), Failure> {
 }
 
 fn show(id: &str, call: &CallArgs) -> Result<(), Failure> {
-    let (client, format) = call.open();
+    let (client, format) = call.client_and_format();
     let view = client.get::<CustomerAnswer>(&path(id, "")?)?;
     let preview =
         if format == Shape::Text && view.revision > 0 { preview_desk_offer(id, client) } else { None };
@@ -144,7 +144,7 @@ fn preview_desk_offer(id: &str, client: Client) -> Option<ExplanationAnswer> {
 }
 
 fn history(id: &str, limit: u32, call: &CallArgs) -> Result<(), Failure> {
-    let (client, format) = call.open();
+    let (client, format) = call.client_and_format();
     let query = PageQuery { limit: Some(limit.into()), ..PageQuery::default() };
     let contacts = client.query::<ContactsPage>(&path(id, "/contacts")?, &query)?;
     let decisions = client.query::<DecisionsPage>(&path(id, "/decisions")?, &query)?;
@@ -159,7 +159,7 @@ fn history(id: &str, limit: u32, call: &CallArgs) -> Result<(), Failure> {
 }
 
 fn export(id: &str, as_text: bool, call: &CallArgs) -> Result<(), Failure> {
-    let (client, _) = call.open();
+    let (client, _) = call.client_and_format();
     let export = client.get::<IgnoredAny>(&path(id, "/export")?)?.json();
     match as_text {
         true => print(&export_text::render(&export)),
@@ -174,7 +174,7 @@ fn erase(id: &str, yes: bool, call: &CallArgs) -> Result<(), Failure> {
              confirm";
         return Err(Failure::Usage(message.to_owned()));
     }
-    let (client, format) = call.open();
+    let (client, format) = call.client_and_format();
     let receipt = client.delete::<ReceiptAnswer>(&path(id, "")?)?;
     receipt.print(format, &show::render_receipt(&receipt));
     Ok(())

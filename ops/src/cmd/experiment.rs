@@ -24,7 +24,7 @@ pub enum ExperimentCommand {
 
 pub fn run(command: &ExperimentCommand, call: &CallArgs) -> Result<(), Failure> {
     let ExperimentCommand::Report { id, control } = command;
-    let (client, format) = call.open();
+    let (client, format) = call.client_and_format();
     let path = format!("/v1/experiments/{}/report", encode(id));
     for page in pages(|cursor| {
         client.query::<ExperimentReport>(&path, &ReportQuery { control: control.clone(), cursor })

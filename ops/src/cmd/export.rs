@@ -44,7 +44,7 @@ pub fn run(command: &ExportCommand) -> Result<(), Failure> {
         ExportCommand::Facts(args) => facts::run(args),
         ExportCommand::Outcomes(args) => outcomes::run(args),
         ExportCommand::Engaged { call } => {
-            let (client, _) = call.open();
+            let (client, _) = call.client_and_format();
             let (mut engaged, mut scanned) = (0, 0);
             for page in pages(|cursor| {
                 client.query::<EngagedPage>("/v1/engaged", &EngagedQuery { limit: Some(1_000), cursor })

@@ -28,19 +28,18 @@ pub enum FeedCommand {
     },
 }
 
-/// Runs one verb.
 pub fn run(command: &FeedCommand, call: &CallArgs) -> Result<(), Failure> {
-    let (client, shape) = call.open();
+    let (client, format) = call.client_and_format();
     match command {
         FeedCommand::List => {
-            let answer = client.get::<FeedsAnswer>("/v1/feeds")?;
-            answer.print(shape, &render(&answer.feeds));
+            let response = client.get::<FeedsAnswer>("/v1/feeds")?;
+            response.print(format, &render(&response.feeds));
         }
         FeedCommand::Replay { id, after, from_start: _ } => {
             let path = format!("/v1/feeds/{}/replay", encode(id));
-            let answer = client.post::<IgnoredAny>(&path, &ReplayBody { after: after.clone() })?;
-            match (shape, after) {
-                (Shape::Json, _) => print_json(&answer.json()),
+            let response = client.post::<IgnoredAny>(&path, &ReplayBody { after: after.clone() })?;
+            match (format, after) {
+                (Shape::Json, _) => print_json(&response.json()),
                 (Shape::Text, Some(after)) => print(&format!("feed {id} resumes after {after}")),
                 (Shape::Text, None) => print(&format!("feed {id} restarts from the beginning")),
             }
@@ -57,8 +56,8 @@ fn render(feeds: &[FeedAnswer]) -> String {
             (false, Some(error)) => format!("retrying: {error}"),
             (_, None) => String::new(),
         };
-        let behind = format!("{:.0} s", feed.behind_seconds);
-        table.push(&[&feed.id, &variant_name(feed.kind), &feed.node, &behind, &feed.position, &state]);
+        let lag = format!("{:.0} s", feed.behind_seconds);
+        table.push(&[&feed.id, &variant_name(feed.kind), &feed.node, &lag, &feed.position, &state]);
     }
     table.or_if_empty("the playbook has no feeds")
 }
@@ -70,14 +69,14 @@ mod tests {
     use serde_json::json;
 
     #[test]
-    fn a_feed_that_stands_still_says_why() {
+    fn stalled_feed_shows_its_error() {
         let feed = |error: Option<&str>, stopped: bool| {
             fixture(json!({"id": "dwh", "behind_seconds": 61.2, "last_error": error, "stopped": stopped}))
         };
-        let told = render(&[feed(None, false), feed(Some("409"), false), feed(Some("400"), true)]);
-        let lines: Vec<&str> = told.lines().collect();
-        assert!(lines[1].contains("61 s") && !lines[1].contains(':'), "{told}");
-        assert!(lines[2].contains("retrying: 409") && lines[3].contains("stopped: 400"), "{told}");
+        let output = render(&[feed(None, false), feed(Some("409"), false), feed(Some("400"), true)]);
+        let lines: Vec<&str> = output.lines().collect();
+        assert!(lines[1].contains("61 s") && !lines[1].contains(':'), "{output}");
+        assert!(lines[2].contains("retrying: 409") && lines[3].contains("stopped: 400"), "{output}");
         assert_eq!(render(&[]), "the playbook has no feeds");
     }
 }

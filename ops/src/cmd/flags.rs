@@ -1,4 +1,4 @@
-//! Flags that several commands have: which node to call and how to print, the name of a run, times.
+//! Flags shared by several commands: the connection, the output format, run names and times.
 
 use crate::client::{Client, Credentials, Secret};
 use crate::error::Failure;
@@ -9,11 +9,11 @@ use node_outbound::authorities::CertificateAuthorities;
 use playbook::base::timestamp::Timestamp;
 use std::path::Path;
 
-/// Which node a command calls, and how the command prints.
+/// Connection and output flags.
 #[derive(Clone, Debug, Args)]
 pub struct CallArgs {
     /// URL of the node
-    #[arg(long, env = "RAPPORT_SERVER", default_value = "http://127.0.0.1:8080", value_name = "URL", value_parser = server_address)]
+    #[arg(long, env = "RAPPORT_SERVER", default_value = "http://127.0.0.1:8080", value_name = "URL", value_parser = parse_server_url)]
     pub server: String,
     /// File that contains the API token [default: the variable `RAPPORT_TOKEN`]
     #[arg(long, value_name = "FILE", value_parser = read_token)]
@@ -27,27 +27,27 @@ pub struct CallArgs {
 }
 
 impl CallArgs {
-    /// The node's client, and the shape of what is printed.
-    pub fn open(&self) -> (Client, Shape) {
+    /// Returns a client for the node, and the output format.
+    pub fn client_and_format(&self) -> (Client, Shape) {
         (Client::with_credentials(&self.server, self.credentials()), Shape::of(self.json))
     }
 
     fn credentials(&self) -> Credentials {
-        let token = self.token_file.clone().or_else(token_of_environment);
-        let of_system = || CertificateAuthorities::read(None).unwrap_or_default();
-        let is_secured = self.server.starts_with("https://");
-        let authorities = self.authority.clone().filter(|_| is_secured);
-        let authorities = authorities.or_else(|| is_secured.then(of_system)).unwrap_or_default();
+        let token = self.token_file.clone().or_else(token_from_env);
+        let system_authorities = || CertificateAuthorities::read(None).unwrap_or_default();
+        let is_https = self.server.starts_with("https://");
+        let authorities = self.authority.clone().filter(|_| is_https);
+        let authorities = authorities.or_else(|| is_https.then(system_authorities)).unwrap_or_default();
         Credentials { token, authorities }
     }
 }
 
-/// On a machine where a node runs, its operator needs no token of his own: the admin's lies there.
-fn token_of_environment() -> Option<Secret> {
+/// Reads `RAPPORT_TOKEN`, or else the local node's admin token file, so that operators on its machine need no token of their own.
+fn token_from_env() -> Option<Secret> {
     let variable = |name: &str| std::env::var(name).ok().filter(|text| !text.trim().is_empty());
-    let of_node = || std::fs::read_to_string(variable("RAPPORT_ADMIN_TOKEN_FILE")?).ok();
+    let admin_token = || std::fs::read_to_string(variable("RAPPORT_ADMIN_TOKEN_FILE")?).ok();
     variable("RAPPORT_TOKEN")
-        .or_else(of_node)
+        .or_else(admin_token)
         .map(|text| Secret::new(&text))
         .filter(|token| !token.is_empty())
 }
@@ -62,31 +62,31 @@ fn read_authorities(file: &str) -> Result<CertificateAuthorities, String> {
     CertificateAuthorities::read(Some(Path::new(file)))
 }
 
-fn server_address(text: &str) -> Result<String, String> {
+fn parse_server_url(text: &str) -> Result<String, String> {
     match ["http://", "https://"].iter().any(|scheme| text.starts_with(scheme)) {
         true => Ok(text.to_owned()),
         false => Err("start the URL with http:// or https://, whichever the node serves".to_owned()),
     }
 }
 
-/// What names a run of many calls, such as a campaign.
+/// Validates the name of a campaign run or an export.
 pub fn run_name(text: &str) -> Result<String, String> {
-    let fits = (1..=64).contains(&text.len())
+    let is_valid = (1..=64).contains(&text.len())
         && text.chars().all(|c| c.is_ascii_alphanumeric() || "-_.".contains(c));
-    match fits {
+    match is_valid {
         true => Ok(text.to_owned()),
         false => Err("give 1 to 64 letters, digits, dots, dashes or underscores".to_owned()),
     }
 }
 
-/// A time from the command line.
+/// Parses the value of a time flag.
 pub fn parse_time(flag: &str, text: &str) -> Result<Timestamp, Failure> {
     Timestamp::parse(text).ok_or_else(|| {
         Failure::Usage(format!("{flag} {text}: not a time; write it like 2026-03-01T09:00:00Z"))
     })
 }
 
-/// The same for a flag that may be left out.
+/// Like [`parse_time`], for an optional flag.
 pub fn optional_time(flag: &str, text: Option<&str>) -> Result<Option<Time>, Failure> {
     text.map(|text| parse_time(flag, text).map(Time)).transpose()
 }

@@ -1,4 +1,4 @@
-//! `rapport message hold|release`: the switch that stops sending on every node.
+//! `rapport message hold|release`: pauses and resumes sending on every node.
 
 use crate::cmd::flags::CallArgs;
 use crate::error::Failure;
@@ -43,7 +43,7 @@ pub struct HoldArgs {
 
 impl HoldArgs {
     fn scope(&self) -> (HoldScopeWord, Option<Name>) {
-        let named = [
+        let flags = [
             (HoldScopeWord::Channel, &self.channel),
             (HoldScopeWord::Campaign, &self.campaign),
             (HoldScopeWord::Offer, &self.offer),
@@ -51,41 +51,45 @@ impl HoldArgs {
             (HoldScopeWord::Experiment, &self.experiment),
             (HoldScopeWord::Run, &self.run),
         ];
-        let named = named.into_iter().find_map(|(scope, id)| Some((scope, Some(id.clone()?))));
-        named.unwrap_or((HoldScopeWord::All, None))
+        let selected = flags.into_iter().find_map(|(scope, id)| Some((scope, Some(id.clone()?))));
+        selected.unwrap_or((HoldScopeWord::All, None))
     }
 }
 
 /// Stops sending.
 pub fn hold(args: &HoldArgs, call: &CallArgs) -> Result<(), Failure> {
-    let (client, shape) = call.open();
+    let (client, format) = call.client_and_format();
     let (scope, id) = args.scope();
     let body = HoldBody { scope, id, reason: args.reason.clone(), by: Some(args.by.clone()) };
-    let held = client.post::<HeldAnswer>("/v1/holds", &body)?;
-    held.print(shape, &held_words(&held));
+    let response = client.post::<HeldAnswer>("/v1/holds", &body)?;
+    response.print(format, &describe_hold(&response));
     Ok(())
 }
 
-/// Lets sending go on.
+/// Resumes sending.
 pub fn release(hold: &str, call: &CallArgs) -> Result<(), Failure> {
-    let (client, shape) = call.open();
+    let (client, format) = call.client_and_format();
     let released = client.delete::<HoldAnswer>(&format!("/v1/holds/{}", encode(hold)))?;
-    let next = match &*released.scope {
+    let effect = match &*released.scope {
         "experiment" => "The experiment resumes",
         _ => "Held messages are re-evaluated before they are sent, all within minutes",
     };
-    released.print(shape, &format!("released {}. {next}", released.hold));
+    released.print(format, &format!("released {}. {effect}", released.hold));
     Ok(())
 }
 
-fn held_words(held: &HeldAnswer) -> String {
-    let in_flight = match held.in_flight {
+fn describe_hold(response: &HeldAnswer) -> String {
+    let in_flight = match response.in_flight {
         None | Some(0) => String::new(),
         Some(count) => {
             format!("\n{count} were already in flight to a gateway and can't be recalled")
         }
     };
-    format!("{}{in_flight}\n`rapport message release {}` undoes this", hold_line(&held.hold), held.hold.hold)
+    format!(
+        "{}{in_flight}\n`rapport message release {}` undoes this",
+        hold_line(&response.hold),
+        response.hold.hold
+    )
 }
 
 pub fn hold_line(HoldAnswer { hold, scope, at, by, reason, .. }: &HoldAnswer) -> String {
@@ -104,7 +108,7 @@ mod tests {
     fn a_hold_is_printed_with_its_author_reason_and_release() {
         let hold = json!({"hold": "channel:sms", "by": "ann", "reason": "wrong price", "at": "2026-03-01T09:00:00Z",
                           "in_flight": 2});
-        let text = held_words(&fixture(hold));
+        let text = describe_hold(&fixture(hold));
         for expected in
             ["channel:sms", "by ann: wrong price", "2 were already in flight", "message release channel:sms"]
         {
@@ -113,7 +117,7 @@ mod tests {
     }
 
     #[test]
-    fn a_stopped_experiment_is_no_sending_pause() {
+    fn stopped_experiment_is_not_shown_as_a_sending_pause() {
         for (scope, pauses) in [("experiment", false), ("journey", true)] {
             let line = hold_line(&fixture(json!({"hold": format!("{scope}:welcome"), "scope": scope})));
             assert_eq!(line.contains("SENDING IS HELD"), pauses, "{line}");

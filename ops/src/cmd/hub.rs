@@ -19,17 +19,16 @@ pub enum HubCommand {
     },
 }
 
-/// Runs one verb.
 pub fn run(command: &HubCommand, call: &CallArgs) -> Result<(), Failure> {
-    let (client, shape) = call.open();
+    let (client, format) = call.client_and_format();
     match command {
         HubCommand::List => {
-            let answer = client.get::<HubsAnswer>("/v1/hubs")?;
-            answer.print(shape, &render(&answer.hubs));
+            let response = client.get::<HubsAnswer>("/v1/hubs")?;
+            response.print(format, &render(&response.hubs));
         }
         HubCommand::Remove { id } => {
-            let answer = client.delete::<HubAnswer>(&format!("/v1/hubs/{}", encode(id)))?;
-            answer.print(shape, &format!("removed hub {id}"));
+            let response = client.delete::<HubAnswer>(&format!("/v1/hubs/{}", encode(id)))?;
+            response.print(format, &format!("removed hub {id}"));
         }
     }
     Ok(())

@@ -1,8 +1,8 @@
-//! `rapport import`: a file of tags, aliases, events, contacts or consents, streamed to a node, every row accounted for; and another tool's
-//! campaigns as draft offers.
+//! `rapport import`: streams a file of tags, aliases, events, contacts or consents to a node, or converts another tool's campaigns into
+//! draft offers.
 //!
-//! Rows in = applied + unchanged + rejected, always. A row that can't be read is rejected by its line number and the
-//! rest goes on. Memory stays the same whatever the size of the file. How tables are read is in [`node_tables`].
+//! Every row is accounted for: rows in = applied + unchanged + rejected. An unreadable row is rejected with its line number, and the import
+//! continues. Memory use is independent of the file size. [`node_tables`] parses the tables.
 
 mod tags;
 mod aliases;
@@ -12,7 +12,7 @@ mod consents;
 mod blocklist;
 mod audience;
 mod offers;
-mod opened;
+mod opened_file;
 mod input_file;
 mod workbook;
 pub mod list;
@@ -20,7 +20,7 @@ mod list_upload;
 #[cfg(feature = "parquet")]
 mod parquet_table;
 mod json_row;
-mod declared;
+mod declared_types;
 mod preview;
 mod send;
 mod rejects;

@@ -27,7 +27,7 @@ pub enum JobCommand {
 
 /// Runs one verb.
 pub fn run(command: &JobCommand, call: &CallArgs) -> Result<(), Failure> {
-    let (client, shape) = call.open();
+    let (client, shape) = call.client_and_format();
     let scan = match command {
         JobCommand::List => {
             let answer = client.get::<JobsAnswer>("/v1/jobs")?;

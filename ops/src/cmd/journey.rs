@@ -67,7 +67,7 @@ pub fn run(command: &JourneyCommand) -> Result<(), Failure> {
 }
 
 fn messages(journey: &str, call: &CallArgs) -> Result<(), Failure> {
-    let (client, shape) = call.open();
+    let (client, shape) = call.client_and_format();
     let answer = client.get::<JourneyMessages>(&format!("/v1/journeys/{}/messages", encode(journey)))?;
     let mut table = Table::new(&["step", "messages>", "result"]);
     for StepMessages { step, messages } in &answer.steps {
@@ -136,7 +136,7 @@ fn destination(args: &JourneyArgs, page: &JourneyPositionsPage, one: &JourneyPos
 }
 
 fn plan(args: &JourneyArgs) -> Result<(), Failure> {
-    let (client, shape) = args.call.open();
+    let (client, shape) = args.call.client_and_format();
     let mut places: BTreeMap<Stop, u64> = BTreeMap::new();
     each_page(&client, &args.journey, |page| {
         for one in &page.standing {
@@ -169,7 +169,7 @@ fn plan(args: &JourneyArgs) -> Result<(), Failure> {
 }
 
 fn migrate(args: &JourneyArgs) -> Result<(), Failure> {
-    let (client, shape) = args.call.open();
+    let (client, shape) = args.call.client_and_format();
     let (mut moved, mut stayed) = (0, 0);
     let rate_limit = RateLimit::new(args.rate);
     each_page(&client, &args.journey, |page| {

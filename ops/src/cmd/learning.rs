@@ -47,7 +47,7 @@ pub fn run(command: &LearningCommand) -> Result<(), Failure> {
 }
 
 fn show(offer: Option<&str>, limit: u16, call: &CallArgs) -> Result<(), Failure> {
-    let (client, shape) = call.open();
+    let (client, shape) = call.client_and_format();
     let query = LearningQuery { offer: offer.map(str::to_owned), channel: None, limit: Some(limit.into()) };
     let learned = client.query::<LearningAnswer>("/v1/learning", &query)?;
     match shape {

@@ -58,7 +58,7 @@ pub enum MessageCommand {
 
 /// Runs one verb.
 pub fn run(command: &MessageCommand, call: &CallArgs) -> Result<(), Failure> {
-    let (client, shape) = call.open();
+    let (client, shape) = call.client_and_format();
     match command {
         MessageCommand::Hold(args) => hold::hold(args, call)?,
         MessageCommand::Release { hold } => hold::release(hold, call)?,

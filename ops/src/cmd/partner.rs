@@ -57,7 +57,7 @@ pub enum PartnerCommand {
 
 /// Runs one verb.
 pub fn run(command: &PartnerCommand, call: &CallArgs) -> Result<(), Failure> {
-    let (client, shape) = call.open();
+    let (client, shape) = call.client_and_format();
     let path = |partner: &str, rest: &str| format!("/v1/proposals/{}{rest}", encode(partner));
     match command {
         PartnerCommand::Propose { partner, files } => {

@@ -47,7 +47,7 @@ pub enum PlanCommand {
 
 /// Runs one verb.
 pub fn run(command: &PlanCommand, call: &CallArgs) -> Result<(), Failure> {
-    let (client, shape) = call.open();
+    let (client, shape) = call.client_and_format();
     match command {
         PlanCommand::Show { id, at } => {
             let query = RateQuery { at: optional_time("--at", at.as_deref())? };

@@ -139,7 +139,7 @@ pub fn run(command: PlaybookCommand) -> Result<(), Failure> {
         PlaybookCommand::Uses(args) => uses::run(args),
         PlaybookCommand::TestChannel { channel, call } => {
             let ((client, shape), test) =
-                (call.open(), ChannelTest { channel: channel.into(), edits: Vec::new() });
+                (call.client_and_format(), ChannelTest { channel: channel.into(), edits: Vec::new() });
             let answer = client.post::<ChannelTestAnswer>("/v1/channel-tests", &test)?;
             answer.print(shape, &answer.detail.show());
             if answer.ok { Ok(()) } else { Err(Failure::AlreadyPrinted) }
@@ -168,7 +168,7 @@ pub fn run(command: PlaybookCommand) -> Result<(), Failure> {
 
 /// The node's client, with room for playbooks, and the shape of what is printed.
 fn open(call: &CallArgs) -> (Client, Shape) {
-    let (client, shape) = call.open();
+    let (client, shape) = call.client_and_format();
     (client.for_playbooks(), shape)
 }
 

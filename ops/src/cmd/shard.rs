@@ -47,7 +47,7 @@ const LOOKS_MAX: u32 = 600;
 
 /// Runs one verb.
 pub fn run(command: &ShardCommand, call: &CallArgs) -> Result<(), Failure> {
-    let (client, shape) = call.open();
+    let (client, shape) = call.client_and_format();
     match command {
         ShardCommand::List { node } => {
             let shards =

@@ -42,7 +42,7 @@ pub struct QualityArgs {
 
 pub fn run(command: &TagsCommand) -> Result<(), Failure> {
     let TagsCommand::Quality(args) = command;
-    let (client, shape) = args.call.open();
+    let (client, shape) = args.call.client_and_format();
     let (customers, complete, mut tags) = count(&client, args)?;
     if tags.is_empty() {
         return Err(Failure::Failed(args.nothing_found()));

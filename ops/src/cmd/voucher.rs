@@ -33,7 +33,7 @@ pub enum VoucherCommand {
 
 /// Runs one verb.
 pub fn run(command: &VoucherCommand, call: &CallArgs) -> Result<(), Failure> {
-    let (client, shape) = call.open();
+    let (client, shape) = call.client_and_format();
     match command {
         VoucherCommand::List => {
             let answer = client.get::<VoucherPoolsAnswer>("/v1/vouchers")?;

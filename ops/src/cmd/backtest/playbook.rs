@@ -19,7 +19,7 @@ const OFFERS_MAX: usize = 20;
 
 /// Starts the backtest, waits for it and prints the report.
 pub fn run(dir: &Path, args: &BacktestArgs) -> Result<(), Failure> {
-    let (client, format) = args.call.open();
+    let (client, format) = args.call.client_and_format();
     let request = BacktestQuestion {
         files: request_files(&files::read(dir)?),
         from: optional_time("--from", args.from.as_deref())?,

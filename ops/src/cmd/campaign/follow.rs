@@ -120,7 +120,7 @@ impl RunCounts {
 
 /// Starts the run and follows its progress.
 pub fn run(args: &CampaignRunArgs) -> Result<(), Failure> {
-    let (client, format) = args.call.open();
+    let (client, format) = args.call.client_and_format();
     let file = args.progress.clone().unwrap_or_else(|| format!("{}.campaign.json", args.run).into());
     let mut progress = open_progress(args, &file)?;
     let client = client.with_reconnects()?;

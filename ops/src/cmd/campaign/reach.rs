@@ -22,7 +22,7 @@ const EXAMPLES_MAX: usize = 10;
 
 /// Counts the reach and prints it.
 pub fn run(args: &CampaignRunArgs) -> Result<(), Failure> {
-    let (client, format) = args.call.open();
+    let (client, format) = args.call.client_and_format();
     let reach = count(&client.with_reconnects()?, args)?;
     match format {
         Shape::Json => {

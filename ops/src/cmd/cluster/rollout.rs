@@ -63,7 +63,7 @@ fn prepare(args: &RolloutArgs, call: &CallArgs, removed: &mut Vec<String>) -> Re
     let (mut version, mut idle_polls) = (None, 0);
     loop {
         // Reconnect each time, because a load balancer may have routed to a node that has since been removed.
-        let (client, _) = call.open();
+        let (client, _) = call.client_and_format();
         let cluster = client.get::<ClusterAnswer>("/v1/cluster")?;
         let waits_for = match args.next_step(&cluster.agreed).map_err(Failure::Failed)? {
             Step::Done => return Ok(()),

@@ -21,7 +21,7 @@ pub struct CountArgs {
 
 /// The job continues if the command is interrupted, and repeating the command reattaches to it.
 pub fn run(args: &CountArgs, call: &CallArgs) -> Result<(), Failure> {
-    let (client, format) = call.open();
+    let (client, format) = call.client_and_format();
     let client = client.with_reconnects()?;
     let body = CountBody { segment: args.segment.clone(), channel: args.channel.clone() };
     let response = run_count(&client, "/v1/counts", &body, |response: &CountAnswer| &response.job)?;

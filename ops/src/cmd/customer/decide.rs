@@ -65,7 +65,7 @@ pub enum Direction {
 /// Text output explains the decision and summarises the customer; `--why-not` also explains that offer. JSON output combines
 /// decision and explanation in one document.
 pub fn run(args: &DecideArgs, call: &CallArgs) -> Result<(), Failure> {
-    let (client, format) = call.open();
+    let (client, format) = call.client_and_format();
     if args.look || args.playbook.is_some() {
         return dry_run(args, &client, format);
     }

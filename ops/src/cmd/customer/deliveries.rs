@@ -25,7 +25,7 @@ pub struct DeliveriesArgs {
 }
 
 pub fn run(args: &DeliveriesArgs, call: &CallArgs) -> Result<(), Failure> {
-    let (client, format) = call.open();
+    let (client, format) = call.client_and_format();
     if let Some(run) = &args.campaign {
         let explanation =
             client.get::<RunExplanation>(&path(&args.id, &format!("/campaigns/{}", encode(run)))?)?;

@@ -20,7 +20,7 @@ const PARTITION_COUNT: usize = 128;
 
 /// Scans all customers and prints the groups of duplicates.
 pub fn run(call: &CallArgs) -> Result<(), Failure> {
-    let (client, format) = call.open();
+    let (client, format) = call.client_and_format();
     let mut partitions = Partitions::new().map_err(|error| temp_file_failure(&error))?;
     let scanned = read_pages(&client, &mut partitions)?;
     let mut group_count = 0;

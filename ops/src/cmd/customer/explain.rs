@@ -13,7 +13,7 @@ use node_api::url::encode;
 
 /// Fetches and prints the trace.
 pub fn run(id: &str, subject_id: &str, offer: Option<&str>, call: &CallArgs) -> Result<(), Failure> {
-    let (client, format) = call.open();
+    let (client, format) = call.client_and_format();
     let query = OfferQuery { offer: offer.map(str::to_owned) };
     let trace =
         client.query::<TraceAnswer>(&path(id, &format!("/explain/{}", encode(subject_id)))?, &query)?;

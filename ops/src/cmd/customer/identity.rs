@@ -40,7 +40,7 @@ pub enum AliasCommand {
 
 /// Adds or removes an alias.
 pub fn alias(command: AliasCommand, call: &CallArgs) -> Result<(), Failure> {
-    let (client, format) = call.open();
+    let (client, format) = call.client_and_format();
     let (response, outcome): (TypedResponse<AliasAnswer>, _) = match command {
         AliasCommand::Retire { id, alias } => {
             let path = format!("{}/retire", alias_path(&id, &alias)?);
@@ -58,14 +58,14 @@ pub fn alias(command: AliasCommand, call: &CallArgs) -> Result<(), Failure> {
 
 /// Merges customer `from` into customer `id`.
 pub fn merge(id: &str, from: &str, merge_id: &str, call: &CallArgs) -> Result<(), Failure> {
-    let (client, format) = call.open();
+    let (client, format) = call.client_and_format();
     let body = MergeBody { from: from.to_owned(), merge_id: merge_id.to_owned() };
     print_merge(&client.post(&path(id, "/merge")?, &body)?, format, "is merged into");
     Ok(())
 }
 
 pub fn unmerge(id: &str, merge_id: &str, call: &CallArgs) -> Result<(), Failure> {
-    let (client, format) = call.open();
+    let (client, format) = call.client_and_format();
     let body = UnmergeBody { merge_id: merge_id.to_owned() };
     print_merge(&client.post(&path(id, "/unmerge")?, &body)?, format, "is no longer merged into");
     Ok(())

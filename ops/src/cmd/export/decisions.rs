@@ -97,7 +97,7 @@ struct ExportCounts {
 }
 
 pub fn run(args: &ExportDecisionsArgs) -> Result<(), Failure> {
-    let (client, format) = args.call.open();
+    let (client, format) = args.call.client_and_format();
     let progress_file = args.progress.clone().unwrap_or_else(|| sibling_path(args, ".progress.json"));
     let mut progress = open_progress(args, &progress_file)?;
     let write_failure = |error: std::io::Error| file_failure("write", &args.out, &error);

@@ -1,7 +1,7 @@
-//! `rapport export outcomes`: the training set for models of one's own.
+//! `rapport export outcomes`: exports a training set for external models.
 //!
-//! The log of facts is read twice: for responses and outcomes, of which a few bytes each are kept, and then for the decisions. So a node keeps
-//! nothing between two pages.
+//! The fact log is read twice: first for responses and outcomes, which take a few bytes of memory each, and then for the decisions. The
+//! node therefore keeps no state between pages.
 
 use super::facts::fetch_page;
 use crate::client::{Client, raw_items};
@@ -38,27 +38,28 @@ pub struct ExportOutcomesArgs {
     call: CallArgs,
 }
 
-/// What followed decisions. Keys begin with the hash of a customer and an offer or outcome.
+/// The responses and outcomes that followed decisions. Keys start with a hash of the customer and the offer or outcome id.
 #[derive(Default)]
 struct Reactions {
-    /// When offers reached customers, and whether they said yes.
+    /// When each offer reached a customer, and whether it was accepted.
     offers: BTreeSet<(u64, Timestamp, bool)>,
     /// The count, amount and worth of the outcomes at each time.
     outcomes: BTreeMap<(u64, Timestamp), (u64, f64, f64)>,
 }
 
 pub fn run(args: &ExportOutcomesArgs) -> Result<(), Failure> {
-    let client = args.call.open().0.with_reconnects()?;
+    let client = args.call.client_and_format().0.with_reconnects()?;
     let Some(path) = &args.out else {
         return export(&client, args, |lines| Ok(print_raw(lines)));
     };
-    let (begun, trouble) = (path.with_added_extension("part"), |error| file_failure("write", path, &error));
-    let mut file = File::create(&begun).map_err(trouble)?;
-    export(&client, args, |lines| file.write_all(lines).map(|()| true).map_err(trouble))?;
-    file.sync_data().and_then(|()| std::fs::rename(&begun, path)).map_err(trouble)
+    let (temp_path, write_failure) =
+        (path.with_added_extension("part"), |error| file_failure("write", path, &error));
+    let mut file = File::create(&temp_path).map_err(write_failure)?;
+    export(&client, args, |lines| file.write_all(lines).map(|()| true).map_err(write_failure))?;
+    file.sync_data().and_then(|()| std::fs::rename(&temp_path, path)).map_err(write_failure)
 }
 
-/// `write` says whether anybody reads on.
+/// `write` returns `false` once the reader has closed the output.
 fn export(
     client: &Client,
     args: &ExportOutcomesArgs,
@@ -66,22 +67,25 @@ fn export(
 ) -> Result<(), Failure> {
     let (now, mut position) = (clock::now(), args.after.clone());
     let reactions = Reactions::read(client, position.clone(), now)?;
-    let (mut count, mut unripe) = (0, 0);
+    let (mut count, mut pending_count) = (0, 0);
     loop {
         let query =
             ShowingsQuery { after: position.clone(), with_control: args.with_control.then_some(true) };
         let page = client.query::<ShowingsPage>("/v1/learning/showings", &query)?;
-        let (ripe, others): (Vec<_>, Vec<_>) =
-            page.showings.iter().zip(raw_items!(page.showings)).partition(|(one, _)| one.ripe_at.0 <= now);
-        let line = |(one, raw)| reactions.line(one, raw, &page.outcome_windows_ms, now);
-        let lines: Vec<String> = ripe.into_iter().filter_map(line).collect();
-        (count, unripe) = (count + lines.len() as u64, unripe + others.len() as u64);
+        let (matured, pending): (Vec<_>, Vec<_>) = page
+            .showings
+            .iter()
+            .zip(raw_items!(page.showings))
+            .partition(|(impression, _)| impression.ripe_at.0 <= now);
+        let line = |(impression, raw)| reactions.line(impression, raw, &page.outcome_windows_ms, now);
+        let lines: Vec<String> = matured.into_iter().filter_map(line).collect();
+        (count, pending_count) = (count + lines.len() as u64, pending_count + pending.len() as u64);
         let next = page.position.clone();
         if !write(lines.concat().as_bytes())? || is_end(position.as_deref(), next.as_deref(), now) {
             say(&format_args!(
                 "{} outcomes; {} more are still in their response window",
                 format_count(count),
-                format_count(unripe)
+                format_count(pending_count)
             ));
             return Ok(());
         }
@@ -91,15 +95,15 @@ fn export(
 
 impl Reactions {
     fn read(client: &Client, mut position: Option<String>, now: Timestamp) -> Result<Reactions, Failure> {
-        let mut found = Reactions::default();
+        let mut reactions = Reactions::default();
         loop {
             let page = fetch_page(client, position.as_deref(), Some("contact,response,outcome"))?;
             for fact in serde_json::Deserializer::from_slice(&page.lines).into_iter::<FactAnswer>() {
                 let fact = fact.map_err(|error| Failure::Failed(format!("a fact can't be read: {error}")))?;
-                found.add(fact);
+                reactions.add(fact);
             }
             if is_end(position.as_deref(), page.position.as_deref(), now) {
-                return Ok(found);
+                return Ok(reactions);
             }
             position = page.position;
         }
@@ -118,39 +122,43 @@ impl Reactions {
             ImpressionFact::deserialize(&data).ok().and_then(ImpressionFact::into_presented)
         {
             // Use the time of receipt: a channel's clock may date an acceptance before its decision.
-            let heard_at = time_of_position(&fact.position);
-            self.offers.extend(heard_at.map(|at| (key(customer, &offer), at, is_accepted)));
+            let received_at = time_of_position(&fact.position);
+            self.offers.extend(received_at.map(|at| (key(customer, &offer), at, is_accepted)));
         }
     }
 
     /// An impression with its results; `None` for a message that was never sent. An outcome whose window is still open is null.
     fn line(
         &self,
-        showing: &ShowingAnswer,
+        impression: &ShowingAnswer,
         mut line: Value,
         windows_ms: &BTreeMap<Name, i64>,
         now: Timestamp,
     ) -> Option<String> {
-        let (of_offer, at) = (key(&showing.customer, &showing.offer), showing.at.0);
-        let in_time = self.offers.range((of_offer, at, false)..=(of_offer, showing.ripe_at.0, true));
-        let heard = in_time.map(|(.., is_yes)| *is_yes).max();
+        let (offer_key, at) = (key(&impression.customer, &impression.offer), impression.at.0);
+        let in_window = self.offers.range((offer_key, at, false)..=(offer_key, impression.ripe_at.0, true));
+        let accepted = in_window.map(|(.., is_accepted)| *is_accepted).max();
         line["accepted"] =
-            heard.or((showing.control || showing.direction == "inbound").then_some(false))?.into();
+            accepted.or((impression.control || impression.direction == "inbound").then_some(false))?.into();
         let outcome = |(id, window_ms): (&Name, &i64)| {
-            let (key, ends) = (key(&showing.customer, id), at.plus_ms(*window_ms));
-            let in_time = self.outcomes.range((key, at)..=(key, ends));
-            let (count, amount, worth) =
-                in_time.fold((0, 0.0, 0.0), |sum, (_, one)| (sum.0 + one.0, sum.1 + one.1, sum.2 + one.2));
-            (id.to_string(), (ends <= now).then(|| json!({"count": count, "amount": amount, "worth": worth})))
+            let (key, window_end) = (key(&impression.customer, id), at.plus_ms(*window_ms));
+            let in_window = self.outcomes.range((key, at)..=(key, window_end));
+            let (count, amount, worth) = in_window.fold((0, 0.0, 0.0), |sum, (_, totals)| {
+                (sum.0 + totals.0, sum.1 + totals.1, sum.2 + totals.2)
+            });
+            (
+                id.to_string(),
+                (window_end <= now).then(|| json!({"count": count, "amount": amount, "worth": worth})),
+            )
         };
         line["outcomes"] = windows_ms.iter().map(outcome).collect();
         Some(format!("{line}\n"))
     }
 }
 
-/// The log of a busy node has no end: what came after the export began is left out.
-fn is_end(before: Option<&str>, next: Option<&str>, began: Timestamp) -> bool {
-    next == before || next.and_then(time_of_position).is_none_or(|at| at > began)
+/// Stops at the time when the export started, because a busy node's log keeps growing.
+fn is_end(previous: Option<&str>, next: Option<&str>, started_at: Timestamp) -> bool {
+    next == previous || next.and_then(time_of_position).is_none_or(|at| at > started_at)
 }
 
 fn time_of_position(text: &str) -> Option<Timestamp> {

@@ -1,7 +1,7 @@
-//! `rapport import aliases`: further ids of customers, from a table or from lines of JSON.
+//! `rapport import aliases`: imports additional customer ids from a table or NDJSON.
 
 use super::json_row::read_with_defaults;
-use super::opened::OpenedFile;
+use super::opened_file::OpenedFile;
 use super::send::{ImportRoute, TransferArgs, send};
 use crate::error::Failure;
 use clap::Args;
@@ -25,7 +25,6 @@ pub struct AliasesArgs {
     pub transfer: TransferArgs,
 }
 
-/// Sends the file.
 pub fn run(args: &AliasesArgs) -> Result<(), Failure> {
     let subject = || Ok(TableSubject::plain(RowKind::Aliases));
     let read_line = Box::new(|line, text: &str| read_with_defaults(line, text, &[]));

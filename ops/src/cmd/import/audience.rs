@@ -1,6 +1,6 @@
 //! `rapport import audience`: a file of customers, streamed to a list audience.
 
-use super::list_upload::{Batch, ListArgs, ListTarget, Miss, Misses, upload};
+use super::list_upload::{Batch, ListArgs, ListTarget, SkipReason, SkippedEntries, upload};
 use crate::client::Client;
 use crate::error::Failure;
 use crate::output::{Shape, format_count, print, print_json, say};
@@ -14,10 +14,9 @@ use serde_json::json;
 use std::path::PathBuf;
 use std::time::Duration;
 
-/// Ids in one request: at most 260 KB, well below the default limit of a body.
+/// Ids per request: at most 260 KB, well below the default body size limit.
 const REQUEST_IDS_MAX: usize = 1_000;
-/// How often a replacement is asked whether it has ended.
-const POLL_EVERY: Duration = Duration::from_millis(250);
+const POLL_INTERVAL: Duration = Duration::from_millis(250);
 
 /// `rapport import audience`.
 #[derive(Debug, Args)]
@@ -31,12 +30,12 @@ pub struct AudienceArgs {
 }
 
 pub fn run(args: &AudienceArgs) -> Result<(), Failure> {
-    let (client, shape) = args.list.call.open();
+    let (client, format) = args.list.call.client_and_format();
     let path = format!("/v1/audiences/{}", encode(&args.id));
-    let send = |Batch { add, remove, load }: Batch| -> Result<Misses, Failure> {
+    let send = |Batch { add, remove, load }: Batch| -> Result<SkippedEntries, Failure> {
         let change = AudienceChange { add, remove, load, staged: load.is_some() };
-        let answer = client.post::<AudienceChangeAnswer>(&path, &change)?.into_inner();
-        Ok(answer.unknown_indexes.into_iter().map(|index| (index, Miss::Unknown)).collect())
+        let response = client.post::<AudienceChangeAnswer>(&path, &change)?.into_inner();
+        Ok(response.unknown_indexes.into_iter().map(|index| (index, SkipReason::Unknown)).collect())
     };
     let list = ListTarget {
         name: &format!("audience {}", args.id),
@@ -48,16 +47,16 @@ pub fn run(args: &AudienceArgs) -> Result<(), Failure> {
     };
     let (counts, load) = upload(&client, &args.file, &args.list, &list)?;
     let removed = load.map(|load| commit(&client, &load)).transpose()?;
-    let (all, ListCounts { accepted: matched, unknown, rejected }) = (counts.rows(), counts);
-    match shape {
+    let (total, ListCounts { accepted: matched, unknown, rejected }) = (counts.rows(), counts);
+    match format {
         Shape::Json => print_json(
-            &json!({"rows": all, "matched": matched, "unknown": unknown, "rejected": rejected, "removed": removed}),
+            &json!({"rows": total, "matched": matched, "unknown": unknown, "rejected": rejected, "removed": removed}),
         ),
         Shape::Text => {
-            let [all, matched, unknown, rejected] = [all, matched, unknown, rejected].map(format_count);
+            let [total, matched, unknown, rejected] = [total, matched, unknown, rejected].map(format_count);
             let removed = removed.map(|count| format!("; {} former members removed", format_count(count)));
             print(&format!(
-                "{all} in = {matched} matched + {unknown} unknown + {rejected} rejected{}",
+                "{total} in = {matched} matched + {unknown} unknown + {rejected} rejected{}",
                 removed.unwrap_or_default()
             ));
         }
@@ -65,17 +64,17 @@ pub fn run(args: &AudienceArgs) -> Result<(), Failure> {
     Ok(())
 }
 
-/// Commits a load, and returns how many members its job removed. The job goes on if the command is interrupted.
-fn commit(client: &Client, load: &str) -> Result<u64, Failure> {
-    let mut answer = client.post_empty::<AudienceLoadAnswer>(&format!("{load}/commit"))?;
-    let job = answer.job.clone().unwrap_or_default();
+/// Commits a load, and returns how many members its job removed. The job continues if the command is interrupted.
+fn commit(client: &Client, load_path: &str) -> Result<u64, Failure> {
+    let mut response = client.post_empty::<AudienceLoadAnswer>(&format!("{load_path}/commit"))?;
+    let job = response.job.clone().unwrap_or_default();
     say(&format!("job {job} replaces the members"));
-    while answer.state == Some(ScanState::Running) {
-        std::thread::sleep(POLL_EVERY);
-        answer = client.get(load)?;
+    while response.state == Some(ScanState::Running) {
+        std::thread::sleep(POLL_INTERVAL);
+        response = client.get(load_path)?;
     }
-    match answer.state {
-        Some(ScanState::Complete) => Ok(answer.removed),
+    match response.state {
+        Some(ScanState::Complete) => Ok(response.removed),
         _ => Err(Failure::Failed(format!(
             "job {job} was cancelled, and the members are only partly replaced; import the file again"
         ))),

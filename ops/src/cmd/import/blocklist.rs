@@ -1,6 +1,6 @@
 //! `rapport import blocklist`: a file of addresses, streamed to a blocklist.
 
-use super::list_upload::{Batch, ListArgs, ListTarget, Miss, Misses, upload};
+use super::list_upload::{Batch, ListArgs, ListTarget, SkipReason, SkippedEntries, upload};
 use crate::error::Failure;
 use crate::output::{Shape, print, print_json};
 use clap::Args;
@@ -26,12 +26,12 @@ pub struct BlocklistArgs {
 }
 
 pub fn run(args: &BlocklistArgs) -> Result<(), Failure> {
-    let (client, shape) = args.list.call.open();
+    let (client, format) = args.list.call.client_and_format();
     let path = format!("/v1/blocklists/{}", encode(&args.id));
-    let send = |Batch { add, remove, load }: Batch| -> Result<Misses, Failure> {
-        let answer =
+    let send = |Batch { add, remove, load }: Batch| -> Result<SkippedEntries, Failure> {
+        let response =
             client.post::<BlocklistChangeAnswer>(&path, &BlocklistChange { add, remove, load })?.into_inner();
-        Ok(answer.rejected.into_iter().map(|row| (row.index, Miss::Rejected(row.detail))).collect())
+        Ok(response.rejected.into_iter().map(|row| (row.index, SkipReason::Rejected(row.detail))).collect())
     };
     let list = ListTarget {
         name: "the list",
@@ -46,17 +46,17 @@ pub fn run(args: &BlocklistArgs) -> Result<(), Failure> {
     if let Some(load) = load {
         client.post_empty::<BlocklistAnswer>(&format!("{load}/commit"))?;
     }
-    let done = match (args.list.replace, args.list.remove) {
+    let outcome = match (args.list.replace, args.list.remove) {
         (true, _) => "are the new content of",
         (_, true) => "removed from",
         _ => "added to",
     };
-    match shape {
+    match format {
         Shape::Json => {
             print_json(&json!({"rows": applied + rejected, "applied": applied, "rejected": rejected}));
         }
         Shape::Text => {
-            print(&format!("{applied} addresses {done} blocklist {}; {rejected} rows rejected", args.id));
+            print(&format!("{applied} addresses {outcome} blocklist {}; {rejected} rows rejected", args.id));
         }
     }
     if rejected == 0 { Ok(()) } else { Err(Failure::AlreadyPrinted) }

@@ -1,14 +1,13 @@
-//! `rapport import consents`: what customers said to another tool, above all their opt-outs.
+//! `rapport import consents`: imports consents, above all opt-outs, from another system.
 //!
-//! Ten million rows take half an hour, and campaigns run meanwhile. So all that needs a consent is held first, and released when the
-//! last row is applied: from the beginning on, nobody in the file gets what they refused. The nodes are sent who is in
-//! the file, and let go of everybody else. An import that is cut short leaves the hold; the same command again takes it over and
-//! releases it.
+//! Ten million rows take half an hour, and campaigns keep running. So that nobody in the file gets a message that they opted out of, all
+//! messages that need consent are held until the last row is applied. The file's customer ids are uploaded first, to narrow the hold to
+//! them. An interrupted import leaves the hold in place; repeating the command takes it over and releases it.
 
-use super::import_record::{Again, ImportRecord};
+use super::import_record::{ImportRecord, ResendPolicy};
 use super::json_row::read_adjusted;
-use super::opened::OpenedFile;
-use super::preview::show_first;
+use super::opened_file::OpenedFile;
+use super::preview::preview_rows;
 use super::send::{ImportRoute, TransferArgs, send_and_count};
 use crate::client::{CallError, Client};
 use crate::clock;
@@ -44,12 +43,12 @@ During the import, messages that need consent are held for everybody in the file
 still permitted. Service messages continue. An interrupted import leaves the hold in place: run it again, \
 and it ends in the same state.";
 
-/// How often it is asked whether gateways still have messages from before the hold.
-const ASK_EVERY: Duration = Duration::from_millis(100);
-/// How often at most: a gateway gives a message up sooner.
-const ASKED_MAX: u32 = 600;
-/// Customers named at once: some 300 KB.
-const NAMED_AT_ONCE: usize = 10_000;
+/// Interval between checks for messages that were in flight when the hold was placed.
+const POLL_INTERVAL: Duration = Duration::from_millis(100);
+/// Enough polls to outlast a gateway's send timeout.
+const POLLS_MAX: u32 = 600;
+/// Customer ids per request when narrowing the hold: about 300 KB.
+const HOLD_BATCH_SIZE: usize = 10_000;
 /// How long a hold may take to propagate to all nodes.
 const HOLD_PROPAGATION_DELAY: Duration = Duration::from_secs(1);
 
@@ -68,13 +67,13 @@ pub struct ConsentsArgs {
     pub transfer: TransferArgs,
 }
 
-/// Sends the file while nothing leaves that needs a consent.
+/// Imports the file while messages that need consent are held.
 pub fn run(args: &ConsentsArgs) -> Result<(), Failure> {
     let mapping = args.transfer.read_mapping()?;
     let server = &args.transfer.call.server;
-    let is_kept = std::fs::metadata(&args.file).is_ok_and(|file| file.is_file());
-    let record = is_kept
-        .then(|| ImportRecord::begin(&args.file, server, clock::now(), Again::Continue))
+    let is_regular_file = std::fs::metadata(&args.file).is_ok_and(|file| file.is_file());
+    let record = is_regular_file
+        .then(|| ImportRecord::begin(&args.file, server, clock::now(), ResendPolicy::Continue))
         .transpose()?;
     let at = match (&args.at, &record) {
         (Some(text), _) => parse_time("--at", text)?,
@@ -83,31 +82,32 @@ pub fn run(args: &ConsentsArgs) -> Result<(), Failure> {
     };
     let source =
         args.source.clone().or_else(|| mapping.source.clone()).unwrap_or_else(|| "import".to_owned());
-    let of_lines = [("source", source.clone()), ("at", at.to_string())];
+    let json_defaults = [("source", source.clone()), ("at", at.to_string())];
     let defaults = TableSubject::opt_out(source, at.to_string());
     let subject =
         || Ok(TableSubject { kind: RowKind::Consents, declared_fields: FieldList::default(), defaults });
-    let (times, utc_said) = (mapping.clone(), Once::new());
+    let (time_mapping, utc_warning) = (mapping.clone(), Once::new());
     let read_line = Box::new(move |line, text: &str| {
-        read_adjusted(line, text, &of_lines, &|fields| {
-            normalize(fields, &times);
+        read_adjusted(line, text, &json_defaults, &|fields| {
+            normalize(fields, &time_mapping);
             if fields.contains_key(UTC_ASSUMED) {
-                utc_said.call_once(|| say(&UTC_NOTE));
+                utc_warning.call_once(|| say(&UTC_NOTE));
             }
         })
     });
     let mut file = OpenedFile::open(&args.file, &mapping, subject, read_line)?;
     say(&file);
     if args.transfer.dry_run {
-        return show_first(&mut file, Shape::of(args.transfer.call.json));
+        return preview_rows(&mut file, Shape::of(args.transfer.call.json));
     }
-    let client = args.transfer.call.open().0;
-    let hold = if has_refusals(&mut file)? { Some(hold(&client, &mut file, record.as_ref())?) } else { None };
-    record.iter().for_each(|record| record.keep(&args.file));
-    let to = ImportRoute::import("/v1/imports/consents");
-    let (counts, ended) = send_and_count(&mut file, to, &args.transfer, |rows| rows);
-    let Some(hold) = hold else { return ended };
-    ended.map_err(|failure| {
+    let client = args.transfer.call.client_and_format().0;
+    let hold =
+        if has_opt_outs(&mut file)? { Some(place_hold(&client, &mut file, record.as_ref())?) } else { None };
+    record.iter().for_each(|record| record.save(&args.file));
+    let route = ImportRoute::import("/v1/imports/consents");
+    let (counts, result) = send_and_count(&mut file, route, &args.transfer, |rows| rows);
+    let Some(hold) = hold else { return result };
+    result.map_err(|failure| {
         Failure::Failed(format!(
             "{failure}. Until then messages that need consent are held; `rapport message release {hold}` \
              releases them immediately"
@@ -122,32 +122,36 @@ pub fn run(args: &ConsentsArgs) -> Result<(), Failure> {
     Ok(())
 }
 
-/// Whether the file contains anything but grants. Usually the first rows settle it.
-fn has_refusals(file: &mut OpenedFile) -> Result<bool, Failure> {
+/// Whether the file contains any state other than `granted`. Stops at the first such row.
+fn has_opt_outs(file: &mut OpenedFile) -> Result<bool, Failure> {
     #[derive(Deserialize)]
-    struct Said {
+    struct ConsentRow {
         state: Option<String>,
     }
-    if !file.is_kept() {
+    if !file.is_rereadable() {
         return Ok(true);
     }
     let (rows, bar) = file.rows()?;
-    let mut refusals = rows.filter_map(|row| match row {
+    let mut opt_outs = rows.filter_map(|row| match row {
         Ok(Row::Ready(row)) => {
-            let said = serde_json::from_slice::<Said>(&row.json).ok();
-            (said.and_then(|said| said.state).as_deref() != Some("granted")).then_some(Ok(()))
+            let consent = serde_json::from_slice::<ConsentRow>(&row.json).ok();
+            (consent.and_then(|consent| consent.state).as_deref() != Some("granted")).then_some(Ok(()))
         }
         Ok(Row::Rejected(_)) => None,
         Err(error) => Some(Err(error)),
     });
-    let first = refusals.next().transpose().map_err(|error| file_failure("read", file.path(), &error))?;
+    let first = opt_outs.next().transpose().map_err(|error| file_failure("read", file.path(), &error))?;
     bar.finish_and_clear();
     Ok(first.is_some())
 }
 
-/// Holds all that needs a consent, and waits until what left before has arrived. The same file is held once.
-fn hold(client: &Client, file: &mut OpenedFile, record: Option<&ImportRecord>) -> Result<String, Failure> {
-    let id = record.map_or_else(|| "import".to_owned(), |record| format!("import-{}", record.short_name()));
+/// Holds all messages that need consent, and waits for those in flight. The hold's id derives from the file, so a retry reuses it.
+fn place_hold(
+    client: &Client,
+    file: &mut OpenedFile,
+    record: Option<&ImportRecord>,
+) -> Result<String, Failure> {
+    let id = record.map_or_else(|| "import".to_owned(), |record| format!("import-{}", record.short_hash()));
     let reason = format!("consents of {} are being imported", file.path().display());
     let body = HoldBody {
         scope: HoldScopeWord::Marketing,
@@ -155,37 +159,37 @@ fn hold(client: &Client, file: &mut OpenedFile, record: Option<&ImportRecord>) -
         reason: reason.into(),
         by: Some("rapport import consents".into()),
     };
-    let mut held = client.post::<HeldAnswer>("/v1/holds", &body)?;
-    for _ in 0..ASKED_MAX {
-        match held.in_flight {
+    let mut response = client.post::<HeldAnswer>("/v1/holds", &body)?;
+    for _ in 0..POLLS_MAX {
+        match response.in_flight {
             Some(0) => break,
-            Some(_) => sleep(ASK_EVERY),
+            Some(_) => sleep(POLL_INTERVAL),
             None => {
                 sleep(HOLD_PROPAGATION_DELAY);
                 break;
             }
         }
-        held = client.post("/v1/holds", &body)?;
+        response = client.post("/v1/holds", &body)?;
     }
-    let hold = held.hold.hold.clone();
-    let whom = match file.is_kept() && name_customers(client, file, &hold)? {
+    let hold = response.hold.hold.clone();
+    let scope = match file.is_rereadable() && narrow_hold(client, file, &hold)? {
         true => "to anybody in the file",
         false => "to anybody",
     };
-    say(&format_args!("accepted: no message that needs consent is sent {whom} until all rows are applied"));
+    say(&format_args!("accepted: no message that needs consent is sent {scope} until all rows are applied"));
     Ok(hold)
 }
 
 /// Uploads the file's customers to narrow the hold to them. If the node rejects the list, the hold covers everybody.
-fn name_customers(client: &Client, file: &mut OpenedFile, hold: &str) -> Result<bool, Failure> {
+fn narrow_hold(client: &Client, file: &mut OpenedFile, hold: &str) -> Result<bool, Failure> {
     let path = format!("/v1/holds/{}/customers", encode(hold));
-    let cant_read = |path: &Path, error: &io::Error| file_failure("read", path, error);
+    let read_failure = |path: &Path, error: &io::Error| file_failure("read", path, error);
     let (mut rows, bar) = file.rows()?;
     let (mut after, mut is_last) = (0, false);
     while !is_last {
-        let mut customers = Vec::with_capacity(NAMED_AT_ONCE);
-        while customers.len() < NAMED_AT_ONCE && !is_last {
-            match rows.next().transpose().map_err(|error| cant_read(file.path(), &error))? {
+        let mut customers = Vec::with_capacity(HOLD_BATCH_SIZE);
+        while customers.len() < HOLD_BATCH_SIZE && !is_last {
+            match rows.next().transpose().map_err(|error| read_failure(file.path(), &error))? {
                 Some(Row::Ready(row)) => customers.push(row.customer.as_str().to_owned()),
                 Some(Row::Rejected(_)) => {}
                 None => is_last = true,

@@ -1,7 +1,7 @@
-//! `rapport import contacts`: contacts that another tool made, from a table or from lines of JSON.
+//! `rapport import contacts`: imports contacts made by another tool, from a table or NDJSON.
 
 use super::json_row::read_with_defaults;
-use super::opened::OpenedFile;
+use super::opened_file::OpenedFile;
 use super::send::{ImportRoute, TransferArgs, send};
 use crate::error::Failure;
 use clap::Args;
@@ -25,14 +25,13 @@ pub struct ContactsArgs {
     pub transfer: TransferArgs,
 }
 
-/// Sends the file.
 pub fn run(args: &ContactsArgs) -> Result<(), Failure> {
     let mapping = args.transfer.read_mapping()?;
     let defaults: Vec<_> = mapping.source.iter().map(|source| ("source", source.clone())).collect();
-    let of_lines = defaults.clone();
+    let json_defaults = defaults.clone();
     let subject =
         || Ok(TableSubject { kind: RowKind::Contacts, declared_fields: FieldList::default(), defaults });
-    let read_line = Box::new(move |line, text: &str| read_with_defaults(line, text, &of_lines));
+    let read_line = Box::new(move |line, text: &str| read_with_defaults(line, text, &json_defaults));
     let file = OpenedFile::open(&args.file, &mapping, subject, read_line)?;
     send(file, ImportRoute::import("/v1/imports/contacts"), &args.transfer)
 }

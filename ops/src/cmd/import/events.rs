@@ -1,10 +1,10 @@
-//! `rapport import events`: CloudEvents, one a line, or a table of them.
+//! `rapport import events`: imports CloudEvents from NDJSON or a table.
 
-use super::declared;
-use super::import_record::{Again, BusiestCustomer, ImportRecord};
+use super::declared_types;
+use super::import_record::{BusiestCustomer, ImportRecord, ResendPolicy};
 use super::json_row::read_event;
-use super::opened::OpenedFile;
-use super::preview::show_first;
+use super::opened_file::OpenedFile;
+use super::preview::preview_rows;
 use super::send::{ImportRoute, TransferArgs, send_and_count};
 use crate::clock;
 use crate::error::Failure;
@@ -41,31 +41,31 @@ pub fn run(args: &EventsArgs) -> Result<(), Failure> {
     let mapping = args.transfer.read_mapping()?;
     let source = mapping.source.clone().unwrap_or_else(|| "import".to_owned());
     let subject = || {
-        let free_fields = declared::event_data(&args.transfer.call.open().0)?;
+        let declared_fields = declared_types::event_data(&args.transfer.call.client_and_format().0)?;
         let defaults = vec![("specversion", "1.0".to_owned()), ("source", source)];
-        Ok(TableSubject { kind: RowKind::Events, declared_fields: free_fields, defaults })
+        Ok(TableSubject { kind: RowKind::Events, declared_fields, defaults })
     };
     let mut file = OpenedFile::open(&args.file, &mapping, subject, Box::new(read_event))?;
     say(&file);
     if args.transfer.dry_run {
-        return show_first(&mut file, Shape::of(args.transfer.call.json));
+        return preview_rows(&mut file, Shape::of(args.transfer.call.json));
     }
-    let again = if args.again { Again::Send } else { Again::Refuse };
-    // What comes through a pipe can't be sent again.
-    let is_kept = std::fs::metadata(&args.file).is_ok_and(|file| file.is_file());
-    let record = is_kept
-        .then(|| ImportRecord::begin(&args.file, &args.transfer.call.server, clock::now(), again))
+    let resend = if args.again { ResendPolicy::Send } else { ResendPolicy::Refuse };
+    // Piped input can't be resent, so it gets no import record.
+    let is_regular_file = std::fs::metadata(&args.file).is_ok_and(|file| file.is_file());
+    let record = is_regular_file
+        .then(|| ImportRecord::begin(&args.file, &args.transfer.call.server, clock::now(), resend))
         .transpose()?;
     // Save before the first row, in case the import is interrupted.
-    record.iter().for_each(|record| record.keep(&args.file));
+    record.iter().for_each(|record| record.save(&args.file));
     let mut busiest = BusiestCustomer::new();
-    let to = ImportRoute::EVENTS;
-    let (counts, ended) = send_and_count(&mut file, to, &args.transfer, |rows| {
+    let route = ImportRoute::EVENTS;
+    let (counts, result) = send_and_count(&mut file, route, &args.transfer, |rows| {
         rows.inspect(|row| row.iter().for_each(|row| busiest.count(row)))
     });
     if let Some(record) = record {
         // Unacknowledged rows may have been applied.
-        record.end(&args.file, &busiest, counts.changed + counts.unchanged + counts.unanswered());
+        record.finish(&args.file, &busiest, counts.changed + counts.unchanged + counts.unanswered());
     }
-    ended
+    result
 }

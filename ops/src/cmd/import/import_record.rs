@@ -15,53 +15,60 @@ use std::io::{self, Read};
 use std::path::{Path, PathBuf};
 use xxhash_rust::xxh3::Xxh3;
 
-/// Events of one customer in one file that a node surely knows again: half of what it remembers, for others come as well.
-const KNOWN_AGAIN_MAX: u32 = EVENT_IDS_MAX as u32 / 2;
-/// How much of the file is hashed at once.
-const READ_BYTES: usize = 256 << 10;
+/// Events per customer and file that a node reliably deduplicates: half of the ids that it remembers, to allow for other events.
+const DEDUPLICATED_EVENTS_MAX: u32 = EVENT_IDS_MAX as u32 / 2;
+const HASH_BUFFER_BYTES: usize = 256 << 10;
 
-/// What was sent of a file, and when first.
+/// The contents of `FILE.imported`.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct ImportRecord {
-    /// Names what is in the file.
+    /// The hash of the file's content.
     content: String,
-    /// When it was first sent.
+    /// When the file was first sent.
     at: String,
-    /// Where to.
+    /// The URL of the node that received the file.
     server: String,
-    /// Events of the customer with most of them, or a few more.
-    most_of_one: u32,
-    /// What there was before this import.
+    /// An upper bound on the number of events of any one customer.
+    #[serde(rename = "most_of_one")]
+    events_per_customer_max: u32,
+    /// The earlier record, restored if this import delivers nothing.
     #[serde(skip)]
-    before: Option<Box<ImportRecord>>,
+    previous: Option<Box<ImportRecord>>,
 }
 
 impl ImportRecord {
-    /// The record to keep of an import that begins now.
+    /// Creates the record for an import that starts now.
     ///
     /// # Errors
-    /// [`Failure::Failed`] when the file was sent before and the node may have forgotten its events, unless it is to be sent
-    /// `again`.
-    pub fn begin(file: &Path, server: &str, now: Timestamp, again: Again) -> Result<ImportRecord, Failure> {
+    /// [`Failure::Failed`] if the file was sent before, the node may no longer deduplicate its events, and `resend` is `Refuse`.
+    pub fn begin(
+        file: &Path,
+        server: &str,
+        now: Timestamp,
+        resend: ResendPolicy,
+    ) -> Result<ImportRecord, Failure> {
         let content = content_hash(file).map_err(|error| super::input_file::open_failure(file, &error))?;
         let (at, server) = (now.to_string(), server.to_owned());
-        let is_same = |before: &ImportRecord| {
-            before.content == content && (again != Again::Continue || before.server == server)
+        let is_same = |previous: &ImportRecord| {
+            previous.content == content && (resend != ResendPolicy::Continue || previous.server == server)
         };
-        let before = ImportRecord::read(file)?.filter(is_same).map(Box::new);
-        let new = ImportRecord { content, at, server, most_of_one: 0, before: before.clone() };
-        let Some(before) = before else { return Ok(new) };
-        match before.why_forgotten(now) {
-            // What a node knows again it does not remember for longer.
-            None => Ok(ImportRecord { before: new.before, ..*before }),
-            Some(_) if again == Again::Continue => Ok(ImportRecord { before: new.before, ..*before }),
-            Some(_) if again == Again::Send => Ok(new),
-            Some(why) => Err(Failure::Failed(format!(
-                "{} was sent to {} on {}, and {why}: its events would count twice. Nothing was sent. \
+        let previous = ImportRecord::read(file)?.filter(is_same).map(Box::new);
+        let new =
+            ImportRecord { content, at, server, events_per_customer_max: 0, previous: previous.clone() };
+        let Some(previous) = previous else { return Ok(new) };
+        match previous.resend_risk(now) {
+            // Resending an event does not extend its deduplication window.
+            None => Ok(ImportRecord { previous: new.previous, ..*previous }),
+            Some(_) if resend == ResendPolicy::Continue => {
+                Ok(ImportRecord { previous: new.previous, ..*previous })
+            }
+            Some(_) if resend == ResendPolicy::Send => Ok(new),
+            Some(reason) => Err(Failure::Failed(format!(
+                "{} was sent to {} on {}, and {reason}: its events would count twice. Nothing was sent. \
                  Send what is new as a file of its own, or all of it with --again",
                 file.display(),
-                before.server,
-                before.at,
+                previous.server,
+                previous.at,
             ))),
         }
     }
@@ -71,13 +78,13 @@ impl ImportRecord {
         Timestamp::parse(&self.at).unwrap_or_else(clock::now)
     }
 
-    /// Names what is in the file, in a few letters.
-    pub fn short_name(&self) -> &str {
+    /// A short prefix of the content hash.
+    pub fn short_hash(&self) -> &str {
         self.content.get(..12).unwrap_or(&self.content)
     }
 
-    /// Keeps the record; without one the import goes on.
-    pub fn keep(&self, file: &Path) {
+    /// Writes the record. A failure only prints a warning.
+    pub fn save(&self, file: &Path) {
         let path = record_path(file);
         let written = serde_json::to_vec_pretty(self).map_err(io::Error::from);
         if let Err(error) = written.and_then(|text| fs::write(&path, text)) {
@@ -89,21 +96,21 @@ impl ImportRecord {
     }
 
     /// Ends the import. If no event reached a customer, the previous state is kept.
-    pub fn end(mut self, file: &Path, busiest: &BusiestCustomer, heard: u64) {
-        if heard == 0 {
-            match self.before {
-                Some(before) => before.keep(file),
+    pub fn finish(mut self, file: &Path, busiest: &BusiestCustomer, delivered: u64) {
+        if delivered == 0 {
+            match self.previous {
+                Some(previous) => previous.save(file),
                 None => drop(fs::remove_file(record_path(file))),
             }
             return;
         }
-        self.most_of_one = self.most_of_one.max(busiest.most);
-        if self.most_of_one > KNOWN_AGAIN_MAX {
+        self.events_per_customer_max = self.events_per_customer_max.max(busiest.max_count);
+        if self.events_per_customer_max > DEDUPLICATED_EVENTS_MAX {
             say(&format_args!(
-                "a customer has more than {KNOWN_AGAIN_MAX} events in this file: sent again, some would count twice"
+                "a customer has more than {DEDUPLICATED_EVENTS_MAX} events in this file: sent again, some would count twice"
             ));
         }
-        self.keep(file);
+        self.save(file);
     }
 
     fn read(file: &Path) -> Result<Option<ImportRecord>, Failure> {
@@ -118,48 +125,48 @@ impl ImportRecord {
         })
     }
 
-    /// Why a node may not know all of the file's events again.
-    fn why_forgotten(&self, now: Timestamp) -> Option<String> {
-        if self.most_of_one > KNOWN_AGAIN_MAX {
-            return Some(format!("one customer has more than {KNOWN_AGAIN_MAX} events in it"));
+    /// Explains why a node may no longer deduplicate all of the file's events; `None` if resending is safe.
+    fn resend_risk(&self, now: Timestamp) -> Option<String> {
+        if self.events_per_customer_max > DEDUPLICATED_EVENTS_MAX {
+            return Some(format!("one customer has more than {DEDUPLICATED_EVENTS_MAX} events in it"));
         }
-        let remembered =
+        let is_within_window =
             Timestamp::parse(&self.at).is_some_and(|at| now.since_ms(at) < EVENT_ID_RETENTION_MS);
-        (!remembered)
+        (!is_within_window)
             .then(|| format!("a node deduplicates events for {} hours", EVENT_ID_RETENTION_MS / HOUR_MS))
     }
 }
 
-/// What to do with a file whose events a node may have forgotten.
+/// How to treat a file whose events the node may no longer deduplicate.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Again {
-    /// Not send it.
+pub enum ResendPolicy {
+    /// Fail without sending.
     Refuse,
-    /// Send it all the same.
+    /// Send the file anyway.
     Send,
-    /// Send it as a part of its first import: its rows carry the time of that, and have one effect.
+    /// Resume the first import: the rows carry its time, so resending them is idempotent.
     Continue,
 }
 
-/// Counts events by customer in always the same memory: customers may share a counter, which only counts too many.
+/// Estimates the highest event count of any customer in constant memory. Hash collisions can only overestimate it.
 pub struct BusiestCustomer {
     counts: Vec<u32>,
-    most: u32,
+    max_count: u32,
 }
 
 impl BusiestCustomer {
     /// A million counters, 4 MB.
     pub fn new() -> Self {
-        BusiestCustomer { counts: vec![0; 1 << 20], most: 0 }
+        BusiestCustomer { counts: vec![0; 1 << 20], max_count: 0 }
     }
 
     /// Counts a row that is sent.
     pub fn count(&mut self, row: &Row) {
         let Row::Ready(entry) = row else { return };
-        let place = entry.customer.hash64() % self.counts.len() as u64;
-        if let Some(count) = self.counts.get_mut(place as usize) {
+        let slot = entry.customer.hash64() % self.counts.len() as u64;
+        if let Some(count) = self.counts.get_mut(slot as usize) {
             *count += 1;
-            self.most = self.most.max(*count);
+            self.max_count = self.max_count.max(*count);
         }
     }
 }
@@ -172,7 +179,7 @@ fn record_path(file: &Path) -> PathBuf {
 
 fn content_hash(file: &Path) -> io::Result<String> {
     let mut file = File::open(file)?;
-    let (mut hasher, mut bytes) = (Xxh3::new(), vec![0; READ_BYTES]);
+    let (mut hasher, mut bytes) = (Xxh3::new(), vec![0; HASH_BUFFER_BYTES]);
     loop {
         match file.read(&mut bytes)? {
             0 => return Ok(format!("{:032x}", hasher.digest128())),
@@ -187,62 +194,64 @@ mod tests {
     use node_tables::row::validated_row;
 
     #[test]
-    fn a_file_is_sent_again_only_while_its_events_are_known() {
-        let home = tempfile::tempdir().expect("a directory");
-        let file = home.path().join("events.ndjson");
+    fn file_is_resent_only_within_the_deduplication_window() {
+        let dir = tempfile::tempdir().expect("a directory");
+        let file = dir.path().join("events.ndjson");
         fs::write(&file, "one").expect("written");
         let first = Timestamp::from_ms(1_800_000_000_000);
-        let begin = |after_ms: i64, again: Again| {
-            ImportRecord::begin(&file, "http://n1", first.plus_ms(after_ms), again)
+        let begin = |after_ms: i64, policy: ResendPolicy| {
+            ImportRecord::begin(&file, "http://n1", first.plus_ms(after_ms), policy)
         };
-        begin(0, Again::Refuse).expect("never sent").keep(&file);
-        begin(EVENT_ID_RETENTION_MS - 1, Again::Refuse).expect("still known").keep(&file);
-        let refused =
-            begin(EVENT_ID_RETENTION_MS, Again::Refuse).expect_err("sending it twice put nothing off");
-        assert!(
-            refused.to_string().contains("48 hours") && refused.to_string().contains("--again"),
-            "{refused}"
-        );
-        begin(EVENT_ID_RETENTION_MS, Again::Send).expect("wanted").keep(&file);
-        let record = begin(EVENT_ID_RETENTION_MS + 1, Again::Refuse).expect("known since then");
+        begin(0, ResendPolicy::Refuse).expect("never sent").save(&file);
+        begin(EVENT_ID_RETENTION_MS - 1, ResendPolicy::Refuse).expect("still known").save(&file);
+        let error =
+            begin(EVENT_ID_RETENTION_MS, ResendPolicy::Refuse).expect_err("sending it twice put nothing off");
+        assert!(error.to_string().contains("48 hours") && error.to_string().contains("--again"), "{error}");
+        begin(EVENT_ID_RETENTION_MS, ResendPolicy::Send).expect("the resend is forced").save(&file);
+        let record = begin(EVENT_ID_RETENTION_MS + 1, ResendPolicy::Refuse).expect("known since then");
 
         let mut busiest = BusiestCustomer::new();
-        (0..=KNOWN_AGAIN_MAX).for_each(|n| busiest.count(&validated_row(n.into(), Some("ann"), Vec::new())));
-        record.end(&file, &busiest, 1);
-        let refused = begin(EVENT_ID_RETENTION_MS + 2, Again::Refuse).expect_err("too many of one customer");
-        assert!(refused.to_string().contains("2048 events"), "{refused}");
+        (0..=DEDUPLICATED_EVENTS_MAX)
+            .for_each(|n| busiest.count(&validated_row(n.into(), Some("ann"), Vec::new())));
+        record.finish(&file, &busiest, 1);
+        let error =
+            begin(EVENT_ID_RETENTION_MS + 2, ResendPolicy::Refuse).expect_err("too many of one customer");
+        assert!(error.to_string().contains("2048 events"), "{error}");
         fs::write(&file, "another").expect("written");
-        begin(EVENT_ID_RETENTION_MS + 2, Again::Refuse).expect("another file of the same name");
+        begin(EVENT_ID_RETENTION_MS + 2, ResendPolicy::Refuse).expect("another file of the same name");
     }
 
     #[test]
     fn an_import_that_applied_nothing_leaves_no_record() {
-        let home = tempfile::tempdir().expect("a directory");
-        let file = home.path().join("events.ndjson");
+        let dir = tempfile::tempdir().expect("a directory");
+        let file = dir.path().join("events.ndjson");
         fs::write(&file, "one").expect("written");
-        for (at_ms, heard, first_heard) in [(1, 0, None), (2, 1, Some(2)), (3, 0, Some(2)), (4, 1, Some(2))] {
-            let record = ImportRecord::begin(&file, "http://n1", Timestamp::from_ms(at_ms), Again::Send)
-                .expect("sent");
-            record.keep(&file);
-            record.end(&file, &BusiestCustomer::new(), heard);
-            let kept = ImportRecord::read(&file).expect("readable").map(|record| record.at);
+        for (at_ms, delivered, first_delivered) in
+            [(1, 0, None), (2, 1, Some(2)), (3, 0, Some(2)), (4, 1, Some(2))]
+        {
+            let record =
+                ImportRecord::begin(&file, "http://n1", Timestamp::from_ms(at_ms), ResendPolicy::Send)
+                    .expect("sent");
+            record.save(&file);
+            record.finish(&file, &BusiestCustomer::new(), delivered);
+            let recorded_at = ImportRecord::read(&file).expect("readable").map(|record| record.at);
             assert_eq!(
-                kept,
-                first_heard.map(|ms| Timestamp::from_ms(ms).to_string()),
-                "{heard} heard at {at_ms}"
+                recorded_at,
+                first_delivered.map(|ms| Timestamp::from_ms(ms).to_string()),
+                "{delivered} heard at {at_ms}"
             );
         }
     }
 
     #[test]
-    fn what_is_no_record_is_left_alone() {
-        let home = tempfile::tempdir().expect("a directory");
-        let file = home.path().join("events.ndjson");
+    fn unrelated_file_is_not_overwritten() {
+        let dir = tempfile::tempdir().expect("a directory");
+        let file = dir.path().join("events.ndjson");
         fs::write(&file, "one").expect("written");
         fs::write(record_path(&file), "somebody's notes").expect("written");
-        let refused = ImportRecord::begin(&file, "http://n1", Timestamp::from_ms(0), Again::Refuse)
+        let error = ImportRecord::begin(&file, "http://n1", Timestamp::from_ms(0), ResendPolicy::Refuse)
             .expect_err("not ours");
-        assert!(refused.to_string().contains("move it away"), "{refused}");
-        assert_eq!(fs::read(record_path(&file)).expect("there"), b"somebody's notes");
+        assert!(error.to_string().contains("move it away"), "{error}");
+        assert_eq!(fs::read(record_path(&file)).expect("the file still exists"), b"somebody's notes");
     }
 }

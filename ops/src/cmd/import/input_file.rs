@@ -1,4 +1,4 @@
-//! The bytes of the file to import: read as often as needed, wherever they come from.
+//! Opens the input of an import, making it re-readable where necessary.
 
 use super::workbook::{Sheet, read_sheets};
 use crate::error::{Failure, file_failure};
@@ -9,57 +9,56 @@ use std::io::{self, Cursor, Read};
 use std::path::{Path, PathBuf};
 use tempfile::NamedTempFile;
 
-/// How a workbook begins.
-const ZIP: &[u8] = b"PK\x03\x04";
-/// How a file of Parquet begins.
-const PARQUET: &[u8] = b"PAR1";
+/// Identifies an .xlsx workbook.
+const ZIP_MAGIC: &[u8] = b"PK\x03\x04";
+const PARQUET_MAGIC: &[u8] = b"PAR1";
 /// Maximum leading whitespace when distinguishing NDJSON from a table.
 const HEAD_BYTES_MAX: usize = 64 << 10;
 
-/// A file that can be read again and again.
+/// A file that can be read more than once.
 pub struct InputFile {
-    /// The file itself, or a copy of what came by a pipe.
-    place: Place,
+    /// The original file, or a temporary copy of piped or converted input.
+    location: FileLocation,
     bytes: u64,
-    /// The name of the sheet that it was made from.
+    /// The name of the source sheet, for a workbook.
     pub sheet: Option<String>,
-    /// Where it differs from what a person sees in that sheet.
-    pub notes: Vec<String>,
-    /// Whether it was made from a workbook or from Parquet: it is then in UTF-8, with commas.
+    /// Warnings about differences from what a user sees in the sheet.
+    pub warnings: Vec<String>,
+    /// Whether the file was converted from a workbook or Parquet, and so is comma-separated UTF-8.
     pub is_converted: bool,
 }
 
-enum Place {
-    Named(PathBuf),
+enum FileLocation {
+    Original(PathBuf),
     Copy(NamedTempFile),
 }
 
-/// What the operator named.
+/// The input of an import.
 pub enum Input {
-    /// A file.
-    Kept(InputFile),
+    /// A re-readable file.
+    File(InputFile),
     /// The sheets of a workbook, of which one is to be imported.
     Sheets(Vec<InputFile>),
-    /// Lines of JSON that come by a pipe, perhaps for hours: they can be read once.
+    /// Piped NDJSON, which may run for hours and can be read only once.
     Stream(Box<dyn Read + Send>),
 }
 
 impl Input {
-    /// Opens a file, or what comes by a pipe. Of a table that comes so a copy is made: all of it has to be seen before its first row.
+    /// Opens a file or a pipe. A piped table is copied to a temporary file, because format detection reads all of it first.
     pub fn open(path: &Path, sheet: Option<&str>) -> Result<Input, Failure> {
         let failure = |error: io::Error| open_failure(path, &error);
         let mut file = File::open(path).map_err(failure)?;
-        let about = file.metadata().map_err(failure)?;
-        if about.is_dir() {
+        let metadata = file.metadata().map_err(failure)?;
+        if metadata.is_dir() {
             return Err(Failure::Usage(format!("{}: is a folder; name a file", path.display())));
         }
         let mut head = Vec::new();
-        if about.is_file() {
-            file.take(ZIP.len() as u64).read_to_end(&mut head).map_err(failure)?;
+        if metadata.is_file() {
+            file.take(ZIP_MAGIC.len() as u64).read_to_end(&mut head).map_err(failure)?;
             return Ok(match &*head {
-                ZIP => Input::Sheets(sheets_of(path, sheet)?),
-                PARQUET => Input::Kept(InputFile::converted(table_of_parquet(path)?)),
-                _ => Input::Kept(InputFile::new(Place::Named(path.to_owned()), about.len())),
+                ZIP_MAGIC => Input::Sheets(convert_sheets(path, sheet)?),
+                PARQUET_MAGIC => Input::File(InputFile::from_converted(convert_parquet(path)?)),
+                _ => Input::File(InputFile::new(FileLocation::Original(path.to_owned()), metadata.len())),
             });
         }
         while head.trim_ascii_start().is_empty() && head.len() < HEAD_BYTES_MAX {
@@ -68,55 +67,58 @@ impl Input {
             }
         }
         let is_json = head.trim_ascii_start().starts_with(b"{");
-        let mut whole = Cursor::new(head).chain(file);
+        let mut stream = Cursor::new(head).chain(file);
         if is_json {
-            return Ok(Input::Stream(Box::new(whole)));
+            return Ok(Input::Stream(Box::new(stream)));
         }
         let mut copy = NamedTempFile::new().map_err(failure)?;
-        let bytes = io::copy(&mut whole, &mut copy).map_err(failure)?;
-        Ok(Input::Kept(InputFile::new(Place::Copy(copy), bytes)))
+        let bytes = io::copy(&mut stream, &mut copy).map_err(failure)?;
+        Ok(Input::File(InputFile::new(FileLocation::Copy(copy), bytes)))
     }
 }
 
 impl InputFile {
-    fn new(place: Place, bytes: u64) -> InputFile {
-        InputFile { place, bytes, sheet: None, notes: Vec::new(), is_converted: false }
+    fn new(location: FileLocation, bytes: u64) -> InputFile {
+        InputFile { location, bytes, sheet: None, warnings: Vec::new(), is_converted: false }
     }
 
-    fn converted(table: NamedTempFile) -> InputFile {
-        let bytes = table.as_file().metadata().map_or(0, |about| about.len());
-        InputFile { is_converted: true, ..InputFile::new(Place::Copy(table), bytes) }
+    fn from_converted(table: NamedTempFile) -> InputFile {
+        let bytes = table.as_file().metadata().map_or(0, |metadata| metadata.len());
+        InputFile { is_converted: true, ..InputFile::new(FileLocation::Copy(table), bytes) }
     }
 
-    /// All of it, from the beginning.
+    /// Opens a reader at the start of the file.
     pub fn read(&self) -> io::Result<Box<dyn Read + Send>> {
         Ok(Box::new(self.open()?))
     }
 
-    /// The same with a bar that moves as the file is read.
+    /// Like [`Self::read`], with a progress bar.
     pub fn read_with_bar(&self) -> io::Result<(Box<dyn Read + Send>, ProgressBar)> {
         let bar = bytes_bar(self.bytes, "import");
         Ok((Box::new(bar.wrap_read(self.open()?)), bar))
     }
 
     fn open(&self) -> io::Result<File> {
-        match &self.place {
-            Place::Named(path) => File::open(path),
-            Place::Copy(copy) => copy.reopen(),
+        match &self.location {
+            FileLocation::Original(path) => File::open(path),
+            FileLocation::Copy(copy) => copy.reopen(),
         }
     }
 }
 
-fn sheets_of(path: &Path, wanted: Option<&str>) -> Result<Vec<InputFile>, Failure> {
-    let sheets =
-        read_sheets(path, wanted).map_err(|error| Failure::Usage(format!("{}: {error}", path.display())))?;
-    let file =
-        |Sheet { name, table, notes }| InputFile { sheet: Some(name), notes, ..InputFile::converted(table) };
+fn convert_sheets(path: &Path, sheet_name: Option<&str>) -> Result<Vec<InputFile>, Failure> {
+    let sheets = read_sheets(path, sheet_name)
+        .map_err(|error| Failure::Usage(format!("{}: {error}", path.display())))?;
+    let file = |Sheet { name, table, notes }| InputFile {
+        sheet: Some(name),
+        warnings: notes,
+        ..InputFile::from_converted(table)
+    };
     Ok(sheets.into_iter().map(file).collect())
 }
 
 #[cfg(feature = "parquet")]
-fn table_of_parquet(path: &Path) -> Result<NamedTempFile, Failure> {
+fn convert_parquet(path: &Path) -> Result<NamedTempFile, Failure> {
     let mut table = io::BufWriter::new(NamedTempFile::new().map_err(|error| open_failure(path, &error))?);
     super::parquet_table::write_parquet_table(path, &mut table)
         .map_err(|error| Failure::Usage(format!("{}: {error}", path.display())))?;
@@ -124,12 +126,12 @@ fn table_of_parquet(path: &Path) -> Result<NamedTempFile, Failure> {
 }
 
 #[cfg(not(feature = "parquet"))]
-fn table_of_parquet(path: &Path) -> Result<NamedTempFile, Failure> {
+fn convert_parquet(path: &Path) -> Result<NamedTempFile, Failure> {
     let what = "this rapport was built without Parquet: build it with `--features parquet`, or save the table as CSV";
     Err(Failure::Usage(format!("{}: {what}", path.display())))
 }
 
-/// Why a file that the operator named can't be opened.
+/// Converts an error from opening the input. A missing file is a usage error.
 pub fn open_failure(path: &Path, error: &io::Error) -> Failure {
     match error.kind() {
         io::ErrorKind::NotFound => Failure::Usage(format!("{}: no such file", path.display())),

@@ -1,4 +1,4 @@
-//! A line of JSON as a row: sent as it stands, with what it leaves out.
+//! Converts NDJSON lines to import rows, adding defaults for missing fields.
 
 use node_tables::cell_values::was_converted_to_number;
 use node_tables::row::{ReadyRow, Reject, Row, lost_digits_message, validated_row};
@@ -7,15 +7,15 @@ use serde_json::value::RawValue;
 use serde_json::{Map, Value};
 use std::borrow::Cow;
 
-/// Reads a line: its number and its text.
+/// Parses a line, given its number and text.
 pub type ReadLine = Box<dyn Fn(u64, &str) -> Row + Send + Sync>;
 
-/// A line of `{"customer", "source", "as_of", "set", "unset"}`, or of another kind; what it leaves out comes from `defaults`.
+/// Parses a line such as `{"customer", "source", "as_of", "set", "unset"}`. Missing fields come from `defaults`.
 pub fn read_with_defaults(line: u64, text: &str, defaults: &[(&'static str, String)]) -> Row {
     read_adjusted(line, text, defaults, &|_| {})
 }
 
-/// The same, with a change of its fields before the defaults are added.
+/// Like [`read_with_defaults`], but applies `adjust` before the defaults are added.
 pub fn read_adjusted(
     line: u64,
     text: &str,
@@ -27,41 +27,44 @@ pub fn read_adjusted(
         Err(error) => return bad_json(line, text, &error),
     };
     adjust(&mut fields);
-    // A yes without a time of its own must not undo a no.
+    // A grant gets no default time, or it could override an opt-out.
     let is_grant = fields.get("state").is_some_and(|state| state == "granted");
     for (field, value) in defaults.iter().filter(|(field, _)| *field != "at" || !is_grant) {
         fields.entry(*field).or_insert_with(|| value.as_str().into());
     }
-    // Programs that take an id for a number write its digits without quotes.
-    let digits = fields.get("customer").and_then(Value::as_u64);
-    if let Some(digits) = digits {
-        fields.insert("customer".to_owned(), digits.to_string().into());
+    // Some programs write numeric ids without quotes.
+    let numeric_id = fields.get("customer").and_then(Value::as_u64);
+    if let Some(numeric_id) = numeric_id {
+        fields.insert("customer".to_owned(), numeric_id.to_string().into());
     }
     let customer = fields.get("customer").and_then(Value::as_str).map(str::to_owned);
-    written_as(text, validated_row(line, customer.as_deref(), Value::Object(fields).to_string().into_bytes()))
+    with_original_text(
+        text,
+        validated_row(line, customer.as_deref(), Value::Object(fields).to_string().into_bytes()),
+    )
 }
 
-/// A line that holds one structured CloudEvent; it is sent as it stands.
+/// Parses a line with one structured CloudEvent, which is sent unchanged.
 pub fn read_event(line: u64, text: &str) -> Row {
     #[derive(Deserialize)]
-    struct Addressed {
+    struct EventHeader {
         subject: Option<String>,
         id: Option<String>,
     }
-    match serde_json::from_str::<Addressed>(text) {
+    match serde_json::from_str::<EventHeader>(text) {
         Ok(event) if event.id.as_deref().is_some_and(was_converted_to_number) => {
             let detail = lost_digits_message(event.id.as_deref().unwrap_or_default());
-            written_as(text, Row::Rejected(Reject::new(line, "id_lost_digits", detail)))
+            with_original_text(text, Row::Rejected(Reject::new(line, "id_lost_digits", detail)))
         }
         Ok(event) => {
-            written_as(text, validated_row(line, event.subject.as_deref(), text.as_bytes().to_vec()))
+            with_original_text(text, validated_row(line, event.subject.as_deref(), text.as_bytes().to_vec()))
         }
         Err(error) => bad_json(line, text, &error),
     }
 }
 
 /// Unwraps the original row from a line of a rejects file.
-pub fn original(text: &str) -> Cow<'_, str> {
+pub fn original_row(text: &str) -> Cow<'_, str> {
     #[derive(Deserialize)]
     #[serde(deny_unknown_fields)]
     struct RejectedLine<'a> {
@@ -80,9 +83,9 @@ pub fn original(text: &str) -> Cow<'_, str> {
         return Cow::Borrowed(text);
     }
     match serde_json::from_str::<RejectedLine<'_>>(text) {
-        // What was no JSON stands there as a text.
+        // A row that was not valid JSON is stored as a string.
         Ok(rejected) => match serde_json::from_str::<String>(rejected.row.get()) {
-            Ok(written) => Cow::Owned(written),
+            Ok(raw) => Cow::Owned(raw),
             Err(_) => Cow::Borrowed(rejected.row.get()),
         },
         Err(_) => Cow::Borrowed(text),
@@ -90,17 +93,17 @@ pub fn original(text: &str) -> Cow<'_, str> {
 }
 
 fn bad_json(line: u64, text: &str, error: &serde_json::Error) -> Row {
-    written_as(text, Row::Rejected(Reject::new(line, "bad_json", error.to_string())))
+    with_original_text(text, Row::Rejected(Reject::new(line, "bad_json", error.to_string())))
 }
 
-/// The row with its text, unless it is sent as that.
-fn written_as(text: &str, row: Row) -> Row {
+/// Attaches the original text to the row, unless the payload is identical to it.
+fn with_original_text(text: &str, row: Row) -> Row {
     match row {
         Row::Rejected(reject) => Row::Rejected(Reject { raw: text.to_owned(), ..reject }),
         Row::Ready(row) if row.json != text.as_bytes() => {
             Row::Ready(ReadyRow { raw: Some(text.to_owned()), ..row })
         }
-        sent => sent,
+        unchanged => unchanged,
     }
 }
 
@@ -109,7 +112,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_line_keeps_what_it_says_and_gets_what_it_leaves_out() {
+    fn defaults_fill_only_missing_fields() {
         let defaults = [("source", "import".to_owned()), ("as_of", "1970-01-01T00:00:00Z".to_owned())];
         let check = |text: &str, expected: &str| match read_with_defaults(3, text, &defaults) {
             Row::Ready(entry) => assert_eq!(String::from_utf8_lossy(&entry.json), expected),
@@ -138,7 +141,7 @@ mod tests {
     }
 
     #[test]
-    fn a_yes_without_a_time_gets_none() {
+    fn grant_gets_no_default_time() {
         let defaults = [("at", "now".to_owned())];
         let check = |state: &str, expected: bool| {
             let text = format!(r#"{{"customer":"c","state":"{state}"}}"#);
@@ -150,8 +153,8 @@ mod tests {
     }
 
     #[test]
-    fn a_rejected_row_is_read_as_it_was() {
-        let check = |text: &str, expected: &str| assert_eq!(original(text), expected);
+    fn rejects_file_yields_the_original_row() {
+        let check = |text: &str, expected: &str| assert_eq!(original_row(text), expected);
         check(r#"{"line":3,"customer":null,"code":"x","detail":"y","row":{"a":1}}"#, r#"{"a":1}"#);
         check(r#"{"line":3,"customer":"c","code":"x","detail":"y","row":"{\"half"}"#, r#"{"half"#);
         check(r#"{"line":3,"row":1}"#, r#"{"line":3,"row":1}"#);

@@ -1,4 +1,5 @@
-//! Streams a file to a blocklist or an audience. A replacement goes into a load, which has no effect until the caller commits it.
+//! Streams a file to a blocklist or an audience. A replacement is staged on the node as a *load*, which has no effect until the caller
+//! commits it.
 
 use super::TableArgs;
 use super::list::open_list;
@@ -13,12 +14,12 @@ use node_tables::row::Row;
 use serde::Deserialize;
 use std::path::Path;
 
-/// Bytes of entries in one request: half of the default limit of a body.
+/// Bytes of entries per request: half of the default body size limit.
 const REQUEST_BYTES_MAX: usize = 512 << 10;
 /// Unknown ids and rejected rows that are printed; the rest is counted.
 const SHOWN_MAX: u64 = 20;
 
-/// What to do with a file's entries.
+/// Flags shared by the blocklist and audience imports.
 #[derive(Debug, Args)]
 pub struct ListArgs {
     /// The file is the whole list. Nothing changes unless all of it arrives and it passes the checks
@@ -38,15 +39,15 @@ pub struct ListArgs {
 
 /// The list that a file goes to.
 pub struct ListTarget<'a> {
-    /// How messages refer to it.
+    /// The list's name in error messages.
     pub name: &'a str,
     pub path: &'a str,
     pub kind: RowKind,
     pub request_entries_max: usize,
-    /// The entries of the file that last replaced it, if known.
+    /// The number of entries in the previous replacement, if known.
     pub previous_count: Option<u64>,
     /// Sends one request, and returns the entries that were not applied, by their index in it.
-    pub send: &'a dyn Fn(Batch) -> Result<Misses, Failure>,
+    pub send: &'a dyn Fn(Batch) -> Result<SkippedEntries, Failure>,
 }
 
 /// The entries of one request.
@@ -56,16 +57,16 @@ pub struct Batch {
     pub load: Option<i64>,
 }
 
-pub type Misses = Vec<(usize, Miss)>;
+pub type SkippedEntries = Vec<(usize, SkipReason)>;
 
 /// Why an entry was not applied.
-pub enum Miss {
+pub enum SkipReason {
     Unknown,
     Rejected(String),
 }
 
 #[derive(Deserialize)]
-struct BegunLoad {
+struct StartedLoad {
     load: i64,
 }
 
@@ -77,8 +78,8 @@ pub fn upload(
     list: &ListTarget<'_>,
 ) -> Result<(ListCounts, Option<String>), Failure> {
     let (rows, bar) = open_list(file, &args.table.read_mapping()?, list.kind)?.rows()?;
-    let load = args.replace.then(|| client.post_empty::<BegunLoad>(&format!("{}/loads", list.path)));
-    let load = load.transpose()?.map(|answer| answer.load);
+    let load = args.replace.then(|| client.post_empty::<StartedLoad>(&format!("{}/loads", list.path)));
+    let load = load.transpose()?.map(|response| response.load);
     let (mut rows, mut counts) = (rows.fuse(), ListCounts::default());
     loop {
         let (mut lines, mut entries, mut bytes) = (Vec::new(), Vec::new(), 0);
@@ -89,7 +90,9 @@ pub fn upload(
                     lines.push(row.line);
                     entries.push(row.customer.as_str().to_owned());
                 }
-                Some(Row::Rejected(row)) => report(&mut counts, file, row.line, &Miss::Rejected(row.detail)),
+                Some(Row::Rejected(row)) => {
+                    report_skipped(&mut counts, file, row.line, &SkipReason::Rejected(row.detail))
+                }
                 None => break,
             }
         }
@@ -97,30 +100,30 @@ pub fn upload(
             break;
         }
         let (add, remove) = if args.remove { (Vec::new(), entries) } else { (entries, Vec::new()) };
-        let misses = (list.send)(Batch { add, remove, load })?;
-        counts.accepted += lines.len().saturating_sub(misses.len()) as u64;
-        for (index, miss) in misses {
-            report(&mut counts, file, lines.get(index).copied().unwrap_or_default(), &miss);
+        let skipped = (list.send)(Batch { add, remove, load })?;
+        counts.accepted += lines.len().saturating_sub(skipped.len()) as u64;
+        for (index, skip_reason) in skipped {
+            report_skipped(&mut counts, file, lines.get(index).copied().unwrap_or_default(), &skip_reason);
         }
     }
     bar.finish_and_clear();
     let can_force = counts.accepted > 0;
     if args.replace && !(args.force && can_force) {
-        counts.check_replacement(list.kind, list.previous_count).map_err(|why| {
+        counts.check_replacement(list.kind, list.previous_count).map_err(|reason| {
             let fix = if can_force { "correct the file, or add --force" } else { "check the file" };
-            Failure::Failed(format!("{}: {why}, so {} is unchanged; {fix}", file.display(), list.name))
+            Failure::Failed(format!("{}: {reason}, so {} is unchanged; {fix}", file.display(), list.name))
         })?;
     }
     Ok((counts, load.map(|load| format!("{}/loads/{load}", list.path))))
 }
 
-fn report(counts: &mut ListCounts, file: &Path, line: u64, miss: &Miss) {
-    let (count, why) = match miss {
-        Miss::Unknown => (&mut counts.unknown, "no customer has this id"),
-        Miss::Rejected(why) => (&mut counts.rejected, why.as_str()),
+fn report_skipped(counts: &mut ListCounts, file: &Path, line: u64, skip_reason: &SkipReason) {
+    let (count, reason) = match skip_reason {
+        SkipReason::Unknown => (&mut counts.unknown, "no customer has this id"),
+        SkipReason::Rejected(reason) => (&mut counts.rejected, reason.as_str()),
     };
     *count += 1;
     if *count <= SHOWN_MAX {
-        say(&format!("{}: line {line}: {why}", file.display()));
+        say(&format!("{}: line {line}: {reason}", file.display()));
     }
 }

@@ -1,9 +1,9 @@
-//! `rapport import offers`: a table of another tool's campaigns becomes draft offers, as files of a playbook to work on.
+//! `rapport import offers`: converts a table of another tool's campaigns into a playbook file of draft offers.
 //!
-//! Nothing is sent to a node, and nobody gets a draft. What a rule can't be made of is written beside the offer, which then is for nobody
-//! until somebody writes the rule. Leaves out the table's form ([`node_tables`]).
+//! Nothing is sent to a node, and drafts reach no customer. A segment that can't be converted to a rule becomes a comment, and nobody is
+//! eligible for its offer until the rule is written. [`node_tables`] parses the table.
 
-use super::opened::OpenedFile;
+use super::opened_file::OpenedFile;
 use super::send::TableArgs;
 use crate::error::{Failure, file_failure};
 use crate::output::{Shape, print, print_json, say};
@@ -28,8 +28,7 @@ eligible for its offer until you write the rule. Values are for the active KPI o
 
 Check the result with `rapport playbook validate`, then set the use case's stage to pilot.";
 
-/// The file that is written.
-const FILE: &str = "offers-imported.yaml";
+const OUTPUT_FILE: &str = "offers-imported.yaml";
 
 /// `rapport import offers`.
 #[derive(Debug, Args)]
@@ -79,7 +78,9 @@ pub fn run(args: &OffersArgs) -> Result<(), Failure> {
                 let offer: Value = serde_json::from_slice(&row.json).unwrap_or_default();
                 let id = offer["id"].as_str().unwrap_or_else(|| row.customer.as_str()).to_owned();
                 match seen.insert(id.clone()) {
-                    true => drafts.push(draft(&id, &offer, &args.use_case, kpi.as_deref().unwrap_or("clv"))),
+                    true => {
+                        drafts.push(draft_offer(&id, &offer, &args.use_case, kpi.as_deref().unwrap_or("clv")))
+                    }
                     false => {
                         rejected.push(Reject::new(row.line, "twice", format!("offer {id} is a duplicate")));
                     }
@@ -92,54 +93,54 @@ pub fn run(args: &OffersArgs) -> Result<(), Failure> {
         }
     }
     bar.finish_and_clear();
-    let path = args.out.join(FILE);
-    write_new(&path, &document(&drafts, args))?;
+    let path = args.out.join(OUTPUT_FILE);
+    write_new(&path, &render_yaml(&drafts, args))?;
     print_summary(&drafts, &rejected, &path, Shape::of(args.json));
     Ok(())
 }
 
 /// The playbook need not be valid yet: it may have no offers.
 fn active_kpi(dir: &Path) -> Option<String> {
-    let mut findings = DiagnosticSink::default();
-    let nodes = read_all(&read_directory(dir).ok()?.files, &mut findings);
-    Some(compiler::source::read(&nodes, &findings.into()).kpi?.value)
+    let mut diagnostics = DiagnosticSink::default();
+    let nodes = read_all(&read_directory(dir).ok()?.files, &mut diagnostics);
+    Some(compiler::source::read(&nodes, &diagnostics.into()).kpi?.value)
 }
 
-/// An offer as lines of YAML, and what is left to do about it.
+/// An offer as lines of YAML, with the manual steps that remain.
 struct DraftOffer {
     lines: Vec<String>,
     to_do: Vec<String>,
 }
 
-fn draft(id: &str, offer: &Value, use_case: &str, kpi: &str) -> DraftOffer {
+fn draft_offer(id: &str, offer: &Value, use_case: &str, kpi: &str) -> DraftOffer {
     let text = |key: &str| offer[key].as_str().map(str::trim).filter(|text| !text.is_empty());
     let mut draft = DraftOffer { lines: vec![format!("  - id: {}", quoted(id))], to_do: Vec::new() };
-    let mut put = |key: &str, value: String| draft.lines.push(format!("    {key}: {value}"));
-    put("title", quoted(text("title").unwrap_or(id)));
-    put("use_case", quoted(use_case));
+    let mut push_field = |key: &str, value: String| draft.lines.push(format!("    {key}: {value}"));
+    push_field("title", quoted(text("title").unwrap_or(id)));
+    push_field("use_case", quoted(use_case));
     for key in ["purpose", "family", "group"] {
         if let Some(value) = text(key) {
-            put(key, quoted(value));
+            push_field(key, quoted(value));
         }
     }
     let dates: Vec<String> =
         ["from", "to"].iter().filter_map(|key| Some(format!("{key}: {}", quoted(text(key)?)))).collect();
     if !dates.is_empty() {
-        put("valid", format!("{{{}}}", dates.join(", ")));
+        push_field("valid", format!("{{{}}}", dates.join(", ")));
     }
     if offer["price"].is_number() {
-        put("price", offer["price"].to_string());
+        push_field("price", offer["price"].to_string());
     }
     let worth = if offer["value"].is_number() { offer["value"].to_string() } else { "1".to_owned() };
-    put("value", format!("{{{}: {}}}", quoted(kpi), quoted(&worth)));
+    push_field("value", format!("{{{}: {}}}", quoted(kpi), quoted(&worth)));
     let channel = text("channel").map(str::to_lowercase);
     if let Some(channel) = &channel {
-        put("channels", format!("[{}]", quoted(channel)));
+        push_field("channels", format!("[{}]", quoted(channel)));
     }
-    if let Some(said) = text("text") {
+    if let Some(message) = text("text") {
         let channel = channel.as_deref().unwrap_or("default");
-        put("content", format!("{{{}: {{text: {}}}}}", quoted(channel), quoted(said)));
-        if let Some(placeholder) = foreign_placeholder(said) {
+        push_field("content", format!("{{{}: {{text: {}}}}}", quoted(channel), quoted(message)));
+        if let Some(placeholder) = foreign_placeholder(message) {
             draft.to_do.push(format!(
                 "write {placeholder} as a placeholder, such as {{{{ t.first_name | 'there' }}}}"
             ));
@@ -147,7 +148,7 @@ fn draft(id: &str, offer: &Value, use_case: &str, kpi: &str) -> DraftOffer {
     }
     if let Some(segment) = text("segment") {
         let is_rule =
-            ["t.", "owns(", "has("].iter().any(|sign| segment.contains(sign)) && parse(segment).is_ok();
+            ["t.", "owns(", "has("].iter().any(|marker| segment.contains(marker)) && parse(segment).is_ok();
         let rule = if is_rule { segment } else { "false" };
         draft.lines.push(format!("    rules: {{eligible: {}}}", quoted(rule)));
         if !is_rule {
@@ -157,35 +158,35 @@ fn draft(id: &str, offer: &Value, use_case: &str, kpi: &str) -> DraftOffer {
     draft
 }
 
-/// A part of a text that another tool would have filled: `%NAME%`, `{name}`, `[[name]]`.
+/// Finds a placeholder in another tool's syntax: `%NAME%`, `{name}`, `[[name]]`.
 fn foreign_placeholder(text: &str) -> Option<&str> {
     [('%', '%'), ('{', '}'), ('[', ']')].into_iter().find_map(|(open, close)| {
         let begin = text.find(open)?;
         let length = text[begin + open.len_utf8()..].find(close)?;
         let name = &text[begin + open.len_utf8()..][..length];
-        let is_name = !name.is_empty()
-            && name.chars().all(|letter| letter.is_alphanumeric() || "_-.[{ ".contains(letter));
+        let is_name =
+            !name.is_empty() && name.chars().all(|ch| ch.is_alphanumeric() || "_-.[{ ".contains(ch));
         (is_name && name.chars().any(char::is_alphabetic) && !name.starts_with(' '))
             .then(|| &text[begin..begin + length + open.len_utf8() + close.len_utf8()])
     })
 }
 
-fn document(drafts: &[DraftOffer], args: &OffersArgs) -> String {
+fn render_yaml(drafts: &[DraftOffer], args: &OffersArgs) -> String {
     let mut text = format!(
         "# Drafts made of {}. Nobody gets them until their use case is a pilot.\nuse_cases:\n  - {{id: {}, stage: draft}}\noffers:\n",
         quoted(&args.file.display().to_string()),
         quoted(&args.use_case)
     );
     for draft in drafts {
-        for what in &draft.to_do {
-            text += &format!("  # To do: {}\n", what.replace(['\n', '\r'], " "));
+        for task in &draft.to_do {
+            text += &format!("  # To do: {}\n", task.replace(['\n', '\r'], " "));
         }
         text += &(draft.lines.join("\n") + "\n");
     }
     text
 }
 
-/// Text in quotes, as YAML and JSON both read it.
+/// Quotes text as a JSON string, which is also valid YAML.
 fn quoted(text: &str) -> String {
     json!(text).to_string()
 }
@@ -203,18 +204,20 @@ fn write_new(path: &Path, text: &str) -> Result<(), Failure> {
     })
 }
 
-fn print_summary(drafts: &[DraftOffer], rejected: &[Reject], path: &Path, shape: Shape) {
+fn print_summary(drafts: &[DraftOffer], rejected: &[Reject], path: &Path, format: Shape) {
     let to_do = drafts.iter().filter(|draft| !draft.to_do.is_empty()).count();
-    match shape {
+    match format {
         Shape::Json => {
             let rejects: Vec<Value> = rejected
                 .iter()
-                .map(|one| json!({"line": one.line, "code": one.code, "detail": one.detail}))
+                .map(|reject| json!({"line": reject.line, "code": reject.code, "detail": reject.detail}))
                 .collect();
             print_json(&json!({"file": path, "offers": drafts.len(), "to_do": to_do, "rejected": rejects}));
         }
         Shape::Text => {
-            rejected.iter().for_each(|one| say(&format!("line {}: {} ({})", one.line, one.detail, one.code)));
+            rejected.iter().for_each(|reject| {
+                say(&format!("line {}: {} ({})", reject.line, reject.detail, reject.code))
+            });
             print(&format!(
                 "{} in = {} draft offers + {} rejected; {}{}",
                 drafts.len() + rejected.len(),
@@ -234,7 +237,7 @@ mod tests {
     use playbook::Dictionary;
 
     #[test]
-    fn a_table_of_campaigns_becomes_drafts_that_a_playbook_takes() {
+    fn campaign_table_becomes_valid_draft_offers() {
         let dir = tempfile::tempdir().expect("a directory");
         let file = dir.path().join("campaigns.csv");
         let table = "id;title;text;channel;segment;from;to;price\n\
@@ -253,7 +256,7 @@ mod tests {
         let rest = "kpi: {active: cash}\ntags: [{id: age, type: int}]\nchannels: {sms: {kind: file, path: s}, email: {kind: file, path: e}}\n";
         write_new(&out.join("rest.yaml"), rest).expect("written");
         run(&args).expect("imported");
-        let text = std::fs::read_to_string(out.join(FILE)).expect("a file");
+        let text = std::fs::read_to_string(out.join(OUTPUT_FILE)).expect("a file");
         assert!(text.contains("To do: write %NAME% as a placeholder"), "{text}");
         assert!(text.contains("the other tool's segment was: Loyal customers"), "{text}");
         let files = [("offers.yaml".to_owned(), text), ("rest.yaml".to_owned(), rest.to_owned())];
@@ -261,14 +264,19 @@ mod tests {
         let offers: Vec<&str> = playbook.offers.iter().map(|offer| &*offer.id).collect();
         assert_eq!(offers, ["loyal", "young-1"]);
         assert!(&*playbook.kpi == "cash" && playbook.offers.iter().all(|offer| offer.value.is_some()));
-        let young = playbook.offer("young-1").expect("there");
+        let young = playbook.offer("young-1").expect("the offer was imported");
         assert_eq!((young.price, young.valid.from().is_some()), (Some(9.9), true));
-        assert!(playbook.offers.iter().all(|offer| offer.use_case().is_some_and(|it| it.upto_bucket == 0)));
+        assert!(
+            playbook
+                .offers
+                .iter()
+                .all(|offer| offer.use_case().is_some_and(|use_case| use_case.upto_bucket == 0))
+        );
         assert!(run(&args).expect_err("it is there").to_string().contains("already exists"));
     }
 
     #[test]
-    fn placeholders_of_other_tools_are_seen() {
+    fn detects_foreign_placeholders() {
         let check =
             |text: &str, expected: Option<&str>| assert_eq!(foreign_placeholder(text), expected, "{text}");
         check("Hi %FIRST_NAME%!", Some("%FIRST_NAME%"));

@@ -1,6 +1,6 @@
-//! A file of Parquet as a table. Builds with the feature `parquet` read it; others say what they lack.
+//! Converts Parquet to CSV. Requires the `parquet` feature.
 //!
-//! Its columns have types, and are written so that each cell leaves one reading, as those of a workbook are.
+//! As with workbooks, typed values are written in a form that parses unambiguously.
 
 use super::workbook::{number_text, plain_decimal};
 use node_tables::cells::quoted;
@@ -13,41 +13,44 @@ use std::fs::File;
 use std::io::{self, Write};
 use std::path::Path;
 
-/// Why a file of Parquet is not read.
+/// An error while converting a Parquet file.
 #[derive(Debug, thiserror::Error)]
 pub enum ParquetTableError {
-    /// It is none, or damaged, or packed in a way that we can't unpack.
+    /// The file is not Parquet, is corrupt, or uses an unsupported compression.
     #[error("it can't be read as Parquet ({0}); save the table as CSV")]
     Unreadable(#[from] ParquetError),
-    /// A table has no place for it.
-    #[error("row {row}: column {column} holds {what}; write its parts into columns of their own")]
+    /// A nested or binary value, which CSV can't represent.
+    #[error("row {row}: column {column} holds {value_kind}; write its parts into columns of their own")]
     Nested {
         /// The row's number, from 1.
         row: usize,
         /// The column's name.
         column: String,
-        /// What is in it.
-        what: &'static str,
+        /// A description of the value's type.
+        value_kind: &'static str,
     },
-    /// There is no room for the table.
+    /// Opening the input or writing the CSV failed.
     #[error("can't keep its table: {0}")]
     Io(#[from] io::Error),
 }
 
-/// Writes the table with commas between its cells, below the names of its columns.
+/// Writes the file as CSV with a header row.
 pub fn write_parquet_table(file: &Path, table: &mut impl Write) -> Result<(), ParquetTableError> {
     let reader = SerializedFileReader::new(File::open(file)?)?;
     let schema = reader.metadata().file_metadata().schema().get_fields().to_vec();
     let names: Vec<String> = schema.iter().map(|column| quoted(column.name(), ',')).collect();
     writeln!(table, "{}", names.join(","))?;
     for (row, fields) in (1..).zip(reader.get_row_iter(None)?) {
-        for (place, (column, field)) in fields?.into_columns().into_iter().enumerate() {
-            if place > 0 {
+        for (column_ix, (column, field)) in fields?.into_columns().into_iter().enumerate() {
+            if column_ix > 0 {
                 table.write_all(b",")?;
             }
-            let kind = schema.get(place).and_then(|column| column.get_basic_info().logical_type_ref());
-            let text =
-                text_of(&field, kind).map_err(|what| ParquetTableError::Nested { row, column, what })?;
+            let kind = schema.get(column_ix).and_then(|column| column.get_basic_info().logical_type_ref());
+            let text = format_field(&field, kind).map_err(|value_kind| ParquetTableError::Nested {
+                row,
+                column,
+                value_kind,
+            })?;
             table.write_all(quoted(&text, ',').as_bytes())?;
         }
         writeln!(table)?;
@@ -55,7 +58,7 @@ pub fn write_parquet_table(file: &Path, table: &mut impl Write) -> Result<(), Pa
     Ok(())
 }
 
-fn text_of(field: &Field, kind: Option<&LogicalType>) -> Result<String, &'static str> {
+fn format_field(field: &Field, kind: Option<&LogicalType>) -> Result<String, &'static str> {
     if let (
         Field::Long(count) | Field::TimestampMillis(count) | Field::TimestampMicros(count),
         Some(LogicalType::Timestamp(kind)),
@@ -67,29 +70,29 @@ fn text_of(field: &Field, kind: Option<&LogicalType>) -> Result<String, &'static
             TimeUnit::NANOS => 1_000_000,
         };
         let text = Timestamp::from_ms(count.div_euclid(per_ms)).to_string();
-        // pandas writes times without a zone as they are on the clock.
+        // pandas writes timestamps without a zone as wall-clock times.
         return Ok(if kind.is_adjusted_to_u_t_c { text } else { text.trim_end_matches('Z').to_owned() });
     }
     Ok(match field {
         Field::Null => String::new(),
         Field::Str(text) => text.clone(),
-        // Some tools do not say that their text is text.
+        // Some tools write strings without the UTF-8 annotation.
         Field::Bytes(bytes) => bytes.as_utf8().map_err(|_| "bytes that are not text")?.to_owned(),
         Field::Float(number) => number_text(number.to_string().parse().unwrap_or(f64::NAN)),
         Field::Double(number) => number_text(*number),
         Field::Decimal(_) => plain_decimal(field.to_string()),
-        Field::Date(days) => day_of(*days),
+        Field::Date(days) => format_date(*days),
         Field::TimestampMillis(ms) => Timestamp::from_ms(*ms).to_string(),
         Field::TimestampMicros(us) => Timestamp::from_ms(us.div_euclid(1_000)).to_string(),
         Field::Group(_) => return Err("a record"),
         Field::ListInternal(_) => return Err("a list"),
         Field::MapInternal(_) => return Err("a map"),
-        // Whole numbers, truth values and times of the day.
+        // Integers, booleans and times of day.
         plain => plain.to_string(),
     })
 }
 
-fn day_of(days: i32) -> String {
+fn format_date(days: i32) -> String {
     let text = Timestamp::from_ms(i64::from(days) * DAY_MS).to_string();
     text.get(..10).unwrap_or_default().to_owned()
 }
@@ -109,7 +112,7 @@ mod tests {
     }
 
     #[test]
-    fn a_file_of_another_tool_is_a_table() {
+    fn converts_a_third_party_file() {
         let file = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/data/tags.parquet");
         let mut table = Vec::new();
         write_parquet_table(Path::new(file), &mut table).expect("read");

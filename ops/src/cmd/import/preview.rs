@@ -1,23 +1,23 @@
 //! The first rows of a file as they would be stored; nothing is sent.
 
-use super::opened::OpenedFile;
+use super::opened_file::OpenedFile;
 use crate::error::{Failure, file_failure};
 use crate::output::{Shape, Show, print, print_json, say};
 use node_tables::row::{Reject, Row};
 use serde_json::{Value, json};
 
-/// How many: enough to see a column that was read wrong.
+/// Enough rows to spot a misread column.
 const SHOWN_MAX: usize = 10;
 
-pub fn show_first(file: &mut OpenedFile, shape: Shape) -> Result<(), Failure> {
+pub fn preview_rows(file: &mut OpenedFile, format: Shape) -> Result<(), Failure> {
     let (rows, bar) = file.rows()?;
     let rows: Result<Vec<Row>, _> = rows.take(SHOWN_MAX).collect();
     bar.finish_and_clear();
     let rows: Vec<Value> =
         rows.map_err(|error| file_failure("read", file.path(), &error))?.iter().map(row_json).collect();
-    match shape {
+    match format {
         Shape::Json => print_json(&json!({ "found": file.to_string(), "rows": rows })),
-        Shape::Text => rows.iter().for_each(|row| print(&line(row))),
+        Shape::Text => rows.iter().for_each(|row| print(&format_row(row))),
     }
     say(&"nothing was sent: omit --dry-run to import the file");
     Ok(())
@@ -35,25 +35,27 @@ fn row_json(row: &Row) -> Value {
 }
 
 /// `line 2: customer=c1 age=31`
-fn line(told: &Value) -> String {
-    let number = &told["line"];
-    let Some(row) = told["row"].as_object() else {
-        return format!("line {number}: rejected: {} ({})", told["detail"].show(), told["code"].show());
+fn format_row(preview: &Value) -> String {
+    let number = &preview["line"];
+    let Some(row) = preview["row"].as_object() else {
+        return format!("line {number}: rejected: {} ({})", preview["detail"].show(), preview["code"].show());
     };
     let mut fields = Vec::new();
     for (name, value) in row {
         match value {
-            Value::Object(inner) => fields.extend(inner.iter().map(|(name, value)| field(name, value))),
-            value => fields.push(field(name, value)),
+            Value::Object(inner) => {
+                fields.extend(inner.iter().map(|(name, value)| format_field(name, value)))
+            }
+            value => fields.push(format_field(name, value)),
         }
     }
-    // The customer first, whatever the alphabet says.
+    // Move the customer to the front of the alphabetically ordered fields.
     fields.sort_by_key(|field| !(field.starts_with("customer=") || field.starts_with("subject=")));
     format!("line {number}: {}", fields.join(" "))
 }
 
 /// Quotes strings, to distinguish them from numbers.
-fn field(name: &str, value: &Value) -> String {
+fn format_field(name: &str, value: &Value) -> String {
     match value {
         Value::String(text) if name == "customer" || name == "subject" => format!("{name}={text}"),
         value => format!("{name}={value}"),
@@ -66,7 +68,7 @@ mod tests {
 
     #[test]
     fn a_row_is_shown_with_its_values() {
-        let check = |told: Value, expected: &str| assert_eq!(line(&told), expected);
+        let check = |preview: Value, expected: &str| assert_eq!(format_row(&preview), expected);
         check(
             json!({"line": 2, "row": {"as_of": "x", "customer": "c1", "set": {"age": 31.25, "city": "1204"}}}),
             "line 2: customer=c1 as_of=\"x\" age=31.25 city=\"1204\"",

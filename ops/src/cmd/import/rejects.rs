@@ -142,7 +142,7 @@ impl Rejects {
         let reasons =
             REJECT_COLUMNS.iter().filter(|reason| **reason != "customer" || !self.form.has_customer());
         let header = match &self.form {
-            RejectsForm::Lines => super::opened::ROW,
+            RejectsForm::Lines => super::opened_file::ROW_COLUMN,
             RejectsForm::Table { header, .. } => header,
         };
         let names: Vec<&str> = reasons.copied().chain([header]).collect();

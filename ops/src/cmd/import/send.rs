@@ -1,7 +1,7 @@
 //! From a file to the node, and the account of all rows at the end.
 
-use super::opened::{OpenedFile, Rows};
-use super::preview::show_first;
+use super::opened_file::{OpenedFile, Rows};
+use super::preview::preview_rows;
 use super::rejects::Rejects;
 use super::transfer::{self, ChunkAnswer, RejectedRow, RowCounts};
 use crate::cmd::flags::CallArgs;
@@ -89,7 +89,7 @@ impl ImportRoute {
 pub fn send(mut file: OpenedFile, to: ImportRoute, args: &TransferArgs) -> Result<(), Failure> {
     say(&file);
     if args.dry_run {
-        return show_first(&mut file, Shape::of(args.call.json));
+        return preview_rows(&mut file, Shape::of(args.call.json));
     }
     send_and_count(&mut file, to, args, |rows| rows).1
 }
@@ -103,12 +103,12 @@ pub fn send_and_count<R: Iterator<Item = std::io::Result<Row>>>(
 ) -> (RowCounts, Result<(), Failure>) {
     let ImportRoute { path, outcomes } = to;
     let header = file.write_by_position().map(|header| header + "\n");
-    let begun = Rejects::open(args.rejects.as_deref(), file.path(), file.rejects_form());
+    let begun = Rejects::open(args.rejects.as_deref(), file.path(), file.rejects_format());
     let ((rows, bar), mut rejects) = match begun.and_then(|rejects| Ok((file.rows()?, rejects))) {
         Ok(begun) => begun,
         Err(failure) => return (RowCounts::default(), Err(failure)),
     };
-    let (client, shape) = args.call.open();
+    let (client, shape) = args.call.client_and_format();
     let understood = Mutex::new(UnderstoodWords::default());
     let (unmatched, created) = (AtomicU64::new(0), AtomicU64::new(0));
     let deliver = |rows: &[u8]| {

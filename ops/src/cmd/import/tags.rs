@@ -1,10 +1,10 @@
 //! `rapport import tags`: values of tags, from a table or from lines of JSON.
 
-use super::declared;
+use super::declared_types;
 use super::input_file::open_failure;
 use super::json_row::read_with_defaults;
-use super::opened::OpenedFile;
-use super::preview::show_first;
+use super::opened_file::OpenedFile;
+use super::preview::preview_rows;
 use super::send::{ImportRoute, TransferArgs, send_and_count};
 use crate::clock;
 use crate::cmd::flags::parse_time;
@@ -102,14 +102,14 @@ fn import(path: &Path, args: &TagsArgs, transfer: &TransferArgs) -> Result<(), F
         vec![("source", source.unwrap_or_else(|| "import".to_owned())), ("as_of", as_of.to_string())];
     let of_lines = defaults.clone();
     let subject = || {
-        let free_fields = declared::tags(&transfer.call.open().0)?;
+        let free_fields = declared_types::tags(&transfer.call.client_and_format().0)?;
         Ok(TableSubject { kind: RowKind::Tags, declared_fields: free_fields, defaults })
     };
     let read_line = Box::new(move |line, text: &str| read_with_defaults(line, text, &of_lines));
     let mut file = OpenedFile::open(path, &mapping, subject, read_line)?;
     say(&file);
     if transfer.dry_run {
-        return show_first(&mut file, Shape::of(transfer.call.json));
+        return preview_rows(&mut file, Shape::of(transfer.call.json));
     }
     let mut refused: BTreeMap<String, u64> = BTreeMap::new();
     let mut count = |row: &Row| {
@@ -124,7 +124,7 @@ fn import(path: &Path, args: &TagsArgs, transfer: &TransferArgs) -> Result<(), F
         // A node of an older version does not count them.
         let _ = transfer
             .call
-            .open()
+            .client_and_format()
             .0
             .post::<IgnoredAny>("/v1/tags/refused", &RefusedValuesBody { values: refused });
     }

@@ -26,7 +26,7 @@ pub struct AlikeArgs {
 
 pub fn run(args: &AlikeArgs) -> Result<(), Failure> {
     let customers = args.ids.as_deref().map(read_ids).transpose()?;
-    let (client, shape) = args.call.open();
+    let (client, shape) = args.call.client_and_format();
     let question = AlikeQuestion { segment: args.segment.clone(), customers };
     let found = client.post::<AlikeAnswer>("/v1/learning/alike", &question)?;
     found.print(shape, &render(&found));

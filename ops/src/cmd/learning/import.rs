@@ -53,7 +53,7 @@ pub fn run(args: &ImportModelArgs) -> Result<(), Failure> {
     let model = read_model(&args.file)?;
     // Titles may stand above the header.
     let check = args.check.as_deref().map(|rows| read_table_text(rows, CHECKED_ROWS_MAX + 64)).transpose()?;
-    let (client, shape) = args.call.open();
+    let (client, shape) = args.call.client_and_format();
     let map = Some(args.map.iter().cloned().collect());
     let body = ModelUpload {
         model,

@@ -19,7 +19,7 @@ const SHOWN_MAX: usize = 50;
 
 /// Asks for all pages; of one channel where it is named.
 pub fn run(channel: Option<&str>, call: &CallArgs) -> Result<(), Failure> {
-    let (client, shape) = call.open();
+    let (client, shape) = call.client_and_format();
     let (mut summary, mut raw) = (WaitSummary::default(), Vec::new());
     let query = |cursor| WaitingQuery { channel: channel.map(str::to_owned), limit: Some(1_000), cursor };
     for page in pages(|cursor| client.query::<WaitingPage>("/v1/messages/waiting", &query(cursor))) {

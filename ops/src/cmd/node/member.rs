@@ -53,7 +53,7 @@ const STILL_MAX: u32 = 480;
 pub fn run(command: &NodeCommand) -> Result<(), Failure> {
     match command {
         NodeCommand::List { call } => {
-            let (client, shape) = call.open();
+            let (client, shape) = call.client_and_format();
             let cluster = client.get::<ClusterAnswer>("/v1/cluster")?;
             match shape {
                 Shape::Json => print_json(&raw_items!(cluster.agreed.members).into()),
@@ -77,7 +77,7 @@ fn change(verb: &NodeChangeArgs, word: &str, told: &str) -> Result<(), Failure> 
 }
 
 fn drain(verb: &NodeChangeArgs) -> Result<(), Failure> {
-    let (client, shape) = verb.call.open();
+    let (client, shape) = verb.call.client_and_format();
     let cluster = client.get::<ClusterAnswer>("/v1/cluster")?;
     print_view_header(&cluster, client.server());
     let shards = owned_shards(&cluster, &verb.node);

@@ -18,7 +18,7 @@ pub struct UsesArgs {
 }
 
 pub fn run(args: UsesArgs) -> Result<(), Failure> {
-    let (client, shape) = args.call.open();
+    let (client, shape) = args.call.client_and_format();
     let query = UsesQuery { section: Some(args.section), id: args.id };
     let answer = client.query::<UsesAnswer>("/v1/playbooks/active/uses", &query)?;
     let mut table = Table::new(&["item", "used by"]);

@@ -71,7 +71,8 @@ struct Replay<'a> {
 }
 
 pub fn run(args: &ReplayArgs) -> Result<(), Failure> {
-    let ((client, shape), since) = (args.call.open(), optional_time("--since", args.since.as_deref())?);
+    let ((client, shape), since) =
+        (args.call.client_and_format(), optional_time("--since", args.since.as_deref())?);
     let options = options_without_flags(args.config.as_deref(), std::env::vars());
     let options = options.map_err(|error| node_failure(&error))?;
     let keys = JournalKey::all(&options);

@@ -1,7 +1,7 @@
-//! A file that is ready to be sent: what it is like was found out before its first row.
+//! An import file whose format has been detected.
 
 use super::input_file::{Input, InputFile};
-use super::json_row::{ReadLine, original};
+use super::json_row::{ReadLine, original_row};
 use super::rejects::RejectsForm;
 use super::transfer::core_count;
 use crate::error::{Failure, file_failure};
@@ -21,10 +21,10 @@ use std::io::{self, Read};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-/// The column of a table of rejected rows that holds lines of JSON.
-pub const ROW: &str = "row";
+/// The column of a rejects table that holds the original JSON lines.
+pub const ROW_COLUMN: &str = "row";
 
-/// Rows as they are read.
+/// A streaming iterator over a file's rows.
 pub type Rows = Box<dyn Iterator<Item = io::Result<Row>> + Send>;
 
 /// A file whose rows can be read.
@@ -36,21 +36,21 @@ pub struct OpenedFile {
 }
 
 enum Source {
-    Kept(InputFile),
+    File(InputFile),
     /// `None` once it was read.
     Stream(Option<Box<dyn Read + Send>>),
 }
 
-/// What is in it.
+/// The detected format.
 enum Contents {
     Table(Box<Table>),
     Lines(TextFormat),
-    /// Lines of JSON in a column of a table, as a file of rejected rows may have them.
+    /// JSON lines in a table column, as in a rejects file.
     LinesInCells(TextFormat, TableLayout),
 }
 
 impl OpenedFile {
-    /// Finds out what the mapping leaves open. `subject` is asked for when the file is a table; `read_line` reads lines of JSON.
+    /// Opens the file and detects the settings that `mapping` omits. `subject` is called only for a table; `read_line` parses NDJSON lines.
     pub fn open(
         path: &Path,
         mapping: &Mapping,
@@ -60,12 +60,12 @@ impl OpenedFile {
         let failure = |error: TableError| table_failure(path, error);
         let (path, read_line) = (path.to_owned(), Arc::new(read_line));
         let file = match Input::open(&path, mapping.sheet.as_deref())? {
-            Input::Kept(file) if !file.is_converted => file,
-            Input::Kept(file) => {
-                return OpenedFile::of_converted(path, vec![file], mapping, &subject()?, read_line);
+            Input::File(file) if !file.is_converted => file,
+            Input::File(file) => {
+                return OpenedFile::from_converted(path, vec![file], mapping, &subject()?, read_line);
             }
             Input::Sheets(sheets) => {
-                return OpenedFile::of_converted(path, sheets, mapping, &subject()?, read_line);
+                return OpenedFile::from_converted(path, sheets, mapping, &subject()?, read_line);
             }
             Input::Stream(stream) => {
                 let (source, contents) = (Source::Stream(Some(stream)), Contents::Lines(TextFormat::plain()));
@@ -76,30 +76,32 @@ impl OpenedFile {
         let text = TextFormat::detect(&reopen, mapping.encoding).map_err(failure)?;
         let first = first_line(text.lines(reopen().map_err(|error| failure(error.into()))?));
         let first = first.map_err(|error| failure(error.into()))?;
-        if first.starts_with('[') && named_as_lines(&path) {
-            let what = "it is one JSON array; write one object per line, without commas between them";
-            return Err(Failure::Usage(format!("{}: {what}", path.display())));
+        if first.starts_with('[') && has_json_extension(&path) {
+            let message = "it is one JSON array; write one object per line, without commas between them";
+            return Err(Failure::Usage(format!("{}: {message}", path.display())));
         }
-        let contents = if first.starts_with('{') || named_as_lines(&path) {
+        let contents = if first.starts_with('{') || has_json_extension(&path) {
             if mapping.columns.is_some() {
-                let what = "--mapping names columns, and lines of JSON name their fields themselves";
-                return Err(Failure::Usage(what.to_owned()));
+                let message = "--mapping names columns, and lines of JSON name their fields themselves";
+                return Err(Failure::Usage(message.to_owned()));
             }
             Contents::Lines(text)
-        } else if first.split(',').eq(REJECT_COLUMNS.into_iter().chain([ROW])) {
+        } else if first.split(',').eq(REJECT_COLUMNS.into_iter().chain([ROW_COLUMN])) {
             let lines = text.lines(reopen().map_err(|error| failure(error.into()))?);
-            let form = TableLayout::detect(lines, Some(','), &|name| name == ROW).map_err(failure)?;
-            Contents::LinesInCells(text, form)
+            let layout =
+                TableLayout::detect(lines, Some(','), &|name| name == ROW_COLUMN).map_err(failure)?;
+            Contents::LinesInCells(text, layout)
         } else {
             Contents::Table(Box::new(
                 Table::detect_parallel(core_count(), &reopen, text, mapping, &subject()?).map_err(failure)?,
             ))
         };
-        Ok(OpenedFile { path, source: Source::Kept(file), contents, read_line })
+        Ok(OpenedFile { path, source: Source::File(file), contents, read_line })
     }
 
-    /// The only one of these tables that fits the subject. Sheets with notes or look-up lists don't; of two that do, none is dropped.
-    fn of_converted(
+    /// Selects the one table that matches the subject, skipping sheets of remarks or lookup lists. Several matches are an error, so that no
+    /// data is silently dropped.
+    fn from_converted(
         path: PathBuf,
         files: Vec<InputFile>,
         mapping: &Mapping,
@@ -107,32 +109,33 @@ impl OpenedFile {
         read_line: Arc<ReadLine>,
     ) -> Result<OpenedFile, Failure> {
         let mapping = Mapping { separator: Some(','), ..mapping.clone() };
-        let (mut fitting, mut unfit) = (Vec::new(), Vec::new());
-        let is_choice = files.len() > 1;
+        let (mut matching, mut skipped) = (Vec::new(), Vec::new());
+        let has_several_sheets = files.len() > 1;
         for file in files {
             let table =
                 Table::detect_parallel(core_count(), &|| file.read(), TextFormat::plain(), &mapping, subject);
             match (table, &file.sheet) {
-                (Ok(table), Some(sheet)) if is_choice && has_only_remarks(&file, &table) => {
-                    unfit.push(format!("sheet {sheet} is not read: it has remarks and no rows"));
+                (Ok(table), Some(sheet)) if has_several_sheets && has_only_remarks(&file, &table) => {
+                    skipped.push(format!("sheet {sheet} is not read: it has remarks and no rows"));
                 }
-                (Ok(table), _) => fitting.push((file, table)),
-                (Err(error), Some(sheet)) => unfit.push(format!("sheet {sheet} is not read: {error}")),
+                (Ok(table), _) => matching.push((file, table)),
+                (Err(error), Some(sheet)) => skipped.push(format!("sheet {sheet} is not read: {error}")),
                 (Err(error), None) => return Err(table_failure(&path, error)),
             }
         }
-        if fitting.len() > 1 {
-            let names: Vec<&str> = fitting.iter().filter_map(|(file, _)| file.sheet.as_deref()).collect();
-            let what = format!("several sheets match: {}; name one at a time with --sheet", names.join(", "));
-            return Err(Failure::Usage(format!("{}: {what}", path.display())));
+        if matching.len() > 1 {
+            let names: Vec<&str> = matching.iter().filter_map(|(file, _)| file.sheet.as_deref()).collect();
+            let message =
+                format!("several sheets match: {}; name one at a time with --sheet", names.join(", "));
+            return Err(Failure::Usage(format!("{}: {message}", path.display())));
         }
-        let Some((mut file, table)) = fitting.pop() else {
-            return Err(Failure::Usage(format!("{}: {}", path.display(), unfit.join("\n"))));
+        let Some((mut file, table)) = matching.pop() else {
+            return Err(Failure::Usage(format!("{}: {}", path.display(), skipped.join("\n"))));
         };
-        file.notes.append(&mut unfit);
+        file.warnings.append(&mut skipped);
         Ok(OpenedFile {
             path,
-            source: Source::Kept(file),
+            source: Source::File(file),
             contents: Contents::Table(Box::new(table)),
             read_line,
         })
@@ -151,10 +154,10 @@ impl OpenedFile {
         table.write_by_position(HEADER_BYTES_MAX)
     }
 
-    /// Its rows from the first, and a bar that moves as they are read.
+    /// Returns the rows from the start, and a progress bar that tracks them.
     pub fn rows(&mut self) -> Result<(Rows, ProgressBar), Failure> {
         let (bytes, bar) = match &mut self.source {
-            Source::Kept(file) => {
+            Source::File(file) => {
                 file.read_with_bar().map_err(|error| file_failure("read", &self.path, &error))?
             }
             Source::Stream(stream) => {
@@ -168,8 +171,8 @@ impl OpenedFile {
         let rows: Rows = match &self.contents {
             Contents::Table(table) => Box::new(table.rows(bytes)),
             Contents::Lines(text) => Box::new(json_rows(text.lines(bytes), read_line)),
-            Contents::LinesInCells(text, form) => {
-                let mut records = form.records(text.lines(bytes));
+            Contents::LinesInCells(text, layout) => {
+                let mut records = layout.records(text.lines(bytes));
                 let records = std::iter::from_fn(move || records.next_record().transpose());
                 Box::new(records.map(move |record| {
                     Ok(match record? {
@@ -182,18 +185,17 @@ impl OpenedFile {
         Ok((rows, bar))
     }
 
-    /// What the operator named.
+    /// The path given on the command line.
     pub fn path(&self) -> &Path {
         &self.path
     }
 
-    /// Whether its rows can be read more than once.
-    pub fn is_kept(&self) -> bool {
-        matches!(self.source, Source::Kept(_))
+    pub fn is_rereadable(&self) -> bool {
+        matches!(self.source, Source::File(_))
     }
 
-    /// How its rejected rows are written.
-    pub fn rejects_form(&self) -> RejectsForm {
+    /// The format for this file's rejected rows.
+    pub fn rejects_format(&self) -> RejectsForm {
         match &self.contents {
             Contents::Table(table) => {
                 let (separator, header) = (table.layout.separator, table.layout.header.clone());
@@ -213,17 +215,17 @@ impl OpenedFile {
 impl fmt::Display for OpenedFile {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{}: ", self.path.display())?;
-        let file = if let Source::Kept(file) = &self.source { Some(file) } else { None };
+        let file = if let Source::File(file) = &self.source { Some(file) } else { None };
         file.iter().flat_map(|file| &file.sheet).try_for_each(|sheet| write!(f, "the sheet {sheet}, "))?;
         match &self.contents {
             Contents::Table(table) => table.fmt(f)?,
             Contents::Lines(text) | Contents::LinesInCells(text, _) => write!(f, "{text}, lines of JSON")?,
         }
-        file.iter().flat_map(|file| &file.notes).try_for_each(|note| write!(f, "\nwarning: {note}"))
+        file.iter().flat_map(|file| &file.warnings).try_for_each(|warning| write!(f, "\nwarning: {warning}"))
     }
 }
 
-/// A sheet of remarks has the form of a list.
+/// Detects a sheet of prose, which would otherwise pass as a one-column list.
 fn has_only_remarks(file: &InputFile, table: &Table) -> bool {
     let is_remark =
         |row: io::Result<Row>| matches!(row, Ok(Row::Ready(row)) if is_prose(row.customer.as_str()));
@@ -238,7 +240,7 @@ fn json_rows(mut lines: FileLines, read_line: Arc<ReadLine>) -> impl Iterator<It
                 Ok(Some(line)) if line.is_blank() => {}
                 Ok(Some(line)) => {
                     return Some(Ok(match line.text() {
-                        Ok(text) => read_line(line.number, &original(text)),
+                        Ok(text) => read_line(line.number, &original_row(text)),
                         Err(reject) => Row::Rejected(reject),
                     }));
                 }
@@ -258,18 +260,18 @@ fn first_line(mut lines: FileLines) -> io::Result<String> {
     Ok(String::new())
 }
 
-/// Whether the name says that there are lines of JSON, even if the first is broken.
-fn named_as_lines(path: &Path) -> bool {
+/// A file with such an extension is read as NDJSON even if its first line is malformed.
+fn has_json_extension(path: &Path) -> bool {
     let name = path.to_string_lossy().to_ascii_lowercase();
     let name = name.strip_suffix(".gz").unwrap_or(&name);
-    [".ndjson", ".jsonl", ".json"].iter().any(|ending| name.ends_with(ending))
+    [".ndjson", ".jsonl", ".json"].iter().any(|extension| name.ends_with(extension))
 }
 
-/// Why a table is not read, with the name of its file.
+/// Adds the file's name to a table error.
 pub fn table_failure(path: &Path, error: TableError) -> Failure {
     match error {
         TableError::Io(error) => Failure::Failed(format!("can't read {}: {error}", path.display())),
-        TableError::Format(what) => Failure::Usage(format!("{}: {what}", path.display())),
+        TableError::Format(message) => Failure::Usage(format!("{}: {message}", path.display())),
     }
 }
 
@@ -289,11 +291,14 @@ mod tests {
         let mut file =
             OpenedFile::open(&path, &Mapping::default(), subject, Box::new(read_event)).expect("opened");
         let (rows, _) = file.rows().expect("rows");
-        let told = |row: io::Result<Row>| match row.expect("read") {
+        let describe = |row: io::Result<Row>| match row.expect("read") {
             Row::Ready(row) => (row.line, row.customer.as_str().to_owned()),
             Row::Rejected(reject) => (reject.line, reject.code),
         };
         let expected = [(1, "a"), (4, "bad_json"), (5, "ü"), (6, "not_utf8"), (7, "b")];
-        assert_eq!(rows.map(told).collect::<Vec<_>>(), expected.map(|(line, text)| (line, text.to_owned())));
+        assert_eq!(
+            rows.map(describe).collect::<Vec<_>>(),
+            expected.map(|(line, text)| (line, text.to_owned()))
+        );
     }
 }
