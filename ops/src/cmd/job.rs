@@ -25,26 +25,26 @@ pub enum JobCommand {
     },
 }
 
-/// Runs one verb.
 pub fn run(command: &JobCommand, call: &CallArgs) -> Result<(), Failure> {
-    let (client, shape) = call.client_and_format();
+    let (client, format) = call.client_and_format();
     let scan = match command {
         JobCommand::List => {
-            let answer = client.get::<JobsAnswer>("/v1/jobs")?;
-            let scans = match answer.scans.as_deref() {
+            let response = client.get::<JobsAnswer>("/v1/jobs")?;
+            let scans = match response.scans.as_deref() {
                 None => "\n\nthe scans of the cluster could not be read from the store".to_owned(),
                 Some([]) => String::new(),
                 Some(scans) => format!("\n\nscans of the cluster\n{}", render_scans(scans)),
             };
-            answer.print(shape, &format!("jobs of node {}\n{}{scans}", answer.node, render(&answer.jobs)));
+            response
+                .print(format, &format!("jobs of node {}\n{}{scans}", response.node, render(&response.jobs)));
             return Ok(());
         }
         JobCommand::Show { id } => client.get::<ScanAnswer>(&format!("/v1/jobs/{}", encode(id)))?,
         JobCommand::Cancel { id } => client.post_empty(&format!("/v1/jobs/{}/cancel", encode(id)))?,
     };
     let mut nodes = Table::new(&["node", "customers>"]);
-    scan.walked_by_node.iter().for_each(|(node, walked)| nodes.push(&[node, &format_count(*walked)]));
-    scan.print(shape, &format!("{}\n\n{nodes}", render_scans(std::slice::from_ref(&*scan))));
+    scan.walked_by_node.iter().for_each(|(node, scanned)| nodes.push(&[node, &format_count(*scanned)]));
+    scan.print(format, &format!("{}\n\n{nodes}", render_scans(std::slice::from_ref(&*scan))));
     Ok(())
 }
 
@@ -53,9 +53,9 @@ fn render_scans(scans: &[ScanAnswer]) -> Table {
         Table::new(&["id", "kind", "state", "progress>", "customers>", "parts done>", "started", "ended"]);
     for scan in scans {
         let ScanAnswer { id, kind, started_at, ended_at, .. } = scan;
-        let (progress, walked) = (format!("{:.1} %", scan.progress * 100.0), format_count(scan.walked));
+        let (progress, scanned) = (format!("{:.1} %", scan.progress * 100.0), format_count(scan.walked));
         let parts = format!("{} of {}", scan.parts_done, scan.parts);
-        table.push(&[id, kind, &variant_name(scan.state), &progress, &walked, &parts, started_at, ended_at]);
+        table.push(&[id, kind, &variant_name(scan.state), &progress, &scanned, &parts, started_at, ended_at]);
     }
     table
 }

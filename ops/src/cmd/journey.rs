@@ -41,7 +41,7 @@ pub struct JourneyArgs {
     pub journey: String,
     /// Customers at step FROM continue at step TO of the active version, or at `end`. Others continue at the
     /// step of the same name; where there is none, they stay. Repeat the flag for each step
-    #[arg(long = "step", value_name = "FROM=TO", value_parser = step_move)]
+    #[arg(long = "step", value_name = "FROM=TO", value_parser = parse_step_mapping)]
     pub steps: Vec<(String, String)>,
     /// Rate limit in customers per second
     #[arg(long, default_value_t = 200, value_parser = clap::value_parser!(u32).range(1..=100_000))]
@@ -50,14 +50,13 @@ pub struct JourneyArgs {
     pub call: CallArgs,
 }
 
-fn step_move(text: &str) -> Result<(String, String), String> {
+fn parse_step_mapping(text: &str) -> Result<(String, String), String> {
     match text.split_once('=') {
         Some((from, to)) if !from.is_empty() && !to.is_empty() => Ok((from.to_owned(), to.to_owned())),
         _ => Err("write FROM=TO".to_owned()),
     }
 }
 
-/// Runs one verb.
 pub fn run(command: &JourneyCommand) -> Result<(), Failure> {
     match command {
         JourneyCommand::Plan(args) => plan(args),
@@ -67,22 +66,22 @@ pub fn run(command: &JourneyCommand) -> Result<(), Failure> {
 }
 
 fn messages(journey: &str, call: &CallArgs) -> Result<(), Failure> {
-    let (client, shape) = call.client_and_format();
-    let answer = client.get::<JourneyMessages>(&format!("/v1/journeys/{}/messages", encode(journey)))?;
+    let (client, format) = call.client_and_format();
+    let response = client.get::<JourneyMessages>(&format!("/v1/journeys/{}/messages", encode(journey)))?;
     let mut table = Table::new(&["step", "messages>", "result"]);
-    for StepMessages { step, messages } in &answer.steps {
+    for StepMessages { step, messages } in &response.steps {
         table.push(&[step, &format_count(messages.sent), &"sent"]);
-        for (why, count) in messages.unsent_reasons() {
-            table.push(&[step, &format_count(count), &why]);
+        for (reason, count) in messages.unsent_reasons() {
+            table.push(&[step, &format_count(count), &reason]);
         }
     }
-    answer.print(shape, &table.to_string());
+    response.print(format, &table.to_string());
     Ok(())
 }
 
-/// Who stands at a step of a version, and where a migration leads.
+/// Groups the customers of a migration plan by version, step and destination.
 #[derive(Debug, PartialEq, Eq, PartialOrd, Ord)]
-struct Stop {
+struct PlanGroup {
     version: String,
     step: String,
     to: Destination,
@@ -91,28 +90,28 @@ struct Stop {
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 enum Destination {
     /// Already in the active version.
-    Nowhere,
-    /// There.
-    To(String),
-    /// No step is named for it.
-    Stays,
+    UpToDate,
+    /// Moves to this step of the active version.
+    Step(String),
+    /// Stays in the old version, because no step matches.
+    Unmapped,
 }
 
 impl Destination {
-    fn word(&self) -> String {
+    fn label(&self) -> String {
         match self {
-            Destination::Nowhere => "stays: active version".to_owned(),
-            Destination::To(step) => step.clone(),
-            Destination::Stays => "stays; name a step with --step".to_owned(),
+            Destination::UpToDate => "stays: active version".to_owned(),
+            Destination::Step(step) => step.clone(),
+            Destination::Unmapped => "stays; name a step with --step".to_owned(),
         }
     }
 }
 
-/// Everybody in the journey, page by page.
-fn each_page(
+/// Visits the positions of all customers in the journey, page by page.
+fn for_each_page(
     client: &Client,
     journey: &str,
-    mut see: impl FnMut(&JourneyPositionsPage) -> Result<(), Failure>,
+    mut visit: impl FnMut(&JourneyPositionsPage) -> Result<(), Failure>,
 ) -> Result<(), Failure> {
     let query = |cursor| JourneyPositionsQuery { journey: journey.to_owned(), limit: Some(1_000), cursor };
     for page in pages(|cursor| client.query::<JourneyPositionsPage>("/v1/journeys", &query(cursor))) {
@@ -120,47 +119,56 @@ fn each_page(
         if page.version.is_none() {
             return Err(Failure::Failed(format!("the active playbook has no journey {journey}")));
         }
-        see(&page)?;
+        visit(&page)?;
     }
     Ok(())
 }
 
-fn destination(args: &JourneyArgs, page: &JourneyPositionsPage, one: &JourneyPositionAnswer) -> Destination {
-    if Some(&one.version) == page.version.as_ref() {
-        return Destination::Nowhere;
+fn destination(
+    args: &JourneyArgs,
+    page: &JourneyPositionsPage,
+    position: &JourneyPositionAnswer,
+) -> Destination {
+    if Some(&position.version) == page.version.as_ref() {
+        return Destination::UpToDate;
     }
-    let step = one.step.to_string();
-    let named = args.steps.iter().find(|(from, _)| *from == step).map(|(_, to)| to.clone());
-    let has = |step: &String| page.steps.iter().any(|known| **known == **step);
-    named.or_else(|| Some(step).filter(has)).map_or(Destination::Stays, Destination::To)
+    let step = position.step.to_string();
+    let mapped = args.steps.iter().find(|(from, _)| *from == step).map(|(_, to)| to.clone());
+    let exists = |step: &String| page.steps.iter().any(|active_step| **active_step == **step);
+    mapped.or_else(|| Some(step).filter(exists)).map_or(Destination::Unmapped, Destination::Step)
 }
 
 fn plan(args: &JourneyArgs) -> Result<(), Failure> {
-    let (client, shape) = args.call.client_and_format();
-    let mut places: BTreeMap<Stop, u64> = BTreeMap::new();
-    each_page(&client, &args.journey, |page| {
-        for one in &page.standing {
-            let place = Stop {
-                version: one.version.to_string(),
-                step: one.step.to_string(),
-                to: destination(args, page, one),
+    let (client, format) = args.call.client_and_format();
+    let mut groups: BTreeMap<PlanGroup, u64> = BTreeMap::new();
+    for_each_page(&client, &args.journey, |page| {
+        for position in &page.standing {
+            let group = PlanGroup {
+                version: position.version.to_string(),
+                step: position.step.to_string(),
+                to: destination(args, page, position),
             };
-            *places.entry(place).or_default() += 1;
+            *groups.entry(group).or_default() += 1;
         }
         Ok(())
     })?;
-    match shape {
+    match format {
         Shape::Json => {
-            let rows = places.iter().map(|(place, count)| {
-                let to = if let Destination::To(step) = &place.to { Some(step) } else { None };
-                json!({"version": place.version, "step": place.step, "count": count, "to": to})
+            let rows = groups.iter().map(|(group, count)| {
+                let to = if let Destination::Step(step) = &group.to { Some(step) } else { None };
+                json!({"version": group.version, "step": group.step, "count": count, "to": to})
             });
             print_json(&json!({"journey": args.journey, "places": rows.collect::<Vec<_>>()}));
         }
         Shape::Text => {
             let mut table = Table::new(&["version", "step", "customers>", "goes to"]);
-            for (place, count) in &places {
-                table.row([place.version.clone(), place.step.clone(), format_count(*count), place.to.word()]);
+            for (group, count) in &groups {
+                table.row([
+                    group.version.clone(),
+                    group.step.clone(),
+                    format_count(*count),
+                    group.to.label(),
+                ]);
             }
             print(&table);
         }
@@ -169,28 +177,30 @@ fn plan(args: &JourneyArgs) -> Result<(), Failure> {
 }
 
 fn migrate(args: &JourneyArgs) -> Result<(), Failure> {
-    let (client, shape) = args.call.client_and_format();
+    let (client, format) = args.call.client_and_format();
     let (mut moved, mut stayed) = (0, 0);
     let rate_limit = RateLimit::new(args.rate);
-    each_page(&client, &args.journey, |page| {
+    for_each_page(&client, &args.journey, |page| {
         let mut seen = BTreeSet::new();
-        for one in &page.standing {
-            match destination(args, page, one) {
-                Destination::Nowhere => {}
-                Destination::Stays => stayed += 1,
-                Destination::To(_) if !seen.insert(&one.customer) => {}
-                Destination::To(_) => {
+        for position in &page.standing {
+            match destination(args, page, position) {
+                Destination::UpToDate => {}
+                Destination::Unmapped => stayed += 1,
+                Destination::Step(_) if !seen.insert(&position.customer) => {}
+                Destination::Step(_) => {
                     rate_limit.wait();
-                    let path = customer_path(&one.customer, "/journeys");
-                    let body =
-                        JourneyMoveBody { journey: args.journey.as_str().into(), steps: steps(args, page) };
+                    let path = customer_path(&position.customer, "/journeys");
+                    let body = JourneyMoveBody {
+                        journey: args.journey.as_str().into(),
+                        steps: step_mapping(args, page),
+                    };
                     moved += client.post::<MoveJourneyAnswer>(&path, &body)?.moved as u64;
                 }
             }
         }
         Ok(())
     })?;
-    match shape {
+    match format {
         Shape::Json => print_json(&json!({"journey": args.journey, "moved": moved, "stayed": stayed})),
         Shape::Text => {
             print(&format!(
@@ -204,9 +214,9 @@ fn migrate(args: &JourneyArgs) -> Result<(), Failure> {
 }
 
 /// Maps each step of the active version to itself, and adds the explicit mappings.
-fn steps(args: &JourneyArgs, page: &JourneyPositionsPage) -> BTreeMap<Name, Name> {
-    let own = page.steps.iter().map(|step| (step.clone(), step.clone()));
-    own.chain(args.steps.iter().map(|(from, to)| (from.as_str().into(), to.as_str().into()))).collect()
+fn step_mapping(args: &JourneyArgs, page: &JourneyPositionsPage) -> BTreeMap<Name, Name> {
+    let identity = page.steps.iter().map(|step| (step.clone(), step.clone()));
+    identity.chain(args.steps.iter().map(|(from, to)| (from.as_str().into(), to.as_str().into()))).collect()
 }
 
 #[cfg(test)]
@@ -227,10 +237,10 @@ mod tests {
                 "{version} {step}"
             );
         };
-        check("v2", "s1", Destination::Nowhere);
-        check("v1", "s1", Destination::To("s1".to_owned()));
-        check("v1", "s2", Destination::To("s9".to_owned()));
-        check("v1", "s3", Destination::To("end".to_owned()));
-        check("v1", "s4", Destination::Stays);
+        check("v2", "s1", Destination::UpToDate);
+        check("v1", "s1", Destination::Step("s1".to_owned()));
+        check("v1", "s2", Destination::Step("s9".to_owned()));
+        check("v1", "s3", Destination::Step("end".to_owned()));
+        check("v1", "s4", Destination::Unmapped);
     }
 }

@@ -1,9 +1,9 @@
-//! `rapport learning`: what decisions know from responses.
+//! `rapport learning`: inspects, imports and trains models.
 
 mod cards;
 mod import;
 mod ubjson;
-mod alike;
+mod lookalike;
 mod train;
 
 use crate::cmd::flags::CallArgs;
@@ -30,7 +30,7 @@ pub enum LearningCommand {
     /// Import a LightGBM or XGBoost model into the active playbook, as a tag or as an offer's propensity
     Import(import::ImportModelArgs),
     /// Find a lookalike audience for a segment or a list
-    Alike(alike::AlikeArgs),
+    Alike(lookalike::AlikeArgs),
     /// Train a policy offline from a log of steps (reinforcement learning), as the central policy does; needs
     /// no node
     #[command(after_help = train::TRAIN_HELP)]
@@ -41,16 +41,16 @@ pub fn run(command: &LearningCommand) -> Result<(), Failure> {
     match command {
         LearningCommand::Show { offer, limit, call } => show(offer.as_deref(), *limit, call),
         LearningCommand::Import(args) => import::run(args),
-        LearningCommand::Alike(args) => alike::run(args),
+        LearningCommand::Alike(args) => lookalike::run(args),
         LearningCommand::Train(args) => train::run(args),
     }
 }
 
 fn show(offer: Option<&str>, limit: u16, call: &CallArgs) -> Result<(), Failure> {
-    let (client, shape) = call.client_and_format();
+    let (client, format) = call.client_and_format();
     let query = LearningQuery { offer: offer.map(str::to_owned), channel: None, limit: Some(limit.into()) };
     let learned = client.query::<LearningAnswer>("/v1/learning", &query)?;
-    match shape {
+    match format {
         Shape::Json => print_json(&learned.json()),
         Shape::Text => {
             print(&render(&learned));
@@ -61,7 +61,7 @@ fn show(offer: Option<&str>, limit: u16, call: &CallArgs) -> Result<(), Failure>
 }
 
 fn render(learned: &LearningAnswer) -> String {
-    let head = match learned.enabled {
+    let header = match learned.enabled {
         true => format!("priors are updated from responses, strength {}", learned.strength.show()),
         false => "priors are fixed as configured".to_owned(),
     };
@@ -71,24 +71,23 @@ fn render(learned: &LearningAnswer) -> String {
         table.push(&[offer, channel, shown, clicked, accepted, &percent(*prior), &percent(*learned)]);
     }
     let more = if learned.truncated { "\n\nThere are more; raise --limit." } else { "" };
-    let model = model(&learned.model);
+    let model = describe_model(&learned.model);
     format!(
-        "{head}; {} impressions counted, {} of them accepted; {} updates not used yet\n{model}\n{table}{more}",
+        "{header}; {} impressions counted, {} of them accepted; {} updates not used yet\n{model}\n{table}{more}",
         learned.impressions, learned.accepted, learned.waiting,
     )
 }
 
-/// The model in a few sentences.
-fn model(model: &LearnedModelAnswer) -> String {
-    let who = match &*model.decides {
+fn describe_model(model: &LearnedModelAnswer) -> String {
+    let scorer = match &*model.decides {
         "interactions" => "The learned model decides".to_owned(),
         "bayes" => "Priors and affinities decide".to_owned(),
         tier => format!("The learned model `{tier}` decides"),
     };
-    let mut told = format!("{who}: {}\n", model.why);
+    let mut text = format!("{scorer}: {}\n", model.why);
     if model.table.is_some() {
         let reads = &model.reads;
-        told += &format!(
+        text += &format!(
             "It was trained on {} outcomes at {}, and reads {}\n",
             model.learned_from,
             model.learned_at.map(|at| at.0.to_string()).show(),
@@ -96,13 +95,13 @@ fn model(model: &LearnedModelAnswer) -> String {
         );
     }
     if let Some(offer) = &model.best_for_all {
-        told += &format!(
+        text += &format!(
             "A top recommendation yields {:.3} on average; {offer} for everybody would yield {:.3}\n",
             model.reward,
             model.best_for_all_reward.unwrap_or_default(),
         );
     }
-    told
+    text
 }
 
 fn percent(probability: f64) -> String {
@@ -116,7 +115,7 @@ mod tests {
     use serde_json::json;
 
     #[test]
-    fn priors_are_shown_beside_what_moved_them() {
+    fn priors_are_shown_with_their_response_counts() {
         let learned = json!({
             "enabled": true, "strength": 200.0, "evidence": "ab", "impressions": 100, "accepted": 10, "waiting": 3, "truncated": false,
             "model": {"decides": "interactions", "why": "the playbook says so", "table": "cd",

@@ -56,26 +56,25 @@ pub enum MessageCommand {
     },
 }
 
-/// Runs one verb.
 pub fn run(command: &MessageCommand, call: &CallArgs) -> Result<(), Failure> {
-    let (client, shape) = call.client_and_format();
+    let (client, format) = call.client_and_format();
     match command {
         MessageCommand::Hold(args) => hold::hold(args, call)?,
         MessageCommand::Release { hold } => hold::release(hold, call)?,
         MessageCommand::Waiting { channel } => waiting::run(channel.as_deref(), call)?,
         MessageCommand::Unsent => {
-            let all = pages(|cursor| {
+            let unsent_pages = pages(|cursor| {
                 client.query::<UnsentPage>("/v1/unsent", &EngagedQuery { limit: None, cursor })
             });
             let (mut unsent, mut raw) = (Vec::new(), Vec::new());
-            for page in all {
+            for page in unsent_pages {
                 let page = page?;
-                match shape {
+                match format {
                     Shape::Json => raw.extend(raw_items!(page.unsent)),
                     Shape::Text => unsent.extend(page.into_inner().unsent),
                 }
             }
-            match shape {
+            match format {
                 Shape::Json => print_json(&json!({ "unsent": raw })),
                 Shape::Text => print(&render(&unsent)),
             }
@@ -87,22 +86,22 @@ pub fn run(command: &MessageCommand, call: &CallArgs) -> Result<(), Failure> {
                 channel: channel.as_deref().map(Name::from),
                 ..MessageTest::default()
             };
-            let answer =
+            let response =
                 client.post::<MessageTestAnswer>(&customer_path(customer, "/test-messages"), &test)?;
-            answer.print(shape, &answer.content);
-            if answer.result != "sent" {
-                let (result, detail) = (&answer.result, answer.detail.show());
+            response.print(format, &response.content);
+            if response.result != "sent" {
+                let (result, detail) = (&response.result, response.detail.show());
                 return Err(Failure::Failed(format!("{}: {detail}", result.replace('_', " "))));
             }
-            say(&format_args!("sent to {} by {}, marked as a test", answer.to, answer.channel));
+            say(&format_args!("sent to {} by {}, marked as a test", response.to, response.channel));
         }
         MessageCommand::Retry { id, contact_id } => {
             let path = customer_path(id, &format!("/contacts/{}/retry", encode(contact_id)));
-            let sent = client.post_empty::<ResendAnswer>(&path)?;
-            let on_its_way = sent.contact_id.as_ref().map(|contact| format!("queued as contact {contact}"));
+            let response = client.post_empty::<ResendAnswer>(&path)?;
+            let queued = response.contact_id.as_ref().map(|contact| format!("queued as contact {contact}"));
             let not_sent =
                 "not sent: the message waits for the end of quiet hours, or it may not be sent any more";
-            sent.print(shape, &show_or(&on_its_way, not_sent));
+            response.print(format, &show_or(&queued, not_sent));
         }
     }
     Ok(())
@@ -110,10 +109,18 @@ pub fn run(command: &MessageCommand, call: &CallArgs) -> Result<(), Failure> {
 
 fn render(unsent: &[UnsentMessage]) -> String {
     let mut table = Table::new(&["failed at", "customer", "contact", "channel", "why", "attempts>", ""]);
-    for UnsentMessage { customer, unsent: one } in unsent {
-        let doubt = if one.doubtful { "may have been sent; " } else { "" };
-        let detail = format!("{doubt}{}", one.detail);
-        table.push(&[&one.at, customer, &one.contact_id, &one.channel, &one.code, &one.attempts, &detail]);
+    for UnsentMessage { customer, unsent: message } in unsent {
+        let caveat = if message.doubtful { "may have been sent; " } else { "" };
+        let detail = format!("{caveat}{}", message.detail);
+        table.push(&[
+            &message.at,
+            customer,
+            &message.contact_id,
+            &message.channel,
+            &message.code,
+            &message.attempts,
+            &detail,
+        ]);
     }
     table.or_if_empty("no unsent messages")
 }

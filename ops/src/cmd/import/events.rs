@@ -65,7 +65,7 @@ pub fn run(args: &EventsArgs) -> Result<(), Failure> {
     });
     if let Some(record) = record {
         // Unacknowledged rows may have been applied.
-        record.finish(&args.file, &busiest, counts.changed + counts.unchanged + counts.unanswered());
+        record.finish(&args.file, &busiest, counts.changed + counts.unchanged + counts.unacknowledged());
     }
     result
 }

@@ -109,9 +109,9 @@ impl InputFile {
 fn convert_sheets(path: &Path, sheet_name: Option<&str>) -> Result<Vec<InputFile>, Failure> {
     let sheets = read_sheets(path, sheet_name)
         .map_err(|error| Failure::Usage(format!("{}: {error}", path.display())))?;
-    let file = |Sheet { name, table, notes }| InputFile {
+    let file = |Sheet { name, table, warnings }| InputFile {
         sheet: Some(name),
-        warnings: notes,
+        warnings,
         ..InputFile::from_converted(table)
     };
     Ok(sheets.into_iter().map(file).collect())

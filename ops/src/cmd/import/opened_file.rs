@@ -2,7 +2,7 @@
 
 use super::input_file::{Input, InputFile};
 use super::json_row::{ReadLine, original_row};
-use super::rejects::RejectsForm;
+use super::rejects::RejectsFormat;
 use super::transfer::core_count;
 use crate::error::{Failure, file_failure};
 use crate::output::bytes_bar;
@@ -195,18 +195,18 @@ impl OpenedFile {
     }
 
     /// The format for this file's rejected rows.
-    pub fn rejects_format(&self) -> RejectsForm {
+    pub fn rejects_format(&self) -> RejectsFormat {
         match &self.contents {
             Contents::Table(table) => {
                 let (separator, header) = (table.layout.separator, table.layout.header.clone());
-                RejectsForm::Table {
+                RejectsFormat::Table {
                     separator,
                     header,
                     columns: table.layout.columns.clone(),
-                    is_marked: table.is_transcoded(),
+                    needs_bom: table.is_transcoded(),
                 }
             }
-            Contents::Lines(_) | Contents::LinesInCells(..) => RejectsForm::Lines,
+            Contents::Lines(_) | Contents::LinesInCells(..) => RejectsFormat::Lines,
         }
     }
 }

@@ -16,43 +16,42 @@ use std::path::{Path, PathBuf};
 /// Maximum rows printed without a file; more would bury the other output.
 const PRINTED_MAX: u64 = 10;
 
-/// What the rows are like.
+/// The format of the original rows.
 #[derive(Clone, Debug)]
-pub enum RejectsForm {
+pub enum RejectsFormat {
     /// Lines of JSON.
     Lines,
     /// Records of a table.
     Table {
-        /// What separates their cells.
         separator: char,
-        /// The line that names the columns.
+        /// The original header line.
         header: String,
-        /// The names in it.
+        /// The column names.
         columns: Vec<String>,
-        /// It came from a program that reads UTF-8 only behind a byte-order mark.
-        is_marked: bool,
+        /// Whether to write a byte-order mark, which the originating program needs to recognise UTF-8.
+        needs_bom: bool,
     },
 }
 
-/// Takes rejected rows as they come.
+/// A streaming writer of rejected rows.
 pub struct Rejects {
-    to: To,
-    form: RejectsForm,
+    sink: Sink,
+    format: RejectsFormat,
     path: PathBuf,
     count: u64,
 }
 
-enum To {
+enum Sink {
     Stderr,
     Lines(BufWriter<File>),
     Table(BufWriter<File>),
 }
 
 impl Rejects {
-    /// Begins the file at once, so that a place one can't write to is found before the first row is sent.
-    pub fn open(path: Option<&Path>, imported: &Path, form: RejectsForm) -> Result<Self, Failure> {
+    /// Creates the file immediately, so that an unwritable path fails before any row is sent.
+    pub fn open(path: Option<&Path>, imported: &Path, format: RejectsFormat) -> Result<Self, Failure> {
         let Some(path) = path else {
-            return Ok(Rejects { to: To::Stderr, form, path: PathBuf::new(), count: 0 });
+            return Ok(Rejects { sink: Sink::Stderr, format, path: PathBuf::new(), count: 0 });
         };
         let is_same =
             path.canonicalize().is_ok_and(|path| imported.canonicalize().is_ok_and(|other| path == other));
@@ -63,25 +62,25 @@ impl Rejects {
             )));
         }
         let file = BufWriter::new(File::create(path).map_err(|error| file_failure("write", path, &error))?);
-        let ending = path.extension().map(|ending| ending.to_string_lossy().to_ascii_lowercase());
-        let is_table = matches!(ending.as_deref(), Some("csv" | "tsv" | "txt"));
-        let to = if is_table { To::Table(file) } else { To::Lines(file) };
-        let mut rejects = Rejects { to, form, path: path.to_owned(), count: 0 };
+        let extension = path.extension().map(|extension| extension.to_string_lossy().to_ascii_lowercase());
+        let is_table = matches!(extension.as_deref(), Some("csv" | "tsv" | "txt"));
+        let sink = if is_table { Sink::Table(file) } else { Sink::Lines(file) };
+        let mut rejects = Rejects { sink, format, path: path.to_owned(), count: 0 };
         rejects.write_header()?;
         Ok(rejects)
     }
 
-    pub fn note(&mut self, reject: &Reject) -> Result<(), Failure> {
+    pub fn record(&mut self, reject: &Reject) -> Result<(), Failure> {
         self.count += 1;
         let Reject { line, customer, code, detail, raw, tag: _ } = reject;
-        let told = match &mut self.to {
-            To::Stderr => {
+        let result = match &mut self.sink {
+            Sink::Stderr => {
                 if self.count <= PRINTED_MAX {
                     say(&format_args!("line {line}: {detail} ({code})"));
                 }
                 return Ok(());
             }
-            To::Lines(file) => {
+            Sink::Lines(file) => {
                 let row = match serde_json::from_str::<&RawValue>(raw) {
                     Ok(_) => raw.trim().to_owned(),
                     Err(_) => json!(raw).to_string(),
@@ -92,42 +91,43 @@ impl Rejects {
                     "{{\"line\":{line},\"customer\":{customer},\"code\":{code},\"detail\":{detail},\"row\":{row}}}"
                 )
             }
-            To::Table(file) => {
-                let separator = self.form.separator();
+            Sink::Table(file) => {
+                let separator = self.format.separator();
                 let mut reasons = vec![
                     line.to_string(),
                     customer.clone().unwrap_or_default(),
                     code.clone(),
                     detail.clone(),
                 ];
-                if self.form.has_customer() {
+                if self.format.has_customer() {
                     reasons.remove(1);
                 }
                 let reasons: Vec<String> = reasons.iter().map(|reason| quoted(reason, separator)).collect();
-                // A quote that is open would swallow the rows behind it.
-                let is_record = matches!(self.form, RejectsForm::Table { .. }) && code != "unclosed_quote";
+                // An unclosed quote would swallow the following rows.
+                let is_record =
+                    matches!(self.format, RejectsFormat::Table { .. }) && code != "unclosed_quote";
                 let row = if is_record { raw.clone() } else { quoted(raw, separator) };
                 writeln!(file, "{}{separator}{row}", reasons.join(&separator.to_string()))
             }
         };
-        told.map_err(|error| file_failure("write", &self.path, &error))
+        result.map_err(|error| file_failure("write", &self.path, &error))
     }
 
-    /// Writes what is left, and says where the rejected rows are.
+    /// Flushes the file and prints its location.
     pub fn finish(&mut self) -> Result<(), Failure> {
-        let written = match &mut self.to {
-            To::Stderr => Ok(()),
-            To::Lines(file) | To::Table(file) => file.flush(),
+        let written = match &mut self.sink {
+            Sink::Stderr => Ok(()),
+            Sink::Lines(file) | Sink::Table(file) => file.flush(),
         };
         written.map_err(|error| file_failure("write", &self.path, &error))?;
-        match self.to {
-            To::Stderr if self.count > PRINTED_MAX => {
+        match self.sink {
+            Sink::Stderr if self.count > PRINTED_MAX => {
                 say(&format_args!(
                     "... and {} more; --rejects FILE keeps them all",
                     self.count - PRINTED_MAX
                 ));
             }
-            To::Lines(_) | To::Table(_) if self.count > 0 => {
+            Sink::Lines(_) | Sink::Table(_) if self.count > 0 => {
                 let path = self.path.display();
                 say(&format_args!("rejected rows are in {path}; fix them there and import that file"));
             }
@@ -137,33 +137,33 @@ impl Rejects {
     }
 
     fn write_header(&mut self) -> Result<(), Failure> {
-        let To::Table(file) = &mut self.to else { return Ok(()) };
-        let separator = self.form.separator();
+        let Sink::Table(file) = &mut self.sink else { return Ok(()) };
+        let separator = self.format.separator();
         let reasons =
-            REJECT_COLUMNS.iter().filter(|reason| **reason != "customer" || !self.form.has_customer());
-        let header = match &self.form {
-            RejectsForm::Lines => super::opened_file::ROW_COLUMN,
-            RejectsForm::Table { header, .. } => header,
+            REJECT_COLUMNS.iter().filter(|reason| **reason != "customer" || !self.format.has_customer());
+        let header = match &self.format {
+            RejectsFormat::Lines => super::opened_file::ROW_COLUMN,
+            RejectsFormat::Table { header, .. } => header,
         };
         let names: Vec<&str> = reasons.copied().chain([header]).collect();
-        let mark =
-            if matches!(self.form, RejectsForm::Table { is_marked: true, .. }) { "\u{feff}" } else { "" };
-        let written = writeln!(file, "{mark}{}", names.join(&separator.to_string()));
+        let bom =
+            if matches!(self.format, RejectsFormat::Table { needs_bom: true, .. }) { "\u{feff}" } else { "" };
+        let written = writeln!(file, "{bom}{}", names.join(&separator.to_string()));
         written.and_then(|()| file.flush()).map_err(|error| file_failure("write", &self.path, &error))
     }
 }
 
-impl RejectsForm {
+impl RejectsFormat {
     fn separator(&self) -> char {
         match self {
-            RejectsForm::Lines => ',',
-            RejectsForm::Table { separator, .. } => *separator,
+            RejectsFormat::Lines => ',',
+            RejectsFormat::Table { separator, .. } => *separator,
         }
     }
 
-    /// Whether the rows themselves name the customer under this name.
+    /// Whether the original rows already have a `customer` column.
     fn has_customer(&self) -> bool {
-        matches!(self, RejectsForm::Table { columns, .. } if columns.iter().any(|column| column == "customer"))
+        matches!(self, RejectsFormat::Table { columns, .. } if columns.iter().any(|column| column == "customer"))
     }
 }
 
@@ -172,20 +172,20 @@ mod tests {
     use super::*;
 
     #[test]
-    fn rejected_rows_are_kept_as_they_came_behind_the_reason() {
+    fn rejected_rows_are_written_verbatim_after_the_reason() {
         let dir = tempfile::tempdir().expect("a directory");
-        let check = |name: &str, form: &RejectsForm, written: &str, expected: &str| {
+        let check = |name: &str, format: &RejectsFormat, raw: &str, expected: &str| {
             let path = dir.path().join(name);
-            let mut rejects = Rejects::open(Some(&path), Path::new("rows"), form.clone()).expect("opened");
+            let mut rejects = Rejects::open(Some(&path), Path::new("rows"), format.clone()).expect("opened");
             let reject = Reject::new(7, "bad_value", "a \"b\", c");
             rejects
-                .note(&Reject { customer: Some("c1".to_owned()), raw: written.to_owned(), ..reject })
-                .expect("noted");
+                .record(&Reject { customer: Some("c1".to_owned()), raw: raw.to_owned(), ..reject })
+                .expect("recorded");
             rejects.finish().expect("finished");
             assert_eq!(std::fs::read_to_string(&path).expect("written"), expected);
         };
-        let table = |separator, header: &str| RejectsForm::Table {
-            is_marked: !header.is_ascii(),
+        let table = |separator, header: &str| RejectsFormat::Table {
+            needs_bom: !header.is_ascii(),
             separator,
             header: header.to_owned(),
             columns: header.split(separator).map(str::to_owned).collect(),
@@ -205,20 +205,20 @@ mod tests {
         );
         check(
             "r.csv",
-            &RejectsForm::Lines,
+            &RejectsFormat::Lines,
             "{\"a\":1}",
             &format!("line,customer,code,detail,row\n{reason},\"{{\"\"a\"\":1}}\"\n"),
         );
         let json = r#"{"line":7,"customer":"c1","code":"bad_value","detail":"a \"b\", c","row":"#;
-        check("r.ndjson", &RejectsForm::Lines, "{\"a\": 1}", &format!("{json}{{\"a\": 1}}}}\n"));
-        check("r.ndjson", &RejectsForm::Lines, "{\"half", &format!("{json}\"{{\\\"half\"}}\n"));
+        check("r.ndjson", &RejectsFormat::Lines, "{\"a\": 1}", &format!("{json}{{\"a\": 1}}}}\n"));
+        check("r.ndjson", &RejectsFormat::Lines, "{\"half", &format!("{json}\"{{\\\"half\"}}\n"));
     }
 
     #[test]
-    fn the_file_that_is_imported_is_not_written_over() {
+    fn input_file_is_not_overwritten() {
         let file = tempfile::NamedTempFile::new().expect("a file");
-        let refused =
-            Rejects::open(Some(file.path()), file.path(), RejectsForm::Lines).err().expect("refused");
-        assert!(refused.to_string().contains("name another"), "{refused}");
+        let error =
+            Rejects::open(Some(file.path()), file.path(), RejectsFormat::Lines).err().expect("refused");
+        assert!(error.to_string().contains("name another"), "{error}");
     }
 }

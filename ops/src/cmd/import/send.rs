@@ -1,9 +1,9 @@
-//! From a file to the node, and the account of all rows at the end.
+//! Sends an import file to the node and prints the row totals.
 
 use super::opened_file::{OpenedFile, Rows};
 use super::preview::preview_rows;
 use super::rejects::Rejects;
-use super::transfer::{self, ChunkAnswer, RejectedRow, RowCounts};
+use super::transfer::{self, ChunkResponse, RejectedRow, RowCounts};
 use crate::cmd::flags::CallArgs;
 use crate::error::Failure;
 use crate::output::{Shape, format_count, print, print_json, say};
@@ -20,7 +20,7 @@ use std::fmt;
 use std::path::PathBuf;
 use std::sync::atomic::{AtomicU64, Ordering};
 
-/// How a table is read.
+/// Flags that control how a table is parsed.
 #[derive(Clone, Debug, Default, Args)]
 pub struct TableArgs {
     /// Mapping file (YAML) that describes the table's format and columns; anything omitted is detected
@@ -36,14 +36,14 @@ impl TableArgs {
     pub fn read_mapping(&self) -> Result<Mapping, Failure> {
         let read = |path: &PathBuf| {
             Mapping::parse(&read_text(path)?)
-                .map_err(|what| Failure::Usage(format!("{}: {what}", path.display())))
+                .map_err(|error| Failure::Usage(format!("{}: {error}", path.display())))
         };
         let mapping = self.mapping.as_ref().map(read).transpose()?.unwrap_or_default();
         Ok(Mapping { sheet: self.sheet.clone().or(mapping.sheet), ..mapping })
     }
 }
 
-/// How a file is read, how its rows travel and where rejected ones go.
+/// Flags shared by the streaming imports.
 #[derive(Clone, Debug, Args)]
 pub struct TransferArgs {
     #[command(flatten)]
@@ -66,50 +66,49 @@ impl TransferArgs {
     }
 }
 
-/// Where rows go, and what the answer calls those that changed something and those that did not.
+/// An import endpoint.
 #[derive(Clone, Copy, Debug)]
 pub struct ImportRoute {
-    /// The route.
     pub path: &'static str,
-    /// The two words.
+    /// The labels for changed and for unchanged rows.
     pub outcomes: [&'static str; 2],
 }
 
 impl ImportRoute {
-    /// The route of events.
+    /// The endpoint for events.
     pub const EVENTS: Self = ImportRoute { path: "/v1/imports/events", outcomes: ["accepted", "duplicate"] };
 
-    /// A route for imports.
+    /// An endpoint that reports rows as applied or unchanged.
     pub fn import(path: &'static str) -> Self {
         ImportRoute { path, outcomes: ["applied", "unchanged"] }
     }
 }
 
-/// Says what was found, and sends all rows or shows the first.
-pub fn send(mut file: OpenedFile, to: ImportRoute, args: &TransferArgs) -> Result<(), Failure> {
+/// Prints the detected format and sends all rows, or previews the first rows in a dry run.
+pub fn send(mut file: OpenedFile, route: ImportRoute, args: &TransferArgs) -> Result<(), Failure> {
     say(&file);
     if args.dry_run {
         return preview_rows(&mut file, Shape::of(args.call.json));
     }
-    send_and_count(&mut file, to, args, |rows| rows).1
+    send_and_count(&mut file, route, args, |rows| rows).1
 }
 
 /// Sends all rows, and prints their results and then the totals. `watch` observes the rows.
 pub fn send_and_count<R: Iterator<Item = std::io::Result<Row>>>(
     file: &mut OpenedFile,
-    to: ImportRoute,
+    route: ImportRoute,
     args: &TransferArgs,
     watch: impl FnOnce(Rows) -> R,
 ) -> (RowCounts, Result<(), Failure>) {
-    let ImportRoute { path, outcomes } = to;
+    let ImportRoute { path, outcomes } = route;
     let header = file.write_by_position().map(|header| header + "\n");
-    let begun = Rejects::open(args.rejects.as_deref(), file.path(), file.rejects_format());
-    let ((rows, bar), mut rejects) = match begun.and_then(|rejects| Ok((file.rows()?, rejects))) {
-        Ok(begun) => begun,
+    let opened = Rejects::open(args.rejects.as_deref(), file.path(), file.rejects_format());
+    let ((rows, bar), mut rejects) = match opened.and_then(|rejects| Ok((file.rows()?, rejects))) {
+        Ok(opened) => opened,
         Err(failure) => return (RowCounts::default(), Err(failure)),
     };
-    let (client, shape) = args.call.client_and_format();
-    let understood = Mutex::new(UnderstoodWords::default());
+    let (client, format) = args.call.client_and_format();
+    let normalized = Mutex::new(NormalizedValues::default());
     let (unmatched, created) = (AtomicU64::new(0), AtomicU64::new(0));
     let deliver = |rows: &[u8]| {
         let lines = &[header.as_deref().unwrap_or_default().as_bytes(), rows].concat();
@@ -120,25 +119,36 @@ pub fn send_and_count<R: Iterator<Item = std::io::Result<Row>>>(
             retryable,
         };
         if path == ImportRoute::EVENTS.path {
-            let EventsAnswer { accepted, duplicate, rejected, created: new, .. } =
+            let EventsAnswer { accepted, duplicate, rejected, created: created_count, .. } =
                 client.post_lines::<EventsAnswer>(path, lines)?.into_inner();
-            created.fetch_add(new.unwrap_or(0), Ordering::Relaxed);
-            let rejected =
-                rejected.into_iter().map(|one| row(one.index, one.code, one.detail, one.retryable));
-            return Ok(ChunkAnswer { changed: accepted, unchanged: duplicate, rejected: rejected.collect() });
+            created.fetch_add(created_count.unwrap_or(0), Ordering::Relaxed);
+            let rejected = rejected
+                .into_iter()
+                .map(|reject| row(reject.index, reject.code, reject.detail, reject.retryable));
+            return Ok(ChunkResponse {
+                changed: accepted,
+                unchanged: duplicate,
+                rejected: rejected.collect(),
+            });
         }
-        let answer = client.post_lines::<ImportAnswer>(path, lines)?.into_inner();
-        unmatched.fetch_add(answer.unmatched, Ordering::Relaxed);
-        created.fetch_add(answer.created, Ordering::Relaxed);
-        understood.lock().add(&answer);
-        let rejected =
-            answer.rejected.into_iter().map(|one| row(one.index, one.code, one.detail, one.retryable));
-        Ok(ChunkAnswer { changed: answer.applied, unchanged: answer.unchanged, rejected: rejected.collect() })
+        let response = client.post_lines::<ImportAnswer>(path, lines)?.into_inner();
+        unmatched.fetch_add(response.unmatched, Ordering::Relaxed);
+        created.fetch_add(response.created, Ordering::Relaxed);
+        normalized.lock().add(&response);
+        let rejected = response
+            .rejected
+            .into_iter()
+            .map(|reject| row(reject.index, reject.code, reject.detail, reject.retryable));
+        Ok(ChunkResponse {
+            changed: response.applied,
+            unchanged: response.unchanged,
+            rejected: rejected.collect(),
+        })
     };
-    let (counts, ended) = transfer::run(watch(rows), &deliver, &mut rejects);
+    let (counts, result) = transfer::run(watch(rows), &deliver, &mut rejects);
     bar.finish_and_clear();
-    let ended = ended.and(rejects.finish());
-    let understood = understood.into_inner();
+    let result = result.and(rejects.finish());
+    let normalized = normalized.into_inner();
     let (unmatched, created) = (unmatched.into_inner(), created.into_inner());
     if unmatched > 0 {
         say(&format_args!(
@@ -147,45 +157,45 @@ pub fn send_and_count<R: Iterator<Item = std::io::Result<Row>>>(
             format_count(unmatched)
         ));
     }
-    match shape {
+    match format {
         Shape::Text => {
             print(&summary(&counts, outcomes));
             say(&format_args!("customers created: {}", format_count(created)));
-            if understood.rows > 0 {
-                say(&understood);
+            if normalized.rows > 0 {
+                say(&normalized);
             }
         }
         Shape::Json => {
-            let mut told = json!({
+            let mut report = json!({
                 "in": counts.rows, outcomes[0]: counts.changed, outcomes[1]: counts.unchanged,
-                "rejected": counts.rejected, "unanswered": counts.unanswered(), "created": created,
+                "rejected": counts.rejected, "unanswered": counts.unacknowledged(), "created": created,
             });
-            if understood.rows > 0 {
-                told["understood_count"] = understood.rows.into();
-                told["understood"] = json!(understood.examples);
+            if normalized.rows > 0 {
+                report["understood_count"] = normalized.rows.into();
+                report["understood"] = json!(normalized.examples);
             }
             if unmatched > 0 {
-                told["unmatched"] = unmatched.into();
+                report["unmatched"] = unmatched.into();
             }
             if file.assumes_utc() {
-                told["assumed_zone"] = "UTC".into();
+                report["assumed_zone"] = "UTC".into();
             }
-            print_json(&told);
+            print_json(&report);
         }
     }
-    let ended = ended.map_err(|failure| {
+    let result = result.map_err(|failure| {
         Failure::Failed(format!(
             "{failure}\nthe import stopped at row {}; {} rows sent were not acknowledged and may or may \
              not be applied. Run it again{}: what was applied already will not be applied twice",
             format_count(counts.rows),
-            format_count(counts.unanswered()),
+            format_count(counts.unacknowledged()),
             match path {
                 "/v1/imports/events" => " within 48 hours, with --again if it is refused",
                 _ => "",
             },
         ))
     });
-    (counts, ended)
+    (counts, result)
 }
 
 /// `1,000 in = 990 applied + 8 unchanged + 2 rejected`
@@ -199,39 +209,40 @@ fn summary(counts: &RowCounts, outcomes: [&str; 2]) -> String {
         outcomes[1],
         format_count(counts.rejected),
     );
-    if counts.unanswered() > 0 {
-        text.push_str(&format!(" + {} without an answer", format_count(counts.unanswered())));
+    if counts.unacknowledged() > 0 {
+        text.push_str(&format!(" + {} without an answer", format_count(counts.unacknowledged())));
     }
     text
 }
 
-/// Rows with words that the node understood differently than they are written.
+/// Counts rows with values that the node normalised, such as channel `SMS` to `sms`.
 #[derive(Debug, Default)]
-struct UnderstoodWords {
+struct NormalizedValues {
     rows: u64,
-    /// Each once.
+    /// Distinct examples.
     examples: Vec<UnderstoodWord>,
 }
 
 /// Maximum examples printed.
 const EXAMPLES_MAX: usize = 10;
 
-impl UnderstoodWords {
-    fn add(&mut self, answer: &ImportAnswer) {
-        self.rows += answer.understood_count;
-        for word in &answer.understood {
-            if self.examples.len() < EXAMPLES_MAX && !self.examples.contains(word) {
-                self.examples.push(word.clone());
+impl NormalizedValues {
+    fn add(&mut self, response: &ImportAnswer) {
+        self.rows += response.understood_count;
+        for normalized in &response.understood {
+            if self.examples.len() < EXAMPLES_MAX && !self.examples.contains(normalized) {
+                self.examples.push(normalized.clone());
             }
         }
     }
 }
 
-/// `3 rows have words that count otherwise than written: channel "SMS" as sms`
-impl fmt::Display for UnderstoodWords {
+/// `3 rows have values that were interpreted as other values: channel "SMS" as sms`
+impl fmt::Display for NormalizedValues {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let example =
-            |word: &UnderstoodWord| format!("{} {} as {}", word.field, json!(word.written), word.counts_as);
+        let example = |normalized: &UnderstoodWord| {
+            format!("{} {} as {}", normalized.field, json!(normalized.written), normalized.counts_as)
+        };
         let examples: Vec<String> = self.examples.iter().map(example).collect();
         write!(
             f,
@@ -248,20 +259,20 @@ mod tests {
     use crate::fixture::fixture;
 
     #[test]
-    fn the_account_adds_up_in_words() {
+    fn summary_accounts_for_all_rows() {
         let counts = RowCounts { rows: 1_003, changed: 990, unchanged: 8, rejected: 2 };
         let text = summary(&counts, ["applied", "unchanged"]);
         assert_eq!(text, "1,003 in = 990 applied + 8 unchanged + 2 rejected + 3 without an answer");
     }
 
     #[test]
-    fn words_understood_otherwise_are_counted_with_each_example_once() {
-        let mut understood = UnderstoodWords::default();
+    fn normalized_values_are_counted_with_distinct_examples() {
+        let mut normalized = NormalizedValues::default();
         let sms = json!({"field": "channel", "written": "SMS ", "as": "sms"});
-        understood.add(&fixture(json!({"applied": 3})));
-        understood.add(&fixture(json!({"understood_count": 2, "understood": [sms]})));
-        understood.add(&fixture(json!({"understood_count": 1, "understood": [sms]})));
+        normalized.add(&fixture(json!({"applied": 3})));
+        normalized.add(&fixture(json!({"understood_count": 2, "understood": [sms]})));
+        normalized.add(&fixture(json!({"understood_count": 1, "understood": [sms]})));
         let expected = "3 rows have values that were interpreted as other values: channel \"SMS \" as sms";
-        assert_eq!(understood.to_string(), expected);
+        assert_eq!(normalized.to_string(), expected);
     }
 }

@@ -1,4 +1,4 @@
-//! `rapport import tags`: values of tags, from a table or from lines of JSON.
+//! `rapport import tags`: imports tag values from a table or NDJSON.
 
 use super::declared_types;
 use super::input_file::open_failure;
@@ -77,8 +77,9 @@ pub fn run(args: &TagsArgs) -> Result<(), Failure> {
     let rejects = |number: usize| args.transfer.rejects.as_deref().map(|path| numbered(path, number));
     let is_input = |path: &PathBuf| path.canonicalize().is_ok_and(|path| inputs.contains(&path));
     if let Some(path) = (1..=inputs.len()).filter_map(rejects).find(is_input) {
-        let what = format!("--rejects would overwrite {}, which is imported; name another", path.display());
-        return Err(Failure::Usage(what));
+        let message =
+            format!("--rejects would overwrite {}, which is imported; name another", path.display());
+        return Err(Failure::Usage(message));
     }
     for (file, number) in args.files.iter().zip(1..) {
         import(file, args, &TransferArgs { rejects: rejects(number), ..args.transfer.clone() })?;
@@ -94,18 +95,18 @@ fn numbered(path: &Path, number: usize) -> PathBuf {
 fn import(path: &Path, args: &TagsArgs, transfer: &TransferArgs) -> Result<(), Failure> {
     let as_of = match &args.as_of {
         Some(text) => parse_time("--as-of", text)?,
-        None => changed_at(path)?,
+        None => modified_at(path)?,
     };
     let mapping = transfer.read_mapping()?;
     let source = args.source.clone().or_else(|| mapping.source.clone());
     let defaults =
         vec![("source", source.unwrap_or_else(|| "import".to_owned())), ("as_of", as_of.to_string())];
-    let of_lines = defaults.clone();
+    let json_defaults = defaults.clone();
     let subject = || {
-        let free_fields = declared_types::tags(&transfer.call.client_and_format().0)?;
-        Ok(TableSubject { kind: RowKind::Tags, declared_fields: free_fields, defaults })
+        let declared_fields = declared_types::tags(&transfer.call.client_and_format().0)?;
+        Ok(TableSubject { kind: RowKind::Tags, declared_fields, defaults })
     };
-    let read_line = Box::new(move |line, text: &str| read_with_defaults(line, text, &of_lines));
+    let read_line = Box::new(move |line, text: &str| read_with_defaults(line, text, &json_defaults));
     let mut file = OpenedFile::open(path, &mapping, subject, read_line)?;
     say(&file);
     if transfer.dry_run {
@@ -117,27 +118,28 @@ fn import(path: &Path, args: &TagsArgs, transfer: &TransferArgs) -> Result<(), F
             *refused.entry(tag.to_string()).or_default() += 1;
         }
     };
-    let to = ImportRoute::import("/v1/imports/tags");
-    let (_, ended) =
-        send_and_count(&mut file, to, transfer, |rows| rows.inspect(|row| row.iter().for_each(&mut count)));
+    let route = ImportRoute::import("/v1/imports/tags");
+    let (_, result) = send_and_count(&mut file, route, transfer, |rows| {
+        rows.inspect(|row| row.iter().for_each(&mut count))
+    });
     if !refused.is_empty() {
-        // A node of an older version does not count them.
+        // Errors are ignored, because older nodes do not count refused values.
         let _ = transfer
             .call
             .client_and_format()
             .0
             .post::<IgnoredAny>("/v1/tags/refused", &RefusedValuesBody { values: refused });
     }
-    ended
+    result
 }
 
-/// When the file was last changed, three years ago at most. Not now: an old file that is imported again would count as newer than all since.
-fn changed_at(path: &Path) -> Result<Timestamp, Failure> {
+/// The file's modification time, at most three years ago. With the current time, a reimported old file would overwrite newer values.
+fn modified_at(path: &Path) -> Result<Timestamp, Failure> {
     let changed = std::fs::metadata(path)
         .and_then(|file| file.modified())
         .map_err(|error| open_failure(path, &error))?;
     let now = clock::now();
-    // A node refuses times that are years ago. What was last true then is older than nearly all it knows, and no mistake.
+    // A node rejects times that far back. Clamp instead of failing: the values are still older than nearly all stored ones.
     let at = clock::to_timestamp(changed).min(now).max(now.plus_ms(DAY_MS - PAST_MAX_MS));
     say(&format_args!("no --as-of: rows without a time are dated {at}, when the file was last changed"));
     Ok(at)

@@ -1,36 +1,43 @@
-//! The cards of models, for people.
+//! Formats model cards as text.
 
 use super::percent;
 use crate::output::{Show, Table, format_count};
 use node_api::model::{LeftOutTags, ModelCard, ModelsAnswer};
 
-/// Tags that are named of one model.
-const NAMED_MAX: usize = 12;
+/// Maximum tags in one list.
+const LISTED_TAGS_MAX: usize = 12;
 
-pub fn render(answer: &ModelsAnswer) -> String {
-    answer.models.iter().map(card).collect::<Vec<_>>().join("\n")
+pub fn render(response: &ModelsAnswer) -> String {
+    response.models.iter().map(render_card).collect::<Vec<_>>().join("\n")
 }
 
-fn card(card: &ModelCard) -> String {
+fn render_card(card: &ModelCard) -> String {
     let state = if card.decides { "in use" } else { "standby" };
     let mut lines = vec![format!("\n{} ({state}): {}", card.id, card.does)];
-    lines.push(format!("  since {}, reads {}", card.since.show(), listed(card.reads.iter().map(Show::show))));
+    lines.push(format!(
+        "  since {}, reads {}",
+        card.since.show(),
+        join_truncated(card.reads.iter().map(Show::show))
+    ));
     lines.extend(card.learned_from.map(|count| format!("  trained on {} outcomes", format_count(count))));
     lines.extend(card.changed_at.map(|at| format!("  customers respond differently since {}", at.show())));
     if !card.importance.is_empty() {
-        let shares =
-            card.importance.iter().map(|one| format!("{} {:.0} %", one.tag.show(), one.share * 100.0));
-        lines.push(format!("  importance: {}", listed(shares)));
+        let shares = card
+            .importance
+            .iter()
+            .map(|feature| format!("{} {:.0} %", feature.tag.show(), feature.share * 100.0));
+        lines.push(format!("  importance: {}", join_truncated(shares)));
     }
     for LeftOutTags { reason, count, tags } in &card.left_out {
-        let names = (1..=NAMED_MAX).contains(&tags.len()).then(|| listed(tags.iter().map(Show::show)));
+        let names =
+            (1..=LISTED_TAGS_MAX).contains(&tags.len()).then(|| join_truncated(tags.iter().map(Show::show)));
         lines.push(format!("  excluded, {reason}: {}", names.unwrap_or_else(|| format_count(*count))));
     }
     if let Some(gate) = &card.gate {
         lines.push(format!("  {}", gate.summary));
-        let against =
+        let baseline =
             gate.auc_against.map(|auc| format!(" ({}: {auc:.3})", gate.against)).unwrap_or_default();
-        lines.extend(card.auc.map(|auc| format!("  AUC {auc:.3}{against}")));
+        lines.extend(card.auc.map(|auc| format!("  AUC {auc:.3}{baseline}")));
     }
     lines.extend(card.qini.map(|qini| format!("  Qini coefficient {qini:.3}")));
     lines.extend(card.calibration_error.map(|error| format!("  expected calibration error {error:.3}")));
@@ -42,9 +49,9 @@ fn card(card: &ModelCard) -> String {
     lines.join("\n")
 }
 
-fn listed(names: impl ExactSizeIterator<Item = String>) -> String {
-    let more = names.len().saturating_sub(NAMED_MAX);
-    let named: Vec<String> =
-        names.take(NAMED_MAX).chain((more > 0).then(|| format!("{more} more"))).collect();
-    if named.is_empty() { "no tags".to_owned() } else { named.join(", ") }
+fn join_truncated(names: impl ExactSizeIterator<Item = String>) -> String {
+    let more = names.len().saturating_sub(LISTED_TAGS_MAX);
+    let shown: Vec<String> =
+        names.take(LISTED_TAGS_MAX).chain((more > 0).then(|| format!("{more} more"))).collect();
+    if shown.is_empty() { "no tags".to_owned() } else { shown.join(", ") }
 }

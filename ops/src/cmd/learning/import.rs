@@ -26,7 +26,7 @@ pub struct ImportModelArgs {
     #[arg(long)]
     tag: Option<String>,
     /// Map a feature to a tag with a different name. Can be repeated
-    #[arg(long, value_name = "FEATURE=TAG[=VALUE]", value_parser = mapped)]
+    #[arg(long, value_name = "FEATURE=TAG[=VALUE]", value_parser = parse_key_value)]
     map: Vec<(String, String)>,
     /// A table with a column for each feature or tag, and the expected `score`; refuse the model unless it reproduces these scores
     #[arg(long, value_name = "FILE")]
@@ -40,7 +40,7 @@ pub struct ImportModelArgs {
     best_iteration: Option<bool>,
     /// The categories of a feature in the order of their codes, where the file does not name them. Can be
     /// repeated
-    #[arg(long, value_name = "FEATURE=A,B,C", value_parser = mapped)]
+    #[arg(long, value_name = "FEATURE=A,B,C", value_parser = parse_key_value)]
     categories: Vec<(String, String)>,
     /// Do not activate: write the model into this playbook directory
     #[arg(long, value_name = "DIR")]
@@ -51,9 +51,9 @@ pub struct ImportModelArgs {
 
 pub fn run(args: &ImportModelArgs) -> Result<(), Failure> {
     let model = read_model(&args.file)?;
-    // Titles may stand above the header.
+    // Allow for title lines above the header.
     let check = args.check.as_deref().map(|rows| read_table_text(rows, CHECKED_ROWS_MAX + 64)).transpose()?;
-    let (client, shape) = args.call.client_and_format();
+    let (client, format) = args.call.client_and_format();
     let map = Some(args.map.iter().cloned().collect());
     let body = ModelUpload {
         model,
@@ -66,17 +66,17 @@ pub fn run(args: &ImportModelArgs) -> Result<(), Failure> {
         categories: (!args.categories.is_empty()).then(|| args.categories.iter().cloned().collect()),
         check,
     };
-    let answer = client
+    let response = client
         .for_playbooks()
         .post::<ImportedModelAnswer>("/v1/learning/models", &body)
         .map_err(print_diagnostics)?;
-    answer.notes.iter().for_each(|note| say(&format_args!("note: {}", note.show())));
-    match answer.checked {
+    response.notes.iter().for_each(|note| say(&format_args!("note: {}", note.show())));
+    match response.checked {
         Some(rows) => say(&format_args!("the scores of {rows} rows were reproduced")),
         None => say(&"its scores were not checked; --check FILE compares them with the library's"),
     }
-    let SentFileAnswer { name, text } = &answer.file;
-    let next = match &args.out {
+    let SentFileAnswer { name, text } = &response.file;
+    let next_step = match &args.out {
         Some(dir) => {
             let path = dir.join(Path::new(name).file_name().unwrap_or_default());
             std::fs::write(&path, text).map_err(|error| file_failure("write", &path, &error))?;
@@ -84,11 +84,14 @@ pub fn run(args: &ImportModelArgs) -> Result<(), Failure> {
         }
         None => format!(
             "It is active in playbook {:.12}; `rapport playbook patch` has the change for your files.",
-            answer.playbook
+            response.playbook
         ),
     };
-    answer.print(shape, &format!("Model {} reads {}\n{next}", answer.id, answer.inputs.join(", ").show()));
-    say_scheduled(&answer.scheduled);
+    response.print(
+        format,
+        &format!("Model {} reads {}\n{next_step}", response.id, response.inputs.join(", ").show()),
+    );
+    say_scheduled(&response.scheduled);
     Ok(())
 }
 
@@ -99,15 +102,15 @@ fn read_model(path: &Path) -> Result<String, Failure> {
         true => ubjson::to_json(&bytes).ok_or("it is damaged or truncated"),
         false => decode(bytes).map_err(|_| "it is neither text nor UBJSON"),
     };
-    text.map_err(|what| {
+    text.map_err(|reason| {
         Failure::Usage(format!(
-            "{}: {what}; use save_model of LightGBM or of XGBoost, not pickle",
+            "{}: {reason}; use save_model of LightGBM or of XGBoost, not pickle",
             path.display()
         ))
     })
 }
 
-fn mapped(text: &str) -> Result<(String, String), String> {
+fn parse_key_value(text: &str) -> Result<(String, String), String> {
     let (feature, input) =
         text.split_once('=').ok_or("expected a value such as f0=age or f1=plan=prepaid")?;
     Ok((feature.to_owned(), input.to_owned()))

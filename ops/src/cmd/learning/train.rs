@@ -1,6 +1,6 @@
-//! `rapport learning train`: the method of the central policy, over a log from anywhere.
+//! `rapport learning train`: runs the central policy's training algorithm on an external log.
 //!
-//! Leaves out the method ([`learning::fitted_q`]).
+//! The algorithm itself is [`learning::fitted_q`].
 
 use crate::error::{Failure, file_failure};
 use crate::output::{format_count, say};
@@ -28,7 +28,7 @@ pub struct TrainArgs {
     #[arg(long, value_name = "FILE")]
     log: PathBuf,
     /// Discount factor: at least 0 and below 1
-    #[arg(long, value_name = "D", value_parser = discount)]
+    #[arg(long, value_name = "D", value_parser = parse_discount)]
     discount: f64,
     /// Where to write the best action of each state
     #[arg(long, value_name = "FILE")]
@@ -54,16 +54,16 @@ struct LoggedStep {
 
 #[derive(Default)]
 struct StepLog {
-    states: Numbering,
-    actions: Numbering,
+    states: Interner,
+    actions: Interner,
     episodes: BTreeMap<String, BTreeMap<i64, LoggedStep>>,
 }
 
-/// Numbers for values, in the order in which they come.
+/// Assigns consecutive indexes to distinct values, in order of first appearance.
 #[derive(Default)]
-struct Numbering {
+struct Interner {
     values: Vec<Value>,
-    numbers: HashMap<String, usize>,
+    indexes: HashMap<String, usize>,
 }
 
 pub fn run(args: &TrainArgs) -> Result<(), Failure> {
@@ -71,16 +71,16 @@ pub fn run(args: &TrainArgs) -> Result<(), Failure> {
         return Err(Failure::Usage("--out is the log itself; name another file".to_owned()));
     }
     let log = StepLog::read(&args.log)?;
-    let (states, questions) = log.ask_states();
+    let (states, feature_count) = log.encode_states();
     let steps = log.transitions(&states);
     if steps.is_empty() {
         return Err(Failure::Usage(format!("{} has no step with a known next state", args.log.display())));
     }
-    let experience = Experience::new(&steps, questions, log.actions.values.len());
+    let experience = Experience::new(&steps, feature_count, log.actions.values.len());
     let (policy, values) =
         (experience.iterate(args.discount), experience.cross_fitted_values(args.discount, &states));
-    let line = |((state, answers), value): ((&Value, &FeatureSet), f64)| {
-        let action = best_action(&policy.predict(answers), u64::MAX).0;
+    let line = |((state, features), value): ((&Value, &FeatureSet), f64)| {
+        let action = best_action(&policy.predict(features), u64::MAX).0;
         json!({"state": state, "action": log.actions.values[action], "value": value}).to_string() + "\n"
     };
     let lines: String = log.states.values.iter().zip(&states).zip(values).map(line).collect();
@@ -92,11 +92,11 @@ pub fn run(args: &TrainArgs) -> Result<(), Failure> {
 
 impl StepLog {
     fn read(path: &Path) -> Result<StepLog, Failure> {
-        let unread = |error| file_failure("read", path, &error);
+        let read_failure = |error| file_failure("read", path, &error);
         let mut log = StepLog::default();
-        for (line, number) in BufReader::new(File::open(path).map_err(unread)?).lines().zip(1..) {
-            log.add(line.map_err(unread)?.trim_start_matches('\u{feff}').trim()).map_err(|why| {
-                Failure::Usage(format!("{}, line {number}: {why}; --help shows a line", path.display()))
+        for (line, number) in BufReader::new(File::open(path).map_err(read_failure)?).lines().zip(1..) {
+            log.add(line.map_err(read_failure)?.trim_start_matches('\u{feff}').trim()).map_err(|error| {
+                Failure::Usage(format!("{}, line {number}: {error}; --help shows a line", path.display()))
             })?;
         }
         Ok(log)
@@ -108,7 +108,7 @@ impl StepLog {
         }
         let StepLine { episode, step, state, action, reward, done } =
             serde_json::from_str(line).map_err(|error| error.to_string().replace("line 1 ", ""))?;
-        let (state, action) = (self.states.number(state.into()), self.actions.number(action));
+        let (state, action) = (self.states.intern(state.into()), self.actions.intern(action));
         if action >= ACTIONS_MAX {
             return Err(format!("there are more than {ACTIONS_MAX} actions"));
         }
@@ -123,25 +123,25 @@ impl StepLog {
         }
     }
 
-    /// What each state answers, and to how many questions.
-    fn ask_states(&self) -> (Vec<FeatureSet>, usize) {
-        let mut names = Numbering::default();
+    /// Returns the binary features of each state, and the total number of features.
+    fn encode_states(&self) -> (Vec<FeatureSet>, usize) {
+        let mut names = Interner::default();
         let as_tags = |state: &Value| {
-            let known = state.as_object().into_iter().flatten().filter(|(_, value)| !value.is_null());
-            // A whole number may be an amount or the name of a kind, and is asked about as both.
-            let tags = known.flat_map(|(name, value)| {
-                let first = 2 * names.number(name.as_str().into()) as u32;
+            let fields = state.as_object().into_iter().flatten().filter(|(_, value)| !value.is_null());
+            // An integer may be a quantity or a category, so it is encoded as both.
+            let tags = fields.flat_map(|(name, value)| {
+                let first = 2 * names.intern(name.as_str().into()) as u32;
                 let amount = value.as_f64().map(|number| (TagNumber(first), TagValue::Number(number)));
-                let kind = (!value.is_f64())
+                let category = (!value.is_f64())
                     .then(|| (TagNumber(first + 1), TagValue::Text(value.to_string().into())));
-                amount.into_iter().chain(kind)
+                amount.into_iter().chain(category)
             });
             Vec::from_iter(BTreeMap::from_iter(tags))
         };
         let states: Vec<_> = self.states.values.iter().map(as_tags).collect();
         let mut visits: Vec<usize> =
             self.episodes.values().flat_map(BTreeMap::values).map(|step| step.state).collect();
-        // Of many, every so-manieth is looked at: that must not be the first step of each episode.
+        // Large logs are sampled at a fixed stride. Sorting keeps it from hitting the first step of every episode.
         visits.sort_unstable();
         let features = derive_features(
             &Vec::from_iter(visits.iter().map(|state| (None, &states[*state][..]))),
@@ -174,16 +174,16 @@ impl StepLog {
     }
 }
 
-impl Numbering {
-    fn number(&mut self, value: Value) -> usize {
-        *self.numbers.entry(value.to_string()).or_insert_with(|| {
+impl Interner {
+    fn intern(&mut self, value: Value) -> usize {
+        *self.indexes.entry(value.to_string()).or_insert_with(|| {
             self.values.push(value);
             self.values.len() - 1
         })
     }
 }
 
-fn discount(text: &str) -> Result<f64, &'static str> {
+fn parse_discount(text: &str) -> Result<f64, &'static str> {
     text.parse()
         .ok()
         .filter(|number| (0.0..1.0).contains(number))

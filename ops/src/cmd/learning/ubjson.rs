@@ -1,4 +1,4 @@
-//! Universal Binary JSON, XGBoost's default format, as JSON text.
+//! Converts Universal Binary JSON, XGBoost's default format, to JSON text.
 //!
 //! Covers what XGBoost writes: containers with or without a count and a common type.
 
@@ -7,12 +7,12 @@ use serde_json::Value;
 /// XGBoost nests eight levels.
 const DEPTH_MAX: usize = 32;
 
-/// Whether a file begins as such an object does: with the type of its first key's length.
+/// Whether the bytes start like a UBJSON object: `{`, then the type marker of the first key's length.
 pub fn is_ubjson(bytes: &[u8]) -> bool {
     matches!(bytes, [b'{', b'i' | b'U' | b'I' | b'l' | b'L' | b'#' | b'$', ..])
 }
 
-/// The same document as JSON; `None` if it is damaged or cut off.
+/// Converts the document; `None` if it is corrupt or truncated.
 pub fn to_json(bytes: &[u8]) -> Option<String> {
     let mut reader = Reader { rest: bytes, json: String::new() };
     let [marker] = reader.take()?;
@@ -33,7 +33,7 @@ impl Reader<'_> {
             b'T' | b'F' => (marker == b'T').into(),
             b'S' => self.text()?,
             b'd' => {
-                // As the shortest text that is the same 32 bits; null if it is no number.
+                // Write the shortest text that round-trips as `f32`, or null if it is not finite.
                 let number = f32::from_be_bytes(self.take()?);
                 self.json += &serde_json::to_string(&number).ok()?;
                 return Some(());
@@ -47,23 +47,23 @@ impl Reader<'_> {
 
     fn container(&mut self, open: u8, depth: usize) -> Option<()> {
         let close = if open == b'[' { b']' } else { b'}' };
-        let common = if self.skip(b'$') { Some(self.take::<1>()?[0]) } else { None };
+        let item_type = if self.skip(b'$') { Some(self.take::<1>()?[0]) } else { None };
         let count = if self.skip(b'#') { Some(self.length()?) } else { None };
-        // Items without bytes would make any amount of text from a small file.
-        if matches!(common, Some(b'Z' | b'T' | b'F')) {
+        // Zero-size items would let a small file expand without limit.
+        if matches!(item_type, Some(b'Z' | b'T' | b'F')) {
             return None;
         }
         self.json.push(char::from(open));
-        let mut done = 0;
-        while count.map_or_else(|| !self.skip(close), |count| done < count) {
-            self.json += if done > 0 { "," } else { "" };
+        let mut items_read = 0;
+        while count.map_or_else(|| !self.skip(close), |count| items_read < count) {
+            self.json += if items_read > 0 { "," } else { "" };
             if open == b'{' {
                 let key = self.text()?;
                 self.json += &format!("{key}:");
             }
-            let marker = common.or_else(|| Some(self.take::<1>()?[0]))?;
+            let marker = item_type.or_else(|| Some(self.take::<1>()?[0]))?;
             self.value(marker, depth + 1)?;
-            done += 1;
+            items_read += 1;
         }
         self.json.push(char::from(close));
         Some(())

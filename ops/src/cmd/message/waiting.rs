@@ -1,6 +1,6 @@
-//! `rapport message waiting`: what was decided and has not left, by channel and reason, and the messages that wait longest.
+//! `rapport message waiting`: counts queued messages by channel and reason, and lists the oldest.
 //!
-//! While a gateway is down a million messages may wait: a person is shown counts and the oldest few, of which alone are kept.
+//! A million messages may queue while a gateway is down, so text output keeps only the counts and the oldest few in memory.
 
 use crate::client::{pages, raw_items};
 use crate::cmd::customer::labels;
@@ -14,45 +14,47 @@ use playbook::Name;
 use serde_json::json;
 use std::collections::BTreeMap;
 
-/// Messages shown to a person one by one.
+/// Maximum messages listed individually in text output.
 const SHOWN_MAX: usize = 50;
 
-/// Asks for all pages; of one channel where it is named.
+/// Fetches all pages, optionally for one channel, and prints the result.
 pub fn run(channel: Option<&str>, call: &CallArgs) -> Result<(), Failure> {
-    let (client, shape) = call.client_and_format();
+    let (client, format) = call.client_and_format();
     let (mut summary, mut raw) = (WaitSummary::default(), Vec::new());
     let query = |cursor| WaitingQuery { channel: channel.map(str::to_owned), limit: Some(1_000), cursor };
     for page in pages(|cursor| client.query::<WaitingPage>("/v1/messages/waiting", &query(cursor))) {
         let page = page?;
-        match shape {
+        match format {
             Shape::Json => raw.extend(raw_items!(page.waiting)),
             Shape::Text => summary.add(&page.waiting),
         }
     }
-    match shape {
+    match format {
         Shape::Json => print_json(&json!({ "waiting": raw })),
         Shape::Text => print(&summary.render()),
     }
     Ok(())
 }
 
-/// What waits, counted, and the messages that have waited longest.
+/// Counts of the queued messages, and the oldest of them.
 #[derive(Default)]
 struct WaitSummary {
-    /// By channel and reason: how many, and since when the first.
+    /// The count and the earliest queueing time, by channel and reason.
     counts: BTreeMap<(Name, EnumStr), (u64, Time)>,
     oldest: Vec<WaitingDispatch>,
 }
 
 impl WaitSummary {
     fn add(&mut self, page: &[WaitingDispatch]) {
-        for one in page {
-            let (count, first) =
-                self.counts.entry((one.channel.clone(), one.reason.clone())).or_insert((0, one.since));
-            (*count, *first) = (*count + 1, one.since.min(*first));
+        for message in page {
+            let (count, earliest) = self
+                .counts
+                .entry((message.channel.clone(), message.reason.clone()))
+                .or_insert((0, message.since));
+            (*count, *earliest) = (*count + 1, message.since.min(*earliest));
         }
         self.oldest.extend(page.iter().cloned());
-        self.oldest.sort_by_key(|one| one.since);
+        self.oldest.sort_by_key(|message| message.since);
         self.oldest.truncate(SHOWN_MAX);
     }
 
@@ -62,15 +64,25 @@ impl WaitSummary {
             return "no messages are waiting".to_owned();
         }
         let mut counts = Table::new(&["channel", "messages>", "since", "why"]);
-        for ((channel, reason), (count, first)) in &self.counts {
-            counts.push(&[channel, &format_count(*count), first, &in_words(reason)]);
+        for ((channel, reason), (count, earliest)) in &self.counts {
+            counts.push(&[channel, &format_count(*count), earliest, &describe_reason(reason)]);
         }
         let mut table =
             Table::new(&["since", "customer", "channel", "about", "why", "tries>", "next", "contact", ""]);
-        for one in &self.oldest {
-            let WaitingDispatch { since, customer, channel, attempts, next_at, contact_id, .. } = one;
-            let (why, error) = (one.reason.replace('_', " "), show_or(&one.last_error, ""));
-            table.push(&[since, customer, channel, &about(one), &why, attempts, next_at, contact_id, &error]);
+        for message in &self.oldest {
+            let WaitingDispatch { since, customer, channel, attempts, next_at, contact_id, .. } = message;
+            let (reason, error) = (message.reason.replace('_', " "), show_or(&message.last_error, ""));
+            table.push(&[
+                since,
+                customer,
+                channel,
+                &subject(message),
+                &reason,
+                attempts,
+                next_at,
+                contact_id,
+                &error,
+            ]);
         }
         let shown = self.oldest.len() as u64;
         let rest = match total - shown {
@@ -81,9 +93,9 @@ impl WaitSummary {
     }
 }
 
-/// The offer, or the journey that writes.
-fn about(one: &WaitingDispatch) -> String {
-    match (&one.offer, &one.journey) {
+/// The message's offer or journey.
+fn subject(message: &WaitingDispatch) -> String {
+    match (&message.offer, &message.journey) {
         (Some(offer), Some(journey)) => format!("{offer} (journey {journey})"),
         (Some(offer), None) => offer.to_string(),
         (None, Some(journey)) => format!("journey {journey}"),
@@ -91,14 +103,14 @@ fn about(one: &WaitingDispatch) -> String {
     }
 }
 
-/// Why messages wait, and what to do.
-fn in_words(reason: &str) -> String {
-    let words = labels::waiting(reason);
+/// Describes a waiting reason, with its remedy.
+fn describe_reason(reason: &str) -> String {
+    let label = labels::waiting(reason);
     match reason {
-        "gateway_down" => format!("{words}: fix it, and they are sent automatically"),
-        "retry" => format!("{words}; it is retried automatically"),
-        "queue_full" => format!("{words}: raise in_flight if it can take more"),
-        _ => words,
+        "gateway_down" => format!("{label}: fix it, and they are sent automatically"),
+        "retry" => format!("{label}; it is retried automatically"),
+        "queue_full" => format!("{label}: raise in_flight if it can take more"),
+        _ => label,
     }
 }
 
@@ -107,7 +119,7 @@ mod tests {
     use super::*;
     use crate::fixture::fixture;
 
-    fn waits(customer: usize, channel: &str, reason: &str) -> WaitingDispatch {
+    fn waiting_message(customer: usize, channel: &str, reason: &str) -> WaitingDispatch {
         fixture(
             json!({"customer": format!("c{customer}"), "channel": channel, "reason": reason, "offer": "data-m", "journey": null,
                "since": format!("2026-03-01T09:{:02}:{:02}.5Z", customer / 60, customer % 60), "attempts": 1,
@@ -116,15 +128,15 @@ mod tests {
     }
 
     #[test]
-    fn many_that_wait_are_counted_and_the_oldest_are_listed() {
+    fn counts_all_messages_and_lists_the_oldest() {
         let mut summary = WaitSummary::default();
         assert_eq!(summary.render(), "no messages are waiting");
         let page = |numbers: std::ops::Range<usize>| -> Vec<WaitingDispatch> {
-            numbers.map(|n| waits(n, "sms", "gateway_down")).collect()
+            numbers.map(|n| waiting_message(n, "sms", "gateway_down")).collect()
         };
         summary.add(&page(600..1_700));
         summary.add(&page(0..500));
-        summary.add(&[waits(70, "push", "held_by_nobody_yet")]);
+        summary.add(&[waiting_message(70, "push", "held_by_nobody_yet")]);
         let text = summary.render();
         for expected in [
             "channel  messages  since                 why\n",
@@ -141,7 +153,7 @@ mod tests {
     #[test]
     fn a_message_is_about_its_offer_or_its_journey() {
         let check = |offer: Option<&str>, journey: Option<&str>, expected: &str| {
-            assert_eq!(about(&fixture(json!({"offer": offer, "journey": journey}))), expected);
+            assert_eq!(subject(&fixture(json!({"offer": offer, "journey": journey}))), expected);
         };
         check(Some("data-m"), None, "data-m");
         check(Some("data-m"), Some("hello"), "data-m (journey hello)");

@@ -1,4 +1,4 @@
-//! One pass over a workbook's unpacked parts before they are parsed: a small archive can hold any amount of data.
+//! Checks the unpacked size of a workbook's parts before they are parsed, to guard against zip bombs.
 //!
 //! The sizes that the archive declares are not trusted.
 
@@ -10,61 +10,65 @@ use std::io::{self, BufRead, BufReader, Read};
 use std::path::Path;
 use zip::ZipArchive;
 
-/// All parts together: a million rows of some twenty columns.
+/// The total of all parts: enough for a million rows of about twenty columns.
 const UNPACKED_BYTES_MAX: u64 = 1 << 30;
-/// The shared texts, which the parser keeps in memory.
-const TEXTS_BYTES_MAX: u64 = 256 << 20;
-/// Each of the other parts that it keeps: styles, themes, the list of sheets.
+/// The shared strings, which the parser keeps in memory.
+const SHARED_STRINGS_BYTES_MAX: u64 = 256 << 20;
+/// Each other part that the parser keeps in memory: styles, themes, the list of sheets.
 const INDEX_BYTES_MAX: u64 = 32 << 20;
-/// One cell or shared text with its markup. Excel allows 32,767 characters.
+/// One cell or shared string with its markup. Excel allows 32,767 characters.
 const CELL_BYTES_MAX: u64 = 1 << 20;
-/// Shared texts and merged ranges, which take memory however short they are.
+/// Shared strings and merged ranges, which take memory however short they are.
 const ENTRIES_MAX: u64 = 4_000_000;
 
-/// Refuses a workbook that exceeds a limit. Returns notes on what it has beside visible cells.
+/// Rejects a workbook that exceeds a limit. Returns warnings about content other than visible cells.
 pub fn inspect(path: &Path) -> Result<BTreeSet<&'static str>, WorkbookError> {
     let mut archive = ZipArchive::new(BufReader::new(File::open(path)?)).map_err(XlsxError::Zip)?;
-    let (mut notes, mut room) = (BTreeSet::new(), UNPACKED_BYTES_MAX);
+    let (mut warnings, mut remaining_bytes) = (BTreeSet::new(), UNPACKED_BYTES_MAX);
     for number in 0..archive.len() {
         let part = archive.by_index(number).map_err(XlsxError::Zip)?;
         let name = String::from_utf8_lossy(part.name_raw()).to_ascii_lowercase();
         if name.contains("comments") || name.contains("drawings/") {
-            notes.insert("the workbook's comments, text boxes and pictures are not read");
+            warnings.insert("the workbook's comments, text boxes and pictures are not read");
         }
-        let is_index = ["styles.xml", "workbook.xml", ".rels", "theme"].iter().any(|it| name.contains(it));
+        let is_index =
+            ["styles.xml", "workbook.xml", ".rels", "theme"].iter().any(|pattern| name.contains(pattern));
         let limit = match name.ends_with("sharedstrings.xml") {
-            true => TEXTS_BYTES_MAX,
+            true => SHARED_STRINGS_BYTES_MAX,
             false if is_index => INDEX_BYTES_MAX,
             false => UNPACKED_BYTES_MAX,
         };
-        let allowed = limit.min(room);
+        let allowed = limit.min(remaining_bytes);
         let mut bytes = BufReader::new(part.take(allowed + 1));
         if name.ends_with(".xml") {
-            inspect_markup(&mut bytes, &mut notes)?;
+            inspect_markup(&mut bytes, &mut warnings)?;
         }
         io::copy(&mut bytes, &mut io::sink())?;
         if bytes.get_ref().limit() == 0 {
-            let (what, limit) = if allowed < limit { ("it", UNPACKED_BYTES_MAX) } else { (&*name, limit) };
-            return Err(WorkbookError::TooLarge(format!("{what} unpacks to more than {} MiB", limit >> 20)));
+            let (subject, limit) = if allowed < limit { ("it", UNPACKED_BYTES_MAX) } else { (&*name, limit) };
+            return Err(WorkbookError::TooLarge(format!(
+                "{subject} unpacks to more than {} MiB",
+                limit >> 20
+            )));
         }
-        room -= allowed + 1 - bytes.get_ref().limit();
+        remaining_bytes -= allowed + 1 - bytes.get_ref().limit();
     }
-    Ok(notes)
+    Ok(warnings)
 }
 
 /// Reads XML tag by tag, each with the text that follows it.
-fn inspect_markup(xml: &mut dyn BufRead, notes: &mut BTreeSet<&'static str>) -> Result<(), WorkbookError> {
+fn inspect_markup(xml: &mut dyn BufRead, warnings: &mut BTreeSet<&'static str>) -> Result<(), WorkbookError> {
     let (mut tag, mut entries) = (Vec::new(), 0);
-    // The bytes of the cell that is open.
-    let mut cell: Option<u64> = None;
+    // The size of the current cell so far; `None` outside cells.
+    let mut cell_bytes: Option<u64> = None;
     loop {
         tag.clear();
         let length = xml.take(CELL_BYTES_MAX + 1).read_until(b'<', &mut tag)? as u64;
         if length == 0 {
             return Ok(());
         }
-        cell = cell.map(|bytes| bytes + length);
-        if cell.unwrap_or(length) > CELL_BYTES_MAX {
+        cell_bytes = cell_bytes.map(|bytes| bytes + length);
+        if cell_bytes.unwrap_or(length) > CELL_BYTES_MAX {
             return Err(WorkbookError::TooLarge(format!(
                 "a cell holds more than {} MiB",
                 CELL_BYTES_MAX >> 20
@@ -75,9 +79,9 @@ fn inspect_markup(xml: &mut dyn BufRead, notes: &mut BTreeSet<&'static str>) -> 
         let opens = !tag.starts_with(b"/");
         let has = |text: &[u8]| tag.windows(text.len()).any(|window| window == text);
         match name {
-            b"c" | b"si" => cell = (opens && !has(b"/>")).then_some(length),
+            b"c" | b"si" => cell_bytes = (opens && !has(b"/>")).then_some(length),
             b"row" | b"col" if has(b"hidden=\"1\"") || has(b"hidden=\"true\"") => {
-                notes.insert(
+                warnings.insert(
                     "the workbook has hidden or filtered rows or columns; they are read like the others",
                 );
             }

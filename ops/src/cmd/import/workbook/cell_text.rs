@@ -1,6 +1,6 @@
-//! A typed cell as text that leaves one reading.
+//! Formats a typed cell as text that parses unambiguously.
 //!
-//! An id that was kept as a number with more digits than a spreadsheet remembers is written as it is: without its last digits.
+//! An id stored as a number with more digits than a spreadsheet keeps is written as stored, without its last digits.
 
 use calamine::{DataRef, ExcelDateTime};
 
@@ -8,25 +8,25 @@ use calamine::{DataRef, ExcelDateTime};
 const EXACT_MAX: f64 = 1e15;
 
 /// The text of a cell with this number format, and how it differs from what a person sees.
-pub fn of(value: &DataRef<'_>, format: &str) -> (String, Option<&'static str>) {
+pub fn format_cell(value: &DataRef<'_>, format: &str) -> (String, Option<&'static str>) {
     let text = match value {
-        DataRef::Int(number) => return formatted(*number as f64, format),
-        DataRef::Float(number) => return formatted(*number, format),
+        DataRef::Int(number) => return format_numeric_cell(*number as f64, format),
+        DataRef::Float(number) => return format_numeric_cell(*number, format),
         DataRef::Error(_) => return (String::new(), Some("errors such as #N/A are read as empty")),
         DataRef::String(text) | DataRef::DateTimeIso(text) | DataRef::DurationIso(text) => text.clone(),
         DataRef::SharedString(text) => (*text).to_owned(),
-        DataRef::Bool(truth) => truth.to_string(),
+        DataRef::Bool(flag) => flag.to_string(),
         DataRef::DateTime(at) => time_text(at),
         DataRef::Empty => String::new(),
     };
     (text, None)
 }
 
-fn formatted(number: f64, format: &str) -> (String, Option<&'static str>) {
+fn format_numeric_cell(number: f64, format: &str) -> (String, Option<&'static str>) {
     if let Some(text) = fill_template(number, format) {
         return (text, None);
     }
-    let note = match format {
+    let warning = match format {
         _ if format.contains('%') => Some("percentages are read as fractions, 15% as 0.15"),
         _ if format.contains('"') || format.ends_with(',') => {
             Some("numbers are read as they are stored, without the units or words of their format")
@@ -34,42 +34,43 @@ fn formatted(number: f64, format: &str) -> (String, Option<&'static str>) {
         _ => None,
     };
     // Binary fractions leave noise beyond the digits that a spreadsheet shows.
-    (number_text(format!("{number:.14e}").parse().unwrap_or(number)), note)
+    (number_text(format!("{number:.14e}").parse().unwrap_or(number)), warning)
 }
 
-/// A whole number in a format for ids, postcodes and phone numbers, such as `00000`, `\+0` or `"K-"000-000`.
+/// Applies a number format for ids, postcodes or phone numbers to an integer, such as `00000`, `\+0` or `"K-"000-000`.
 fn fill_template(number: f64, format: &str) -> Option<String> {
     if number.fract() != 0.0 || !(0.0..EXACT_MAX).contains(&number) || !format.ends_with(['0', '#']) {
         return None;
     }
     // Each character, and whether it stands for a digit.
-    let (mut template, mut letters) = (Vec::new(), format.chars());
-    while let Some(letter) = letters.next() {
-        match letter {
-            '"' => template.extend(letters.by_ref().take_while(|it| *it != '"').map(|it| (it, false))),
-            '\\' => template.push((letters.next()?, false)),
-            '0' | '#' => template.push((letter, true)),
-            '+' | '-' | '/' | '(' | ')' | ' ' => template.push((letter, false)),
+    let (mut template, mut chars) = (Vec::new(), format.chars());
+    while let Some(ch) = chars.next() {
+        match ch {
+            '"' => template
+                .extend(chars.by_ref().take_while(|literal| *literal != '"').map(|literal| (literal, false))),
+            '\\' => template.push((chars.next()?, false)),
+            '0' | '#' => template.push((ch, true)),
+            '+' | '-' | '/' | '(' | ')' | ' ' => template.push((ch, false)),
             _ => return None,
         }
     }
     let first = template.iter().position(|(_, is_digit)| *is_digit)?;
-    let prefix: String = template[..first].iter().map(|(letter, _)| letter).collect();
+    let prefix: String = template[..first].iter().map(|(ch, _)| ch).collect();
     // A currency, or groups of thousands.
     if prefix.contains(['$', '€', '£', '¥']) || prefix.ends_with(' ') || format.starts_with('#') {
         return None;
     }
     let (mut digits, mut reversed) = (number.to_string(), String::new());
-    for (letter, is_digit) in template[first..].iter().rev() {
+    for (ch, is_digit) in template[first..].iter().rev() {
         reversed.extend(match is_digit {
-            true => digits.pop().or_else(|| (*letter == '0').then_some('0')),
-            false => Some(*letter),
+            true => digits.pop().or_else(|| (*ch == '0').then_some('0')),
+            false => Some(*ch),
         });
     }
     Some(prefix + &digits + &reversed.chars().rev().collect::<String>())
 }
 
-/// A workbook knows no time zones, so a time has no offset.
+/// Workbooks have no time zones, so the time has no offset.
 fn time_text(at: &ExcelDateTime) -> String {
     if at.is_duration() || (0.0..1.0).contains(&at.as_f64()) {
         let seconds = (at.as_f64().abs() * 86_400.0).round() as u64;
@@ -85,7 +86,7 @@ fn time_text(at: &ExcelDateTime) -> String {
     }
 }
 
-/// A number that leaves one reading.
+/// Formats a number so that it parses unambiguously.
 pub fn number_text(number: f64) -> String {
     if number.abs() >= EXACT_MAX {
         return format!("{number:E}").replace('E', "E+");
@@ -93,7 +94,7 @@ pub fn number_text(number: f64) -> String {
     plain_decimal(number.to_string())
 }
 
-/// `1.234` could be a thousand and more.
+/// Pads exactly three decimals with a zero, because `1.234` could be read as having a thousands separator.
 pub fn plain_decimal(text: String) -> String {
     let is_ambiguous = text.split_once('.').is_some_and(|(_, decimals)| decimals.len() == 3);
     if is_ambiguous { text + "0" } else { text }
@@ -104,9 +105,10 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_number_of_a_workbook_leaves_one_reading() {
-        let check =
-            |number: f64, format: &str, expected: &str| assert_eq!(formatted(number, format).0, expected);
+    fn numbers_are_formatted_unambiguously() {
+        let check = |number: f64, format: &str, expected: &str| {
+            assert_eq!(format_numeric_cell(number, format).0, expected)
+        };
         check(491_700_000_001.0, "General", "491700000001");
         check(-39.95, "0", "-39.95");
         check(2.345, "0.00", "2.3450");
