@@ -1,6 +1,6 @@
-//! `rapport node`: one node in the foreground, until SIGTERM or Ctrl-C; with a verb, a node's part in the cluster.
+//! `rapport node`: runs a node in the foreground until SIGTERM or Ctrl-C. Its subcommands manage cluster membership.
 //!
-//! Gathers the options, flags over RAPPORT_* variables over the configuration file, and leaves the rest to the node.
+//! Flags override `RAPPORT_*` variables, which override the configuration file.
 
 mod member;
 
@@ -59,7 +59,7 @@ pub struct NodeArgs {
     pub sample_config: bool,
 }
 
-/// Where customers are remembered.
+/// The storage backend for customers.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 pub enum StoreKind {
     /// A file in the data directory
@@ -103,7 +103,7 @@ fn gather_options(
     Ok(options)
 }
 
-/// The options as the file and the environment have them.
+/// Loads the options from the configuration file and the environment.
 pub fn options_without_flags(
     config: Option<&Path>,
     variables: impl IntoIterator<Item = (String, String)>,
@@ -115,10 +115,10 @@ pub fn options_without_flags(
     from_file.with_environment(variables)?.with_secret_files()
 }
 
-/// What the operator typed or wrote into a file is wrong usage; all else is the world's.
+/// Maps invalid options to a usage error, and anything else to a runtime failure.
 pub fn node_failure(error: &NodeError) -> Failure {
     match error {
-        NodeError::Options(what) => Failure::Usage(what.clone()),
+        NodeError::Options(message) => Failure::Usage(message.clone()),
         other => Failure::Failed(other.to_string()),
     }
 }
@@ -156,8 +156,8 @@ mod tests {
         assert_eq!((options.node_id.as_str(), options.http.as_str()), ("flag", "variable:1"));
         assert_eq!(options.data_dir.as_os_str(), "file");
         assert_eq!((options.scylla.as_str(), options.keyspace.as_str()), ("flag:1,flag:2", "Not this"));
-        let refused = node_failure(&options.check().expect_err("no name for a keyspace"));
-        assert_eq!(refused.exit_code(), 2);
-        assert!(refused.to_string().contains("keyspace"), "{refused}");
+        let failure = node_failure(&options.check().expect_err("no name for a keyspace"));
+        assert_eq!(failure.exit_code(), 2);
+        assert!(failure.to_string().contains("keyspace"), "{failure}");
     }
 }

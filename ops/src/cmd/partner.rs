@@ -1,4 +1,4 @@
-//! `rapport partner`: what partners propose, for them and for who decides on it.
+//! `rapport partner`: submits and reviews partners' offer proposals.
 
 use crate::client::raw_items;
 use crate::cmd::flags::CallArgs;
@@ -55,10 +55,9 @@ pub enum PartnerCommand {
     },
 }
 
-/// Runs one verb.
 pub fn run(command: &PartnerCommand, call: &CallArgs) -> Result<(), Failure> {
-    let (client, shape) = call.client_and_format();
-    let path = |partner: &str, rest: &str| format!("/v1/proposals/{}{rest}", encode(partner));
+    let (client, format) = call.client_and_format();
+    let path = |partner: &str, suffix: &str| format!("/v1/proposals/{}{suffix}", encode(partner));
     match command {
         PartnerCommand::Propose { partner, files } => {
             let read = |file: &PathBuf| {
@@ -67,29 +66,29 @@ pub fn run(command: &PartnerCommand, call: &CallArgs) -> Result<(), Failure> {
             };
             let files = files.iter().map(read).collect::<Result<Vec<_>, Failure>>()?;
             let proposal = client.put::<ProposalAnswer>(&path(partner, ""), &ProposalBody { files })?;
-            for MistakeAnswer { file, line, what, fix, .. } in &proposal.warnings {
-                say(&format_args!("{file}:{line}: {}; {}", what.show(), fix.show()));
+            for MistakeAnswer { file, line, what: message, fix, .. } in &proposal.warnings {
+                say(&format_args!("{file}:{line}: {}; {}", message.show(), fix.show()));
             }
             proposal.print(
-                shape,
+                format,
                 &format!("{} offers are proposed; a publisher will review them", proposal.offers.len()),
             );
         }
         PartnerCommand::Proposals => {
-            let answer = client.get::<ProposalsAnswer>("/v1/proposals")?;
-            answer.print(shape, &table(&answer.proposals));
+            let response = client.get::<ProposalsAnswer>("/v1/proposals")?;
+            response.print(format, &table(&response.proposals));
         }
         PartnerCommand::Show { partner, out } => {
-            let answer = client.get::<ProposalsAnswer>("/v1/proposals")?;
-            let found = answer
+            let response = client.get::<ProposalsAnswer>("/v1/proposals")?;
+            let found = response
                 .proposals
                 .iter()
-                .zip(raw_items!(answer.proposals))
-                .find(|(one, _)| *one.partner == **partner);
+                .zip(raw_items!(response.proposals))
+                .find(|(proposal, _)| *proposal.partner == **partner);
             let (proposal, raw) =
                 found.ok_or_else(|| Failure::Failed(format!("{partner} has no proposal")))?;
             let texts: Vec<&str> = proposal.files.iter().map(|file| &*file.text).collect();
-            match (out, shape) {
+            match (out, format) {
                 (Some(dir), _) => write_files(dir, partner, &texts)?,
                 (None, Shape::Json) => print_json(&raw),
                 (None, Shape::Text) => print(&texts.join("\n")),
@@ -99,27 +98,26 @@ pub fn run(command: &PartnerCommand, call: &CallArgs) -> Result<(), Failure> {
             let body = RefusalBody { reason: reason.as_str().into() };
             let refused = client.post::<IgnoredAny>(&path(partner, "/refusal"), &body)?;
             refused.print(
-                shape,
+                format,
                 &format!("the proposal of {partner} is declined; the partner can see the reason"),
             );
         }
         PartnerCommand::Audience { partner, rule } => {
-            let answer = client.query::<AudienceAnswer>(
+            let response = client.query::<AudienceAnswer>(
                 &path(partner, "/audience"),
                 &AudienceQuery { matches: rule.clone() },
             )?;
-            answer.print(shape, &audience(&answer));
+            response.print(format, &describe_audience(&response));
         }
     }
     Ok(())
 }
 
-/// The partner's names for its files say nothing here: they could be anybody's.
+/// Generates the file names, because the partner's own could collide with other files.
 fn write_files(dir: &Path, partner: &str, texts: &[&str]) -> Result<(), Failure> {
-    let name: String =
-        partner.chars().map(|letter| if letter.is_alphanumeric() { letter } else { '-' }).collect();
-    for (at, text) in texts.iter().enumerate() {
-        let file = dir.join(format!("partner-{name}-{}.yaml", at + 1));
+    let name: String = partner.chars().map(|ch| if ch.is_alphanumeric() { ch } else { '-' }).collect();
+    for (ix, text) in texts.iter().enumerate() {
+        let file = dir.join(format!("partner-{name}-{}.yaml", ix + 1));
         fs::write(&file, text).map_err(|error| file_failure("write", &file, &error))?;
         say(&format_args!("wrote {}", file.display()));
     }
@@ -128,24 +126,34 @@ fn write_files(dir: &Path, partner: &str, texts: &[&str]) -> Result<(), Failure>
 
 fn table(proposals: &[ProposalAnswer]) -> String {
     let mut table = Table::new(&["partner", "proposed", "offers>", "state", ""]);
-    for one in proposals {
-        let state = variant_name(one.state).replace('_', " ");
-        table.push(&[&one.partner, &one.at, &one.offers.len(), &state, &show_or(&one.reason, "")]);
+    for proposal in proposals {
+        let state = variant_name(proposal.state).replace('_', " ");
+        table.push(&[
+            &proposal.partner,
+            &proposal.at,
+            &proposal.offers.len(),
+            &state,
+            &show_or(&proposal.reason, ""),
+        ]);
     }
     table.or_if_empty("there are no proposals")
 }
 
-fn audience(answer: &AudienceAnswer) -> String {
-    let seen = answer.looked_at;
-    let how = if seen < 1.0 { format!(", by {:.0} % of all customers", seen * 100.0) } else { String::new() };
-    match answer.customers {
+fn describe_audience(response: &AudienceAnswer) -> String {
+    let sampled_share = response.looked_at;
+    let basis = if sampled_share < 1.0 {
+        format!(", by {:.0} % of all customers", sampled_share * 100.0)
+    } else {
+        String::new()
+    };
+    match response.customers {
         None => {
             format!(
-                "fewer than {} customers{how}: the exact count is withheld",
-                format_count(answer.smallest)
+                "fewer than {} customers{basis}: the exact count is withheld",
+                format_count(response.smallest)
             )
         }
-        Some(customers) => format!("about {} customers{how}", format_count(customers)),
+        Some(customers) => format!("about {} customers{basis}", format_count(customers)),
     }
 }
 
@@ -157,10 +165,12 @@ mod tests {
 
     #[test]
     fn an_audience_is_described_in_words() {
-        let told = |customers: Value, seen: f64| {
-            audience(&fixture(json!({"customers": customers, "smallest": 500, "looked_at": seen})))
+        let describe = |customers: Value, sampled_share: f64| {
+            describe_audience(&fixture(
+                json!({"customers": customers, "smallest": 500, "looked_at": sampled_share}),
+            ))
         };
-        assert_eq!(told(json!(12_000), 0.25), "about 12,000 customers, by 25 % of all customers");
-        assert_eq!(told(Value::Null, 1.0), "fewer than 500 customers: the exact count is withheld");
+        assert_eq!(describe(json!(12_000), 0.25), "about 12,000 customers, by 25 % of all customers");
+        assert_eq!(describe(Value::Null, 1.0), "fewer than 500 customers: the exact count is withheld");
     }
 }

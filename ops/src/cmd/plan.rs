@@ -1,4 +1,4 @@
-//! `rapport plan`: price plans made for customers, as billing and its auditors ask for them.
+//! `rapport plan`: shows, cancels and lists customers' price plans, for billing and audits.
 
 use crate::client::{Client, pages, raw_items};
 use crate::cmd::flags::{CallArgs, optional_time};
@@ -45,33 +45,32 @@ pub enum PlanCommand {
     List,
 }
 
-/// Runs one verb.
 pub fn run(command: &PlanCommand, call: &CallArgs) -> Result<(), Failure> {
-    let (client, shape) = call.client_and_format();
+    let (client, format) = call.client_and_format();
     match command {
         PlanCommand::Show { id, at } => {
             let query = RateQuery { at: optional_time("--at", at.as_deref())? };
             let rates = client.query::<RatesAnswer>(&customer_path(id, "/plans"), &query)?;
-            rates.print(shape, &render_rates(&rates));
+            rates.print(format, &render_rates(&rates));
             Ok(())
         }
         PlanCommand::Cancel { id, instance, at, reason } => {
             let (at, reason) = (optional_time("--at", at.as_deref())?, reason.as_deref().map(Name::from));
             let path = customer_path(id, &format!("/plans/{}", encode(instance)));
-            let answer = client.delete::<CancelAnswer>(&with_query(
+            let response = client.delete::<CancelAnswer>(&with_query(
                 &path,
                 &CancelQuery { at, reason, by: Some(ByWord::Agent) },
             ))?;
-            answer.print(
-                shape,
+            response.print(
+                format,
                 &format!(
                     "plan {instance} {}",
-                    if answer.applied { "is cancelled" } else { "had already ended" }
+                    if response.applied { "is cancelled" } else { "had already ended" }
                 ),
             );
             Ok(())
         }
-        PlanCommand::List => ledger(&client, shape),
+        PlanCommand::List => print_ledger(&client, format),
     }
 }
 
@@ -88,8 +87,8 @@ fn render_rates(rates: &RatesAnswer) -> String {
                 table.push(&[&rate.unit, &line, &plan.volume, &price(plan), ends_at, &plan.instance]);
             }
             None => {
-                let why = format!("none: {} {}", rate.reason.show().replace('_', " "), rate.since.show());
-                table.push(&[&rate.unit, &line, &"-", &"-", &"-", &why]);
+                let reason = format!("none: {} {}", rate.reason.show().replace('_', " "), rate.since.show());
+                table.push(&[&rate.unit, &line, &"-", &"-", &"-", &reason]);
             }
         }
     }
@@ -100,19 +99,19 @@ fn price(PlanAnswer { price, currency, .. }: &PlanAnswer) -> String {
     format!("{price:.*} {currency}", usize::from(currency_decimals(currency)))
 }
 
-/// The whole ledger, page by page as it comes: a table's head first, or one JSON document a line. Ends with what does not add up.
-fn ledger(client: &Client, shape: Shape) -> Result<(), Failure> {
-    let known = client.get::<PlaybooksAnswer>("/v1/playbooks")?;
-    let known: BTreeSet<&str> = known.playbooks.iter().map(|playbook| &*playbook.id).collect();
+/// Streams the ledger, one entry per line as text or JSON. Fails at the end if it is inconsistent.
+fn print_ledger(client: &Client, format: Shape) -> Result<(), Failure> {
+    let stored = client.get::<PlaybooksAnswer>("/v1/playbooks")?;
+    let playbook_ids: BTreeSet<&str> = stored.playbooks.iter().map(|playbook| &*playbook.id).collect();
     let (mut entries, mut customers, mut missing, mut unreadable, mut unknown) = (0, 0, 0, 0, 0);
     for page in pages(|cursor| client.query::<LedgerPage>("/v1/plans", &LedgerQuery { cursor })) {
         let page = page?;
-        match shape {
+        match format {
             Shape::Json => raw_items!(page.entries).iter().for_each(|entry| print(entry)),
-            Shape::Text => page.entries.iter().for_each(|entry| print(&line(entry))),
+            Shape::Text => page.entries.iter().for_each(|entry| print(&format_entry(entry))),
         }
         let issued = page.entries.iter().filter_map(|entry| entry.plan.as_ref());
-        unknown += issued.filter(|issued| !known.contains(&*issued.plan.playbook)).count() as u64;
+        unknown += issued.filter(|issued| !playbook_ids.contains(&*issued.plan.playbook)).count() as u64;
         entries += page.entries.len();
         customers += page.customers;
         missing += page.missing;
@@ -120,17 +119,17 @@ fn ledger(client: &Client, shape: Shape) -> Result<(), Failure> {
     }
     say(&format_args!("{entries} entries of {customers} customers"));
     if missing + unreadable + unknown > 0 {
-        let found = json!({"missing": missing, "unreadable": unreadable, "unknown_playbook": unknown});
-        let what = format!(
+        let counts = json!({"missing": missing, "unreadable": unreadable, "unknown_playbook": unknown});
+        let message = format!(
             "the ledger is inconsistent: {missing} entries are missing, {unreadable} customers can't be \
-             read, {unknown} plans name a playbook that does not exist ({found})"
+             read, {unknown} plans name a playbook that does not exist ({counts})"
         );
-        return Err(Failure::Failed(what));
+        return Err(Failure::Failed(message));
     }
     Ok(())
 }
 
-fn line(entry: &LedgerEntryAnswer) -> String {
+fn format_entry(entry: &LedgerEntryAnswer) -> String {
     let head = format!("{}  {:9}  {}", entry.at.show(), entry.entry, entry.instance);
     let Some(IssuedAnswer { plan, begins_at, .. }) = &entry.plan else { return head };
     format!("{head}  {} {} for {} from {}", plan.volume.show(), plan.unit, price(plan), begins_at.show())
@@ -148,9 +147,9 @@ mod tests {
                 "instance": "p-1", "volume": 2.3, "price": 8.8, "currency": "EUR", "ends_at": "2026-12-10T12:00:00Z"}},
             {"unit": "GB", "line": "tablet", "reason": "expired", "since": "2026-11-01T00:00:00Z", "plan": null},
         ]});
-        let shown = render_rates(&fixture(rates));
-        for part in ["2.3", "8.80 EUR", "p-1", "tablet", "none: expired"] {
-            assert!(shown.contains(part), "{part} is not in\n{shown}");
+        let output = render_rates(&fixture(rates));
+        for expected in ["2.3", "8.80 EUR", "p-1", "tablet", "none: expired"] {
+            assert!(output.contains(expected), "{expected} is not in\n{output}");
         }
         assert_eq!(render_rates(&fixture(json!({"rates": []}))), "no plan was ever issued to this customer");
     }

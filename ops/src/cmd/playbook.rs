@@ -1,4 +1,4 @@
-//! `rapport playbook`: check here, compare, activate, go back.
+//! `rapport playbook`: validates, compares, activates and rolls back playbooks.
 
 pub mod files;
 mod diff;
@@ -125,11 +125,9 @@ pub enum PlaybookCommand {
     },
 }
 
-/// Stored customers that a playbook is looked at with before it is applied: enough to find rules that hold for nobody, and five
-/// seconds at the usual pace.
-const LOOKED_AT_MAX: u64 = 10_000;
+/// Customers in the preflight before `apply`: enough to find rules that match nobody, and five seconds at the default rate.
+const QUICK_PREFLIGHT_CUSTOMERS_MAX: u64 = 10_000;
 
-/// Runs one verb.
 pub fn run(command: PlaybookCommand) -> Result<(), Failure> {
     match command {
         PlaybookCommand::Validate { dir, edition, json } => {
@@ -138,23 +136,23 @@ pub fn run(command: PlaybookCommand) -> Result<(), Failure> {
         PlaybookCommand::Diff { dir, call } => diff_with_node(&dir, &call),
         PlaybookCommand::Uses(args) => uses::run(args),
         PlaybookCommand::TestChannel { channel, call } => {
-            let ((client, shape), test) =
+            let ((client, format), test) =
                 (call.client_and_format(), ChannelTest { channel: channel.into(), edits: Vec::new() });
-            let answer = client.post::<ChannelTestAnswer>("/v1/channel-tests", &test)?;
-            answer.print(shape, &answer.detail.show());
-            if answer.ok { Ok(()) } else { Err(Failure::AlreadyPrinted) }
+            let response = client.post::<ChannelTestAnswer>("/v1/channel-tests", &test)?;
+            response.print(format, &response.detail.show());
+            if response.ok { Ok(()) } else { Err(Failure::AlreadyPrinted) }
         }
         PlaybookCommand::Schema => {
             print(&node_api::schema::PLAYBOOK.trim_end());
             Ok(())
         }
         PlaybookCommand::Preflight(args) => {
-            let (client, shape) = open(&args.call);
-            preflight::run(&client, &files::read(&args.dir)?, &args, shape)
+            let (client, format) = open(&args.call);
+            preflight::run(&client, &files::read(&args.dir)?, &args, format)
         }
-        PlaybookCommand::Apply { dir, at, began_from, no_preflight, preflight: _, call } => {
-            let first = (!no_preflight).then(|| quick_preflight(&dir, &call));
-            apply(&dir, at.as_deref(), began_from.as_deref(), first.as_ref(), &call)
+        PlaybookCommand::Apply { dir, at, began_from: base_id, no_preflight, preflight: _, call } => {
+            let preflight_args = (!no_preflight).then(|| quick_preflight(&dir, &call));
+            apply(&dir, at.as_deref(), base_id.as_deref(), preflight_args.as_ref(), &call)
         }
         PlaybookCommand::Pull(args) => pull::run(&args),
         PlaybookCommand::Patch { id, from, call } => patch(id.as_deref(), from.as_deref(), &call),
@@ -166,31 +164,31 @@ pub fn run(command: PlaybookCommand) -> Result<(), Failure> {
     }
 }
 
-/// The node's client, with room for playbooks, and the shape of what is printed.
+/// Like [`CallArgs::client_and_format`], with limits large enough for playbooks.
 fn open(call: &CallArgs) -> (Client, Shape) {
-    let (client, shape) = call.client_and_format();
-    (client.for_playbooks(), shape)
+    let (client, format) = call.client_and_format();
+    (client.for_playbooks(), format)
 }
 
-/// Every mistake on stdout, then a sentence; fails when one of them is more than a warning.
-fn validate(dir: &Path, edition: Option<Edition>, shape: Shape) -> Result<(), Failure> {
+/// Prints all diagnostics to stdout and a summary to stderr. Fails if any diagnostic is an error.
+fn validate(dir: &Path, edition: Option<Edition>, format: Shape) -> Result<(), Failure> {
     let Directory { files, ignored } = files::read_all(dir)?;
-    let (playbook, findings) = match compile::compile(&files, &Dictionary::default()) {
+    let (playbook, diagnostics) = match compile::compile(&files, &Dictionary::default()) {
         Ok(compiled) => match node_tables::folder::check_mappings(&compiled.playbook, &files) {
             errors if errors.is_empty() => (Some(compiled.playbook), compiled.warnings),
             errors => (None, errors),
         },
-        Err(mistakes) => (None, mistakes),
+        Err(diagnostics) => (None, diagnostics),
     };
     let changes =
         edition.filter(|_| playbook.is_some()).map(|edition| compile::edition_changes(&files, edition));
-    match shape {
+    match format {
         Shape::Json => print_json(&json!({
-            "valid": playbook.is_some(), "id": playbook.as_ref().map(|it| it.id.as_ref()), "findings": findings,
+            "valid": playbook.is_some(), "id": playbook.as_ref().map(|playbook| playbook.id.as_ref()), "findings": diagnostics,
             "ignored": ignored, "edition_changes": changes,
         })),
         Shape::Text => {
-            findings.iter().for_each(|mistake| print(mistake));
+            diagnostics.iter().for_each(|diagnostic| print(diagnostic));
             if let Some((edition, changes)) = edition.zip(changes) {
                 print_edition_changes(edition, &changes);
             }
@@ -200,7 +198,7 @@ fn validate(dir: &Path, edition: Option<Edition>, shape: Shape) -> Result<(), Fa
         Some(playbook) => {
             say(&format_args!(
                 "valid{}: {} tags, {} events, {} offers; playbook {}",
-                with_warnings(&findings),
+                with_warnings(&diagnostics),
                 playbook.tags.len(),
                 playbook.events.len(),
                 playbook.offers.len(),
@@ -209,7 +207,7 @@ fn validate(dir: &Path, edition: Option<Edition>, shape: Shape) -> Result<(), Fa
             Ok(())
         }
         None => {
-            say(&format_args!("not valid: {} in {} files", count_of_errors(&findings), files.len()));
+            say(&format_args!("not valid: {} in {} files", format_error_count(&diagnostics), files.len()));
             Err(Failure::AlreadyPrinted)
         }
     }
@@ -228,33 +226,33 @@ fn print_edition_changes(Edition(number): Edition, changes: &[Diagnostic]) {
     }
 }
 
-fn with_warnings(findings: &[Diagnostic]) -> String {
-    match findings.len() {
+fn with_warnings(diagnostics: &[Diagnostic]) -> String {
+    match diagnostics.len() {
         0 => String::new(),
         1 => " with 1 warning".to_owned(),
         n => format!(" with {n} warnings"),
     }
 }
 
-fn count_of_errors(findings: &[Diagnostic]) -> String {
-    match findings.iter().filter(|mistake| mistake.severity == Severity::Error).count() {
+fn format_error_count(diagnostics: &[Diagnostic]) -> String {
+    match diagnostics.iter().filter(|diagnostic| diagnostic.severity == Severity::Error).count() {
         1 => "1 error".to_owned(),
         n => format!("{n} errors"),
     }
 }
 
 fn diff_with_node(dir: &Path, call: &CallArgs) -> Result<(), Failure> {
-    let (client, shape) = open(call);
+    let (client, format) = open(call);
     let files = files::read(dir)?;
     let changes = changes_at_node(&files, &client)?;
-    match shape {
+    match format {
         Shape::Json => print_json(&changes.to_json()),
         Shape::Text => print(&changes),
     }
     let upload = PlaybookUpload { files: request_files(&files), ..PlaybookUpload::default() };
     // A role that may only read playbooks still gets the difference.
     match client.post::<PlaybookAnswer>("/v1/playbooks?dry_run=true", &upload) {
-        Ok(checked) => uses::warn_of(&checked.breaks),
+        Ok(checked) => uses::warn_of_breakages(&checked.breaks),
         Err(CallError::Refused(problem)) => {
             say(&format_args!("campaigns and journeys were not checked: {problem}"));
         }
@@ -263,23 +261,23 @@ fn diff_with_node(dir: &Path, call: &CallArgs) -> Result<(), Failure> {
     Ok(())
 }
 
-/// What these files would change at the node.
+/// Compares the files with the node's active playbook.
 fn changes_at_node(files: &Files, client: &Client) -> Result<Changes, Failure> {
-    let compiled = compile_as_node(files, client)?.map_err(|mistakes| {
-        mistakes.iter().for_each(|mistake| print(mistake));
-        say(&format_args!("{}; nothing was activated", count_of_errors(&mistakes)));
+    let compiled = compile_as_node(files, client)?.map_err(|diagnostics| {
+        diagnostics.iter().for_each(|diagnostic| print(diagnostic));
+        say(&format_args!("{}; nothing was activated", format_error_count(&diagnostics)));
         Failure::AlreadyPrinted
     })?;
-    let ours = diff::source_document(&compiled.canonical)?;
-    let theirs = match client.get::<PlaybookSummary<Value>>("/v1/playbooks/active") {
+    let local = diff::source_document(&compiled.canonical)?;
+    let active = match client.get::<PlaybookSummary<Value>>("/v1/playbooks/active") {
         Ok(active) => Some(active),
         Err(CallError::Refused(problem)) if problem.status == 404 => None,
         Err(error) => return Err(error.into()),
     };
-    Ok(diff::changes_from_active(theirs.as_deref(), &compiled.playbook.id, &ours))
+    Ok(diff::changes_from_active(active.as_deref(), &compiled.playbook.id, &local))
 }
 
-/// Compiles as the node does: the files of a playbook that it stores already are taken as they were then.
+/// Compiles like the node: files of an already stored playbook are accepted under the rules for stored playbooks.
 fn compile_as_node(
     files: &Files,
     client: &Client,
@@ -291,46 +289,46 @@ fn compile_as_node(
     Ok(if is_stored { compile::compile_stored(files, &Dictionary::default()) } else { compiled })
 }
 
-/// Prints the plan on stderr, looks at it with stored customers `first`, does it, and prints the outcome on stdout.
+/// Prints the changes to stderr, runs the optional preflight, activates the playbook and prints the outcome to stdout.
 fn apply(
     dir: &Path,
     at: Option<&str>,
-    began_from: Option<&str>,
-    first: Option<&PreflightArgs>,
+    base_id: Option<&str>,
+    preflight_args: Option<&PreflightArgs>,
     call: &CallArgs,
 ) -> Result<(), Failure> {
-    let (client, shape) = open(call);
+    let (client, format) = open(call);
     let files = files::read(dir)?;
     let changes = changes_at_node(&files, &client)?;
     say(&changes);
-    if let Some(first) = first {
-        // The findings go to stderr: what is printed on stdout is the outcome of the activation.
-        let ended = preflight::run_at_node(&client, &files, first)?;
-        preflight::say_findings(&ended);
-        preflight::check_findings(&ended, first)?;
+    if let Some(preflight_args) = preflight_args {
+        // The findings go to stderr, because stdout is reserved for the outcome of the activation.
+        let finished = preflight::run_at_node(&client, &files, preflight_args)?;
+        preflight::print_findings(&finished);
+        preflight::check_findings(&finished, preflight_args)?;
     }
     let upload = PlaybookUpload {
         files: request_files(&files),
         activate: true,
-        // People write a blank between date and time.
+        // Accept a space between date and time.
         at: at.map(|at| at.trim().replacen(' ', "T", 1)),
-        began_from: began_from.map(|id| find_stored(&client, id)).transpose()?,
+        began_from: base_id.map(|id| find_stored(&client, id)).transpose()?,
     };
     let outcome = client.post::<PlaybookAnswer>("/v1/playbooks", &upload).map_err(print_diagnostics)?;
-    let unless = if outcome.approvals_missing > 0 { ", if somebody else approves it by then" } else { "" };
+    let condition = if outcome.approvals_missing > 0 { ", if somebody else approves it by then" } else { "" };
     let state = match outcome.scheduled_at {
         None if outcome.active => "is active".to_owned(),
         None => "is stored".to_owned(),
-        Some(at) => format!("will be active from {}{unless}", at.show()),
+        Some(at) => format!("will be active from {}{condition}", at.show()),
     };
-    outcome.print(shape, &format!("playbook {} {state}", outcome.id));
-    uses::warn_of(&outcome.breaks);
-    say_scheduled(&outcome.scheduled);
+    outcome.print(format, &format!("playbook {} {state}", outcome.id));
+    uses::warn_of_breakages(&outcome.breaks);
+    warn_of_scheduled(&outcome.scheduled);
     Ok(())
 }
 
 /// Warns of the playbooks that are scheduled to replace one that was just applied.
-pub fn say_scheduled(scheduled: &[ScheduledEntry]) {
+pub fn warn_of_scheduled(scheduled: &[ScheduledEntry]) {
     for ScheduledEntry { id, at, overwrites, error, .. } in scheduled {
         let consequence = match (error, overwrites.is_empty()) {
             (Some(_), _) => "It could not be activated: see `rapport playbook scheduled`".to_owned(),
@@ -345,11 +343,11 @@ pub fn say_scheduled(scheduled: &[ScheduledEntry]) {
     }
 }
 
-/// How a playbook is looked at before it is applied.
+/// The settings of the preflight that `apply` runs.
 fn quick_preflight(dir: &Path, call: &CallArgs) -> PreflightArgs {
     PreflightArgs {
         dir: dir.to_owned(),
-        customers_max: Some(LOOKED_AT_MAX),
+        customers_max: Some(QUICK_PREFLIGHT_CUSTOMERS_MAX),
         customers_per_second: None,
         reach_min: None,
         starved_max: None,
@@ -359,18 +357,20 @@ fn quick_preflight(dir: &Path, call: &CallArgs) -> PreflightArgs {
     }
 }
 
-/// The files of a playbook, as requests carry them.
+/// Converts the files to their API representation.
 pub fn request_files(files: &Files) -> Vec<PlaybookFile> {
     files.iter().cloned().map(|(name, text)| PlaybookFile { name, text }).collect()
 }
 
-/// Prints every mistake that a node found in a playbook.
+/// Prints the playbook diagnostics in a node's error response.
 pub fn print_diagnostics(error: CallError) -> Failure {
     match error {
         CallError::Refused(problem) if !problem.mistakes.is_empty() => {
-            for MistakeAnswer { severity, file, line, what, fix, .. } in problem.mistakes.iter().cloned() {
+            for MistakeAnswer { severity, file, line, what: message, fix, .. } in
+                problem.mistakes.iter().cloned()
+            {
                 let severity = if severity == "warning" { Severity::Warning } else { Severity::Error };
-                print(&Diagnostic { severity, file, line, message: what, fix });
+                print(&Diagnostic { severity, file, line, message, fix });
             }
             say(&format_args!("{problem}; nothing was activated"));
             Failure::AlreadyPrinted
@@ -379,16 +379,16 @@ pub fn print_diagnostics(error: CallError) -> Failure {
     }
 }
 
-/// The patch alone stands on stdout, so that it can be handed on.
+/// Prints only the patch to stdout, so that it can be piped.
 fn patch(id: Option<&str>, from: Option<&str>, call: &CallArgs) -> Result<(), Failure> {
-    let (client, shape) = open(call);
+    let (client, format) = open(call);
     let id = match id {
         Some(id) => find_stored(&client, id)?,
         None => client.get::<PlaybookSummary<Value>>("/v1/playbooks/active")?.into_inner().id,
     };
     let query = ChangesQuery { from: from.map(|from| find_stored(&client, from)).transpose()? };
     let changes = client.query::<ChangesAnswer>(&format!("/v1/playbooks/{}/changes", encode(&id)), &query)?;
-    if let Shape::Json = shape {
+    if let Shape::Json = format {
         print_json(&changes.json());
         return Ok(());
     }
@@ -405,21 +405,21 @@ fn patch(id: Option<&str>, from: Option<&str>, call: &CallArgs) -> Result<(), Fa
 }
 
 fn list_playbooks(call: &CallArgs) -> Result<(), Failure> {
-    let (client, shape) = open(call);
-    let answer = client.get::<PlaybooksAnswer>("/v1/playbooks")?;
-    answer.print(shape, &table(&answer));
+    let (client, format) = open(call);
+    let response = client.get::<PlaybooksAnswer>("/v1/playbooks")?;
+    response.print(format, &table(&response));
     Ok(())
 }
 
-fn table(answer: &PlaybooksAnswer) -> Table {
+fn table(response: &PlaybooksAnswer) -> Table {
     let mut table = Table::new(&["playbook", "stored", "state", "submitted by", "approved by"]);
-    for playbook in answer.playbooks.iter().rev() {
+    for playbook in response.playbooks.iter().rev() {
         let state = match playbook.approvals_missing {
             _ if playbook.active => "active",
             1.. => "to be approved",
             _ => "",
         };
-        let approved: Vec<&str> = playbook.approved_by.iter().map(|one| &*one.who).collect();
+        let approved: Vec<&str> = playbook.approved_by.iter().map(|approval| &*approval.who).collect();
         table.push(&[
             &playbook.id,
             &playbook.stored_at,
@@ -432,77 +432,84 @@ fn table(answer: &PlaybooksAnswer) -> Table {
 }
 
 fn list_scheduled(call: &CallArgs) -> Result<(), Failure> {
-    let (client, shape) = open(call);
-    print_scheduled(&client.get("/v1/playbooks/scheduled")?, shape);
+    let (client, format) = open(call);
+    print_scheduled(&client.get("/v1/playbooks/scheduled")?, format);
     Ok(())
 }
 
-fn print_scheduled(answer: &TypedResponse<ScheduledAnswer>, shape: Shape) {
+fn print_scheduled(response: &TypedResponse<ScheduledAnswer>, format: Shape) {
     let mut table = Table::new(&["playbook", "active from", "why not"]);
-    for one in &answer.scheduled {
-        let lacks = format!("would overwrite later changes: {}", one.overwrites.join("; "));
-        let waits = match one.approvals_missing {
-            _ if !one.overwrites.is_empty() => &lacks,
+    for scheduled in &response.scheduled {
+        let overwrite_warning = format!("would overwrite later changes: {}", scheduled.overwrites.join("; "));
+        let blocker = match scheduled.approvals_missing {
+            _ if !scheduled.overwrites.is_empty() => &overwrite_warning,
             1.. => "needs approval by then",
             _ => "",
         };
-        table.push(&[&one.id, &one.at, &show_or(&one.error, waits)]);
+        table.push(&[&scheduled.id, &scheduled.at, &show_or(&scheduled.error, blocker)]);
     }
-    answer.print(shape, if table.is_empty() { &"no playbook is scheduled" } else { &table });
+    response.print(format, if table.is_empty() { &"no playbook is scheduled" } else { &table });
 }
 
 fn unschedule(id: &str, call: &CallArgs) -> Result<(), Failure> {
-    let (client, shape) = open(call);
-    let answer = client.get::<ScheduledAnswer>("/v1/playbooks/scheduled")?;
-    let ids: Vec<&str> = answer.scheduled.iter().map(|one| &*one.id).collect();
-    let full = find_by_prefix(&ids, id)?;
-    let left = client.delete(&format!("/v1/playbooks/scheduled/{}", encode(full)))?;
-    say(&format_args!("playbook {full} will not be activated"));
-    print_scheduled(&left, shape);
+    let (client, format) = open(call);
+    let response = client.get::<ScheduledAnswer>("/v1/playbooks/scheduled")?;
+    let ids: Vec<&str> = response.scheduled.iter().map(|scheduled| &*scheduled.id).collect();
+    let full_id = find_by_prefix(&ids, id)?;
+    let remaining = client.delete(&format!("/v1/playbooks/scheduled/{}", encode(full_id)))?;
+    say(&format_args!("playbook {full_id} will not be activated"));
+    print_scheduled(&remaining, format);
     Ok(())
 }
 
 fn rollback(id: &str, call: &CallArgs) -> Result<(), Failure> {
-    let (client, shape) = open(call);
-    let full = find_stored(&client, id)?;
-    let outcome =
-        client.post_empty::<PlaybookSummary<Value>>(&format!("/v1/playbooks/{}/activate", encode(&full)))?;
-    outcome.print(shape, &format!("playbook {} is active again", outcome.id));
-    uses::warn_of(&outcome.breaks);
-    say_scheduled(&outcome.scheduled);
+    let (client, format) = open(call);
+    let full_id = find_stored(&client, id)?;
+    let outcome = client
+        .post_empty::<PlaybookSummary<Value>>(&format!("/v1/playbooks/{}/activate", encode(&full_id)))?;
+    outcome.print(format, &format!("playbook {} is active again", outcome.id));
+    uses::warn_of_breakages(&outcome.breaks);
+    warn_of_scheduled(&outcome.scheduled);
     Ok(())
 }
 
 fn approve(id: &str, call: &CallArgs) -> Result<(), Failure> {
-    let (client, shape) = open(call);
-    let full = find_stored(&client, id)?;
-    let answer = client.post_empty::<PlaybooksAnswer>(&format!("/v1/playbooks/{}/approve", encode(&full)))?;
-    let found = answer.playbooks.iter().zip(raw_items!(answer.playbooks)).find(|(one, _)| one.id == full);
-    match (shape, found.map(|(one, raw)| (one.approvals_missing, raw)).unwrap_or_default()) {
+    let (client, format) = open(call);
+    let full_id = find_stored(&client, id)?;
+    let response =
+        client.post_empty::<PlaybooksAnswer>(&format!("/v1/playbooks/{}/approve", encode(&full_id)))?;
+    let found = response
+        .playbooks
+        .iter()
+        .zip(raw_items!(response.playbooks))
+        .find(|(playbook, _)| playbook.id == full_id);
+    match (format, found.map(|(playbook, raw)| (playbook.approvals_missing, raw)).unwrap_or_default()) {
         (Shape::Json, (_, raw)) => print_json(&raw),
-        (Shape::Text, (0, _)) => print(&format!("playbook {full} is approved")),
+        (Shape::Text, (0, _)) => print(&format!("playbook {full_id} is approved")),
         (Shape::Text, (missing, _)) => {
-            print(&format!("playbook {full} is approved, and waits for {missing} more"));
+            print(&format!("playbook {full_id} is approved, and waits for {missing} more"));
         }
     }
     Ok(())
 }
 
-/// The id may be given by its first characters, as `list` is read by people.
+/// Resolves an id or id prefix to the full id of a stored playbook.
 fn find_stored(client: &Client, id: &str) -> Result<String, Failure> {
-    let answer = client.get::<PlaybooksAnswer>("/v1/playbooks")?;
-    let ids: Vec<&str> = answer.playbooks.iter().map(|playbook| &*playbook.id).collect();
+    let response = client.get::<PlaybooksAnswer>("/v1/playbooks")?;
+    let ids: Vec<&str> = response.playbooks.iter().map(|playbook| &*playbook.id).collect();
     find_by_prefix(&ids, id).map(str::to_owned)
 }
 
-fn find_by_prefix<'a>(ids: &[&'a str], begin: &str) -> Result<&'a str, Failure> {
-    let fitting: Vec<&str> = ids.iter().copied().filter(|id| id.starts_with(begin)).collect();
-    match fitting[..] {
-        [one] => Ok(one),
-        [] => Err(Failure::Usage(format!("no playbook id starts with {begin}; see `rapport playbook list`"))),
+fn find_by_prefix<'a>(ids: &[&'a str], prefix: &str) -> Result<&'a str, Failure> {
+    let matching: Vec<&str> = ids.iter().copied().filter(|id| id.starts_with(prefix)).collect();
+    match matching[..] {
+        [id] => Ok(id),
+        [] => {
+            Err(Failure::Usage(format!("no playbook id starts with {prefix}; see `rapport playbook list`")))
+        }
         _ => Err(Failure::Usage(format!(
-            "{} playbook ids start with {begin}; give more of the id",
-            fitting.len()
+            "{} playbook ids start with {prefix}; give more of the id",
+            matching.len()
         ))),
     }
 }
@@ -512,10 +519,20 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_playbook_is_found_by_the_beginning_of_its_id() {
+    fn finds_a_playbook_by_id_prefix() {
         let ids = ["abc1", "abd2"];
-        assert_eq!(find_by_prefix(&ids, "abc").expect("one"), "abc1");
-        assert!(find_by_prefix(&ids, "ab").expect_err("two").to_string().contains("2 playbook ids start"));
-        assert!(find_by_prefix(&ids, "x").expect_err("none").to_string().contains("no playbook id starts"));
+        assert_eq!(find_by_prefix(&ids, "abc").expect("the prefix is unique"), "abc1");
+        assert!(
+            find_by_prefix(&ids, "ab")
+                .expect_err("the prefix is ambiguous")
+                .to_string()
+                .contains("2 playbook ids start")
+        );
+        assert!(
+            find_by_prefix(&ids, "x")
+                .expect_err("no id matches")
+                .to_string()
+                .contains("no playbook id starts")
+        );
     }
 }

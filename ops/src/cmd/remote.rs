@@ -3,7 +3,7 @@
 use super::flags::CallArgs;
 use clap::{ArgMatches, Args, Command, Error, FromArgMatches, Subcommand};
 
-/// One of the commands `C`, with the flags of its call.
+/// A subcommand of `C`, with its connection flags.
 #[derive(Debug)]
 pub struct Remote<C>(pub C, pub CallArgs);
 
@@ -35,7 +35,8 @@ impl<C: FromArgMatches> FromArgMatches for Remote<C> {
     }
 }
 
-/// Not clap's global flags: with those, a wrong environment variable is an error even where a flag overrides it.
+/// Adds the flags to every leaf command. With clap's global flags, an invalid environment variable would be an error even if a flag
+/// overrides it.
 fn add_call_flags(command: Command) -> Command {
     if command.has_subcommands() {
         return command.mut_subcommands(add_call_flags);

@@ -1,6 +1,6 @@
-//! `rapport report`: what a use case, an offer, a campaign, a journey or an experiment brought, and figures over time.
+//! `rapport report`: the results of a use case, offer, campaign, journey or experiment, and KPIs over time.
 //!
-//! Tables for people, and the same numbers as JSON or CSV. Leaves out how sure a number is: the node says that.
+//! Prints tables, JSON or CSV. The node computes the confidence intervals and verdicts.
 
 mod feedback;
 mod kpis;
@@ -47,7 +47,7 @@ pub enum ReportCommand {
     Teams(TeamsArgs),
 }
 
-/// What a report counts, and how it is printed.
+/// Filters and output flags of a results report.
 #[derive(Debug, Args)]
 pub struct ReportArgs {
     /// The id or name
@@ -125,8 +125,8 @@ impl PrintArgs {
     }
 }
 
-/// What came of a group: everything that a report counts, with its name.
-fn counted(group: &GroupAnswer) -> impl Iterator<Item = (&String, &OutcomeAnswer)> {
+/// A group's responses, outcomes and goals, with their names.
+fn metrics(group: &GroupAnswer) -> impl Iterator<Item = (&String, &OutcomeAnswer)> {
     group.responses.iter().chain(&group.outcomes).chain(&group.goals)
 }
 
@@ -145,7 +145,7 @@ fn groups_table(groups: &[GroupAnswer], currency: Option<&str>) -> Table {
     ]);
     for group in groups {
         let (mut name, mut customers) = (group.id.show(), format_count(group.customers));
-        for (what, outcome) in counted(group) {
+        for (metric, outcome) in metrics(group) {
             let money = outcome.money.as_ref();
             let verdict = match (outcome.verdict, money.and_then(|money| money.verdict)) {
                 (Some(rate), Some(money)) if rate != money => {
@@ -156,7 +156,7 @@ fn groups_table(groups: &[GroupAnswer], currency: Option<&str>) -> Table {
             table.push(&[
                 &std::mem::take(&mut name),
                 &std::mem::take(&mut customers),
-                what,
+                metric,
                 &format_count(outcome.count),
                 &percent(outcome.rate),
                 &points(outcome.lift),
@@ -178,7 +178,7 @@ fn costs_table(report: &ResultsAnswer) -> Table {
     let money = |cost: f64| in_unit(cost, report.currency.as_deref());
     for group in report.groups.iter().filter(|group| group.cost > 0.0 || group.delivery_rate.is_some()) {
         let [delivered, opened] =
-            [group.delivery_rate, group.open_rate].map(|share| share.map(|it| percent(it.rate)));
+            [group.delivery_rate, group.open_rate].map(|share| share.map(|share| percent(share.rate)));
         table.push(&[
             &group.id,
             &money(group.cost),
@@ -197,13 +197,13 @@ fn report_table(report: &ResultsAnswer) -> String {
         (None, None) => String::new(),
         (from, to) => format!(", {} to {}", from.unwrap_or("the beginning"), to.unwrap_or("today")),
     };
-    let mut head = format!("{} {}{span}", report.kind.replace('_', " "), report.id);
-    head.extend(report.counted_until.map(|at| format!("; counted until {}", at.show())));
-    head.extend(report.hypothesis.iter().map(|text| format!("\nhypothesis: {}", text.show())));
-    head.extend(report.decided_by.iter().map(|text| format!("\nprimary metric: {}", text.show())));
-    let told: Vec<String> = report.told.iter().map(Show::show).collect();
+    let mut header = format!("{} {}{span}", report.kind.replace('_', " "), report.id);
+    header.extend(report.counted_until.map(|at| format!("; counted until {}", at.show())));
+    header.extend(report.hypothesis.iter().map(|text| format!("\nhypothesis: {}", text.show())));
+    header.extend(report.decided_by.iter().map(|text| format!("\nprimary metric: {}", text.show())));
+    let conclusions: Vec<String> = report.told.iter().map(Show::show).collect();
     if table.is_empty() {
-        return format!("{head}\n\nNo customer has been exposed yet.\n{}", told.join("\n"));
+        return format!("{header}\n\nNo customer has been exposed yet.\n{}", conclusions.join("\n"));
     }
     let costs =
         Some(costs_table(report)).filter(|costs| !costs.is_empty()).map(|costs| format!("\n\n{costs}"));
@@ -212,13 +212,12 @@ fn report_table(report: &ResultsAnswer) -> String {
         .iter()
         .map(|(id, groups)| format!("\n\nsegment {}\n{}", id.show(), groups_table(groups, currency)));
     format!(
-        "{head}\n\n{table}{}\n\n{}",
+        "{header}\n\n{table}{}\n\n{}",
         String::from_iter(costs.into_iter().chain(segments)),
-        told.join("\n")
+        conclusions.join("\n")
     )
 }
 
-/// The verdict for people.
 fn verdict_text(verdict: ResultWord) -> String {
     if verdict == ResultWord::TooEarly { "too early to say".to_owned() } else { variant_name(verdict) }
 }
@@ -228,44 +227,44 @@ fn report_csv(report: &ResultsAnswer) -> Vec<Value> {
                           money_mean money_error money_lift money_low money_high money_visible money_verdict";
     let mut rows = vec![HEADER.split(' ').collect()];
     for group in &report.groups {
-        for (what, it) in counted(group) {
-            let money = |field: fn(&MoneyAnswer) -> Option<f64>| it.money.as_ref().and_then(field);
+        for (metric, outcome) in metrics(group) {
+            let money = |field: fn(&MoneyAnswer) -> Option<f64>| outcome.money.as_ref().and_then(field);
             rows.push(json!([
                 group.id,
                 group.customers,
-                what,
-                it.count,
-                it.events,
-                it.rate,
-                it.rate_low,
-                it.rate_high,
-                it.amount,
-                it.lift,
-                it.low,
-                it.high,
-                it.relative,
-                it.visible,
-                it.verdict,
+                metric,
+                outcome.count,
+                outcome.events,
+                outcome.rate,
+                outcome.rate_low,
+                outcome.rate_high,
+                outcome.amount,
+                outcome.lift,
+                outcome.low,
+                outcome.high,
+                outcome.relative,
+                outcome.visible,
+                outcome.verdict,
                 money(|m| Some(m.mean)),
                 money(|m| Some(m.error)),
                 money(|m| m.lift),
                 money(|m| m.low),
                 money(|m| m.high),
                 money(|m| m.visible),
-                it.money.as_ref().map(|money| money.verdict),
+                outcome.money.as_ref().map(|money| money.verdict),
             ]));
         }
     }
     rows
 }
 
-fn percent(part: f64) -> String {
-    format!("{:.2} %", part * 100.0)
+fn percent(share: f64) -> String {
+    format!("{:.2} %", share * 100.0)
 }
 
 /// A difference of two rates, in percentage points.
-fn points(part: Option<f64>) -> String {
-    part.map(|part| format!("{:+.2}", part * 100.0)).show()
+fn points(share: Option<f64>) -> String {
+    share.map(|share| format!("{:+.2}", share * 100.0)).show()
 }
 
 fn in_unit(number: f64, unit: Option<&str>) -> String {
@@ -297,21 +296,21 @@ mod tests {
     }
 
     #[test]
-    fn a_report_shows_each_group_with_what_came_of_it() {
-        let shown = report_table(&report());
-        let lines: Vec<&str> = shown.lines().collect();
+    fn report_shows_each_group_with_its_results() {
+        let output = report_table(&report());
+        let lines: Vec<&str> = output.lines().collect();
         assert_eq!(lines[0], "use case sports, 2026-01-01 to today; counted until 2026-02-01 10:00:00Z");
-        assert!(lines[3].starts_with("optimised     12,000  accepted"), "{shown}");
+        assert!(lines[3].starts_with("optimised     12,000  accepted"), "{output}");
         assert!(
             lines[4].contains("+2.00  +1.00 to +3.00")
                 && lines[4].contains("better, amount too early to say")
         );
-        assert!(lines[2].contains("per customer") && lines[4].contains(" 2.50 EUR "), "{shown}");
+        assert!(lines[2].contains("per customer") && lines[4].contains(" 2.50 EUR "), "{output}");
         assert_eq!(lines[6], "optimised, purchase: better.");
     }
 
     #[test]
-    fn words_stay_text_in_a_spreadsheet() {
+    fn csv_text_is_not_read_as_a_formula() {
         let lines: Vec<String> = report_csv(&report()).iter().map(csv_line).collect();
         assert!(lines.len() == 3 && lines[2].starts_with("optimised,12000,'=purchase,1200,"), "{lines:?}");
         assert!(lines.iter().all(|line| line.split(',').count() == 22));

@@ -12,8 +12,8 @@ use std::io::{ErrorKind, Seek, SeekFrom, Write};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-/// The first and the longest pause before a count is read again.
-const PAUSE_RANGE: (Duration, Duration) = (Duration::from_millis(20), Duration::from_secs(1));
+/// The initial and the maximum interval between polls of a count.
+const POLL_INTERVAL_RANGE: (Duration, Duration) = (Duration::from_millis(20), Duration::from_secs(1));
 
 /// Starts or joins a count, and waits until it is complete.
 pub fn run_count<T: DeserializeOwned>(
@@ -22,23 +22,23 @@ pub fn run_count<T: DeserializeOwned>(
     body: &impl Serialize,
     job: fn(&T) -> &ScanAnswer,
 ) -> Result<TypedResponse<T>, Failure> {
-    let mut answer = client.post::<T>(path, body)?;
-    let id = job(&answer).id.clone();
-    let (bar, mut pause) = (spinner(&id), PAUSE_RANGE.0);
-    while job(&answer).state == ScanState::Running {
-        bar.set_message(format!("{:.0} %", job(&answer).progress * 100.0));
+    let mut response = client.post::<T>(path, body)?;
+    let id = job(&response).id.clone();
+    let (bar, mut pause) = (spinner(&id), POLL_INTERVAL_RANGE.0);
+    while job(&response).state == ScanState::Running {
+        bar.set_message(format!("{:.0} %", job(&response).progress * 100.0));
         std::thread::sleep(pause);
-        pause = (pause * 2).min(PAUSE_RANGE.1);
-        answer = client.get(&format!("{path}/{id}"))?;
+        pause = (pause * 2).min(POLL_INTERVAL_RANGE.1);
+        response = client.get(&format!("{path}/{id}"))?;
     }
     bar.finish_and_clear();
-    if job(&answer).state != ScanState::Complete {
+    if job(&response).state != ScanState::Complete {
         return Err(Failure::Failed(format!("{id} was cancelled; repeat the command to count again")));
     }
-    Ok(answer)
+    Ok(response)
 }
 
-/// A line on a terminal that says how far a run has come.
+/// A terminal spinner for a run's progress.
 pub fn spinner(run: &str) -> ProgressBar {
     let bar = ProgressBar::new_spinner().with_prefix(run.to_owned());
     if let Ok(style) = ProgressStyle::with_template("{prefix} {spinner} {msg}") {
@@ -47,65 +47,66 @@ pub fn spinner(run: &str) -> ProgressBar {
     bar
 }
 
-/// Progress as it was written down; `None`: nothing was.
+/// Reads a progress file; `None` if it does not exist.
 pub fn read_progress<T: DeserializeOwned>(file: &Path) -> Result<Option<T>, Failure> {
     let text = match fs::read_to_string(file) {
         Ok(text) => text,
         Err(error) if error.kind() == ErrorKind::NotFound => return Ok(None),
         Err(error) => return Err(file_failure("read", file, &error)),
     };
-    let unread = |error| Failure::Failed(format!("{}: {error}; name another --progress", file.display()));
-    serde_json::from_str(&text).map(Some).map_err(unread)
+    let parse_failure =
+        |error| Failure::Failed(format!("{}: {error}; name another --progress", file.display()));
+    serde_json::from_str(&text).map(Some).map_err(parse_failure)
 }
 
-/// Writes progress whole or not at all: a kill leaves the page before.
+/// Replaces the progress file atomically, so that a kill leaves the previous version.
 pub fn write_progress(file: &Path, progress: &impl Serialize) -> Result<(), Failure> {
     let text = serde_json::to_vec_pretty(progress)
         .map_err(|error| Failure::Failed(format!("the progress can't be written: {error}")))?;
-    let new = file.with_extension("new");
-    let written = File::create(&new).and_then(|mut out| {
+    let temp_path = file.with_extension("new");
+    let written = File::create(&temp_path).and_then(|mut out| {
         out.write_all(&text)?;
         out.sync_all()?;
-        fs::rename(&new, file)
+        fs::rename(&temp_path, file)
     });
     written.map_err(|error| file_failure("write", file, &error))
 }
 
-/// Customers whom the node refused or could not decide for: a line of JSON each.
+/// A file of rejected and failed customers, one JSON line each.
 ///
-/// The progress says how long the file is, so that a page that is asked again names nobody twice.
+/// The progress file records its length, so that a retried page lists no customer twice.
 pub struct RejectedCustomers(PathBuf);
 
 impl RejectedCustomers {
-    /// Into this file, which is made with the first of them.
-    pub fn of(file: PathBuf) -> Self {
+    /// The file is created on the first write.
+    pub fn new(file: PathBuf) -> Self {
         RejectedCustomers(file)
     }
 
-    /// Cuts off what was written after so many bytes: its page is asked again.
-    pub fn cut(&self, bytes: u64) -> Result<(), Failure> {
-        if self.0.exists() { self.write(bytes, &[]) } else { Ok(()) }
+    /// Discards everything after `offset`, since that page will be retried.
+    pub fn truncate(&self, offset: u64) -> Result<(), Failure> {
+        if self.0.exists() { self.write(offset, &[]) } else { Ok(()) }
     }
 
-    /// Adds lines after so many bytes; how long it is now.
-    pub fn add(&self, bytes: u64, lines: &[u8]) -> Result<u64, Failure> {
+    /// Writes the lines at `offset`, and returns the file's new length.
+    pub fn append_at(&self, offset: u64, lines: &[u8]) -> Result<u64, Failure> {
         if !lines.is_empty() {
-            self.write(bytes, lines)?;
+            self.write(offset, lines)?;
         }
-        Ok(bytes + lines.len() as u64)
+        Ok(offset + lines.len() as u64)
     }
 
     /// Prints the location of the rejects, if there are any.
-    pub fn print_location(&self, bytes: u64) {
-        if bytes > 0 {
+    pub fn print_location(&self, file_len: u64) {
+        if file_len > 0 {
             say(&format_args!("rejected and failed customers are listed in {}", self.0.display()));
         }
     }
 
-    fn write(&self, bytes: u64, lines: &[u8]) -> Result<(), Failure> {
+    fn write(&self, offset: u64, lines: &[u8]) -> Result<(), Failure> {
         let opened = OpenOptions::new().create(true).write(true).truncate(false).open(&self.0);
         let written = opened.and_then(|mut out| {
-            out.set_len(bytes)?;
+            out.set_len(offset)?;
             out.seek(SeekFrom::End(0))?;
             out.write_all(lines)?;
             out.sync_data()
@@ -119,15 +120,15 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_page_that_is_asked_again_names_nobody_twice() {
+    fn retried_page_lists_no_customer_twice() {
         let dir = tempfile::tempdir().expect("a directory");
         let file = dir.path().join("r.ndjson");
-        let rejects = RejectedCustomers::of(file.clone());
-        rejects.cut(0).expect("nothing to cut");
+        let rejects = RejectedCustomers::new(file.clone());
+        rejects.truncate(0).expect("nothing to cut");
         assert!(!file.exists(), "nobody was refused");
-        let bytes = rejects.add(0, b"ann\n").expect("written");
-        rejects.add(bytes, b"bob\n").expect("written, and then killed");
-        rejects.cut(bytes).expect("cut");
+        let bytes = rejects.append_at(0, b"ann\n").expect("written");
+        rejects.append_at(bytes, b"bob\n").expect("written, and then killed");
+        rejects.truncate(bytes).expect("truncated");
         assert_eq!(std::fs::read_to_string(&file).expect("lines"), "ann\n");
     }
 }

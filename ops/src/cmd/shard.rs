@@ -1,4 +1,4 @@
-//! `rapport shard`: who owns which shard, and moving one.
+//! `rapport shard`: lists, moves and pauses shards.
 
 use crate::client::Client;
 use crate::cmd::cluster;
@@ -33,56 +33,54 @@ pub enum ShardCommand {
     Unpause(ShardChangeArgs),
 }
 
-/// A change of one shard.
+/// Selects the shard to change.
 #[derive(Debug, Args)]
 pub struct ShardChangeArgs {
     /// The shard's number
     pub shard: u32,
 }
 
-/// How often is looked whether a shard has arrived.
-const LOOK_EVERY: Duration = Duration::from_millis(100);
-/// Looks after which a move is given up (a minute); the cluster calls it off long before.
-const LOOKS_MAX: u32 = 600;
+const POLL_INTERVAL: Duration = Duration::from_millis(100);
+/// Polls before the command stops waiting for a move (one minute). The cluster cancels a stuck move long before.
+const POLLS_MAX: u32 = 600;
 
-/// Runs one verb.
 pub fn run(command: &ShardCommand, call: &CallArgs) -> Result<(), Failure> {
-    let (client, shape) = call.client_and_format();
+    let (client, format) = call.client_and_format();
     match command {
         ShardCommand::List { node } => {
             let shards =
                 client.query::<ShardsAnswer>("/v1/cluster/shards", &ShardsQuery { node: node.clone() })?;
-            if shape == Shape::Text {
+            if format == Shape::Text {
                 say(&cluster::view_header(&shards.node, shards.state_version, client.server()));
             }
-            shards.print(shape, &render(&shards));
+            shards.print(format, &render(&shards));
             Ok(())
         }
-        ShardCommand::Move { shard, to } => move_shard(&client, shape, *shard, to),
-        ShardCommand::Pause(verb) => change(verb, "pause", "stays where it is", call),
-        ShardCommand::Unpause(verb) => change(verb, "unpause", "moves as planned", call),
+        ShardCommand::Move { shard, to } => move_shard(&client, format, *shard, to),
+        ShardCommand::Pause(args) => change(args, "pause", "stays where it is", call),
+        ShardCommand::Unpause(args) => change(args, "unpause", "moves as planned", call),
     }
 }
 
-fn change(verb: &ShardChangeArgs, word: &str, done: &str, call: &CallArgs) -> Result<(), Failure> {
-    let what = format!("shards/{}/{word}", verb.shard);
-    cluster::request_change(call, &what, &format!("shard {} {done}", verb.shard))
+fn change(args: &ShardChangeArgs, action: &str, outcome: &str, call: &CallArgs) -> Result<(), Failure> {
+    let path = format!("shards/{}/{action}", args.shard);
+    cluster::request_change(call, &path, &format!("shard {} {outcome}", args.shard))
 }
 
-fn move_shard(client: &Client, shape: Shape, shard: u32, to: &str) -> Result<(), Failure> {
+fn move_shard(client: &Client, format: Shape, shard: u32, to: &str) -> Result<(), Failure> {
     let before = client.get::<ShardsAnswer>("/v1/cluster/shards")?;
     let owner = |shards: &ShardsAnswer| {
-        let found = shards.shards.iter().find(|one| one.shard == shard);
-        found.map_or((String::new(), 0), |one| (one.node.clone(), one.epoch))
+        let found = shards.shards.iter().find(|assignment| assignment.shard == shard);
+        found.map_or((String::new(), 0), |assignment| (assignment.node.clone(), assignment.epoch))
     };
     let (from, epoch_before) = owner(&before);
     say(&format_args!("shard {shard} is moving from {from} to {to}"));
     let query = ClusterChangeQuery { seen: Some(before.state_version), to: Some(to.to_owned()) };
     client.post_cluster_change(&format!("/v1/cluster/shards/{shard}/move"), &query)?;
-    for _ in 0..LOOKS_MAX {
+    for _ in 0..POLLS_MAX {
         let (node, epoch) = owner(&*client.get("/v1/cluster/shards")?);
         if node == to {
-            match shape {
+            match format {
                 Shape::Json => print_json(&json!({"shard": shard, "node": to})),
                 Shape::Text => print(&format_args!("shard {shard} belongs to {to} now")),
             }
@@ -94,7 +92,7 @@ fn move_shard(client: &Client, shape: Shape, shard: u32, to: &str) -> Result<(),
                  `rapport cluster plan` says what should move"
             )));
         }
-        std::thread::sleep(LOOK_EVERY);
+        std::thread::sleep(POLL_INTERVAL);
     }
     Err(Failure::Failed(format!(
         "shard {shard} has not arrived at {to}; `rapport shard list` shows where it is"
@@ -103,8 +101,14 @@ fn move_shard(client: &Client, shape: Shape, shard: u32, to: &str) -> Result<(),
 
 fn render(shards: &ShardsAnswer) -> Table {
     let mut table = Table::new(&["shard>", "node", "epoch>", "to", "paused"]);
-    for one in &shards.shards {
-        table.push(&[&one.shard, &one.node, &one.epoch, &one.to, &if one.paused { "yes" } else { "no" }]);
+    for assignment in &shards.shards {
+        table.push(&[
+            &assignment.shard,
+            &assignment.node,
+            &assignment.epoch,
+            &assignment.to,
+            &if assignment.paused { "yes" } else { "no" },
+        ]);
     }
     table
 }
@@ -115,7 +119,7 @@ mod tests {
     use crate::fixture::fixture;
 
     #[test]
-    fn a_shard_on_its_way_says_where_to() {
+    fn moving_shard_shows_its_destination() {
         let shards = json!({"shards": [
             {"shard": 7, "node": "n1", "epoch": 3, "to": "n2", "paused": false},
             {"shard": 8, "node": "n1", "epoch": 1, "to": null, "paused": true},

@@ -225,7 +225,7 @@ fn follow(
     }
     let rejects_path =
         args.rejects.clone().unwrap_or_else(|| format!("{}.campaign.rejects.ndjson", args.run).into());
-    let rejects = RejectedCustomers::of(rejects_path);
+    let rejects = RejectedCustomers::new(rejects_path);
     let bar = segment_scan::spinner(&args.run);
     let mut last_stall_reason = None;
     loop {
@@ -263,8 +263,8 @@ fn follow(
 fn write_rejects(client: &Client, args: &CampaignRunArgs, file: &RejectedCustomers) -> Result<u64, Failure> {
     let response = client.get::<CampaignRejects>(&format!("{}/rejects", run_path(&args.run)))?;
     let lines: String = raw_items!(response.rejects).iter().map(|reject| format!("{reject}\n")).collect();
-    file.cut(0)?;
-    file.add(0, lines.as_bytes())
+    file.truncate(0)?;
+    file.append_at(0, lines.as_bytes())
 }
 
 #[cfg(test)]

@@ -105,8 +105,8 @@ pub fn run(args: &ExportDecisionsArgs) -> Result<(), Failure> {
     let mut out = opened.map_err(write_failure)?;
     out.set_len(progress.bytes).map_err(write_failure)?;
     out.seek(SeekFrom::End(0)).map_err(write_failure)?;
-    let rejects = RejectedCustomers::of(sibling_path(args, ".rejects.ndjson"));
-    rejects.cut(progress.reject_bytes)?;
+    let rejects = RejectedCustomers::new(sibling_path(args, ".rejects.ndjson"));
+    rejects.truncate(progress.reject_bytes)?;
     let client = client.with_reconnects()?;
     let bar = segment_scan::spinner(&args.run);
     let rate_limit = RateLimit::new(args.rate);
@@ -203,7 +203,7 @@ fn export_page(
             DecideOutcome::Failed(_) => counts.failed += 1,
         }
     }
-    progress.reject_bytes = rejects.add(progress.reject_bytes, rejected.as_bytes())?;
+    progress.reject_bytes = rejects.append_at(progress.reject_bytes, rejected.as_bytes())?;
     counts.scanned += page.walked as u64;
     counts.evaluated += outcomes.len() as u64;
     progress.cursor = page.next_cursor;

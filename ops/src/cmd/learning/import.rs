@@ -3,7 +3,7 @@
 use super::ubjson;
 use crate::cmd::flags::CallArgs;
 use crate::cmd::import::list::read_table_text;
-use crate::cmd::playbook::{print_diagnostics, say_scheduled};
+use crate::cmd::playbook::{print_diagnostics, warn_of_scheduled};
 use crate::error::{Failure, file_failure};
 use crate::output::{Show, say};
 use clap::Args;
@@ -91,7 +91,7 @@ pub fn run(args: &ImportModelArgs) -> Result<(), Failure> {
         format,
         &format!("Model {} reads {}\n{next_step}", response.id, response.inputs.join(", ").show()),
     );
-    say_scheduled(&response.scheduled);
+    warn_of_scheduled(&response.scheduled);
     Ok(())
 }
 

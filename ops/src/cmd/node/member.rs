@@ -16,7 +16,7 @@ use serde_json::json;
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-/// `rapport node VERB`.
+/// The subcommands of `rapport node`.
 #[derive(Debug, Subcommand)]
 pub enum NodeCommand {
     /// List the cluster's nodes and how many shards they own
@@ -36,7 +36,7 @@ pub enum NodeCommand {
     Uncordon(NodeChangeArgs),
 }
 
-/// A change of one node.
+/// Selects the node to change.
 #[derive(Debug, Args)]
 pub struct NodeChangeArgs {
     /// The node's name
@@ -45,17 +45,16 @@ pub struct NodeChangeArgs {
     pub call: CallArgs,
 }
 
-/// How often is looked how far a drain has come.
-const LOOK_EVERY: Duration = Duration::from_millis(250);
-/// A drain of which nothing was seen for so many looks (two minutes) is given up; it goes on in the cluster.
-const STILL_MAX: u32 = 480;
+const POLL_INTERVAL: Duration = Duration::from_millis(250);
+/// Polls without progress (two minutes) before the command stops waiting. The drain itself continues.
+const IDLE_POLLS_MAX: u32 = 480;
 
 pub fn run(command: &NodeCommand) -> Result<(), Failure> {
     match command {
         NodeCommand::List { call } => {
-            let (client, shape) = call.client_and_format();
+            let (client, format) = call.client_and_format();
             let cluster = client.get::<ClusterAnswer>("/v1/cluster")?;
-            match shape {
+            match format {
                 Shape::Json => print_json(&raw_items!(cluster.agreed.members).into()),
                 Shape::Text => {
                     print_view_header(&cluster, client.server());
@@ -64,39 +63,39 @@ pub fn run(command: &NodeCommand) -> Result<(), Failure> {
             }
             Ok(())
         }
-        NodeCommand::Drain(verb) => drain(verb),
-        NodeCommand::Undrain(verb) => change(verb, "undrain", "takes shards again"),
-        NodeCommand::Remove(verb) => change(verb, "remove", "has been removed"),
-        NodeCommand::Cordon(verb) => change(verb, "cordon", "keeps its shards and takes no more"),
-        NodeCommand::Uncordon(verb) => change(verb, "uncordon", "takes shards again"),
+        NodeCommand::Drain(args) => drain(args),
+        NodeCommand::Undrain(args) => change(args, "undrain", "takes shards again"),
+        NodeCommand::Remove(args) => change(args, "remove", "has been removed"),
+        NodeCommand::Cordon(args) => change(args, "cordon", "keeps its shards and takes no more"),
+        NodeCommand::Uncordon(args) => change(args, "uncordon", "takes shards again"),
     }
 }
 
-fn change(verb: &NodeChangeArgs, word: &str, told: &str) -> Result<(), Failure> {
-    cluster::request_change(&verb.call, &node_path(&verb.node, word), &format!("{} {told}", verb.node))
+fn change(args: &NodeChangeArgs, action: &str, outcome: &str) -> Result<(), Failure> {
+    cluster::request_change(&args.call, &node_path(&args.node, action), &format!("{} {outcome}", args.node))
 }
 
-fn drain(verb: &NodeChangeArgs) -> Result<(), Failure> {
-    let (client, shape) = verb.call.client_and_format();
+fn drain(args: &NodeChangeArgs) -> Result<(), Failure> {
+    let (client, format) = args.call.client_and_format();
     let cluster = client.get::<ClusterAnswer>("/v1/cluster")?;
     print_view_header(&cluster, client.server());
-    let shards = owned_shards(&cluster, &verb.node);
+    let shards = owned_shards(&cluster, &args.node);
     let plan = client
-        .query::<MovePlanAnswer>("/v1/cluster/plan", &MovePlanQuery { drain: Some(verb.node.clone()) })?;
+        .query::<MovePlanAnswer>("/v1/cluster/plan", &MovePlanQuery { drain: Some(args.node.clone()) })?;
     if shards > 0 {
         say(&format_args!(
             "{} owns {shards} shards, which go {}",
-            verb.node,
-            destinations(&plan, &verb.node)
+            args.node,
+            destinations(&plan, &args.node)
         ));
     }
-    cluster::change(&client, &node_path(&verb.node, "drain"), &cluster)?;
-    wait_until_drained(&client, &verb.node, shards)?;
-    match shape {
-        Shape::Json => print_json(&json!({"node": verb.node, "moved": shards})),
+    cluster::change(&client, &node_path(&args.node, "drain"), &cluster)?;
+    wait_until_drained(&client, &args.node, shards)?;
+    match format {
+        Shape::Json => print_json(&json!({"node": args.node, "moved": shards})),
         Shape::Text => print(&format_args!(
             "{} owns no shards: stop it, or `rapport node undrain {}` it, or `rapport node remove {}` it",
-            verb.node, verb.node, verb.node
+            args.node, args.node, args.node
         )),
     }
     Ok(())
@@ -104,23 +103,23 @@ fn drain(verb: &NodeChangeArgs) -> Result<(), Failure> {
 
 fn wait_until_drained(client: &Client, node: &str, shards: u64) -> Result<(), Failure> {
     let bar = bar(shards, "shards moved");
-    let (mut left_before, mut still) = (shards, 0);
+    let (mut previous_remaining, mut idle_polls) = (shards, 0);
     loop {
         let cluster = client.get::<ClusterAnswer>("/v1/cluster")?;
-        let left = owned_shards(&cluster, node);
-        bar.set_position(shards.saturating_sub(left));
-        if left == 0 {
+        let remaining = owned_shards(&cluster, node);
+        bar.set_position(shards.saturating_sub(remaining));
+        if remaining == 0 {
             bar.finish_and_clear();
             return Ok(());
         }
-        still = if left == left_before { still + 1 } else { 0 };
-        left_before = left;
-        if still > STILL_MAX {
+        idle_polls = if remaining == previous_remaining { idle_polls + 1 } else { 0 };
+        previous_remaining = remaining;
+        if idle_polls > IDLE_POLLS_MAX {
             return Err(Failure::Failed(format!(
-                "{node} still owns {left} shards and none moved for two minutes; `rapport cluster plan` says why"
+                "{node} still owns {remaining} shards and none moved for two minutes; `rapport cluster plan` says why"
             )));
         }
-        std::thread::sleep(LOOK_EVERY);
+        std::thread::sleep(POLL_INTERVAL);
     }
 }
 
@@ -129,21 +128,21 @@ fn owned_shards(cluster: &ClusterAnswer, node: &str) -> u64 {
     member.map_or(0, |member| member.owned_count as u64)
 }
 
-fn node_path(node: &str, word: &str) -> String {
-    format!("nodes/{}/{word}", encode(node))
+fn node_path(node: &str, action: &str) -> String {
+    format!("nodes/{}/{action}", encode(node))
 }
 
-/// Who gets how many of a node's shards.
+/// Describes how many of the node's shards go to each other node.
 fn destinations(plan: &MovePlanAnswer, node: &str) -> String {
     let mut counts: BTreeMap<&str, u32> = BTreeMap::new();
-    for one in plan.moves.iter().filter(|one| one.from == node) {
-        *counts.entry(&one.to).or_default() += 1;
+    for shard_move in plan.moves.iter().filter(|shard_move| shard_move.from == node) {
+        *counts.entry(&shard_move.to).or_default() += 1;
     }
     match counts.is_empty() {
         true => "nowhere yet, or are on their way: `rapport cluster plan` says more".to_owned(),
         false => {
-            let told = counts.iter().map(|(to, count)| format!("to {to} ({count})"));
-            told.collect::<Vec<_>>().join(", ")
+            let descriptions = counts.iter().map(|(to, count)| format!("to {to} ({count})"));
+            descriptions.collect::<Vec<_>>().join(", ")
         }
     }
 }
@@ -154,10 +153,11 @@ mod tests {
     use crate::fixture::fixture;
 
     #[test]
-    fn a_drain_says_who_gets_the_shards() {
-        let one = |from: &str, to: &str| json!({"shard": 1, "from": from, "to": to, "reason": "r"});
-        let plan =
-            fixture(json!({"moves": [one("n3", "n2"), one("n3", "n1"), one("n1", "n2"), one("n3", "n2")]}));
+    fn drain_lists_the_destination_nodes() {
+        let shard_move = |from: &str, to: &str| json!({"shard": 1, "from": from, "to": to, "reason": "r"});
+        let plan = fixture(
+            json!({"moves": [shard_move("n3", "n2"), shard_move("n3", "n1"), shard_move("n1", "n2"), shard_move("n3", "n2")]}),
+        );
         assert_eq!(destinations(&plan, "n3"), "to n1 (1), to n2 (2)");
         assert!(destinations(&plan, "n9").contains("rapport cluster plan"));
     }

@@ -1,6 +1,6 @@
-//! What is different between two playbooks, by section and id.
+//! Diffs two playbooks by section and id.
 //!
-//! Compares what the authors wrote (the canonical form), so a comment or another order of files is no change.
+//! Compares the canonical form of the sources, so comments and file order are ignored.
 
 use crate::error::Failure;
 use compiler::source::Source;
@@ -9,15 +9,15 @@ use serde_json::{Map, Value, json};
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 
-/// Entries named one by one in a section; more are counted.
-const NAMED_MAX: usize = 40;
+/// Maximum entries listed per section; the rest are only counted.
+const LISTED_MAX: usize = 40;
 
-/// What a playbook would change.
+/// The differences between two playbooks.
 #[derive(Debug)]
 pub struct Changes {
-    /// The active playbook, if any.
+    /// The id of the active playbook, if any.
     from: Option<String>,
-    /// The other one.
+    /// The id of the new playbook.
     to: String,
     sections: BTreeMap<String, Section>,
 }
@@ -36,11 +36,11 @@ pub fn source_document(canonical: &[u8]) -> Result<Value, Failure> {
     serde_json::to_value(source).map_err(|error| unreadable(error.to_string()))
 }
 
-/// The changes from the node's active playbook, as it answers `GET /v1/playbooks/active`, to ours.
-pub fn changes_from_active(active: Option<&PlaybookSummary<Value>>, to: &str, ours: &Value) -> Changes {
+/// The changes from the active playbook (`GET /v1/playbooks/active`) to the local one.
+pub fn changes_from_active(active: Option<&PlaybookSummary<Value>>, to: &str, local: &Value) -> Changes {
     match active {
-        Some(active) => changes_between(Some(&active.id), &active.document, to, ours),
-        None => changes_between(None, &Value::Null, to, ours),
+        Some(active) => changes_between(Some(&active.id), &active.document, to, local),
+        None => changes_between(None, &Value::Null, to, local),
     }
 }
 
@@ -48,16 +48,16 @@ pub fn changes_from_active(active: Option<&PlaybookSummary<Value>>, to: &str, ou
 pub fn changes_between(from: Option<&str>, old: &Value, to: &str, new: &Value) -> Changes {
     let (old, new) = (by_id(old), by_id(new));
     let names: BTreeSet<&String> = old.keys().chain(new.keys()).collect();
-    let nothing = BTreeMap::new();
+    let empty = BTreeMap::new();
     let sections = names.into_iter().map(|name| {
-        let (old, new) = (old.get(name).unwrap_or(&nothing), new.get(name).unwrap_or(&nothing));
-        let ids = |ids: &BTreeMap<String, &Value>, wanted: &dyn Fn(&String) -> bool| {
-            ids.keys().filter(|id| wanted(id)).cloned().collect::<Vec<_>>()
+        let (old, new) = (old.get(name).unwrap_or(&empty), new.get(name).unwrap_or(&empty));
+        let ids = |ids: &BTreeMap<String, &Value>, predicate: &dyn Fn(&String) -> bool| {
+            ids.keys().filter(|id| predicate(id)).cloned().collect::<Vec<_>>()
         };
         let section = Section {
             added: ids(new, &|id| !old.contains_key(id)),
             removed: ids(old, &|id| !new.contains_key(id)),
-            changed: ids(new, &|id| old.get(id).is_some_and(|it| *it != new[id])),
+            changed: ids(new, &|id| old.get(id).is_some_and(|previous| *previous != new[id])),
         };
         (name.clone(), section)
     });
@@ -65,12 +65,12 @@ pub fn changes_between(from: Option<&str>, old: &Value, to: &str, new: &Value) -
     Changes { from: from.map(str::to_owned), to: to.to_owned(), sections }
 }
 
-/// Every section as a map: by id, by name, by place in the list, or as a whole.
+/// Indexes each section's entries by id, key or list position. A scalar section is a single entry.
 fn by_id(document: &Value) -> BTreeMap<String, BTreeMap<String, &Value>> {
     let sections = document.as_object().into_iter().flatten().filter(|(_, value)| !value.is_null());
     let entries = |name: &String, value: &'_ Value| -> Vec<String> {
         match value {
-            Value::Array(list) => (0..).zip(list).map(|(n, entry): (usize, _)| id_of(entry, n)).collect(),
+            Value::Array(list) => (0..).zip(list).map(|(n, entry): (usize, _)| entry_id(entry, n)).collect(),
             Value::Object(map) => map.keys().cloned().collect(),
             _ => vec![name.clone()],
         }
@@ -87,8 +87,8 @@ fn by_id(document: &Value) -> BTreeMap<String, BTreeMap<String, &Value>> {
         .collect()
 }
 
-fn id_of(entry: &Value, place: usize) -> String {
-    entry["id"].as_str().map_or_else(|| format!("#{}", place + 1), str::to_owned)
+fn entry_id(entry: &Value, ix: usize) -> String {
+    entry["id"].as_str().map_or_else(|| format!("#{}", ix + 1), str::to_owned)
 }
 
 impl Section {
@@ -98,13 +98,15 @@ impl Section {
 }
 
 impl Changes {
-    /// For programs.
     pub fn to_json(&self) -> Value {
         let sections: Map<String, Value> = self
             .sections
             .iter()
-            .map(|(name, it)| {
-                (name.clone(), json!({"added": it.added, "removed": it.removed, "changed": it.changed}))
+            .map(|(name, section)| {
+                (
+                    name.clone(),
+                    json!({"added": section.added, "removed": section.removed, "changed": section.changed}),
+                )
             })
             .collect();
         json!({ "from": self.from, "to": self.to, "sections": sections })
@@ -127,22 +129,22 @@ impl fmt::Display for Changes {
             let counts: Vec<String> = counts
                 .iter()
                 .filter(|(_, ids)| !ids.is_empty())
-                .map(|(word, ids)| format!("{} {word}", ids.len()))
+                .map(|(label, ids)| format!("{} {label}", ids.len()))
                 .collect();
             write!(f, "\n{}: {}", name.replace('_', " "), counts.join(", "))?;
             if self.from.is_none() {
                 continue;
             }
             let marked = [('+', &section.added), ('-', &section.removed), ('~', &section.changed)];
-            let all: Vec<String> = marked
+            let lines: Vec<String> = marked
                 .iter()
                 .flat_map(|(mark, ids)| ids.iter().map(move |id| format!("{mark} {id}")))
                 .collect();
-            for line in all.iter().take(NAMED_MAX) {
+            for line in lines.iter().take(LISTED_MAX) {
                 write!(f, "\n  {line}")?;
             }
-            if all.len() > NAMED_MAX {
-                write!(f, "\n  ... and {} more", all.len() - NAMED_MAX)?;
+            if lines.len() > LISTED_MAX {
+                write!(f, "\n  ... and {} more", lines.len() - LISTED_MAX)?;
             }
         }
         Ok(())
@@ -178,13 +180,13 @@ mod tests {
     }
 
     #[test]
-    fn what_the_node_has_is_compared_with_ours() {
+    fn compares_the_active_playbook_with_the_local_one() {
         let active = json!({"id": "aaa", "document": {"offers": [{"id": "x"}, {"id": "y", "price": 1}]}});
-        let ours = json!({"offers": [{"id": "y", "price": 2}, {"id": "z"}]});
+        let local = json!({"offers": [{"id": "y", "price": 2}, {"id": "z"}]});
         let expected = "from playbook aaa to bbb\noffers: 1 added, 1 removed, 1 changed\n  + z\n  - x\n  ~ y";
-        assert_eq!(changes_from_active(Some(&fixture(active)), "bbb", &ours).to_string(), expected);
+        assert_eq!(changes_from_active(Some(&fixture(active)), "bbb", &local).to_string(), expected);
         assert_eq!(
-            changes_from_active(None, "bbb", &ours).to_string(),
+            changes_from_active(None, "bbb", &local).to_string(),
             "the first playbook: bbb\noffers: 2 added"
         );
     }

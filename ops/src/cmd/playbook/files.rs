@@ -5,15 +5,15 @@ use crate::output::say;
 use node_playbooks::directory::{Directory, read_directory};
 use std::path::Path;
 
-/// Names, relative to the directory, and texts; sorted by name.
+/// Pairs of relative file name and content, sorted by name.
 pub type Files = node_playbooks::PlaybookFiles;
 
-/// Reads the playbook's files below `dir`, and names all others on stderr.
+/// Reads the playbook files under `dir`, and lists the ignored files on stderr.
 pub fn read(dir: &Path) -> Result<Files, Failure> {
     read_all(dir).map(|directory| directory.files)
 }
 
-/// The same, with the names of the others.
+/// Like [`read`], but also returns the names of the ignored files.
 pub fn read_all(dir: &Path) -> Result<Directory, Failure> {
     if !dir.is_dir() {
         return Err(Failure::Usage(format!("{}: not a directory", dir.display())));

@@ -1,5 +1,4 @@
-//! `rapport playbook preflight`: the node looks at a playbook with its stored customers; here its progress and its
-//! findings.
+//! `rapport playbook preflight`: has the node simulate a playbook on its stored customers, and prints the progress and the findings.
 
 use super::files::Files;
 use crate::client::{Client, TypedResponse};
@@ -44,41 +43,43 @@ pub struct PreflightArgs {
 }
 
 const PATH: &str = "/v1/playbooks/preflight";
-/// How often the node is asked how far it is.
-const ASK_EVERY: Duration = Duration::from_millis(200);
+const POLL_INTERVAL: Duration = Duration::from_millis(200);
 /// Maximum findings within other output: one screen. `rapport playbook preflight` lists all.
 const FINDINGS_PRINTED_MAX: usize = 20;
 
-/// A preflight that has come to its end.
-pub struct Finished {
-    answer: TypedResponse<PreflightAnswer>,
+pub struct FinishedPreflight {
+    response: TypedResponse<PreflightAnswer>,
     report: PreflightReport,
 }
 
-/// Looks at the files, prints what was found, and fails when it should keep the playbook from becoming active.
-pub fn run(client: &Client, files: &Files, args: &PreflightArgs, shape: Shape) -> Result<(), Failure> {
-    let ended = run_at_node(client, files, args)?;
-    match shape {
-        Shape::Json => print_json(&ended.answer.json()),
+/// Runs the preflight and prints its report. Fails if the findings should block activation.
+pub fn run(client: &Client, files: &Files, args: &PreflightArgs, format: Shape) -> Result<(), Failure> {
+    let finished = run_at_node(client, files, args)?;
+    match format {
+        Shape::Json => print_json(&finished.response.json()),
         Shape::Text => {
-            print(&offers(&ended.report));
-            ended.report.calendar.iter().for_each(|meeting| print(&meeting_line(meeting)));
-            print(&underserved(&ended.report.underserved));
-            ended.report.bias.iter().for_each(|tag| print(&bias(tag)));
-            ended.report.findings.iter().for_each(|finding| print(&line(finding)));
+            print(&offers_table(&finished.report));
+            finished.report.calendar.iter().for_each(|overlap| print(&format_overlap(overlap)));
+            print(&render_underserved(&finished.report.underserved));
+            finished.report.bias.iter().for_each(|tag| print(&render_bias(tag)));
+            finished.report.findings.iter().for_each(|finding| print(&format_finding(finding)));
         }
     }
-    say(&summary(&ended));
-    check_findings(&ended, args)
+    say(&summary(&finished));
+    check_findings(&finished, args)
 }
 
-/// Looks at the files; fails when that did not come to an end.
-pub fn run_at_node(client: &Client, files: &Files, args: &PreflightArgs) -> Result<Finished, Failure> {
+/// Starts the preflight and waits for its report. Fails if it does not finish.
+pub fn run_at_node(
+    client: &Client,
+    files: &Files,
+    args: &PreflightArgs,
+) -> Result<FinishedPreflight, Failure> {
     let PreflightArgs {
         customers_max, customers_per_second, reach_min, starved_max, decision_us_max, ..
     } = *args;
     let files = super::request_files(files);
-    let question = PreflightQuestion {
+    let request = PreflightQuestion {
         files,
         customers_max,
         customers_per_second,
@@ -86,50 +87,51 @@ pub fn run_at_node(client: &Client, files: &Files, args: &PreflightArgs) -> Resu
         starved_max,
         decision_us_max,
     };
-    let begun = client.post::<PreflightAnswer>(PATH, &question).map_err(super::print_diagnostics)?;
-    let answer = wait(client, &begun.preflight)?;
-    let Some(report) = answer.report.clone() else {
-        let why = answer.detail.as_deref().unwrap_or("it was cancelled");
-        return Err(Failure::Failed(format!("the preflight did not finish: {why}")));
+    let started = client.post::<PreflightAnswer>(PATH, &request).map_err(super::print_diagnostics)?;
+    let response = wait(client, &started.preflight)?;
+    let Some(report) = response.report.clone() else {
+        let reason = response.detail.as_deref().unwrap_or("it was cancelled");
+        return Err(Failure::Failed(format!("the preflight did not finish: {reason}")));
     };
-    Ok(Finished { answer, report })
+    Ok(FinishedPreflight { response, report })
 }
 
-/// Fails when what was found should keep the playbook from becoming active.
-pub fn check_findings(ended: &Finished, args: &PreflightArgs) -> Result<(), Failure> {
-    let strictly = args.strict && ended.report.findings.iter().any(|finding| finding.severity == "warn");
-    if ended.report.passed && !strictly {
+/// Fails if the findings should block activation.
+pub fn check_findings(finished: &FinishedPreflight, args: &PreflightArgs) -> Result<(), Failure> {
+    let fails_strict =
+        args.strict && finished.report.findings.iter().any(|finding| finding.severity == "warn");
+    if finished.report.passed && !fails_strict {
         return Ok(());
     }
     Err(Failure::AlreadyPrinted)
 }
 
-/// Says on stderr what was found, the gravest first; of a long list the beginning.
-pub fn say_findings(ended: &Finished) {
-    let told = ended.report.findings.iter().filter(|finding| finding.severity != "note");
-    told.take(FINDINGS_PRINTED_MAX).for_each(|finding| say(&line(finding)));
-    say(&summary(ended));
+/// Prints the first failures and warnings to stderr, most severe first.
+pub fn print_findings(finished: &FinishedPreflight) {
+    let problems = finished.report.findings.iter().filter(|finding| finding.severity != "note");
+    problems.take(FINDINGS_PRINTED_MAX).for_each(|finding| say(&format_finding(finding)));
+    say(&summary(finished));
 }
 
-/// Waits for the end of this preflight and no other.
+/// Polls until the preflight ends. Fails if another one replaces it.
 fn wait(client: &Client, preflight: &str) -> Result<TypedResponse<PreflightAnswer>, Failure> {
     let bar = ProgressBar::new_spinner().with_prefix("scanning customers");
     loop {
-        let answer = client.get::<PreflightAnswer>(PATH)?;
-        if answer.preflight != *preflight {
+        let response = client.get::<PreflightAnswer>(PATH)?;
+        if response.preflight != *preflight {
             return Err(Failure::Failed("another preflight replaced it; start again".to_owned()));
         }
-        bar.set_message(answer.customers.show());
+        bar.set_message(response.customers.show());
         bar.tick();
-        if answer.state != "walking" {
+        if response.state != "walking" {
             bar.finish_and_clear();
-            return Ok(answer);
+            return Ok(response);
         }
-        sleep(ASK_EVERY);
+        sleep(POLL_INTERVAL);
     }
 }
 
-fn offers(report: &PreflightReport) -> Table {
+fn offers_table(report: &PreflightReport) -> Table {
     let columns = [
         "offer",
         "eligible>",
@@ -160,81 +162,83 @@ fn offers(report: &PreflightReport) -> Table {
     table
 }
 
-fn underserved(answer: &UnderservedAnswer) -> String {
-    if answer.customers == 0 {
+fn render_underserved(response: &UnderservedAnswer) -> String {
+    if response.customers == 0 {
         return "\nunderserved: none".to_owned();
     }
     let reasons: Vec<String> =
-        answer.reasons.iter().map(|one| format!("{} {}", one.customers, one.code)).collect();
+        response.reasons.iter().map(|reason| format!("{} {}", reason.customers, reason.code)).collect();
     let mut table = Table::new(&["offer", "reason", "customers>", "rule"]).indented(2);
-    for UnderservedRule { offer, code, rule, customers } in &answer.rules {
+    for UnderservedRule { offer, code, rule, customers } in &response.rules {
         table.row([offer.show(), code.show(), customers.show(), rule.show()]);
     }
     format!(
         "\nunderserved: {} customers get no relevant offer ({})\n{table}",
-        answer.customers,
+        response.customers,
         reasons.join(", ")
     )
 }
 
-fn bias(tag: &TagGroupsAnswer) -> String {
+fn render_bias(tag: &TagGroupsAnswer) -> String {
     let percent = |share: f64| format!("{:.0} %", share * 100.0);
     let mut table =
         Table::new(&["group", "customers>", "underserved>", "offer", "shown>", "ranked first>"]).indented(2);
     for group in &tag.groups {
         let name = group.value.as_deref().unwrap_or("(unknown)").show();
         let mut head = [name, group.customers.show(), group.underserved.show()];
-        let rates = group.offers.iter().map(|one| [one.offer.show(), percent(one.shown), percent(one.first)]);
+        let rates =
+            group.offers.iter().map(|rate| [rate.offer.show(), percent(rate.shown), percent(rate.first)]);
         for rate in rates.chain(group.offers.is_empty().then(Default::default)) {
             table.row(std::mem::take(&mut head).into_iter().chain(rate));
         }
     }
     let mut lines = vec![format!("\noffer rates by {}:\n{table}", tag.tag)];
-    lines.extend(tag.disparities.iter().map(|one| {
-        let how = if one.measure == "first" { "ranks first for" } else { "is shown to" };
-        let (low, high) = (percent(one.lowest_rate), percent(one.highest_rate));
+    lines.extend(tag.disparities.iter().map(|disparity| {
+        let verb = if disparity.measure == "first" { "ranks first for" } else { "is shown to" };
+        let (low, high) = (percent(disparity.lowest_rate), percent(disparity.highest_rate));
         format!(
-            "  uneven: {} {how} {low} of {} and {high} of {}",
-            one.offer,
-            one.lowest.show(),
-            one.highest.show()
+            "  uneven: {} {verb} {low} of {} and {high} of {}",
+            disparity.offer,
+            disparity.lowest.show(),
+            disparity.highest.show()
         )
     }));
     lines.join("\n")
 }
 
-/// `xmas has 40 customers to itself from .. to ..: business as usual rests for them`
-fn meeting_line(meeting: &CalendarMeetingAnswer) -> String {
-    let (campaign, customers) = (&meeting.campaign, meeting.customers);
-    let (from, to) = (meeting.from.show(), meeting.to.show());
-    let what = match (&meeting.other, meeting.rests) {
+/// `calendar: xmas has 40 customers to itself from .. to ..: other marketing is suppressed for them`
+fn format_overlap(overlap: &CalendarMeetingAnswer) -> String {
+    let (campaign, customers) = (&overlap.campaign, overlap.customers);
+    let (from, to) = (overlap.from.show(), overlap.to.show());
+    let effect = match (&overlap.other, overlap.rests) {
         (None, _) => "other marketing is suppressed for them".to_owned(),
         (Some(other), true) => format!("offers of {other} are suppressed for them"),
         (Some(other), _) => format!("they are in {other} too, and get the offers of both"),
     };
-    format!("calendar: {campaign} has {customers} customers to itself from {from} to {to}: {what}")
+    format!("calendar: {campaign} has {customers} customers to itself from {from} to {to}: {effect}")
 }
 
 /// `fail unreachable data-xl: nobody can get it: ..`
-fn line(finding: &FindingAnswer) -> String {
-    let about = finding.offer.as_deref().map_or_else(String::new, |offer| format!(" {offer}"));
-    format!("{} {}{about}: {}", finding.severity, finding.code, finding.text.show())
+fn format_finding(finding: &FindingAnswer) -> String {
+    let subject = finding.offer.as_deref().map_or_else(String::new, |offer| format!(" {offer}"));
+    format!("{} {}{subject}: {}", finding.severity, finding.code, finding.text.show())
 }
 
-fn summary(ended: &Finished) -> String {
-    let report = &ended.report;
-    let count =
-        |severity: &str| ended.report.findings.iter().filter(|finding| finding.severity == severity).count();
-    let whole = if report.complete { "all stored customers" } else { "not all stored customers" };
-    let unreadable = match ended.answer.unreadable {
+fn summary(finished: &FinishedPreflight) -> String {
+    let report = &finished.report;
+    let count = |severity: &str| {
+        finished.report.findings.iter().filter(|finding| finding.severity == severity).count()
+    };
+    let coverage = if report.complete { "all stored customers" } else { "not all stored customers" };
+    let unreadable = match finished.response.unreadable {
         0 => String::new(),
         n => format!(" ({n} unreadable)"),
     };
     format!(
-        "{} {} customers{unreadable}, which is {whole}; {} decisions of {:.0} us on average, {} without an offer; \
+        "{} {} customers{unreadable}, which is {coverage}; {} decisions of {:.0} us on average, {} without an offer; \
          {} failures, {} warnings",
         if report.passed { "passed with" } else { "failed with" },
-        ended.answer.customers,
+        finished.response.customers,
         report.decisions,
         report.decision_us_mean,
         report.empty_decisions,

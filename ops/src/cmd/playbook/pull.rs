@@ -23,16 +23,16 @@ pub struct PullArgs {
 }
 
 pub fn run(PullArgs { dir, prune, call }: &PullArgs) -> Result<(), Failure> {
-    let (client, shape) = super::open(call);
+    let (client, format) = super::open(call);
     let active = client.get::<PlaybooksAnswer>("/v1/playbooks")?.into_inner().active;
     let id = active.ok_or_else(|| Failure::Failed("no playbook is active; apply one first".to_owned()))?;
     let stored = client.get::<PlaybookFilesAnswer>(&format!("/v1/playbooks/{id}/files"))?.into_inner();
     let files = with_local_names(stored.files.into_iter().map(|file| (file.name, file.text)).collect());
     let names = Vec::from_iter(files.iter().map(|(name, _)| name));
     fs::create_dir_all(dir).map_err(|error| file_failure("create", dir, &error))?;
-    let present = list_directory(dir).map_err(|error| Failure::Usage(error.to_string()))?.files;
+    let existing = list_directory(dir).map_err(|error| Failure::Usage(error.to_string()))?.files;
     let others =
-        Vec::from_iter(present.into_iter().map(|(name, _)| name).filter(|name| !names.contains(&name)));
+        Vec::from_iter(existing.into_iter().map(|(name, _)| name).filter(|name| !names.contains(&name)));
     if !prune && !others.is_empty() {
         let others = others.join(", ");
         return Err(Failure::Usage(format!(
@@ -47,7 +47,7 @@ pub fn run(PullArgs { dir, prune, call }: &PullArgs) -> Result<(), Failure> {
         let written = fs::create_dir_all(path.parent().unwrap_or(dir)).and_then(|()| fs::write(&path, text));
         written.map_err(|error| file_failure("write", &path, &error))?;
     }
-    match shape {
+    match format {
         Shape::Json => print_json(&json!({"id": id, "files": names, "deleted": others})),
         Shape::Text => print(&format_args!("playbook {id} is written to {}", dir.display())),
     }

@@ -18,11 +18,11 @@ pub struct UsesArgs {
 }
 
 pub fn run(args: UsesArgs) -> Result<(), Failure> {
-    let (client, shape) = args.call.client_and_format();
+    let (client, format) = args.call.client_and_format();
     let query = UsesQuery { section: Some(args.section), id: args.id };
-    let answer = client.query::<UsesAnswer>("/v1/playbooks/active/uses", &query)?;
+    let response = client.query::<UsesAnswer>("/v1/playbooks/active/uses", &query)?;
     let mut table = Table::new(&["item", "used by"]);
-    for item in &answer.uses {
+    for item in &response.uses {
         for user in &item.used_by {
             table.push(&[&item.id, &format!("{} {}", user.kind, user.id)]);
         }
@@ -30,11 +30,11 @@ pub fn run(args: UsesArgs) -> Result<(), Failure> {
             table.push(&[&item.id, &format!("{others} more")]);
         }
     }
-    answer.print(shape, if table.is_empty() { &"no uses found" } else { &table });
+    response.print(format, if table.is_empty() { &"no uses found" } else { &table });
     Ok(())
 }
 
-pub fn warn_of(breaks: &[Breakage]) {
+pub fn warn_of_breakages(breaks: &[Breakage]) {
     for breakage in breaks {
         let verb = if *breakage.code == *NEW_PHASE { "restarts" } else { "breaks" };
         say(&format_args!("warning: this {verb} {}", breakage.to_string().show()));

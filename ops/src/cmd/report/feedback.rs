@@ -1,4 +1,4 @@
-//! `rapport report feedback`: what agents did with recommendations.
+//! `rapport report feedback`: which recommendations agents followed or dismissed.
 
 use super::{PrintArgs, percent};
 use crate::error::Failure;
@@ -7,7 +7,7 @@ use clap::Args;
 use node_api::report::{KpisAnswer, KpisQuery};
 use serde_json::json;
 
-/// Which days, and how they are printed.
+/// `rapport report feedback`.
 #[derive(Debug, Args)]
 pub struct FeedbackArgs {
     /// The first day [default: 29 days before the last]
@@ -27,19 +27,21 @@ impl FeedbackArgs {
         let kpis = self.print.call.client_and_format().0.query::<KpisAnswer>("/v1/kpis", &query)?;
         let mut table = Table::new(&["offer", "followed>", "dismissed>", "share followed>", "reasons"]);
         let mut csv = vec![json!(["offer", "action", "reason", "count"])];
-        for (offer, it) in &kpis.feedback {
+        for (offer, feedback) in &kpis.feedback {
             let reasons =
-                it.reasons.iter().map(|(reason, count)| format!("{reason} {}", format_count(*count)));
-            let (followed, dismissed) = (format_count(it.followed), format_count(it.dismissed));
+                feedback.reasons.iter().map(|(reason, count)| format!("{reason} {}", format_count(*count)));
+            let (followed, dismissed) = (format_count(feedback.followed), format_count(feedback.dismissed));
             table.row([
                 offer.show(),
                 followed,
                 dismissed,
-                percent(it.follow_rate.rate),
+                percent(feedback.follow_rate.rate),
                 Vec::from_iter(reasons).join(", "),
             ]);
-            csv.push(json!([offer, "followed", null, it.followed]));
-            csv.extend(it.reasons.iter().map(|(reason, count)| json!([offer, "dismissed", reason, count])));
+            csv.push(json!([offer, "followed", null, feedback.followed]));
+            csv.extend(
+                feedback.reasons.iter().map(|(reason, count)| json!([offer, "dismissed", reason, count])),
+            );
         }
         let body = if table.is_empty() { "No agent gave feedback.".to_owned() } else { table.to_string() };
         let json = json!({"from": kpis.from, "to": kpis.to, "feedback": kpis.feedback});

@@ -8,7 +8,7 @@ use node_api::code_labels::reason;
 use node_api::report::{DriftAnswer, KpisAnswer, KpisQuery, ShareAnswer, unit_label};
 use serde_json::{Value, json};
 
-/// Which figures, and how they are printed.
+/// `rapport report kpis`.
 #[derive(Debug, Args)]
 pub struct KpisArgs {
     /// The first day [default: 29 days before the last]
@@ -24,7 +24,7 @@ pub struct KpisArgs {
     print: PrintArgs,
 }
 
-/// What figures can be told apart by.
+/// The dimensions by which KPIs can be grouped.
 #[derive(Clone, Copy, Debug, ValueEnum)]
 enum KpisBy {
     Day,
@@ -38,9 +38,8 @@ enum KpisBy {
 }
 
 impl KpisArgs {
-    /// Shows the figures.
     pub fn run(&self) -> Result<(), Failure> {
-        let by = self.by.to_possible_value().map(|word| word.get_name().to_owned());
+        let by = self.by.to_possible_value().map(|dimension| dimension.get_name().to_owned());
         let query = KpisQuery { from: self.from.clone(), to: self.to.clone(), by };
         let kpis = self.print.call.client_and_format().0.query::<KpisAnswer>("/v1/kpis", &query)?;
         self.print.print(&kpis.json(), &kpis_table(&kpis), &kpis_csv(&kpis));
@@ -86,7 +85,7 @@ fn kpis_table(kpis: &KpisAnswer) -> String {
             item.rejected,
         ];
         let ShareAnswer { rate, low, high } = item.acceptance_rate;
-        // Of nobody there is no share.
+        // The rate is undefined without offers.
         let share = match item.offered {
             0 => [String::new(), String::new()],
             _ => [percent(rate), format!("{} to {}", percent(low), percent(high))],
@@ -98,24 +97,24 @@ fn kpis_table(kpis: &KpisAnswer) -> String {
     let mut withheld = Vec::from_iter(&kpis.withheld);
     withheld.sort_by_key(|(_, count)| std::cmp::Reverse(**count));
     let withheld = Vec::from_iter(
-        withheld.iter().map(|(why, count)| format!("\n{:>13}  {}", format_count(**count), reason(why))),
+        withheld.iter().map(|(code, count)| format!("\n{:>13}  {}", format_count(**count), reason(code))),
     );
-    let why = match withheld.is_empty() {
+    let exclusions = match withheld.is_empty() {
         true => String::new(),
         false => format!("\n\nDecisions in which offers were excluded, by reason:{}", withheld.concat()),
     };
-    let drifts: Vec<String> = kpis.drifts.iter().map(drift).collect();
-    let currency = kpis.currency.as_ref().map_or_else(String::new, |it| format!("; costs in {}", it.show()));
+    let drifts: Vec<String> = kpis.drifts.iter().map(describe_drift).collect();
+    let currency =
+        kpis.currency.as_ref().map_or_else(String::new, |currency| format!("; costs in {}", currency.show()));
     let legacy = if kpis.total.legacy {
         "; includes legacy messages, which have no origin and cost one part"
     } else {
         ""
     };
-    format!("{} to {}{currency}{legacy}\n\n{table}{why}{}", kpis.from, kpis.to, drifts.concat())
+    format!("{} to {}{currency}{legacy}\n\n{table}{exclusions}{}", kpis.from, kpis.to, drifts.concat())
 }
 
-/// A rate that left what it was, in a sentence.
-fn drift(drift: &DriftAnswer) -> String {
+fn describe_drift(drift: &DriftAnswer) -> String {
     format!(
         "\n\nThe {} of {} {} is {} in the last week; it was {} in the four weeks before.",
         drift.rate.replace('_', " "),
@@ -130,14 +129,15 @@ fn kpis_csv(kpis: &KpisAnswer) -> Vec<Value> {
     let ids = kpis.total.outcomes.keys();
     let header =
         "id decisions offered sent clicked accepted rejected click_rate acceptance_rate cost".split(' ');
-    let of_outcomes = ids.clone().flat_map(|id| [format!("{id}_events"), format!("{id}_amount")]);
-    let mut rows = vec![header.map(str::to_owned).chain(of_outcomes).collect()];
+    let outcome_columns = ids.clone().flat_map(|id| [format!("{id}_events"), format!("{id}_amount")]);
+    let mut rows = vec![header.map(str::to_owned).chain(outcome_columns).collect()];
     for item in &kpis.items {
         let counts = [item.decisions, item.offered, item.sent, item.clicked, item.accepted, item.rejected];
         let rates = [Some(item.click_rate.rate), Some(item.acceptance_rate.rate), item.cost];
         let outcomes = ids.clone().map(|id| item.outcomes.get(id));
-        let outcomes =
-            outcomes.flat_map(|one| [json!(one.map(|one| one.events)), json!(one.map(|one| one.amount))]);
+        let outcomes = outcomes.flat_map(|outcome| {
+            [json!(outcome.map(|outcome| outcome.events)), json!(outcome.map(|outcome| outcome.amount))]
+        });
         let cells = [json!(item.id)].into_iter().chain(counts.map(Value::from)).chain(rates.map(Value::from));
         rows.push(cells.chain(outcomes).collect());
     }

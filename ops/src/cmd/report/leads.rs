@@ -7,7 +7,7 @@ use clap::Args;
 use node_api::report::{LeadLedgerAnswer, LeadsQuery};
 use serde_json::{Value, json};
 
-/// Which leads, and how they are printed.
+/// `rapport report leads`.
 #[derive(Debug, Args)]
 pub struct LeadsArgs {
     /// The first day [default: 29 days before the last]
@@ -59,16 +59,16 @@ mod tests {
     use crate::fixture::fixture;
 
     #[test]
-    fn a_ledger_ends_with_what_is_owed() {
+    fn ledger_ends_with_the_total() {
         let item =
             json!({"day": "2026-01-02", "partner": "beans", "offer": "coffee", "leads": 3, "amount": 1.2});
         let ledger =
             json!({"from": "2026-01-01", "to": "2026-01-31", "leads": 3, "amount": 1.2, "items": [item]});
         let ledger = fixture(ledger);
-        let shown = table(&ledger);
+        let output = table(&ledger);
         assert!(
-            shown.lines().last().is_some_and(|line| line.starts_with("total") && line.ends_with("1.20")),
-            "{shown}"
+            output.lines().last().is_some_and(|line| line.starts_with("total") && line.ends_with("1.20")),
+            "{output}"
         );
         assert_eq!(csv(&ledger)[1], json!(["2026-01-02", "beans", "coffee", 3, 1.2]));
         assert!(table(&fixture(json!({"from": "a", "to": "b"}))).ends_with("no partner owes anything"));

@@ -1,6 +1,6 @@
-//! `rapport report teams`: how much people work with it, from the audit.
+//! `rapport report teams`: usage per team, from the audit log.
 //!
-//! Counts what people with the team of their token did. Leaves out what programs do, and what was refused.
+//! Actions count for the team of the user's token. Calls by programs and rejected calls are not counted.
 
 use super::PrintArgs;
 use crate::cmd::audit;
@@ -11,7 +11,7 @@ use node_api::audit::AuditEntry;
 use serde_json::{Value, json};
 use std::collections::{BTreeMap, BTreeSet};
 
-/// Whose work, and how it is printed.
+/// `rapport report teams`.
 #[derive(Debug, Args)]
 pub struct TeamsArgs {
     /// Only entries from this time on
@@ -32,30 +32,34 @@ impl TeamsArgs {
     /// Scans the audit log and prints each team's activity.
     pub fn run(&self) -> Result<(), Failure> {
         let query = audit::period_query(self.from.as_deref(), self.to.as_deref())?;
-        let mut work = TeamWork::default();
+        let mut activity = TeamActivity::default();
         for page in audit::read_pages(&self.print.call.client_and_format().0, query) {
-            page?.entries.iter().for_each(|entry| work.add(entry));
+            page?.entries.iter().for_each(|entry| activity.add(entry));
         }
         let object = |row: Vec<Value>| COLUMNS.into_iter().zip(row).collect::<Value>();
-        let csv = Vec::from_iter([json!(COLUMNS)].into_iter().chain(work.rows().map(Value::from)));
-        self.print.print(&json!({"teams": work.rows().map(object).collect::<Value>()}), &table(&work), &csv);
+        let csv = Vec::from_iter([json!(COLUMNS)].into_iter().chain(activity.rows().map(Value::from)));
+        self.print.print(
+            &json!({"teams": activity.rows().map(object).collect::<Value>()}),
+            &table(&activity),
+            &csv,
+        );
         Ok(())
     }
 }
 
-/// What teams did.
+/// Action counts by team name.
 #[derive(Debug, Default)]
-struct TeamWork(BTreeMap<String, OneTeam>);
+struct TeamActivity(BTreeMap<String, TeamCounts>);
 
 #[derive(Debug, Default)]
-struct OneTeam {
-    people: BTreeSet<String>,
+struct TeamCounts {
+    users: BTreeSet<String>,
     counts: BTreeMap<&'static str, u64>,
 }
 
-impl TeamWork {
+impl TeamActivity {
     fn add(&mut self, entry: &AuditEntry) {
-        let what = match (&*entry.what, entry.after.as_deref()) {
+        let column = match (&*entry.what, entry.after.as_deref()) {
             ("decide" | "lookAhead", _) => "questions",
             ("postResponse", Some("sent" | "delivered" | "seen")) => "read_out",
             ("postResponse", Some("accepted")) => "accepted",
@@ -66,8 +70,8 @@ impl TeamWork {
         };
         if entry.status < 400 {
             let team = self.0.entry(entry.team.as_deref().unwrap_or("no team").to_owned()).or_default();
-            team.people.insert(entry.who.to_string());
-            *team.counts.entry(what).or_default() += 1;
+            team.users.insert(entry.who.to_string());
+            *team.counts.entry(column).or_default() += 1;
         }
     }
 
@@ -75,12 +79,12 @@ impl TeamWork {
     fn rows(&self) -> impl Iterator<Item = Vec<Value>> {
         self.0.iter().map(|(name, team)| {
             let counts = COLUMNS[2..].iter().map(|column| json!(team.counts.get(column).unwrap_or(&0)));
-            [json!(name), json!(team.people.len())].into_iter().chain(counts).collect()
+            [json!(name), json!(team.users.len())].into_iter().chain(counts).collect()
         })
     }
 }
 
-fn table(work: &TeamWork) -> String {
+fn table(activity: &TeamActivity) -> String {
     let mut table = Table::new(&[
         "team",
         "users>",
@@ -91,7 +95,7 @@ fn table(work: &TeamWork) -> String {
         "other responses>",
         "overrides>",
     ]);
-    for row in work.rows() {
+    for row in activity.rows() {
         table.row(row.iter().map(|cell| cell.as_u64().map_or_else(|| cell.show(), format_count)));
     }
     match table.is_empty() {
@@ -109,10 +113,10 @@ mod tests {
 
     #[test]
     fn a_team_report_counts_the_actions_of_its_members() {
-        let mut work = TeamWork::default();
-        let mut add = |who: &str, what: &str, after: Option<&str>, status: u16| {
-            work.add(&fixture(
-                json!({"who": who, "team": "north", "what": what, "after": after, "status": status}),
+        let mut activity = TeamActivity::default();
+        let mut add = |user: &str, operation: &str, after: Option<&str>, status: u16| {
+            activity.add(&fixture(
+                json!({"who": user, "team": "north", "what": operation, "after": after, "status": status}),
             ));
         };
         add("a", "decide", None, 200);
@@ -121,7 +125,7 @@ mod tests {
         add("a", "postResponse", Some("seen"), 200);
         add("a", "postResponse", Some("rejected"), 200);
         add("a", "activatePlaybook", None, 200);
-        assert_eq!(work.rows().collect::<Value>(), json!([["north", 2, 2, 1, 0, 1, 0, 0]]));
-        assert!(table(&TeamWork::default()).starts_with("no activity"));
+        assert_eq!(activity.rows().collect::<Value>(), json!([["north", 2, 2, 1, 0, 1, 0, 0]]));
+        assert!(table(&TeamActivity::default()).starts_with("no activity"));
     }
 }
