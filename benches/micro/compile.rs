@@ -12,7 +12,7 @@ use criterion::{Criterion, criterion_group, criterion_main};
 use playbook::Dictionary;
 use std::hint::black_box;
 
-fn compiled(files: &[(String, String)]) -> CompiledPlaybook {
+fn compile_files(files: &[(String, String)]) -> CompiledPlaybook {
     compile(files, &Dictionary::default()).expect("a sound playbook")
 }
 
@@ -20,18 +20,22 @@ fn compiling(criterion: &mut Criterion) {
     // `--test` runs everything once: a small catalogue is enough then.
     let offers = if std::env::args().any(|arg| arg == "--test") { 2_000 } else { 40_000 };
     let files = files::files(offers);
-    let compiled = self::compiled(&files);
+    let compiled = self::compile_files(&files);
     let mut group = criterion.benchmark_group("compile");
     group.sample_size(10);
     group.bench_function(format!("{offers} offers from files"), |bencher| {
         bencher.iter(|| {
-            compile(black_box(&files), &Dictionary::default()).expect("sound").playbook.offers.len()
+            compile(black_box(&files), &Dictionary::default())
+                .expect("the playbook is valid")
+                .playbook
+                .offers
+                .len()
         });
     });
     group.bench_function(format!("{offers} offers from the canonical form"), |bencher| {
         bencher.iter(|| {
             from_canonical(black_box(&compiled.canonical), &Dictionary::default())
-                .expect("sound")
+                .expect("the playbook is valid")
                 .offers
                 .len()
         });

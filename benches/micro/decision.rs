@@ -46,7 +46,7 @@ const WORKLOADS: [(&str, TagLaw, RuleWidth); 4] = [
 fn main() {
     let quick = std::env::args().any(|argument| argument == "--test");
     let offers = if quick { 400 } else { 20_000 };
-    ladder(offers, quick);
+    compare_tiers(offers, quick);
     if std::env::args().any(|argument| argument == "rungs") {
         return;
     }
@@ -55,15 +55,15 @@ fn main() {
         .warm_up_time(Duration::from_millis(500))
         .measurement_time(Duration::from_secs(2))
         .configure_from_args();
-    for (name, law, width) in WORKLOADS {
-        workload(&mut criterion, name, &Catalogue::of(offers, law, width), quick);
+    for (name, distribution, width) in WORKLOADS {
+        run_workload(&mut criterion, name, &Catalogue::of(offers, distribution, width), quick);
     }
-    curve(if quick { &[100, 400] } else { &[1_000, 5_000, 20_000, 40_000, 100_000] }, quick);
+    print_scaling_curve(if quick { &[100, 400] } else { &[1_000, 5_000, 20_000, 40_000, 100_000] }, quick);
     criterion.final_summary();
 }
 
 /// Compares outbound decisions using all model tiers with those using only the first.
-fn ladder(offers: usize, quick: bool) {
+fn compare_tiers(offers: usize, quick: bool) {
     let mut catalogue = Catalogue::of(offers, TagLaw::Zipf, RuleWidth::Wide);
     catalogue.request.direction = Direction::Outbound;
     let playbook = Arc::get_mut(&mut catalogue.playbook).expect("nobody else has it");
@@ -73,9 +73,11 @@ fn ladder(offers: usize, quick: bool) {
     let customers = &catalogue.customers();
     let [first, weights, trees] = [moment, &weights, &trees].map(|moment| {
         assert!(
-            customers.iter().any(|one| !decide(one, playbook, request, moment).decision.items.is_empty())
+            customers
+                .iter()
+                .any(|customer| !decide(customer, playbook, request, moment).decision.items.is_empty())
         );
-        move |who: usize| drop(black_box(decide(&customers[who], playbook, request, moment)))
+        move |customer_ix: usize| drop(black_box(decide(&customers[customer_ix], playbook, request, moment)))
     });
     let medians = interleaved(
         &[&first, &weights, &trees],
@@ -83,120 +85,135 @@ fn ladder(offers: usize, quick: bool) {
         customers.len(),
         if quick { 1 } else { 10 },
     );
-    for (way, median) in ["first rung", "touchpoint and central", "trees and central"].iter().zip(&medians) {
+    for (method, median) in ["first rung", "touchpoint and central", "trees and central"].iter().zip(&medians)
+    {
         println!(
-            "{way:<24} {:>9.1} us  {:.2} x",
+            "{method:<24} {:>9.1} us  {:.2} x",
             median.as_secs_f64() * 1e6,
             median.div_duration_f64(medians[0])
         );
     }
 }
 
-/// As a turn does it: what is in memory was checked when it was read.
-fn whole(catalogue: &Catalogue, who: usize) {
-    decided(catalogue, catalogue.snapshots[who].open(&catalogue.id));
+/// Decides like a turn for a resident customer, whose snapshot was validated when it was loaded.
+fn decide_resident(catalogue: &Catalogue, customer_ix: usize) {
+    refresh_and_decide(catalogue, catalogue.snapshots[customer_ix].open(&catalogue.id));
 }
 
-/// The same for a customer just read from the store: every byte of it is checked first.
-fn whole_checked(catalogue: &Catalogue, who: usize) {
-    let bytes = catalogue.snapshots[who].bytes();
-    decided(catalogue, Customer::decode(&catalogue.id, bytes).expect("readable"));
+/// Decides for a customer just read from the store, whose snapshot is validated first.
+fn decide_from_store(catalogue: &Catalogue, customer_ix: usize) {
+    let bytes = catalogue.snapshots[customer_ix].bytes();
+    refresh_and_decide(catalogue, Customer::decode(&catalogue.id, bytes).expect("readable"));
 }
 
-fn decided(catalogue: &Catalogue, mut customer: Customer) {
+fn refresh_and_decide(catalogue: &Catalogue, mut customer: Customer) {
     customer.refresh(&catalogue.playbook, catalogue.moment.now);
     black_box(decide(&customer, &catalogue.playbook, &catalogue.request, &catalogue.moment));
 }
 
-fn formed(catalogue: &Catalogue, customer: &Customer, form: SumStrategy) {
+fn decide_with_form(catalogue: &Catalogue, customer: &Customer, form: SumStrategy) {
     let Catalogue { playbook, request, moment, .. } = catalogue;
     black_box(decide_with(&mut Kernel::with_strategy(form), customer, playbook, request, moment));
 }
 
-fn workload(criterion: &mut Criterion, name: &str, catalogue: &Catalogue, quick: bool) {
+fn run_workload(criterion: &mut Criterion, name: &str, catalogue: &Catalogue, quick: bool) {
     let customers: Vec<Customer> = catalogue.customers();
-    let known: Vec<plain::Known<'_>> =
+    let baselines: Vec<plain::Known<'_>> =
         customers.iter().map(|customer| plain::Known::of(customer, catalogue)).collect();
-    let ways: [(&str, &dyn Fn(usize)); 7] = [
-        ("baseline: rules first", &|who| drop(black_box(plain::rules_first(&known[who])))),
-        ("baseline: score all", &|who| drop(black_box(plain::score_all(&known[who])))),
-        ("whole decision", &|who| whole(catalogue, who)),
-        ("decide alone", &|who| formed(catalogue, &customers[who], SumStrategy::Cheaper)),
-        ("decide from rows", &|who| formed(catalogue, &customers[who], SumStrategy::Rows)),
-        ("decide from postings", &|who| formed(catalogue, &customers[who], SumStrategy::Postings)),
-        ("whole, just read", &|who| whole_checked(catalogue, who)),
+    let methods: [(&str, &dyn Fn(usize)); 7] = [
+        ("baseline: rules first", &|customer_ix| {
+            drop(black_box(plain::rules_first(&baselines[customer_ix])))
+        }),
+        ("baseline: score all", &|customer_ix| drop(black_box(plain::score_all(&baselines[customer_ix])))),
+        ("whole decision", &|customer_ix| decide_resident(catalogue, customer_ix)),
+        ("decide alone", &|customer_ix| {
+            decide_with_form(catalogue, &customers[customer_ix], SumStrategy::Cheaper)
+        }),
+        ("decide from rows", &|customer_ix| {
+            decide_with_form(catalogue, &customers[customer_ix], SumStrategy::Rows)
+        }),
+        ("decide from postings", &|customer_ix| {
+            decide_with_form(catalogue, &customers[customer_ix], SumStrategy::Postings)
+        }),
+        ("whole, just read", &|customer_ix| decide_from_store(catalogue, customer_ix)),
     ];
     let mut group = criterion.benchmark_group(name);
-    for (way, run) in ways.iter().take(3) {
-        let mut who = 0;
-        group.bench_function(BenchmarkId::from_parameter(way), |bencher| {
+    for (method, run) in methods.iter().take(3) {
+        let mut customer_ix = 0;
+        group.bench_function(BenchmarkId::from_parameter(method), |bencher| {
             bencher.iter(|| {
-                who = (who + 1) % customers.len();
-                run(who);
+                customer_ix = (customer_ix + 1) % customers.len();
+                run(customer_ix);
             });
         });
     }
     group.finish();
     let moment: &DecisionEnv = &catalogue.moment;
     let passing = customers.iter().map(|customer| {
-        let walked = decide_with(&mut FullScan, customer, &catalogue.playbook, &catalogue.request, moment);
-        catalogue.playbook.offers.len() - walked.decision.withheld.iter().map(|it| it.offers).sum::<usize>()
+        let scanned = decide_with(&mut FullScan, customer, &catalogue.playbook, &catalogue.request, moment);
+        catalogue.playbook.offers.len()
+            - scanned.decision.withheld.iter().map(|withheld| withheld.offers).sum::<usize>()
     });
     let passing = passing.sum::<usize>() as f64 / customers.len() as f64;
-    let medians =
-        interleaved(&ways.map(|(_, run)| run), customers.len(), customers.len(), if quick { 1 } else { 6 });
-    let cold = interleaved(&[ways[1].1, ways[2].1], customers.len(), 1, if quick { 1 } else { 2 })[1];
+    let medians = interleaved(
+        &methods.map(|(_, run)| run),
+        customers.len(),
+        customers.len(),
+        if quick { 1 } else { 6 },
+    );
+    let cold = interleaved(&[methods[1].1, methods[2].1], customers.len(), 1, if quick { 1 } else { 2 })[1];
     println!(
         "{name}: {:.1} % of {} offers pass; compiled index {} bytes an offer",
         passing / catalogue.playbook.offers.len() as f64 * 100.0,
         catalogue.playbook.offers.len(),
         catalogue.playbook.index.bytes() / catalogue.playbook.offers.len()
     );
-    for ((way, _), median) in ways.iter().zip(&medians) {
+    for ((method, _), median) in methods.iter().zip(&medians) {
         let micros = median.as_secs_f64() * 1e6;
-        let times = |base: usize| medians[base].as_secs_f64() / medians[2].as_secs_f64();
-        let told = match *way {
-            "whole decision" => format!("{:.1} x rules first, {:.1} x score all", times(0), times(1)),
+        let speedup = |base: usize| medians[base].as_secs_f64() / medians[2].as_secs_f64();
+        let comparison = match *method {
+            "whole decision" => format!("{:.1} x rules first, {:.1} x score all", speedup(0), speedup(1)),
             _ => String::new(),
         };
-        println!("  {way:<24} {micros:>9.1} us  {told}");
+        println!("  {method:<24} {micros:>9.1} us  {comparison}");
     }
-    let times = |base: usize| medians[base].as_secs_f64() / cold.as_secs_f64();
+    let speedup = |base: usize| medians[base].as_secs_f64() / cold.as_secs_f64();
     let micros = cold.as_secs_f64() * 1e6;
-    println!("  {:<24} {micros:>9.1} us  {:.1} x, {:.1} x", "whole, after others", times(0), times(1));
+    println!("  {:<24} {micros:>9.1} us  {:.1} x, {:.1} x", "whole, after others", speedup(0), speedup(1));
 }
 
 /// Whole decisions over catalogues of growing size.
-fn curve(sizes: &[usize], quick: bool) {
+fn print_scaling_curve(sizes: &[usize], quick: bool) {
     println!("{:<26} {:>10} {:>12} {:>14} {:>12}", "curve", "offers", "whole us", "rules first us", "ratio");
-    for (name, law, width) in WORKLOADS {
+    for (name, distribution, width) in WORKLOADS {
         for offers in sizes {
-            let catalogue = Catalogue::of(*offers, law, width);
+            let catalogue = Catalogue::of(*offers, distribution, width);
             let customers = catalogue.customers();
-            let known: Vec<plain::Known<'_>> =
+            let baselines: Vec<plain::Known<'_>> =
                 customers.iter().map(|customer| plain::Known::of(customer, &catalogue)).collect();
-            let ways: [&dyn Fn(usize); 2] = [&|who| whole(&catalogue, who), &|who| {
-                drop(black_box(plain::rules_first(&known[who])));
-            }];
-            let medians = interleaved(&ways, customers.len(), customers.len(), if quick { 1 } else { 4 });
-            let [whole, first] = [0, 1].map(|way| medians[way].as_secs_f64() * 1e6);
+            let methods: [&dyn Fn(usize); 2] =
+                [&|customer_ix| decide_resident(&catalogue, customer_ix), &|customer_ix| {
+                    drop(black_box(plain::rules_first(&baselines[customer_ix])));
+                }];
+            let medians = interleaved(&methods, customers.len(), customers.len(), if quick { 1 } else { 4 });
+            let [whole, first] = [0, 1].map(|method| medians[method].as_secs_f64() * 1e6);
             println!("{name:<26} {offers:>10} {whole:>12.1} {first:>14.1} {:>12.1}", first / whole);
         }
     }
 }
 
-/// The median time of each way. All of them are taken in turns, so that whatever slows the machine slows all; each turn goes
-/// through `block` customers, of whom the first half finds what the way before has left in the caches and is not counted.
-fn interleaved(ways: &[&dyn Fn(usize)], customers: usize, block: usize, rounds: usize) -> Vec<Duration> {
-    let mut times: Vec<Vec<Duration>> = vec![Vec::new(); ways.len()];
+/// Returns the median time of each method. The methods are interleaved, so that machine noise affects all alike. Each runs for `block`
+/// customers at a time; the first half only warms the caches and is not counted.
+fn interleaved(methods: &[&dyn Fn(usize)], customers: usize, block: usize, rounds: usize) -> Vec<Duration> {
+    let mut times: Vec<Vec<Duration>> = vec![Vec::new(); methods.len()];
     for round in 0..rounds {
         for first in (0..customers).step_by(block) {
-            for (way, run) in ways.iter().enumerate() {
-                for who in first..(first + block).min(customers) {
-                    let began = now();
-                    run((who + round) % customers);
-                    if who >= first + block / 2 {
-                        times[way].push(began.elapsed());
+            for (method, run) in methods.iter().enumerate() {
+                for customer_ix in first..(first + block).min(customers) {
+                    let started_at = now();
+                    run((customer_ix + round) % customers);
+                    if customer_ix >= first + block / 2 {
+                        times[method].push(started_at.elapsed());
                     }
                 }
             }

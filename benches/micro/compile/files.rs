@@ -1,5 +1,5 @@
-//! A catalogue as files: three rules of one to three comparisons an offer, six affinities, two priors, two values and texts for two
-//! channels, over a dictionary of 2,000 tags.
+//! Generates the files of a catalogue over a dictionary of 2,000 tags. Each offer has three rules of one to three comparisons, six
+//! affinities, two priors, two values and texts for two channels.
 
 use std::fmt::Write;
 
@@ -15,20 +15,20 @@ pub fn files(offers: usize) -> Vec<(String, String)> {
             1 => writeln!(tags, "  - {{id: b{n}, type: bool}}"),
             _ => writeln!(tags, "  - {{id: n{n}, type: number}}"),
         }
-        .expect("text");
+        .expect("writing to a string cannot fail");
     }
     let mut files = vec![("tags.yaml".to_owned(), tags)];
     for first in (0..offers).step_by(OFFERS_PER_FILE) {
         let mut text = String::from("offers:\n");
         for n in first..offers.min(first + OFFERS_PER_FILE) {
-            offer(n, &mut text);
+            write_offer(n, &mut text);
         }
         files.push((format!("offers-{first:06}.yaml"), text));
     }
     files
 }
 
-fn offer(n: usize, text: &mut String) {
+fn write_offer(n: usize, text: &mut String) {
     let tag = |k: usize| {
         let ix = (n * 7 + k * 131) % TAGS;
         if ix % 8 < 2 { ix + 2 } else { ix }
@@ -74,5 +74,5 @@ fn offer(n: usize, text: &mut String) {
         n % 79,
         tag(2),
     )
-    .expect("text");
+    .expect("writing to a string cannot fail");
 }
