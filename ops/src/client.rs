@@ -3,7 +3,7 @@
 //! Blocking, with one connection per thread. Each call has a deadline, and transient errors are retried a limited number of
 //! times. A retry may deliver a request twice, so callers make writes idempotent with an id or a timestamp.
 
-use crate::output::{Shape, print, print_json, say};
+use crate::output::{OutputFormat, print, print_json, print_status};
 use node_api::cluster::{ClusterChangeAnswer, ClusterChangeQuery};
 use node_api::event::EventsAnswer;
 use node_api::page::Page;
@@ -132,10 +132,10 @@ impl<T> TypedResponse<T> {
     }
 
     /// Prints `text`, or the raw response with `--json`.
-    pub fn print(&self, format: Shape, text: &dyn Display) {
+    pub fn print(&self, format: OutputFormat, text: &dyn Display) {
         match format {
-            Shape::Json => print_json(&self.json()),
-            Shape::Text => print(text),
+            OutputFormat::Json => print_json(&self.json()),
+            OutputFormat::Text => print(text),
         }
     }
 }
@@ -404,7 +404,7 @@ impl Client {
         let position = response.headers().get("x-rapport-position");
         let position = position.and_then(|value| value.to_str().ok().map(str::to_owned));
         if response.headers().contains_key("x-rapport-incomplete") {
-            say(&"warning: unreadable records were omitted; see the node's log");
+            print_status(&"warning: unreadable records were omitted; see the node's log");
         }
         let status = response.status().as_u16();
         let body = response.body_mut().with_config().limit(self.response_bytes_max).read_to_vec();

@@ -1,27 +1,27 @@
-//! Why a command ended without doing its work, sorted by what the operator does next.
+//! Command errors, classified by what the operator should do next.
 
 use crate::client::CallError;
 use std::io::ErrorKind;
 
-/// A command that did not do its work.
+/// The error of a failed command.
 #[derive(Debug, thiserror::Error)]
 pub enum Failure {
-    /// The operator changes the command line or the file it names, and runs it again.
+    /// The command line or an input file is invalid.
     #[error("{0}")]
     Usage(String),
-    /// The command was right; the world was not. The text says what to look at.
+    /// The command was valid but failed at run time. The message says what to check.
     #[error("{0}")]
     Failed(String),
     /// A call to the node did not succeed.
     #[error(transparent)]
     Call(#[from] CallError),
-    /// Everything there is to say has been printed already.
+    /// The command has already printed its error messages.
     #[error("failed")]
     AlreadyPrinted,
 }
 
 impl Failure {
-    /// What the process ends with: 1 failed, 2 wrong usage.
+    /// 1 for a failure, 2 for a usage error.
     pub fn exit_code(&self) -> u8 {
         match self {
             Failure::Usage(_) => 2,
@@ -30,13 +30,13 @@ impl Failure {
     }
 }
 
-/// A file that can't be read or written, with its name.
-pub fn file_failure(what: &str, path: &std::path::Path, error: &std::io::Error) -> Failure {
+/// Wraps an I/O error with the attempted action and the path.
+pub fn file_failure(action: &str, path: &std::path::Path, error: &std::io::Error) -> Failure {
     let path = path.display();
     match error.kind() {
         ErrorKind::InvalidData => {
-            Failure::Usage(format!("can't {what} {path}: it is not text in UTF-8; save it as UTF-8"))
+            Failure::Usage(format!("can't {action} {path}: it is not text in UTF-8; save it as UTF-8"))
         }
-        _ => Failure::Failed(format!("can't {what} {path}: {error}")),
+        _ => Failure::Failed(format!("can't {action} {path}: {error}")),
     }
 }

@@ -1,4 +1,4 @@
-//! Typed answers for tests, which name only the fields that matter to them.
+//! Builds typed API responses for tests, which specify only the fields that they need.
 
 use schemars::JsonSchema;
 use serde::de::DeserializeOwned;

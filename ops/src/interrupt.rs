@@ -1,7 +1,7 @@
 //! Ctrl-C and SIGTERM: the first asks the command to stop and clean up, the second ends it at once.
 
 use crate::error::Failure;
-use crate::output::say;
+use crate::output::print_status;
 use parking_lot::{Condvar, Mutex};
 use std::sync::Arc;
 use std::thread;
@@ -11,26 +11,28 @@ use std::thread;
 pub struct Interrupt(Arc<(Mutex<bool>, Condvar)>);
 
 /// The exit code of a forced stop, by shell convention 128 + SIGINT.
-const AT_ONCE: i32 = 130;
+const FORCED_EXIT_CODE: i32 = 130;
 
 impl Interrupt {
     pub fn listen() -> Result<Self, Failure> {
-        let refused = |error: std::io::Error| Failure::Failed(format!("can't listen for Ctrl-C: {error}"));
-        let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().map_err(refused)?;
+        let listen_failure =
+            |error: std::io::Error| Failure::Failed(format!("can't listen for Ctrl-C: {error}"));
+        let runtime =
+            tokio::runtime::Builder::new_current_thread().enable_all().build().map_err(listen_failure)?;
         let interrupt = Interrupt::default();
-        let (heard, (tell_ready, ready)) = (interrupt.clone(), std::sync::mpsc::sync_channel(1));
+        let (flag, (ready_tx, ready_rx)) = (interrupt.clone(), std::sync::mpsc::sync_channel(1));
         let listener = thread::Builder::new().name("signals".to_owned()).spawn(move || {
             runtime.block_on(async {
                 use tokio::signal::unix::{SignalKind, signal};
-                let signals =
-                    signal(SignalKind::interrupt()).and_then(|it| Ok((it, signal(SignalKind::terminate())?)));
+                let signals = signal(SignalKind::interrupt())
+                    .and_then(|sigint| Ok((sigint, signal(SignalKind::terminate())?)));
                 let (mut interrupts, mut terminations) = match signals {
                     Ok(signals) => {
-                        let _ = tell_ready.send(Ok(()));
+                        let _ = ready_tx.send(Ok(()));
                         signals
                     }
                     Err(error) => {
-                        let _ = tell_ready.send(Err(error));
+                        let _ = ready_tx.send(Err(error));
                         return;
                     }
                 };
@@ -39,27 +41,27 @@ impl Interrupt {
                         _ = interrupts.recv() => {}
                         _ = terminations.recv() => {}
                     }
-                    if heard.raise() {
-                        std::process::exit(AT_ONCE);
+                    if flag.raise() {
+                        std::process::exit(FORCED_EXIT_CODE);
                     }
-                    say(&format_args!("\nstopping (press Ctrl-C again to stop immediately)"));
+                    print_status(&format_args!("\nstopping (press Ctrl-C again to stop immediately)"));
                 }
             });
         });
-        listener.map_err(refused)?;
-        ready
+        listener.map_err(listen_failure)?;
+        ready_rx
             .recv()
             .map_err(|_| Failure::Failed("the listener for Ctrl-C has gone".to_owned()))?
-            .map_err(refused)?;
+            .map_err(listen_failure)?;
         Ok(interrupt)
     }
 
-    /// Raises the flag; true when it was up already.
+    /// Sets the flag and returns its previous value.
     fn raise(&self) -> bool {
         let (flag, changed) = &*self.0;
-        let was = std::mem::replace(&mut *flag.lock(), true);
+        let was_raised = std::mem::replace(&mut *flag.lock(), true);
         changed.notify_all();
-        was
+        was_raised
     }
 
     /// Whether the command was asked to stop.
@@ -67,14 +69,14 @@ impl Interrupt {
         *self.0.0.lock()
     }
 
-    /// An error once it was.
+    /// Fails if the command was asked to stop.
     pub fn check(&self) -> Result<(), Failure> {
         if self.is_raised() { Err(Failure::Failed("stopped before the end".to_owned())) } else { Ok(()) }
     }
 
     pub fn wait(&self) {
         let (flag, changed) = &*self.0;
-        changed.wait_while(&mut flag.lock(), |up| !*up);
+        changed.wait_while(&mut flag.lock(), |is_raised| !*is_raised);
     }
 }
 
@@ -83,7 +85,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_first_signal_asks_and_the_second_finds_the_flag_up() {
+    fn raise_reports_whether_the_flag_was_already_set() {
         let interrupt = Interrupt::default();
         assert!(interrupt.check().is_ok());
         assert!(!interrupt.raise());

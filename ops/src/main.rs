@@ -1,7 +1,7 @@
-//! `rapport`: one program that runs a node, shows a whole demo, and is the operator's tool.
+//! The `rapport` binary: the node, the demo and the operator's CLI.
 //!
-//! Reads the command line, runs the command and turns its outcome into an exit code: 0 done, 1 failed, 2 wrong usage.
-//! Data goes to stdout, talk to stderr. Leaves out all rules about customers: those are the node's, behind HTTP.
+//! Parses the command line, runs the command and exits with 0 (success), 1 (failure) or 2 (usage error). Data goes to stdout, status
+//! messages to stderr. All customer logic is in the node, behind its HTTP API.
 
 // Doc comments of this crate become user documentation.
 #![warn(missing_docs)]
@@ -18,11 +18,10 @@ mod text_file;
 mod fixture;
 
 use error::Failure;
-use output::say;
+use output::print_status;
 use std::process::ExitCode;
 
-/// The system's own allocator keeps the gaps that a large playbook leaves: a node takes three times the memory with it, and more
-/// time for each decision.
+/// With the system allocator, a large playbook fragments the heap: a node uses three times the memory, and decisions are slower.
 #[global_allocator]
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 
@@ -34,7 +33,7 @@ fn main() -> ExitCode {
         Ok(()) => ExitCode::SUCCESS,
         Err(failure) => {
             if !matches!(failure, Failure::AlreadyPrinted) {
-                say(&format_args!("rapport: {failure}"));
+                print_status(&format_args!("rapport: {failure}"));
             }
             ExitCode::from(failure.exit_code())
         }

@@ -1,6 +1,6 @@
-//! How answers look: tables for people, JSON for programs, bars while one waits.
+//! Terminal output: tables, JSON and progress bars.
 //!
-//! Data goes to stdout. Bars go to stderr and only when that is a terminal.
+//! Data goes to stdout. Progress bars go to stderr, and only if it is a terminal.
 
 use indicatif::{ProgressBar, ProgressStyle};
 use node_api::enums::EnumStr;
@@ -11,35 +11,34 @@ use std::fmt;
 use std::io::Write;
 use unicode_width::UnicodeWidthStr;
 
-/// What the reader of stdout is.
+/// The format of a command's standard output.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Shape {
-    /// A person: tables and sentences.
+pub enum OutputFormat {
+    /// Human-readable tables and sentences.
     Text,
-    /// A program: one JSON document.
+    /// One JSON document.
     Json,
 }
 
-impl Shape {
-    /// JSON when it was asked for.
-    pub fn of(json: bool) -> Self {
-        if json { Shape::Json } else { Shape::Text }
+impl OutputFormat {
+    pub fn from_json_flag(json: bool) -> Self {
+        if json { OutputFormat::Json } else { OutputFormat::Text }
     }
 }
 
-/// Prints data. A reader that has gone (`rapport ... | head`) is not an error.
+/// Prints a line to stdout. A closed pipe (`rapport ... | head`) is not an error.
 pub fn print(text: &dyn fmt::Display) {
     let _ = writeln!(std::io::stdout().lock(), "{text}");
 }
 
-/// Prints lines as they are; false when their reader has gone.
+/// Writes bytes to stdout. Returns `false` if the pipe is closed.
 pub fn print_raw(lines: &[u8]) -> bool {
     let mut out = std::io::stdout().lock();
     out.write_all(lines).and_then(|()| out.flush()).is_ok()
 }
 
-/// Talks, on stderr. A listener that has gone must not stop the work.
-pub fn say(text: &dyn fmt::Display) {
+/// Prints a status message to stderr. Write errors are ignored, so that a closed pipe does not stop the command.
+pub fn print_status(text: &dyn fmt::Display) {
     let _ = writeln!(std::io::stderr().lock(), "{text}");
 }
 
@@ -47,7 +46,7 @@ pub fn print_json(value: &Value) {
     print(&format_args!("{value:#}"));
 }
 
-/// Columns of text under a header, as wide as they need to be.
+/// A text table whose columns are sized to their content.
 pub struct Table {
     header: Vec<&'static str>,
     rows: Vec<Vec<String>>,
@@ -60,7 +59,7 @@ impl Table {
         Table { header: header.to_vec(), rows: Vec::new(), indent: 0 }
     }
 
-    /// The same table, `columns` further to the right.
+    /// Indents the table by `columns` spaces.
     pub fn indented(mut self, columns: usize) -> Self {
         self.indent = columns;
         self
@@ -73,12 +72,11 @@ impl Table {
         self.rows.push(cells);
     }
 
-    /// Adds a row of values, each written as [`Show`] does.
+    /// Adds a row of values formatted with [`Show`].
     pub fn push(&mut self, cells: &[&dyn Show]) {
         self.row(cells.iter().map(|cell| cell.show()));
     }
 
-    /// No rows.
     pub fn is_empty(&self) -> bool {
         self.rows.is_empty()
     }
@@ -98,13 +96,13 @@ impl fmt::Display for Table {
         };
         let widths: Vec<usize> = (0..names.len()).map(width).collect();
         let header: Vec<String> = names.iter().map(|name| (*name).to_owned()).collect();
-        for (at, row) in std::iter::once(&header).chain(&self.rows).enumerate() {
+        for (ix, row) in std::iter::once(&header).chain(&self.rows).enumerate() {
             let cells = row.iter().zip(&self.header).zip(&widths).map(|((cell, name), width)| {
                 let padding = " ".repeat(width - cell.width());
                 if name.ends_with('>') { padding + cell } else { format!("{cell}{padding}") }
             });
             let line = cells.collect::<Vec<_>>().join("  ");
-            if at > 0 {
+            if ix > 0 {
                 writeln!(f)?;
             }
             write!(f, "{:indent$}{}", "", line.trim_end(), indent = self.indent)?;
@@ -113,29 +111,29 @@ impl fmt::Display for Table {
     }
 }
 
-/// A bar over `total` things; nothing is drawn unless stderr is a terminal.
-pub fn bar(total: u64, what: &'static str) -> ProgressBar {
+/// A progress bar for `total` items. It is drawn only if stderr is a terminal.
+pub fn progress_bar(total: u64, label: &'static str) -> ProgressBar {
     let style = ProgressStyle::with_template("{prefix:>22} {wide_bar} {pos}/{len} {per_sec} {eta}");
     ProgressBar::new(total)
         .with_style(style.unwrap_or_else(|_| ProgressStyle::default_bar()))
-        .with_prefix(what)
+        .with_prefix(label)
 }
 
-/// A bar over the bytes of a file.
-pub fn bytes_bar(total: u64, what: &'static str) -> ProgressBar {
+/// A progress bar for `total` bytes.
+pub fn bytes_bar(total: u64, label: &'static str) -> ProgressBar {
     let style = ProgressStyle::with_template("{prefix:>22} {wide_bar} {bytes}/{total_bytes} {eta} {msg}");
     ProgressBar::new(total)
         .with_style(style.unwrap_or_else(|_| ProgressStyle::default_bar()))
-        .with_prefix(what)
+        .with_prefix(label)
 }
 
-/// A value of an answer, written for a terminal.
+/// Formats a response value for a terminal.
 pub trait Show {
-    /// Text without control characters, a short number, a time to the second, `-` for nothing.
+    /// Escapes control characters, rounds numbers, truncates times to seconds, and writes `-` for a missing value.
     fn show(&self) -> String;
 }
 
-/// What customers and other systems wrote must not steer the terminal, nor look like another row.
+/// Escapes control characters, so that untrusted text can't control the terminal or fake a table row.
 impl Show for str {
     fn show(&self) -> String {
         if self.contains(char::is_control) { self.escape_debug().to_string() } else { self.to_owned() }
@@ -188,7 +186,7 @@ pub fn show_or(value: &Option<impl Show>, otherwise: &str) -> String {
     value.as_ref().map_or_else(|| otherwise.to_owned(), Show::show)
 }
 
-/// A number with as many digits as one can use: 0.0312, 3.14, 240.
+/// Formats a number with a precision that suits its magnitude: 0.0312, 3.14, 240.
 pub fn format_number(x: f64) -> String {
     let digits = if x.abs() >= 100.0 || x == 0.0 {
         0
@@ -201,12 +199,12 @@ pub fn format_number(x: f64) -> String {
     if text.contains('.') { text.trim_end_matches('0').trim_end_matches('.').to_owned() } else { text }
 }
 
-/// A count with its thousands apart: 1,234,567.
+/// Formats a count with thousands separators: 1,234,567.
 pub fn format_count(count: u64) -> String {
     let digits = count.to_string();
     let mut text = String::with_capacity(digits.len() + digits.len() / 3);
-    for (at, digit) in digits.chars().enumerate() {
-        if at > 0 && (digits.len() - at).is_multiple_of(3) {
+    for (ix, digit) in digits.chars().enumerate() {
+        if ix > 0 && (digits.len() - ix).is_multiple_of(3) {
             text.push(',');
         }
         text.push(digit);

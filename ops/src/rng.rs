@@ -2,12 +2,12 @@
 //!
 //! SplitMix64 (Steele, Lea, Flood 2014). For synthetic customers and load, not for secrets.
 
-/// A stream of draws.
+/// A SplitMix64 generator.
 #[derive(Clone, Debug)]
 pub struct Rng(u64);
 
 impl Rng {
-    /// The stream numbered `stream` of the world named `seed`. Streams don't disturb each other.
+    /// Creates the generator for a seed and a stream number. Streams are independent of each other.
     pub fn new(seed: u64, stream: u64) -> Self {
         let mut rng = Rng(seed ^ stream.wrapping_mul(0xA24B_AED4_963E_E407));
         rng.next();
@@ -27,8 +27,8 @@ impl Rng {
         (self.next() >> 11) as f64 / (1u64 << 53) as f64
     }
 
-    /// True in a share of `p` of all draws.
-    pub fn happens(&mut self, p: f64) -> bool {
+    /// Returns `true` with probability `p`.
+    pub fn random_bool(&mut self, p: f64) -> bool {
         self.unit() < p
     }
 
@@ -37,21 +37,21 @@ impl Rng {
         low + (high - low) * self.unit()
     }
 
-    /// A whole number from `low` to `high`, both included.
-    pub fn whole(&mut self, low: u32, high: u32) -> u32 {
+    /// An integer from `low` to `high`, inclusive.
+    pub fn int_between(&mut self, low: u32, high: u32) -> u32 {
         let span = u64::from(high - low) + 1;
         low + u32::try_from(self.next() % span).unwrap_or_default()
     }
 
-    /// One of `choices`, all alike.
+    /// Picks one of `choices` uniformly.
     pub fn pick<T: Copy>(&mut self, choices: &[T]) -> T {
-        choices[self.whole(0, u32::try_from(choices.len() - 1).unwrap_or_default()) as usize]
+        choices[self.int_between(0, u32::try_from(choices.len() - 1).unwrap_or_default()) as usize]
     }
 
-    /// One of `choices`, each as often as its weight says.
-    pub fn weigh<T: Copy>(&mut self, choices: &[(T, u32)]) -> T {
+    /// Picks one of `choices` with probability proportional to its weight.
+    pub fn pick_weighted<T: Copy>(&mut self, choices: &[(T, u32)]) -> T {
         let total: u32 = choices.iter().map(|(_, weight)| weight).sum();
-        let mut drawn = self.whole(1, total);
+        let mut drawn = self.int_between(1, total);
         for (choice, weight) in choices {
             if drawn <= *weight {
                 return *choice;
@@ -67,10 +67,10 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_same_seed_and_stream_draw_the_same() {
+    fn same_seed_and_stream_give_the_same_sequence() {
         let draws = |seed, stream| {
             let mut rng = Rng::new(seed, stream);
-            (0..8).map(|_| rng.whole(0, 999)).collect::<Vec<_>>()
+            (0..8).map(|_| rng.int_between(0, 999)).collect::<Vec<_>>()
         };
         assert_eq!(draws(7, 1), draws(7, 1));
         assert_ne!(draws(7, 1), draws(7, 2));
@@ -78,12 +78,12 @@ mod tests {
     }
 
     #[test]
-    fn shares_come_out_as_asked() {
+    fn frequencies_match_probabilities() {
         let mut rng = Rng::new(7, 0);
-        let hits = (0..100_000).filter(|_| rng.happens(0.2)).count();
+        let hits = (0..100_000).filter(|_| rng.random_bool(0.2)).count();
         assert!((19_000..21_000).contains(&hits), "{hits}");
-        let heavy = (0..100_000).filter(|_| rng.weigh(&[('a', 9), ('b', 1)]) == 'b').count();
-        assert!((9_000..11_000).contains(&heavy), "{heavy}");
-        assert!((0..10_000).all(|_| (3..=5).contains(&rng.whole(3, 5))));
+        let rare_picks = (0..100_000).filter(|_| rng.pick_weighted(&[('a', 9), ('b', 1)]) == 'b').count();
+        assert!((9_000..11_000).contains(&rare_picks), "{rare_picks}");
+        assert!((0..10_000).all(|_| (3..=5).contains(&rng.int_between(3, 5))));
     }
 }

@@ -3,7 +3,7 @@
 use crate::client::TypedResponse;
 use crate::cmd::flags::{CallArgs, optional_time};
 use crate::error::Failure;
-use crate::output::{Shape, Show, Table, say};
+use crate::output::{OutputFormat, Show, Table, print_status};
 use clap::{Args, Subcommand};
 use node_api::access::{MadeTokenAnswer, TokenAnswer, TokenBody, TokensAnswer};
 use node_api::url::encode;
@@ -87,7 +87,7 @@ pub fn run(command: &AccessCommand, call: &CallArgs) -> Result<(), Failure> {
                 &client.without_retries().post_empty(&format!("{}/rotate", token_path(id)))?,
                 format,
             );
-            say(&format_args!(
+            print_status(&format_args!(
                 "{id} stays valid for a day; `rapport access token revoke {id}` revokes it sooner"
             ));
         }
@@ -119,11 +119,13 @@ fn token_path(id: &str) -> String {
 }
 
 /// Prints only the token to stdout, so that `rapport access token create .. > file` writes a token file.
-fn print_created_token(created: &TypedResponse<MadeTokenAnswer>, format: Shape) {
-    if format == Shape::Text {
-        say(&format_args!("created {}; this is the only time that its secret is shown", created.id));
+fn print_created_token(created: &TypedResponse<MadeTokenAnswer>, format: OutputFormat) {
+    if format == OutputFormat::Text {
+        print_status(&format_args!("created {}; this is the only time that its secret is shown", created.id));
         if let Some(secret) = &created.site_secret {
-            say(&format_args!("site secret, for signing user ids on your server, never in a page: {secret}"));
+            print_status(&format_args!(
+                "site secret, for signing user ids on your server, never in a page: {secret}"
+            ));
         }
     }
     created.print(format, &created.token);

@@ -3,7 +3,7 @@
 use crate::client::{CallError, Client, TypedResponse, pages, raw_items};
 use crate::cmd::flags::{CallArgs, optional_time};
 use crate::error::{Failure, file_failure};
-use crate::output::{Shape, Show, Table, print, print_json, say, show_or};
+use crate::output::{OutputFormat, Show, Table, print, print_json, print_status, show_or};
 use clap::Args;
 use node_api::audit::{AuditEntry, AuditPage, AuditQuery};
 use serde_json::json;
@@ -55,16 +55,16 @@ pub fn run(args: &AuditArgs) -> Result<(), Failure> {
     for page in read_pages(&client, AuditQuery { limit: Some(limit.min(PAGE_ENTRIES) as i64), ..query }) {
         let page = page?;
         match format {
-            Shape::Json => raw.extend(raw_items!(page.entries)),
-            Shape::Text => entries.extend(page.into_inner().entries),
+            OutputFormat::Json => raw.extend(raw_items!(page.entries)),
+            OutputFormat::Text => entries.extend(page.into_inner().entries),
         }
         if entries.len() + raw.len() >= limit {
             break;
         }
     }
     match format {
-        Shape::Json => print_json(&json!({ "entries": raw[..limit.min(raw.len())] })),
-        Shape::Text => print(&render(&entries[..limit.min(entries.len())])),
+        OutputFormat::Json => print_json(&json!({ "entries": raw[..limit.min(raw.len())] })),
+        OutputFormat::Text => print(&render(&entries[..limit.min(entries.len())])),
     }
     Ok(())
 }
@@ -95,7 +95,7 @@ fn export(client: &Client, query: AuditQuery, file: &Path) -> Result<(), Failure
         }
     }
     out.flush().map_err(|error| write_error(&error))?;
-    say(&format_args!("wrote {count} entries to {}", file.display()));
+    print_status(&format_args!("wrote {count} entries to {}", file.display()));
     Ok(())
 }
 

@@ -10,7 +10,7 @@ mod playbook;
 
 use crate::cmd::flags::CallArgs;
 use crate::error::{Failure, file_failure};
-use crate::output::{Shape, Table, format_count, format_number, print, print_json};
+use crate::output::{OutputFormat, Table, format_count, format_number, print, print_json};
 use ::playbook::statistics::off_policy::{PolicyValue, WeightedRow, evaluate_policy};
 use clap::Args;
 use node_api::backtest::EstimateAnswer;
@@ -62,9 +62,9 @@ pub fn run(args: &BacktestArgs) -> Result<(), Failure> {
     let rows = read_log(log, &policy)?;
     let value = evaluate_policy(&weighted_rows(&rows, &policy))
         .ok_or_else(|| Failure::Usage(format!("{} has no rows", log.display())))?;
-    match Shape::of(args.call.json) {
-        Shape::Json => print_json(&to_json(&value)),
-        Shape::Text => print(&render_table(&value)),
+    match OutputFormat::from_json_flag(args.call.json) {
+        OutputFormat::Json => print_json(&to_json(&value)),
+        OutputFormat::Text => print(&render_table(&value)),
     }
     Ok(())
 }

@@ -19,7 +19,7 @@ mod plot;
 use crate::cmd::flags::CallArgs;
 use crate::error::{Failure, file_failure};
 use crate::interrupt::Interrupt;
-use crate::output::{Shape, format_count, print, print_json, say};
+use crate::output::{OutputFormat, format_count, print, print_json, print_status};
 use catalogue::Catalogue;
 use clap::Subcommand;
 use load::{LoadArgs, LoadRun};
@@ -130,8 +130,8 @@ fn fill(
     let population = Population::new(population_args, tags);
     let report = population.fill(&client, from, consents.unwrap_or(population_args.customers), &interrupt)?;
     match format {
-        Shape::Json => print_json(&report.to_json()),
-        Shape::Text => print(&report),
+        OutputFormat::Json => print_json(&report.to_json()),
+        OutputFormat::Text => print(&report),
     }
     report.check_success()
 }
@@ -151,13 +151,13 @@ fn measure(args: &LoadArgs) -> Result<(), Failure> {
         LoadRun { args, mix: &mix, zipf: &zipf, client: client.without_retries(), interrupt: &interrupt };
     let report: LoadReport = load.run()?;
     match format {
-        Shape::Json => print_json(&report.to_json()),
-        Shape::Text => print(&report),
+        OutputFormat::Json => print_json(&report.to_json()),
+        OutputFormat::Text => print(&report),
     }
     if let Some((path, mut file)) = plot {
         let result = file.write_all(plot::render_svg(&report).as_bytes());
         result.map_err(|error| file_failure("write", path, &error))?;
-        say(&format_args!("latency by percentile: {}", path.display()));
+        print_status(&format_args!("latency by percentile: {}", path.display()));
     }
     interrupt.check()?;
     report.check_success()

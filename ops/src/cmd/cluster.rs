@@ -7,7 +7,7 @@ use crate::cmd::flags::CallArgs;
 use crate::cmd::hold::hold_line;
 use crate::cmd::store::KeyspaceArgs;
 use crate::error::Failure;
-use crate::output::{Show, Table, print, print_json, say, show_or};
+use crate::output::{Show, Table, print, print_json, print_status, show_or};
 use clap::Subcommand;
 use node::{NodeOptions, Recovery, RecoveryMode};
 use node_api::cluster::{
@@ -128,7 +128,7 @@ fn show_version(call: &CallArgs) -> Result<(), Failure> {
 /// Prints the recovery plan, and executes it if confirmed.
 fn recover(options: &NodeOptions, mode: RecoveryMode, json: bool) -> Result<(), Failure> {
     if mode == RecoveryMode::Apply {
-        say(&"looking for running nodes");
+        print_status(&"looking for running nodes");
     }
     let Recovery { founder, epoch, next_epoch } =
         node::recover_cluster(options, mode).map_err(Failure::Failed)?;
@@ -177,7 +177,7 @@ pub fn change(
 
 /// Prints [`view_header`] to stderr, before a change is made.
 pub fn print_view_header(cluster: &ClusterAnswer, server: &str) {
-    say(&view_header(&cluster.node, cluster.agreed.state_version, server));
+    print_status(&view_header(&cluster.node, cluster.agreed.state_version, server));
 }
 
 pub fn members_table(state: &AgreedAnswer) -> Table {

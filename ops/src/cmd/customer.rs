@@ -16,7 +16,7 @@ pub mod labels;
 use crate::client::{Client, TypedResponse, raw_items};
 use crate::cmd::flags::CallArgs;
 use crate::error::Failure;
-use crate::output::{Shape, print, print_json};
+use crate::output::{OutputFormat, print, print_json};
 use clap::Subcommand;
 use decide::DecideArgs;
 use identity::AliasCommand;
@@ -132,7 +132,7 @@ fn show(id: &str, call: &CallArgs) -> Result<(), Failure> {
     let (client, format) = call.client_and_format();
     let view = client.get::<CustomerAnswer>(&path(id, "")?)?;
     let preview =
-        if format == Shape::Text && view.revision > 0 { preview_desk_offer(id, client) } else { None };
+        if format == OutputFormat::Text && view.revision > 0 { preview_desk_offer(id, client) } else { None };
     view.print(format, &show::render(&view, preview.as_ref()));
     Ok(())
 }
@@ -149,11 +149,11 @@ fn history(id: &str, limit: u32, call: &CallArgs) -> Result<(), Failure> {
     let contacts = client.query::<ContactsPage>(&path(id, "/contacts")?, &query)?;
     let decisions = client.query::<DecisionsPage>(&path(id, "/decisions")?, &query)?;
     match format {
-        Shape::Json => {
+        OutputFormat::Json => {
             let (contacts, decisions) = (raw_items!(contacts.contacts), raw_items!(decisions.decisions));
             print_json(&json!({ "contacts": contacts, "decisions": decisions }));
         }
-        Shape::Text => print(&history::render(&contacts.contacts, &decisions.decisions)),
+        OutputFormat::Text => print(&history::render(&contacts.contacts, &decisions.decisions)),
     }
     Ok(())
 }

@@ -19,7 +19,7 @@ use crate::client::{Client, Credentials, Secret};
 use crate::clock::now;
 use crate::error::{Failure, file_failure};
 use crate::interrupt::Interrupt;
-use crate::output::{format_count, print, say};
+use crate::output::{format_count, print, print_status};
 use clap::Args;
 use history::History;
 use node::{BackgroundNode, Environment, NodeOptions, TestClock};
@@ -87,12 +87,12 @@ pub fn run(args: &DemoArgs) -> Result<(), Failure> {
         let client = connect(&node, token_file.as_deref())?;
         if is_new {
             let customers = format_count(args.customers.into());
-            say(&format_args!("Simulating {} days of {customers} customers...", args.days));
+            print_status(&format_args!("Simulating {} days of {customers} customers...", args.days));
             let catch_up = |timeout: Duration| node.catch_up(timeout);
             let history = History { world: &world, client: &client, clock: &simulated, catch_up: &catch_up };
             print(&report::summary(&client, &world, &history.play(&interrupt)?)?);
         } else {
-            say(&format_args!(
+            print_status(&format_args!(
                 "{} already holds data, which is served as it is. For a new history, name an empty directory.",
                 data_dir.display()
             ));

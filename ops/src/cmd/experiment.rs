@@ -3,7 +3,7 @@
 use crate::client::pages;
 use crate::cmd::flags::CallArgs;
 use crate::error::Failure;
-use crate::output::{Table, say};
+use crate::output::{Table, print_status};
 use clap::Subcommand;
 use node_api::experiment::{ArmReport, ExperimentReport, ReportQuery};
 use node_api::url::encode;
@@ -31,7 +31,7 @@ pub fn run(command: &ExperimentCommand, call: &CallArgs) -> Result<(), Failure> 
     }) {
         let report = page?;
         match report.next_cursor {
-            Some(_) => say(&format_args!("{} customers scanned", report.walked)),
+            Some(_) => print_status(&format_args!("{} customers scanned", report.walked)),
             None => report.print(format, &render(&report)),
         }
     }

@@ -8,7 +8,7 @@ mod outcomes;
 use crate::client::{pages, raw_items};
 use crate::cmd::flags::CallArgs;
 use crate::error::Failure;
-use crate::output::{print, say};
+use crate::output::{print, print_status};
 use clap::Subcommand;
 use decisions::{EXPORT_HELP, ExportDecisionsArgs};
 use facts::{ExportFactsArgs, FACTS_HELP};
@@ -53,7 +53,7 @@ pub fn run(command: &ExportCommand) -> Result<(), Failure> {
                 raw_items!(page.engaged).iter().for_each(|customer| print(customer));
                 (engaged, scanned) = (engaged + page.engaged.len(), scanned + page.walked);
             }
-            say(&format!("{engaged} of {scanned} customers are engaged"));
+            print_status(&format!("{engaged} of {scanned} customers are engaged"));
             Ok(())
         }
     }

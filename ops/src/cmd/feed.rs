@@ -2,7 +2,7 @@
 
 use crate::cmd::flags::CallArgs;
 use crate::error::Failure;
-use crate::output::{Shape, Table, print, print_json};
+use crate::output::{OutputFormat, Table, print, print_json};
 use clap::{ArgGroup, Subcommand};
 use node_api::enums::variant_name;
 use node_api::feed::{FeedAnswer, FeedsAnswer, ReplayBody};
@@ -39,9 +39,9 @@ pub fn run(command: &FeedCommand, call: &CallArgs) -> Result<(), Failure> {
             let path = format!("/v1/feeds/{}/replay", encode(id));
             let response = client.post::<IgnoredAny>(&path, &ReplayBody { after: after.clone() })?;
             match (format, after) {
-                (Shape::Json, _) => print_json(&response.json()),
-                (Shape::Text, Some(after)) => print(&format!("feed {id} resumes after {after}")),
-                (Shape::Text, None) => print(&format!("feed {id} restarts from the beginning")),
+                (OutputFormat::Json, _) => print_json(&response.json()),
+                (OutputFormat::Text, Some(after)) => print(&format!("feed {id} resumes after {after}")),
+                (OutputFormat::Text, None) => print(&format!("feed {id} restarts from the beginning")),
             }
         }
     }

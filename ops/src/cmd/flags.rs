@@ -2,7 +2,7 @@
 
 use crate::client::{Client, Credentials, Secret};
 use crate::error::Failure;
-use crate::output::Shape;
+use crate::output::OutputFormat;
 use clap::Args;
 use node_api::time::Time;
 use node_outbound::authorities::CertificateAuthorities;
@@ -28,8 +28,8 @@ pub struct CallArgs {
 
 impl CallArgs {
     /// Returns a client for the node, and the output format.
-    pub fn client_and_format(&self) -> (Client, Shape) {
-        (Client::with_credentials(&self.server, self.credentials()), Shape::of(self.json))
+    pub fn client_and_format(&self) -> (Client, OutputFormat) {
+        (Client::with_credentials(&self.server, self.credentials()), OutputFormat::from_json_flag(self.json))
     }
 
     fn credentials(&self) -> Credentials {

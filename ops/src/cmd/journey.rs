@@ -7,7 +7,7 @@ use crate::client::{Client, pages};
 use crate::cmd::decide_many::RateLimit;
 use crate::cmd::flags::CallArgs;
 use crate::error::Failure;
-use crate::output::{Shape, Table, format_count, print, print_json};
+use crate::output::{OutputFormat, Table, format_count, print, print_json};
 use clap::{Args, Subcommand};
 use node_api::delivery::{JourneyMessages, StepMessages};
 use node_api::journey::{
@@ -153,14 +153,14 @@ fn plan(args: &JourneyArgs) -> Result<(), Failure> {
         Ok(())
     })?;
     match format {
-        Shape::Json => {
+        OutputFormat::Json => {
             let rows = groups.iter().map(|(group, count)| {
                 let to = if let Destination::Step(step) = &group.to { Some(step) } else { None };
                 json!({"version": group.version, "step": group.step, "count": count, "to": to})
             });
             print_json(&json!({"journey": args.journey, "places": rows.collect::<Vec<_>>()}));
         }
-        Shape::Text => {
+        OutputFormat::Text => {
             let mut table = Table::new(&["version", "step", "customers>", "goes to"]);
             for (group, count) in &groups {
                 table.row([
@@ -201,8 +201,8 @@ fn migrate(args: &JourneyArgs) -> Result<(), Failure> {
         Ok(())
     })?;
     match format {
-        Shape::Json => print_json(&json!({"journey": args.journey, "moved": moved, "stayed": stayed})),
-        Shape::Text => {
+        OutputFormat::Json => print_json(&json!({"journey": args.journey, "moved": moved, "stayed": stayed})),
+        OutputFormat::Text => {
             print(&format!(
                 "{} moved to the active version, {} stay where they are",
                 format_count(moved),

@@ -8,7 +8,7 @@ mod train;
 
 use crate::cmd::flags::CallArgs;
 use crate::error::Failure;
-use crate::output::{Shape, Show, Table, print, print_json};
+use crate::output::{OutputFormat, Show, Table, print, print_json};
 use clap::Subcommand;
 use node_api::learning::{LearnedModelAnswer, LearnedPriorAnswer, LearningAnswer, LearningQuery};
 
@@ -51,8 +51,8 @@ fn show(offer: Option<&str>, limit: u16, call: &CallArgs) -> Result<(), Failure>
     let query = LearningQuery { offer: offer.map(str::to_owned), channel: None, limit: Some(limit.into()) };
     let learned = client.query::<LearningAnswer>("/v1/learning", &query)?;
     match format {
-        Shape::Json => print_json(&learned.json()),
-        Shape::Text => {
+        OutputFormat::Json => print_json(&learned.json()),
+        OutputFormat::Text => {
             print(&render(&learned));
             print(&cards::render(&*client.get("/v1/learning/models")?));
         }

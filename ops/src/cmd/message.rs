@@ -6,7 +6,7 @@ use crate::client::{pages, raw_items};
 use crate::cmd::flags::CallArgs;
 use crate::cmd::hold::{self, HoldArgs};
 use crate::error::Failure;
-use crate::output::{Shape, Show, Table, print, print_json, say, show_or};
+use crate::output::{OutputFormat, Show, Table, print, print_json, print_status, show_or};
 use clap::Subcommand;
 use node_api::message_test::{MessageTest, MessageTestAnswer};
 use node_api::outbound::ResendAnswer;
@@ -70,13 +70,13 @@ pub fn run(command: &MessageCommand, call: &CallArgs) -> Result<(), Failure> {
             for page in unsent_pages {
                 let page = page?;
                 match format {
-                    Shape::Json => raw.extend(raw_items!(page.unsent)),
-                    Shape::Text => unsent.extend(page.into_inner().unsent),
+                    OutputFormat::Json => raw.extend(raw_items!(page.unsent)),
+                    OutputFormat::Text => unsent.extend(page.into_inner().unsent),
                 }
             }
             match format {
-                Shape::Json => print_json(&json!({ "unsent": raw })),
-                Shape::Text => print(&render(&unsent)),
+                OutputFormat::Json => print_json(&json!({ "unsent": raw })),
+                OutputFormat::Text => print(&render(&unsent)),
             }
         }
         MessageCommand::Test { offer, to, customer, channel } => {
@@ -93,7 +93,7 @@ pub fn run(command: &MessageCommand, call: &CallArgs) -> Result<(), Failure> {
                 let (result, detail) = (&response.result, response.detail.show());
                 return Err(Failure::Failed(format!("{}: {detail}", result.replace('_', " "))));
             }
-            say(&format_args!("sent to {} by {}, marked as a test", response.to, response.channel));
+            print_status(&format_args!("sent to {} by {}, marked as a test", response.to, response.channel));
         }
         MessageCommand::Retry { id, contact_id } => {
             let path = customer_path(id, &format!("/contacts/{}/retry", encode(contact_id)));

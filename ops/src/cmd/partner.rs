@@ -3,7 +3,7 @@
 use crate::client::raw_items;
 use crate::cmd::flags::CallArgs;
 use crate::error::{Failure, file_failure};
-use crate::output::{Shape, Show, Table, format_count, print, print_json, say, show_or};
+use crate::output::{OutputFormat, Show, Table, format_count, print, print_json, print_status, show_or};
 use crate::text_file::read_text;
 use clap::Subcommand;
 use node_api::enums::variant_name;
@@ -67,7 +67,7 @@ pub fn run(command: &PartnerCommand, call: &CallArgs) -> Result<(), Failure> {
             let files = files.iter().map(read).collect::<Result<Vec<_>, Failure>>()?;
             let proposal = client.put::<ProposalAnswer>(&path(partner, ""), &ProposalBody { files })?;
             for MistakeAnswer { file, line, what: message, fix, .. } in &proposal.warnings {
-                say(&format_args!("{file}:{line}: {}; {}", message.show(), fix.show()));
+                print_status(&format_args!("{file}:{line}: {}; {}", message.show(), fix.show()));
             }
             proposal.print(
                 format,
@@ -90,8 +90,8 @@ pub fn run(command: &PartnerCommand, call: &CallArgs) -> Result<(), Failure> {
             let texts: Vec<&str> = proposal.files.iter().map(|file| &*file.text).collect();
             match (out, format) {
                 (Some(dir), _) => write_files(dir, partner, &texts)?,
-                (None, Shape::Json) => print_json(&raw),
-                (None, Shape::Text) => print(&texts.join("\n")),
+                (None, OutputFormat::Json) => print_json(&raw),
+                (None, OutputFormat::Text) => print(&texts.join("\n")),
             }
         }
         PartnerCommand::Refuse { partner, reason } => {
@@ -119,7 +119,7 @@ fn write_files(dir: &Path, partner: &str, texts: &[&str]) -> Result<(), Failure>
     for (ix, text) in texts.iter().enumerate() {
         let file = dir.join(format!("partner-{name}-{}.yaml", ix + 1));
         fs::write(&file, text).map_err(|error| file_failure("write", &file, &error))?;
-        say(&format_args!("wrote {}", file.display()));
+        print_status(&format_args!("wrote {}", file.display()));
     }
     Ok(())
 }

@@ -3,7 +3,7 @@
 use crate::client::{Client, pages, raw_items};
 use crate::cmd::flags::{CallArgs, optional_time};
 use crate::error::Failure;
-use crate::output::{Shape, Show, Table, print, say, show_or};
+use crate::output::{OutputFormat, Show, Table, print, print_status, show_or};
 use clap::Subcommand;
 use node_api::plan::{
     CancelAnswer, CancelQuery, IssuedAnswer, LedgerEntryAnswer, LedgerPage, LedgerQuery, PlanAnswer,
@@ -100,15 +100,15 @@ fn price(PlanAnswer { price, currency, .. }: &PlanAnswer) -> String {
 }
 
 /// Streams the ledger, one entry per line as text or JSON. Fails at the end if it is inconsistent.
-fn print_ledger(client: &Client, format: Shape) -> Result<(), Failure> {
+fn print_ledger(client: &Client, format: OutputFormat) -> Result<(), Failure> {
     let stored = client.get::<PlaybooksAnswer>("/v1/playbooks")?;
     let playbook_ids: BTreeSet<&str> = stored.playbooks.iter().map(|playbook| &*playbook.id).collect();
     let (mut entries, mut customers, mut missing, mut unreadable, mut unknown) = (0, 0, 0, 0, 0);
     for page in pages(|cursor| client.query::<LedgerPage>("/v1/plans", &LedgerQuery { cursor })) {
         let page = page?;
         match format {
-            Shape::Json => raw_items!(page.entries).iter().for_each(|entry| print(entry)),
-            Shape::Text => page.entries.iter().for_each(|entry| print(&format_entry(entry))),
+            OutputFormat::Json => raw_items!(page.entries).iter().for_each(|entry| print(entry)),
+            OutputFormat::Text => page.entries.iter().for_each(|entry| print(&format_entry(entry))),
         }
         let issued = page.entries.iter().filter_map(|entry| entry.plan.as_ref());
         unknown += issued.filter(|issued| !playbook_ids.contains(&*issued.plan.playbook)).count() as u64;
@@ -117,7 +117,7 @@ fn print_ledger(client: &Client, format: Shape) -> Result<(), Failure> {
         missing += page.missing;
         unreadable += page.unreadable;
     }
-    say(&format_args!("{entries} entries of {customers} customers"));
+    print_status(&format_args!("{entries} entries of {customers} customers"));
     if missing + unreadable + unknown > 0 {
         let counts = json!({"missing": missing, "unreadable": unreadable, "unknown_playbook": unknown});
         let message = format!(

@@ -9,7 +9,7 @@ mod uses;
 use crate::client::{CallError, Client, TypedResponse, raw_items};
 use crate::cmd::flags::CallArgs;
 use crate::error::Failure;
-use crate::output::{Shape, Show, Table, print, print_json, say, show_or};
+use crate::output::{OutputFormat, Show, Table, print, print_json, print_status, show_or};
 use clap::Subcommand;
 use compiler::compile::{self, CompiledPlaybook};
 use compiler::edition::Edition;
@@ -131,7 +131,7 @@ const QUICK_PREFLIGHT_CUSTOMERS_MAX: u64 = 10_000;
 pub fn run(command: PlaybookCommand) -> Result<(), Failure> {
     match command {
         PlaybookCommand::Validate { dir, edition, json } => {
-            validate(&dir, edition.map(Edition), Shape::of(json))
+            validate(&dir, edition.map(Edition), OutputFormat::from_json_flag(json))
         }
         PlaybookCommand::Diff { dir, call } => diff_with_node(&dir, &call),
         PlaybookCommand::Uses(args) => uses::run(args),
@@ -165,13 +165,13 @@ pub fn run(command: PlaybookCommand) -> Result<(), Failure> {
 }
 
 /// Like [`CallArgs::client_and_format`], with limits large enough for playbooks.
-fn open(call: &CallArgs) -> (Client, Shape) {
+fn open(call: &CallArgs) -> (Client, OutputFormat) {
     let (client, format) = call.client_and_format();
     (client.for_playbooks(), format)
 }
 
 /// Prints all diagnostics to stdout and a summary to stderr. Fails if any diagnostic is an error.
-fn validate(dir: &Path, edition: Option<Edition>, format: Shape) -> Result<(), Failure> {
+fn validate(dir: &Path, edition: Option<Edition>, format: OutputFormat) -> Result<(), Failure> {
     let Directory { files, ignored } = files::read_all(dir)?;
     let (playbook, diagnostics) = match compile::compile(&files, &Dictionary::default()) {
         Ok(compiled) => match node_tables::folder::check_mappings(&compiled.playbook, &files) {
@@ -183,11 +183,11 @@ fn validate(dir: &Path, edition: Option<Edition>, format: Shape) -> Result<(), F
     let changes =
         edition.filter(|_| playbook.is_some()).map(|edition| compile::edition_changes(&files, edition));
     match format {
-        Shape::Json => print_json(&json!({
+        OutputFormat::Json => print_json(&json!({
             "valid": playbook.is_some(), "id": playbook.as_ref().map(|playbook| playbook.id.as_ref()), "findings": diagnostics,
             "ignored": ignored, "edition_changes": changes,
         })),
-        Shape::Text => {
+        OutputFormat::Text => {
             diagnostics.iter().for_each(|diagnostic| print(diagnostic));
             if let Some((edition, changes)) = edition.zip(changes) {
                 print_edition_changes(edition, &changes);
@@ -196,7 +196,7 @@ fn validate(dir: &Path, edition: Option<Edition>, format: Shape) -> Result<(), F
     }
     match playbook {
         Some(playbook) => {
-            say(&format_args!(
+            print_status(&format_args!(
                 "valid{}: {} tags, {} events, {} offers; playbook {}",
                 with_warnings(&diagnostics),
                 playbook.tags.len(),
@@ -207,7 +207,11 @@ fn validate(dir: &Path, edition: Option<Edition>, format: Shape) -> Result<(), F
             Ok(())
         }
         None => {
-            say(&format_args!("not valid: {} in {} files", format_error_count(&diagnostics), files.len()));
+            print_status(&format_args!(
+                "not valid: {} in {} files",
+                format_error_count(&diagnostics),
+                files.len()
+            ));
             Err(Failure::AlreadyPrinted)
         }
     }
@@ -246,15 +250,15 @@ fn diff_with_node(dir: &Path, call: &CallArgs) -> Result<(), Failure> {
     let files = files::read(dir)?;
     let changes = changes_at_node(&files, &client)?;
     match format {
-        Shape::Json => print_json(&changes.to_json()),
-        Shape::Text => print(&changes),
+        OutputFormat::Json => print_json(&changes.to_json()),
+        OutputFormat::Text => print(&changes),
     }
     let upload = PlaybookUpload { files: request_files(&files), ..PlaybookUpload::default() };
     // A role that may only read playbooks still gets the difference.
     match client.post::<PlaybookAnswer>("/v1/playbooks?dry_run=true", &upload) {
         Ok(checked) => uses::warn_of_breakages(&checked.breaks),
         Err(CallError::Refused(problem)) => {
-            say(&format_args!("campaigns and journeys were not checked: {problem}"));
+            print_status(&format_args!("campaigns and journeys were not checked: {problem}"));
         }
         Err(error) => return Err(error.into()),
     }
@@ -265,7 +269,7 @@ fn diff_with_node(dir: &Path, call: &CallArgs) -> Result<(), Failure> {
 fn changes_at_node(files: &Files, client: &Client) -> Result<Changes, Failure> {
     let compiled = compile_as_node(files, client)?.map_err(|diagnostics| {
         diagnostics.iter().for_each(|diagnostic| print(diagnostic));
-        say(&format_args!("{}; nothing was activated", format_error_count(&diagnostics)));
+        print_status(&format_args!("{}; nothing was activated", format_error_count(&diagnostics)));
         Failure::AlreadyPrinted
     })?;
     let local = diff::source_document(&compiled.canonical)?;
@@ -300,7 +304,7 @@ fn apply(
     let (client, format) = open(call);
     let files = files::read(dir)?;
     let changes = changes_at_node(&files, &client)?;
-    say(&changes);
+    print_status(&changes);
     if let Some(preflight_args) = preflight_args {
         // The findings go to stderr, because stdout is reserved for the outcome of the activation.
         let finished = preflight::run_at_node(&client, &files, preflight_args)?;
@@ -339,7 +343,7 @@ pub fn warn_of_scheduled(scheduled: &[ScheduledEntry]) {
                 overwrites.join("; ").show()
             ),
         };
-        say(&format_args!("warning: playbook {id} is scheduled for {}. {consequence}.", at.show()));
+        print_status(&format_args!("warning: playbook {id} is scheduled for {}. {consequence}.", at.show()));
     }
 }
 
@@ -372,7 +376,7 @@ pub fn print_diagnostics(error: CallError) -> Failure {
                 let severity = if severity == "warning" { Severity::Warning } else { Severity::Error };
                 print(&Diagnostic { severity, file, line, message, fix });
             }
-            say(&format_args!("{problem}; nothing was activated"));
+            print_status(&format_args!("{problem}; nothing was activated"));
             Failure::AlreadyPrinted
         }
         other => Failure::Call(other),
@@ -388,12 +392,12 @@ fn patch(id: Option<&str>, from: Option<&str>, call: &CallArgs) -> Result<(), Fa
     };
     let query = ChangesQuery { from: from.map(|from| find_stored(&client, from)).transpose()? };
     let changes = client.query::<ChangesAnswer>(&format!("/v1/playbooks/{}/changes", encode(&id)), &query)?;
-    if let Shape::Json = format {
+    if let OutputFormat::Json = format {
         print_json(&changes.json());
         return Ok(());
     }
     match changes.patch.as_deref() {
-        Some("") => say(&"nothing was changed in drafts"),
+        Some("") => print_status(&"nothing was changed in drafts"),
         Some(patch) => print(&patch.trim_end_matches('\n')),
         None => {
             return Err(Failure::Failed(
@@ -437,7 +441,7 @@ fn list_scheduled(call: &CallArgs) -> Result<(), Failure> {
     Ok(())
 }
 
-fn print_scheduled(response: &TypedResponse<ScheduledAnswer>, format: Shape) {
+fn print_scheduled(response: &TypedResponse<ScheduledAnswer>, format: OutputFormat) {
     let mut table = Table::new(&["playbook", "active from", "why not"]);
     for scheduled in &response.scheduled {
         let overwrite_warning = format!("would overwrite later changes: {}", scheduled.overwrites.join("; "));
@@ -457,7 +461,7 @@ fn unschedule(id: &str, call: &CallArgs) -> Result<(), Failure> {
     let ids: Vec<&str> = response.scheduled.iter().map(|scheduled| &*scheduled.id).collect();
     let full_id = find_by_prefix(&ids, id)?;
     let remaining = client.delete(&format!("/v1/playbooks/scheduled/{}", encode(full_id)))?;
-    say(&format_args!("playbook {full_id} will not be activated"));
+    print_status(&format_args!("playbook {full_id} will not be activated"));
     print_scheduled(&remaining, format);
     Ok(())
 }
@@ -484,9 +488,9 @@ fn approve(id: &str, call: &CallArgs) -> Result<(), Failure> {
         .zip(raw_items!(response.playbooks))
         .find(|(playbook, _)| playbook.id == full_id);
     match (format, found.map(|(playbook, raw)| (playbook.approvals_missing, raw)).unwrap_or_default()) {
-        (Shape::Json, (_, raw)) => print_json(&raw),
-        (Shape::Text, (0, _)) => print(&format!("playbook {full_id} is approved")),
-        (Shape::Text, (missing, _)) => {
+        (OutputFormat::Json, (_, raw)) => print_json(&raw),
+        (OutputFormat::Text, (0, _)) => print(&format!("playbook {full_id} is approved")),
+        (OutputFormat::Text, (missing, _)) => {
             print(&format!("playbook {full_id} is approved, and waits for {missing} more"));
         }
     }

@@ -9,7 +9,7 @@ mod teams;
 
 use crate::cmd::flags::CallArgs;
 use crate::error::Failure;
-use crate::output::{Shape, Show, Table, format_count, print, print_json};
+use crate::output::{OutputFormat, Show, Table, format_count, print, print_json};
 use clap::{Args, Subcommand};
 use feedback::FeedbackArgs;
 use kpis::KpisArgs;
@@ -117,10 +117,10 @@ pub fn run(command: &ReportCommand) -> Result<(), Failure> {
 impl PrintArgs {
     /// Prints a report in the requested format. Each row of `csv` is a JSON array.
     fn print(&self, json: &Value, table: &str, csv: &[Value]) {
-        match Shape::of(self.call.json) {
-            Shape::Json => print_json(json),
-            Shape::Text if self.csv => csv.iter().for_each(|row| print(&csv_line(row))),
-            Shape::Text => print(&table),
+        match OutputFormat::from_json_flag(self.call.json) {
+            OutputFormat::Json => print_json(json),
+            OutputFormat::Text if self.csv => csv.iter().for_each(|row| print(&csv_line(row))),
+            OutputFormat::Text => print(&table),
         }
     }
 }

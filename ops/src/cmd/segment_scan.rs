@@ -2,7 +2,7 @@
 
 use crate::client::{Client, TypedResponse};
 use crate::error::{Failure, file_failure};
-use crate::output::say;
+use crate::output::print_status;
 use indicatif::{ProgressBar, ProgressStyle};
 use node_api::job::{ScanAnswer, ScanState};
 use serde::Serialize;
@@ -99,7 +99,7 @@ impl RejectedCustomers {
     /// Prints the location of the rejects, if there are any.
     pub fn print_location(&self, file_len: u64) {
         if file_len > 0 {
-            say(&format_args!("rejected and failed customers are listed in {}", self.0.display()));
+            print_status(&format_args!("rejected and failed customers are listed in {}", self.0.display()));
         }
     }
 

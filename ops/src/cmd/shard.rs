@@ -4,7 +4,7 @@ use crate::client::Client;
 use crate::cmd::cluster;
 use crate::cmd::flags::CallArgs;
 use crate::error::Failure;
-use crate::output::{Shape, Table, print, print_json, say};
+use crate::output::{OutputFormat, Table, print, print_json, print_status};
 use clap::{Args, Subcommand};
 use node_api::cluster::{ClusterChangeQuery, ShardsAnswer, ShardsQuery};
 use serde_json::json;
@@ -50,8 +50,8 @@ pub fn run(command: &ShardCommand, call: &CallArgs) -> Result<(), Failure> {
         ShardCommand::List { node } => {
             let shards =
                 client.query::<ShardsAnswer>("/v1/cluster/shards", &ShardsQuery { node: node.clone() })?;
-            if format == Shape::Text {
-                say(&cluster::view_header(&shards.node, shards.state_version, client.server()));
+            if format == OutputFormat::Text {
+                print_status(&cluster::view_header(&shards.node, shards.state_version, client.server()));
             }
             shards.print(format, &render(&shards));
             Ok(())
@@ -67,22 +67,22 @@ fn change(args: &ShardChangeArgs, action: &str, outcome: &str, call: &CallArgs) 
     cluster::request_change(call, &path, &format!("shard {} {outcome}", args.shard))
 }
 
-fn move_shard(client: &Client, format: Shape, shard: u32, to: &str) -> Result<(), Failure> {
+fn move_shard(client: &Client, format: OutputFormat, shard: u32, to: &str) -> Result<(), Failure> {
     let before = client.get::<ShardsAnswer>("/v1/cluster/shards")?;
     let owner = |shards: &ShardsAnswer| {
         let found = shards.shards.iter().find(|assignment| assignment.shard == shard);
         found.map_or((String::new(), 0), |assignment| (assignment.node.clone(), assignment.epoch))
     };
     let (from, epoch_before) = owner(&before);
-    say(&format_args!("shard {shard} is moving from {from} to {to}"));
+    print_status(&format_args!("shard {shard} is moving from {from} to {to}"));
     let query = ClusterChangeQuery { seen: Some(before.state_version), to: Some(to.to_owned()) };
     client.post_cluster_change(&format!("/v1/cluster/shards/{shard}/move"), &query)?;
     for _ in 0..POLLS_MAX {
         let (node, epoch) = owner(&*client.get("/v1/cluster/shards")?);
         if node == to {
             match format {
-                Shape::Json => print_json(&json!({"shard": shard, "node": to})),
-                Shape::Text => print(&format_args!("shard {shard} belongs to {to} now")),
+                OutputFormat::Json => print_json(&json!({"shard": shard, "node": to})),
+                OutputFormat::Text => print(&format_args!("shard {shard} belongs to {to} now")),
             }
             return Ok(());
         }

@@ -6,7 +6,7 @@ mod replay;
 
 use super::node::{node_failure, options_without_flags};
 use crate::error::Failure;
-use crate::output::{print, print_json, say};
+use crate::output::{print, print_json, print_status};
 use clap::{Args, Subcommand};
 use node::NodeOptions;
 use serde_json::json;
@@ -87,7 +87,7 @@ const MOVE_HELP: &str = "Copies customers with all contacts and decisions, playb
  the tag dictionary and what was learned from responses. The source stays as it is. After an \
  interruption, run it again: it resumes.";
 
-/// The two ends of a move.
+/// The source and destination of `store export` and `store import`.
 #[derive(Debug, Args)]
 pub struct MoveArgs {
     /// The data directory
@@ -100,7 +100,7 @@ pub struct MoveArgs {
     pub json: bool,
 }
 
-/// Where customers are in ScyllaDB or Cassandra.
+/// Selects a keyspace in ScyllaDB or Cassandra.
 #[derive(Debug, Args)]
 pub struct KeyspaceArgs {
     /// Contact points of the cluster, separated by commas [default: 127.0.0.1:9042]
@@ -114,7 +114,6 @@ pub struct KeyspaceArgs {
     pub config: Option<PathBuf>,
 }
 
-/// Runs one verb.
 pub fn run(command: &StoreCommand) -> Result<(), Failure> {
     match command {
         StoreCommand::Backup { data_dir, out, json } => {
@@ -137,19 +136,27 @@ pub fn run(command: &StoreCommand) -> Result<(), Failure> {
         }
         StoreCommand::Export(args) => {
             let options = keyspace_options(&args.keyspace)?;
-            say(&format_args!("copying {} into keyspace {}", args.data_dir.display(), options.keyspace));
-            print_copied(node::export_store(&options, &args.data_dir, say_progress), args.json)
+            print_status(&format_args!(
+                "copying {} into keyspace {}",
+                args.data_dir.display(),
+                options.keyspace
+            ));
+            print_copy_stats(node::export_store(&options, &args.data_dir, print_progress), args.json)
         }
         StoreCommand::Import(args) => {
             let options = keyspace_options(&args.keyspace)?;
-            say(&format_args!("copying keyspace {} into {}", options.keyspace, args.data_dir.display()));
-            print_copied(node::import_store(&options, &args.data_dir, say_progress), args.json)
+            print_status(&format_args!(
+                "copying keyspace {} into {}",
+                options.keyspace,
+                args.data_dir.display()
+            ));
+            print_copy_stats(node::import_store(&options, &args.data_dir, print_progress), args.json)
         }
     }
 }
 
 fn compact(data_dir: &Path, json: bool) -> Result<(), Failure> {
-    say(&format_args!("compacting {}: about a minute for each 10 GB", data_dir.display()));
+    print_status(&format_args!("compacting {}: about a minute for each 10 GB", data_dir.display()));
     let compacted = node::compact_store(data_dir).map_err(Failure::Failed)?;
     if json {
         print_json(&json!({"before_bytes": compacted.before_bytes, "after_bytes": compacted.after_bytes}));
@@ -165,7 +172,7 @@ fn compact(data_dir: &Path, json: bool) -> Result<(), Failure> {
 }
 
 fn migrate(options: &node::ScyllaOptions, replicas: u32, json: bool) -> Result<(), Failure> {
-    say(&format_args!("migrating keyspace {} at {}", options.keyspace, options.hosts.join(",")));
+    print_status(&format_args!("migrating keyspace {} at {}", options.keyspace, options.hosts.join(",")));
     let schema = node::migrate_store(options, replicas).map_err(Failure::Failed)?;
     if json {
         print_json(&json!({
@@ -183,16 +190,16 @@ fn migrate(options: &node::ScyllaOptions, replicas: u32, json: bool) -> Result<(
     Ok(())
 }
 
-/// Talks now and then, so that a long move is seen to move.
-fn say_progress(customers: u64) {
-    const SAY_EVERY: u64 = 25_600;
-    if customers > 0 && customers.is_multiple_of(SAY_EVERY) {
-        say(&format_args!("{customers} customers so far"));
+/// Prints the number of processed customers periodically.
+fn print_progress(customers: u64) {
+    const CUSTOMERS_PER_REPORT: u64 = 25_600;
+    if customers > 0 && customers.is_multiple_of(CUSTOMERS_PER_REPORT) {
+        print_status(&format_args!("{customers} customers so far"));
     }
 }
 
-fn print_copied(copied: Result<node::CopyStats, String>, json: bool) -> Result<(), Failure> {
-    let copied = copied.map_err(Failure::Failed)?;
+fn print_copy_stats(stats: Result<node::CopyStats, String>, json: bool) -> Result<(), Failure> {
+    let stats = stats.map_err(Failure::Failed)?;
     let node::CopyStats {
         customers,
         contacts,
@@ -204,7 +211,7 @@ fn print_copied(copied: Result<node::CopyStats, String>, json: bool) -> Result<(
         evidence,
         totals,
         due,
-    } = copied;
+    } = stats;
     if json {
         print_json(&json!({
             "customers": customers, "contacts": contacts, "decisions": decisions, "plans": plans, "facts": facts,
@@ -220,7 +227,7 @@ fn print_copied(copied: Result<node::CopyStats, String>, json: bool) -> Result<(
     Ok(())
 }
 
-/// The options of a node, with the keyspace that the flags name.
+/// Loads the node options, and applies the keyspace flags to them.
 pub fn keyspace_options(args: &KeyspaceArgs) -> Result<NodeOptions, Failure> {
     let mut options = options_without_flags(args.config.as_deref(), std::env::vars())
         .map_err(|error| node_failure(&error))?;

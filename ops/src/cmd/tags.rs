@@ -1,11 +1,10 @@
-//! `rapport tags`: how many customers have each tag, fresh, stale or outside its range, how many values it refused, and who
-//! answers for it.
+//! `rapport tags`: data quality per tag: fresh, stale, missing, out-of-range and rejected values, and the owning team.
 
 use crate::client::{Client, pages};
 use crate::cmd::flags::CallArgs;
 use crate::cmd::segment_scan::spinner;
 use crate::error::Failure;
-use crate::output::{Shape, Show, Table, format_count, print, print_json, say};
+use crate::output::{OutputFormat, Show, Table, format_count, print, print_json, print_status};
 use clap::{Args, Subcommand};
 use node_api::scan::{EngagedQuery, SAMPLE_CUSTOMERS};
 use node_api::tag_quality::{TagQualityAnswer, TagQualityPage};
@@ -14,7 +13,7 @@ use serde_json::json;
 
 use std::collections::BTreeMap;
 
-/// Customers of a page: as many as the node reads at once.
+/// The largest page that a node reads.
 const PAGE_ROWS: i64 = 1_000;
 
 /// `rapport tags`.
@@ -24,7 +23,7 @@ pub enum TagsCommand {
     Quality(QualityArgs),
 }
 
-/// Which tags to list.
+/// `rapport tags quality`.
 #[derive(Debug, Args)]
 pub struct QualityArgs {
     /// Only tags of this group
@@ -42,14 +41,14 @@ pub struct QualityArgs {
 
 pub fn run(command: &TagsCommand) -> Result<(), Failure> {
     let TagsCommand::Quality(args) = command;
-    let (client, shape) = args.call.client_and_format();
+    let (client, format) = args.call.client_and_format();
     let (customers, complete, mut tags) = count(&client, args)?;
     if tags.is_empty() {
-        return Err(Failure::Failed(args.nothing_found()));
+        return Err(Failure::Failed(args.no_match_message()));
     }
     tags.sort_by(|a, b| (a.group.is_none(), &a.group, &a.tag).cmp(&(b.group.is_none(), &b.group, &b.tag)));
-    match shape {
-        Shape::Json => {
+    match format {
+        OutputFormat::Json => {
             let with_missing = |tag: &TagQualityAnswer| {
                 let mut row = json!(tag);
                 row["missing"] = missing(tag, customers).into();
@@ -59,10 +58,10 @@ pub fn run(command: &TagsCommand) -> Result<(), Failure> {
                 &json!({ "customers": customers, "complete": complete, "tags": Vec::from_iter(tags.iter().map(with_missing)) }),
             );
         }
-        Shape::Text => {
+        OutputFormat::Text => {
             print(&render(&tags, customers));
             let sample = if complete { "" } else { ", a sample; --customers-max scans more" };
-            say(&format_args!("{} customers{sample}", format_count(customers as u64)));
+            print_status(&format_args!("{} customers{sample}", format_count(customers as u64)));
         }
     }
     Ok(())
@@ -74,12 +73,12 @@ fn missing(tag: &TagQualityAnswer, customers: usize) -> usize {
 }
 
 impl QualityArgs {
-    fn asks_for(&self, tag: &TagQualityAnswer) -> bool {
+    fn selects(&self, tag: &TagQualityAnswer) -> bool {
         (self.group.is_none() || self.group == tag.group)
             && self.use_case.as_ref().is_none_or(|id| tag.use_cases.contains(id))
     }
 
-    fn nothing_found(&self) -> String {
+    fn no_match_message(&self) -> String {
         match (&self.group, &self.use_case) {
             (Some(group), None) => format!("no tag of the playbook has group: {group}"),
             (None, Some(id)) => format!("no use case {id} names tags in the playbook"),
@@ -89,7 +88,7 @@ impl QualityArgs {
     }
 }
 
-/// Adds up pages: the customers, whether they are all, and the tags that were asked for.
+/// Returns the number of scanned customers, whether the scan was complete, and the totals of the selected tags.
 fn count(client: &Client, args: &QualityArgs) -> Result<(usize, bool, Vec<TagQualityAnswer>), Failure> {
     let bar = spinner("tags");
     let (mut customers, mut complete) = (0, false);
@@ -98,13 +97,13 @@ fn count(client: &Client, args: &QualityArgs) -> Result<(usize, bool, Vec<TagQua
     for page in pages(|cursor| client.query::<TagQualityPage>("/v1/tags/quality", &query(cursor))) {
         let page = page?.into_inner();
         (customers, complete) = (customers + page.walked, page.next_cursor.is_none());
-        for found in page.tags.into_iter().filter(|tag| args.asks_for(tag)) {
-            if let Some(sum) = tags.get_mut(&found.tag) {
-                sum.fresh += found.fresh;
-                sum.stale += found.stale;
-                sum.out_of_range += found.out_of_range;
+        for page_counts in page.tags.into_iter().filter(|tag| args.selects(tag)) {
+            if let Some(sum) = tags.get_mut(&page_counts.tag) {
+                sum.fresh += page_counts.fresh;
+                sum.stale += page_counts.stale;
+                sum.out_of_range += page_counts.out_of_range;
             } else {
-                tags.insert(found.tag.clone(), found);
+                tags.insert(page_counts.tag.clone(), page_counts);
             }
         }
         bar.set_message(format!("{} customers", format_count(customers as u64)));

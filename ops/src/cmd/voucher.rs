@@ -1,10 +1,10 @@
-//! `rapport voucher`: put codes into the playbook's pools, and see how many are left.
+//! `rapport voucher`: adds codes to voucher pools and lists their stock.
 
 use crate::cmd::flags::CallArgs;
 use crate::cmd::import::TableArgs;
 use crate::cmd::import::list::read_list;
 use crate::error::Failure;
-use crate::output::{Shape, Show, Table, print, print_json, say};
+use crate::output::{OutputFormat, Show, Table, print, print_json, print_status};
 use clap::Subcommand;
 use node_api::url::encode;
 use node_api::voucher::{AddedCodesAnswer, VoucherCodes, VoucherPoolAnswer, VoucherPoolsAnswer};
@@ -12,8 +12,7 @@ use node_tables::fields::RowKind;
 use serde_json::json;
 use std::path::PathBuf;
 
-/// Codes of one request.
-const CODES_AT_ONCE: usize = 20_000;
+const CODES_PER_REQUEST: usize = 20_000;
 
 /// `rapport voucher`.
 #[derive(Debug, Subcommand)]
@@ -31,35 +30,42 @@ pub enum VoucherCommand {
     },
 }
 
-/// Runs one verb.
 pub fn run(command: &VoucherCommand, call: &CallArgs) -> Result<(), Failure> {
-    let (client, shape) = call.client_and_format();
+    let (client, format) = call.client_and_format();
     match command {
         VoucherCommand::List => {
-            let answer = client.get::<VoucherPoolsAnswer>("/v1/vouchers")?;
-            answer.print(shape, &render(&answer.pools));
+            let response = client.get::<VoucherPoolsAnswer>("/v1/vouchers")?;
+            response.print(format, &render(&response.pools));
         }
         VoucherCommand::Add { pool, file, table } => {
             let codes = read_list(file, &table.read_mapping()?, RowKind::Codes)?;
             let path = format!("/v1/vouchers/{}/codes", encode(pool));
-            let (mut added, mut known, mut after) = (0, 0, None);
-            for part in codes.chunks(CODES_AT_ONCE) {
-                let answer = client
-                    .post::<AddedCodesAnswer>(&path, &VoucherCodes { codes: part.to_vec() })?
+            let (mut added, mut duplicates, mut updated_pool) = (0, 0, None);
+            for batch in codes.chunks(CODES_PER_REQUEST) {
+                let response = client
+                    .post::<AddedCodesAnswer>(&path, &VoucherCodes { codes: batch.to_vec() })?
                     .into_inner();
-                added += answer.added;
-                known += answer.known;
-                after = Some(answer.pool);
-                if codes.len() > CODES_AT_ONCE {
-                    say(&format!("{} of {} codes", added + known, codes.len()));
+                added += response.added;
+                duplicates += response.known;
+                updated_pool = Some(response.pool);
+                if codes.len() > CODES_PER_REQUEST {
+                    print_status(&format!("{} of {} codes", added + duplicates, codes.len()));
                 }
             }
-            match shape {
-                Shape::Json => print_json(&json!({ "added": added, "known": known, "pool": after })),
-                Shape::Text => {
-                    let left = after.map(|pool| pool.left).show();
-                    let before = if known > 0 { format!(", {known} were duplicates") } else { String::new() };
-                    print(&format!("{added} codes added to pool {pool}{before}; {left} are available"));
+            match format {
+                OutputFormat::Json => {
+                    print_json(&json!({ "added": added, "known": duplicates, "pool": updated_pool }))
+                }
+                OutputFormat::Text => {
+                    let left = updated_pool.map(|pool| pool.left).show();
+                    let duplicates_suffix = if duplicates > 0 {
+                        format!(", {duplicates} were duplicates")
+                    } else {
+                        String::new()
+                    };
+                    print(&format!(
+                        "{added} codes added to pool {pool}{duplicates_suffix}; {left} are available"
+                    ));
                 }
             }
         }
@@ -86,15 +92,15 @@ mod tests {
     use crate::fixture::fixture;
 
     #[test]
-    fn a_pool_that_runs_dry_says_so() {
+    fn low_and_empty_pools_are_flagged() {
         let pool = |left: u64, low: bool| {
             fixture(json!({"id": "p", "codes": 9, "given": 9 - left, "left": left, "low": low}))
         };
-        let told = render(&[pool(8, false), pool(1, true), pool(0, true)]);
-        let lines: Vec<&str> = told.lines().collect();
+        let output = render(&[pool(8, false), pool(1, true), pool(0, true)]);
+        let lines: Vec<&str> = output.lines().collect();
         assert!(
             !lines[1].contains("add") && lines[2].contains("few left") && lines[3].contains("empty"),
-            "{told}"
+            "{output}"
         );
     }
 }

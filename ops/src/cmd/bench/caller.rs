@@ -112,7 +112,7 @@ impl<'a> Caller<'a> {
             "type": "bench.used", "subject": self.sample_customer(), "time": now().to_string(),
             "data": {
                 "mb": self.rng.between(0.1, 400.0), "cost": self.rng.between(0.0, 2.0),
-                "cell": format!("cell-{}", self.rng.whole(0, 999)), "roaming": self.rng.happens(0.1),
+                "cell": format!("cell-{}", self.rng.int_between(0, 999)), "roaming": self.rng.random_bool(0.1),
             },
         })
     }

@@ -105,7 +105,7 @@ impl Catalogue {
              price: 9.9\n    value: {{clv: \"{}\"}}\n    prior: {{default: {:.4}}}\n    rules: {{eligible: \"{}\"}}\n    \
              channels: [app, sms]\n    content: {{app: {{title: \"Offer {number}\"}}, sms: {{text: \"Offer {number} for you\"}}}}\n    \
              affinity:",
-            rng.whole(10, 300),
+            rng.int_between(10, 300),
             rng.between(0.005, 0.055),
             conditions.join(" && "),
         );
@@ -128,9 +128,13 @@ impl Catalogue {
 
 /// A random condition that about 62 % of customers pass.
 fn condition(rng: &mut Rng) -> String {
-    let tag = core_tag(rng.whole(0, CORE_TAGS - 1));
-    let percent = rng.whole(57, 67);
-    if rng.happens(0.5) { format!("t.{tag} < {percent}") } else { format!("t.{tag} >= {}", 100 - percent) }
+    let tag = core_tag(rng.int_between(0, CORE_TAGS - 1));
+    let percent = rng.int_between(57, 67);
+    if rng.random_bool(0.5) {
+        format!("t.{tag} < {percent}")
+    } else {
+        format!("t.{tag} >= {}", 100 - percent)
+    }
 }
 
 #[cfg(test)]

@@ -1,7 +1,7 @@
 //! Fault injection: runs a user-supplied command periodically during the measurement.
 
 use super::schedule::Schedule;
-use crate::output::say;
+use crate::output::print_status;
 use std::process::{Child, Command, ExitStatus, Stdio};
 use std::thread;
 use std::time::Duration;
@@ -28,9 +28,9 @@ pub fn run_repeatedly(
             Command::new("sh").arg("-c").arg(command).stdin(Stdio::null()).stdout(Stdio::null()).spawn();
         match spawned.map(|child| wait_for_exit(child, is_over)) {
             Ok(Some(status)) if status.success() => successes += 1,
-            Ok(Some(status)) => say(&format_args!("chaos: `{command}` ended with {status}")),
-            Ok(None) => say(&format_args!("chaos: `{command}` still runs and is left alone")),
-            Err(error) => say(&format_args!("chaos: `{command}` did not start: {error}")),
+            Ok(Some(status)) => print_status(&format_args!("chaos: `{command}` ended with {status}")),
+            Ok(None) => print_status(&format_args!("chaos: `{command}` still runs and is left alone")),
+            Err(error) => print_status(&format_args!("chaos: `{command}` did not start: {error}")),
         }
     }
     successes

@@ -12,7 +12,7 @@ use crate::clock::now;
 use crate::cmd::flags::CallArgs;
 use crate::error::Failure;
 use crate::interrupt::Interrupt;
-use crate::output::bar;
+use crate::output::progress_bar;
 use clap::Args;
 use std::path::PathBuf;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -157,7 +157,7 @@ impl LoadRun<'_> {
 
     /// Blocks until the phase ends, showing a progress bar on a terminal.
     fn show_progress(&self, title: &'static str, schedule: &Schedule) {
-        let bar = bar(schedule.duration().as_secs(), title);
+        let bar = progress_bar(schedule.duration().as_secs(), title);
         while schedule.elapsed() < schedule.duration() && !self.interrupt.is_raised() {
             thread::sleep(PROGRESS_INTERVAL.min(schedule.duration().saturating_sub(schedule.elapsed())));
             bar.set_position(schedule.elapsed().as_secs());

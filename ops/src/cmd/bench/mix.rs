@@ -53,7 +53,7 @@ impl Mix {
 
     /// Picks an operation with probability proportional to its share.
     pub fn sample(&self, rng: &mut Rng) -> Operation {
-        rng.weigh(&self.0)
+        rng.pick_weighted(&self.0)
     }
 }
 

@@ -5,7 +5,7 @@ use crate::client::{CallError, Client};
 use crate::clock::{Stopwatch, now};
 use crate::error::Failure;
 use crate::interrupt::Interrupt;
-use crate::output::{bar, format_count};
+use crate::output::{format_count, progress_bar};
 use crate::rng::Rng;
 use clap::Args;
 use node_api::consent::{ConsentBody, ConsentWord};
@@ -153,7 +153,7 @@ impl Population {
         let mut rng = Rng::new(self.seed, CUSTOMER_STREAM_OFFSET + number);
         let mut set = serde_json::Map::new();
         for core in 0..self.tags.min(CORE_TAGS) {
-            set.insert(core_tag(core), (f64::from(rng.whole(0, 99)) + 0.5).into());
+            set.insert(core_tag(core), (f64::from(rng.int_between(0, 99)) + 0.5).into());
         }
         let mut weighted_tags = BTreeSet::new();
         while weighted_tags.len() < self.tags.saturating_sub(CORE_TAGS) as usize {
@@ -161,8 +161,8 @@ impl Population {
         }
         for tag in weighted_tags {
             let value = match is_bool_tag(tag) {
-                true => rng.happens(0.5).into(),
-                false => (f64::from(rng.whole(0, 99)) + 0.5).into(),
+                true => rng.random_bool(0.5).into(),
+                false => (f64::from(rng.int_between(0, 99)) + 0.5).into(),
             };
             set.insert(weighted_tag(tag), value);
         }
@@ -193,7 +193,7 @@ fn for_each_batch(
     work: &(dyn Fn(u32, u32) -> Result<u64, CallError> + Sync),
 ) -> Result<(u64, Duration), Failure> {
     let end = customers.end;
-    let bar = bar(customers.len() as u64, title);
+    let bar = progress_bar(customers.len() as u64, title);
     let next = AtomicU32::new(customers.start);
     let stopwatch = Stopwatch::start();
     let worker = || -> Result<u64, CallError> {

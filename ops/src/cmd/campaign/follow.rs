@@ -8,7 +8,7 @@ use super::{CampaignRunArgs, run_path};
 use crate::client::{CallError, Client, raw_items};
 use crate::cmd::segment_scan::{self, RejectedCustomers};
 use crate::error::Failure;
-use crate::output::{Shape, Show, format_count, print, print_json, say};
+use crate::output::{OutputFormat, Show, format_count, print, print_json, print_status};
 use node_api::campaign::{CampaignAnswer, CampaignCounts, CampaignQuery, CampaignRejects};
 use node_api::url::with_query;
 use serde::de::IgnoredAny;
@@ -143,13 +143,13 @@ pub fn run(args: &CampaignRunArgs) -> Result<(), Failure> {
             );
             return Ok(());
         }
-        schedule.iter().for_each(|schedule| say(schedule));
+        schedule.iter().for_each(|schedule| print_status(schedule));
         follow(&client, args, &file, &mut progress, started.into_inner())?;
     }
     let counts = &progress.counts;
     match format {
-        Shape::Json => print_json(&json!({ "run": progress.run, "dry_run": false, "counts": counts })),
-        Shape::Text => print(&counts.summary()),
+        OutputFormat::Json => print_json(&json!({ "run": progress.run, "dry_run": false, "counts": counts })),
+        OutputFormat::Text => print(&counts.summary()),
     }
     Ok(())
 }
@@ -174,7 +174,7 @@ fn open_progress(args: &CampaignRunArgs, file: &Path) -> Result<CampaignProgress
              --run"
         )));
     }
-    say(&format!("resuming after {}", saved.counts.summary()));
+    print_status(&format!("resuming after {}", saved.counts.summary()));
     Ok(saved)
 }
 
@@ -192,13 +192,13 @@ fn check_warnings(client: &Client, args: &CampaignRunArgs) -> Result<(), Failure
     let path = with_query("/v1/campaigns", &CampaignQuery { dry_run: true, ..CampaignQuery::default() });
     let warnings = &client.post::<CampaignAnswer>(&path, &args.campaign_body(None))?.warnings;
     for warning in warnings {
-        say(&format!("warning: {}", warning.text.show()));
+        print_status(&format!("warning: {}", warning.text.show()));
     }
     let is_unmeasured = warnings.iter().any(|warning| warning.code == "no_control_group");
     if !is_unmeasured || args.yes || !stdin().is_terminal() {
         return Ok(());
     }
-    say(&"start it anyway? [y/N]");
+    print_status(&"start it anyway? [y/N]");
     let mut input = String::new();
     let read_result = stdin().read_line(&mut input);
     match read_result.is_ok() && matches!(input.trim().to_lowercase().as_str(), "y" | "yes") {
@@ -215,13 +215,13 @@ fn follow(
     progress: &mut CampaignProgress,
     mut run: CampaignAnswer,
 ) -> Result<(), Failure> {
-    say(&format!(
+    print_status(&format!(
         "{0} now runs in the background; Ctrl-C only ends this command, `rapport campaign pause {0}` \
          stops the run",
         args.run
     ));
     if run.state == "paused" {
-        say(&format!("{0} is paused: `rapport campaign resume {0}` resumes it", args.run));
+        print_status(&format!("{0} is paused: `rapport campaign resume {0}` resumes it", args.run));
     }
     let rejects_path =
         args.rejects.clone().unwrap_or_else(|| format!("{}.campaign.rejects.ndjson", args.run).into());
@@ -244,7 +244,7 @@ fn follow(
         if stall_reason != last_stall_reason {
             last_stall_reason = stall_reason;
             if let Some(reason) = &last_stall_reason {
-                bar.suspend(|| say(&format!("it is stalled: {reason}")));
+                bar.suspend(|| print_status(&format!("it is stalled: {reason}")));
             }
         }
         bar.set_message(headline(&run));

@@ -6,7 +6,7 @@ use crate::client::{Client, pages};
 use crate::clock::Stopwatch;
 use crate::cmd::segment_scan::run_count;
 use crate::error::Failure;
-use crate::output::{Shape, format_count, print, print_json, say};
+use crate::output::{OutputFormat, format_count, print, print_json, print_status};
 use node_api::campaign::{ReachBody, ReachCountAnswer, ReachPage};
 use node_api::cursor::parse_store_cursor;
 use node_api::estimate::{bounds, extrapolate};
@@ -25,7 +25,7 @@ pub fn run(args: &CampaignRunArgs) -> Result<(), Failure> {
     let (client, format) = args.call.client_and_format();
     let reach = count(&client.with_reconnects()?, args)?;
     match format {
-        Shape::Json => {
+        OutputFormat::Json => {
             let counts = json!({
                 "walked": reach.walked, "not_looked_at": reach.not_looked_at, "asked": 0,
                 "would_be_asked": reach.customers, "delivered": 0, "deferred": 0, "nothing": 0, "refused": 0, "failed": 0,
@@ -34,7 +34,7 @@ pub fn run(args: &CampaignRunArgs) -> Result<(), Failure> {
             reach.as_object_mut().into_iter().for_each(|fields| fields.retain(|_, field| !field.is_null()));
             print_json(&json!({ "run": args.run, "dry_run": true, "counts": counts, "reach": reach }));
         }
-        Shape::Text => print(&describe(&reach, args.journey.as_deref())),
+        OutputFormat::Text => print(&describe(&reach, args.journey.as_deref())),
     }
     Ok(())
 }
@@ -42,7 +42,7 @@ pub fn run(args: &CampaignRunArgs) -> Result<(), Failure> {
 fn count(client: &Client, args: &CampaignRunArgs) -> Result<ReachPage, Failure> {
     let (sample, share) = sample(client, args)?;
     if let Some(estimate) = share.and_then(|share| describe_estimate(&sample, share)) {
-        say(&estimate);
+        print_status(&estimate);
     }
     let response =
         run_count(client, "/v1/reach/counts", &args.reach_body(), |response: &ReachCountAnswer| {

@@ -5,7 +5,7 @@
 use crate::client::CallError;
 use crate::cmd::flags::CallArgs;
 use crate::error::Failure;
-use crate::output::{print, print_json, say};
+use crate::output::{print, print_json, print_status};
 use clap::Args;
 use node_api::cluster::{AgreedAnswer, MemberAnswer, voter_count};
 use node_api::node_status::ClusterAnswer;
@@ -43,7 +43,7 @@ enum Step<'a> {
 pub fn run(args: &RolloutArgs, call: &CallArgs) -> Result<(), Failure> {
     let mut removed = Vec::new();
     match prepare(args, call, &mut removed) {
-        Err(error) if args.force => say(&format_args!("ignored because of --force: {error}")),
+        Err(error) if args.force => print_status(&format_args!("ignored because of --force: {error}")),
         Err(error) => {
             return Err(Failure::Failed(format!(
                 "{error}\nTo roll out anyway, pass --force (with Helm: --set rollout.force=true)"
@@ -71,7 +71,7 @@ fn prepare(args: &RolloutArgs, call: &CallArgs, removed: &mut Vec<String>) -> Re
             Step::Change { action, node } => {
                 match super::change(&client, &format!("nodes/{}/{action}", encode(node)), &cluster) {
                     Ok(_) => {
-                        say(&format_args!("{action} {node}"));
+                        print_status(&format_args!("{action} {node}"));
                         removed.extend((action == "remove").then(|| node.to_owned()));
                     }
                     Err(CallError::Refused(problem))

@@ -7,7 +7,7 @@ use crate::clock;
 use crate::cmd::flags::CallArgs;
 use crate::cmd::playbook;
 use crate::error::Failure;
-use crate::output::{Shape, print, print_json, say};
+use crate::output::{OutputFormat, print, print_json, print_status};
 use ::playbook::Name;
 use clap::{Args, ValueEnum};
 use node_api::decision::{DecisionAnswer, DecisionQuestion, DirectionWord};
@@ -79,11 +79,11 @@ pub fn run(args: &DecideArgs, call: &CallArgs) -> Result<(), Failure> {
     // A fallback is not stored, so it can't be explained.
     let why_not = args.why_not.as_deref().filter(|_| decision.basis != "fallback");
     match (format, why_not.map(explain).transpose()?) {
-        (Shape::Json, None) => print_json(&decision.json()),
-        (Shape::Json, Some(explanation)) => {
+        (OutputFormat::Json, None) => print_json(&decision.json()),
+        (OutputFormat::Json, Some(explanation)) => {
             print_json(&json!({ "decision": decision.json(), "explanation": explanation.json() }));
         }
-        (Shape::Text, explanation) => {
+        (OutputFormat::Text, explanation) => {
             // The decision has been made, so print it even if fetching the explanation fails.
             let explanation = explanation.or_else(|| explain(&decision.items.first()?.offer).ok());
             let explanation = explanation.as_deref();
@@ -114,8 +114,8 @@ fn print_page(
 }
 
 /// A dry run is not stored and can't be explained later, so its explanation is requested in the same call.
-fn dry_run(args: &DecideArgs, client: &Client, format: Shape) -> Result<(), Failure> {
-    if format == Shape::Json && args.playbook.is_none() && args.why_not.is_none() {
+fn dry_run(args: &DecideArgs, client: &Client, format: OutputFormat) -> Result<(), Failure> {
+    if format == OutputFormat::Json && args.playbook.is_none() && args.why_not.is_none() {
         let request = DecisionQuestion { look: Some(true), ..base_request(args) };
         print_json(&client.post::<IgnoredAny>(&path(&args.id, "/decisions")?, &request)?.json());
     } else {
@@ -128,14 +128,14 @@ fn dry_run(args: &DecideArgs, client: &Client, format: Shape) -> Result<(), Fail
         let response = client.clone().for_playbooks().post(&path(&args.id, "/looks")?, &request);
         let response: TypedResponse<ExplanationAnswer> = response.map_err(playbook::print_diagnostics)?;
         match (format, &args.why_not) {
-            (Shape::Json, None) => print_json(&response.json()),
-            (Shape::Json, Some(_)) => {
+            (OutputFormat::Json, None) => print_json(&response.json()),
+            (OutputFormat::Json, Some(_)) => {
                 print_json(&json!({ "decision": response.json(), "explanation": response.json() }));
             }
-            (Shape::Text, _) => print_page(args, client, &response.decision, Some(&response)),
+            (OutputFormat::Text, _) => print_page(args, client, &response.decision, Some(&response)),
         }
     }
-    say(&"dry run: nothing was reserved, sent or recorded");
+    print_status(&"dry run: nothing was reserved, sent or recorded");
     Ok(())
 }
 

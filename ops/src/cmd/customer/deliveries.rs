@@ -4,7 +4,7 @@ use super::path;
 use crate::client::{pages, raw_items};
 use crate::cmd::flags::CallArgs;
 use crate::error::Failure;
-use crate::output::{Shape, Show, Table, print, print_json};
+use crate::output::{OutputFormat, Show, Table, print, print_json};
 use clap::Args;
 use node_api::delivery::{DeliveriesPage, DeliveryAnswer, RunExplanation};
 use node_api::history::PageQuery;
@@ -51,8 +51,8 @@ pub fn run(args: &DeliveriesArgs, call: &CallArgs) -> Result<(), Failure> {
     deliveries.truncate(limit);
     raw.truncate(limit);
     match format {
-        Shape::Json => print_json(&json!({ "deliveries": raw })),
-        Shape::Text => print(&render(&deliveries)),
+        OutputFormat::Json => print_json(&json!({ "deliveries": raw })),
+        OutputFormat::Text => print(&render(&deliveries)),
     }
     Ok(())
 }

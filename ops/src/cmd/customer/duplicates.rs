@@ -8,7 +8,7 @@ use crate::client::{Client, pages};
 use crate::cmd::flags::CallArgs;
 use crate::cmd::segment_scan::spinner;
 use crate::error::Failure;
-use crate::output::{Shape, print, say};
+use crate::output::{OutputFormat, print, print_status};
 use node_api::scan::{CustomerSpellings, EngagedQuery, SpellingsPage};
 use playbook::base::customer_id::CustomerId;
 use serde_json::json;
@@ -24,25 +24,25 @@ pub fn run(call: &CallArgs) -> Result<(), Failure> {
     let mut partitions = Partitions::new().map_err(|error| temp_file_failure(&error))?;
     let scanned = read_pages(&client, &mut partitions)?;
     let mut group_count = 0;
-    if format == Shape::Json {
+    if format == OutputFormat::Json {
         print(&"[");
     }
     partitions
         .for_each_group(|address, customers| {
             match format {
-                Shape::Json => {
+                OutputFormat::Json => {
                     let comma = if group_count == 0 { "" } else { "," };
                     print(&format_args!("{comma}{}", json!({ "spelling": address, "customers": customers })));
                 }
-                Shape::Text => print(&merge_commands(address, customers, &call.server)),
+                OutputFormat::Text => print(&merge_commands(address, customers, &call.server)),
             }
             group_count += 1;
         })
         .map_err(|error| temp_file_failure(&error))?;
-    if format == Shape::Json {
+    if format == OutputFormat::Json {
         print(&"]");
     }
-    say(&format_args!(
+    print_status(&format_args!(
         "{scanned} customers scanned; {group_count} addresses and numbers belong to several of them"
     ));
     Ok(())

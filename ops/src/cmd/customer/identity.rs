@@ -4,7 +4,7 @@ use super::path;
 use crate::client::TypedResponse;
 use crate::cmd::flags::CallArgs;
 use crate::error::Failure;
-use crate::output::Shape;
+use crate::output::OutputFormat;
 use clap::Subcommand;
 use node_api::identity::{AliasAnswer, AliasBody, MergeAnswer, MergeBody, UnmergeBody};
 use node_api::url::encode;
@@ -71,7 +71,7 @@ pub fn unmerge(id: &str, merge_id: &str, call: &CallArgs) -> Result<(), Failure>
     Ok(())
 }
 
-fn print_merge(response: &TypedResponse<MergeAnswer>, format: Shape, outcome: &str) {
+fn print_merge(response: &TypedResponse<MergeAnswer>, format: OutputFormat, outcome: &str) {
     let MergeAnswer { from, customer, merge_id, applied } = &**response;
     let suffix = if *applied { "" } else { ", as before" };
     response

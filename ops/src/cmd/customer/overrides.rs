@@ -4,7 +4,7 @@ use super::path;
 use crate::client::TypedResponse;
 use crate::cmd::flags::CallArgs;
 use crate::error::Failure;
-use crate::output::Shape;
+use crate::output::OutputFormat;
 use clap::{Args, Subcommand};
 use node_api::overrides::{ActionWord, OverrideBody, OverrideChangeAnswer, OverrideQuery};
 use node_api::time::Time;
@@ -78,6 +78,9 @@ fn print_outcome(
     call: &CallArgs,
     outcome: &str,
 ) -> Result<(), Failure> {
-    response.print(Shape::of(call.json), &if response.applied { outcome } else { "there was no override" });
+    response.print(
+        OutputFormat::from_json_flag(call.json),
+        &if response.applied { outcome } else { "there was no override" },
+    );
     Ok(())
 }

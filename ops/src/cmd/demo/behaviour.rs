@@ -107,7 +107,7 @@ impl Customer {
             }
         }
         let mut rng = world.rng(self.subscriber.number, day, Stream::Purchase);
-        if !self.actual.has_left && rng.happens(PURCHASE_PROBABILITY) {
+        if !self.actual.has_left && rng.random_bool(PURCHASE_PROBABILITY) {
             let (product, amount) = rng.pick(&PRODUCTS);
             self.untreated.buy(amount);
             events.push(self.buy(product, amount));
@@ -125,11 +125,11 @@ impl Customer {
         };
         let interest = self.interest(offer) * self.openness * persuasion;
         let can_reject = matches!(offer.kind, OfferKind::Offer | OfferKind::Retention);
-        if rng.happens(interest) {
+        if rng.random_bool(interest) {
             ResponseWord::Accepted
-        } else if rng.happens(0.04 + interest) {
+        } else if rng.random_bool(0.04 + interest) {
             ResponseWord::Clicked
-        } else if can_reject && rng.happens(if channel == "desk" { 0.7 } else { 0.1 }) {
+        } else if can_reject && rng.random_bool(if channel == "desk" { 0.7 } else { 0.1 }) {
             ResponseWord::Rejected
         } else {
             ResponseWord::Ignored

@@ -33,7 +33,7 @@ pub fn on_day(world: &World, subscriber: &Subscriber, day: u32) -> Vec<Event> {
     // To find what ends today, repeat the random draw of the day on which it started.
     let started = |days_ago: u32, stream: Stream, probability: f64| {
         let mut rng = world.rng(subscriber.number, day.checked_sub(days_ago)?, stream);
-        rng.happens(probability).then_some(rng)
+        rng.random_bool(probability).then_some(rng)
     };
     let complaint = |days_ago: u32| {
         let opened_on = day.checked_sub(days_ago).filter(|day| world.complains(subscriber.number, *day))?;
@@ -47,7 +47,7 @@ pub fn on_day(world: &World, subscriber: &Subscriber, day: u32) -> Vec<Event> {
     }
     if let Some(mut rng) = complaint(COMPLAINT_DAYS) {
         events.extend(repeat_n(
-            ("telco.complaint.closed", json!({"solved": rng.happens(0.7)})),
+            ("telco.complaint.closed", json!({"solved": rng.random_bool(0.7)})),
             complaint_count,
         ));
     }
@@ -58,7 +58,7 @@ pub fn on_day(world: &World, subscriber: &Subscriber, day: u32) -> Vec<Event> {
     if let Some(mut rng) = started(0, Stream::Trip, trip_probability) {
         let (country, zone) = rng.pick(&COUNTRIES);
         events.push(("telco.roaming.started", json!({"country": country, "zone": zone})));
-        events.push(("telco.usage.data", json!({"mb": rng.whole(50, 2_500), "roaming": true})));
+        events.push(("telco.usage.data", json!({"mb": rng.int_between(50, 2_500), "roaming": true})));
     }
     events
 }
@@ -70,7 +70,7 @@ fn periodic(world: &World, subscriber: &Subscriber, day: u32, rng: &mut Rng) -> 
     match (cycle % 30, subscriber.persona) {
         (0 | 15, Persona::Prepaid) => {
             let amount = rng.pick(&[5, 10, 15, 20]);
-            let balance = amount + rng.weigh(&[(2, 75), (-4, 15), (55, 10)]);
+            let balance = amount + rng.pick_weighted(&[(2, 75), (-4, 15), (55, 10)]);
             events.push(("telco.topup.completed", json!({"amount": amount, "balance": balance})));
         }
         (0, _) => {
@@ -78,13 +78,13 @@ fn periodic(world: &World, subscriber: &Subscriber, day: u32, rng: &mut Rng) -> 
             events.push(("telco.bill.issued", json!({"amount": amount, "due_at": due_at})));
         }
         (5, kind) if kind != Persona::Prepaid => {
-            let result = if rng.happens(0.97) { "telco.bill.paid" } else { "telco.payment.failed" };
+            let result = if rng.random_bool(0.97) { "telco.bill.paid" } else { "telco.payment.failed" };
             events.push((result, json!({"amount": amount})));
         }
         (10, kind) => {
             let minutes = if matches!(kind, Persona::Senior | Persona::Professional) { 320.0 } else { 90.0 };
             let minutes = (minutes * rng.between(0.3, 1.2)).round();
-            events.push(("telco.usage.voice", json!({"minutes": minutes, "abroad": rng.happens(0.08)})));
+            events.push(("telco.usage.voice", json!({"minutes": minutes, "abroad": rng.random_bool(0.08)})));
             let category = match kind {
                 Persona::Streamer => rng.pick(&["video", "video", "music", "gaming"]),
                 _ => rng.pick(&["social", "video", "music", "tethering"]),
@@ -99,38 +99,38 @@ fn periodic(world: &World, subscriber: &Subscriber, day: u32, rng: &mut Rng) -> 
 
 fn occasional(subscriber: &Subscriber, rng: &mut Rng) -> Vec<Event> {
     let mut events = Vec::new();
-    if rng.happens(0.03) {
+    if rng.random_bool(0.03) {
         let page = rng.pick(&["plans", "plans", "devices", "roaming", "insurance", "home", "cancel"]);
         events.push(("telco.app.opened", json!({})));
-        events.push(("telco.app.page_viewed", json!({"page": page, "seconds": rng.whole(5, 120)})));
+        events.push(("telco.app.page_viewed", json!({"page": page, "seconds": rng.int_between(5, 120)})));
     }
-    if rng.happens(0.004) {
-        let cell = json!({"cell": format!("cell-{}", rng.whole(1, 400))});
-        events.extend((0..rng.whole(1, 4)).map(|_| ("telco.network.call_dropped", cell.clone())));
-        events.push(("telco.network.signal_measured", json!({"dbm": -f64::from(rng.whole(85, 115))})));
+    if rng.random_bool(0.004) {
+        let cell = json!({"cell": format!("cell-{}", rng.int_between(1, 400))});
+        events.extend((0..rng.int_between(1, 4)).map(|_| ("telco.network.call_dropped", cell.clone())));
+        events.push(("telco.network.signal_measured", json!({"dbm": -f64::from(rng.int_between(85, 115))})));
     }
-    if rng.happens(0.002) {
-        let score = rng.weigh(&[(10, 25), (9, 25), (8, 20), (6, 12), (3, 12), (0, 6)]);
+    if rng.random_bool(0.002) {
+        let score = rng.pick_weighted(&[(10, 25), (9, 25), (8, 20), (6, 12), (3, 12), (0, 6)]);
         events.push(("telco.nps.answered", json!({"score": score})));
     }
-    if rng.happens(0.001) {
+    if rng.random_bool(0.001) {
         let (brand, model) = rng.pick(&[("apple", "iPhone 16"), ("samsung", "Galaxy S25")]);
         events.push(("telco.device.changed", json!({"brand": brand, "model": model, "supports_5g": true})));
     }
-    if rng.happens(0.002) {
+    if rng.random_bool(0.002) {
         events.push(("telco.usage.allowance_reached", json!({"percent": rng.pick(&[80, 100])})));
     }
-    if rng.happens(0.002) {
+    if rng.random_bool(0.002) {
         events.push(("telco.basket.left", json!({"offer": rng.pick(&["data-m", "data-l", "unlimited"])})));
     }
-    if rng.happens(0.0005) {
-        events.push(("telco.network.outage_ended", json!({"minutes": rng.whole(30, 300)})));
+    if rng.random_bool(0.0005) {
+        events.push(("telco.network.outage_ended", json!({"minutes": rng.int_between(30, 300)})));
     }
-    if rng.happens(0.0005) {
+    if rng.random_bool(0.0005) {
         events.push(("telco.shop.visited", json!({"shop": "Central Station"})));
     }
     let is_sports_fan = subscriber.persona == Persona::Streamer && subscriber.number.is_multiple_of(11);
-    if is_sports_fan && rng.happens(0.33) {
+    if is_sports_fan && rng.random_bool(0.33) {
         events.push(("telco.content.clip_watched", json!({"topic": "sports"})));
     }
     events

@@ -9,7 +9,7 @@ use crate::client::Client;
 use crate::clock::Stopwatch;
 use crate::error::Failure;
 use crate::interrupt::Interrupt;
-use crate::output::bar;
+use crate::output::progress_bar;
 use ::playbook::Timestamp;
 use node::TestClock;
 use node_api::campaign::{CampaignAnswer, CampaignsAnswer};
@@ -48,7 +48,7 @@ impl History<'_> {
         let mut gateway = Gateway::start()
             .map_err(|error| Failure::Failed(format!("can't start the simulated gateway: {error}")))?;
         let mut customers: Vec<_> = (0..world.customers).map(|number| Customer::new(world, number)).collect();
-        let progress = bar(u64::from(world.days), "days");
+        let progress = progress_bar(u64::from(world.days), "days");
         playbook::publish(client, world, Some(gateway.address))?;
         // Publishing it later instead would start a preflight, which costs as much as a month of visits.
         self.post("/v1/holds", &json!({"scope": "experiment", "id": SECOND_TEST, "reason": "starts later"}))?;

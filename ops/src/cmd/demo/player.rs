@@ -98,7 +98,7 @@ impl<'a> Player<'a> {
         if !customer.actual.has_left {
             events.extend(events::on_day(self.world, &customer.subscriber, self.day));
             let mut rng = self.world.rng(customer.subscriber.number, self.day, Stream::Responses);
-            if rng.happens(VISIT_PROBABILITY) {
+            if rng.random_bool(VISIT_PROBABILITY) {
                 events.extend(self.visit(customer, &mut rng)?);
             }
             for message in inbox {
@@ -116,7 +116,7 @@ impl<'a> Player<'a> {
     }
 
     fn visit(&self, customer: &mut Customer, rng: &mut Rng) -> Result<Option<Event>, Failure> {
-        let (channel, placement) = rng.weigh(&VISITS);
+        let (channel, placement) = rng.pick_weighted(&VISITS);
         // Banners are for marketing. A caller may get a service action instead.
         let purpose = matches!(channel, "app" | "web").then_some("marketing");
         let request = json!({"channel": channel, "placement": placement, "purpose": purpose, "limit": 1});
@@ -143,9 +143,9 @@ impl<'a> Player<'a> {
         rng: &mut Rng,
     ) -> Result<Option<Event>, Failure> {
         let (offer, channel) = (self.world.playbook.offer(&message.offer), message.channel.as_str());
-        let response = if rng.happens(FAILURE_PROBABILITY) {
+        let response = if rng.random_bool(FAILURE_PROBABILITY) {
             ResponseWord::Failed
-        } else if !rng.happens(if channel == "sms" { 0.7 } else { 0.4 }) {
+        } else if !rng.random_bool(if channel == "sms" { 0.7 } else { 0.4 }) {
             ResponseWord::Delivered
         } else {
             let text = message.content["text"].as_str().unwrap_or_default();
@@ -157,7 +157,7 @@ impl<'a> Player<'a> {
             ResponseReport { contact_id: id.clone(), response_id: id, ..ResponseReport::new(response) };
         let is_accepted = self.report(customer, &report)? && response == ResponseWord::Accepted;
         let is_annoyed = channel == "sms" && offer.is_some() && response == ResponseWord::Seen;
-        if is_annoyed && rng.happens(STOP_PROBABILITY) {
+        if is_annoyed && rng.random_bool(STOP_PROBABILITY) {
             let reply = json!({"reply_id": message.contact_id, "channel": channel, "text": "STOP"});
             self.client.post::<IgnoredAny>(&customer_path(&message.customer, "/replies"), &reply)?;
         }

@@ -83,22 +83,28 @@ impl Subscriber {
     /// Generates subscriber `number` from the world's seed.
     pub fn new(world: &World, number: u32) -> Self {
         let mut rng = world.rng(number, 0, Stream::Profile);
-        let persona = rng.weigh(&PERSONAS);
+        let persona = rng.pick_weighted(&PERSONAS);
         let (age, month_mb, charges) = match persona {
             Persona::Streamer => {
-                (rng.whole(18, 34), rng.between(12_000.0, 60_000.0), rng.between(25.0, 60.0))
+                (rng.int_between(18, 34), rng.between(12_000.0, 60_000.0), rng.between(25.0, 60.0))
             }
-            Persona::Family => (rng.whole(30, 52), rng.between(5_000.0, 25_000.0), rng.between(45.0, 105.0)),
+            Persona::Family => {
+                (rng.int_between(30, 52), rng.between(5_000.0, 25_000.0), rng.between(45.0, 105.0))
+            }
             Persona::Traveller => {
-                (rng.whole(24, 60), rng.between(6_000.0, 30_000.0), rng.between(35.0, 80.0))
+                (rng.int_between(24, 60), rng.between(6_000.0, 30_000.0), rng.between(35.0, 80.0))
             }
-            Persona::Senior => (rng.whole(64, 86), rng.between(300.0, 4_000.0), rng.between(12.0, 60.0)),
-            Persona::Prepaid => (rng.whole(16, 60), rng.between(800.0, 22_000.0), rng.between(6.0, 18.0)),
+            Persona::Senior => {
+                (rng.int_between(64, 86), rng.between(300.0, 4_000.0), rng.between(12.0, 60.0))
+            }
+            Persona::Prepaid => {
+                (rng.int_between(16, 60), rng.between(800.0, 22_000.0), rng.between(6.0, 18.0))
+            }
             Persona::Professional => {
-                (rng.whole(27, 62), rng.between(8_000.0, 40_000.0), rng.between(50.0, 110.0))
+                (rng.int_between(27, 62), rng.between(8_000.0, 40_000.0), rng.between(50.0, 110.0))
             }
         };
-        let monthly_term = rng.happens(0.45);
+        let monthly_term = rng.random_bool(0.45);
         let risk = rng.between(0.02, 0.5) + if monthly_term { 0.25 } else { 0.0 };
         Subscriber {
             number,
@@ -107,11 +113,11 @@ impl Subscriber {
             persona,
             month_mb: month_mb.round(),
             charges: (charges * 10.0).round() / 10.0,
-            tenure: rng.whole(0, 96),
+            tenure: rng.int_between(0, 96),
             churn_risk: (risk * 100.0).round() / 100.0,
             monthly_term,
-            marketing: rng.weigh(&MARKETING),
-            profiling: rng.happens(0.9),
+            marketing: rng.pick_weighted(&MARKETING),
+            profiling: rng.random_bool(0.9),
             age,
         }
     }
@@ -146,7 +152,7 @@ impl Subscriber {
             ("churn_risk", self.churn_risk.into()),
             ("clv", (self.charges * rng.between(12.0, 40.0)).round().into()),
             ("price_sensitivity", ((rng.between(0.1, 0.9) * 100.0).round() / 100.0).into()),
-            ("device_age_months", (rng.whole(1, 54) + day / 30).into()),
+            ("device_age_months", (rng.int_between(1, 54) + day / 30).into()),
         ])
     }
 
@@ -161,15 +167,18 @@ impl Subscriber {
             ("first_name", self.name.into()),
             ("age", self.age.into()),
             ("senior", (self.age >= 65).into()),
-            ("student", (self.age < 27 && rng.happens(0.3)).into()),
-            ("partner", (family && rng.happens(0.8) || rng.happens(0.3)).into()),
-            ("dependents", (family || rng.happens(0.1)).into()),
-            ("household_size", if family { rng.whole(3, 5) } else { rng.whole(1, 2) }.into()),
-            ("language", rng.weigh(&[("de", 40), ("en", 60)]).into()),
-            ("preferred_channel", rng.weigh(&[("app", 40), ("sms", 25), ("email", 20), ("push", 15)]).into()),
+            ("student", (self.age < 27 && rng.random_bool(0.3)).into()),
+            ("partner", (family && rng.random_bool(0.8) || rng.random_bool(0.3)).into()),
+            ("dependents", (family || rng.random_bool(0.1)).into()),
+            ("household_size", if family { rng.int_between(3, 5) } else { rng.int_between(1, 2) }.into()),
+            ("language", rng.pick_weighted(&[("de", 40), ("en", 60)]).into()),
+            (
+                "preferred_channel",
+                rng.pick_weighted(&[("app", 40), ("sms", 25), ("email", 20), ("push", 15)]).into(),
+            ),
             ("home_city", rng.pick(&["Berlin", "Hamburg", "Köln", "Leipzig", "München", "Essen"]).into()),
-            ("fiber_available", rng.happens(0.4).into()),
-            ("coverage_5g_home", rng.happens(0.7).into()),
+            ("fiber_available", rng.random_bool(0.4).into()),
+            ("coverage_5g_home", rng.random_bool(0.7).into()),
         ]
     }
 
@@ -180,9 +189,9 @@ impl Subscriber {
             ("monthly_charges", self.charges.into()),
             ("total_charges", (self.charges * f64::from(self.tenure)).round().into()),
             ("phone_service", true.into()),
-            ("phone_lines", if rng.happens(0.4) { "several" } else { "one" }.into()),
-            ("mobile_lines", if self.persona == Persona::Family { rng.whole(2, 4) } else { 1 }.into()),
-            ("credit_class", rng.weigh(&[("a", 50), ("b", 30), ("c", 15), ("d", 5)]).into()),
+            ("phone_lines", if rng.random_bool(0.4) { "several" } else { "one" }.into()),
+            ("mobile_lines", if self.persona == Persona::Family { rng.int_between(2, 4) } else { 1 }.into()),
+            ("credit_class", rng.pick_weighted(&[("a", 50), ("b", 30), ("c", 15), ("d", 5)]).into()),
         ];
         if self.persona == Persona::Prepaid {
             return tags;
@@ -197,28 +206,28 @@ impl Subscriber {
         ];
         let internet = match self.persona {
             Persona::Family => "fiber",
-            _ => rng.weigh(&[("none", 50), ("dsl", 35), ("fiber", 15)]),
+            _ => rng.pick_weighted(&[("none", 50), ("dsl", 35), ("fiber", 15)]),
         };
         tags.extend([
             ("contract_term", term.into()),
-            ("payment_method", rng.weigh(&payment_methods).into()),
-            ("paperless_billing", rng.happens(0.7).into()),
+            ("payment_method", rng.pick_weighted(&payment_methods).into()),
+            ("paperless_billing", rng.random_bool(0.7).into()),
             ("data_allowance_mb", (self.month_mb * rng.between(1.2, 2.1)).round().into()),
             ("internet_service", internet.into()),
-            ("streaming_tv", (internet != "none" && rng.happens(0.5)).into()),
-            ("streaming_movies", (internet != "none" && rng.happens(0.5)).into()),
-            ("tech_support", rng.happens(0.3).into()),
-            ("online_security", rng.happens(0.3).into()),
+            ("streaming_tv", (internet != "none" && rng.random_bool(0.5)).into()),
+            ("streaming_movies", (internet != "none" && rng.random_bool(0.5)).into()),
+            ("tech_support", rng.random_bool(0.3).into()),
+            ("online_security", rng.random_bool(0.3).into()),
         ]);
         if !self.monthly_term {
-            let ends_at = world.end.plus_ms(i64::from(rng.whole(10, 600)) * DAY_MS);
+            let ends_at = world.end.plus_ms(i64::from(rng.int_between(10, 600)) * DAY_MS);
             tags.push(("contract_end_at", ends_at.to_string().into()));
         }
         tags
     }
 
     fn device_tags(&self, rng: &mut Rng) -> Vec<(&'static str, Value)> {
-        let (brand, model, os) = rng.weigh(&[
+        let (brand, model, os) = rng.pick_weighted(&[
             (("samsung", "Galaxy S22", "android"), 35),
             (("apple", "iPhone 13", "ios"), 35),
             (("google", "Pixel 7", "android"), 10),
@@ -247,25 +256,25 @@ impl Subscriber {
             Persona::Traveller => {
                 let zones = ["eu", "europe", "north_america", "gulf", "asia", "world"];
                 tags.extend([
-                    ("roaming_trips_365d", rng.whole(2, 12).into()),
+                    ("roaming_trips_365d", rng.int_between(2, 12).into()),
                     ("stay_days", rng.pick(&[1, 6, 15]).into()),
                     ("roaming_zone", rng.pick(&zones).into()),
-                    ("roaming_mb_30d", rng.whole(200, 4_000).into()),
+                    ("roaming_mb_30d", rng.int_between(200, 4_000).into()),
                 ]);
             }
-            Persona::Streamer => tags.push(("sports_clips_30d", rng.whole(0, 30).into())),
+            Persona::Streamer => tags.push(("sports_clips_30d", rng.int_between(0, 30).into())),
             _ => {}
         }
         if self.persona != Persona::Prepaid {
-            tags.push(("online_backup", rng.happens(0.3).into()));
-            tags.push(("device_protection", rng.happens(0.3).into()));
-            tags.push(("phone_service", (!rng.happens(0.1)).into()));
+            tags.push(("online_backup", rng.random_bool(0.3).into()));
+            tags.push(("device_protection", rng.random_bool(0.3).into()));
+            tags.push(("phone_service", (!rng.random_bool(0.1)).into()));
         }
         let rare = [
-            (0.05, vec![("complaints_90d", rng.whole(1, 4).into())]),
-            (0.10, vec![("dropped_calls_30d", rng.whole(1, 12).into())]),
-            (0.05, vec![("outage_min_30d", rng.whole(30, 300).into())]),
-            (0.20, vec![("shop_visits_90d", rng.whole(1, 3).into())]),
+            (0.05, vec![("complaints_90d", rng.int_between(1, 4).into())]),
+            (0.10, vec![("dropped_calls_30d", rng.int_between(1, 12).into())]),
+            (0.05, vec![("outage_min_30d", rng.int_between(30, 300).into())]),
+            (0.20, vec![("shop_visits_90d", rng.int_between(1, 3).into())]),
             (0.05, vec![("basket_offer", "data-l".into()), ("basket_left_at", days_ago(4))]),
             (
                 0.05,
@@ -277,7 +286,9 @@ impl Subscriber {
             ),
         ];
         tags.extend(
-            rare.into_iter().filter(|(share, _)| rng.happens(*share)).flat_map(|(_, rare_tags)| rare_tags),
+            rare.into_iter()
+                .filter(|(share, _)| rng.random_bool(*share))
+                .flat_map(|(_, rare_tags)| rare_tags),
         );
         tags
     }
@@ -292,7 +303,7 @@ impl Subscriber {
                 "source": "contract", "at": days_before(world, days_ago).to_string(),
             }));
         };
-        let consent_age_days = rng.whole(40, 900);
+        let consent_age_days = rng.int_between(40, 900);
         match self.marketing {
             MarketingConsent::NeverAsked => {}
             MarketingConsent::Denied => record("marketing", "any", "denied", consent_age_days),
@@ -308,7 +319,7 @@ impl Subscriber {
         }
         if self.profiling {
             record("profiling", "any", "granted", consent_age_days);
-        } else if rng.happens(0.5) {
+        } else if rng.random_bool(0.5) {
             record("profiling", "any", "denied", consent_age_days);
         }
         records

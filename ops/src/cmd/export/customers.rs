@@ -3,7 +3,7 @@
 use crate::client::pages;
 use crate::cmd::flags::CallArgs;
 use crate::error::{Failure, file_failure};
-use crate::output::{format_count, print_raw, say};
+use crate::output::{format_count, print_raw, print_status};
 use clap::Args;
 use node_api::customer_export::{CustomerExportPage, CustomerExportQuery};
 use node_outbound::parquet::{self, Column, ColumnKind, RowGroup};
@@ -44,7 +44,7 @@ pub fn run(args: &ExportCustomersArgs) -> Result<(), Failure> {
         pages(|cursor| client.query::<CustomerExportPage>("/v1/export/customers", &query(cursor)));
     let Some(first) = pages.next().transpose()?.map(|page| page.into_inner()) else { return Ok(()) };
     if !first.hidden_tags.is_empty() {
-        say(&format_args!(
+        print_status(&format_args!(
             "private tags that this token may not see are left out: {}",
             first.hidden_tags.join(", ")
         ));
@@ -69,7 +69,9 @@ pub fn run(args: &ExportCustomersArgs) -> Result<(), Failure> {
             .map_err(|error| file_failure("write", path, &error)),
     };
     match &result {
-        Ok(()) => say(&format_args!("{} customers exported to {}", format_count(count), path.display())),
+        Ok(()) => {
+            print_status(&format_args!("{} customers exported to {}", format_count(count), path.display()))
+        }
         Err(_) => drop(fs::remove_file(&temp_path)),
     }
     result

@@ -10,7 +10,7 @@ use crate::cmd::decide_many::{DecideOutcome, RateLimit, decide_all};
 use crate::cmd::flags::{CallArgs, run_name};
 use crate::cmd::segment_scan::{self, RejectedCustomers};
 use crate::error::{Failure, file_failure};
-use crate::output::{Shape, format_count, print, print_json, say};
+use crate::output::{OutputFormat, format_count, print, print_json, print_status};
 use clap::Args;
 use node_api::decision::{DecisionAnswer, DecisionQuestion, DirectionWord};
 use node_api::scan::{SegmentPage, SegmentQuery};
@@ -121,8 +121,10 @@ pub fn run(args: &ExportDecisionsArgs) -> Result<(), Failure> {
     bar.finish_and_clear();
     rejects.print_location(progress.reject_bytes);
     match format {
-        Shape::Json => print_json(&json!({"run": progress.run, "file": args.out, "counts": progress.counts})),
-        Shape::Text => print(&summary(&progress.counts)),
+        OutputFormat::Json => {
+            print_json(&json!({"run": progress.run, "file": args.out, "counts": progress.counts}))
+        }
+        OutputFormat::Text => print(&summary(&progress.counts)),
     }
     Ok(())
 }
@@ -164,7 +166,7 @@ fn open_progress(args: &ExportDecisionsArgs, file: &std::path::Path) -> Result<E
              --run and --out"
         )));
     }
-    say(&format!("resuming after {}", summary(&saved.counts)));
+    print_status(&format!("resuming after {}", summary(&saved.counts)));
     Ok(saved)
 }
 

@@ -7,7 +7,7 @@ use crate::client::{Client, Lines};
 use crate::cmd::flags::CallArgs;
 use crate::error::{Failure, file_failure};
 use crate::interrupt::Interrupt;
-use crate::output::{format_count, print_raw, say};
+use crate::output::{format_count, print_raw, print_status};
 use clap::Args;
 use node_api::fact::FactsQuery;
 use node_api::url::with_query;
@@ -79,7 +79,7 @@ pub fn run(args: &ExportFactsArgs) -> Result<(), Failure> {
             std::thread::sleep(POLL_INTERVAL);
         }
     }
-    say(&format!("{} facts", format_count(count)));
+    print_status(&format!("{} facts", format_count(count)));
     Ok(())
 }
 

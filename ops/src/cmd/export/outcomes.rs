@@ -8,7 +8,7 @@ use crate::client::{Client, raw_items};
 use crate::clock;
 use crate::cmd::flags::CallArgs;
 use crate::error::{Failure, file_failure};
-use crate::output::{format_count, print_raw, say};
+use crate::output::{format_count, print_raw, print_status};
 use clap::Args;
 use node_analytics::learner::offer_events::{ImpressionFact, OfferEvent};
 use node_api::fact::FactAnswer;
@@ -82,7 +82,7 @@ fn export(
         (count, pending_count) = (count + lines.len() as u64, pending_count + pending.len() as u64);
         let next = page.position.clone();
         if !write(lines.concat().as_bytes())? || is_end(position.as_deref(), next.as_deref(), now) {
-            say(&format_args!(
+            print_status(&format_args!(
                 "{} outcomes; {} more are still in their response window",
                 format_count(count),
                 format_count(pending_count)

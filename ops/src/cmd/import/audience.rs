@@ -3,7 +3,7 @@
 use super::list_upload::{Batch, ListArgs, ListTarget, SkipReason, SkippedEntries, upload};
 use crate::client::Client;
 use crate::error::Failure;
-use crate::output::{Shape, format_count, print, print_json, say};
+use crate::output::{OutputFormat, format_count, print, print_json, print_status};
 use clap::Args;
 use node_api::audience::{AudienceChange, AudienceChangeAnswer, AudienceLoadAnswer};
 use node_api::job::ScanState;
@@ -49,10 +49,10 @@ pub fn run(args: &AudienceArgs) -> Result<(), Failure> {
     let removed = load.map(|load| commit(&client, &load)).transpose()?;
     let (total, ListCounts { accepted: matched, unknown, rejected }) = (counts.rows(), counts);
     match format {
-        Shape::Json => print_json(
+        OutputFormat::Json => print_json(
             &json!({"rows": total, "matched": matched, "unknown": unknown, "rejected": rejected, "removed": removed}),
         ),
-        Shape::Text => {
+        OutputFormat::Text => {
             let [total, matched, unknown, rejected] = [total, matched, unknown, rejected].map(format_count);
             let removed = removed.map(|count| format!("; {} former members removed", format_count(count)));
             print(&format!(
@@ -68,7 +68,7 @@ pub fn run(args: &AudienceArgs) -> Result<(), Failure> {
 fn commit(client: &Client, load_path: &str) -> Result<u64, Failure> {
     let mut response = client.post_empty::<AudienceLoadAnswer>(&format!("{load_path}/commit"))?;
     let job = response.job.clone().unwrap_or_default();
-    say(&format!("job {job} replaces the members"));
+    print_status(&format!("job {job} replaces the members"));
     while response.state == Some(ScanState::Running) {
         std::thread::sleep(POLL_INTERVAL);
         response = client.get(load_path)?;

@@ -2,7 +2,7 @@
 
 use super::list_upload::{Batch, ListArgs, ListTarget, SkipReason, SkippedEntries, upload};
 use crate::error::Failure;
-use crate::output::{Shape, print, print_json};
+use crate::output::{OutputFormat, print, print_json};
 use clap::Args;
 use node_api::blocklist::{ADDRESSES_MAX, BlocklistAnswer, BlocklistChange, BlocklistChangeAnswer};
 use node_api::url::encode;
@@ -52,10 +52,10 @@ pub fn run(args: &BlocklistArgs) -> Result<(), Failure> {
         _ => "added to",
     };
     match format {
-        Shape::Json => {
+        OutputFormat::Json => {
             print_json(&json!({"rows": applied + rejected, "applied": applied, "rejected": rejected}));
         }
-        Shape::Text => {
+        OutputFormat::Text => {
             print(&format!("{applied} addresses {outcome} blocklist {}; {rejected} rows rejected", args.id));
         }
     }

@@ -13,7 +13,7 @@ use crate::client::{CallError, Client};
 use crate::clock;
 use crate::cmd::flags::parse_time;
 use crate::error::{Failure, file_failure};
-use crate::output::{Shape, format_count, say};
+use crate::output::{OutputFormat, format_count, print_status};
 use clap::Args;
 use node_api::hold::{HeldAnswer, HeldCustomersBody, HoldBody, HoldScopeWord};
 use node_api::url::encode;
@@ -91,14 +91,14 @@ pub fn run(args: &ConsentsArgs) -> Result<(), Failure> {
         read_adjusted(line, text, &json_defaults, &|fields| {
             normalize(fields, &time_mapping);
             if fields.contains_key(UTC_ASSUMED) {
-                utc_warning.call_once(|| say(&UTC_NOTE));
+                utc_warning.call_once(|| print_status(&UTC_NOTE));
             }
         })
     });
     let mut file = OpenedFile::open(&args.file, &mapping, subject, read_line)?;
-    say(&file);
+    print_status(&file);
     if args.transfer.dry_run {
-        return preview_rows(&mut file, Shape::of(args.transfer.call.json));
+        return preview_rows(&mut file, OutputFormat::from_json_flag(args.transfer.call.json));
     }
     let client = args.transfer.call.client_and_format().0;
     let hold =
@@ -114,10 +114,12 @@ pub fn run(args: &ConsentsArgs) -> Result<(), Failure> {
         ))
     })?;
     client.delete::<IgnoredAny>(&format!("/v1/holds/{}", encode(&hold)))?;
-    say(&"messages that need consent are being sent again, to customers who gave it");
+    print_status(&"messages that need consent are being sent again, to customers who gave it");
     if counts.rejected > 0 {
         let count = format_count(counts.rejected);
-        say(&format_args!("{count} rows were rejected and are not in effect: fix them and import them too"));
+        print_status(&format_args!(
+            "{count} rows were rejected and are not in effect: fix them and import them too"
+        ));
     }
     Ok(())
 }
@@ -176,7 +178,9 @@ fn place_hold(
         true => "to anybody in the file",
         false => "to anybody",
     };
-    say(&format_args!("accepted: no message that needs consent is sent {scope} until all rows are applied"));
+    print_status(&format_args!(
+        "accepted: no message that needs consent is sent {scope} until all rows are applied"
+    ));
     Ok(hold)
 }
 

@@ -8,7 +8,7 @@ use super::preview::preview_rows;
 use super::send::{ImportRoute, TransferArgs, send_and_count};
 use crate::clock;
 use crate::error::Failure;
-use crate::output::{Shape, say};
+use crate::output::{OutputFormat, print_status};
 use clap::Args;
 use node_tables::column_plan::TableSubject;
 use node_tables::fields::RowKind;
@@ -46,9 +46,9 @@ pub fn run(args: &EventsArgs) -> Result<(), Failure> {
         Ok(TableSubject { kind: RowKind::Events, declared_fields, defaults })
     };
     let mut file = OpenedFile::open(&args.file, &mapping, subject, Box::new(read_event))?;
-    say(&file);
+    print_status(&file);
     if args.transfer.dry_run {
-        return preview_rows(&mut file, Shape::of(args.transfer.call.json));
+        return preview_rows(&mut file, OutputFormat::from_json_flag(args.transfer.call.json));
     }
     let resend = if args.again { ResendPolicy::Send } else { ResendPolicy::Refuse };
     // Piped input can't be resent, so it gets no import record.

@@ -5,7 +5,7 @@
 
 use crate::clock;
 use crate::error::{Failure, file_failure};
-use crate::output::say;
+use crate::output::print_status;
 use node_tables::row::Row;
 use playbook::base::limits::{EVENT_ID_RETENTION_MS, EVENT_IDS_MAX};
 use playbook::base::timestamp::{HOUR_MS, Timestamp};
@@ -89,7 +89,7 @@ impl ImportRecord {
         let written = serde_json::to_vec_pretty(self).map_err(io::Error::from);
         if let Err(error) = written.and_then(|text| fs::write(&path, text)) {
             let path = path.display();
-            say(&format_args!(
+            print_status(&format_args!(
                 "can't keep a record in {path} ({error}): don't send this file again after 48 hours"
             ));
         }
@@ -106,7 +106,7 @@ impl ImportRecord {
         }
         self.events_per_customer_max = self.events_per_customer_max.max(busiest.max_count);
         if self.events_per_customer_max > DEDUPLICATED_EVENTS_MAX {
-            say(&format_args!(
+            print_status(&format_args!(
                 "a customer has more than {DEDUPLICATED_EVENTS_MAX} events in this file: sent again, some would count twice"
             ));
         }

@@ -3,7 +3,7 @@
 use super::input_file::Input;
 use super::opened_file::{OpenedFile, table_failure};
 use crate::error::{Failure, file_failure};
-use crate::output::say;
+use crate::output::print_status;
 use node_tables::column_plan::TableSubject;
 use node_tables::fields::RowKind;
 use node_tables::first_line::is_prose;
@@ -18,7 +18,7 @@ pub(super) fn open_list(path: &Path, mapping: &Mapping, kind: RowKind) -> Result
     let read_line =
         |line, _: &str| Row::Rejected(Reject::new(line, "bad_value", "write one value per line, not JSON"));
     let file = OpenedFile::open(path, mapping, subject, Box::new(read_line))?;
-    say(&file);
+    print_status(&file);
     Ok(file)
 }
 

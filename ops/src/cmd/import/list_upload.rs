@@ -6,7 +6,7 @@ use super::list::open_list;
 use crate::client::Client;
 use crate::cmd::flags::CallArgs;
 use crate::error::{Failure, file_failure};
-use crate::output::say;
+use crate::output::print_status;
 use clap::Args;
 use node_tables::fields::RowKind;
 use node_tables::list::ListCounts;
@@ -124,6 +124,6 @@ fn report_skipped(counts: &mut ListCounts, file: &Path, line: u64, skip_reason: 
     };
     *count += 1;
     if *count <= SHOWN_MAX {
-        say(&format!("{}: line {line}: {reason}", file.display()));
+        print_status(&format!("{}: line {line}: {reason}", file.display()));
     }
 }

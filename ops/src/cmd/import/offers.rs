@@ -6,7 +6,7 @@
 use super::opened_file::OpenedFile;
 use super::send::TableArgs;
 use crate::error::{Failure, file_failure};
-use crate::output::{Shape, print, print_json, say};
+use crate::output::{OutputFormat, print, print_json, print_status};
 use clap::Args;
 use compiler::text::{DiagnosticSink, read_all};
 use node_playbooks::directory::read_directory;
@@ -62,10 +62,10 @@ pub fn run(args: &OffersArgs) -> Result<(), Failure> {
         validated_row(line, offer["id"].as_str(), text.as_bytes().to_vec())
     });
     let mut file = OpenedFile::open(&args.file, &mapping, subject, read_line)?;
-    say(&file);
+    print_status(&file);
     let kpi = active_kpi(&args.out);
     if kpi.is_none() {
-        say(&format_args!(
+        print_status(&format_args!(
             "found no `kpi` in {}, so the values are written for the default, clv",
             args.out.display()
         ));
@@ -95,7 +95,7 @@ pub fn run(args: &OffersArgs) -> Result<(), Failure> {
     bar.finish_and_clear();
     let path = args.out.join(OUTPUT_FILE);
     write_new(&path, &render_yaml(&drafts, args))?;
-    print_summary(&drafts, &rejected, &path, Shape::of(args.json));
+    print_summary(&drafts, &rejected, &path, OutputFormat::from_json_flag(args.json));
     Ok(())
 }
 
@@ -204,19 +204,19 @@ fn write_new(path: &Path, text: &str) -> Result<(), Failure> {
     })
 }
 
-fn print_summary(drafts: &[DraftOffer], rejected: &[Reject], path: &Path, format: Shape) {
+fn print_summary(drafts: &[DraftOffer], rejected: &[Reject], path: &Path, format: OutputFormat) {
     let to_do = drafts.iter().filter(|draft| !draft.to_do.is_empty()).count();
     match format {
-        Shape::Json => {
+        OutputFormat::Json => {
             let rejects: Vec<Value> = rejected
                 .iter()
                 .map(|reject| json!({"line": reject.line, "code": reject.code, "detail": reject.detail}))
                 .collect();
             print_json(&json!({"file": path, "offers": drafts.len(), "to_do": to_do, "rejected": rejects}));
         }
-        Shape::Text => {
+        OutputFormat::Text => {
             rejected.iter().for_each(|reject| {
-                say(&format!("line {}: {} ({})", reject.line, reject.detail, reject.code))
+                print_status(&format!("line {}: {} ({})", reject.line, reject.detail, reject.code))
             });
             print(&format!(
                 "{} in = {} draft offers + {} rejected; {}{}",

@@ -2,24 +2,24 @@
 
 use super::opened_file::OpenedFile;
 use crate::error::{Failure, file_failure};
-use crate::output::{Shape, Show, print, print_json, say};
+use crate::output::{OutputFormat, Show, print, print_json, print_status};
 use node_tables::row::{Reject, Row};
 use serde_json::{Value, json};
 
 /// Enough rows to spot a misread column.
 const SHOWN_MAX: usize = 10;
 
-pub fn preview_rows(file: &mut OpenedFile, format: Shape) -> Result<(), Failure> {
+pub fn preview_rows(file: &mut OpenedFile, format: OutputFormat) -> Result<(), Failure> {
     let (rows, bar) = file.rows()?;
     let rows: Result<Vec<Row>, _> = rows.take(SHOWN_MAX).collect();
     bar.finish_and_clear();
     let rows: Vec<Value> =
         rows.map_err(|error| file_failure("read", file.path(), &error))?.iter().map(row_json).collect();
     match format {
-        Shape::Json => print_json(&json!({ "found": file.to_string(), "rows": rows })),
-        Shape::Text => rows.iter().for_each(|row| print(&format_row(row))),
+        OutputFormat::Json => print_json(&json!({ "found": file.to_string(), "rows": rows })),
+        OutputFormat::Text => rows.iter().for_each(|row| print(&format_row(row))),
     }
-    say(&"nothing was sent: omit --dry-run to import the file");
+    print_status(&"nothing was sent: omit --dry-run to import the file");
     Ok(())
 }
 

@@ -3,7 +3,7 @@
 //! Each row is written verbatim after its line number, customer and reason, which the import strips again.
 
 use crate::error::{Failure, file_failure};
-use crate::output::say;
+use crate::output::print_status;
 use node_tables::cells::quoted;
 use node_tables::row::Reject;
 use node_tables::table_layout::REJECT_COLUMNS;
@@ -76,7 +76,7 @@ impl Rejects {
         let result = match &mut self.sink {
             Sink::Stderr => {
                 if self.count <= PRINTED_MAX {
-                    say(&format_args!("line {line}: {detail} ({code})"));
+                    print_status(&format_args!("line {line}: {detail} ({code})"));
                 }
                 return Ok(());
             }
@@ -122,14 +122,16 @@ impl Rejects {
         written.map_err(|error| file_failure("write", &self.path, &error))?;
         match self.sink {
             Sink::Stderr if self.count > PRINTED_MAX => {
-                say(&format_args!(
+                print_status(&format_args!(
                     "... and {} more; --rejects FILE keeps them all",
                     self.count - PRINTED_MAX
                 ));
             }
             Sink::Lines(_) | Sink::Table(_) if self.count > 0 => {
                 let path = self.path.display();
-                say(&format_args!("rejected rows are in {path}; fix them there and import that file"));
+                print_status(&format_args!(
+                    "rejected rows are in {path}; fix them there and import that file"
+                ));
             }
             _ => {}
         }

@@ -6,7 +6,7 @@ use super::rejects::Rejects;
 use super::transfer::{self, ChunkResponse, RejectedRow, RowCounts};
 use crate::cmd::flags::CallArgs;
 use crate::error::Failure;
-use crate::output::{Shape, format_count, print, print_json, say};
+use crate::output::{OutputFormat, format_count, print, print_json, print_status};
 use crate::text_file::read_text;
 use clap::Args;
 use node_api::event::EventsAnswer;
@@ -86,9 +86,9 @@ impl ImportRoute {
 
 /// Prints the detected format and sends all rows, or previews the first rows in a dry run.
 pub fn send(mut file: OpenedFile, route: ImportRoute, args: &TransferArgs) -> Result<(), Failure> {
-    say(&file);
+    print_status(&file);
     if args.dry_run {
-        return preview_rows(&mut file, Shape::of(args.call.json));
+        return preview_rows(&mut file, OutputFormat::from_json_flag(args.call.json));
     }
     send_and_count(&mut file, route, args, |rows| rows).1
 }
@@ -151,21 +151,21 @@ pub fn send_and_count<R: Iterator<Item = std::io::Result<Row>>>(
     let normalized = normalized.into_inner();
     let (unmatched, created) = (unmatched.into_inner(), created.into_inner());
     if unmatched > 0 {
-        say(&format_args!(
+        print_status(&format_args!(
             "{} opt-outs match no known customer, and are stored under their ids. If the file names \
              addresses rather than customer ids, use `rapport import blocklist`",
             format_count(unmatched)
         ));
     }
     match format {
-        Shape::Text => {
+        OutputFormat::Text => {
             print(&summary(&counts, outcomes));
-            say(&format_args!("customers created: {}", format_count(created)));
+            print_status(&format_args!("customers created: {}", format_count(created)));
             if normalized.rows > 0 {
-                say(&normalized);
+                print_status(&normalized);
             }
         }
-        Shape::Json => {
+        OutputFormat::Json => {
             let mut report = json!({
                 "in": counts.rows, outcomes[0]: counts.changed, outcomes[1]: counts.unchanged,
                 "rejected": counts.rejected, "unanswered": counts.unacknowledged(), "created": created,

@@ -9,7 +9,7 @@ use super::send::{ImportRoute, TransferArgs, send_and_count};
 use crate::clock;
 use crate::cmd::flags::parse_time;
 use crate::error::Failure;
-use crate::output::{Shape, say};
+use crate::output::{OutputFormat, print_status};
 use clap::Args;
 use node_api::tag_quality::RefusedValuesBody;
 use node_tables::column_plan::TableSubject;
@@ -108,9 +108,9 @@ fn import(path: &Path, args: &TagsArgs, transfer: &TransferArgs) -> Result<(), F
     };
     let read_line = Box::new(move |line, text: &str| read_with_defaults(line, text, &json_defaults));
     let mut file = OpenedFile::open(path, &mapping, subject, read_line)?;
-    say(&file);
+    print_status(&file);
     if transfer.dry_run {
-        return preview_rows(&mut file, Shape::of(transfer.call.json));
+        return preview_rows(&mut file, OutputFormat::from_json_flag(transfer.call.json));
     }
     let mut refused: BTreeMap<String, u64> = BTreeMap::new();
     let mut count = |row: &Row| {
@@ -141,6 +141,8 @@ fn modified_at(path: &Path) -> Result<Timestamp, Failure> {
     let now = clock::now();
     // A node rejects times that far back. Clamp instead of failing: the values are still older than nearly all stored ones.
     let at = clock::to_timestamp(changed).min(now).max(now.plus_ms(DAY_MS - PAST_MAX_MS));
-    say(&format_args!("no --as-of: rows without a time are dated {at}, when the file was last changed"));
+    print_status(&format_args!(
+        "no --as-of: rows without a time are dated {at}, when the file was last changed"
+    ));
     Ok(at)
 }

@@ -5,7 +5,7 @@ use crate::cmd::flags::CallArgs;
 use crate::cmd::import::list::read_table_text;
 use crate::cmd::playbook::{print_diagnostics, warn_of_scheduled};
 use crate::error::{Failure, file_failure};
-use crate::output::{Show, say};
+use crate::output::{Show, print_status};
 use clap::Args;
 use node_analytics::learner::model_files::CHECKED_ROWS_MAX;
 use node_api::model::{ImportedModelAnswer, ModelUpload};
@@ -70,10 +70,10 @@ pub fn run(args: &ImportModelArgs) -> Result<(), Failure> {
         .for_playbooks()
         .post::<ImportedModelAnswer>("/v1/learning/models", &body)
         .map_err(print_diagnostics)?;
-    response.notes.iter().for_each(|note| say(&format_args!("note: {}", note.show())));
+    response.notes.iter().for_each(|note| print_status(&format_args!("note: {}", note.show())));
     match response.checked {
-        Some(rows) => say(&format_args!("the scores of {rows} rows were reproduced")),
-        None => say(&"its scores were not checked; --check FILE compares them with the library's"),
+        Some(rows) => print_status(&format_args!("the scores of {rows} rows were reproduced")),
+        None => print_status(&"its scores were not checked; --check FILE compares them with the library's"),
     }
     let SentFileAnswer { name, text } = &response.file;
     let next_step = match &args.out {

@@ -3,7 +3,7 @@
 //! The algorithm itself is [`learning::fitted_q`].
 
 use crate::error::{Failure, file_failure};
-use crate::output::{format_count, say};
+use crate::output::{format_count, print_status};
 use clap::Args;
 use learning::binary_features::{active_features_of, derive_features};
 use learning::boosting::{FEATURE_SET_MAX, FeatureSet};
@@ -86,7 +86,10 @@ pub fn run(args: &TrainArgs) -> Result<(), Failure> {
     let lines: String = log.states.values.iter().zip(&states).zip(values).map(line).collect();
     std::fs::write(&args.out, lines).map_err(|error| file_failure("write", &args.out, &error))?;
     let [steps, states] = [steps.len(), states.len()].map(|count| format_count(count as u64));
-    say(&format_args!("trained on {steps} steps, with a policy for {states} states: {}", args.out.display()));
+    print_status(&format_args!(
+        "trained on {steps} steps, with a policy for {states} states: {}",
+        args.out.display()
+    ));
     Ok(())
 }
 

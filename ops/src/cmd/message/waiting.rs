@@ -6,7 +6,7 @@ use crate::client::{pages, raw_items};
 use crate::cmd::customer::labels;
 use crate::cmd::flags::CallArgs;
 use crate::error::Failure;
-use crate::output::{Shape, Table, format_count, print, print_json, show_or};
+use crate::output::{OutputFormat, Table, format_count, print, print_json, show_or};
 use node_api::enums::EnumStr;
 use node_api::time::Time;
 use node_api::waiting::{WaitingDispatch, WaitingPage, WaitingQuery};
@@ -25,13 +25,13 @@ pub fn run(channel: Option<&str>, call: &CallArgs) -> Result<(), Failure> {
     for page in pages(|cursor| client.query::<WaitingPage>("/v1/messages/waiting", &query(cursor))) {
         let page = page?;
         match format {
-            Shape::Json => raw.extend(raw_items!(page.waiting)),
-            Shape::Text => summary.add(&page.waiting),
+            OutputFormat::Json => raw.extend(raw_items!(page.waiting)),
+            OutputFormat::Text => summary.add(&page.waiting),
         }
     }
     match format {
-        Shape::Json => print_json(&json!({ "waiting": raw })),
-        Shape::Text => print(&summary.render()),
+        OutputFormat::Json => print_json(&json!({ "waiting": raw })),
+        OutputFormat::Text => print(&summary.render()),
     }
     Ok(())
 }

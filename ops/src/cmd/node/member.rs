@@ -7,7 +7,7 @@ use crate::client::{Client, raw_items};
 use crate::cmd::cluster::{self, members_table, print_view_header};
 use crate::cmd::flags::CallArgs;
 use crate::error::Failure;
-use crate::output::{Shape, bar, print, print_json, say};
+use crate::output::{OutputFormat, print, print_json, print_status, progress_bar};
 use clap::{Args, Subcommand};
 use node_api::cluster::{MovePlanAnswer, MovePlanQuery};
 use node_api::node_status::ClusterAnswer;
@@ -55,8 +55,8 @@ pub fn run(command: &NodeCommand) -> Result<(), Failure> {
             let (client, format) = call.client_and_format();
             let cluster = client.get::<ClusterAnswer>("/v1/cluster")?;
             match format {
-                Shape::Json => print_json(&raw_items!(cluster.agreed.members).into()),
-                Shape::Text => {
+                OutputFormat::Json => print_json(&raw_items!(cluster.agreed.members).into()),
+                OutputFormat::Text => {
                     print_view_header(&cluster, client.server());
                     print(&members_table(&cluster.agreed));
                 }
@@ -83,7 +83,7 @@ fn drain(args: &NodeChangeArgs) -> Result<(), Failure> {
     let plan = client
         .query::<MovePlanAnswer>("/v1/cluster/plan", &MovePlanQuery { drain: Some(args.node.clone()) })?;
     if shards > 0 {
-        say(&format_args!(
+        print_status(&format_args!(
             "{} owns {shards} shards, which go {}",
             args.node,
             destinations(&plan, &args.node)
@@ -92,8 +92,8 @@ fn drain(args: &NodeChangeArgs) -> Result<(), Failure> {
     cluster::change(&client, &node_path(&args.node, "drain"), &cluster)?;
     wait_until_drained(&client, &args.node, shards)?;
     match format {
-        Shape::Json => print_json(&json!({"node": args.node, "moved": shards})),
-        Shape::Text => print(&format_args!(
+        OutputFormat::Json => print_json(&json!({"node": args.node, "moved": shards})),
+        OutputFormat::Text => print(&format_args!(
             "{} owns no shards: stop it, or `rapport node undrain {}` it, or `rapport node remove {}` it",
             args.node, args.node, args.node
         )),
@@ -102,7 +102,7 @@ fn drain(args: &NodeChangeArgs) -> Result<(), Failure> {
 }
 
 fn wait_until_drained(client: &Client, node: &str, shards: u64) -> Result<(), Failure> {
-    let bar = bar(shards, "shards moved");
+    let bar = progress_bar(shards, "shards moved");
     let (mut previous_remaining, mut idle_polls) = (shards, 0);
     loop {
         let cluster = client.get::<ClusterAnswer>("/v1/cluster")?;

@@ -1,7 +1,7 @@
 //! The files of a playbook's directory, read as a node reads them.
 
 use crate::error::Failure;
-use crate::output::say;
+use crate::output::print_status;
 use node_playbooks::directory::{Directory, read_directory};
 use std::path::Path;
 
@@ -19,6 +19,6 @@ pub fn read_all(dir: &Path) -> Result<Directory, Failure> {
         return Err(Failure::Usage(format!("{}: not a directory", dir.display())));
     }
     let directory = read_directory(dir).map_err(|error| Failure::Usage(error.to_string()))?;
-    directory.ignored_note().iter().for_each(|note| say(note));
+    directory.ignored_note().iter().for_each(|note| print_status(note));
     Ok(directory)
 }

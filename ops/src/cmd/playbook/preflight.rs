@@ -4,7 +4,7 @@ use super::files::Files;
 use crate::client::{Client, TypedResponse};
 use crate::cmd::flags::CallArgs;
 use crate::error::Failure;
-use crate::output::{Shape, Show, Table, print, print_json, say};
+use crate::output::{OutputFormat, Show, Table, print, print_json, print_status};
 use clap::Args;
 use indicatif::ProgressBar;
 use node_api::preflight::{
@@ -53,11 +53,16 @@ pub struct FinishedPreflight {
 }
 
 /// Runs the preflight and prints its report. Fails if the findings should block activation.
-pub fn run(client: &Client, files: &Files, args: &PreflightArgs, format: Shape) -> Result<(), Failure> {
+pub fn run(
+    client: &Client,
+    files: &Files,
+    args: &PreflightArgs,
+    format: OutputFormat,
+) -> Result<(), Failure> {
     let finished = run_at_node(client, files, args)?;
     match format {
-        Shape::Json => print_json(&finished.response.json()),
-        Shape::Text => {
+        OutputFormat::Json => print_json(&finished.response.json()),
+        OutputFormat::Text => {
             print(&offers_table(&finished.report));
             finished.report.calendar.iter().for_each(|overlap| print(&format_overlap(overlap)));
             print(&render_underserved(&finished.report.underserved));
@@ -65,7 +70,7 @@ pub fn run(client: &Client, files: &Files, args: &PreflightArgs, format: Shape) 
             finished.report.findings.iter().for_each(|finding| print(&format_finding(finding)));
         }
     }
-    say(&summary(&finished));
+    print_status(&summary(&finished));
     check_findings(&finished, args)
 }
 
@@ -109,8 +114,8 @@ pub fn check_findings(finished: &FinishedPreflight, args: &PreflightArgs) -> Res
 /// Prints the first failures and warnings to stderr, most severe first.
 pub fn print_findings(finished: &FinishedPreflight) {
     let problems = finished.report.findings.iter().filter(|finding| finding.severity != "note");
-    problems.take(FINDINGS_PRINTED_MAX).for_each(|finding| say(&format_finding(finding)));
-    say(&summary(finished));
+    problems.take(FINDINGS_PRINTED_MAX).for_each(|finding| print_status(&format_finding(finding)));
+    print_status(&summary(finished));
 }
 
 /// Polls until the preflight ends. Fails if another one replaces it.

@@ -3,7 +3,7 @@
 use super::files::Files;
 use crate::cmd::flags::CallArgs;
 use crate::error::{Failure, file_failure};
-use crate::output::{Shape, print, print_json};
+use crate::output::{OutputFormat, print, print_json};
 use compiler::compile::id_of;
 use node_api::playbook::{PlaybookFilesAnswer, PlaybooksAnswer};
 use node_playbooks::directory::{is_playbook_file, list_directory};
@@ -48,8 +48,8 @@ pub fn run(PullArgs { dir, prune, call }: &PullArgs) -> Result<(), Failure> {
         written.map_err(|error| file_failure("write", &path, &error))?;
     }
     match format {
-        Shape::Json => print_json(&json!({"id": id, "files": names, "deleted": others})),
-        Shape::Text => print(&format_args!("playbook {id} is written to {}", dir.display())),
+        OutputFormat::Json => print_json(&json!({"id": id, "files": names, "deleted": others})),
+        OutputFormat::Text => print(&format_args!("playbook {id} is written to {}", dir.display())),
     }
     Ok(())
 }

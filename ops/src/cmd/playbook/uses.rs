@@ -2,7 +2,7 @@
 
 use crate::cmd::flags::CallArgs;
 use crate::error::Failure;
-use crate::output::{Show, Table, say};
+use crate::output::{Show, Table, print_status};
 use clap::Args;
 use node_api::uses::{Breakage, NEW_PHASE, UsedSection, UsesAnswer, UsesQuery};
 
@@ -37,7 +37,7 @@ pub fn run(args: UsesArgs) -> Result<(), Failure> {
 pub fn warn_of_breakages(breaks: &[Breakage]) {
     for breakage in breaks {
         let verb = if *breakage.code == *NEW_PHASE { "restarts" } else { "breaks" };
-        say(&format_args!("warning: this {verb} {}", breakage.to_string().show()));
+        print_status(&format_args!("warning: this {verb} {}", breakage.to_string().show()));
     }
 }
 

@@ -1,9 +1,9 @@
-//! `rapport store check`: whether a ScyllaDB or Cassandra cluster is fit to keep customers.
+//! `rapport store check`: checks that a ScyllaDB or Cassandra cluster can store customers safely.
 
 use super::recover::{damage, print_findings};
-use super::{KeyspaceArgs, keyspace_options, say_progress};
+use super::{KeyspaceArgs, keyspace_options, print_progress};
 use crate::error::Failure;
-use crate::output::{print, print_json, say};
+use crate::output::{print, print_json, print_status};
 use clap::Args;
 use serde_json::json;
 use std::collections::BTreeMap;
@@ -26,40 +26,40 @@ pub struct CheckArgs {
 
 pub(super) fn run(args: &CheckArgs) -> Result<(), Failure> {
     let options = keyspace_options(&args.keyspace)?;
-    let found = node::inspect_store(&options).map_err(Failure::Failed)?;
+    let inspection = node::inspect_store(&options).map_err(Failure::Failed)?;
     if !args.json {
-        for (address, version) in &found.servers {
+        for (address, version) in &inspection.servers {
             print(&format_args!("server {address}: {}", version.as_deref().unwrap_or("no answer")));
         }
-        found.warnings.iter().for_each(|warning| print(&format_args!("warning: {warning}")));
-        if found.warnings.is_empty() {
+        inspection.warnings.iter().for_each(|warning| print(&format_args!("warning: {warning}")));
+        if inspection.warnings.is_empty() {
             print(&"no warnings");
         }
     }
-    let data = args.data.then(|| node::Keyspace::connect(&options, say_progress)?.check());
+    let data = args.data.then(|| node::Keyspace::connect(&options, print_progress)?.check());
     let data = data.transpose().map_err(Failure::Failed)?;
     data.iter().filter(|_| !args.json).for_each(print_findings);
     let (mut passed, mut failed) = (0, BTreeMap::new());
     if args.contract {
-        say(&"running the store contract in a scratch keyspace rapport_check_*");
+        print_status(&"running the store contract in a scratch keyspace rapport_check_*");
         let mut report = |rule: &'static str, failure: Option<String>| {
-            say(&format_args!("{} {rule}", if failure.is_some() { "FAILED" } else { "ok" }));
+            print_status(&format_args!("{} {rule}", if failure.is_some() { "FAILED" } else { "ok" }));
             passed += usize::from(failure.is_none());
-            failed.extend(failure.map(|why| (rule, why)));
+            failed.extend(failure.map(|reason| (rule, reason)));
         };
         node::run_store_contract(&options, &mut report).map_err(Failure::Failed)?;
     }
     if args.json {
         let contract = args.contract.then(|| json!({"passed": passed, "failed": failed}));
         print_json(
-            &json!({"servers": found.servers, "warnings": found.warnings, "contract": contract, "data": data}),
+            &json!({"servers": inspection.servers, "warnings": inspection.warnings, "contract": contract, "data": data}),
         );
     } else if args.contract {
-        failed.iter().for_each(|(rule, why)| print(&format_args!("failed: {rule}: {why}")));
+        failed.iter().for_each(|(rule, reason)| print(&format_args!("failed: {rule}: {reason}")));
         print(&format_args!("contract: {passed} rules passed, {} failed", failed.len()));
     }
-    if data.is_some_and(|found| !damage(&found).is_empty()) {
-        say(&"the data is damaged: stop all nodes and run `rapport store recover`");
+    if data.is_some_and(|findings| !damage(&findings).is_empty()) {
+        print_status(&"the data is damaged: stop all nodes and run `rapport store recover`");
         return Err(Failure::AlreadyPrinted);
     }
     if failed.is_empty() { Ok(()) } else { Err(Failure::AlreadyPrinted) }

@@ -1,9 +1,9 @@
 //! `rapport store recover` and `rapport store promote`: each prints its plan, and carries it out with `--yes`.
 
-use super::{KeyspaceArgs, keyspace_options, say_progress};
+use super::{KeyspaceArgs, keyspace_options, print_progress};
 use crate::cmd::flags::optional_time;
 use crate::error::Failure;
-use crate::output::{print, print_json, say};
+use crate::output::{print, print_json, print_status};
 use clap::Args;
 use node::{Keyspace, KeyspaceReport, RecoveryOptions};
 use serde_json::json;
@@ -45,15 +45,15 @@ pub struct PromoteArgs {
 
 pub(super) fn recover(args: &RecoverArgs) -> Result<(), Failure> {
     let (options, recovery) = (keyspace_options(&args.keyspace)?, args.recovery()?);
-    let keyspace = Keyspace::connect(&options, say_progress).map_err(Failure::Failed)?;
-    args.carry_out(&options.keyspace, RECOVERY_STEPS, &|| keyspace.recover(&recovery).map(Some))
+    let keyspace = Keyspace::connect(&options, print_progress).map_err(Failure::Failed)?;
+    args.execute_plan(&options.keyspace, RECOVERY_STEPS, &|| keyspace.recover(&recovery).map(Some))
 }
 
 pub(super) fn promote(args: &PromoteArgs) -> Result<(), Failure> {
     let PromoteArgs { datacenter: to, repaired, recover: args } = args;
     let (mut options, recovery) = (keyspace_options(&args.keyspace)?, args.recovery()?);
     options.scylla_datacenter = Some(to.clone());
-    let keyspace = Keyspace::connect(&options, say_progress).map_err(Failure::Failed)?;
+    let keyspace = Keyspace::connect(&options, print_progress).map_err(Failure::Failed)?;
     let plan = keyspace.plan_promotion().map_err(Failure::Failed)?;
     let plan = plan.ok_or_else(|| {
         Failure::Failed(format!("data centre {to} is active already: start the nodes there"))
@@ -65,7 +65,7 @@ pub(super) fn promote(args: &PromoteArgs) -> Result<(), Failure> {
         }
         false => format!("make {to} active, and keep {from} as a standby"),
     };
-    args.carry_out(&options.keyspace, &steps, &|| match (plan.is_lost, *repaired) {
+    args.execute_plan(&options.keyspace, &steps, &|| match (plan.is_lost, *repaired) {
         (false, false) => Err(format!(
             "{from} still answers, and may have writes that {to} lacks: stop the nodes, run `nodetool repair -full` on each \
              server of {to} and pass --repaired; or stop the servers of {from} to give those writes up"
@@ -81,19 +81,21 @@ impl RecoverArgs {
         Ok(RecoveryOptions { features: node::FEATURES, since, skips_customers: self.skip_customers })
     }
 
-    fn carry_out(
+    fn execute_plan(
         &self,
         keyspace: &str,
         steps: &str,
         apply: &dyn Fn() -> Result<Option<KeyspaceReport>, String>,
     ) -> Result<(), Failure> {
         let plan = format!("check that no node serves keyspace {keyspace}; {steps}");
-        say(&format_args!("plan: {plan}"));
-        let found = if self.yes { apply().map_err(Failure::Failed)? } else { None };
+        print_status(&format_args!("plan: {plan}"));
+        let findings = if self.yes { apply().map_err(Failure::Failed)? } else { None };
         if self.json {
-            print_json(&json!({"plan": plan, "applied": self.yes, "paused": found.is_some(), "data": found}));
-        } else if let Some(found) = found {
-            print_findings(&found);
+            print_json(
+                &json!({"plan": plan, "applied": self.yes, "paused": findings.is_some(), "data": findings}),
+            );
+        } else if let Some(findings) = findings {
+            print_findings(&findings);
             print(
                 &"recovered, with sending paused: start the nodes with empty data directories, then run `rapport store replay`",
             );
@@ -107,23 +109,26 @@ impl RecoverArgs {
 }
 
 /// Each kind of damage that was found, with its count.
-pub(super) fn damage(found: &KeyspaceReport) -> Vec<String> {
+pub(super) fn damage(findings: &KeyspaceReport) -> Vec<String> {
     let counts = [
-        ("unreadable customers", found.unreadable),
-        ("customers with a missing change", found.missing_changes),
-        ("broken decision chains", found.broken_chains),
-        ("missing timers", found.missing_timers),
-        ("customers with tags that the dictionary lacks", found.unknown_tags),
-        ("customers whose epoch is too high", found.epochs_too_high),
+        ("unreadable customers", findings.unreadable),
+        ("customers with a missing change", findings.missing_changes),
+        ("broken decision chains", findings.broken_chains),
+        ("missing timers", findings.missing_timers),
+        ("customers with tags that the dictionary lacks", findings.unknown_tags),
+        ("customers whose epoch is too high", findings.epochs_too_high),
     ];
     let counts =
-        counts.into_iter().filter(|(_, count)| *count > 0).map(|(what, count)| format!("{what}: {count}"));
-    let playbooks = found.missing_playbooks.iter().map(|id| format!("missing playbook: {id}"));
-    counts.chain(playbooks).chain(found.unreadable_ids.iter().map(|id| format!("unreadable: {id}"))).collect()
+        counts.into_iter().filter(|(_, count)| *count > 0).map(|(label, count)| format!("{label}: {count}"));
+    let playbooks = findings.missing_playbooks.iter().map(|id| format!("missing playbook: {id}"));
+    counts
+        .chain(playbooks)
+        .chain(findings.unreadable_ids.iter().map(|id| format!("unreadable: {id}")))
+        .collect()
 }
 
-pub(super) fn print_findings(found: &KeyspaceReport) {
-    let newest = found.newest_write.map_or_else(|| "none".to_owned(), |at| at.0.to_string());
-    print(&format_args!("read {} customers and aliases; newest write: {newest}", found.customers));
-    damage(found).iter().for_each(|line| print(line));
+pub(super) fn print_findings(findings: &KeyspaceReport) {
+    let newest = findings.newest_write.map_or_else(|| "none".to_owned(), |at| at.0.to_string());
+    print(&format_args!("read {} customers and aliases; newest write: {newest}", findings.customers));
+    damage(findings).iter().for_each(|line| print(line));
 }

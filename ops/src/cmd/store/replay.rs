@@ -7,7 +7,7 @@ use crate::client::{Client, pages};
 use crate::cmd::flags::{CallArgs, optional_time};
 use crate::cmd::node::{node_failure, options_without_flags};
 use crate::error::{Failure, file_failure};
-use crate::output::{Shape, print, print_json, say};
+use crate::output::{OutputFormat, print, print_json, print_status};
 use clap::Args;
 use engine::command::journal::Erasure;
 use node::JournalKey;
@@ -22,12 +22,12 @@ use std::fs::File;
 use std::io::{BufRead, BufReader};
 use std::path::{Path, PathBuf};
 
-/// Bytes of lines in one request, about.
+/// Approximate maximum size of a request.
 const REQUEST_BYTES_MAX: usize = 256 << 10;
 /// Rejected lines that are printed; the rest is counted.
 const SHOWN_MAX: usize = 20;
-/// The types that are sent as they stand.
-const SENT: [&str; 5] = [
+/// The fact types that are forwarded unchanged.
+const FORWARDED_TYPES: [&str; 5] = [
     "rapport.consent",
     "rapport.erasure_request",
     "rapport.revocation",
@@ -51,27 +51,27 @@ pub struct ReplayArgs {
     call: CallArgs,
 }
 
-/// A fact, and where it stands.
+/// A fact with its file and line number.
 #[derive(Clone)]
 struct Line<'a> {
     fact: FactAnswer,
     /// When it was written to the log.
     recorded_at: Timestamp,
-    place: (&'a Path, usize),
+    location: (&'a Path, usize),
 }
 
-/// The lines that are not sent yet, and what became of the others.
+/// Batches journal lines into requests, and accumulates the results.
 struct Replay<'a> {
     client: Client,
     since: Option<Time>,
     lines: Vec<String>,
-    places: Vec<(&'a Path, usize)>,
-    done: JournalAnswer,
+    locations: Vec<(&'a Path, usize)>,
+    totals: JournalAnswer,
     rejected: usize,
 }
 
 pub fn run(args: &ReplayArgs) -> Result<(), Failure> {
-    let ((client, shape), since) =
+    let ((client, format), since) =
         (args.call.client_and_format(), optional_time("--since", args.since.as_deref())?);
     let options = options_without_flags(args.config.as_deref(), std::env::vars());
     let options = options.map_err(|error| node_failure(&error))?;
@@ -80,25 +80,25 @@ pub fn run(args: &ReplayArgs) -> Result<(), Failure> {
     let erasure_of = |id: &str| {
         keys.iter().filter_map(|key| erasures.get(&key.hash(id))).max_by_key(|line| line.recorded_at)
     };
-    let (lines, places, done) = Default::default();
-    let mut replay = Replay { client: client.clone(), since, lines, places, done, rejected: 0 };
-    // Consents of those who registered again under an erased id.
+    let (lines, locations, totals) = Default::default();
+    let mut replay = Replay { client: client.clone(), since, lines, locations, totals, rejected: 0 };
+    // Consents of customers who registered again under an erased id.
     let mut after_erasure = Vec::new();
-    each_line(args, since, &mut |line| {
+    for_each_line(args, since, &mut |line| {
         match line {
-            Ok(line) if !SENT.contains(&&*line.fact.kind) => {}
+            Ok(line) if !FORWARDED_TYPES.contains(&&*line.fact.kind) => {}
             Ok(line) => match line.fact.subject.as_deref().and_then(erasure_of) {
                 None => replay.push(&line)?,
                 Some(erasure) if erasure.recorded_at < line.recorded_at => after_erasure.push(line),
                 Some(_) => {}
             },
-            Err((place, why)) => replay.reject(place, &why),
+            Err((location, reason)) => replay.reject(location, &reason),
         }
         Ok(())
     })?;
     replay.send()?;
     if !erasures.is_empty() {
-        say(&"scanning all customers for those who were erased");
+        print_status(&"scanning all customers for those who were erased");
         let query = |cursor| SegmentQuery { limit: Some(1_000), cursor, ..SegmentQuery::default() };
         for page in pages(|cursor| client.query::<SegmentPage>("/v1/customers", &query(cursor))) {
             for id in page?.into_inner().customers {
@@ -115,13 +115,13 @@ pub fn run(args: &ReplayArgs) -> Result<(), Failure> {
     let (
         JournalAnswer { consents, erased, erasure_requests, revoked, blocklist_entries, vouchers, .. },
         rejected,
-    ) = (replay.done, replay.rejected);
-    match shape {
-        Shape::Json => print_json(&json!({
+    ) = (replay.totals, replay.rejected);
+    match format {
+        OutputFormat::Json => print_json(&json!({
             "consents": consents, "erased": erased, "revoked": revoked, "blocklist_entries": blocklist_entries,
             "vouchers": vouchers, "erasure_requests": erasure_requests, "rejected": rejected,
         })),
-        Shape::Text => print(&format_args!(
+        OutputFormat::Text => print(&format_args!(
             "{consents} consents recorded, {erased} customers erased, {revoked} tokens revoked, {blocklist_entries} blocklist \
              entries and {erasure_requests} changes to erasure requests written, {vouchers} voucher codes marked as issued; \
              {rejected} lines rejected\n\
@@ -138,25 +138,25 @@ fn latest_erasures<'a>(
     keys: &[JournalKey<'_>],
 ) -> Result<HashMap<Name, Line<'a>>, Failure> {
     let mut latest = HashMap::<Name, Line<'a>>::new();
-    each_line(args, since, &mut |line| {
+    for_each_line(args, since, &mut |line| {
         let Some(line) = line.ok().filter(|line| line.fact.kind == "rapport.erasure") else { return Ok(()) };
-        let wrong = |why: &str| {
+        let line_error = |reason: &str| {
             Failure::Usage(format!(
-                "{}: line {}: {why}; nothing was applied",
-                line.place.0.display(),
-                line.place.1
+                "{}: line {}: {reason}; nothing was applied",
+                line.location.0.display(),
+                line.location.1
             ))
         };
         let erasure: Erasure = serde_json::from_value(Json::Object(line.fact.data.clone()))
-            .map_err(|error| wrong(&error.to_string()))?;
+            .map_err(|error| line_error(&error.to_string()))?;
         if !erasure.hashes.is_empty() && keys.iter().all(|key| key.id() != erasure.key_id) {
-            return Err(wrong(&format!(
+            return Err(line_error(&format!(
                 "this erasure needs the key with the key_id {}: set it as RAPPORT_JOURNAL_KEY, or add it to journal_old_keys",
                 erasure.key_id
             )));
         }
         for hash in erasure.hashes {
-            if latest.get(&hash).is_none_or(|known| known.recorded_at < line.recorded_at) {
+            if latest.get(&hash).is_none_or(|existing| existing.recorded_at < line.recorded_at) {
                 latest.insert(hash, line.clone());
             }
         }
@@ -165,14 +165,14 @@ fn latest_erasures<'a>(
     Ok(latest)
 }
 
-/// A fact, or the place of a line that is none and why.
-type ReadLine<'a> = Result<Line<'a>, ((&'a Path, usize), String)>;
+/// A parsed line, or the location of an invalid one with the error.
+type LineResult<'a> = Result<Line<'a>, ((&'a Path, usize), String)>;
 
 /// Reads all files. Skips empty lines, and those that an erasure has overwritten.
-fn each_line<'a>(
+fn for_each_line<'a>(
     args: &'a ReplayArgs,
     since: Option<Time>,
-    take: &mut dyn FnMut(ReadLine<'a>) -> Result<(), Failure>,
+    visit: &mut dyn FnMut(LineResult<'a>) -> Result<(), Failure>,
 ) -> Result<(), Failure> {
     for path in &args.files {
         let failure = |error| file_failure("read", path, &error);
@@ -184,7 +184,7 @@ fn each_line<'a>(
             )));
         }
         for (index, text) in BufReader::new(file).split(b'\n').enumerate() {
-            let (text, place) = (text.map_err(failure)?, (path.as_path(), index + 1));
+            let (text, location) = (text.map_err(failure)?, (path.as_path(), index + 1));
             if text.trim_ascii().is_empty() || text.starts_with(b"{\"erased\":true") {
                 continue;
             }
@@ -192,10 +192,10 @@ fn each_line<'a>(
                 serde_json::from_slice::<FactAnswer>(&text).map_err(|error| format!("not a fact: {error}"));
             let line = fact.and_then(|fact| {
                 let position = FactPosition::parse(&fact.position).map_err(|_| "its position is damaged")?;
-                Ok(Line { fact, recorded_at: position.at(), place })
+                Ok(Line { fact, recorded_at: position.at(), location })
             });
             if !line.as_ref().is_ok_and(|line| since.is_some_and(|since| line.recorded_at < since.0)) {
-                take(line.map_err(|why| (place, why)))?;
+                visit(line.map_err(|reason| (location, reason)))?;
             }
         }
     }
@@ -205,34 +205,34 @@ fn each_line<'a>(
 impl<'a> Replay<'a> {
     fn push(&mut self, line: &Line<'a>) -> Result<(), Failure> {
         self.lines.push(json!(line.fact).to_string());
-        self.places.push(line.place);
+        self.locations.push(line.location);
         let bytes: usize = self.lines.iter().map(String::len).sum();
         if self.lines.len() < LINES_MAX && bytes < REQUEST_BYTES_MAX { Ok(()) } else { self.send() }
     }
 
     fn send(&mut self) -> Result<(), Failure> {
-        let (lines, places) = (std::mem::take(&mut self.lines), std::mem::take(&mut self.places));
+        let (lines, locations) = (std::mem::take(&mut self.lines), std::mem::take(&mut self.locations));
         if lines.is_empty() {
             return Ok(());
         }
         let body = JournalLines { lines, since: self.since };
-        let answer = self.client.post::<JournalAnswer>("/v1/journal/replay", &body)?.into_inner();
-        self.done.consents += answer.consents;
-        self.done.erased += answer.erased;
-        self.done.erasure_requests += answer.erasure_requests;
-        self.done.revoked += answer.revoked;
-        self.done.blocklist_entries += answer.blocklist_entries;
-        self.done.vouchers += answer.vouchers;
-        for rejected in answer.rejected {
-            self.reject(places.get(rejected.index).copied().unwrap_or(places[0]), &rejected.detail);
+        let response = self.client.post::<JournalAnswer>("/v1/journal/replay", &body)?.into_inner();
+        self.totals.consents += response.consents;
+        self.totals.erased += response.erased;
+        self.totals.erasure_requests += response.erasure_requests;
+        self.totals.revoked += response.revoked;
+        self.totals.blocklist_entries += response.blocklist_entries;
+        self.totals.vouchers += response.vouchers;
+        for rejected in response.rejected {
+            self.reject(locations.get(rejected.index).copied().unwrap_or(locations[0]), &rejected.detail);
         }
         Ok(())
     }
 
-    fn reject(&mut self, (file, line): (&Path, usize), why: &str) {
+    fn reject(&mut self, (file, line): (&Path, usize), reason: &str) {
         self.rejected += 1;
         if self.rejected <= SHOWN_MAX {
-            say(&format_args!("{}: line {line}: {why}", file.display()));
+            print_status(&format_args!("{}: line {line}: {reason}", file.display()));
         }
     }
 }
