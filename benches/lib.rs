@@ -1,10 +1,10 @@
 //! Shared code of the Rust benchmarks, which `README.md` lists.
 
-/// The program's own allocator, for benchmarks that say `use benches as _`: those that ask what the program takes time for.
+/// The production allocator. Benchmarks that measure time link it with `use benches as _`.
 #[global_allocator]
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 
-/// CPU seconds that this process took so far.
+/// CPU seconds used by this process so far.
 pub fn cpu_seconds() -> f64 {
     let stat = std::fs::read_to_string("/proc/self/stat").unwrap_or_default();
     let after_name = stat.rsplit(')').next().unwrap_or_default();

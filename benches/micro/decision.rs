@@ -23,7 +23,7 @@ mod plain;
 mod tiers;
 
 use benches as _;
-use catalogue::{Catalogue, RuleWidth, TagLaw};
+use catalogue::{Catalogue, RuleWidth, TagDistribution};
 use criterion::{BenchmarkId, Criterion};
 use engine::customer::Customer;
 use engine::decision::full_scan::FullScan;
@@ -36,11 +36,11 @@ use std::hint::black_box;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-const WORKLOADS: [(&str, TagLaw, RuleWidth); 4] = [
-    ("even tags, wide rules", TagLaw::Even, RuleWidth::Wide),
-    ("even tags, narrow rules", TagLaw::Even, RuleWidth::Narrow),
-    ("Zipf tags, wide rules", TagLaw::Zipf, RuleWidth::Wide),
-    ("Zipf tags, narrow rules", TagLaw::Zipf, RuleWidth::Narrow),
+const WORKLOADS: [(&str, TagDistribution, RuleWidth); 4] = [
+    ("even tags, wide rules", TagDistribution::Uniform, RuleWidth::Wide),
+    ("even tags, narrow rules", TagDistribution::Uniform, RuleWidth::Narrow),
+    ("Zipf tags, wide rules", TagDistribution::Zipf, RuleWidth::Wide),
+    ("Zipf tags, narrow rules", TagDistribution::Zipf, RuleWidth::Narrow),
 ];
 
 fn main() {
@@ -56,7 +56,7 @@ fn main() {
         .measurement_time(Duration::from_secs(2))
         .configure_from_args();
     for (name, distribution, width) in WORKLOADS {
-        run_workload(&mut criterion, name, &Catalogue::of(offers, distribution, width), quick);
+        run_workload(&mut criterion, name, &Catalogue::new(offers, distribution, width), quick);
     }
     print_scaling_curve(if quick { &[100, 400] } else { &[1_000, 5_000, 20_000, 40_000, 100_000] }, quick);
     criterion.final_summary();
@@ -64,7 +64,7 @@ fn main() {
 
 /// Compares outbound decisions using all model tiers with those using only the first.
 fn compare_tiers(offers: usize, quick: bool) {
-    let mut catalogue = Catalogue::of(offers, TagLaw::Zipf, RuleWidth::Wide);
+    let mut catalogue = Catalogue::new(offers, TagDistribution::Zipf, RuleWidth::Wide);
     catalogue.request.direction = Direction::Outbound;
     let playbook = Arc::get_mut(&mut catalogue.playbook).expect("nobody else has it");
     playbook.learning = Learning::Smoothed { strength: STRENGTH_DEFAULT, model: ModelChoice::Central };
@@ -118,8 +118,8 @@ fn decide_with_form(catalogue: &Catalogue, customer: &Customer, form: SumStrateg
 
 fn run_workload(criterion: &mut Criterion, name: &str, catalogue: &Catalogue, quick: bool) {
     let customers: Vec<Customer> = catalogue.customers();
-    let baselines: Vec<plain::Known<'_>> =
-        customers.iter().map(|customer| plain::Known::of(customer, catalogue)).collect();
+    let baselines: Vec<plain::ScanInputs<'_>> =
+        customers.iter().map(|customer| plain::ScanInputs::new(customer, catalogue)).collect();
     let methods: [(&str, &dyn Fn(usize)); 7] = [
         ("baseline: rules first", &|customer_ix| {
             drop(black_box(plain::rules_first(&baselines[customer_ix])))
@@ -187,10 +187,10 @@ fn print_scaling_curve(sizes: &[usize], quick: bool) {
     println!("{:<26} {:>10} {:>12} {:>14} {:>12}", "curve", "offers", "whole us", "rules first us", "ratio");
     for (name, distribution, width) in WORKLOADS {
         for offers in sizes {
-            let catalogue = Catalogue::of(*offers, distribution, width);
+            let catalogue = Catalogue::new(*offers, distribution, width);
             let customers = catalogue.customers();
-            let baselines: Vec<plain::Known<'_>> =
-                customers.iter().map(|customer| plain::Known::of(customer, &catalogue)).collect();
+            let baselines: Vec<plain::ScanInputs<'_>> =
+                customers.iter().map(|customer| plain::ScanInputs::new(customer, &catalogue)).collect();
             let methods: [&dyn Fn(usize); 2] =
                 [&|customer_ix| decide_resident(&catalogue, customer_ix), &|customer_ix| {
                     drop(black_box(plain::rules_first(&baselines[customer_ix])));

@@ -1,4 +1,4 @@
-//! Question: how long does the planner take to say what should move, beside asking the ring where every shard should be?
+//! The time to plan shard moves, compared with computing every shard's position on the hash ring.
 //!
 //! Size: 16,384 shards and 200 nodes: all shards on the first node (a cluster just grown), one node lost, one node new,
 //! nothing to do. Budget: 50 ms each, half a minute in all.
@@ -44,7 +44,7 @@ fn grow(state: &mut State, nodes: std::ops::Range<usize>) {
     }
 }
 
-fn planned(state: &State) -> Plan {
+fn plan_moves(state: &State) -> Plan {
     let policy = Policy::default();
     plan(PlannerInput {
         members: &state.members,
@@ -54,13 +54,17 @@ fn planned(state: &State) -> Plan {
     })
 }
 
-/// Carries a plan out.
+/// Plans the moves and applies them.
 fn settle(state: &mut State) {
-    let moves = planned(state).moves;
-    let ended = moves.iter().map(|one| (one.shard, one.epoch)).collect();
-    let begun = moves.into_iter().map(|one| Move { shard: one.shard, epoch: one.epoch, to: one.to });
-    apply(state, &Command::BeginHandovers(begun.collect()));
-    apply(state, &Command::CompleteHandovers(ended));
+    let moves = plan_moves(state).moves;
+    let completed = moves.iter().map(|shard_move| (shard_move.shard, shard_move.epoch)).collect();
+    let started = moves.into_iter().map(|shard_move| Move {
+        shard: shard_move.shard,
+        epoch: shard_move.epoch,
+        to: shard_move.to,
+    });
+    apply(state, &Command::BeginHandovers(started.collect()));
+    apply(state, &Command::CompleteHandovers(completed));
 }
 
 fn planner(c: &mut Criterion) {
@@ -79,8 +83,8 @@ fn planner(c: &mut Criterion) {
     for (name, state) in
         [("all on one", grown), ("one lost", one_lost), ("one new", one_new), ("nothing to do", settled)]
     {
-        println!("{name}: {} moves", planned(&state).moves.len());
-        group.bench_function(name, |b| b.iter(|| planned(black_box(&state))));
+        println!("{name}: {} moves", plan_moves(&state).moves.len());
+        group.bench_function(name, |b| b.iter(|| plan_moves(black_box(&state))));
     }
     let nodes: Vec<NodeId> = (0..NODES).map(node).collect();
     group.bench_function("the ring alone", |b| {

@@ -17,19 +17,20 @@ use std::collections::HashMap;
 use std::process::{Command, ExitCode};
 
 const CUSTOMERS: usize = 2_000;
-/// From so many customers on the process's memory is theirs, and not that of the program.
-const JUDGED_FROM: usize = 100_000;
+/// From this many customers on, the program's own memory is negligible.
+const BUDGET_CUSTOMERS_MIN: usize = 100_000;
 const OVERHEAD_BYTES_MAX: f64 = 128.0;
 const CUSTOMERS_PER_SHARD: usize = 61;
-/// Customers differ in what they know as these do.
+/// The number of distinct customer states.
 const KINDS: usize = 64;
 
 fn main() -> ExitCode {
     let arguments: Vec<String> = std::env::args().collect();
-    let after =
-        |flag: &str| arguments.iter().position(|one| one == flag).and_then(|ix| arguments.get(ix + 1));
-    let customers = after("--customers").map_or(CUSTOMERS, |count| count.parse().expect("a count"));
-    match after("--fill").map(String::as_str) {
+    let flag_value = |flag: &str| {
+        arguments.iter().position(|argument| argument == flag).and_then(|ix| arguments.get(ix + 1))
+    };
+    let customers = flag_value("--customers").map_or(CUSTOMERS, |count| count.parse().expect("a count"));
+    match flag_value("--fill").map(String::as_str) {
         Some("shards") => fill_shards(customers),
         Some(_) => fill_map(customers),
         None => return compare(customers),
@@ -37,28 +38,29 @@ fn main() -> ExitCode {
     ExitCode::SUCCESS
 }
 
-/// Fills both, each in a process of its own, and judges.
+/// Measures both containers, each in its own process, and checks the budget.
 fn compare(customers: usize) -> ExitCode {
     println!("{customers} customers, bytes each: state, counted beside it, taken beside it by the process");
-    let shards = filled("shards", customers);
-    let map = filled("map", customers);
+    let shards = measure_in_subprocess("shards", customers);
+    let map = measure_in_subprocess("map", customers);
     println!("beside a plain map: {:.2} of what it takes", (shards.0 + shards.1) / (map.0 + map.1));
-    if customers >= JUDGED_FROM && shards.1 > OVERHEAD_BYTES_MAX {
+    if customers >= BUDGET_CUSTOMERS_MIN && shards.1 > OVERHEAD_BYTES_MAX {
         eprintln!("more than {OVERHEAD_BYTES_MAX} bytes beside the state of a customer");
         return ExitCode::FAILURE;
     }
     ExitCode::SUCCESS
 }
 
-/// State, and what was taken beside it, bytes a customer.
-fn filled(what: &str, customers: usize) -> (f64, f64) {
-    let this = std::env::current_exe().expect("this program");
-    let output = Command::new(this).args(["--fill", what, "--customers", &customers.to_string()]).output();
+/// Returns the state bytes and the overhead bytes per customer.
+fn measure_in_subprocess(container: &str, customers: usize) -> (f64, f64) {
+    let executable = std::env::current_exe().expect("this program");
+    let output =
+        Command::new(executable).args(["--fill", container, "--customers", &customers.to_string()]).output();
     let output = output.expect("a second process");
     assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
     let line = String::from_utf8(output.stdout).expect("text");
-    print!("{what:<8}{line}");
-    let numbers: Vec<f64> = line.split_whitespace().filter_map(|word| word.parse().ok()).collect();
+    print!("{container:<8}{line}");
+    let numbers: Vec<f64> = line.split_whitespace().filter_map(|token| token.parse().ok()).collect();
     (numbers[0], *numbers.last().expect("numbers"))
 }
 
@@ -70,43 +72,47 @@ fn fill_shards(customers: usize) {
     for n in 0..customers {
         let id = CustomerId::new(&id(n)).expect("an id");
         let bytes = kinds[n % KINDS].as_slice().into();
-        let snapshot = Snapshot::check(bytes).expect("whole");
+        let snapshot = Snapshot::check(bytes).expect("the snapshot is valid");
         shards[(id.hash64() % shard_count as u64) as usize].insert(&id, snapshot, 1);
     }
-    let taken = resident_set_bytes() - before;
-    let counted: u64 = shards.iter().map(|shard| shard.size().1).sum();
+    let rss_growth = resident_set_bytes() - before;
+    let accounted: u64 = shards.iter().map(|shard| shard.size().1).sum();
     assert_eq!(shards.iter().map(|shard| shard.size().0).sum::<u64>(), customers as u64);
-    print_report(customers, &kinds, Some(counted), taken);
+    print_report(customers, &kinds, Some(accounted), rss_growth);
 }
 
 fn fill_map(customers: usize) {
     let kinds = kinds();
     let before = resident_set_bytes();
     let map: HashMap<String, Vec<u8>> = (0..customers).map(|n| (id(n), kinds[n % KINDS].clone())).collect();
-    let taken = resident_set_bytes() - before;
+    let rss_growth = resident_set_bytes() - before;
     assert_eq!(map.len(), customers);
-    print_report(customers, &kinds, None, taken);
+    print_report(customers, &kinds, None, rss_growth);
 }
 
-fn print_report(customers: usize, kinds: &[Vec<u8>], counted: Option<u64>, taken: u64) {
+fn print_report(customers: usize, kinds: &[Vec<u8>], accounted: Option<u64>, rss_growth: u64) {
     let state: usize = (0..customers).map(|n| kinds[n % KINDS].len()).sum();
-    let beside = |bytes: u64| (bytes as f64 - state as f64) / customers as f64;
-    let counted = counted.map_or_else(|| "-".to_owned(), |bytes| format!("{:.1}", beside(bytes)));
-    println!("{:.1} state {counted} counted beside {:.1}", state as f64 / customers as f64, beside(taken));
+    let overhead = |bytes: u64| (bytes as f64 - state as f64) / customers as f64;
+    let accounted = accounted.map_or_else(|| "-".to_owned(), |bytes| format!("{:.1}", overhead(bytes)));
+    println!(
+        "{:.1} state {accounted} counted beside {:.1}",
+        state as f64 / customers as f64,
+        overhead(rss_growth)
+    );
 }
 
-/// As long as a telephone number.
+/// An id with the length of a phone number.
 fn id(n: usize) -> String {
     format!("+4917{n:09}")
 }
 
 /// Encoded customers of 600 tags. Their tags differ in the second half, as customers' do.
 fn kinds() -> Vec<Vec<u8>> {
-    let known = mix::typical();
+    let samples = mix::typical();
     let kind = |kind: usize| {
         let mut customer = Customer::new(&CustomerId::new("somebody").expect("an id"));
-        let others = mix::vector(&known[kind..]);
-        *customer.tags = mix::vector(&known[..kind]);
+        let others = mix::vector(&samples[kind..]);
+        *customer.tags = mix::vector(&samples[..kind]);
         for entry in others.iter() {
             customer.tags.put(entry.number, entry.value.clone(), entry.as_of, others.source(entry));
         }

@@ -1,12 +1,10 @@
-//! Question: what does the store over CQL cost over the driver itself writing the same bytes in as many statements, and how
-//! many bytes does an event write?
+//! The overhead of the CQL store over the bare driver writing the same bytes in as many statements, and the bytes written per event.
 //!
-//! Size: 2,000 customers, snapshots of 2.5 KB that change as a whole (incompressible) or as a turn changes them (real
-//! snapshots of 600 tags, one event with five updates), alone or with the rows of a decision and its contact; 1 and 64 callers at
-//! once. The server is the one that RAPPORT_TEST_CQL names; without it nothing is measured. Baseline in the same run, against the
-//! same server: the driver's prepared insert of one cell, and its unlogged batch of as many inserts of as many bytes as a turn with
-//! rows has; and the driver alone with the very statement by which the store writes a customer, so that what the table of customers
-//! costs the server meets both sides. Budget: three minutes; the store reaches 0.8 of the baseline, and an event writes a quarter of a snapshot.
+//! Size: 2,000 customers with 2.5 KB snapshots that change completely (incompressible) or as in a real turn (600 tags, one event with five
+//! updates), with or without the rows of a decision and its contact; 1 and 64 concurrent callers. Skipped unless `RAPPORT_TEST_CQL` names a
+//! server. Baselines in the same run, on the same server: the driver's prepared insert of one cell; its unlogged batch with as many inserts
+//! and bytes as a turn with rows; and the driver executing the store's own statement, so that both sides pay for the customers table.
+//! Budget: three minutes; the store reaches 0.8 of the baseline, and an event writes a quarter of a snapshot.
 
 use compiler::compile::compile;
 use criterion::{BenchmarkId, Criterion, Throughput, criterion_group, criterion_main};
@@ -37,11 +35,11 @@ use tokio::task::JoinSet;
 
 const CUSTOMERS: u64 = 2000;
 const SNAPSHOT_BYTES: usize = 2500;
-/// What a decision's row holds beside the snapshot it was taken on, and a contact's row.
+/// A decision's row includes the snapshot that it was based on.
 const DECISION_BYTES: usize = SNAPSHOT_BYTES + 700;
 const CONTACT_BYTES: usize = 150;
 const CALLERS: [u64; 2] = [1, 64];
-/// Events of the count of bytes: four rounds of the ring.
+/// Events over which the written bytes are averaged: four cycles of the store's ring of changes.
 const EVENTS: u64 = 64;
 
 /// SplitMix64: spreads numbers over all 64 bits.
@@ -52,21 +50,21 @@ fn spread(n: u64) -> u64 {
     z ^ (z >> 31)
 }
 
-/// Where the driver alone writes.
+/// The table that the bare driver writes to.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum To {
-    /// A table of one cell, by an insert.
+enum TargetTable {
+    /// An insert into a table with one value column.
     Plain,
     /// The table of customers, as the store does.
     Customers,
 }
 
-/// What a turn writes.
+/// Determines which rows a turn writes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Turned {
+enum TurnKind {
     /// Only the snapshot, as after an event.
     State,
-    /// And the rows of a decision and its contact: four statements in one request.
+    /// Also the rows of a decision and its contact: four statements in one request.
     Decision,
 }
 
@@ -87,7 +85,7 @@ fn key(n: u64) -> CustomerKey {
     CustomerKey { hash: spread(n), id: format!("customer-{n}").into() }
 }
 
-/// The store, the driver, and where each customer is.
+/// The store, the bare driver, and each customer's last saved state.
 struct Bench {
     runtime: Runtime,
     store: Arc<Scylla>,
@@ -100,7 +98,7 @@ struct Bench {
 }
 
 impl Bench {
-    fn over(server: &str) -> Bench {
+    fn connect(server: &str) -> Bench {
         let runtime = tokio::runtime::Builder::new_multi_thread().worker_threads(2).enable_all().build();
         let runtime = runtime.expect("threads");
         let options = ScyllaOptions {
@@ -148,7 +146,7 @@ impl Bench {
         &mut self,
         rounds: u64,
         callers: u64,
-        turned: Turned,
+        turn_kind: TurnKind,
         change: impl Fn(u64, &Option<StoredCustomer>) -> Arc<[u8]>,
     ) -> Duration {
         let mut tasks: Vec<Vec<Save>> = (0..callers).map(|_| Vec::new()).collect();
@@ -172,7 +170,7 @@ impl Bench {
                     plans: vec![],
                     facts: None,
                 };
-                if turned == Turned::Decision {
+                if turn_kind == TurnKind::Decision {
                     let (id, at_ms) = (format!("row-{}", self.turn), self.turn as i64);
                     let body = noise(self.turn, CONTACT_BYTES);
                     save.contacts.push(ContactRow { contact_id: id.clone(), at_ms, body });
@@ -199,11 +197,11 @@ impl Bench {
         })
     }
 
-    /// As many inserts of as many bytes by the driver alone.
-    fn insert(&mut self, rounds: u64, callers: u64, turned: Turned) -> Duration {
-        match turned {
-            Turned::State => self.write_one(rounds, callers, To::Plain),
-            Turned::Decision => self.insert_four(rounds, callers),
+    /// The baseline: the bare driver inserts the same number of rows and bytes.
+    fn insert(&mut self, rounds: u64, callers: u64, turn_kind: TurnKind) -> Duration {
+        match turn_kind {
+            TurnKind::State => self.write_one(rounds, callers, TargetTable::Plain),
+            TurnKind::Decision => self.insert_four(rounds, callers),
         }
     }
 
@@ -245,8 +243,8 @@ impl Bench {
         })
     }
 
-    /// One cell a turn.
-    fn write_one(&mut self, rounds: u64, callers: u64, to: To) -> Duration {
+    /// Writes one cell per turn.
+    fn write_one(&mut self, rounds: u64, callers: u64, table: TargetTable) -> Duration {
         type Cell = (i64, Arc<[u8]>, String);
         let mut tasks: Vec<Vec<Cell>> = (0..callers).map(|_| Vec::new()).collect();
         for _ in 0..rounds {
@@ -257,7 +255,7 @@ impl Bench {
             }
         }
         let session = &self.session;
-        let statement = if to == To::Customers { &self.update } else { &self.insert };
+        let statement = if table == TargetTable::Customers { &self.update } else { &self.insert };
         self.runtime.block_on(async {
             let start = now();
             let mut running = JoinSet::new();
@@ -265,9 +263,11 @@ impl Bench {
                 let (session, statement) = (Arc::clone(session), statement.clone());
                 running.spawn(async move {
                     for (at, body, id) in rows {
-                        let written = match to {
-                            To::Customers => session.execute_unpaged(&statement, (at, &body[..], id)).await,
-                            To::Plain => session.execute_unpaged(&statement, (id, &body[..])).await,
+                        let written = match table {
+                            TargetTable::Customers => {
+                                session.execute_unpaged(&statement, (at, &body[..], id)).await
+                            }
+                            TargetTable::Plain => session.execute_unpaged(&statement, (id, &body[..])).await,
                         };
                         written.expect("written");
                     }
@@ -280,23 +280,23 @@ impl Bench {
 }
 
 fn saves(criterion: &mut Criterion, server: &str) {
-    let mut bench = Bench::over(server);
-    // The server compiles what it does often while it does it; both sides get the same start.
-    for turned in [Turned::State, Turned::Decision] {
-        bench.save(40, 64, turned, |turn, _| incompressible(turn));
-        bench.insert(40, 64, turned);
+    let mut bench = Bench::connect(server);
+    // Warm up the server's JIT compiler equally for both sides.
+    for turn_kind in [TurnKind::State, TurnKind::Decision] {
+        bench.save(40, 64, turn_kind, |turn, _| incompressible(turn));
+        bench.insert(40, 64, turn_kind);
     }
     for callers in CALLERS {
         let mut group = criterion.benchmark_group(format!("{callers} callers"));
         group.throughput(Throughput::Elements(callers));
         group.bench_function(BenchmarkId::from_parameter("the driver inserts 2.5 KB"), |bencher| {
-            bencher.iter_custom(|rounds| bench.insert(rounds, callers, Turned::State));
+            bencher.iter_custom(|rounds| bench.insert(rounds, callers, TurnKind::State));
         });
         group.bench_function(
             BenchmarkId::from_parameter("the store saves 2.5 KB, all of it new"),
             |bencher| {
                 bencher.iter_custom(|rounds| {
-                    bench.save(rounds, callers, Turned::State, |turn, _| incompressible(turn))
+                    bench.save(rounds, callers, TurnKind::State, |turn, _| incompressible(turn))
                 });
             },
         );
@@ -304,13 +304,13 @@ fn saves(criterion: &mut Criterion, server: &str) {
             BenchmarkId::from_parameter("the store saves 200 new bytes of 2.5 KB"),
             |bencher| {
                 bencher.iter_custom(|rounds| {
-                    bench.save(rounds, callers, Turned::State, |turn, before| {
+                    bench.save(rounds, callers, TurnKind::State, |turn, before| {
                         let mut bytes = before
                             .as_ref()
                             .map_or_else(|| incompressible(turn), |before| before.snapshot.clone())
                             .to_vec();
-                        let at = turn as usize * 97 % (SNAPSHOT_BYTES - 200);
-                        bytes[at..at + 200].copy_from_slice(&incompressible(turn)[..200]);
+                        let offset = turn as usize * 97 % (SNAPSHOT_BYTES - 200);
+                        bytes[offset..offset + 200].copy_from_slice(&incompressible(turn)[..200]);
                         bytes.into()
                     })
                 });
@@ -318,38 +318,38 @@ fn saves(criterion: &mut Criterion, server: &str) {
         );
         group.finish();
     }
-    // Whatever the rounds above did to the machine, these meet both sides alike.
+    // Paired runs, so that any after-effects of the rounds above affect both sides alike.
     for callers in CALLERS {
-        for turned in [Turned::State, Turned::Decision] {
-            let inserts = |bench: &mut Bench, rounds| bench.insert(rounds, callers, turned);
-            paired(&mut bench, callers, turned, "the driver's", inserts);
+        for turn_kind in [TurnKind::State, TurnKind::Decision] {
+            let inserts = |bench: &mut Bench, rounds| bench.insert(rounds, callers, turn_kind);
+            compare_paired(&mut bench, callers, turn_kind, "the driver's", inserts);
         }
-        let same = |bench: &mut Bench, rounds| bench.write_one(rounds, callers, To::Customers);
-        paired(&mut bench, callers, Turned::State, "the driver's with the same statement", same);
+        let same = |bench: &mut Bench, rounds| bench.write_one(rounds, callers, TargetTable::Customers);
+        compare_paired(&mut bench, callers, TurnKind::State, "the driver's with the same statement", same);
     }
 }
 
-/// Short runs of both in turn: whatever else the machine does meets both alike.
-fn paired(
+/// Alternates short runs of the store and the baseline, so that machine noise affects both alike.
+fn compare_paired(
     bench: &mut Bench,
     callers: u64,
-    turned: Turned,
-    whose: &str,
+    turn_kind: TurnKind,
+    baseline_name: &str,
     baseline: impl Fn(&mut Bench, u64) -> Duration,
 ) {
     let (rounds, pairs) = (2048 / callers, 15);
     let mut ratios: Vec<f64> = (0..pairs)
         .map(|pair| {
-            // Who comes second finds the server warmer, or busier with what the first one left: they take turns.
+            // Alternate the order: the second run finds the server warmer, or still busy with the first.
             let first = (pair % 2 == 0).then(|| baseline(bench, rounds));
-            let store = bench.save(rounds, callers, turned, |turn, _| incompressible(turn));
+            let store = bench.save(rounds, callers, turn_kind, |turn, _| incompressible(turn));
             let plain = first.unwrap_or_else(|| baseline(bench, rounds));
             plain.as_secs_f64() / store.as_secs_f64()
         })
         .collect();
     ratios.sort_by(f64::total_cmp);
     eprintln!(
-        "{callers} callers, {turned:?}: the store's rate is {:.2} of {whose} (median of {pairs} pairs, {:.2} to {:.2})",
+        "{callers} callers, {turn_kind:?}: the store's rate is {:.2} of {baseline_name} (median of {pairs} pairs, {:.2} to {:.2})",
         ratios[pairs / 2],
         ratios[0],
         ratios[pairs - 1]
@@ -373,7 +373,7 @@ fn active(tags: usize) -> PlaybookState {
     );
     match compile(&[("bench.yaml".to_owned(), text)], &Dictionary::default()) {
         Ok(compiled) => PlaybookState::new(Arc::new(compiled.playbook), at(0)),
-        Err(mistakes) => panic!("{}", mistakes[0]),
+        Err(diagnostics) => panic!("{}", diagnostics[0]),
     }
 }
 
@@ -382,7 +382,7 @@ fn at(minutes: i64) -> Timestamp {
 }
 
 /// Successive snapshots of a customer with 600 tags and one event every seven minutes.
-fn life() -> Vec<Arc<[u8]>> {
+fn snapshot_history() -> Vec<Arc<[u8]>> {
     let (id, active) = (CustomerId::new("ann").expect("an id"), active(600));
     let mut customer = Customer::new(&id);
     let set = (0..600).map(|n| (format!("t{n}"), Value::Number(((n * 37) % 100) as f64 + 0.5))).collect();
@@ -414,26 +414,26 @@ fn life() -> Vec<Arc<[u8]>> {
     snapshots
 }
 
-/// Counts what goes to the server over its connections.
-fn counting(server: &str) -> (String, Arc<AtomicU64>) {
+/// Starts a TCP proxy that counts the bytes sent to the server.
+fn start_counting_proxy(server: &str) -> (String, Arc<AtomicU64>) {
     let listener = TcpListener::bind("127.0.0.1:0").expect("a port");
     let (address, count) = (listener.local_addr().expect("bound").to_string(), Arc::new(AtomicU64::new(0)));
     let (server, counted) = (server.to_owned(), Arc::clone(&count));
     std::thread::spawn(move || {
         for client in listener.incoming().flatten() {
             let upstream = TcpStream::connect(&server).expect("the server");
-            carry(
+            forward(
                 client.try_clone().expect("a socket"),
                 upstream.try_clone().expect("a socket"),
                 Some(Arc::clone(&counted)),
             );
-            carry(upstream, client, None);
+            forward(upstream, client, None);
         }
     });
     (address, count)
 }
 
-fn carry(mut from: TcpStream, mut to: TcpStream, count: Option<Arc<AtomicU64>>) {
+fn forward(mut from: TcpStream, mut to: TcpStream, count: Option<Arc<AtomicU64>>) {
     std::thread::spawn(move || {
         let mut bytes = vec![0; 64 << 10];
         while let Ok(read @ 1..) = from.read(&mut bytes) {
@@ -447,12 +447,12 @@ fn carry(mut from: TcpStream, mut to: TcpStream, count: Option<Arc<AtomicU64>>) 
     });
 }
 
-/// What an event sends, whole snapshots and changes, over the same wire.
-fn bytes_an_event(server: &str) {
-    let (wire, count) = counting(server);
-    let bench = Bench::over(&wire);
-    let snapshots = life();
-    let sent = |says_what_it_replaces: bool, n: u64| {
+/// Compares the bytes sent per event with full snapshots and with deltas.
+fn print_bytes_per_event(server: &str) {
+    let (proxy, count) = start_counting_proxy(server);
+    let bench = Bench::connect(&proxy);
+    let snapshots = snapshot_history();
+    let bytes_sent = |use_deltas: bool, n: u64| {
         bench.runtime.block_on(async {
             let mut before = None;
             let mut first = 0;
@@ -463,7 +463,7 @@ fn bytes_an_event(server: &str) {
                     fence: Fence(1),
                     revision,
                     snapshot: Arc::clone(snapshot),
-                    before: before.filter(|_| says_what_it_replaces),
+                    before: before.filter(|_| use_deltas),
                     contacts: vec![],
                     decisions: vec![],
                     plans: vec![],
@@ -478,7 +478,7 @@ fn bytes_an_event(server: &str) {
             (count.load(Ordering::Acquire) - first) / EVENTS
         })
     };
-    let (whole, changes) = (sent(false, 1), sent(true, 2));
+    let (whole, changes) = (bytes_sent(false, 1), bytes_sent(true, 2));
     eprintln!(
         "an event on a snapshot of {} bytes sends {whole} bytes whole, {changes} as changes: {:.1} times fewer",
         snapshots[EVENTS as usize].len(),
@@ -491,7 +491,7 @@ fn all(criterion: &mut Criterion) {
         eprintln!("skipped: RAPPORT_TEST_CQL names no CQL server");
         return;
     };
-    bytes_an_event(&server);
+    print_bytes_per_event(&server);
     saves(criterion, &server);
 }
 

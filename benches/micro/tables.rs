@@ -21,36 +21,36 @@ use storage::{EvidenceStore, Memory};
 
 const IMPRESSIONS_PER_MINUTE: u64 = 700;
 const WEEK_MINUTES: u64 = 7 * 24 * 60;
-/// One a day, and one whenever outcomes have grown by a fiftieth.
-const MODELS_A_YEAR: usize = 365 + 750;
+/// One per day, and one whenever the outcomes have grown by 2 %.
+const MODELS_PER_YEAR: usize = 365 + 750;
 
-fn drawn(of: impl Hash) -> u64 {
+fn pseudo_random(key: impl Hash) -> u64 {
     let mut hasher = DefaultHasher::new();
-    of.hash(&mut hasher);
+    key.hash(&mut hasher);
     hasher.finish()
 }
 
 fn impression(playbook: &Playbook, number: u64, now: Timestamp) -> OutcomeChange {
-    let offer = &playbook.offers[drawn((number, 0)) as usize % playbook.offers.len()];
+    let offer = &playbook.offers[pseudo_random((number, 0)) as usize % playbook.offers.len()];
     let is_open = |channel: &&_| offer.channels.is_empty() || offer.channels.contains(channel);
     let channels: Vec<_> = playbook.channels.keys().filter(is_open).collect();
-    let channel = channels[drawn((number, 1)) as usize % channels.len()].clone();
+    let channel = channels[pseudo_random((number, 1)) as usize % channels.len()].clone();
     let silent_at =
         offer.response_window_ms(&channel).map(|within_ms| Impression::rounded_window_end(now, within_ms));
-    let answer = drawn((number, 2)) % 100;
+    let roll = pseudo_random((number, 2)) % 100;
     OutcomeChange {
         offer: offer.id.clone(),
         channel,
-        outcomes: Outcomes::new(1, i64::from(answer < 10), i64::from(answer < 4)),
+        outcomes: Outcomes::new(1, i64::from(roll < 10), i64::from(roll < 4)),
         impression: Impression {
-            logit_shift: (drawn((number, 3)) % 2_000) as f64 / 1_000.0 - 0.5,
+            logit_shift: (pseudo_random((number, 3)) % 2_000) as f64 / 1_000.0 - 0.5,
             window_closes_at: silent_at,
             ..Impression::default()
         },
     }
 }
 
-/// Bytes of a year's tables of counts: as they are stored, and whole.
+/// The size of a year's evidence tables: as stored, and if each were stored in full.
 async fn counts_bytes(playbook: &Playbook, minutes: u64) -> [usize; 2] {
     let (store, mut chain, mut counts) = (Memory::new(), DeltaChain::default(), OutcomeCounts::default());
     let (mut bytes, mut last) = ([0; 2], 0);
@@ -69,7 +69,7 @@ async fn counts_bytes(playbook: &Playbook, minutes: u64) -> [usize; 2] {
             counts.settle(now);
             let table = EvidenceTable::freeze(counts.clone());
             chain.put(&store, table.id(), table.bytes(), now).await.expect("stored");
-            let stored = store.evidence_table(table.id()).await.expect("read").expect("there");
+            let stored = store.evidence_table(table.id()).await.expect("read").expect("the table exists");
             let weeks = if minute > WEEK_MINUTES { 51 } else { 1 };
             bytes = [bytes[0] + weeks * stored.len(), bytes[1] + weeks * table.bytes().len()];
         }
@@ -81,9 +81,9 @@ fn model_bytes(playbook: &Playbook, outcomes: u64) -> usize {
     let now = Timestamp::from_ms(0);
     let example = |number: u64| {
         let OutcomeChange { offer, channel, .. } = impression(playbook, number, now);
-        let value = |tag: u32| drawn((number, tag, 0)) % 100;
+        let value = |tag: u32| pseudo_random((number, tag, 0)) % 100;
         let tags = (0..40).map(|tag| (TagNumber(tag), TagValue::Int(value(tag) as i64))).collect();
-        let accepted = value((drawn(&offer) % 40) as u32) > value(40);
+        let accepted = value((pseudo_random(&offer) % 40) as u32) > value(40);
         TrainingExample { offer, channel, tags, accepted, ..TrainingExample::default() }
     };
     let training_examples: Vec<TrainingExample> = (0..outcomes).map(example).collect();
@@ -102,6 +102,6 @@ fn main() {
     let (minutes, outcomes) = if is_quick { (5, 50) } else { (2 * WEEK_MINUTES, 50_000) };
     let (playbook, runtime) = (sample::playbook(), tokio::runtime::Runtime::new().expect("threads"));
     let [stored, whole] = runtime.block_on(counts_bytes(&playbook, minutes)).map(|bytes| bytes / 1_000_000);
-    let models = model_bytes(&playbook, outcomes) * MODELS_A_YEAR / 1_000_000;
+    let models = model_bytes(&playbook, outcomes) * MODELS_PER_YEAR / 1_000_000;
     println!("a year: {stored} MB of counts ({whole} MB if they were whole), {models} MB of models");
 }

@@ -1,9 +1,9 @@
-//! What does a customer's tag vector cost?
+//! The size and speed of a customer's tag vector.
 //!
-//! Size: 600 tags out of a dictionary of 90,000, each with its time and source. The typical mix: 30 % small whole
-//! numbers, 30 % numbers (scores, amounts, megabytes), 20 % yes or no, 15 % enums, 3 % times, 2 % short texts; 560 tags come
-//! from five nightly loads, each of which fills a stretch of the dictionary at one time, and 40 from events, each at its own
-//! millisecond. The hard mix: the same values, but every tag from any of five sources at its own second.
+//! Size: 600 tags from a dictionary of 90,000, each with its time and source. The typical mix: 30 % small integers, 30 % floats (scores,
+//! amounts, megabytes), 20 % booleans, 15 % enums, 3 % times, 2 % short texts; 560 tags come from five nightly loads, each of which fills a
+//! range of the dictionary with one timestamp, and 40 from events, each with its own millisecond. The hard mix: the same values, but every
+//! tag has a random one of five sources and its own second.
 //!
 //! Baseline in the same run: the same tags as a plain MessagePack map (rmp-serde), read and written as a whole.
 //! Budget: at most 3.5 bytes a tag in the typical mix, time and source included; a look-up under 50 ns; reading all 600
@@ -22,15 +22,15 @@ use std::hint::black_box;
 use std::sync::Arc;
 
 fn hard() -> Vec<Known> {
-    let mut draws = Draws(11);
-    let apart = |known: Known| {
-        let as_of = Timestamp::from_ms(MIDNIGHT_MS - draws.below(30 * 86_400) as i64 * 1_000);
-        Known { as_of, source: draws.below(5) as usize, ..known }
+    let mut rng = Draws(11);
+    let scatter = |sample: Known| {
+        let as_of = Timestamp::from_ms(MIDNIGHT_MS - rng.below(30 * 86_400) as i64 * 1_000);
+        Known { as_of, source: rng.below(5) as usize, ..sample }
     };
-    typical().into_iter().map(apart).collect()
+    typical().into_iter().map(scatter).collect()
 }
 
-fn bytes_of(tags: &TagVector) -> Vec<u8> {
+fn encode(tags: &TagVector) -> Vec<u8> {
     let mut bytes = Vec::with_capacity(4_096);
     tags.encode_section(&mut bytes);
     bytes
@@ -38,22 +38,23 @@ fn bytes_of(tags: &TagVector) -> Vec<u8> {
 
 type PlainMap = BTreeMap<u32, (TagValue, i64, u16)>;
 
-fn plain(known: &[Known]) -> PlainMap {
-    let tag = |one: &Known| (one.number, (one.value.clone(), one.as_of.ms(), one.source as u16));
-    known.iter().map(tag).collect()
+fn plain(samples: &[Known]) -> PlainMap {
+    let tag =
+        |sample: &Known| (sample.number, (sample.value.clone(), sample.as_of.ms(), sample.source as u16));
+    samples.iter().map(tag).collect()
 }
 
 fn read_all(bytes: &SectionBytes) -> TagVector {
     let tags = TagVector::decode_section(bytes).expect("readable");
-    tags.validate_section().expect("whole");
+    tags.validate_section().expect("the encoding is valid");
     tags
 }
 
 fn tags(criterion: &mut Criterion) {
-    for (mix, known) in [("typical", typical()), ("hard", hard())] {
-        let tags = vector(&known);
-        let bytes: Arc<[u8]> = bytes_of(&tags).into();
-        let map = plain(&known);
+    for (mix, samples) in [("typical", typical()), ("hard", hard())] {
+        let tags = vector(&samples);
+        let bytes: Arc<[u8]> = encode(&tags).into();
+        let map = plain(&samples);
         let packed = rmp_serde::to_vec(&map).expect("plain data");
         eprintln!(
             "{mix} mix: {} bytes, {:.2} a tag; plain map {} bytes, {:.2} a tag",
@@ -69,38 +70,38 @@ fn tags(criterion: &mut Criterion) {
         criterion.bench_function(&format!("{mix}: baseline, read a plain map"), |b| {
             b.iter(|| rmp_serde::from_slice::<PlainMap>(black_box(&packed)).expect("readable"));
         });
-        criterion.bench_function(&format!("{mix}: write all"), |b| b.iter(|| bytes_of(black_box(&tags))));
+        criterion.bench_function(&format!("{mix}: write all"), |b| b.iter(|| encode(black_box(&tags))));
         criterion.bench_function(&format!("{mix}: baseline, write a plain map"), |b| {
             b.iter(|| rmp_serde::to_vec(black_box(&map)).expect("plain data"));
         });
         criterion.bench_function(&format!("{mix}: change one tag of stored bytes and write"), |b| {
             b.iter(|| {
                 let mut tags = TagVector::decode_section(black_box(&section)).expect("readable");
-                let one = &known[TAGS / 2];
-                tags.put(TagNumber(one.number), TagValue::Int(9), one.as_of, &"lake-1".into());
-                bytes_of(&tags)
+                let sample = &samples[TAGS / 2];
+                tags.put(TagNumber(sample.number), TagValue::Int(9), sample.as_of, &"lake-1".into());
+                encode(&tags)
             });
         });
     }
     look_ups(criterion);
 }
 
-/// All of 600 tags, and as many that are not there, in an order that no cache expects.
+/// Looks up present and absent tags alternately, in random order.
 fn look_ups(criterion: &mut Criterion) {
-    let known = typical();
-    let (tags, map) = (vector(&known), plain(&known));
-    let mut draws = Draws(5);
-    let asked: Vec<u32> = (0..1_024)
+    let samples = typical();
+    let (tags, map) = (vector(&samples), plain(&samples));
+    let mut rng = Draws(5);
+    let queries: Vec<u32> = (0..1_024)
         .map(|ix| match ix % 2 {
-            0 => known[draws.below(TAGS as u64) as usize].number,
-            _ => draws.below(DICTIONARY) as u32,
+            0 => samples[rng.below(TAGS as u64) as usize].number,
+            _ => rng.below(DICTIONARY) as u32,
         })
         .collect();
     criterion.bench_function("1,024 look-ups", |b| {
-        b.iter(|| asked.iter().filter(|number| tags.get(TagNumber(**number)).is_some()).count());
+        b.iter(|| queries.iter().filter(|number| tags.get(TagNumber(**number)).is_some()).count());
     });
     criterion.bench_function("1,024 look-ups: baseline, a BTreeMap", |b| {
-        b.iter(|| asked.iter().filter(|number| map.contains_key(*number)).count());
+        b.iter(|| queries.iter().filter(|number| map.contains_key(*number)).count());
     });
 }
 

@@ -4,8 +4,9 @@
 //! Decisions, exploration, training and its schedule are a node's own code. This file stands in for the learner's sample: it keeps all
 //! examples, or a pseudo-random part of them where a node's memory limit would.
 //!
-//! Takes a playbook, a table and the customers a second. The table has a header of tag ids, and tab-separated lines: a digit for each
-//! offer, 1 if the customer would accept it, and then the tags as JSON. Prints the offer, its propensity and the probability of showing it.
+//! Arguments: a playbook, a table and the customers per second. The table has a header of tag ids, and tab-separated lines: a digit for
+//! each offer, 1 if the customer would accept it, and then the tags as JSON. Prints the offer, its propensity and the probability of
+//! showing it.
 
 use compiler::compile::compile;
 use engine::command::Command;
@@ -28,30 +29,31 @@ use std::sync::Arc;
 use std::time::Duration;
 
 /// The offers' `answer_within`.
-const MATURES_MS: i64 = 1_000;
+const RESPONSE_WINDOW_MS: i64 = 1_000;
 const SAMPLE_PLAYBOOK: &str = "tags: [{id: age, type: number}]\noffers: [{id: o0, value: {clv: 1}}]";
 
 struct Node {
     active: PlaybookState,
     counts: OutcomeCounts,
-    /// Decisions that were not learned from yet, and whether they are accepted.
+    /// Decisions not yet used for training, and whether each is accepted.
     waiting: VecDeque<(CustomerId, LoggedDecision, bool)>,
     training_examples: Vec<TrainingExample>,
     /// A node's sample has an entry for each impression, and another for each acceptance.
     entries: u64,
     outcomes: u64,
-    gates: ChallengerChecks,
+    challenger_checks: ChallengerChecks,
     next_read: Timestamp,
     learned_at: Timestamp,
     pause: Duration,
-    /// The priors' last table: when it was made, and the changes in it.
+    /// The time and change count of the last evidence table.
     evidence: (Timestamp, u64),
     /// A model that is still being trained, and when it is ready.
-    next: Option<(Timestamp, Arc<InteractionTable>)>,
+    pending_model: Option<(Timestamp, Arc<InteractionTable>)>,
 }
 
 fn main() {
-    let arguments: Vec<String> = std::env::args().skip(1).filter(|one| !one.starts_with("--")).collect();
+    let arguments: Vec<String> =
+        std::env::args().skip(1).filter(|argument| !argument.starts_with("--")).collect();
     let read = |path: &String| std::fs::read_to_string(path).expect("a readable file");
     let (playbook, table, rate) = match &arguments[..] {
         [playbook, table, rate] => (read(playbook), read(table), rate.parse().expect("customers a second")),
@@ -66,12 +68,12 @@ fn main() {
         training_examples: Vec::new(),
         entries: 0,
         outcomes: 0,
-        gates: ChallengerChecks::new(None),
+        challenger_checks: ChallengerChecks::new(None),
         next_read: start,
         learned_at: start,
         pause: TRAINING_INTERVAL_MIN,
         evidence: (start, 0),
-        next: None,
+        pending_model: None,
     };
     let mut lines = table.lines();
     let ids: Vec<&str> = lines.next().expect("a header").split('\t').collect();
@@ -140,30 +142,40 @@ impl Node {
                 self.active.clone().with_evidence(Arc::new(EvidenceTable::freeze(self.counts.clone())));
             self.evidence = (now, changes);
         }
-        if let Some((_, table)) = self.next.take_if(|(ready_at, _)| *ready_at <= now) {
+        if let Some((_, table)) = self.pending_model.take_if(|(ready_at, _)| *ready_at <= now) {
             self.active = self.active.clone().with_models(table);
         }
         if now < self.next_read {
             return;
         }
-        let matured = self.waiting.partition_point(|one| now.since_ms(one.1.decision.at) >= MATURES_MS);
-        let news = self.waiting.iter().take(matured).map(|one| 1 + u64::from(one.2)).sum::<u64>();
-        self.next_read = now.plus_ms(schedule::pause_after_reading(self.entries + news).as_millis() as i64);
+        let matured =
+            self.waiting.partition_point(|pending| now.since_ms(pending.1.decision.at) >= RESPONSE_WINDOW_MS);
+        let new_entries =
+            self.waiting.iter().take(matured).map(|pending| 1 + u64::from(pending.2)).sum::<u64>();
+        self.next_read =
+            now.plus_ms(schedule::pause_after_reading(self.entries + new_entries).as_millis() as i64);
         let waited = Duration::from_millis(now.since_ms(self.learned_at).max(0) as u64);
-        if waited >= self.pause && schedule::is_worth_training(news, self.entries + news, waited) {
-            (self.entries, self.outcomes) = (self.entries + news, self.outcomes + matured as u64);
+        if waited >= self.pause
+            && schedule::is_worth_training(new_entries, self.entries + new_entries, waited)
+        {
+            (self.entries, self.outcomes) = (self.entries + new_entries, self.outcomes + matured as u64);
             self.train(matured, now);
         }
     }
 
     fn train(&mut self, matured: usize, now: Timestamp) {
-        let (began, PlaybookState { playbook, interactions, .. }) = (benches::cpu_seconds(), &self.active);
+        let (cpu_before, PlaybookState { playbook, interactions, .. }) =
+            (benches::cpu_seconds(), &self.active);
         let models = interactions.as_ref().map_or_else(Vec::new, |table| challenger_models(playbook, table));
         for (id, logged, accepted) in self.waiting.drain(..matured) {
-            let told =
+            let scored =
                 logged.example(&id, &self.active, &models, accepted).expect("readable").expect("an example");
-            self.gates.record(&told.example, told.base_prediction, &told.learned_predictions);
-            self.training_examples.push(told.example);
+            self.challenger_checks.record(
+                &scored.example,
+                scored.base_prediction,
+                &scored.learned_predictions,
+            );
+            self.training_examples.push(scored.example);
         }
         self.training_examples
             .sort_by_cached_key(|example| CustomerId::hash_of(&example.at.ms().to_string()));
@@ -179,10 +191,10 @@ impl Node {
             now,
             upper: UpperTiers::default(),
         }
-        .run(&mut self.gates);
-        let took = Duration::from_secs_f64(benches::cpu_seconds() - began);
+        .run(&mut self.challenger_checks);
+        let elapsed = Duration::from_secs_f64(benches::cpu_seconds() - cpu_before);
         (self.learned_at, self.pause) =
-            (now.plus_ms(took.as_millis() as i64), schedule::pause_after_training(took));
-        self.next = Some((self.learned_at, Arc::new(table)));
+            (now.plus_ms(elapsed.as_millis() as i64), schedule::pause_after_training(elapsed));
+        self.pending_model = Some((self.learned_at, Arc::new(table)));
     }
 }

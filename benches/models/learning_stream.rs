@@ -22,7 +22,7 @@ const TAGS: usize = 600;
 /// The design load: 350 million impressions a week.
 const IMPRESSIONS_PER_HOUR: u64 = 2_100_000;
 /// Customers on whom a model is evaluated. They are numbered after all others.
-const TESTED: std::ops::Range<u64> = 1 << 32..(1 << 32) + 4_000;
+const TEST_CUSTOMERS: std::ops::Range<u64> = 1 << 32..(1 << 32) + 4_000;
 const TREATED_SHARE: f64 = 0.95;
 
 /// Customers as a function of their number, so that only sampled ones need all their tags.
@@ -34,7 +34,8 @@ struct Population {
 }
 
 fn main() {
-    let arguments: Vec<String> = std::env::args().skip(1).filter(|one| !one.starts_with("--")).collect();
+    let arguments: Vec<String> =
+        std::env::args().skip(1).filter(|argument| !argument.starts_with("--")).collect();
     let scenario = arguments.first().map_or("smoke test", String::as_str);
     let run = |seed: u64| {
         let population = Population::new(seed, scenario == "correlated");
@@ -50,8 +51,9 @@ fn main() {
     let seeds = arguments.get(1).map_or("1", String::as_str).split(',');
     let shares: Vec<[f64; 2]> = seeds.map(|seed| run(seed.parse().expect("a list of seeds"))).collect();
     for (ix, traffic) in ["a tenth", "all"].into_iter().enumerate() {
-        let own = || shares.iter().map(|share| share[ix]);
-        let (mean, worst) = (own().sum::<f64>() / shares.len() as f64, own().fold(f64::MAX, f64::min));
+        let per_seed = || shares.iter().map(|share| share[ix]);
+        let (mean, worst) =
+            (per_seed().sum::<f64>() / shares.len() as f64, per_seed().fold(f64::MAX, f64::min));
         println!("{scenario}, {traffic} of the traffic: share {mean:.2}, worst {worst:.2}");
     }
 }
@@ -87,8 +89,8 @@ fn propensity(
             .expect("written");
     };
     let values: Vec<Vec<f64>> =
-        TESTED.map(|customer| (0..offers).map(|offer| truth(customer, offer)).collect()).collect();
-    TESTED.zip(&values).for_each(|(customer, values)| export(1, customer, values));
+        TEST_CUSTOMERS.map(|customer| (0..offers).map(|offer| truth(customer, offer)).collect()).collect();
+    TEST_CUSTOMERS.zip(&values).for_each(|(customer, values)| export(1, customer, values));
 
     let (mut sums, mut seconds) = (OnlineRegression::default(), 0.0);
     [0..impressions / 10, impressions / 10..impressions].map(|part| {
@@ -97,7 +99,7 @@ fn propensity(
                 |customer| (customer, population.uniform(customer, 1) < truth(customer, customer % offers));
             let mut hour: Vec<(u64, bool)> =
                 (first..part.end.min(first + IMPRESSIONS_PER_HOUR)).map(respond).collect();
-            let accepted = hour.iter().filter(|one| one.1).count() as u64;
+            let accepted = hour.iter().filter(|impression| impression.1).count() as u64;
             let levels = [impression_level(hour.len() as u64, accepted), level_for(accepted, POSITIVES_MAX)];
             hour.retain(|(customer, accepted)| population.level(*customer) >= levels[usize::from(*accepted)]);
             let example = |&(customer, accepted): &(u64, bool)| {
@@ -130,9 +132,9 @@ fn propensity(
                 }
             };
             for batch in hour.chunks(batch_size(TAGS)) {
-                let (examples, began) = (batch.iter().map(example).collect::<Vec<_>>(), cpu_seconds());
+                let (examples, cpu_before) = (batch.iter().map(example).collect::<Vec<_>>(), cpu_seconds());
                 accumulate(&mut sums, &examples);
-                seconds += cpu_seconds() - began;
+                seconds += cpu_seconds() - cpu_before;
             }
         }
         let model = sums.model();
@@ -160,7 +162,7 @@ fn uplift(population: &Population, trials: u64) -> [f64; 2] {
             .map(|(tag, from, rate)| rate * f64::from(population.tag(customer, tag) > from))
     };
     let worth_of = |[buys, leaves]: [f64; 2]| 100.0 * buys - 300.0 * leaves;
-    let values: Vec<Vec<f64>> = TESTED.map(|customer| vec![0.0, worth_of(added(customer))]).collect();
+    let values: Vec<Vec<f64>> = TEST_CUSTOMERS.map(|customer| vec![0.0, worth_of(added(customer))]).collect();
     let pools = ["all", "family", "offer"].map(Name::from);
     let (mut sums, mut model, mut seconds) = (OnlineUplift::default(), None, 0.0);
     [0..1, 1..10].map(|campaigns| {
@@ -173,8 +175,9 @@ fn uplift(population: &Population, trials: u64) -> [f64; 2] {
             };
             let mut hour: Vec<_> = (campaign * trials / 10..(campaign + 1) * trials / 10).map(play).collect();
             let arms = [false, true]
-                .map(|arm| level_for(hour.iter().filter(|one| one.1 == arm).count() as u64, HOUR_MAX));
-            let outcomes = level_for(hour.iter().filter(|one| one.2 != 0.0).count() as u64, POSITIVES_MAX);
+                .map(|arm| level_for(hour.iter().filter(|trial| trial.1 == arm).count() as u64, HOUR_MAX));
+            let outcomes =
+                level_for(hour.iter().filter(|trial| trial.2 != 0.0).count() as u64, POSITIVES_MAX);
             let level = |is_treated: bool, worth: f64| {
                 arms[usize::from(is_treated)].min(if worth == 0.0 { u32::MAX } else { outcomes })
             };
@@ -197,9 +200,9 @@ fn uplift(population: &Population, trials: u64) -> [f64; 2] {
                 weight: f64::from(1_u32 << level(is_treated, worth)),
             };
             for batch in hour.chunks(batch_size(TAGS)) {
-                let (batch, began) = (batch.iter().map(trial).collect(), cpu_seconds());
+                let (batch, cpu_before) = (batch.iter().map(trial).collect(), cpu_seconds());
                 sums.add(batch);
-                seconds += cpu_seconds() - began;
+                seconds += cpu_seconds() - cpu_before;
             }
             model = Some(sums.model(model.as_ref(), at));
         }
@@ -219,13 +222,14 @@ fn uplift(population: &Population, trials: u64) -> [f64; 2] {
     })
 }
 
-/// `values` are by tested customer and choice.
+/// The share of the oracle's gain over the best constant choice that `choose` achieves. `values` is indexed by test customer and choice.
 fn share(values: &[Vec<f64>], choose: impl Fn(u64) -> usize) -> f64 {
     let constant = (0..values[0].len())
-        .map(|choice| values.iter().map(|own| own[choice]).sum())
+        .map(|choice| values.iter().map(|by_choice| by_choice[choice]).sum())
         .fold(f64::MIN, f64::max);
-    let oracle: f64 = values.iter().map(|own| own.iter().copied().fold(f64::MIN, f64::max)).sum();
-    let reached: f64 = TESTED.zip(values).map(|(customer, own)| own[choose(customer)]).sum();
+    let oracle: f64 = values.iter().map(|by_choice| by_choice.iter().copied().fold(f64::MIN, f64::max)).sum();
+    let reached: f64 =
+        TEST_CUSTOMERS.zip(values).map(|(customer, by_choice)| by_choice[choose(customer)]).sum();
     (reached - constant) / (oracle - constant)
 }
 
@@ -260,11 +264,11 @@ impl Population {
     }
 
     fn tag(&self, customer: u64, tag: usize) -> f64 {
-        let own = self.normal(customer, 1_000 + tag);
+        let independent = self.normal(customer, 1_000 + tag);
         if self.is_correlated {
-            (own + 2.0 * self.normal(customer, 100 + tag / 20)) / 5_f64.sqrt()
+            (independent + 2.0 * self.normal(customer, 100 + tag / 20)) / 5_f64.sqrt()
         } else {
-            own
+            independent
         }
     }
 

@@ -1,4 +1,4 @@
-//! Catalogues and customers of a benchmark, drawn from a fixed seed.
+//! Synthetic catalogues and customers, generated from a fixed seed.
 
 use compiler::compile::compile;
 use engine::command::Command;
@@ -22,20 +22,20 @@ use std::collections::BTreeSet;
 use std::fmt::Write;
 use std::sync::Arc;
 
-/// Tags that everybody has and rules read.
-const CORE: u64 = 60;
-/// Tags that offers weigh.
+/// Tags that every customer has and that rules read.
+const CORE_TAGS: u64 = 60;
+/// Tags that affinities refer to.
 const TAGS: u64 = 12_000;
-const TAGS_OF_A_CUSTOMER: usize = 600;
+const TAGS_PER_CUSTOMER: usize = 600;
 const AFFINITIES: usize = 30;
 const CUSTOMERS: u64 = 64;
-/// Different rules in a catalogue: compiling one takes longer than anything else here.
+/// Distinct rules per catalogue. Offers share them, because compiling rules dominates the setup time.
 const RULES: u64 = 3_000;
 
-/// How the tags that offers weigh, and those that customers have, are drawn.
+/// The distribution of the tags in affinities and customers.
 #[derive(Clone, Copy, PartialEq)]
-pub enum TagLaw {
-    Even,
+pub enum TagDistribution {
+    Uniform,
     Zipf,
 }
 
@@ -57,12 +57,14 @@ pub struct Catalogue {
 }
 
 impl Catalogue {
-    pub fn of(offers: usize, law: TagLaw, width: RuleWidth) -> Catalogue {
-        let playbook = Arc::new(playbook(offers, law, width));
+    pub fn new(offers: usize, distribution: TagDistribution, width: RuleWidth) -> Catalogue {
+        let playbook = Arc::new(playbook(offers, distribution, width));
         let now = Timestamp::parse("2026-11-10T12:00:00Z").expect("a time");
         let active = PlaybookState::new(Arc::clone(&playbook), now);
         let id = CustomerId::new("ann").expect("an id");
-        let snapshots = (0..CUSTOMERS).map(|who| snapshot(&id, &active, now, law, who)).collect();
+        let snapshots = (0..CUSTOMERS)
+            .map(|customer_ix| snapshot(&id, &active, now, distribution, customer_ix))
+            .collect();
         let request = DecisionRequest::new("app", Direction::Inbound);
         let moment = DecisionEnv {
             units_left: Vec::new(),
@@ -83,9 +85,9 @@ impl Catalogue {
     }
 }
 
-struct Draw(u64);
+struct Rng(u64);
 
-impl Draw {
+impl Rng {
     fn next(&mut self) -> u64 {
         self.0 = self.0.wrapping_add(0x9e37_79b9_7f4a_7c15);
         let mixed = (self.0 ^ (self.0 >> 30)).wrapping_mul(0xbf58_476d_1ce4_e5b9);
@@ -101,18 +103,18 @@ impl Draw {
         (self.next() >> 11) as f64 / (1u64 << 53) as f64
     }
 
-    /// A tag that offers weigh. By Zipf's law (exponent 1) the first few are everywhere.
-    fn tag(&mut self, law: TagLaw) -> u64 {
-        match law {
-            TagLaw::Even => self.below(TAGS),
-            TagLaw::Zipf => (((TAGS as f64).powf(self.unit())) as u64 - 1).min(TAGS - 1),
+    /// Samples a tag. The Zipf distribution has exponent 1, so the first few tags are very common.
+    fn tag(&mut self, distribution: TagDistribution) -> u64 {
+        match distribution {
+            TagDistribution::Uniform => self.below(TAGS),
+            TagDistribution::Zipf => (((TAGS as f64).powf(self.unit())) as u64 - 1).min(TAGS - 1),
         }
     }
 }
 
-fn playbook(offers: usize, law: TagLaw, width: RuleWidth) -> Playbook {
+fn playbook(offers: usize, distribution: TagDistribution, width: RuleWidth) -> Playbook {
     let mut text = String::from("tags:\n");
-    for n in 0..CORE {
+    for n in 0..CORE_TAGS {
         writeln!(text, "  - {{id: c{n}, type: number}}").expect("text");
     }
     for n in 0..TAGS {
@@ -127,64 +129,60 @@ fn playbook(offers: usize, law: TagLaw, width: RuleWidth) -> Playbook {
     );
     let mut playbook = match compile(&[("bench.yaml".to_owned(), text)], &Dictionary::default()) {
         Ok(compiled) => compiled.playbook,
-        Err(mistakes) => panic!("{}", mistakes[0]),
+        Err(diagnostics) => panic!("{}", diagnostics[0]),
     };
-    let mut draw = Draw(7);
-    let rules = rules(&playbook, &mut draw, width);
-    let drawn = (0..offers).map(|n| offer(&playbook, n, &rules, law, &mut draw));
-    let (offers, affinities): (Vec<Offer>, Vec<Vec<Affinity>>) = drawn.unzip();
+    let mut rng = Rng(7);
+    let rules = rules(&playbook, &mut rng, width);
+    let generated = (0..offers).map(|n| offer(&playbook, n, &rules, distribution, &mut rng));
+    let (offers, affinities): (Vec<Offer>, Vec<Vec<Affinity>>) = generated.unzip();
     playbook.offers = offers;
     playbook.index = OfferIndex::new(&playbook, &affinities);
     playbook
 }
 
-fn rules(playbook: &Playbook, draw: &mut Draw, width: RuleWidth) -> Vec<Rule> {
-    let ids: Vec<String> = (0..CORE).map(|n| format!("c{n}")).collect();
+fn rules(playbook: &Playbook, rng: &mut Rng, width: RuleWidth) -> Vec<Rule> {
+    let ids: Vec<String> = (0..CORE_TAGS).map(|n| format!("c{n}")).collect();
     let scope =
         ids.iter().fold(Scope::new(&playbook.dictionary), |scope, id| scope.with_tag(id, TagKind::Number));
     let share = if width == RuleWidth::Wide { 62.0 } else { 19.0 };
-    let predicate = |draw: &mut Draw| {
-        let tag = draw.below(CORE);
-        let share = (share + draw.unit() * 10.0 - 5.0) as u64;
-        if draw.below(2) == 0 {
-            format!("t.c{tag} < {share}")
-        } else {
-            format!("t.c{tag} >= {}", 100 - share)
-        }
+    let predicate = |rng: &mut Rng| {
+        let tag = rng.below(CORE_TAGS);
+        let share = (share + rng.unit() * 10.0 - 5.0) as u64;
+        if rng.below(2) == 0 { format!("t.c{tag} < {share}") } else { format!("t.c{tag} >= {}", 100 - share) }
     };
-    let rule = |draw: &mut Draw| {
-        let text = [predicate(draw), predicate(draw), predicate(draw)].join(" && ");
+    let rule = |rng: &mut Rng| {
+        let text = [predicate(rng), predicate(rng), predicate(rng)].join(" && ");
         Rule::compile(&text, &scope).expect("a rule")
     };
-    (0..RULES).map(|_| rule(draw)).collect()
+    (0..RULES).map(|_| rule(rng)).collect()
 }
 
 fn offer(
     playbook: &Playbook,
     n: usize,
     rules: &[Rule],
-    law: TagLaw,
-    draw: &mut Draw,
+    distribution: TagDistribution,
+    rng: &mut Rng,
 ) -> (Offer, Vec<Affinity>) {
     let mut tags = BTreeSet::new();
     while tags.len() < AFFINITIES {
-        tags.insert(draw.tag(law));
+        tags.insert(rng.tag(distribution));
     }
     let affinity = |tag: u64| {
         let number: TagNumber = playbook.tag(&format!("t{tag}")).expect("declared").number;
-        let weight = (draw.unit() * 2.0 - 0.8) * 0.5;
+        let weight = (rng.unit() * 2.0 - 0.8) * 0.5;
         match tag % 5 {
             4 => Affinity::Equals { tag: number, weight, value: playbook::TagValue::Bool(true) },
-            // Two curves a tag: offers share what is usual for it.
+            // Only two curves per tag, since real offers tend to share a tag's centre.
             _ => {
-                let center = 40.0 + (draw.below(2) * 20) as f64;
+                let center = 40.0 + (rng.below(2) * 20) as f64;
                 Affinity::Number { tag: number, weight, center, scale: 25.0, mean_logit: 0.0 }
             }
         }
     };
     let affinity = tags.into_iter().map(affinity).collect();
     let scope = Scope::new(&playbook.dictionary);
-    let value = Formula::number(&format!("{}", 10 + draw.below(290)), &scope).expect("a number");
+    let value = Formula::number(&format!("{}", 10 + rng.below(290)), &scope).expect("a number");
     let text = |text: &str| Value::Text(text.to_owned());
     let app = [("title", text("A title")), ("text", text("A sentence or two about what this is. Take it."))];
     let desk = [("script", text("You seem to like this. Shall we put it on your plan?"))];
@@ -202,10 +200,10 @@ fn offer(
         valid: Validity::new(None, None),
         price: Some(9.9),
         value: Some(value),
-        prior_default: 0.005 + draw.unit() * 0.05,
+        prior_default: 0.005 + rng.unit() * 0.05,
         prior: Box::default(),
         lever: 0.0,
-        eligible: Some(rules[draw.below(rules.len() as u64) as usize].clone()),
+        eligible: Some(rules[rng.below(rules.len() as u64) as usize].clone()),
         applicable: None,
         suitable: None,
         channels: Arc::default(),
@@ -215,18 +213,24 @@ fn offer(
     (offer, affinity)
 }
 
-fn snapshot(id: &CustomerId, active: &PlaybookState, now: Timestamp, law: TagLaw, who: u64) -> Snapshot {
-    let mut draw = Draw(1_000 + who);
+fn snapshot(
+    id: &CustomerId,
+    active: &PlaybookState,
+    now: Timestamp,
+    distribution: TagDistribution,
+    customer_ix: u64,
+) -> Snapshot {
+    let mut rng = Rng(1_000 + customer_ix);
     let mut tags = BTreeSet::new();
-    while tags.len() < TAGS_OF_A_CUSTOMER - CORE as usize {
-        tags.insert(draw.tag(law));
+    while tags.len() < TAGS_PER_CUSTOMER - CORE_TAGS as usize {
+        tags.insert(rng.tag(distribution));
     }
     let mut set: Vec<(String, Value)> =
-        (0..CORE).map(|n| (format!("c{n}"), Value::Number(draw.below(100) as f64 + 0.5))).collect();
+        (0..CORE_TAGS).map(|n| (format!("c{n}"), Value::Number(rng.below(100) as f64 + 0.5))).collect();
     set.extend(tags.into_iter().map(|tag| {
         let value = match tag % 5 {
-            4 => Value::Bool(draw.below(2) == 0),
-            _ => Value::Number(draw.below(100) as f64 + 0.5),
+            4 => Value::Bool(rng.below(2) == 0),
+            _ => Value::Number(rng.below(100) as f64 + 0.5),
         };
         (format!("t{tag}"), value)
     }));

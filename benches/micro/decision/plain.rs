@@ -10,16 +10,16 @@ use playbook::{Playbook, RuleInputs, Scalar, TagNumber, TagValue, Timestamp};
 use std::collections::HashMap;
 
 /// The inputs of a scan.
-pub struct Known<'a> {
+pub struct ScanInputs<'a> {
     playbook: &'a Playbook,
     priors: &'a [f64],
     tags: HashMap<TagNumber, &'a TagValue>,
     now: Timestamp,
 }
 
-impl<'a> Known<'a> {
-    pub fn of(customer: &'a Customer, catalogue: &'a Catalogue) -> Self {
-        Known {
+impl<'a> ScanInputs<'a> {
+    pub fn new(customer: &'a Customer, catalogue: &'a Catalogue) -> Self {
+        ScanInputs {
             playbook: &catalogue.playbook,
             priors: catalogue.moment.priors.column("app"),
             tags: customer.tags.iter().map(|entry| (entry.number, &entry.value)).collect(),
@@ -28,7 +28,7 @@ impl<'a> Known<'a> {
     }
 }
 
-impl RuleInputs for Known<'_> {
+impl RuleInputs for ScanInputs<'_> {
     fn tag(&self, tag: TagNumber) -> Option<&TagValue> {
         self.tags.get(&tag).copied()
     }
@@ -46,38 +46,38 @@ impl RuleInputs for Known<'_> {
     }
 }
 
-/// Asks the rule, scores what passes, keeps the best 13.
-pub fn rules_first(known: &Known<'_>) -> Vec<(f64, usize)> {
-    let offers = known.playbook.offers.iter().enumerate();
-    best(offers.filter(|(_, offer)| passes(known, offer)).map(|(ix, offer)| (score(known, ix, offer), ix)))
+/// Filters by rules, scores the remaining offers and keeps the best 13.
+pub fn rules_first(inputs: &ScanInputs<'_>) -> Vec<(f64, usize)> {
+    let offers = inputs.playbook.offers.iter().enumerate();
+    best(offers.filter(|(_, offer)| passes(inputs, offer)).map(|(ix, offer)| (score(inputs, ix, offer), ix)))
 }
 
-/// Scores everything, asks the rule then, keeps the best 13.
-pub fn score_all(known: &Known<'_>) -> Vec<(f64, usize)> {
+/// Scores all offers, filters by rules and keeps the best 13.
+pub fn score_all(inputs: &ScanInputs<'_>) -> Vec<(f64, usize)> {
     let scored: Vec<(f64, usize)> =
-        known.playbook.offers.iter().enumerate().map(|(ix, offer)| (score(known, ix, offer), ix)).collect();
-    best(scored.into_iter().filter(|(_, ix)| passes(known, &known.playbook.offers[*ix])))
+        inputs.playbook.offers.iter().enumerate().map(|(ix, offer)| (score(inputs, ix, offer), ix)).collect();
+    best(scored.into_iter().filter(|(_, ix)| passes(inputs, &inputs.playbook.offers[*ix])))
 }
 
-fn passes(known: &Known<'_>, offer: &Offer) -> bool {
+fn passes(inputs: &ScanInputs<'_>, offer: &Offer) -> bool {
     let rules = [&offer.eligible, &offer.applicable, &offer.suitable];
-    rules.into_iter().flatten().all(|rule| rule.holds(known) == Some(true))
+    rules.into_iter().flatten().all(|rule| rule.holds(inputs) == Some(true))
 }
 
-fn score(known: &Known<'_>, ix: usize, offer: &Offer) -> f64 {
-    let mut logit = known.priors[ix];
-    affinities(&known.playbook.index.affinity, ix, known, |_, contribution| logit += contribution);
-    let value = offer.value.as_ref().and_then(|value| value.value(known)).unwrap_or(0.0);
+fn score(inputs: &ScanInputs<'_>, ix: usize, offer: &Offer) -> f64 {
+    let mut logit = inputs.priors[ix];
+    affinities(&inputs.playbook.index.affinity, ix, inputs, |_, contribution| logit += contribution);
+    let value = offer.value.as_ref().and_then(|value| value.value(inputs)).unwrap_or(0.0);
     probability(logit) * value * offer.lever_factor()
 }
 
 fn best(scored: impl Iterator<Item = (f64, usize)>) -> Vec<(f64, usize)> {
     let mut best: Vec<(f64, usize)> = scored.collect();
-    let place = best.len().min(13);
+    let count = best.len().min(13);
     if best.len() > 13 {
         best.select_nth_unstable_by(13, |a, b| b.0.total_cmp(&a.0));
     }
-    best.truncate(place);
+    best.truncate(count);
     best.sort_unstable_by(|a, b| b.0.total_cmp(&a.0));
     best
 }

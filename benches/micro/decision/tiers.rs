@@ -13,7 +13,7 @@ use learning::upper::UpperTiers;
 use learning::{InteractionTable, PriorTable, TrainingExample};
 use std::sync::Arc;
 
-/// The catalogue's moment with each of these scorers, below the central policy.
+/// Returns a copy of the catalogue's `Moment` for each scorer, with the central policy as the top tier.
 pub fn moments<const N: usize>(catalogue: &Catalogue, scorers: [Scorer; N], quick: bool) -> [DecisionEnv; N] {
     let (playbook, now, customers) = (&catalogue.playbook, catalogue.moment.now, catalogue.customers());
     let example = |n: usize| {
@@ -29,18 +29,19 @@ pub fn moments<const N: usize>(catalogue: &Catalogue, scorers: [Scorer; N], quic
     };
     let training_examples: Vec<TrainingExample> =
         (0..if quick { 20 } else { 5 * TRANSITIONS_MIN }).map(example).collect();
-    let occasion = |one: &TrainingExample| {
+    let occasion = |example: &TrainingExample| {
         let sent = PolicyOption {
-            offer: one.offer.clone(),
-            family: one.family.clone(),
+            offer: example.offer.clone(),
+            family: example.family.clone(),
             expected: 1.0,
             priority: 1.0,
         };
-        let (channel, known, reward) = (one.channel.clone(), one.tags.clone(), f64::from(one.accepted));
+        let (channel, tags, reward) =
+            (example.channel.clone(), example.tags.clone(), f64::from(example.accepted));
         OutboundDecision {
             at: now,
             channel,
-            inputs: known,
+            inputs: tags,
             options: vec![sent.clone()],
             sent: Some(sent),
             probability: 1.0,
@@ -49,7 +50,7 @@ pub fn moments<const N: usize>(catalogue: &Catalogue, scorers: [Scorer; N], quic
     };
     let occasions: Vec<OutboundDecision> = training_examples.iter().map(occasion).collect();
     let mut central =
-        CentralPolicy::train(occasions.windows(2).map(|two| (&two[0], Some(&two[1]))).collect(), now);
+        CentralPolicy::train(occasions.windows(2).map(|pair| (&pair[0], Some(&pair[1]))).collect(), now);
     central.iter_mut().for_each(|policy| policy.passes_check = true);
     let training_examples: Vec<&TrainingExample> = training_examples.iter().collect();
     let upper = UpperTiers {

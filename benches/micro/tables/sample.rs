@@ -9,12 +9,12 @@ pub fn playbook() -> Arc<playbook::Playbook> {
     let mut files: Vec<(String, String)> = std::fs::read_dir(dir)
         .expect("the sample playbook")
         .map(|entry| entry.expect("a file").path())
-        .filter(|path| path.extension().is_some_and(|ending| ending == "yaml"))
+        .filter(|path| path.extension().is_some_and(|extension| extension == "yaml"))
         .map(|path| (path.display().to_string(), std::fs::read_to_string(&path).expect("text")))
         .collect();
     files.sort();
     match compile(&files, &Dictionary::default()) {
         Ok(compiled) => Arc::new(compiled.playbook),
-        Err(mistakes) => panic!("{}", mistakes[0]),
+        Err(diagnostics) => panic!("{}", diagnostics[0]),
     }
 }
