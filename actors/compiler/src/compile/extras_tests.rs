@@ -10,20 +10,23 @@ const TAGS: &str = "tags:
   - {id: language, type: string}
 ";
 
-pub(super) fn findings(rest: &str) -> Vec<String> {
-    let files = [("tags.yaml".to_owned(), TAGS.to_owned()), ("offers.yaml".to_owned(), rest.to_owned())];
+pub(super) fn diagnostics_for(source: &str) -> Vec<String> {
+    let files = [("tags.yaml".to_owned(), TAGS.to_owned()), ("offers.yaml".to_owned(), source.to_owned())];
     match compile(&files, &Dictionary::default()) {
         Ok(compiled) => compiled.warnings.iter().map(ToString::to_string).collect(),
-        Err(mistakes) => mistakes.iter().map(ToString::to_string).collect(),
+        Err(diagnostics) => diagnostics.iter().map(ToString::to_string).collect(),
     }
 }
 
-/// The offers, one a line from line 2 on, and the first finding expected of them; empty: none.
-fn check(rest: &str, expected: &str) {
-    let found = findings(rest);
+/// Asserts that a diagnostic starts with `expected`, or that there are none if it is empty. The first offer is on line 2.
+fn check(source: &str, expected: &str) {
+    let diagnostics = diagnostics_for(source);
     match expected {
-        "" => assert!(found.is_empty(), "{rest}\n{found:#?}"),
-        _ => assert!(found.iter().any(|it| it.starts_with(expected)), "{rest}\nnot {expected}\n{found:#?}"),
+        "" => assert!(diagnostics.is_empty(), "{source}\n{diagnostics:#?}"),
+        _ => assert!(
+            diagnostics.iter().any(|diagnostic| diagnostic.starts_with(expected)),
+            "{source}\nnot {expected}\n{diagnostics:#?}"
+        ),
     }
 }
 
@@ -67,12 +70,13 @@ fn a_long_relation_chain_does_not_overflow_the_stack() {
         .map(|n| format!("  - {{id: o{n}, kind: info, value: {{clv: 1}}, requires: [o{}]}}\n", n + 1))
         .collect();
     check(&format!("offers:\n{chain}  - {{id: o3000, kind: info, value: {{clv: 1}}}}\n"), "");
-    let circle = findings(&format!("offers:\n{chain}  - {{id: o3000, value: {{clv: 1}}, requires: [o0]}}\n"));
-    assert!(circle[0].contains("relations form a cycle"), "{}", &circle[0][..200]);
+    let cycle_diagnostics =
+        diagnostics_for(&format!("offers:\n{chain}  - {{id: o3000, value: {{clv: 1}}, requires: [o0]}}\n"));
+    assert!(cycle_diagnostics[0].contains("relations form a cycle"), "{}", &cycle_diagnostics[0][..200]);
 }
 
 #[test]
-fn places_hours_and_triggers_are_sound() {
+fn places_hours_and_triggers_are_validated() {
     let shop = "id: a, place: {lat: 52.5, lon: 13.4, within_m: 500, zone: Europe/Berlin}";
     check(&offers(&[&format!("{shop}, hours: [{{days: [mon], local: [\"10:00-20:00\"]}}]")]), "");
     check(
@@ -109,7 +113,7 @@ fn places_hours_and_triggers_are_sound() {
 }
 
 #[test]
-fn volumes_have_a_rule_that_can_hold() {
+fn volumes_need_a_satisfiable_rule() {
     let plan = offers(&["id: a, family: plans, volume: 4096"]);
     check(&format!("{plan}fit: [{{family: plans, usage: t.usage}}]\n"), "");
     check(
@@ -128,17 +132,17 @@ fn volumes_have_a_rule_that_can_hold() {
 }
 
 #[test]
-fn a_partners_offer_reads_what_the_partner_may() {
+fn partner_offer_reads_only_permitted_tags() {
     let partners = "partners: [{id: cafe, tags: [age], audience_min: 500}]\n";
-    let with = |line: &str| format!("{}{partners}", offers(&[line]));
+    let with_partners = |line: &str| format!("{}{partners}", offers(&[line]));
     let owned = "id: a, owner: \"partner:cafe\"";
-    check(&with(&format!("{owned}, rules: {{eligible: \"t.age > 3\"}}, partner_pays: 2")), "");
-    let refused = |part: &str, tag: &str| {
+    check(&with_partners(&format!("{owned}, rules: {{eligible: \"t.age > 3\"}}, partner_pays: 2")), "");
+    let expected_error = |field: &str, tag: &str| {
         format!(
-            "offers.yaml:2: offer a, {part}: partner cafe may not read tag {tag}; remove it, or add it to the tags of partner cafe"
+            "offers.yaml:2: offer a, {field}: partner cafe may not read tag {tag}; remove it, or add it to the tags of partner cafe"
         )
     };
-    for (line, part, tag) in [
+    for (line, field, tag) in [
         ("rules: {eligible: \"t.income > 3\"}", "eligible", "income"),
         ("rules: {applicable: \"has(t.usage)\"}", "applicable", "usage"),
         ("rules: {suitable: \"t.age > 3 && t.usage > 3\"}", "suitable", "usage"),
@@ -147,27 +151,27 @@ fn a_partners_offer_reads_what_the_partner_may() {
         ("variants: [{language: de, content: {app: {t: \"{{ t.usage }} MB\"}}}]", "content", "usage"),
         ("trigger: {at: t.seen_at, lives: 1h}", "trigger", "seen_at"),
     ] {
-        check(&with(&format!("{owned}, {line}")), &refused(part, tag));
+        check(&with_partners(&format!("{owned}, {line}")), &expected_error(field, tag));
     }
     let other_kpi = "offers:\n  - {id: a, owner: \"partner:cafe\", value: {clv: 1, cash: t.usage}}\n";
-    check(&format!("{other_kpi}{partners}"), &refused("value", "usage"));
+    check(&format!("{other_kpi}{partners}"), &expected_error("value", "usage"));
     check(
-        &with("id: a, owner: \"partner:caffe\""),
+        &with_partners("id: a, owner: \"partner:caffe\""),
         "offers.yaml:2: offer a: unknown partner caffe; did you mean cafe?",
     );
     check(
-        &with("id: a, partner_pays: 2"),
+        &with_partners("id: a, partner_pays: 2"),
         "offers.yaml:2: offer a is not a partner offer, but has partner_pays;",
     );
     check(&offers(&["id: a, audience_min: -3"]), "offers.yaml:2: audience_min of offer a is -3;");
-    // Without the section, partners may read what we may.
+    // Without a `partners` section, partner offers may read any tag.
     check(&offers(&["id: a, owner: \"partner:cafe\", rules: {eligible: \"t.income > 3\"}"]), "");
 }
 
 #[test]
-fn words_name_no_private_tag_and_are_chosen_by_text() {
-    let good = "languages: {tag: language, words: {de: {why_this: \"Darum:\", yes: ja}}}\n";
-    check(&format!("{}{good}", offers(&["id: a, variants: [{language: de, title: Daten}]"])), "");
+fn content_uses_no_private_tag_and_is_selected_by_text() {
+    let valid_languages = "languages: {tag: language, words: {de: {why_this: \"Darum:\", yes: ja}}}\n";
+    check(&format!("{}{valid_languages}", offers(&["id: a, variants: [{language: de, title: Daten}]"])), "");
     check(
         &offers(&["id: a, variants: [{language: de, content: {app: {t: \"{{ t.income }}\"}}}]"]),
         "offers.yaml:2: offer a, variant, content of app: tag income is private;",
@@ -195,10 +199,13 @@ fn words_name_no_private_tag_and_are_chosen_by_text() {
 }
 
 #[test]
-fn numbers_that_are_none_are_refused_with_their_line() {
+fn invalid_numbers_are_rejected_with_their_line() {
     let check = |line: &str, expected: &str| {
-        let found = findings(&format!("offers:\n  - {{id: a, value: {{clv: 1}}, {line}}}\n"));
-        assert!(found.iter().any(|it| it.starts_with(expected)), "{line}: {found:#?}");
+        let diagnostics = diagnostics_for(&format!("offers:\n  - {{id: a, value: {{clv: 1}}, {line}}}\n"));
+        assert!(
+            diagnostics.iter().any(|diagnostic| diagnostic.starts_with(expected)),
+            "{line}: {diagnostics:#?}"
+        );
     };
     check("lever: .nan", "offers.yaml:2: lever of offer a is out of range");
     check("lever: .inf", "offers.yaml:2: lever of offer a is out of range");
@@ -214,8 +221,11 @@ fn numbers_that_are_none_are_refused_with_their_line() {
     check("prior: {default: .nan}", "offers.yaml:2: default of offer a is out of range");
     let formula = |formula: &str, expected: &str| {
         let text = format!("offers:\n  - id: a\n    value: {{clv: 1, cash: \"{formula}\"}}\n");
-        let found = findings(&text);
-        assert!(found.iter().any(|it| it.starts_with(expected)), "{formula}: {found:#?}");
+        let diagnostics = diagnostics_for(&text);
+        assert!(
+            diagnostics.iter().any(|diagnostic| diagnostic.starts_with(expected)),
+            "{formula}: {diagnostics:#?}"
+        );
     };
     formula("3 / 0", "offers.yaml:3: offer a, value in cash: a division by zero;");
     formula("3 / (2 - 2)", "offers.yaml:3: offer a, value in cash: a division by zero;");
@@ -227,13 +237,20 @@ fn numbers_that_are_none_are_refused_with_their_line() {
         "t.age > 1 || ".repeat(900_000) + "true"
     );
     assert!(long.len() > 10 << 20);
-    let found = findings(&long);
-    assert!(found.iter().any(|it| it.starts_with("offers.yaml:4: offer a, eligible:")), "{:?}", found.len());
-    assert!(found.iter().all(|it| it.len() < 1_000), "a mistake does not repeat a text of megabytes");
+    let diagnostics = diagnostics_for(&long);
+    assert!(
+        diagnostics.iter().any(|diagnostic| diagnostic.starts_with("offers.yaml:4: offer a, eligible:")),
+        "{:?}",
+        diagnostics.len()
+    );
+    assert!(
+        diagnostics.iter().all(|diagnostic| diagnostic.len() < 1_000),
+        "a mistake does not repeat a text of megabytes"
+    );
 }
 
 #[test]
-fn smpp_and_smtp_channels_name_what_is_wrong_with_their_keys() {
+fn invalid_smpp_and_smtp_keys_are_reported() {
     let smpp = "kind: smpp, host: smsc.example, system_id: rapport, sender: 1234";
     let smtp = "kind: smtp, host: relay.example, from: \"Telco <news@telco.example>\"";
     let cases = [
@@ -265,7 +282,10 @@ fn smpp_and_smtp_channels_name_what_is_wrong_with_their_keys() {
     ];
     let offer = offers(&["id: a, content: {sms: {text: A}, mail: {text: A}}"]);
     for (keys, expected) in cases {
-        let found = findings(&format!("{offer}channels: {{sms: {{{keys}}}}}")).join("\n");
-        assert!(found.contains(expected) && found.is_empty() == expected.is_empty(), "{keys}\n{found}");
+        let diagnostics = diagnostics_for(&format!("{offer}channels: {{sms: {{{keys}}}}}")).join("\n");
+        assert!(
+            diagnostics.contains(expected) && diagnostics.is_empty() == expected.is_empty(),
+            "{keys}\n{diagnostics}"
+        );
     }
 }

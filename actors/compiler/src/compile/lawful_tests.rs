@@ -4,24 +4,27 @@
 use super::compile;
 use playbook::{Dictionary, LawfulBasisKind};
 
-/// A playbook with one more tag, and one more key of its offer.
-fn found(tag: &str, offer: &str) -> Vec<String> {
+/// Compiles a playbook with these extra keys on a tag and on its offer, and returns the errors.
+fn compile_diagnostics(tag: &str, offer: &str) -> Vec<String> {
     let text = format!(
         "tags:\n  - {{id: age, type: int}}\n  - {{id: club, type: string, {tag}}}\noffers:\n  - {{id: a, value: {{clv: 1}}, {offer}}}\n"
     );
     match compile(&[("p.yaml".to_owned(), text)], &Dictionary::default()) {
         Ok(_) => Vec::new(),
-        Err(mistakes) => mistakes.iter().map(ToString::to_string).collect(),
+        Err(diagnostics) => diagnostics.iter().map(ToString::to_string).collect(),
     }
 }
 
 #[test]
-fn a_basis_is_whole_or_refused_with_its_line() {
+fn incomplete_basis_is_rejected_with_its_line() {
     let check = |tag: &str, expected: &str| {
-        let found = found(tag, "lever: 0");
+        let diagnostics = compile_diagnostics(tag, "lever: 0");
         match expected {
-            "" => assert!(found.is_empty(), "{found:#?}"),
-            _ => assert!(found.len() == 1 && found[0].starts_with(expected), "{tag}: {found:#?}"),
+            "" => assert!(diagnostics.is_empty(), "{diagnostics:#?}"),
+            _ => assert!(
+                diagnostics.len() == 1 && diagnostics[0].starts_with(expected),
+                "{tag}: {diagnostics:#?}"
+            ),
         }
     };
     check("basis: contract", "");
@@ -46,13 +49,16 @@ fn a_basis_is_whole_or_refused_with_its_line() {
 }
 
 #[test]
-fn what_is_kept_for_one_purpose_is_read_for_no_other() {
-    let bound = "basis: contract, purposes: [service]";
+fn tag_is_readable_only_for_its_purposes() {
+    let restricted_tag = "basis: contract, purposes: [service]";
     let check = |offer: &str, expected: &str| {
-        let found = found(bound, offer);
+        let diagnostics = compile_diagnostics(restricted_tag, offer);
         match expected {
-            "" => assert!(found.is_empty(), "{found:#?}"),
-            _ => assert!(found.iter().any(|one| one.starts_with(expected)), "{offer}: {found:#?}"),
+            "" => assert!(diagnostics.is_empty(), "{diagnostics:#?}"),
+            _ => assert!(
+                diagnostics.iter().any(|diagnostic| diagnostic.starts_with(expected)),
+                "{offer}: {diagnostics:#?}"
+            ),
         }
     };
     check("purpose: service, kind: service, rules: {eligible: \"t.club == 'x'\"}", "");
@@ -80,9 +86,9 @@ fn what_is_kept_for_one_purpose_is_read_for_no_other() {
 }
 
 #[test]
-fn grounds_are_those_of_the_law_and_each_has_a_word_of_its_own() {
-    let mut words: Vec<&str> = LawfulBasisKind::NAMES.iter().map(|(word, _)| *word).collect();
-    words.sort_unstable();
-    words.dedup();
-    assert_eq!(words.len(), 6);
+fn lawful_bases_match_the_law_and_have_distinct_names() {
+    let mut names: Vec<&str> = LawfulBasisKind::NAMES.iter().map(|(name, _)| *name).collect();
+    names.sort_unstable();
+    names.dedup();
+    assert_eq!(names.len(), 6);
 }

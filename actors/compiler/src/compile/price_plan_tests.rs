@@ -1,8 +1,8 @@
 //! Diagnostics for price plans.
 
-use super::extras_tests::findings;
+use super::extras_tests::diagnostics_for;
 
-const SOUND: &str = "price_plans:
+const VALID_SOURCE: &str = "price_plans:
   - id: own-size
     unit: GB
     volume: {formula: \"t.usage\", step: 0.1, min: 0.5, max: 50}
@@ -14,18 +14,21 @@ offers:
 fit: [{usage: t.usage}]
 ";
 
-/// The first finding when `from` is written as `to`; empty: none is expected.
+/// Replaces `from` with `to`, and asserts that a diagnostic starts with `expected`, or that there are none if it is empty.
 fn check(from: &str, to: &str, expected: &str) {
-    assert!(SOUND.contains(from), "there is no {from}");
-    let found = findings(&SOUND.replace(from, to));
+    assert!(VALID_SOURCE.contains(from), "there is no {from}");
+    let diagnostics = diagnostics_for(&VALID_SOURCE.replace(from, to));
     match expected {
-        "" => assert!(found.is_empty(), "{to}\n{found:#?}"),
-        _ => assert!(found.iter().any(|it| it.starts_with(expected)), "{to}\nnot {expected}\n{found:#?}"),
+        "" => assert!(diagnostics.is_empty(), "{to}\n{diagnostics:#?}"),
+        _ => assert!(
+            diagnostics.iter().any(|diagnostic| diagnostic.starts_with(expected)),
+            "{to}\nnot {expected}\n{diagnostics:#?}"
+        ),
     }
 }
 
 #[test]
-fn a_sound_plan_is_taken_and_what_it_leaves_out_has_its_default() {
+fn valid_plan_compiles_with_defaults() {
     check("unit: GB", "unit: GB", "");
     check(", step: 0.1, round: up, min: 4.99", "", "");
     check("    accept_within: 7d\n", "", "");
@@ -34,7 +37,7 @@ fn a_sound_plan_is_taken_and_what_it_leaves_out_has_its_default() {
 }
 
 #[test]
-fn formulas_that_give_no_number_or_read_the_moment_are_refused() {
+fn non_numeric_and_context_dependent_formulas_are_rejected() {
     check("\"t.usage\", step", "\"t.usage / 0\", step", "offers.yaml:4: price plan own-size, volume:");
     check("2.5 * c.volume", "1e308 * 1e308", "offers.yaml:5: price plan own-size, price:");
     check("2.5 * c.volume", "t.usge", "offers.yaml:5: price plan own-size, price: unknown tag t.usge; did");
@@ -53,7 +56,7 @@ fn formulas_that_give_no_number_or_read_the_moment_are_refused() {
 }
 
 #[test]
-fn steps_and_bounds_are_whole_parts() {
+fn invalid_steps_bounds_and_rounding_are_rejected() {
     check(
         "step: 0.1, min: 0.5",
         "step: 0, min: 0.5",
@@ -87,7 +90,7 @@ fn steps_and_bounds_are_whole_parts() {
 }
 
 #[test]
-fn times_names_and_offers_agree() {
+fn inconsistent_durations_names_and_offers_are_rejected() {
     check(
         "accept_within: 7d",
         "accept_within: 60d",

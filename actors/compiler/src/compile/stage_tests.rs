@@ -12,16 +12,16 @@ fn diagnostics(text: &str) -> Vec<String> {
         [("tags.yaml", tags.as_str()), ("events.yaml", EVENTS), ("offers.yaml", OFFERS), ("x.yaml", text)];
     let files: Vec<(String, String)> =
         files.iter().map(|(name, text)| ((*name).to_owned(), (*text).to_owned())).collect();
-    let found = match compile(&files, &Dictionary::default()) {
+    let reported = match compile(&files, &Dictionary::default()) {
         Ok(compiled) => compiled.warnings,
         Err(diagnostics) => diagnostics,
     };
-    found.iter().map(ToString::to_string).filter(|line| line.starts_with("x.yaml")).collect()
+    reported.iter().map(ToString::to_string).filter(|line| line.starts_with("x.yaml")).collect()
 }
 
 fn check(text: &str, expected: &str) {
-    let found = diagnostics(text);
-    assert!(found.iter().any(|line| line.starts_with(expected)), "{text}\n{expected}\n{found:#?}");
+    let actual = diagnostics(text);
+    assert!(actual.iter().any(|line| line.starts_with(expected)), "{text}\n{expected}\n{actual:#?}");
 }
 
 #[test]
@@ -73,8 +73,8 @@ fn invalid_geofences_are_reported() {
 fn an_invalid_life_cycle_is_reported() {
     let cycle =
         |moves: &str| format!("lifecycle:\n  tag: stage\n  stages: [new, active]\n  moves:\n    - {moves}\n");
-    let sound = "{from: new, to: active, when: \"t.age > 18\"}";
-    assert_eq!(diagnostics(&cycle(sound)), Vec::<String>::new());
+    let valid_move = "{from: new, to: active, when: \"t.age > 18\"}";
+    assert_eq!(diagnostics(&cycle(valid_move)), Vec::<String>::new());
     check(
         &cycle("{from: neww, to: active, when: \"true\"}"),
         "x.yaml:5: lifecycle: unknown stage neww; did you mean new?",
@@ -97,24 +97,24 @@ fn an_invalid_life_cycle_is_reported() {
         &cycle("{from: any, to: active, when: \"data.mb > 1\"}"),
         "x.yaml:5: lifecycle: the event has no field data.mb",
     );
-    check(&cycle(sound).replace("tag: stage", "tag: shop"), "x.yaml:2: lifecycle: tag shop is string");
-    check(&cycle(sound).replace("tag: stage", "tag: stag"), "x.yaml:2: lifecycle: unknown tag stag");
+    check(&cycle(valid_move).replace("tag: stage", "tag: shop"), "x.yaml:2: lifecycle: tag shop is string");
+    check(&cycle(valid_move).replace("tag: stage", "tag: stag"), "x.yaml:2: lifecycle: unknown tag stag");
     check(
-        &cycle(sound).replace("[new, active]", "[new, active, gone]"),
+        &cycle(valid_move).replace("[new, active]", "[new, active, gone]"),
         "x.yaml:3: lifecycle: stage gone is not a value of tag stage",
     );
     check(
-        &cycle(sound).replace("[new, active]", "[new, new, active]"),
+        &cycle(valid_move).replace("[new, active]", "[new, new, active]"),
         "x.yaml:3: lifecycle: stage new is listed twice",
     );
-    check(&cycle(sound).replace("[new, active]", "[]"), "x.yaml:2: lifecycle has 0 stages");
+    check(&cycle(valid_move).replace("[new, active]", "[]"), "x.yaml:2: lifecycle has 0 stages");
     check(
         &cycle("{from: any, to: new, when: \"true\"}"),
         "x.yaml:3: warning: lifecycle: no move leads to active",
     );
     let set = "events:\n  - {type: e, updates: [{tag: stage, set: \"'new'\"}]}\n";
     check(
-        &format!("{set}{}", cycle(sound)),
+        &format!("{set}{}", cycle(valid_move)),
         "x.yaml:2: event e: tag stage is the stage of the life cycle; write a move: {on: e, to: ..}",
     );
 }

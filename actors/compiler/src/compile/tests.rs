@@ -61,22 +61,22 @@ fn files(texts: &[(&str, &str)]) -> Vec<(String, String)> {
     texts.iter().map(|(name, text)| ((*name).to_owned(), (*text).to_owned())).collect()
 }
 
-pub(super) fn sound() -> CompiledPlaybook {
+pub(super) fn valid_playbook() -> CompiledPlaybook {
     let files = files(&[("tags.yaml", TAGS), ("events.yaml", EVENTS), ("offers.yaml", OFFERS)]);
-    compile(&files, &Dictionary::default()).unwrap_or_else(|mistakes| panic!("{mistakes:#?}"))
+    compile(&files, &Dictionary::default()).unwrap_or_else(|diagnostics| panic!("{diagnostics:#?}"))
 }
 
 /// Diagnostics as `file:line what; fix`.
 fn mistakes(texts: &[(&str, &str)]) -> Vec<String> {
     match compile(&files(texts), &Dictionary::default()) {
         Ok(compiled) => compiled.warnings.iter().map(ToString::to_string).collect(),
-        Err(mistakes) => mistakes.iter().map(ToString::to_string).collect(),
+        Err(diagnostics) => diagnostics.iter().map(ToString::to_string).collect(),
     }
 }
 
 #[test]
-fn a_sound_playbook_is_compiled_as_written() {
-    let CompiledPlaybook { playbook, warnings, .. } = sound();
+fn valid_playbook_is_compiled_as_written() {
+    let CompiledPlaybook { playbook, warnings, .. } = valid_playbook();
     let warnings: Vec<String> = warnings.iter().map(ToString::to_string).collect();
     let lacks = "offers.yaml:16: warning: offer bare has no value in the active KPI clv; it counts as worth 0: add the value";
     let dead_ends = warnings
@@ -128,7 +128,7 @@ fn a_sound_playbook_is_compiled_as_written() {
 
 #[test]
 fn the_canonical_form_gives_the_same_playbook() {
-    let CompiledPlaybook { playbook: first, canonical, .. } = sound();
+    let CompiledPlaybook { playbook: first, canonical, .. } = valid_playbook();
     let again = from_canonical(&canonical, &Dictionary::default()).unwrap();
     assert_eq!((&again.id, &again.dictionary), (&first.id, &first.dictionary));
     assert_eq!(first.id.len(), 64);
@@ -143,22 +143,26 @@ fn the_canonical_form_gives_the_same_playbook() {
 fn files_comments_and_order_play_no_part_in_the_id() {
     let bare = "  - {id: bare, title: Bare}\n";
     let moved = OFFERS.replace(bare, "").replace("offers:\n", &format!("# first\noffers:\n{bare}"));
-    let one = format!("{EVENTS}{moved}");
-    let other = compile(&files(&[("all.yaml", &one), ("tags.yaml", TAGS)]), &Dictionary::default()).unwrap();
-    assert_eq!(other.playbook.id, sound().playbook.id);
+    let single_file = format!("{EVENTS}{moved}");
+    let other =
+        compile(&files(&[("all.yaml", &single_file), ("tags.yaml", TAGS)]), &Dictionary::default()).unwrap();
+    assert_eq!(other.playbook.id, valid_playbook().playbook.id);
     let changed = OFFERS.replace("limit: 4", "limit: 5");
     let texts = files(&[("tags.yaml", TAGS), ("events.yaml", EVENTS), ("offers.yaml", &changed)]);
-    assert_ne!(compile(&texts, &Dictionary::default()).unwrap().playbook.id, sound().playbook.id);
+    assert_ne!(compile(&texts, &Dictionary::default()).unwrap().playbook.id, valid_playbook().playbook.id);
 }
 
 /// Nodes, logs and journeys know a playbook by its id.
 #[test]
 fn a_playbook_keeps_its_id_when_there_are_new_keys_that_it_does_not_use() {
-    assert_eq!(&*sound().playbook.id, "2f485b80387b43af1e2d27449b9d1c356a921a6466f83bd1343120e11e7fdd9e");
+    assert_eq!(
+        &*valid_playbook().playbook.id,
+        "2f485b80387b43af1e2d27449b9d1c356a921a6466f83bd1343120e11e7fdd9e"
+    );
 }
 
 #[test]
-fn what_governs_a_tag_is_checked_and_stays_in_the_canonical_form() {
+fn tag_governance_is_validated_and_kept_in_the_canonical_form() {
     let check = |tag: &str, use_case: &str, expected: &[&str]| {
         let text = format!(
             "tags: [{{id: age, type: int, {tag}}}, {{id: seen_at, type: time}}, {{id: calls, type: int}}]
@@ -187,8 +191,8 @@ offers: [{{id: a, kind: info, use_case: sports, value: {{clv: t.age}}, affinity:
     let unnamed = "p.yaml:2: warning: use case sports does not name tags that its offers read: age, calls; add them to its tags";
     check("group: a", "tags: [seen_at]", &[unnamed]);
     let kind = "tags: [{id: seen_at, type: time, range: [0, 1]}]\noffers: [{id: a, value: {clv: 1}}]\n";
-    let told = "p.yaml:1: tag seen_at has a range, and is of type time; write type: int or number, or leave the range out";
-    assert_eq!(mistakes(&[("p.yaml", kind)]), [told]);
+    let expected = "p.yaml:1: tag seen_at has a range, and is of type time; write type: int or number, or leave the range out";
+    assert_eq!(mistakes(&[("p.yaml", kind)]), [expected]);
 }
 
 #[test]
@@ -242,8 +246,8 @@ fn kinds_of_aliases_are_declared_once_and_change_no_id_of_a_playbook_without_the
 }
 
 #[test]
-fn numbers_of_an_earlier_playbook_stay() {
-    let first = sound().playbook;
+fn tag_numbers_are_stable_across_playbooks() {
+    let first = valid_playbook().playbook;
     let tags = TAGS
         .replace("{id: age,", "{id: aaa, type: bool}\n  - {id: age,")
         .replace("[prepaid,", "[hybrid, prepaid,");
@@ -262,12 +266,13 @@ fn an_unreachable_suppression_count_is_reported() {
     let check = |count: u32, expected: &str| {
         let rules = format!("suppress: [{{on: ignored, count: {count}, scope: offer, then: 30d}}]\n");
         let offers = "offers: [{id: a, value: {clv: \"1\"}}]\nkpi: {active: clv}\n";
-        let told =
+        let diagnostic_text =
             mistakes(&[("tags.yaml", "tags: [{id: t, type: int}]"), ("o.yaml", offers), ("r.yaml", &rules)]);
-        let about: Vec<&String> = told.iter().filter(|line| line.contains("suppression")).collect();
+        let about: Vec<&String> =
+            diagnostic_text.iter().filter(|line| line.contains("suppression")).collect();
         match expected {
             "" => assert_eq!(about, [""; 0]),
-            _ => assert!(about.len() == 1 && about[0].contains(expected), "{told:?}"),
+            _ => assert!(about.len() == 1 && about[0].contains(expected), "{diagnostic_text:?}"),
         }
     };
     check(256, "");
@@ -359,23 +364,23 @@ holdouts: [{id: u, share: 2, salt: s}]
     ];
     for line in expected {
         assert!(
-            found.iter().any(|mistake| mistake.starts_with(line)),
+            found.iter().any(|diagnostic| diagnostic.starts_with(line)),
             "not found: {line}\nfound: {found:#?}"
         );
     }
     assert_eq!(
-        found.iter().filter(|mistake| !mistake.contains("warning: ")).count(),
+        found.iter().filter(|diagnostic| !diagnostic.contains("warning: ")).count(),
         expected.len(),
         "{found:#?}"
     );
 }
 
 #[test]
-fn a_channel_to_kafka_names_brokers_with_ports_and_a_topic_that_can_be() {
+fn kafka_channel_needs_broker_ports_and_a_valid_topic() {
     let check = |way: &str, expected: &str| {
         let text = format!("channels: {{sms: {{kind: kafka, {way}}}}}\n");
         let mut found = mistakes(&[("ways.yaml", &text)]);
-        found.retain(|mistake| mistake.contains("channel sms"));
+        found.retain(|diagnostic| diagnostic.contains("channel sms"));
         let expected = format!("ways.yaml:1: channel sms{expected}");
         assert!(found.len() == 1 && found[0].starts_with(&expected), "{expected}: {found:?}");
     };
@@ -400,8 +405,9 @@ fn a_feed_has_the_keys_of_a_channel_of_its_kind_and_only_known_kinds_of_facts() 
     let check = |feed: &str, expected: &str| {
         let text = format!("feeds:\n  - {{id: dwh, {feed}}}\n");
         let mut found = mistakes(&[("feeds.yaml", &text)]);
-        found.retain(|mistake| mistake.contains("feed"));
-        let found: Vec<&str> = found.iter().filter_map(|one| one.strip_prefix("feeds.yaml:2: ")).collect();
+        found.retain(|diagnostic| diagnostic.contains("feed"));
+        let found: Vec<&str> =
+            found.iter().filter_map(|diagnostic| diagnostic.strip_prefix("feeds.yaml:2: ")).collect();
         assert!(found.len() == 1 && found[0].contains(expected), "{expected}: {found:?}");
     };
     check("kind: webhook", "feed dwh lacks url; add url");
@@ -431,10 +437,12 @@ fn feeds_are_sorted_and_a_playbook_without_them_keeps_its_id() {
     };
     let plain = compiled("");
     assert_eq!(compiled("feeds: []").id, plain.id);
-    let told = compiled("feeds: [{id: b, kind: file, path: b, types: [plan]}, {id: a, kind: file, path: a}]");
-    let feeds: Vec<(&str, usize)> = told.feeds.iter().map(|one| (&*one.id, one.types.len())).collect();
+    let with_feeds =
+        compiled("feeds: [{id: b, kind: file, path: b, types: [plan]}, {id: a, kind: file, path: a}]");
+    let feeds: Vec<(&str, usize)> =
+        with_feeds.feeds.iter().map(|feed| (&*feed.id, feed.types.len())).collect();
     assert_eq!(feeds, [("a", 0), ("b", 1)]);
-    assert_ne!(told.id, plain.id);
+    assert_ne!(with_feeds.id, plain.id);
 }
 
 #[test]
@@ -453,7 +461,7 @@ fn a_malformed_file_hides_no_error_in_another() {
         "twice.yaml:2: the key id is given twice",
         "twice.yaml:2: prior default of offer a is 7",
     ] {
-        assert!(found.iter().any(|mistake| mistake.starts_with(begin)), "{begin}: {found:#?}");
+        assert!(found.iter().any(|diagnostic| diagnostic.starts_with(begin)), "{begin}: {found:#?}");
     }
 }
 
@@ -469,11 +477,11 @@ fn a_thousand_warnings_hide_no_error_and_no_rule() {
     };
     assert_eq!(playbook("t.age > 18").expect("sound").playbook.caps.len(), 1);
     let found = playbook("t.agee > 18").expect_err("an unknown tag");
-    assert!(found.iter().any(|mistake| mistake.message.contains("agee")));
+    assert!(found.iter().any(|diagnostic| diagnostic.message.contains("agee")));
 }
 
 #[test]
-fn tags_and_offers_must_be_there() {
+fn tags_and_offers_are_required() {
     let found = mistakes(&[]);
     assert_eq!(found.len(), 2, "{found:?}");
 }
@@ -515,12 +523,12 @@ fn all_errors_in_a_journey_are_found_at_once() {
         "j.yaml:7: journey j, step s2: unknown tag agee; did you mean age?",
         "j.yaml:7: journey j, step s2 has no next step",
     ] {
-        assert!(found.iter().any(|mistake| mistake.starts_with(line)), "{line}: {found:#?}");
+        assert!(found.iter().any(|diagnostic| diagnostic.starts_with(line)), "{line}: {found:#?}");
     }
 }
 
 #[test]
-fn texts_of_journeys_name_what_there_is() {
+fn references_in_journey_texts_must_exist() {
     let check = |text: &str, expected: &str| {
         let journey = format!(
             "journeys:\n  - id: j\n    entry: {{on: telco.usage.data}}\n    steps:\n      \
@@ -562,7 +570,7 @@ fn the_incremental_objective_needs_outcomes_with_a_worth() {
         match (compile(&files(&[("p.yaml", &text)]), &Dictionary::default()), expected) {
             (Ok(compiled), Ok(window_ms)) => assert_eq!(compiled.playbook.objective.window_ms(), window_ms),
             (Err(found), Err(words)) => {
-                assert!(found.iter().any(|one| one.to_string().contains(words)), "{found:?}");
+                assert!(found.iter().any(|diagnostic| diagnostic.to_string().contains(words)), "{found:?}");
             }
             (found, _) => panic!("{text}: {:?}", found.err()),
         }
@@ -607,7 +615,7 @@ fn invalid_derived_tags_are_reported_with_a_fix() {
         );
         let found = mistakes(&[("tags.yaml", TAGS), ("events.yaml", &events), ("offers.yaml", OFFERS)]);
         let line = format!("events.yaml:5: event e{expected}");
-        assert!(found.iter().any(|mistake| mistake.starts_with(&line)), "{update}\n{line}\n{found:#?}");
+        assert!(found.iter().any(|diagnostic| diagnostic.starts_with(&line)), "{update}\n{line}\n{found:#?}");
     };
     check("{tag: recent_mb, avg: data.mb}", ": avg lacks window; add window: 30d");
     check("{tag: recent_mb, ewma: data.mb}", ": ewma lacks half_life; add half_life: 7d");
@@ -648,7 +656,7 @@ fn invalid_derived_tags_are_reported_with_a_fix() {
 }
 
 #[test]
-fn a_number_that_is_set_and_counted_on_is_replayed_in_order() {
+fn number_that_is_set_and_incremented_is_replayed_in_order() {
     let how = |updates: &str| {
         let events = format!("events:\n  - type: e\n    data: {{mb: number}}\n    updates: [{updates}]\n");
         let texts = files(&[("tags.yaml", TAGS), ("events.yaml", &events), ("offers.yaml", OFFERS)]);
@@ -667,7 +675,7 @@ fn a_number_that_is_set_and_counted_on_is_replayed_in_order() {
 }
 
 #[test]
-fn experiments_are_whole_and_name_what_exists() {
+fn experiments_must_be_complete_with_valid_references() {
     let check = |text: &str, expected: &[&str]| {
         let text = format!("experiments: [{{id: x, salt: s, {text}}}]");
         let files =

@@ -8,34 +8,37 @@ use serde_json::{Value, json};
 use std::cell::RefCell;
 
 /// Set to write the file instead of comparing it.
-const WRITE: &str = "RAPPORT_WRITE_SCHEMA";
+const WRITE_VARIABLE: &str = "RAPPORT_WRITE_SCHEMA";
 
 #[test]
-fn the_schema_file_is_what_the_declared_keys_give() {
+fn schema_file_matches_the_declared_keys() {
     let mut schema = vec![
         entry("$schema", json!("https://json-schema.org/draft/2020-12/schema")),
         entry("$comment", json!("Generated from actors/compiler/src/source/keys.rs. Do not edit.")),
         entry("title", json!("Rapport playbook")),
     ];
     schema.extend(schema_of(Shape::Object(&PLAYBOOK)));
-    let fresh = serde_json::to_string_pretty(&Json::Object(schema)).unwrap() + "\n";
+    let generated = serde_json::to_string_pretty(&Json::Object(schema)).unwrap() + "\n";
     let path = concat!(env!("CARGO_MANIFEST_DIR"), "/../../playbooks/schema.json");
-    if std::env::var_os(WRITE).is_some() {
-        std::fs::write(path, &fresh).unwrap();
+    if std::env::var_os(WRITE_VARIABLE).is_some() {
+        std::fs::write(path, &generated).unwrap();
     }
-    let is_current = std::fs::read_to_string(path).unwrap() == fresh;
-    assert!(is_current, "playbooks/schema.json is stale; run `{WRITE}=1 cargo test -p compiler schema`");
+    let is_current = std::fs::read_to_string(path).unwrap() == generated;
+    assert!(
+        is_current,
+        "playbooks/schema.json is stale; run `{WRITE_VARIABLE}=1 cargo test -p compiler schema`"
+    );
 }
 
-/// The reader asserts that it reads each declared key, and as its declared shape. This file takes it through every map.
+/// The reader asserts that it reads each declared key with its declared shape. The generated file exercises every map.
 #[test]
 fn a_file_with_every_declared_key_is_read_without_a_diagnostic() {
-    for takes_first in [true, false] {
-        let mut findings = DiagnosticSink::default();
-        findings.add_file("all.yaml");
-        let findings = RefCell::new(findings);
-        let source = super::read(&[example(Shape::Object(&PLAYBOOK), takes_first)], &findings);
-        assert_eq!(findings.into_inner().reported, []);
+    for use_first_alternative in [true, false] {
+        let mut diagnostics = DiagnosticSink::default();
+        diagnostics.add_file("all.yaml");
+        let diagnostics = RefCell::new(diagnostics);
+        let source = super::read(&[example(Shape::Object(&PLAYBOOK), use_first_alternative)], &diagnostics);
+        assert_eq!(diagnostics.into_inner().reported, []);
         assert_eq!((source.offers.len(), source.journeys[0].path.len()), (1, 1));
     }
 }
@@ -74,7 +77,7 @@ fn schema_of(shape: Shape) -> Entries {
     let inner = |shape: &Shape| Json::Object(schema_of(*shape));
     match shape {
         Shape::Text => vec![kind("string")],
-        Shape::OneOf(words) => vec![kind("string"), entry("enum", json!(words))],
+        Shape::OneOf(variants) => vec![kind("string"), entry("enum", json!(variants))],
         Shape::Expression => vec![entry("type", json!(["string", "number", "boolean"]))],
         Shape::Number => vec![kind("number")],
         Shape::Int => vec![kind("integer")],
@@ -90,18 +93,18 @@ fn schema_of(shape: Shape) -> Entries {
         Shape::Map(value) => vec![kind("object"), ("additionalProperties", inner(value))],
         Shape::Object(keys) => schema_of_object(keys, json!(false)),
         Shape::OpenObject(keys) => schema_of_object(keys, json!({})),
-        Shape::Either(one, other) => vec![("anyOf", Json::List(vec![inner(one), inner(other)]))],
+        Shape::Either(first, second) => vec![("anyOf", Json::List(vec![inner(first), inner(second)]))],
     }
 }
 
-fn schema_of_object(keys: &Keys, others: Value) -> Entries {
+fn schema_of_object(keys: &Keys, additional_properties: Value) -> Entries {
     let properties = keys.supported().map(|key| (key.name, Json::Object(schema_of_key(key))));
     let required = keys.supported().filter(|key| key.presence != Presence::Optional);
     let required: Vec<&str> = required.map(|key| key.name).collect();
     let mut schema = Entries::from_iter(description(keys.description));
     schema.push(entry("type", json!("object")));
     schema.push(("properties", Json::Object(properties.collect())));
-    schema.push(entry("additionalProperties", others));
+    schema.push(entry("additionalProperties", additional_properties));
     schema.extend((!required.is_empty()).then(|| entry("required", json!(required))));
     schema
 }
@@ -116,25 +119,28 @@ fn schema_of_key(key: &Key) -> Entries {
     schema
 }
 
-/// A value of a shape, with every key of its maps; of two alternatives the first or the second.
-fn example(shape: Shape, takes_first: bool) -> Node {
-    let of = |shape: &Shape| example(*shape, takes_first);
-    let entries =
-        |keys: &Keys| keys.supported().map(|key| (key.name.to_owned(), of(&key.shape))).collect::<Vec<_>>();
+/// Builds an example value with every declared key, choosing the first or the second alternative of each `Either`.
+fn example(shape: Shape, use_first_alternative: bool) -> Node {
+    let example_of = |shape: &Shape| example(*shape, use_first_alternative);
+    let entries = |keys: &Keys| {
+        keys.supported().map(|key| (key.name.to_owned(), example_of(&key.shape))).collect::<Vec<_>>()
+    };
     let kind = match shape {
         Shape::Text | Shape::Any => NodeKind::Text("a".to_owned()),
-        Shape::OneOf(words) => NodeKind::Text(words[0].to_owned()),
+        Shape::OneOf(variants) => NodeKind::Text(variants[0].to_owned()),
         Shape::Expression | Shape::Flag => NodeKind::Bool(true),
         Shape::Number => NodeKind::Number(0.5),
         Shape::Int => NodeKind::Int(1),
-        Shape::Range => NodeKind::List(vec![of(&Shape::Number), of(&Shape::Int)]),
-        Shape::List(item) => NodeKind::List(vec![of(item)]),
-        Shape::Map(value) => NodeKind::Map(vec![("a".to_owned(), of(value))]),
+        Shape::Range => NodeKind::List(vec![example_of(&Shape::Number), example_of(&Shape::Int)]),
+        Shape::List(item) => NodeKind::List(vec![example_of(item)]),
+        Shape::Map(value) => NodeKind::Map(vec![("a".to_owned(), example_of(value))]),
         Shape::Object(keys) => NodeKind::Map(entries(keys)),
         Shape::OpenObject(keys) => {
-            NodeKind::Map([entries(keys), vec![("a".to_owned(), of(&Shape::Any))]].concat())
+            NodeKind::Map([entries(keys), vec![("a".to_owned(), example_of(&Shape::Any))]].concat())
         }
-        Shape::Either(one, other) => return of(if takes_first { one } else { other }),
+        Shape::Either(first, second) => {
+            return example_of(if use_first_alternative { first } else { second });
+        }
     };
     Node { at: FilePosition { file: 0, line: 1 }, kind }
 }
