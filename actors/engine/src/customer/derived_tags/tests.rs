@@ -18,7 +18,7 @@ fn at(ms: i64) -> Timestamp {
     Timestamp::from_ms(START_MS + ms)
 }
 
-fn present(ms: i64) -> LocalNow {
+fn local_now(ms: i64) -> LocalNow {
     let zone = TimeZone::get("Europe/Berlin").expect("a zone");
     LocalNow { now: at(ms), calendar: Calendar { zone, bill_day: 5 } }
 }
@@ -37,22 +37,22 @@ type Listed = (i64, f64);
 fn derived_of(
     events: &[Listed],
     derived: &Derived,
-    said: impl Fn(f64) -> TagInput,
+    to_input: impl Fn(f64) -> TagInput,
     now_ms: i64,
 ) -> Option<f64> {
     let mut derivations = Derivations::default();
     for (ms, amount) in events {
-        derivations.record(TAG, derived, said(*amount), at(*ms), || None, &present(now_ms));
-        derivations.remove_expired(|_| Some(Some(derived)), &present(now_ms));
+        derivations.record(TAG, derived, to_input(*amount), at(*ms), || None, &local_now(now_ms));
+        derivations.remove_expired(|_| Some(Some(derived)), &local_now(now_ms));
     }
-    number(derivations.value(TAG, derived, &present(now_ms)))
+    number(derivations.value(TAG, derived, &local_now(now_ms)))
 }
 
 /// Checks a recount against several orders: as listed, in time, and backwards.
 fn check(
     events: &[Listed],
     derived: &Derived,
-    said: impl Fn(f64) -> TagInput,
+    to_input: impl Fn(f64) -> TagInput,
     now_ms: i64,
     recount: impl Fn(&[Listed]) -> Option<f64>,
 ) {
@@ -60,7 +60,7 @@ fn check(
     orders[1].sort_by_key(|(ms, _)| *ms);
     orders[2].reverse();
     for order in orders {
-        let found = derived_of(&order, derived, &said, now_ms);
+        let found = derived_of(&order, derived, &to_input, now_ms);
         let expected = recount(events);
         let same = match (found, expected) {
             (Some(found), Some(expected)) => (found - expected).abs() <= 1e-9 * expected.abs().max(1.0),
@@ -104,7 +104,7 @@ proptest! {
     }
 
     #[test]
-    fn a_fading_sum_equals_a_recount_in_any_order(events in events(), later_ms in 0..90 * DAY_MS) {
+    fn decaying_sum_equals_a_recount_in_any_order(events in events(), later_ms in 0..90 * DAY_MS) {
         let now_ms = 120 * DAY_MS + later_ms;
         let half_life_ms = 7 * DAY_MS;
         check(&events, &Derived::Ewma { half_life_ms }, TagInput::Amount, now_ms, |list| {
@@ -115,7 +115,7 @@ proptest! {
 
     #[test]
     fn months_equal_a_recount_in_any_order(events in events(), now_ms in 0..200 * DAY_MS, reach in 0..6u8) {
-        let calendar = present(0).calendar;
+        let calendar = local_now(0).calendar;
         let month = |ms: i64| calendar.month(at(ms));
         let current = month(now_ms);
         let sum_of = |list: &[Listed], wanted: i64| -> f64 {
@@ -135,11 +135,11 @@ proptest! {
 
     #[test]
     fn a_threshold_is_crossed_once_a_period_in_any_order(events in events(), now_ms in 0..130 * DAY_MS) {
-        let calendar = present(0).calendar;
+        let calendar = local_now(0).calendar;
         for per in [CalendarUnit::Day, CalendarUnit::Week, CalendarUnit::Month, CalendarUnit::Quarter] {
             let crosses = Derived::Crosses { thresholds: Box::new([50.0, 80.0, 100.0]), per };
-            let said = |amount| TagInput::ThresholdAmount(amount, ThresholdUnit::PercentOf(Some(40_000.0)));
-            check(&events, &crosses, said, now_ms, |list| {
+            let to_input = |amount| TagInput::ThresholdAmount(amount, ThresholdUnit::PercentOf(Some(40_000.0)));
+            check(&events, &crosses, to_input, now_ms, |list| {
                 let current = calendar.period(per, at(now_ms));
                 let sum: f64 = list
                     .iter()
@@ -154,7 +154,7 @@ proptest! {
 
     /// Counted events and causes come mixed, each later than it happened, but not too late.
     #[test]
-    fn what_is_near_equals_a_recount_in_any_order(
+    fn proximity_equals_a_recount_in_any_order(
         all in proptest::collection::vec((0..LATE_MAX_MS, 0..3u64, any::<bool>()), 0..interval_join::BUFFERED_MAX)
     ) {
         let (window_ms, within_ms) = (MONTH_MS, 6 * HOUR_MS);
@@ -163,10 +163,10 @@ proptest! {
         // The amount carries the key and, in its sign, the side.
         let listed: Vec<Listed> =
             all.iter().map(|(ms, key, counted)| (*ms, if *counted { 1.0 } else { -1.0 } * (*key as f64 + 1.0))).collect();
-        let said = |code: f64| {
+        let to_input = |code: f64| {
             TagInput::Near(if code > 0.0 { JoinSide::Counted } else { JoinSide::Cause }, code.abs() as u64)
         };
-        check(&listed, &derived, said, now_ms, |list| {
+        check(&listed, &derived, to_input, now_ms, |list| {
             let near = |event: &&Listed| {
                 list.iter().any(|cause| cause.1 == -event.1 && (cause.0 - event.0).abs() <= within_ms)
             };
@@ -195,8 +195,8 @@ proptest! {
             let count = Derived::Window { window_ms, fold: WindowFold::Sum };
             let distinct = Derived::Distinct { window_ms: Some(window_ms) };
             let counted = derived_of(&events, &count, |_| TagInput::Amount(1.0), now_ms).unwrap_or(0.0);
-            let told_apart = derived_of(&events, &distinct, |n| TagInput::DistinctValue(n as u64), now_ms).unwrap_or(0.0);
-            for found in [counted, told_apart] {
+            let distinct_count = derived_of(&events, &distinct, |n| TagInput::DistinctValue(n as u64), now_ms).unwrap_or(0.0);
+            for found in [counted, distinct_count] {
                 prop_assert!(may_hold(found, &ages_ms, window_ms), "{found} of {ages_ms:?} in {window_ms} ms");
             }
         }
@@ -204,7 +204,7 @@ proptest! {
 }
 
 #[test]
-fn a_window_that_forgets_too_early_or_too_late_is_seen() {
+fn check_detects_a_window_that_expires_early_or_late() {
     let ages_ms = [10_000, 50_000, 70_000];
     assert!(may_hold(2.0, &ages_ms, MINUTE_MS));
     assert!(!may_hold(1.0, &ages_ms, MINUTE_MS), "as with buckets of a minute");
@@ -213,18 +213,18 @@ fn a_window_that_forgets_too_early_or_too_late_is_seen() {
 
 #[test]
 #[should_panic(expected = "instead of")]
-fn a_sum_that_misses_a_late_event_is_seen() {
+fn check_detects_a_sum_that_misses_a_late_event() {
     check(&[(DAY_MS, 1.0), (0, 2.0)], &SUM, TagInput::Amount, 2 * DAY_MS, |_| Some(1.0));
 }
 
 #[test]
-fn a_percentage_waits_until_what_it_is_of_is_known() {
+fn percentage_waits_for_its_denominator() {
     let crosses = Derived::Crosses { thresholds: Box::new([80.0, 100.0]), per: CalendarUnit::Month };
     let mut derivations = Derivations::default();
     let mut check = |amount: f64, full: Option<f64>, ms: i64, expected: f64| {
-        let said = TagInput::ThresholdAmount(amount, ThresholdUnit::PercentOf(full));
-        derivations.record(TAG, &crosses, said, at(ms), || None, &present(ms));
-        let value = number(derivations.value(TAG, &crosses, &present(ms)));
+        let input = TagInput::ThresholdAmount(amount, ThresholdUnit::PercentOf(full));
+        derivations.record(TAG, &crosses, input, at(ms), || None, &local_now(ms));
+        let value = number(derivations.value(TAG, &crosses, &local_now(ms)));
         assert_eq!(value, Some(expected), "at {ms}");
     };
     check(9_000.0, None, 0, 0.0);
@@ -235,7 +235,7 @@ fn a_percentage_waits_until_what_it_is_of_is_known() {
 }
 
 #[test]
-fn a_removal_takes_what_was_before_it_and_leaves_what_came_after() {
+fn removal_drops_earlier_inputs_and_keeps_later_ones() {
     let mut derivations = Derivations::default();
     let mut say = |amount: f64, day: i64| {
         derivations.record(
@@ -244,39 +244,39 @@ fn a_removal_takes_what_was_before_it_and_leaves_what_came_after() {
             TagInput::Amount(amount),
             at(day * DAY_MS),
             || None,
-            &present(20 * DAY_MS),
+            &local_now(20 * DAY_MS),
         );
     };
     say(5.0, 1);
     say(7.0, 9);
-    derivations.discard_before(TAG, &SUM, at(5 * DAY_MS), &present(20 * DAY_MS));
-    derivations.record(TAG, &SUM, TagInput::Amount(100.0), at(2 * DAY_MS), || None, &present(20 * DAY_MS));
-    let value = derivations.value(TAG, &SUM, &present(20 * DAY_MS));
+    derivations.discard_before(TAG, &SUM, at(5 * DAY_MS), &local_now(20 * DAY_MS));
+    derivations.record(TAG, &SUM, TagInput::Amount(100.0), at(2 * DAY_MS), || None, &local_now(20 * DAY_MS));
+    let value = derivations.value(TAG, &SUM, &local_now(20 * DAY_MS));
     assert_eq!(number(value), Some(7.0));
 }
 
 #[test]
-fn a_window_of_another_length_keeps_what_it_held() {
+fn resized_window_keeps_its_contents() {
     let mut derivations = Derivations::default();
     let quarter = Derived::Window { window_ms: 90 * DAY_MS, fold: WindowFold::Sum };
-    derivations.record(TAG, &SUM, TagInput::Amount(5.0), at(0), || None, &present(0));
-    derivations.record(TAG, &quarter, TagInput::Amount(2.0), at(DAY_MS), || None, &present(DAY_MS));
-    let value = derivations.value(TAG, &quarter, &present(40 * DAY_MS));
+    derivations.record(TAG, &SUM, TagInput::Amount(5.0), at(0), || None, &local_now(0));
+    derivations.record(TAG, &quarter, TagInput::Amount(2.0), at(DAY_MS), || None, &local_now(DAY_MS));
+    let value = derivations.value(TAG, &quarter, &local_now(40 * DAY_MS));
     assert_eq!(number(value), Some(7.0));
 }
 
 #[test]
 fn changing_a_derivation_resets_the_tag() {
     let mut derivations = Derivations::default();
-    derivations.record(TAG, &SUM, TagInput::Amount(5.0), at(0), || None, &present(0));
+    derivations.record(TAG, &SUM, TagInput::Amount(5.0), at(0), || None, &local_now(0));
     let mean = Derived::Mean { window_ms: MONTH_MS };
-    assert_eq!(derivations.value(TAG, &mean, &present(0)), None);
-    derivations.remove_expired(|_| Some(Some(&mean)), &present(0));
+    assert_eq!(derivations.value(TAG, &mean, &local_now(0)), None);
+    derivations.remove_expired(|_| Some(Some(&mean)), &local_now(0));
     assert_eq!(derivations.time_dependent_tags(), []);
 }
 
 #[test]
-fn derivations_read_back_as_written_and_snapshots_of_old_too() {
+fn derivations_round_trip_and_legacy_snapshots_load() {
     let mut derivations = Derivations::default();
     let all = [
         (SUM, TagInput::Amount(2.5)),
@@ -293,8 +293,8 @@ fn derivations_read_back_as_written_and_snapshots_of_old_too() {
         (Derived::Ledger, TagInput::LedgerEntry(LedgerStep::Add(2.5))),
         (Derived::Dwell { stay_ms: 0, group: None }, TagInput::Location(LocationSample::default())),
     ];
-    for (n, (derived, said)) in all.iter().enumerate() {
-        derivations.record(TagNumber(n as u32), derived, said.clone(), at(0), || None, &present(0));
+    for (n, (derived, input)) in all.iter().enumerate() {
+        derivations.record(TagNumber(n as u32), derived, input.clone(), at(0), || None, &local_now(0));
     }
     derivations.tombstones.record_reset(TagNumber(99), at(0));
     let mut bytes = Vec::new();
@@ -318,5 +318,5 @@ fn derivations_read_back_as_written_and_snapshots_of_old_too() {
     let read: DerivationsV1 =
         rmp_serde::from_slice(&rmp_serde::to_vec(&old).expect("plain")).expect("readable");
     let read = Derivations::from(read);
-    assert_eq!(number(read.value(TAG, &SUM, &present(0))), Some(2.5));
+    assert_eq!(number(read.value(TAG, &SUM, &local_now(0))), Some(2.5));
 }

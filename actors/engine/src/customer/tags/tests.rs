@@ -60,10 +60,10 @@ fn any_step() -> impl Strategy<Value = Step> {
 }
 
 /// Bitwise comparison: -0 differs from 0.
-fn same(one: &TagValue, other: &TagValue) -> bool {
-    match (one, other) {
-        (TagValue::Number(one), TagValue::Number(other)) => one.to_bits() == other.to_bits(),
-        _ => one == other,
+fn same(left: &TagValue, right: &TagValue) -> bool {
+    match (left, right) {
+        (TagValue::Number(left), TagValue::Number(other)) => left.to_bits() == other.to_bits(),
+        _ => left == right,
     }
 }
 
@@ -154,7 +154,7 @@ proptest! {
     }
 
     #[test]
-    fn rubbish_is_refused_and_never_panics(bytes in proptest::collection::vec(any::<u8>(), 0..400)) {
+    fn arbitrary_bytes_are_rejected_without_panic(bytes in proptest::collection::vec(any::<u8>(), 0..400)) {
         let _ = read(&bytes);
     }
 
@@ -205,7 +205,7 @@ fn an_older_value_never_overwrites_a_newer_one() {
 
 /// One block is changed; the bytes of the others are the same as before.
 #[test]
-fn a_block_that_nobody_changed_is_copied() {
+fn unchanged_block_is_copied() {
     let mut tags = TagVector::default();
     for number in 0..600 {
         tags.put(TagNumber(number * 150), TagValue::Int(i64::from(number % 90)), at(0), &"lake".into());
@@ -275,23 +275,23 @@ fn time_dependent_values_shadow_stored_ones_and_are_not_written() {
     for number in [1, 5, 10] {
         tags.set_transient(TagNumber(number), TagValue::Int(7), at(2));
     }
-    let told = |tags: &TagVector| -> Vec<(u32, String)> {
+    let entries = |tags: &TagVector| -> Vec<(u32, String)> {
         tags.iter().map(|entry| (entry.number.0, tags.source(entry).to_string())).collect()
     };
     let named = |names: &[(u32, &str)]| -> Vec<(u32, String)> {
         names.iter().map(|(number, name)| (*number, (*name).to_owned())).collect()
     };
     let all = [(1, "derived"), (2, "crm"), (5, "derived"), (9, "crm"), (10, "derived")];
-    assert_eq!(told(&tags), named(&all));
+    assert_eq!(entries(&tags), named(&all));
     assert_eq!(tags.len(), 5);
     assert_eq!(tags.get(TagNumber(5)).map(|entry| &entry.value), Some(&TagValue::Int(7)));
-    assert_eq!(told(&saved(&tags)), named(&[(2, "crm"), (5, "crm"), (9, "crm")]));
+    assert_eq!(entries(&saved(&tags)), named(&[(2, "crm"), (5, "crm"), (9, "crm")]));
     assert!(tags.remove(TagNumber(5), at(2)), "neither of them is left");
     assert_eq!(tags.get(TagNumber(5)), None);
 }
 
 #[test]
-fn a_merge_equals_one_write_after_the_other() {
+fn merge_equals_sequential_writes() {
     let (mut merged, mut written) = (TagVector::default(), TagVector::default());
     for round in 0..60_u32 {
         let random = |salt: u32| xxhash_rust::xxh3::xxh3_64_with_seed(&salt.to_le_bytes(), round.into());

@@ -56,7 +56,7 @@ fn capacities() -> Vec<usize> {
 }
 
 #[test]
-fn the_first_decision_sizes_the_memory_and_no_later_one_makes_it_grow() {
+fn buffers_do_not_grow_after_the_first_decision() {
     let active = active(300);
     let request = DecisionRequest::new("app", Direction::Inbound);
     let id = CustomerId::new("ann").expect("an id");
@@ -70,7 +70,7 @@ fn the_first_decision_sizes_the_memory_and_no_later_one_makes_it_grow() {
         let patch = TagPatch { source: "t".into(), as_of: Some(now), set, unset: vec![] };
         let turn = Turn { active: &active, now, before: &[], units_left: &[], addresses: None };
         assert!(round == 0 || customer.apply(&Command::PatchTags(patch), turn).changed || round % 41 == 0);
-        let moment = DecisionEnv {
+        let env = DecisionEnv {
             units_left: Vec::new(),
             now,
             decision_id: format!("d-{round}"),
@@ -80,7 +80,7 @@ fn the_first_decision_sizes_the_memory_and_no_later_one_makes_it_grow() {
             address: None,
             revision: Revision::active(),
         };
-        let decided = decide(&customer, &active.playbook, &request, &moment);
+        let decided = decide(&customer, &active.playbook, &request, &env);
         assert!(decided.decision.items.len() <= 13);
         assert_eq!(*sized.get_or_insert_with(capacities), capacities(), "decision {round}");
     }

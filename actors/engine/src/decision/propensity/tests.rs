@@ -53,7 +53,7 @@ fn number_tag(playbook: &Playbook, id: &str) -> TagNumber {
     playbook.tag(id).expect("declared").number
 }
 
-fn seen<'a>(
+fn offer_at_moment<'a>(
     playbook: &'a Playbook,
     channel: &'a str,
     facts: &'a InputsMap,
@@ -95,7 +95,7 @@ fn the_base_tier_matches_worked_examples() {
     let check = |channel: &str, usage, prepaid, priors: &PriorTable, expected: f64| {
         let facts = facts(&playbook, usage, prepaid);
         let p = AffinityModel { priors, affinity: &playbook.index.affinity }
-            .propensity(&seen(&playbook, channel, &facts));
+            .propensity(&offer_at_moment(&playbook, channel, &facts));
         assert!((p - expected).abs() < 5e-7, "{p} for {expected}");
     };
     let written = PriorTable::from_playbook(&playbook);
@@ -131,7 +131,7 @@ proptest! {
         let p = |usage: f64, shown: i64, accepted: i64| {
             let facts = facts(&playbook, Some(usage), None);
             let priors = PriorTable::from_evidence(&playbook, &evidence("app", shown, accepted));
-            AffinityModel { priors: &priors, affinity: &playbook.index.affinity }.propensity(&seen(&playbook, "app", &facts))
+            AffinityModel { priors: &priors, affinity: &playbook.index.affinity }.propensity(&offer_at_moment(&playbook, "app", &facts))
         };
         let now = p(usage, shown, accepted);
         prop_assert!((PROBABILITY_MIN..=1.0 - PROBABILITY_MIN).contains(&now));
@@ -152,14 +152,14 @@ impl PropensityModel for Linear {
         "linear".into()
     }
 
-    fn prior_logit(&self, _seen: &PropensityInput<'_, impl RuleInputs>) -> f64 {
+    fn prior_logit(&self, _offer: &PropensityInput<'_, impl RuleInputs>) -> f64 {
         self.bias
     }
 
-    fn contributions(&self, seen: &PropensityInput<'_, impl RuleInputs>, mut each: impl FnMut(Term, f64)) {
+    fn contributions(&self, offer: &PropensityInput<'_, impl RuleInputs>, mut visit: impl FnMut(Term, f64)) {
         for (tag, weight) in &self.weights {
-            if let Some(x) = seen.inputs.tag(*tag).and_then(tag_as_f64) {
-                each(Term::Tag(*tag), weight * x);
+            if let Some(x) = offer.inputs.tag(*tag).and_then(tag_as_f64) {
+                visit(Term::Tag(*tag), weight * x);
             }
         }
     }
@@ -178,18 +178,18 @@ impl PropensityModel for Trees {
         "trees".into()
     }
 
-    fn prior_logit(&self, _seen: &PropensityInput<'_, impl RuleInputs>) -> f64 {
+    fn prior_logit(&self, _offer: &PropensityInput<'_, impl RuleInputs>) -> f64 {
         self.base
     }
 
-    fn contributions(&self, seen: &PropensityInput<'_, impl RuleInputs>, mut each: impl FnMut(Term, f64)) {
-        let heavy = seen.inputs.tag(self.usage).and_then(tag_as_f64).is_some_and(|x| x > self.threshold);
-        each(Term::Tag(self.usage), if heavy { 0.7 } else { -0.2 });
-        let prepaid = seen.inputs.tag(self.prepaid) == Some(&TagValue::Bool(true));
+    fn contributions(&self, offer: &PropensityInput<'_, impl RuleInputs>, mut visit: impl FnMut(Term, f64)) {
+        let heavy = offer.inputs.tag(self.usage).and_then(tag_as_f64).is_some_and(|x| x > self.threshold);
+        visit(Term::Tag(self.usage), if heavy { 0.7 } else { -0.2 });
+        let prepaid = offer.inputs.tag(self.prepaid) == Some(&TagValue::Bool(true));
         if heavy && prepaid {
-            each(Term::Named("usage with prepaid"), -0.9);
+            visit(Term::Named("usage with prepaid"), -0.9);
         } else {
-            each(Term::Tag(self.prepaid), if prepaid { -0.1 } else { 0.1 });
+            visit(Term::Tag(self.prepaid), if prepaid { -0.1 } else { 0.1 });
         }
     }
 }
@@ -205,31 +205,31 @@ impl PropensityModel for Bandit<'_> {
         "bandit".into()
     }
 
-    fn prior_logit(&self, seen: &PropensityInput<'_, impl RuleInputs>) -> f64 {
-        self.priors.prior_logit(seen.offer_ix, seen.channel)
+    fn prior_logit(&self, offer: &PropensityInput<'_, impl RuleInputs>) -> f64 {
+        self.priors.prior_logit(offer.offer_ix, offer.channel)
     }
 
-    fn contributions(&self, seen: &PropensityInput<'_, impl RuleInputs>, mut each: impl FnMut(Term, f64)) {
-        let draw = playbook::arms::tie_break(&seen.offer.id, seen.seed) as f64 / u64::MAX as f64;
-        each(Term::Named("draw"), (draw - 0.5) * self.width);
+    fn contributions(&self, offer: &PropensityInput<'_, impl RuleInputs>, mut visit: impl FnMut(Term, f64)) {
+        let draw = playbook::arms::tie_break(&offer.offer.id, offer.seed) as f64 / u64::MAX as f64;
+        visit(Term::Named("draw"), (draw - 0.5) * self.width);
     }
 }
 
 #[test]
 fn every_model_adds_up() {
-    fn check(model: &impl PropensityModel, seen: &PropensityInput<'_, InputsMap>) {
-        let mut sum = model.prior_logit(seen);
-        model.contributions(seen, |_, contribution| sum += contribution);
-        let p = model.propensity(seen);
+    fn check(model: &impl PropensityModel, offer: &PropensityInput<'_, InputsMap>) {
+        let mut sum = model.prior_logit(offer);
+        model.contributions(offer, |_, contribution| sum += contribution);
+        let p = model.propensity(offer);
         assert!((sum - logit(p)).abs() < 1e-6, "{}: {sum} for {}", model.id(), logit(p));
-        assert_eq!(p, model.propensity(seen), "{} replays", model.id());
+        assert_eq!(p, model.propensity(offer), "{} replays", model.id());
     }
     let playbook = playbook();
     let (usage, prepaid) = (number_tag(&playbook, "usage"), number_tag(&playbook, "prepaid"));
     let priors = PriorTable::from_evidence(&playbook, &evidence("app", 100, 10));
     for (mb, is_prepaid) in [(None, None), (Some(0.0), Some(true)), (Some(9_000.0), Some(true))] {
         let facts = facts(&playbook, mb, is_prepaid);
-        let seen = seen(&playbook, "app", &facts);
+        let seen = offer_at_moment(&playbook, "app", &facts);
         check(&AffinityModel { priors: &priors, affinity: &playbook.index.affinity }, &seen);
         check(&Linear { bias: -3.0, weights: vec![(usage, 1e-4)] }, &seen);
         check(&Trees { base: -3.0, usage, prepaid, threshold: 8_000.0 }, &seen);

@@ -99,7 +99,7 @@ fn a_month_ends_at_the_midnight_of_every_zone_february_29_included() {
 }
 
 #[test]
-fn a_window_is_the_stretch_in_which_clocks_name_the_same_day_week_month_or_quarter() {
+fn window_spans_one_local_day_week_month_or_quarter() {
     let units = [CalendarUnit::Day, CalendarUnit::Week, CalendarUnit::Month, CalendarUnit::Quarter];
     for zone in ZONES.map(zone) {
         // Every 37 hours of four years, a leap year among them: all hours of the day, all days of a change of clocks nearby.
@@ -110,7 +110,7 @@ fn a_window_is_the_stretch_in_which_clocks_name_the_same_day_week_month_or_quart
                 let called = |at| name(unit, at, &zone);
                 let inside = [from, now, to.plus_ms(-1)].map(called);
                 assert!(from <= now && now < to, "{now} is in {from} to {to}");
-                assert!(inside.iter().all(|one| *one == inside[1]), "{inside:?} at {now} in {zone:?}");
+                assert!(inside.iter().all(|period| *period == inside[1]), "{inside:?} at {now} in {zone:?}");
                 assert!(
                     called(from.plus_ms(-1)) != inside[1] && called(to) != inside[1],
                     "{now} in {zone:?}"
@@ -202,7 +202,7 @@ fn follows_the_clock(
         let (first, last) = (at("2026-09-01T00:00:00Z"), at("2027-09-01T00:00:00Z"));
         let changes: Vec<_> = zone
             .following(first.to_jiff())
-            .map(|one| Timestamp::from(one.timestamp()))
+            .map(|transition| Timestamp::from(transition.timestamp()))
             .take_while(|at| *at < last)
             .collect();
         for change in changes.into_iter().chain([at("2026-10-28T12:00:00Z")]) {
@@ -211,9 +211,9 @@ fn follows_the_clock(
                 for hours in &all {
                     let end = until(hours, now, &zone);
                     let (is_quiet, is_double) = shown(hours, now, &zone);
-                    let told = || format!("{now} in {zone:?} with {:?}: until {end:?}", hours.local);
+                    let describe = || format!("{now} in {zone:?} with {:?}: until {end:?}", hours.local);
                     if is_quiet != end.is_some() && !(is_double && end.is_some()) {
-                        return Err(told());
+                        return Err(describe());
                     }
                     let Some(end) = end else { continue };
                     let between = until(hours, end.plus_ms(-1), &zone);
@@ -222,7 +222,7 @@ fn follows_the_clock(
                         || between != Some(end)
                         || shown(hours, end, &zone).0
                     {
-                        return Err(told());
+                        return Err(describe());
                     }
                 }
             }
@@ -237,10 +237,10 @@ fn it_is_quiet_exactly_while_clocks_show_a_quiet_time_in_every_zone() {
 }
 
 #[test]
-fn quiet_hours_that_know_one_offset_a_day_are_seen() {
-    fn careless(hours: &QuietHours, at: Timestamp, zone: &TimeZone) -> Option<Timestamp> {
+fn check_detects_quiet_hours_that_ignore_offset_changes() {
+    fn naive_quiet_end(hours: &QuietHours, at: Timestamp, zone: &TimeZone) -> Option<Timestamp> {
         let fixed = jiff::tz::TimeZone::fixed(zone.to_offset(at.to_jiff()));
         quiet_until(hours, at, &fixed)
     }
-    assert!(follows_the_clock(careless).is_err());
+    assert!(follows_the_clock(naive_quiet_end).is_err());
 }

@@ -92,9 +92,10 @@ fn observe(history: &ContactHistory, ids: &[(String, String)]) -> Observed {
         .collect();
     let by_offer =
         OFFERS.iter().map(|offer| (history.last_presented(offer), history.has_accepted(offer))).collect();
-    let counted =
-        history.filter_by_subject(|one| &*one.offer == OFFERS[1]).filter(|one| one.progress.holds_slot());
-    let mut spans: Vec<_> = counted.map(|one| one.progress.span()).collect();
+    let counted = history
+        .filter_by_subject(|contact| &*contact.offer == OFFERS[1])
+        .filter(|contact| contact.progress.holds_slot());
+    let mut spans: Vec<_> = counted.map(|contact| contact.progress.span()).collect();
     spans.sort_unstable();
     let accepted = history.accepted_offers().into_iter().cloned().collect();
     Observed { contacts, by_id, by_offer, spans, accepted }
@@ -104,7 +105,7 @@ proptest! {
     #![proptest_config(ProptestConfig::with_cases(64))]
 
     #[test]
-    fn packed_contacts_say_the_same_as_others(steps in prop::collection::vec(any_step(), 1..60)) {
+    fn packed_contacts_behave_like_unpacked_ones(steps in prop::collection::vec(any_step(), 1..60)) {
         let (mut packed, mut plain) = (ContactHistory::default(), ContactHistory::default());
         let mut ids: Vec<(String, String)> = Vec::new();
         for step in steps {
@@ -127,10 +128,10 @@ proptest! {
                 }
                 Step::Receive(ago, kind) => {
                     let Some((id, _)) = number.checked_sub(ago + 1).map(|place| &ids[place]) else { continue };
-                    let heard = [&mut packed, &mut plain].map(|history| {
-                        history.get_mut(id).map(|one| one.record(kind, one.reserved_at.plus_ms(HOUR_MS)))
+                    let results = [&mut packed, &mut plain].map(|history| {
+                        history.get_mut(id).map(|contact| contact.record(kind, contact.reserved_at.plus_ms(HOUR_MS)))
                     });
-                    prop_assert_eq!(heard[0], heard[1]);
+                    prop_assert_eq!(results[0], results[1]);
                 }
                 Step::ForgetBefore(ago) => {
                     let now = contact(number, 0, Direction::Inbound).reserved_at;
@@ -162,7 +163,7 @@ proptest! {
             prop_assert_eq!(format!("{again:?}"), format!("{read:?}"));
             let ids: Vec<String> = read.iter().map(|contact| contact.id.clone()).collect();
             for id in &ids {
-                let _ = read.get_mut(id).map(|one| one.record(ResponseKind::Sent, Timestamp::MAX));
+                let _ = read.get_mut(id).map(|contact| contact.record(ResponseKind::Sent, Timestamp::MAX));
             }
             read.pack(0);
         }
