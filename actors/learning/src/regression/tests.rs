@@ -8,8 +8,8 @@ use playbook::base::msgpack;
 use playbook::base::timestamp::{DAY_MS, Timestamp};
 
 /// In [0, 1).
-fn uniform(customer: usize, what: u64) -> f64 {
-    (xxhash_rust::xxh3::xxh3_64_with_seed(&(customer as u64).to_le_bytes(), what) >> 11) as f64
+fn uniform(customer: usize, stream: u64) -> f64 {
+    (xxhash_rust::xxh3::xxh3_64_with_seed(&(customer as u64).to_le_bytes(), stream) >> 11) as f64
         / (1_u64 << 53) as f64
 }
 
@@ -164,7 +164,7 @@ fn many_relevant_tags_are_coarsened_to_fit() {
 }
 
 #[test]
-fn a_change_of_tastes_is_found_once_and_none_where_there_is_none() {
+fn drift_is_detected_once_without_false_alarms() {
     let world = World::new(3_600, 5, 2);
     let times: Vec<Timestamp> = (0..3_600).map(Timestamp::from_ms).collect();
     for change in [Some(3_000), None] {
@@ -189,7 +189,7 @@ fn accumulate(sums: &mut OnlineRegression, rows: &[Row<'_>], batch: usize, day: 
 }
 
 #[test]
-fn sums_find_what_no_batch_shows_and_do_not_grow() {
+fn sums_detect_effects_across_batches_in_constant_space() {
     let truth = |n: usize| probability(0.7 * uniform(n, [2, 5][n % 2]) - 1.5);
     let world = World::new(24_000, 8, 2);
     let (rows, mut sums) = (world.responses(truth), OnlineRegression::default());
@@ -222,7 +222,7 @@ fn copies_of_a_tag_share_its_accumulated_effect() {
 }
 
 #[test]
-fn sums_follow_a_change_of_tastes_of_level_and_of_scale() {
+fn sums_follow_drift_in_preferences_level_and_scale() {
     let before = |n: usize| if uniform(n, 1) < 0.5 { 0.4 } else { 0.1 };
     let check = |after: &dyn Fn(usize) -> f64, scale: f64, day: i64, has_changed: bool| {
         let truth = |n: usize| if n < 5_000 { before(n) } else { after(n) };

@@ -6,8 +6,8 @@ use playbook::base::timestamp::DAY_MS;
 const NOW: Timestamp = Timestamp::MIN;
 
 /// In [0, 1), the same for the same words.
-fn draw(what: &str, n: usize) -> f64 {
-    (tie_break(what, &n.to_string()) >> 11) as f64 / (1_u64 << 53) as f64
+fn draw(stream: &str, n: usize) -> f64 {
+    (tie_break(stream, &n.to_string()) >> 11) as f64 / (1_u64 << 53) as f64
 }
 
 /// Trials over customers with uniform tags and 40 offers in 4 families. `world` gives, by tags and family, the probability of treatment,
@@ -108,18 +108,18 @@ fn an_offer_without_trials_has_the_effect_of_its_family() {
 fn recent_trials_outweigh_old_ones() {
     let mut all = trials("old", 800, 1, |_, _| [0.5, 0.0, -8.0]);
     let recent = trials("new", 500, 1, |_, _| [0.5, 0.0, 8.0]);
-    all.extend(recent.into_iter().map(|one| TrialExample { at: NOW.plus_ms(120 * DAY_MS), ..one }));
+    all.extend(recent.into_iter().map(|trial| TrialExample { at: NOW.plus_ms(120 * DAY_MS), ..trial }));
     assert_near(effect(&EffectModel::train(&all, None, NOW).rules, [0.5, 0.5], "f0"), 6.5, 1.5);
 }
 
 #[test]
 fn few_trials_or_no_outcomes_give_no_model() {
     let few = trials("few", 300, 1, |_, _| [0.5, 0.0, 50.0]);
-    let empty = trials("empty", 600, 1, |_, _| [0.5, 0.0, 0.0]).into_iter().map(|one| TrialExample {
+    let empty = trials("empty", 600, 1, |_, _| [0.5, 0.0, 0.0]).into_iter().map(|trial| TrialExample {
         worth: 0.0,
         cost: 0.5,
         has_outcome: false,
-        ..one
+        ..trial
     });
     for trials in [Vec::new(), few, empty.collect()] {
         let model = EffectModel::train(&trials, None, NOW);
@@ -164,7 +164,7 @@ fn accumulated_trials_without_an_effect_seldom_give_the_lead() {
         let mut sums = OnlineUplift::default();
         (0..20).any(|batch| {
             let mut all = trials(&format!("{run}/{batch}"), 1_000, 2, |tags, _| [0.95, 4.0 * tags[0], 0.0]);
-            all.iter_mut().for_each(|one| one.worth = 100.0 * f64::from(one.worth > 10.0));
+            all.iter_mut().for_each(|trial| trial.worth = 100.0 * f64::from(trial.worth > 10.0));
             sums.add(all);
             sums.model(None, NOW).passes_check
         })
@@ -177,7 +177,7 @@ fn accumulated_trials_without_an_effect_seldom_give_the_lead() {
 #[test]
 fn accumulated_trials_without_outcomes_give_no_model() {
     let (mut sums, all) = (OnlineUplift::default(), trials("none", 600, 1, |_, _| [0.5, 0.0, 0.0]));
-    sums.add(all.into_iter().map(|one| TrialExample { worth: 0.0, has_outcome: false, ..one }).collect());
+    sums.add(all.into_iter().map(|trial| TrialExample { worth: 0.0, has_outcome: false, ..trial }).collect());
     let model = sums.model(None, NOW);
     assert!(model.is_valid() && model.fault() == Some(TierFault::Missing), "{model:?}");
 }
