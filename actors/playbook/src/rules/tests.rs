@@ -68,7 +68,7 @@ fn holds(text: &str) -> Option<bool> {
 }
 
 #[test]
-fn rules_hold_or_not() {
+fn rules_evaluate_to_true_or_false() {
     for (text, expected) in [
         ("t.age >= 16", true),
         ("18 <= t.age", false),
@@ -103,7 +103,7 @@ fn rules_hold_or_not() {
 }
 
 #[test]
-fn unknown_is_a_third_answer() {
+fn unknown_is_a_third_truth_value() {
     for (text, expected) in [
         ("t.absent > 1", None),
         ("!(t.absent > 1)", None),
@@ -133,7 +133,7 @@ fn unknown_is_a_third_answer() {
 }
 
 #[test]
-fn a_rule_demands_the_tags_without_which_it_holds_for_nobody() {
+fn rule_reports_its_required_tags() {
     let dictionary = dictionary();
     let age = dictionary.number("age", TagKind::Int).unwrap();
     let check = |text: &str, expected: bool| {
@@ -151,7 +151,7 @@ fn a_rule_demands_the_tags_without_which_it_holds_for_nobody() {
 }
 
 #[test]
-fn a_rule_says_why_it_does_not_hold() {
+fn rule_explains_its_failure() {
     let dictionary = dictionary();
     let facts = facts(&dictionary);
     let fail = |needed: &str, actual: &str| Verdict::Fail { needed: needed.into(), actual: actual.into() };
@@ -293,7 +293,7 @@ fn event_formulas_read_data_and_time() {
 }
 
 #[test]
-fn a_rule_knows_what_it_reads_and_which_part_is_flat() {
+fn rule_reports_its_inputs_and_flat_part() {
     let dictionary = dictionary();
     let rule = Rule::compile("t.age > 3 && t.age < 9 && c.place.lat > 1 && !owns('x')", &scope(&dictionary))
         .unwrap();

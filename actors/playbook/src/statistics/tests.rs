@@ -44,7 +44,7 @@ fn compare(lift: f64, customers: u64, seed: u64) -> Tally {
     let (mut tally, mut draws) = (Tally::default(), TestRng(seed));
     for _ in 0..RUNS {
         let (mut group, mut control) = (Share::default(), Share::default());
-        let (mut said, mut last) = (None, None);
+        let (mut first_verdict, mut last) = (None, None);
         for _ in 0..LOOKS {
             group.total += customers;
             control.total += customers;
@@ -52,21 +52,21 @@ fn compare(lift: f64, customers: u64, seed: u64) -> Tally {
             control.count += draws.successes(customers, RATE);
             let found = compare_shares(group, control, DesiredDirection::More.into()).expect("two groups");
             if matches!(found.verdict, GroupVerdict::Better | GroupVerdict::Worse) {
-                said.get_or_insert(found.verdict);
+                first_verdict.get_or_insert(found.verdict);
             }
             last = Some(found);
         }
         let last = last.expect("looked");
         tally.covered += u32::from(last.interval.low <= lift && lift <= last.interval.high);
-        tally.better += u32::from(said == Some(GroupVerdict::Better));
-        tally.worse += u32::from(said == Some(GroupVerdict::Worse));
+        tally.better += u32::from(first_verdict == Some(GroupVerdict::Better));
+        tally.worse += u32::from(first_verdict == Some(GroupVerdict::Worse));
         tally.same += u32::from(last.verdict == GroupVerdict::Same);
     }
     tally
 }
 
 /// The minimum detectable effect at the final sample size.
-fn visible(customers: u64) -> f64 {
+fn minimum_detectable_effect(customers: u64) -> f64 {
     let all = customers * LOOKS;
     let share = Share { count: (all as f64 * RATE) as u64, total: all };
     compare_shares(share, share, DesiredDirection::More.into()).expect("two groups").detectable_effect
@@ -91,7 +91,7 @@ fn false_positives_stay_rare_over_thirty_interim_analyses() {
 
 #[test]
 fn twice_the_minimum_detectable_effect_is_found_in_both_directions() {
-    let twice = 2.0 * visible(CUSTOMERS);
+    let twice = 2.0 * minimum_detectable_effect(CUSTOMERS);
     let gain = compare(twice, CUSTOMERS, 6);
     assert!(gain.better >= RUNS * 8 / 10 && gain.worse == 0, "{gain:?}");
     let harm = compare(-twice.min(RATE * 0.9), CUSTOMERS, 7);
@@ -100,7 +100,7 @@ fn twice_the_minimum_detectable_effect_is_found_in_both_directions() {
 
 #[test]
 fn the_minimum_detectable_effect_has_the_stated_power() {
-    let tally = compare(visible(CUSTOMERS), CUSTOMERS, 8);
+    let tally = compare(minimum_detectable_effect(CUSTOMERS), CUSTOMERS, 8);
     assert!(tally.better >= RUNS * 7 / 10, "{tally:?}");
     assert_eq!(tally.same, 0, "a visible difference is never called none: {tally:?}");
 }
@@ -111,7 +111,7 @@ fn false_positives_stay_rare_for_skewed_amounts() {
     let (mut wrong, mut draws) = (0, TestRng(9));
     for _ in 0..RUNS {
         let mut groups = [AmountStats::default(); 2];
-        let mut said = false;
+        let mut was_significant = false;
         for _ in 0..LOOKS {
             for group in &mut groups {
                 group.customers += 60;
@@ -123,9 +123,9 @@ fn false_positives_stay_rare_for_skewed_amounts() {
             }
             let found =
                 compare_means(groups[0], groups[1], DesiredDirection::More.into()).expect("two groups");
-            said |= matches!(found.verdict, GroupVerdict::Better | GroupVerdict::Worse);
+            was_significant |= matches!(found.verdict, GroupVerdict::Better | GroupVerdict::Worse);
         }
-        wrong += u32::from(said);
+        wrong += u32::from(was_significant);
     }
     assert!(wrong <= RUNS / 20, "{wrong}");
 }

@@ -79,7 +79,7 @@ fn sample() -> impl Strategy<Value = Sample> {
 
 proptest! {
     #[test]
-    fn what_is_written_is_read_back_and_no_part_of_it_is(sample in sample()) {
+    fn values_round_trip_and_truncated_input_is_rejected(sample in sample()) {
         for bytes in [to_vec(&sample), to_vec_named(&sample)] {
             let mut reader = Reader::new(&bytes);
             prop_assert_eq!(&reader.read::<Sample>().unwrap(), &sample);

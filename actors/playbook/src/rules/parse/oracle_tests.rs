@@ -1,4 +1,4 @@
-//! The same trees as the `cel` crate's parser reads. The only file that knows its parser.
+//! Differential tests against the `cel` crate's parser. No other file uses that parser.
 
 use super::{RuleTree, SYNTAX_HINT, parse, rule_error};
 use crate::rules::RuleError;
@@ -7,14 +7,14 @@ use cel::common::ast::{Expr as CelExpr, IdedExpr, LiteralValue, operators};
 use proptest::prelude::*;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 
-/// What the crate reads, as one of our trees; `None` when it refuses the text, or the subset does without what it holds.
-fn read_by_cel(text: &str) -> Option<RuleTree> {
+/// Parses with the `cel` crate and converts the result to a rule tree. `None` if the text is invalid or outside the supported subset.
+fn parse_with_cel(text: &str) -> Option<RuleTree> {
     let parsed = catch_unwind(AssertUnwindSafe(|| cel::parser::Parser::new().parse(text)));
-    tree(parsed.ok()?.ok()?).ok()
+    convert_expr(parsed.ok()?.ok()?).ok()
 }
 
 fn check(text: &str) {
-    assert_eq!(parse(text).ok(), read_by_cel(text), "{text}");
+    assert_eq!(parse(text).ok(), parse_with_cel(text), "{text}");
 }
 
 #[test]
@@ -92,16 +92,16 @@ fn expression() -> impl Strategy<Value = String> {
     )
     .prop_map(str::to_owned);
     leaf.prop_recursive(5, 40, 3, |inner| {
-        let sign = prop::sample::select(
+        let operator = prop::sample::select(
             &["&&", "||", "==", "!=", "<", "<=", ">", ">=", "+", "-", "*", "/", " in "][..],
         );
         prop_oneof![
-            (inner.clone(), sign, inner.clone())
-                .prop_map(|(left, sign, right)| format!("{left} {sign} {right}")),
-            inner.clone().prop_map(|part| format!("({part})")),
-            inner.clone().prop_map(|part| format!("!{part}")),
-            inner.clone().prop_map(|part| format!("-{part}")),
-            prop::collection::vec(inner, 0..4).prop_map(|parts| format!("[{}]", parts.join(", "))),
+            (inner.clone(), operator, inner.clone())
+                .prop_map(|(left, operator, right)| format!("{left} {operator} {right}")),
+            inner.clone().prop_map(|operand| format!("({operand})")),
+            inner.clone().prop_map(|operand| format!("!{operand}")),
+            inner.clone().prop_map(|operand| format!("-{operand}")),
+            prop::collection::vec(inner, 0..4).prop_map(|elements| format!("[{}]", elements.join(", "))),
         ]
     })
 }
@@ -110,34 +110,36 @@ proptest! {
     #![proptest_config(ProptestConfig::with_cases(2_000))]
 
     #[test]
-    fn expressions_are_read_as_by_cel(text in expression()) {
-        prop_assert_eq!(parse(&text).ok(), read_by_cel(&text), "{}", text);
+    fn expressions_parse_as_in_cel(text in expression()) {
+        prop_assert_eq!(parse(&text).ok(), parse_with_cel(&text), "{}", text);
     }
 
     #[test]
-    fn signs_in_any_order_are_read_as_by_cel_or_refused(
-        words in prop::collection::vec(
+    fn arbitrary_tokens_parse_as_in_cel_or_are_rejected(
+        tokens in prop::collection::vec(
             prop::sample::select(&["t.a", "1", "2.5", "'x'", "(", ")", "[", "]", ",", "&&", "||", "!", "-", "+", "==",
                 "in", "<", "has(t.a)", " "][..]), 1..9)
     ) {
-        let text = words.join(" ");
-        // The crate takes a comma without values for an empty list.
+        let text = tokens.join(" ");
+        // The `cel` crate parses `[,]` as an empty list.
         prop_assume!(!text.split_whitespace().collect::<String>().contains("[,"));
-        prop_assert_eq!(parse(&text).ok(), read_by_cel(&text), "{}", text);
+        prop_assert_eq!(parse(&text).ok(), parse_with_cel(&text), "{}", text);
     }
 }
 
-fn tree(expr: IdedExpr) -> Result<RuleTree, RuleError> {
+fn convert_expr(expr: IdedExpr) -> Result<RuleTree, RuleError> {
     match expr.expr {
-        CelExpr::Literal(value) => literal(&value),
+        CelExpr::Literal(value) => convert_literal(&value),
         CelExpr::Ident(name) => Ok(RuleTree::Path(vec![name])),
         CelExpr::Select(select) => {
-            let mut path = path(*select.operand)?;
+            let mut path = convert_path(*select.operand)?;
             path.push(select.field);
             Ok(if select.test { RuleTree::Has(path) } else { RuleTree::Path(path) })
         }
-        CelExpr::List(list) => Ok(RuleTree::List(trees(list.elements)?)),
-        CelExpr::Call(call) if call.target.is_none() => operation(&call.func_name, trees(call.args)?),
+        CelExpr::List(list) => Ok(RuleTree::List(convert_exprs(list.elements)?)),
+        CelExpr::Call(call) if call.target.is_none() => {
+            convert_call(&call.func_name, convert_exprs(call.args)?)
+        }
         CelExpr::Call(call) => Err(rule_error(
             format!("`.{}(..)` is not part of the rule language", call.func_name),
             SYNTAX_HINT,
@@ -146,12 +148,12 @@ fn tree(expr: IdedExpr) -> Result<RuleTree, RuleError> {
     }
 }
 
-fn trees(exprs: Vec<IdedExpr>) -> Result<Vec<RuleTree>, RuleError> {
-    exprs.into_iter().map(tree).collect()
+fn convert_exprs(exprs: Vec<IdedExpr>) -> Result<Vec<RuleTree>, RuleError> {
+    exprs.into_iter().map(convert_expr).collect()
 }
 
-fn path(expr: IdedExpr) -> Result<Vec<String>, RuleError> {
-    match tree(expr)? {
+fn convert_path(expr: IdedExpr) -> Result<Vec<String>, RuleError> {
+    match convert_expr(expr)? {
         RuleTree::Path(path) => Ok(path),
         _ => Err(rule_error(
             "a `.` follows something without fields".into(),
@@ -160,7 +162,7 @@ fn path(expr: IdedExpr) -> Result<Vec<String>, RuleError> {
     }
 }
 
-fn literal(value: &LiteralValue) -> Result<RuleTree, RuleError> {
+fn convert_literal(value: &LiteralValue) -> Result<RuleTree, RuleError> {
     match value {
         LiteralValue::Boolean(value) => Ok(RuleTree::Bool(*value.inner())),
         LiteralValue::Int(value) => Ok(RuleTree::Int(*value.inner())),
@@ -171,12 +173,14 @@ fn literal(value: &LiteralValue) -> Result<RuleTree, RuleError> {
     }
 }
 
-/// An operator or function, as the parser names them.
-fn operation(name: &str, mut args: Vec<RuleTree>) -> Result<RuleTree, RuleError> {
-    let compare =
-        |comparison, args| pair(args).map(|(left, right)| RuleTree::Compare(comparison, left, right));
-    let arithmetic =
-        |operation, args| pair(args).map(|(left, right)| RuleTree::Arithmetic(operation, left, right));
+/// Converts an operator or function call, given its name in the `cel` parser.
+fn convert_call(name: &str, mut args: Vec<RuleTree>) -> Result<RuleTree, RuleError> {
+    let compare = |comparison, args| {
+        binary_operands(args).map(|(left, right)| RuleTree::Compare(comparison, left, right))
+    };
+    let arithmetic = |operation, args| {
+        binary_operands(args).map(|(left, right)| RuleTree::Arithmetic(operation, left, right))
+    };
     match name {
         operators::EQUALS => compare(Comparison::Equal, args),
         operators::NOT_EQUALS => compare(Comparison::NotEqual, args),
@@ -188,15 +192,15 @@ fn operation(name: &str, mut args: Vec<RuleTree>) -> Result<RuleTree, RuleError>
         operators::SUBSTRACT => arithmetic(Operation::Subtract, args),
         operators::MULTIPLY => arithmetic(Operation::Multiply, args),
         operators::DIVIDE => arithmetic(Operation::Divide, args),
-        operators::IN => pair(args).map(|(left, right)| RuleTree::In(left, right)),
+        operators::IN => binary_operands(args).map(|(left, right)| RuleTree::In(left, right)),
         operators::LOGICAL_NOT if args.len() == 1 => Ok(RuleTree::Not(Box::new(args.remove(0)))),
         operators::NEGATE if args.len() == 1 => Ok(RuleTree::Negate(Box::new(args.remove(0)))),
-        operators::LOGICAL_AND => Ok(RuleTree::All(flattened(args, |part| match part {
-            RuleTree::All(parts) => Ok(parts),
+        operators::LOGICAL_AND => Ok(RuleTree::All(flatten_operands(args, |operand| match operand {
+            RuleTree::All(operands) => Ok(operands),
             other => Err(other),
         }))),
-        operators::LOGICAL_OR => Ok(RuleTree::Any(flattened(args, |part| match part {
-            RuleTree::Any(parts) => Ok(parts),
+        operators::LOGICAL_OR => Ok(RuleTree::Any(flatten_operands(args, |operand| match operand {
+            RuleTree::Any(operands) => Ok(operands),
             other => Err(other),
         }))),
         "owns" | "days_since" | "now" | "has" => Ok(RuleTree::Call(name.to_owned(), args)),
@@ -211,17 +215,17 @@ fn operation(name: &str, mut args: Vec<RuleTree>) -> Result<RuleTree, RuleError>
     }
 }
 
-fn pair(args: Vec<RuleTree>) -> Result<(Box<RuleTree>, Box<RuleTree>), RuleError> {
+fn binary_operands(args: Vec<RuleTree>) -> Result<(Box<RuleTree>, Box<RuleTree>), RuleError> {
     match <[RuleTree; 2]>::try_from(args) {
         Ok([left, right]) => Ok((Box::new(left), Box::new(right))),
         Err(_) => Err(rule_error("an operator lacks a side".into(), "write both sides")),
     }
 }
 
-/// `(a && b) && c` is one list of three.
-fn flattened(
+/// Flattens nested uses of one operator, so that `(a && b) && c` has three operands.
+fn flatten_operands(
     args: Vec<RuleTree>,
-    open: impl Fn(RuleTree) -> Result<Vec<RuleTree>, RuleTree>,
+    into_operands: impl Fn(RuleTree) -> Result<Vec<RuleTree>, RuleTree>,
 ) -> Vec<RuleTree> {
-    args.into_iter().flat_map(|part| open(part).unwrap_or_else(|other| vec![other])).collect()
+    args.into_iter().flat_map(|operand| into_operands(operand).unwrap_or_else(|other| vec![other])).collect()
 }

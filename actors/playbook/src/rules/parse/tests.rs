@@ -32,7 +32,7 @@ fn a_rule_can_not_exhaust_the_stack() {
 }
 
 #[test]
-fn what_is_not_in_the_subset_is_refused() {
+fn syntax_outside_the_subset_is_rejected() {
     for text in [
         "",
         " ",
