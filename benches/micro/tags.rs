@@ -15,17 +15,17 @@ mod mix;
 use criterion::{Criterion, criterion_group, criterion_main};
 use engine::customer::section::{SectionBytes, SectionFormat};
 use engine::customer::tags::TagVector;
-use mix::{DICTIONARY, Draws, Known, MIDNIGHT_MS, TAGS, typical, vector};
+use mix::{DICTIONARY, MIDNIGHT_MS, Rng, SampleTag, TAGS, typical, vector};
 use playbook::{TagNumber, TagValue, Timestamp};
 use std::collections::BTreeMap;
 use std::hint::black_box;
 use std::sync::Arc;
 
-fn hard() -> Vec<Known> {
-    let mut rng = Draws(11);
-    let scatter = |sample: Known| {
+fn hard() -> Vec<SampleTag> {
+    let mut rng = Rng(11);
+    let scatter = |sample: SampleTag| {
         let as_of = Timestamp::from_ms(MIDNIGHT_MS - rng.below(30 * 86_400) as i64 * 1_000);
-        Known { as_of, source: rng.below(5) as usize, ..sample }
+        SampleTag { as_of, source: rng.below(5) as usize, ..sample }
     };
     typical().into_iter().map(scatter).collect()
 }
@@ -38,9 +38,9 @@ fn encode(tags: &TagVector) -> Vec<u8> {
 
 type PlainMap = BTreeMap<u32, (TagValue, i64, u16)>;
 
-fn plain(samples: &[Known]) -> PlainMap {
+fn plain(samples: &[SampleTag]) -> PlainMap {
     let tag =
-        |sample: &Known| (sample.number, (sample.value.clone(), sample.as_of.ms(), sample.source as u16));
+        |sample: &SampleTag| (sample.number, (sample.value.clone(), sample.as_of.ms(), sample.source as u16));
     samples.iter().map(tag).collect()
 }
 
@@ -90,7 +90,7 @@ fn tags(criterion: &mut Criterion) {
 fn look_ups(criterion: &mut Criterion) {
     let samples = typical();
     let (tags, map) = (vector(&samples), plain(&samples));
-    let mut rng = Draws(5);
+    let mut rng = Rng(5);
     let queries: Vec<u32> = (0..1_024)
         .map(|ix| match ix % 2 {
             0 => samples[rng.below(TAGS as u64) as usize].number,
