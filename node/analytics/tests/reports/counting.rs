@@ -29,9 +29,9 @@ const LOGS: u32 = 3;
 const OFFERS: [&str; 2] = ["a", "b"];
 
 /// A fixed stream of numbers.
-struct Draws(u64);
+struct TestRng(u64);
 
-impl Draws {
+impl TestRng {
     fn below(&mut self, end: u64) -> u64 {
         self.0 = self.0.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1_442_695_040_888_963_407);
         (self.0 >> 33) % end
@@ -145,7 +145,7 @@ fn shown(counts: &OutcomeCounts) -> [u64; 2] {
 async fn counts_equal_a_recount_with_two_counters_for_each_log_two_mergers_and_failing_writes() {
     const TURNS: i64 = 1_200;
     let inner: Arc<dyn Store> = Arc::new(Memory::default());
-    let (faulty, mut faults) = (Arc::new(Faulty::new(Arc::clone(&inner))), Draws(12));
+    let (faulty, mut faults) = (Arc::new(Faulty::new(Arc::clone(&inner))), TestRng(12));
     faulty.set_fault_policy(move |call| {
         let is_write = matches!(
             call.operation,
@@ -157,7 +157,7 @@ async fn counts_equal_a_recount_with_two_counters_for_each_log_two_mergers_and_f
             _ => Fault::Pass,
         }
     });
-    let (store, playbook, mut draws): (Arc<dyn Store>, _, _) = (faulty, playbook(), Draws(11));
+    let (store, playbook, mut draws): (Arc<dyn Store>, _, _) = (faulty, playbook(), TestRng(11));
     let mut mergers = [begin(&inner, time(0)).await.unwrap(), None];
     let mut submissions: [Option<Submission>; 2 * LOGS as usize] = Default::default();
     let (mut failures, mut rounds) = (0, 0);

@@ -71,7 +71,7 @@ async fn a_control_group_that_keeps_coming_is_observed_no_longer() {
             tenant.now = day(at);
             let logged = tenant.visit(&mut person, "app");
             if at == 1.0 && !logged.decision.items.is_empty() {
-                tenant.answer(&mut person, &logged, Rejected, None);
+                tenant.respond(&mut person, &logged, Rejected, None);
             }
         }
         tenant.event(&mut person, "leaving", 0.0);
@@ -184,7 +184,7 @@ async fn scores_are_of_respondents_and_kpis_are_never_added() {
     for (n, answers) in [&[10.0][..], &[], &[]].into_iter().enumerate() {
         let mut person = tenant.person(&format!("c{n}"), 30);
         let logged = tenant.visit(&mut person, "app");
-        assert!(tenant.answer(&mut person, &logged, Accepted, None));
+        assert!(tenant.respond(&mut person, &logged, Accepted, None));
         answers.iter().for_each(|answer| drop(tenant.event(&mut person, "nps", *answer)));
     }
     let nps = |report: &ResultsAnswer| report.groups[0].outcomes["nps"].money.clone().expect("a score");
@@ -193,7 +193,7 @@ async fn scores_are_of_respondents_and_kpis_are_never_added() {
     tenant.active = active(&PLAYBOOK.replace("active: clv", "active: contracts"));
     let mut person = tenant.person("twice", 30);
     let logged = tenant.visit(&mut person, "app");
-    tenant.answer(&mut person, &logged, Accepted, None);
+    tenant.respond(&mut person, &logged, Accepted, None);
     tenant.event(&mut person, "nps", 0.0);
     tenant.event(&mut person, "nps", 8.0);
     let report = tenant.report(Offer, "alpha").await;
@@ -325,7 +325,7 @@ journeys:
 ";
 
 #[tokio::test]
-async fn a_control_group_gets_no_marketing_of_a_journey_but_what_was_promised() {
+async fn control_group_gets_a_journeys_promises_but_not_its_marketing() {
     // The purposes of its messages, and how many orders there are.
     let walk = |tenant: &mut Tenant, person: &mut Person, then: &str| {
         tenant.now = day(1.0);
@@ -393,17 +393,17 @@ fn faulty_keys_of_an_experiment_are_refused_with_their_fix() {
 #[tokio::test]
 async fn agents_feedback_is_reported_by_offer_and_reason() {
     let mut tenant = tenant("");
-    let said = [
+    let feedback_cases = [
         (Accepted, None),
         (Rejected, None),
         (Rejected, Some("not_relevant")),
         (Rejected, Some("not_relevant")),
         (Rejected, Some("Call 555 0100")),
     ];
-    for (n, (kind, reason)) in said.into_iter().enumerate() {
+    for (n, (kind, reason)) in feedback_cases.into_iter().enumerate() {
         let mut person = tenant.person(&format!("c{n}"), 30);
         let logged = tenant.visit(&mut person, "desk");
-        tenant.answer(&mut person, &logged, kind, reason);
+        tenant.respond(&mut person, &logged, kind, reason);
     }
     let alpha = &feedback(&total_of(&tenant.days().await))["alpha"];
     assert_eq!((alpha.followed, alpha.dismissed, alpha.follow_rate.rate), (2, 3, 0.4));

@@ -60,16 +60,16 @@ struct World {
 }
 
 impl World {
-    fn of(seed: u64, customers: u32, strengths: [f64; 4]) -> World {
+    fn new(seed: u64, customers: u32, strengths: [f64; 4]) -> World {
         let playbooks = [active(PLAYBOOK), active(&PLAYBOOK.replace("active: clv", "active: cash"))];
         let (tenant, random) = (Tenant::new(PLAYBOOK), Random(seed.wrapping_mul(0x2545_f491_4f6c_dd1d)));
         let mut world =
             World { tenant, playbooks, random, strengths, reach: [[0.0; 2]; 4], recount: BTreeMap::new() };
-        (0..customers).for_each(|n| world.live(&format!("{seed}-{n}")));
+        (0..customers).for_each(|n| world.simulate_customer(&format!("{seed}-{n}")));
         world
     }
 
-    fn go_to(&mut self, at: f64) {
+    fn advance_to(&mut self, at: f64) {
         self.tenant.now = day(at);
         self.tenant.active = self.playbooks[usize::from(at >= KPI_SWITCH_DAY)].clone();
     }
@@ -88,34 +88,34 @@ impl World {
             ("nps", 0.7, (10.9 - 6.0 * mood).floor()),
         ];
         for (kind, probability, x) in outcomes {
-            let late = if random.chance(0.3) { 5.0 * random.unit() } else { 0.0 };
-            if random.chance(probability) {
+            let late = if random.random_bool(0.3) { 5.0 * random.unit() } else { 0.0 };
+            if random.random_bool(probability) {
                 agenda.push((2.0 + 55.0 * random.unit() + late, Step::Outcome(kind, x, late)));
             }
         }
-        agenda.sort_by(|one, other| one.0.total_cmp(&other.0));
+        agenda.sort_by(|left, right| left.0.total_cmp(&right.0));
         agenda
     }
 
-    fn live(&mut self, id: &str) {
+    fn simulate_customer(&mut self, id: &str) {
         let (mood, age) = (self.random.unit(), 20 + (40.0 * self.random.unit()) as i64);
         let mut life = Life { mood, age, has_visited: false, is_in_experiment: false };
-        self.go_to(1.0);
+        self.advance_to(1.0);
         let mut person = self.tenant.person(id, age);
-        if self.random.chance(0.15) {
+        if self.random.random_bool(0.15) {
             let mut visitor = self.tenant.person(&format!("visitor-{id}"), age);
             self.visit(&mut visitor, &mut life);
-            self.go_to(1.1);
+            self.advance_to(1.1);
             self.visit(&mut person, &mut life);
             self.tenant.merge(&mut person, &visitor);
         }
         for (at, step) in self.agenda(mood) {
-            self.go_to(at);
+            self.advance_to(at);
             match step {
                 Step::Visit => self.visit(&mut person, &mut life),
                 Step::Recharge => {
                     let is_sent = !self.tenant.event(&mut person, "recharge", 0.0).dispatches.is_empty();
-                    self.note(&life, "email", [false, is_sent]);
+                    self.record(&life, "email", [false, is_sent]);
                     self.plant(&mut person, 2, None, is_sent);
                 }
                 Step::Round(round) => self.round(&mut person, &life, round),
@@ -139,11 +139,12 @@ impl World {
             self.plant(person, 1, Some(&*treatment.arm == "warm"), is_warm);
         }
         let Some(first) = logged.decision.items.first() else { return };
-        if self.random.chance(life.mood) {
-            self.tenant.answer(person, &logged, ResponseKind::Rejected, None);
-        } else if self.random.chance(0.4) && self.tenant.answer(person, &logged, ResponseKind::Accepted, None)
+        if self.random.random_bool(life.mood) {
+            self.tenant.respond(person, &logged, ResponseKind::Rejected, None);
+        } else if self.random.random_bool(0.4)
+            && self.tenant.respond(person, &logged, ResponseKind::Accepted, None)
         {
-            self.note(life, "app", [true, false]);
+            self.record(life, "app", [true, false]);
             self.tenant.event_at(person, "activated", Value::Text(first.offer.to_string()), self.tenant.now);
         }
     }
@@ -152,14 +153,14 @@ impl World {
         let contact = self.tenant.run(person, round);
         self.plant(person, 3, None, contact.is_some());
         let Some(contact) = contact else { return };
-        let is_accepted = self.random.chance(0.2 * (1.0 - life.mood));
-        self.note(life, "sms", [is_accepted, true]);
+        let is_accepted = self.random.random_bool(0.2 * (1.0 - life.mood));
+        self.record(life, "sms", [is_accepted, true]);
         if is_accepted {
             self.tenant.receipt(person, &contact, ResponseKind::Accepted);
             self.tenant.event_at(person, "activated", Value::Text("promo".into()), self.tenant.now);
-        } else if self.random.chance(0.2 * life.mood) {
+        } else if self.random.random_bool(0.2 * life.mood) {
             self.tenant.receipt(person, &contact, ResponseKind::Rejected);
-        } else if self.random.chance(0.2 * life.mood) {
+        } else if self.random.random_bool(0.2 * life.mood) {
             self.tenant.consent(person, &["marketing"], ConsentState::Withdrawn);
         }
     }
@@ -172,7 +173,8 @@ impl World {
         assert!(is_treated || !is_reached, "a control group got the treatment of {}", PLANTED[effect]);
         self.reach[effect][0] += f64::from(u8::from(is_treated));
         self.reach[effect][1] += f64::from(u8::from(is_reached));
-        if self.random.chance(BASE_RATE) || is_reached && self.random.chance(self.strengths[effect]) {
+        if self.random.random_bool(BASE_RATE) || is_reached && self.random.random_bool(self.strengths[effect])
+        {
             self.tenant.event(person, PLANTED[effect], 0.0);
         }
     }
@@ -182,7 +184,7 @@ impl World {
         self.strengths[effect] * (1.0 - BASE_RATE) * reached / exposed
     }
 
-    fn note(&mut self, life: &Life, channel: &str, happened: [bool; 2]) {
+    fn record(&mut self, life: &Life, channel: &str, happened: [bool; 2]) {
         let segments =
             [("young", life.age < 40), ("adult", life.age >= 30)].into_iter().filter(|(_, is_in)| *is_in);
         for part in segments.map(|(id, _)| format!("segment:{id}")).chain([format!("channel:{channel}")]) {
@@ -215,7 +217,7 @@ struct Score {
 async fn simulate(seeds: std::ops::Range<u64>, strengths: [f64; 4]) -> [Score; REPORTS.len()] {
     let mut scores: [Score; REPORTS.len()] = Default::default();
     for seed in seeds {
-        let mut world = World::of(seed, CUSTOMERS, strengths);
+        let mut world = World::new(seed, CUSTOMERS, strengths);
         for ((name, kind, id, treated, effect), score) in REPORTS.into_iter().zip(&mut scores) {
             let month = name.ends_with("month").then(|| "2026-01-15".to_owned());
             let query = ResultsQuery { from: month.clone(), to: month, ..ResultsQuery::default() };
@@ -275,24 +277,24 @@ async fn placebos_and_planted_effects_in_many_runs() {
 
 #[tokio::test]
 async fn breakdowns_add_up_and_equal_a_recount() {
-    let figures_of = |one: &KpiAnswer| {
+    let figures_of = |kpi: &KpiAnswer| {
         let counts = [
-            one.decisions,
-            one.offered,
-            one.sent,
-            one.delivered,
-            one.opened,
-            one.clicked,
-            one.accepted,
-            one.rejected,
+            kpi.decisions,
+            kpi.offered,
+            kpi.sent,
+            kpi.delivered,
+            kpi.opened,
+            kpi.clicked,
+            kpi.accepted,
+            kpi.rejected,
         ];
-        let purchases = one.outcomes.get("purchase").map_or([0.0; 2], |it| [it.events as f64, it.amount]);
+        let purchases = kpi.outcomes.get("purchase").map_or([0.0; 2], |it| [it.events as f64, it.amount]);
         Vec::from_iter(
-            counts.map(|count| count as f64).into_iter().chain(purchases).chain([one.cost.unwrap_or(0.0)]),
+            counts.map(|count| count as f64).into_iter().chain(purchases).chain([kpi.cost.unwrap_or(0.0)]),
         )
     };
     for seed in 0..8 {
-        let mut world = World::of(seed, 5 + 5 * seed as u32, [0.5; 4]);
+        let mut world = World::new(seed, 5 + 5 * seed as u32, [0.5; 4]);
         let days = world.tenant.days().await;
         for by in KpisBy::ALL {
             let (total, items) = compute_kpis(&days, by, None);

@@ -26,7 +26,7 @@ async fn run_until_stopped(tenant: &mut Tenant, seed: u64, spent: f64, churn: f6
                 "purchase",
                 if is_b { spent } else { 20.0 } + 5.0 * (random.unit() - 0.5),
             );
-            if random.chance(if is_b { 3.0 * churn } else { churn }) {
+            if random.random_bool(if is_b { 3.0 * churn } else { churn }) {
                 tenant.event(&mut person, "leaving", 0.0);
             }
         }
@@ -74,7 +74,7 @@ fn equal_rates_end_as_the_same_and_different_ones_do_not() {
             let mut groups = Groups::new();
             (0..100).find_map(|_| {
                 for (arm, rate) in [("a", 0.4), ("b", rate)] {
-                    let bought = (0..1_000).filter(|_| random.chance(rate)).count() as u64;
+                    let bought = (0..1_000).filter(|_| random.random_bool(rate)).count() as u64;
                     let count = ResultCount { customers: bought, events: bought, ..ResultCount::default() };
                     let tallies = [("outcome:purchase".to_owned(), count)].into();
                     let more = GroupCounts { customers: 1_000, tallies, ..GroupCounts::default() };
@@ -107,7 +107,7 @@ async fn an_arm_that_halves_revenue_or_triples_churn_is_stopped_and_named() {
 }
 
 #[test]
-fn the_days_needed_are_those_after_which_the_difference_is_visible() {
+fn days_needed_make_the_difference_detectable() {
     let playbook = active(&playbook("stop: never")).playbook;
     let compared = |days: u64| {
         let arm = |bought: u64| {

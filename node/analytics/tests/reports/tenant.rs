@@ -70,7 +70,7 @@ impl Random {
         ((mixed ^ (mixed >> 31)) >> 11) as f64 / (1u64 << 53) as f64
     }
 
-    pub fn chance(&mut self, probability: f64) -> bool {
+    pub fn random_bool(&mut self, probability: f64) -> bool {
         self.unit() < probability
     }
 }
@@ -210,7 +210,7 @@ impl Tenant {
     }
 
     /// Answers the top recommendation. As in a node, the log is read only if the customer does not remember the decision.
-    pub fn answer(
+    pub fn respond(
         &mut self,
         person: &mut Person,
         logged: &LoggedDecision,
