@@ -40,18 +40,18 @@ fn core(store: &Arc<Faulty>) -> web::Data<Core> {
     web::Data::new(Core::new(parts).expect("default options").0)
 }
 
-async fn ask_customer(core: &Core, customer: &CustomerId, command: Command) -> Reply {
+async fn send_command(core: &Core, customer: &CustomerId, command: Command) -> Reply {
     core.router.call(customer, command, Priority::Event).await.expect("answered").reply
 }
 
 async fn contact_state(core: &Core, customer: &CustomerId) -> String {
-    let Reply::View(view) = ask_customer(core, customer, Command::View).await else { panic!("a view") };
+    let Reply::View(view) = send_command(core, customer, Command::View).await else { panic!("a view") };
     view.contacts.first().map_or_else(String::new, |contact| contact.state.to_string())
 }
 
 /// Asks for a text message while the store holds the decision back, and lets it go once the caller has its answer.
-async fn decided_too_late(core: &web::Data<Core>, store: &Faulty, question: DecisionRequest) -> CustomerId {
-    let customer = CustomerId::new(question.request_id.as_deref().unwrap_or("ann")).expect("an id");
+async fn decided_too_late(core: &web::Data<Core>, store: &Faulty, request: DecisionRequest) -> CustomerId {
+    let customer = CustomerId::new(request.request_id.as_deref().unwrap_or("ann")).expect("an id");
     let granted = ConsentRecord {
         purpose: "marketing".into(),
         channel: "any".into(),
@@ -63,10 +63,10 @@ async fn decided_too_late(core: &web::Data<Core>, store: &Faulty, question: Deci
         expires_at: None,
         zone_shift_ms: 0,
     };
-    ask_customer(core, &customer, Command::PutConsents(vec![granted])).await;
+    send_command(core, &customer, Command::PutConsents(vec![granted])).await;
     let gate = Gate::new();
     store.queue(Operation::Save, Fault::HoldBefore(gate.clone()));
-    let answer = decide_or_fall_back(core, &TagMask::new(Caller::Anonymous, None), &customer, question)
+    let answer = decide_or_fall_back(core, &TagMask::new(Caller::Anonymous, None), &customer, request)
         .await
         .expect("an answer");
     let body = to_bytes(answer.http.into_body()).await.unwrap_or_else(|_| panic!("a body"));
@@ -79,17 +79,17 @@ async fn decided_too_late(core: &web::Data<Core>, store: &Faulty, question: Deci
 }
 
 #[actix_web::test]
-async fn a_contact_that_was_reserved_too_late_is_given_back_unless_it_can_be_asked_for_again() {
+async fn late_reservation_is_released_unless_the_request_can_be_retried() {
     tokio::time::pause();
     let store = Arc::new(Faulty::new(Arc::new(Memory::default())));
     let core = core(&store);
-    let question = DecisionRequest::new("sms", Direction::Outbound);
-    let ann = decided_too_late(&core, &store, question.clone()).await;
+    let request = DecisionRequest::new("sms", Direction::Outbound);
+    let ann = decided_too_late(&core, &store, request.clone()).await;
     while contact_state(&core, &ann).await != "cancelled" {
         tokio::time::sleep(Duration::from_millis(1)).await;
     }
 
-    let again = DecisionRequest { request_id: Some("bob".into()), ..question };
+    let again = DecisionRequest { request_id: Some("bob".into()), ..request };
     let bob = decided_too_late(&core, &store, again.clone()).await;
     let taken = request_decision(&core, &bob, again).await.expect("decided before");
     assert!(taken.decision.items[0].contact_id.is_some());
@@ -97,15 +97,15 @@ async fn a_contact_that_was_reserved_too_late_is_given_back_unless_it_can_be_ask
 }
 
 #[actix_web::test]
-async fn a_wrong_question_is_refused_as_ever() {
+async fn invalid_request_is_still_rejected() {
     let store = Arc::new(Faulty::new(Arc::new(Memory::default())));
     let core = core(&store);
-    let question = DecisionRequest {
+    let request = DecisionRequest {
         delivery: playbook::base::decision_request::Delivery::Outbox,
         ..DecisionRequest::new("sms", Direction::Inbound)
     };
     let ann = CustomerId::new("ann").expect("an id");
-    let refused = decide_or_fall_back(&core, &TagMask::new(Caller::Anonymous, None), &ann, question)
+    let refused = decide_or_fall_back(&core, &TagMask::new(Caller::Anonymous, None), &ann, request)
         .await
         .expect_err("refused");
     assert_eq!(refused.code(), "not_outbound");
