@@ -24,7 +24,7 @@ pub async fn test(
 ) -> ApiResult<ChannelTestAnswer> {
     let ChannelTest { channel, edits } = body.read(&core).await?;
     check_name("channel", &channel, NAME_BYTES_MAX)?;
-    // Compiling refuses the hosts and paths that the node does not allow.
+    // Compilation rejects hosts and paths that the node does not allow.
     let playbook = match edits.is_empty() {
         true => core.node.require_playbook()?.playbook,
         false => Box::pin(try_edits(&core, &edits)).await?.playbook,

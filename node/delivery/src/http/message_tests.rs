@@ -1,7 +1,7 @@
-//! The messages of an offer or a journey step as a customer would get them: previewed, or sent to another address as a test.
+//! Renders the messages of an offer or a journey step for a customer, as a preview or as a test message to another address.
 //!
-//! A test goes through the channel's gateway, marked as such. Nothing is decided or reserved, so no consent, cap or hold is asked, and no
-//! report counts it.
+//! A test message goes through the channel's gateway and is marked as a test. Nothing is decided or reserved, so consents, caps and holds
+//! are not checked, and reports do not count it.
 
 use super::test_recipients;
 use crate::addresses::Addresses;
@@ -55,72 +55,73 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 /// Disambiguates tests sent in the same millisecond.
-static COUNT: AtomicU64 = AtomicU64::new(0);
-/// When a caller who found no place is asked to come back.
+static TEST_SEQUENCE: AtomicU64 = AtomicU64::new(0);
+/// The retry delay suggested when the channel's queue is full.
 const RETRY_AFTER_MS: u64 = 1_000;
-/// Messages in a preview: an offer may have many languages and placements.
+/// Maximum messages per preview, since an offer may have many languages and placements.
 const PREVIEWED_MAX: usize = 200;
 
 /// `POST /v1/message-previews`
 ///
 /// # Errors
-/// 403 `forbidden`, 404 `unknown_offer`, 422 `unknown_channel`, those of the edits, the request, the call and the store.
+/// 403 `forbidden`, 404 `unknown_offer`, 422 `unknown_channel`, or edit, request, call and store errors.
 pub async fn preview(
     request: HttpRequest,
     core: web::Data<Core>,
     caller: Caller,
     body: Body<MessagePreview>,
 ) -> ApiResult<MessagePreviewAnswer> {
-    let asked = body.read(&core).await?;
-    let customer = asked.customer()?;
-    if !asked.edits.is_empty() {
+    let params = body.read(&core).await?;
+    let customer = params.customer()?;
+    if !params.edits.is_empty() {
         require(&caller, Right::Draft)?;
     }
-    let nobody = CustomerId::new(BLANK_CUSTOMER).expect("a valid id");
-    let mut sampler = Sampler::new(&request, &core, &asked.edits, &nobody).await?;
+    let blank_customer = CustomerId::new(BLANK_CUSTOMER).expect("a valid id");
+    let mut renderer = MessageRenderer::new(&request, &core, &params.edits, &blank_customer).await?;
     if let Some(customer) = &customer {
         test_recipients::require_customer(&core, &caller, customer).await?;
         audit_customer(&request, customer.as_str());
-        sampler.load(&core, customer).await?;
-        sampler.look_up_addresses(&core).await;
+        renderer.load(&core, customer).await?;
+        renderer.look_up_addresses(&core).await;
     }
-    let link_chars = core.state::<Gateway>().links.link_chars(sampler.customer.customer_id());
+    let link_chars = core.state::<Gateway>().links.link_chars(renderer.customer.customer_id());
     let render =
-        move || render_previews(&sampler, &asked, link_chars).map(|answer| serde_json::to_vec(&answer));
+        move || render_previews(&renderer, &params, link_chars).map(|response| serde_json::to_vec(&response));
     Ok(reply::json_bytes(core.blocking_pool.run(render).await??))
 }
 
 fn render_previews(
-    sampler: &Sampler,
-    asked: &MessagePreview,
+    renderer: &MessageRenderer,
+    params: &MessagePreview,
     link_chars: u16,
 ) -> Result<MessagePreviewAnswer, Problem> {
-    let (playbook, offer) = (&sampler.active.playbook, sampler.subject(&asked.offer)?);
-    let channels = match &asked.channel {
+    let (playbook, offer) = (&renderer.active.playbook, renderer.find_source(&params.offer)?);
+    let channels = match &params.channel {
         None => playbook
-            .offer(&asked.offer)
+            .offer(&params.offer)
             .map_or_else(|| offer.channels.clone(), |offer| channels_of(playbook, offer)),
         Some(name) => vec![playbook.vocabulary.channels.find(name).cloned().ok_or_else(|| {
             Problem::new(StatusCode::UNPROCESSABLE_ENTITY, "unknown_channel", format!("no channel {name}"))
         })?],
     };
-    let mut wanted = Vec::from_iter(channels.iter().map(|channel| (asked.language.clone(), channel)));
+    let mut combinations = Vec::from_iter(channels.iter().map(|channel| (params.language.clone(), channel)));
     let variants = offer.variants.iter();
-    for variant in
-        variants.filter(|it| it.tone.is_none() && asked.customer.is_none() && asked.language.is_none())
+    for variant in variants
+        .filter(|variant| variant.tone.is_none() && params.customer.is_none() && params.language.is_none())
     {
-        let has = |key: &str| variant.content.get(key).is_some();
-        let translated = channels.iter().filter(|channel| has(channel) || has(ANY_CHANNEL));
-        wanted.extend(translated.map(|channel| (variant.language.clone(), channel)));
+        let has_content = |key: &str| variant.content.get(key).is_some();
+        let translated = channels.iter().filter(|channel| has_content(channel) || has_content(ANY_CHANNEL));
+        combinations.extend(translated.map(|channel| (variant.language.clone(), channel)));
     }
     let (mut messages, mut warnings) = (Vec::new(), BTreeSet::new());
-    for (language, channel) in wanted.into_iter().take(PREVIEWED_MAX) {
-        let request = sampler.request(channel, language.as_deref());
+    for (language, channel) in combinations.into_iter().take(PREVIEWED_MAX) {
+        let request = renderer.request(channel, language.as_deref());
         let MessageSample { content, missing, .. } =
-            sampler.write(&asked.offer, asked.arm.as_deref(), &request)?;
+            renderer.render(&params.offer, params.arm.as_deref(), &request)?;
         let has_link = has_unsigned_link(content.at("html").unwrap_or(&content));
-        let unsigned = (has_link && link_chars == 0).then(|| ("no_links_url", NO_LINKS_URL.to_owned()));
-        if unsigned.is_some() {
+        let unsigned_link_reason =
+            (has_link && link_chars == 0).then(|| ("no_links_url", NO_LINKS_URL.to_owned()));
+        if unsigned_link_reason.is_some() {
             warnings.insert(format!("The message is not sent: {NO_LINKS_URL}."));
         } else if !has_link
             && request.delivery.uses_outbox()
@@ -131,11 +132,14 @@ fn render_previews(
                 "This marketing e-mail has no unsubscribe link. Add {{ unsubscribe_url }}.".to_owned(),
             );
         }
-        let obstacle = asked.customer.as_ref().and_then(|_| {
-            sampler.customer.withholding_reason(&asked.offer, &request, sampler.turn()).or(unsigned)
+        let not_sent_reason = params.customer.as_ref().and_then(|_| {
+            renderer
+                .customer
+                .withholding_reason(&params.offer, &request, renderer.turn())
+                .or(unsigned_link_reason)
         });
         let content = with_plain_text(content);
-        let parts = parts_sent(channel, &content, offer.id, link_chars, &sampler.active);
+        let parts = parts_sent(channel, &content, offer.id, link_chars, &renderer.active);
         let characters = || TextMessageLength::from_text(&text_message(&content, str::to_owned)).characters;
         messages.push(PreviewedMessage {
             channel: Name::clone(channel),
@@ -146,7 +150,7 @@ fn render_previews(
             characters: playbook.is_sms(channel).then(characters),
             parts,
             cost: playbook.results.contact_costs.get(channel).map(|cost| cost * f64::from(parts)),
-            not_sent: obstacle.map(|(code, detail)| NotSent { code: code.into(), detail }),
+            not_sent: not_sent_reason.map(|(code, detail)| NotSent { code: code.into(), detail }),
         });
     }
     Ok(MessagePreviewAnswer {
@@ -156,37 +160,38 @@ fn render_previews(
     })
 }
 
-/// `POST /v1/customers/{id}/test-messages`: sends the message, and waits for what its gateway says.
+/// `POST /v1/customers/{id}/test-messages`: sends the message and waits for the gateway's response.
 pub async fn send(
     request: HttpRequest,
     core: web::Data<Core>,
     caller: Caller,
-    asked: CustomerId,
+    requested_id: CustomerId,
     body: Body<MessageTest>,
 ) -> ApiResult<MessageTestAnswer> {
     let mut test = body.read(&core).await?;
     let address = test.address()?;
-    let mut sampler = Sampler::new(&request, &core, &test.edits, &address).await?;
-    let origin = sampler.load(&core, &asked).await?;
-    if asked.as_str() != BLANK_CUSTOMER || origin.revision() > 0 {
-        test_recipients::require_customer(&core, &caller, &asked).await?;
+    let mut renderer = MessageRenderer::new(&request, &core, &test.edits, &address).await?;
+    let origin = renderer.load(&core, &requested_id).await?;
+    if requested_id.as_str() != BLANK_CUSTOMER || origin.revision() > 0 {
+        test_recipients::require_customer(&core, &caller, &requested_id).await?;
     }
-    let (playbook, offer) = (&sampler.active.playbook, sampler.subject(&test.offer)?);
+    let (playbook, offer) = (&renderer.active.playbook, renderer.find_source(&test.offer)?);
     let channel = choose_channel(playbook, &offer, test.channel.as_ref())?;
     test.to = test_recipients::destination(&core, &caller, &channel, &test.to).await?;
     let address = test.address()?;
-    let item = sampler.write(
+    let sample = renderer.render(
         &test.offer,
         test.arm.as_deref(),
-        &sampler.request(&channel, test.language.as_deref()),
+        &renderer.request(&channel, test.language.as_deref()),
     )?;
-    // The unsubscribe link is the recipient's, and so the customer's only if the test goes to their own address.
-    let own_address =
-        sampler.customer.address(&channel, &core.node.require_playbook()?.playbook, sampler.now);
-    let is_own = own_address.is_some_and(|own| own.normalized == playbook.normalize_address(&test.to).0);
-    let recipient = if is_own { sampler.customer.customer_id() } else { &address };
+    // The unsubscribe link belongs to the recipient. That is the customer only if the test goes to the customer's address.
+    let customer_address =
+        renderer.customer.address(&channel, &core.node.require_playbook()?.playbook, renderer.now);
+    let is_to_customer =
+        customer_address.is_some_and(|stored| stored.normalized == playbook.normalize_address(&test.to).0);
+    let recipient = if is_to_customer { renderer.customer.customer_id() } else { &address };
     let link = core.state::<Gateway>().links.preferences_url(recipient, "").await?;
-    let (now, number) = (sampler.now, COUNT.fetch_add(1, Ordering::Relaxed));
+    let (now, number) = (renderer.now, TEST_SEQUENCE.fetch_add(1, Ordering::Relaxed));
     let contact_id = format!("test-{}-{:x}-{number:x}", core.options.node_id, now.ms());
     let deadline_ms = core.options.deadline_ms;
     let adapter_ms = playbook.adapter(&channel).map_or(0, |adapter| adapter.timeout_ms);
@@ -198,8 +203,8 @@ pub async fn send(
         purpose: offer.purpose.clone(),
         offer: offer.id.clone(),
         line: None,
-        content: link.map_or_else(|| item.content.clone(), |url| with_signed_link(&item.content, &url)),
-        script: item.script,
+        content: link.map_or_else(|| sample.content.clone(), |url| with_signed_link(&sample.content, &url)),
+        script: sample.script,
         to: Some(test.to.clone()),
         instruction: None,
         order: None,
@@ -210,63 +215,63 @@ pub async fn send(
         begin_by: now.plus_ms(i64::try_from(deadline_ms).unwrap_or(HOUR_MS)),
         expires_at: now.plus_ms(HOUR_MS),
     };
-    let patience = Duration::from_millis(deadline_ms.saturating_add(u64::try_from(adapter_ms).unwrap_or(0)));
-    let filled_for = sampler.customer.customer_id().clone();
+    let timeout = Duration::from_millis(deadline_ms.saturating_add(u64::try_from(adapter_ms).unwrap_or(0)));
+    let personalised_for = renderer.customer.customer_id().clone();
     let result =
-        core.state::<Gateway>().test_sender.send(message, origin.epoch(), filled_for, patience).await;
+        core.state::<Gateway>().test_sender.send(message, origin.epoch(), personalised_for, timeout).await;
     let Some(result) = result else {
         let overloaded =
             TurnError::Overloaded { queue: "the channel's messages", retry_after_ms: RETRY_AFTER_MS };
         return Err(CallError::from(overloaded).into());
     };
     let (result, detail) = describe_result(result);
-    let content = value::to_json(&with_plain_text(item.content));
-    let answer =
+    let content = value::to_json(&with_plain_text(sample.content));
+    let response =
         MessageTestAnswer { contact_id, channel, to: test.to, result: result.into(), detail, content };
-    Ok(reply::customer_json(origin, &answer))
+    Ok(reply::customer_json(origin, &response))
 }
 
 /// An offer, or a journey's message step.
-struct Subject<'a> {
-    /// Of the offer or the journey.
+struct MessageSource<'a> {
+    /// The id of the offer or the journey.
     id: &'a Name,
     purpose: &'a Name,
-    /// Empty: any.
+    /// The allowed channels; empty allows all.
     channels: Vec<Name>,
     variants: &'a [Variant],
 }
 
-/// Writes messages for one customer, by the active playbook or by an edited one.
-struct Sampler {
+/// Renders messages for one customer, with the active playbook or an edited one.
+struct MessageRenderer {
     active: PlaybookState,
     /// Private tags that the edits could print.
-    hidden: HiddenTagUsage,
+    hidden_tags: HiddenTagUsage,
     customer: Customer,
     addresses: AddressLookups,
     line: Option<Name>,
     now: Timestamp,
 }
 
-impl Sampler {
-    /// For a customer with this id of whom nothing is known.
+impl MessageRenderer {
+    /// Creates a renderer for an empty customer with this id.
     async fn new(
         request: &HttpRequest,
         core: &Core,
         edits: &[ItemEdit],
         id: &CustomerId,
     ) -> Result<Self, Problem> {
-        let (mut active, mut hidden) = (core.node.require_playbook()?, HiddenTagUsage::default());
+        let (mut active, mut hidden_tags) = (core.node.require_playbook()?, HiddenTagUsage::default());
         if !edits.is_empty() {
             let draft = Box::pin(try_edits(core, edits)).await?;
-            hidden = draft_hidden_tag_usage(core, &TagMask::from_request(request, core), &draft).await?;
+            hidden_tags = draft_hidden_tag_usage(core, &TagMask::from_request(request, core), &draft).await?;
             active = PlaybookState {
                 holds: Arc::clone(&active.holds),
                 ..PlaybookState::new(draft.playbook, active.learning_since)
             };
         }
-        Ok(Sampler {
+        Ok(MessageRenderer {
             active,
-            hidden,
+            hidden_tags,
             customer: Customer::new(id),
             addresses: AddressLookups::default(),
             line: None,
@@ -274,13 +279,16 @@ impl Sampler {
         })
     }
 
-    async fn load(&mut self, core: &Core, asked: &CustomerId) -> Result<ReplyOrigin, Problem> {
-        let (origin, view) = load_view(core, asked).await?;
+    async fn load(&mut self, core: &Core, requested: &CustomerId) -> Result<ReplyOrigin, Problem> {
+        let (origin, view) = load_view(core, requested).await?;
         self.customer = load_customer(core, &view.customer).await?;
         self.customer.refresh(&self.active.playbook, self.now);
-        self.hidden.withhold(&mut self.customer, &self.active.playbook);
-        self.line =
-            view.links.iter().find(|link| link.alias == *asked).and_then(|it| it.pointer.line.clone());
+        self.hidden_tags.withhold(&mut self.customer, &self.active.playbook);
+        self.line = view
+            .links
+            .iter()
+            .find(|link| link.alias == *requested)
+            .and_then(|link| link.pointer.line.clone());
         Ok(origin)
     }
 
@@ -304,10 +312,10 @@ impl Sampler {
         }
     }
 
-    fn subject(&self, id: &str) -> Result<Subject<'_>, Problem> {
+    fn find_source(&self, id: &str) -> Result<MessageSource<'_>, Problem> {
         let playbook = &self.active.playbook;
         if let Some(offer) = playbook.offer(id).filter(|offer| offer.kind != OfferKind::Nothing) {
-            return Ok(Subject {
+            return Ok(MessageSource {
                 id: &offer.id,
                 purpose: &offer.purpose,
                 channels: offer.channels.to_vec(),
@@ -321,12 +329,12 @@ impl Sampler {
             .sending_channels(&step.channel.clone().unwrap_or_else(|| PREFERRED.into()))
             .cloned()
             .collect();
-        Ok(Subject { id: &journey.id, purpose: &step.purpose, channels, variants: &step.variants })
+        Ok(MessageSource { id: &journey.id, purpose: &step.purpose, channels, variants: &step.variants })
     }
 
-    fn write(
+    fn render(
         &self,
-        subject: &str,
+        source_id: &str,
         arm: Option<&str>,
         request: &DecisionRequest,
     ) -> Result<MessageSample, Problem> {
@@ -335,7 +343,8 @@ impl Sampler {
             let mut arms = experiments.flat_map(|experiment| {
                 experiment.arms.iter().map(move |arm| AssignedArm { experiment, arm })
             });
-            let found = arms.find(|one| format!("{}/{}", one.experiment.id, one.arm.id) == name);
+            let found =
+                arms.find(|candidate| format!("{}/{}", candidate.experiment.id, candidate.arm.id) == name);
             found.ok_or_else(|| {
                 Problem::not_found(
                     "unknown_experiment",
@@ -343,14 +352,15 @@ impl Sampler {
                 )
             })
         };
-        let sample = self.customer.render_sample(subject, request, arm.map(find).transpose()?, self.turn());
+        let sample = self.customer.render_sample(source_id, request, arm.map(find).transpose()?, self.turn());
         sample.ok_or_else(|| Problem::internal("internal", "a message of the playbook is not in it"))
     }
 
-    /// For a channel, or a placement in one.
-    fn request(&self, place: &str, language: Option<&str>) -> DecisionRequest {
-        let (channel, placement) =
-            place.split_once(':').map_or((place, None), |(by, at)| (by, Some(at.into())));
+    /// Builds the decision request for a target, written as `CHANNEL` or `CHANNEL:PLACEMENT`.
+    fn request(&self, target: &str, language: Option<&str>) -> DecisionRequest {
+        let (channel, placement) = target
+            .split_once(':')
+            .map_or((target, None), |(channel, placement)| (channel, Some(placement.into())));
         let (direction, delivery) = match self.active.playbook.adapter(channel) {
             Some(_) => (Direction::Outbound, Delivery::OutboxNow),
             None => (Direction::Inbound, Delivery::Caller),
@@ -366,14 +376,19 @@ impl Sampler {
     }
 }
 
-/// The channels and placements in which customers may meet an offer.
+/// The channels and placements in which an offer can appear.
 fn channels_of(playbook: &Playbook, offer: &Offer) -> Vec<Name> {
     let mut channels: BTreeSet<Name> = offer.channels.iter().cloned().collect();
-    let own = offer.content.keys().filter(|key| *key != ANY_CHANNEL);
-    channels.extend(own.filter(|key| offer.channels.is_empty() || key.contains(':')).map(Name::from));
+    let content_keys = offer.content.keys().filter(|key| *key != ANY_CHANNEL);
+    channels
+        .extend(content_keys.filter(|key| offer.channels.is_empty() || key.contains(':')).map(Name::from));
     if offer.channels.is_empty() {
         channels.extend(
-            playbook.channels.iter().filter(|(_, it)| !it.orders_only).map(|(name, _)| Name::clone(name)),
+            playbook
+                .channels
+                .iter()
+                .filter(|(_, channel)| !channel.orders_only)
+                .map(|(name, _)| Name::clone(name)),
         );
     }
     let mut channels = Vec::from_iter(channels);
@@ -381,28 +396,32 @@ fn channels_of(playbook: &Playbook, offer: &Offer) -> Vec<Name> {
     channels
 }
 
-/// The channel asked for, or the only one by which the offer is sent.
-fn choose_channel(playbook: &Playbook, offer: &Subject<'_>, asked: Option<&Name>) -> Result<Name, Problem> {
-    let refused = |code, detail| Err(Problem::new(StatusCode::UNPROCESSABLE_ENTITY, code, detail));
-    let sends = |name: &&Name| {
+/// The requested channel, or else the only one that can send the offer.
+fn choose_channel(
+    playbook: &Playbook,
+    offer: &MessageSource<'_>,
+    requested: Option<&Name>,
+) -> Result<Name, Problem> {
+    let reject = |code, detail| Err(Problem::new(StatusCode::UNPROCESSABLE_ENTITY, code, detail));
+    let can_send = |name: &&Name| {
         ***name != *BILLING
             && playbook.adapter(name).is_some()
             && !playbook.channels.get(*name).is_some_and(|channel| channel.orders_only)
             && (offer.channels.is_empty() || offer.channels.contains(name))
     };
-    let fitting: Vec<&Name> = playbook.channels.keys().filter(sends).collect();
-    let list = fitting.iter().map(|name| &***name).collect::<Vec<_>>().join(", ");
-    let asked = asked.map(|name| playbook.vocabulary.channels.canonical(name));
-    match (asked, &fitting[..]) {
-        (_, []) => refused("no_adapter", format!("offer {} is sent by no channel of the playbook", offer.id)),
+    let candidates: Vec<&Name> = playbook.channels.keys().filter(can_send).collect();
+    let list = candidates.iter().map(|name| &***name).collect::<Vec<_>>().join(", ");
+    let canonical = requested.map(|name| playbook.vocabulary.channels.canonical(name));
+    match (canonical, &candidates[..]) {
+        (_, []) => reject("no_adapter", format!("offer {} is sent by no channel of the playbook", offer.id)),
         (Some(name), _) if !playbook.channels.contains_key(&name) => {
-            refused("unknown_channel", format!("no channel {name}; offer {} is sent by {list}", offer.id))
+            reject("unknown_channel", format!("no channel {name}; offer {} is sent by {list}", offer.id))
         }
-        (Some(name), _) if !fitting.contains(&&name) => {
-            refused("no_adapter", format!("channel {name} does not send offer {}; {list} can", offer.id))
+        (Some(name), _) if !candidates.contains(&&name) => {
+            reject("no_adapter", format!("channel {name} does not send offer {}; {list} can", offer.id))
         }
         (Some(name), _) => Ok(name),
-        (None, [one]) => Ok(Name::clone(one)),
+        (None, [only]) => Ok(Name::clone(only)),
         (None, _) => Err(Problem::bad_request("bad_channel", format!("name the channel: {list}"))),
     }
 }

@@ -16,8 +16,8 @@ fn node(store: &Arc<Faulty>, name: &str, later_ms: i64) -> VoucherPools {
     VoucherPools::new(store.clone(), name, Arc::new(move || Timestamp::from_ms(NOW_MS + later_ms)))
 }
 
-fn order(key: &str, asks_again: bool) -> CodeRequest<'_> {
-    CodeRequest { key, is_retry: asks_again, created_at: Timestamp::from_ms(NOW_MS) }
+fn order(key: &str, is_retry: bool) -> CodeRequest<'_> {
+    CodeRequest { key, is_retry, created_at: Timestamp::from_ms(NOW_MS) }
 }
 
 fn codes(numbers: std::ops::Range<usize>) -> Vec<String> {
@@ -34,7 +34,7 @@ async fn rest(pools: &VoucherPools) -> Vec<String> {
 }
 
 #[tokio::test]
-async fn a_code_is_given_once_and_an_order_gets_one() {
+async fn code_is_issued_once_and_each_order_gets_one() {
     let pools = node(&store(), "n1", 0);
     assert_eq!(pools.issue("p", order("o-0", false)).await, Ok(None), "an empty pool");
     assert_eq!(pools.add("p", codes(0..450)).await, Ok(AddedCodes { added: 450, duplicates: 0 }));
@@ -141,7 +141,7 @@ async fn no_failure_of_the_store_loses_or_repeats_a_code() {
 async fn concurrent_loads_add_each_code_once() {
     let pools = node(&store(), "n1", 0);
     let added = try_join_all((0..8).map(|part| pools.add("p", codes(part * 100..part * 100 + 300)))).await;
-    assert_eq!(added.unwrap().iter().map(|one| one.added).sum::<u64>(), 1_000);
+    assert_eq!(added.unwrap().iter().map(|load| load.added).sum::<u64>(), 1_000);
     assert_eq!(pools.level("p").await, Ok(PoolLevel { codes: 1_000, issued: 0 }));
 }
 
