@@ -25,7 +25,7 @@ fn context(customers: &Arc<Customers>, store: &Arc<Memory>) -> SourceContext {
             let is_away = customers
                 .away_for
                 .fetch_update(Ordering::AcqRel, Ordering::Acquire, |left| left.checked_sub(1));
-            let fate = |(_, event): &(_, engine::command::event::Event)| match event.data.at("n") {
+            let outcome = |(_, event): &(_, engine::command::event::Event)| match event.data.at("n") {
                 _ if is_away.is_ok() => EventStatus::Retry("nobody is there".to_owned()),
                 Some(playbook::Value::Int(n)) => {
                     customers.applied.lock().expect("a list").push(*n);
@@ -33,7 +33,7 @@ fn context(customers: &Arc<Customers>, store: &Arc<Memory>) -> SourceContext {
                 }
                 _ => EventStatus::Refused(FieldError::new("bad_event_data", "n is missing")),
             };
-            let fates: Vec<EventStatus> = events.iter().map(fate).collect();
+            let fates: Vec<EventStatus> = events.iter().map(outcome).collect();
             Box::pin(std::future::ready(fates)) as futures_util::future::LocalBoxFuture<'static, _>
         };
     SourceContext {
@@ -64,7 +64,7 @@ fn read_until(count: usize, source: &EventSource, customers: &Arc<Customers>, st
 }
 
 #[test]
-fn a_reader_goes_on_where_the_last_one_stopped() {
+fn reader_resumes_where_the_previous_one_stopped() {
     let brokers: MockCluster<'static, DefaultProducerContext> = MockCluster::new(1).expect("brokers");
     brokers.create_topic("usage", 3, 1).expect("a topic");
     let addresses = brokers.bootstrap_servers();
