@@ -46,7 +46,7 @@ async fn name_in(catalogue: &Catalogue, number: u64) -> Option<u64> {
 }
 
 #[tokio::test]
-async fn a_restored_head_that_is_older_or_newer_than_the_rows_names_their_last_edition() {
+async fn restored_head_is_aligned_with_the_last_stored_version() {
     for restored in [r#"{"number":1,"name":"old","rows":1}"#, r#"{"number":9,"name":"new","rows":1}"#] {
         let store = store();
         rename(&node(&store, 0), ResourceKind::Offering, 1..=5).await;
@@ -62,7 +62,7 @@ async fn a_restored_head_that_is_older_or_newer_than_the_rows_names_their_last_e
 }
 
 #[tokio::test]
-async fn nodes_that_change_at_once_lose_no_change() {
+async fn concurrent_changes_are_not_lost() {
     let store = store();
     let (first, second) = (node(&store, 0), node(&store, 0));
     tokio::join!(
@@ -74,7 +74,7 @@ async fn nodes_that_change_at_once_lose_no_change() {
 }
 
 #[tokio::test]
-async fn a_start_reads_a_snapshot_and_old_editions_last_as_long_as_decisions() {
+async fn startup_reads_a_snapshot_and_old_versions_last_as_long_as_decisions() {
     let store = store();
     let (writer, behind) = (node(&store, 0), node(&store, 0));
     rename(&writer, ResourceKind::Offering, 1..=60).await;

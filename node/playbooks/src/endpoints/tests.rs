@@ -56,7 +56,11 @@ fn no_address_of_production_is_left_in_a_staging_playbook() {
         assert_eq!(all.lines().find(|line| line.contains("real")), None);
         assert_eq!(playbook.id, apply("").0.id);
         assert_eq!(warnings.len(), disconnected, "{warnings:#?}");
-        assert!(warnings.iter().any(|one| one.contains("channel api") && one.contains("its token_url")));
+        assert!(
+            warnings
+                .iter()
+                .any(|warning| warning.contains("channel api") && warning.contains("its token_url"))
+        );
     }
 }
 
@@ -99,12 +103,15 @@ fn outside_staging_an_override_of_another_id_or_kind_changes_nothing_and_is_repo
     let (playbook, warnings) = apply("endpoints: {channels: {smss: {host: test}, sms: {path: a}}}");
     assert!(addresses(&playbook).iter().all(|address| address.contains("real")));
     assert!(addresses(&playbook).contains(&"real.example:2775 or real2.example:2775".to_owned()));
-    assert!(warnings.len() == 2 && warnings.iter().all(|one| one.contains("no effect")), "{warnings:?}");
+    assert!(
+        warnings.len() == 2 && warnings.iter().all(|warning| warning.contains("no effect")),
+        "{warnings:?}"
+    );
 }
 
 #[test]
 fn a_malformed_or_forbidden_override_is_refused_by_name() {
-    for (endpoint, why) in [
+    for (endpoint, reason) in [
         ("url: test", "is not a URL"),
         ("url: 'http://test:99999'", "valid port"),
         ("url: 'http://{{ to }}/'", "placeholder"),
@@ -125,6 +132,6 @@ fn a_malformed_or_forbidden_override_is_refused_by_name() {
             "allowed_hosts: test, smsc:1\njournal_key_file: data/key\nendpoints: {{feeds: {{x: {{{endpoint}}}}}}}"
         );
         let error = check::validate(&options(&text)).expect_err(endpoint).to_string();
-        assert!(error.contains("endpoints: feed x: ") && error.contains(why), "{endpoint}: {error}");
+        assert!(error.contains("endpoints: feed x: ") && error.contains(reason), "{endpoint}: {error}");
     }
 }
