@@ -147,7 +147,7 @@ proptest! {
     }
 
     #[test]
-    fn no_bytes_make_a_reader_panic(bytes in vec(prop_oneof![0..9_u8, any::<u8>()], 0..120), esm_class: u8, data_coding: u8) {
+    fn arbitrary_bytes_never_panic(bytes in vec(prop_oneof![0..9_u8, any::<u8>()], 0..120), esm_class: u8, data_coding: u8) {
         let _ = Pdu::take(&mut BytesMut::from(&*bytes));
         let read = |command| Deliver::parse(&Pdu { command, status: 0, sequence: 1, body: bytes.clone().into() });
         let loose = Deliver { esm_class, data: bytes.clone().into(), ..Deliver::default() };

@@ -115,7 +115,7 @@ fn a_report_counts_for_the_recipient_of_its_mail() {
 }
 
 #[test]
-fn a_reply_without_end_or_sense_is_an_error() {
+fn unterminated_or_malformed_reply_is_an_error() {
     for bytes in [
         "250-more\r\n".repeat(5_000),
         "2".repeat(50_000),
