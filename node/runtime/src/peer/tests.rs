@@ -53,7 +53,7 @@ pub(super) fn call(text: &str) -> PeerCall {
     }
 }
 
-fn answered() -> CallOutcome {
+fn successful_outcome() -> CallOutcome {
     let refusal = CommandError { code: "unknown_tag", detail: "none".into() };
     let (customer, reply) = (customer("ann"), Reply::Refused(refusal));
     CallOutcome::from_response(CallResponse {
@@ -84,13 +84,13 @@ fn frames() -> Vec<Frame> {
     ];
     let failed = errors.map(|error| {
         let outcome = CallOutcome::Failed { error, hint: hint.clone() };
-        Frame::Response { id: u64::MAX, outcomes: vec![outcome, answered()] }
+        Frame::Response { id: u64::MAX, outcomes: vec![outcome, successful_outcome()] }
     });
     let plain = [
         Frame::Hello(hello),
         Frame::Refused("why".into()),
         Frame::Request { id: 1, timeout_ms: 2, calls: vec![RoutedCall { epoch: 3, call: call("hm") }] },
-        Frame::Response { id: 1, outcomes: vec![answered()] },
+        Frame::Response { id: 1, outcomes: vec![successful_outcome()] },
         Frame::Cluster(vec![0, 255, 7]),
         Frame::Ping,
         Frame::Pong,
@@ -99,7 +99,7 @@ fn frames() -> Vec<Frame> {
 }
 
 #[test]
-fn every_frame_reads_back_and_none_of_its_beginnings_does() {
+fn frames_round_trip_and_truncated_frames_do_not_decode() {
     for frame in frames() {
         let bytes = frame::encode(&frame);
         assert_eq!(frame::decode(&bytes).expect("readable"), frame);
@@ -111,7 +111,7 @@ fn every_frame_reads_back_and_none_of_its_beginnings_does() {
 }
 
 #[test]
-fn fields_and_variants_keep_the_names_under_which_they_travel() {
+fn wire_names_are_stable() {
     let check =
         |frame: Frame, expected: Json| assert_eq!(serde_json::to_value(&frame).expect("JSON"), expected);
     let view = PeerCall {
@@ -127,7 +127,7 @@ fn fields_and_variants_keep_the_names_under_which_they_travel() {
         ]}}),
     );
     check(
-        Frame::Response { id: 1, outcomes: vec![answered()] },
+        Frame::Response { id: 1, outcomes: vec![successful_outcome()] },
         json!({"Answer": {"id": 1, "outcomes": [{"Answered": {
             "customer": "ann", "revision": 3, "shard": 4, "epoch": 5,
             "reply": {"Plain": {"Refused": {"code": "unknown_tag", "detail": "none"}}}
@@ -186,7 +186,7 @@ proptest! {
 pub(super) struct Echo {
     held: Option<Arc<Notify>>,
     count: Arc<AtomicUsize>,
-    told: Arc<Mutex<Vec<Vec<u8>>>>,
+    received: Arc<Mutex<Vec<Vec<u8>>>>,
 }
 
 impl PeerHandler for Echo {
@@ -216,7 +216,7 @@ impl PeerHandler for Echo {
     }
 
     fn receive_cluster_message(&self, message: Vec<u8>) {
-        self.told.lock().expect("not poisoned").push(message);
+        self.received.lock().expect("not poisoned").push(message);
     }
 }
 
@@ -243,16 +243,16 @@ fn peers(name: &str) -> Arc<Peers> {
     peers_with(name, 7, None)
 }
 
-pub(super) async fn ask(
+pub(super) async fn call_peer(
     from: &Peers,
     to: &Peers,
     name: &str,
     what: PeerCall,
 ) -> Result<CallOutcome, PeerError> {
-    ask_at(from, &format!("localhost:{}", to.address().expect("TCP").port()), name, what).await
+    call_peer_at(from, &format!("localhost:{}", to.address().expect("TCP").port()), name, what).await
 }
 
-pub(super) async fn ask_at(
+pub(super) async fn call_peer_at(
     from: &Peers,
     address: &str,
     name: &str,
@@ -263,22 +263,22 @@ pub(super) async fn ask_at(
     timeout(PATIENCE, asking).await.expect("an answer or none, in time")
 }
 
-pub(super) fn not_sent(outcome: &Result<CallOutcome, PeerError>, why: &str) {
+pub(super) fn assert_not_sent(outcome: &Result<CallOutcome, PeerError>, expected_reason: &str) {
     let Err(PeerError::NotSent(text)) = outcome else { panic!("{outcome:?}") };
-    assert!(text.contains(why), "{text}");
+    assert!(text.contains(expected_reason), "{text}");
 }
 
 #[tokio::test]
-async fn a_call_goes_to_the_other_node_and_its_answer_comes_back() {
+async fn call_reaches_the_peer_and_returns_its_reply() {
     let (a, b) = (peers("a"), peers("b"));
     let echo = Echo::default();
-    let told = Arc::clone(&echo.told);
+    let received = Arc::clone(&echo.received);
     b.set_handler(Arc::new(echo));
     let many = (0..8).map(|n| {
         let (a, b) = (&a, &b);
         async move {
             let text = format!("text {n}");
-            let Ok(CallOutcome::Succeeded(answered)) = ask(a, b, "b", call(&text)).await else {
+            let Ok(CallOutcome::Succeeded(answered)) = call_peer(a, b, "b", call(&text)).await else {
                 panic!("{n}")
             };
             let answer = CallResponse::from(answered);
@@ -289,13 +289,13 @@ async fn a_call_goes_to_the_other_node_and_its_answer_comes_back() {
     });
     futures_util::future::join_all(many).await;
     a.send_cluster_message(&format!("localhost:{}", b.address().expect("TCP").port()), vec![1, 2, 3]);
-    let heard = async {
-        while told.lock().expect("not poisoned").is_empty() {
+    let wait_for_message = async {
+        while received.lock().expect("not poisoned").is_empty() {
             tokio::task::yield_now().await;
         }
     };
-    timeout(PATIENCE, heard).await.expect("the cluster's message arrives");
-    assert_eq!(*told.lock().expect("not poisoned"), [vec![1, 2, 3]]);
+    timeout(PATIENCE, wait_for_message).await.expect("the cluster's message arrives");
+    assert_eq!(*received.lock().expect("not poisoned"), [vec![1, 2, 3]]);
 }
 
 #[tokio::test]
@@ -327,20 +327,20 @@ async fn multiplexed_calls_each_get_their_own_reply() {
 async fn an_unexpected_peer_is_refused_with_the_reason() {
     let (a, b) = (peers("a"), peers("b"));
     b.set_handler(Arc::new(Echo::default()));
-    not_sent(&ask(&a, &b, "c", call("x")).await, "node b now has the address of node c");
+    assert_not_sent(&call_peer(&a, &b, "c", call("x")).await, "node b now has the address of node c");
     let stranger = peers_with("s", 8, None);
-    not_sent(&ask(&stranger, &b, "b", call("x")).await, "belongs to cluster");
+    assert_not_sent(&call_peer(&stranger, &b, "b", call("x")).await, "belongs to cluster");
     let twin = peers("b");
-    not_sent(&ask(&twin, &b, "b", call("x")).await, "two nodes are called b");
+    assert_not_sent(&call_peer(&twin, &b, "b", call("x")).await, "two nodes are called b");
     let nobody = TcpListener::bind("127.0.0.1:0").await.expect("a port").local_addr().expect("its address");
-    not_sent(&ask_at(&a, &nobody.to_string(), "b", call("x")).await, "refused");
+    assert_not_sent(&call_peer_at(&a, &nobody.to_string(), "b", call("x")).await, "refused");
     let newcomer = handshake("a", 7);
     let hello =
         |protocol| Hello { protocol, node: node("b"), cluster: None, time_zones: None, endpoints: None };
     assert_eq!(newcomer.protocol_mismatch(), None, "it has met nobody");
     assert!(newcomer.check(&hello(99)).expect_err("another version").contains("protocol 99"));
-    let why = cluster::state::Refusal::Protocol { theirs: PROTOCOL, ours: 99 };
-    assert_eq!(newcomer.protocol_mismatch(), Some(why));
+    let reason = cluster::state::Refusal::Protocol { theirs: PROTOCOL, ours: 99 };
+    assert_eq!(newcomer.protocol_mismatch(), Some(reason));
     newcomer.check(&hello(PROTOCOL)).expect("one of ours");
     assert_eq!(newcomer.protocol_mismatch(), None, "somebody may let it in");
 }
@@ -358,11 +358,11 @@ async fn an_incompatible_peer_receives_our_protocol_version() {
         frame::decode(&bytes.expect("whole")).expect("readable")
     };
     assert!(matches!(next().await, Frame::Hello(Hello { protocol: PROTOCOL, .. })));
-    assert!(matches!(next().await, Frame::Refused(why) if why.contains("same version")));
+    assert!(matches!(next().await, Frame::Refused(reason) if reason.contains("same version")));
 }
 
 #[tokio::test]
-async fn bounds_hold_and_what_is_too_large_is_never_sent() {
+async fn limits_are_enforced_and_oversized_frames_are_not_sent() {
     let (a, b) = (peers("a"), peers("b"));
     let held = Arc::new(Notify::new());
     let count = Arc::default();
@@ -371,13 +371,13 @@ async fn bounds_hold_and_what_is_too_large_is_never_sent() {
         count: Arc::clone(&count),
         ..Echo::default()
     }));
-    not_sent(&ask(&a, &b, "b", call(&"x".repeat(70 << 10))).await, "too many for a frame");
+    assert_not_sent(&call_peer(&a, &b, "b", call(&"x".repeat(70 << 10))).await, "too many for a frame");
     let full = Arc::clone(&a);
     let address = format!("localhost:{}", b.address().expect("TCP").port());
     let waiting: Vec<_> = (0..8)
         .map(|_| {
             let (a, address) = (Arc::clone(&full), address.clone());
-            tokio::spawn(async move { ask_at(&a, &address, "b", call("x")).await })
+            tokio::spawn(async move { call_peer_at(&a, &address, "b", call("x")).await })
         })
         .collect();
     let arrived = async {
@@ -386,7 +386,7 @@ async fn bounds_hold_and_what_is_too_large_is_never_sent() {
         }
     };
     timeout(PATIENCE, arrived).await.expect("all are in hand");
-    assert_eq!(ask(&a, &b, "b", call("x")).await, Err(PeerError::Full));
+    assert_eq!(call_peer(&a, &b, "b", call("x")).await, Err(PeerError::Full));
     held.notify_waiters();
     for answer in waiting {
         assert!(matches!(answer.await.expect("no panic"), Ok(CallOutcome::Succeeded(_))));
@@ -394,7 +394,7 @@ async fn bounds_hold_and_what_is_too_large_is_never_sent() {
 }
 
 #[tokio::test]
-async fn an_answer_that_never_comes_is_lost_and_not_sent_when_nobody_is_there() {
+async fn missing_reply_is_lost_and_unreachable_peer_is_not_sent() {
     let (a, b) = (peers("a"), peers("b"));
     b.set_handler(Arc::new(Echo { held: Some(Arc::default()), ..Echo::default() }));
     let address = b.address().expect("TCP").to_string();
@@ -405,37 +405,37 @@ async fn an_answer_that_never_comes_is_lost_and_not_sent_when_nobody_is_there() 
         tokio::time::sleep(Duration::from_millis(50)).await;
         b.stop();
     };
-    let (lost, ()) = tokio::join!(ask_at(&a, &address, "b", call("x")), cut);
+    let (lost, ()) = tokio::join!(call_peer_at(&a, &address, "b", call("x")), cut);
     assert!(
         matches!(lost, Err(PeerError::OutcomeUnknown(_))),
         "a call on its way when the connection breaks: {lost:?}"
     );
-    not_sent(&ask_at(&a, &address, "b", call("x")).await, "");
+    assert_not_sent(&call_peer_at(&a, &address, "b", call("x")).await, "");
 }
 
 /// Somebody who is no node at all.
 #[tokio::test]
-async fn what_is_no_frame_ends_the_connection_with_a_reason() {
+async fn invalid_frame_closes_the_connection_with_a_reason() {
     let b = peers("b");
     let hello = frame::encode(&Frame::Hello(handshake("a", 7).hello()));
-    let check = async |sent: Vec<Bytes>, why: &str| {
+    let check = async |sent: Vec<Bytes>, expected_error: &str| {
         let socket = TcpStream::connect(b.address().expect("TCP")).await.expect("it listens");
         let mut stream = super::inbound::framed(super::tls::plain(socket), BOUNDS.frame_bytes_max);
         for bytes in sent {
             stream.send(bytes).await.expect("sent");
         }
-        let said = async {
+        let refusal = async {
             while let Some(Ok(bytes)) = stream.next().await {
                 match frame::decode(&bytes).expect("a frame") {
-                    Frame::Refused(said) => return said,
+                    Frame::Refused(refusal) => return refusal,
                     Frame::Hello(_) => {}
                     other => panic!("{other:?}"),
                 }
             }
             "closed".to_owned()
         };
-        let said = timeout(PATIENCE, said).await.expect("it answers");
-        assert!(said.contains(why), "{said}");
+        let refusal = timeout(PATIENCE, refusal).await.expect("it answers");
+        assert!(refusal.contains(expected_error), "{refusal}");
     };
     check(vec![Bytes::from_static(b"GET / HTTP/1.1")], "not a frame").await;
     check(vec![frame::encode(&Frame::Ping)], "did not begin with a hello").await;
@@ -451,8 +451,8 @@ async fn what_is_no_frame_ends_the_connection_with_a_reason() {
 }
 
 #[test]
-fn an_answer_travels_whole() {
-    let CallOutcome::Succeeded(answered) = answered() else { panic!("answered") };
+fn reply_round_trips() {
+    let CallOutcome::Succeeded(answered) = successful_outcome() else { panic!("answered") };
     let answer: CallResponse = PeerResponse::clone(&answered).into();
     assert_eq!((answer.revision, answer.shard, answer.epoch), (3, 4, 5));
 }

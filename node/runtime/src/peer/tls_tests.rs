@@ -1,7 +1,7 @@
 //! Certificate trust, expiry and rotation between two nodes on loopback.
 
 use super::renewal::CertificateReloader;
-use super::tests::{Echo, ask, ask_at, call, not_sent, peers_with};
+use super::tests::{Echo, assert_not_sent, call, call_peer, call_peer_at, peers_with};
 use super::tls::{TLS_ONLY_LOCAL, TLS_ONLY_REMOTE, Tls, TlsFiles};
 use super::{PeerError, Peers};
 use crate::peer::frame::CallOutcome;
@@ -12,10 +12,10 @@ use std::sync::Arc;
 use std::time::Duration;
 use tokio::time::{sleep, timeout};
 
-const PATIENCE: Duration = Duration::from_secs(20);
-const PAUSE: Duration = Duration::from_millis(20);
+const TIMEOUT: Duration = Duration::from_secs(20);
+const POLL_INTERVAL: Duration = Duration::from_millis(20);
 
-/// Who signs certificates.
+/// A certificate authority.
 struct Authority {
     pem: String,
     issuer: Issuer<'static, KeyPair>,
@@ -30,7 +30,7 @@ impl Authority {
         Authority { pem, issuer: Issuer::new(params, key) }
     }
 
-    /// Signs a node's certificate for `localhost` until the end of a year.
+    /// Issues a node certificate for `localhost` that expires at the end of `year`.
     fn sign(&self, dir: &Path, name: &str, year: i32) -> NodeFiles {
         let files = NodeFiles([dir.join("authority.pem"), dir.join(name), dir.join(format!("{name}.key"))]);
         let key = KeyPair::generate().expect("a key");
@@ -42,7 +42,7 @@ impl Authority {
     }
 }
 
-/// Authority, certificate and key of a node.
+/// The paths of a node's authority, certificate and key files.
 struct NodeFiles([PathBuf; 3]);
 
 impl NodeFiles {
@@ -58,25 +58,27 @@ impl NodeFiles {
     }
 }
 
-fn listening(name: &str, tls: Option<Tls>) -> Arc<Peers> {
+fn start_peer(name: &str, tls: Option<Tls>) -> Arc<Peers> {
     let peers = peers_with(name, 7, tls);
     peers.set_handler(Arc::new(Echo::default()));
     peers
 }
 
-async fn is_answered(from: &Peers, to: &Peers) -> bool {
-    matches!(ask(from, to, "b", call("x")).await, Ok(CallOutcome::Succeeded(_)))
+async fn call_succeeds(from: &Peers, to: &Peers) -> bool {
+    matches!(call_peer(from, to, "b", call("x")).await, Ok(CallOutcome::Succeeded(_)))
 }
 
-/// Waits until a node gives this reason for having no connection to another.
-async fn until_unreached(from: &Peers, to: &Peers, why: &str) {
+/// Waits until the connection error from one node to another contains `reason`.
+async fn wait_until_unreachable(from: &Peers, to: &Peers, reason: &str) {
     let address = format!("localhost:{}", to.address().expect("TCP").port());
-    let said = async {
-        while !from.connection_error(&address).is_some_and(|said| said.contains(why)) {
-            sleep(PAUSE).await;
+    let wait_for_error = async {
+        while !from.connection_error(&address).is_some_and(|error| error.contains(reason)) {
+            sleep(POLL_INTERVAL).await;
         }
     };
-    timeout(PATIENCE, said).await.unwrap_or_else(|_| panic!("{why}: {:?}", from.connection_error(&address)));
+    timeout(TIMEOUT, wait_for_error)
+        .await
+        .unwrap_or_else(|_| panic!("{reason}: {:?}", from.connection_error(&address)));
 }
 
 fn now() -> Timestamp {
@@ -87,13 +89,13 @@ fn now() -> Timestamp {
 async fn tls_accepts_only_peers_of_the_same_authority() {
     let [ours, theirs] = [(); 2].map(|()| (tempfile::tempdir().expect("a directory"), Authority::new()));
     let tls = ours.1.sign(ours.0.path(), "node", 2090).tls();
-    let b = listening("b", Some(tls.clone()));
-    let a = listening("a", Some(tls));
-    assert!(is_answered(&a, &b).await);
-    let other_host = ask_at(&a, &b.address().expect("TCP").to_string(), "b", call("x")).await;
-    not_sent(&other_host, "secured");
-    let stranger = listening("s", Some(theirs.1.sign(theirs.0.path(), "node", 2090).tls()));
-    not_sent(&ask(&stranger, &b, "b", call("x")).await, "secured");
+    let b = start_peer("b", Some(tls.clone()));
+    let a = start_peer("a", Some(tls));
+    assert!(call_succeeds(&a, &b).await);
+    let other_host = call_peer_at(&a, &b.address().expect("TCP").to_string(), "b", call("x")).await;
+    assert_not_sent(&other_host, "secured");
+    let untrusted = start_peer("s", Some(theirs.1.sign(theirs.0.path(), "node", 2090).tls()));
+    assert_not_sent(&call_peer(&untrusted, &b, "b", call("x")).await, "secured");
     let error = Tls::from_files(TlsFiles {
         authority: Path::new("/nowhere.pem"),
         certificate: &ours.0.path().join("node"),
@@ -106,62 +108,65 @@ async fn tls_accepts_only_peers_of_the_same_authority() {
 async fn one_sided_tls_is_diagnosed_in_both_directions() {
     let dir = tempfile::tempdir().expect("a directory");
     let tls = Authority::new().sign(dir.path(), "node", 2090).tls();
-    let (with, without) = (listening("a", Some(tls)), listening("b", None));
-    not_sent(&ask(&with, &without, "b", call("x")).await, TLS_ONLY_LOCAL);
-    not_sent(&ask(&without, &with, "a", call("x")).await, TLS_ONLY_REMOTE);
-    until_unreached(&with, &without, TLS_ONLY_LOCAL).await;
+    let (with_tls, without_tls) = (start_peer("a", Some(tls)), start_peer("b", None));
+    assert_not_sent(&call_peer(&with_tls, &without_tls, "b", call("x")).await, TLS_ONLY_LOCAL);
+    assert_not_sent(&call_peer(&without_tls, &with_tls, "a", call("x")).await, TLS_ONLY_REMOTE);
+    wait_until_unreachable(&with_tls, &without_tls, TLS_ONLY_LOCAL).await;
 }
 
 #[tokio::test]
-async fn a_certificate_that_has_ended_is_named_on_both_sides_and_a_new_one_is_used_without_a_restart() {
+async fn expired_certificate_is_reported_on_both_sides_and_renewed_without_a_restart() {
     let dir = tempfile::tempdir().expect("a directory");
     let authority = Authority::new();
     let expired = authority.sign(dir.path(), "b", 2001).tls();
-    assert!(expired.verification_error(now()).is_some_and(|why| why.contains("refuse")));
-    let b = listening("b", Some(expired.clone()));
-    let a = listening("a", Some(authority.sign(dir.path(), "a", 2090).tls()));
-    not_sent(&ask(&a, &b, "b", call("x")).await, "the certificate of the other node has expired");
-    let refused = ask(&b, &a, "a", call("x")).await;
+    assert!(expired.verification_error(now()).is_some_and(|reason| reason.contains("refuse")));
+    let b = start_peer("b", Some(expired.clone()));
+    let a = start_peer("a", Some(authority.sign(dir.path(), "a", 2090).tls()));
+    assert_not_sent(
+        &call_peer(&a, &b, "b", call("x")).await,
+        "the certificate of the other node has expired",
+    );
+    let refused = call_peer(&b, &a, "a", call("x")).await;
     assert!(matches!(refused, Err(PeerError::NotSent(_) | PeerError::OutcomeUnknown(_))), "{refused:?}");
-    until_unreached(&b, &a, "refuses the certificate of this one").await;
+    wait_until_unreachable(&b, &a, "refuses the certificate of this one").await;
 
     authority.sign(dir.path(), "b", 2090);
-    let mut follower = CertificateReloader::new(expired.clone());
-    follower.reload_if_changed(expired.read(), now());
-    assert!(!is_answered(&a, &b).await, "files that change are not read half");
-    follower.reload_if_changed(expired.read(), now());
+    let mut reloader = CertificateReloader::new(expired.clone());
+    reloader.reload_if_changed(expired.read(), now());
+    assert!(!call_succeeds(&a, &b).await, "files that change are not read half");
+    reloader.reload_if_changed(expired.read(), now());
     assert_eq!(expired.expires_at(), Timestamp::parse("2090-12-31T00:00:00Z"));
-    let answered = async {
-        // A refused link rests a moment before it connects again.
-        while !is_answered(&a, &b).await {
-            sleep(PAUSE).await;
+    let wait_for_success = async {
+        // A rejected link backs off before it reconnects.
+        while !call_succeeds(&a, &b).await {
+            sleep(POLL_INTERVAL).await;
         }
     };
-    timeout(PATIENCE, answered).await.expect("the new certificate is good");
+    timeout(TIMEOUT, wait_for_success).await.expect("the new certificate is good");
 }
 
 #[test]
-fn new_files_that_are_of_no_use_leave_the_old_ones_in_use() {
+fn invalid_new_files_leave_the_old_ones_in_use() {
     let dir = tempfile::tempdir().expect("a directory");
     let authority = Authority::new();
     let files = authority.sign(dir.path(), "b", 2090);
     let tls = files.tls();
-    let good = [0, 1, 2].map(|ix| std::fs::read_to_string(&files.0[ix]).expect("readable"));
-    let mut follower = CertificateReloader::new(tls.clone());
-    let mut check = |texts: [&str; 3], why: &str| {
+    let valid = [0, 1, 2].map(|ix| std::fs::read_to_string(&files.0[ix]).expect("readable"));
+    let mut reloader = CertificateReloader::new(tls.clone());
+    let mut check = |texts: [&str; 3], expected: &str| {
         files.write(texts);
         let error = tls.read().and_then(|files| tls.renew(files, now())).expect_err("of no use");
-        assert!(error.contains(why), "{error}");
+        assert!(error.contains(expected), "{error}");
         for _ in 0..3 {
-            follower.reload_if_changed(tls.read(), now());
+            reloader.reload_if_changed(tls.read(), now());
         }
-        assert_eq!(tls.expires_at(), Timestamp::parse("2090-12-31T00:00:00Z"), "{why}");
+        assert_eq!(tls.expires_at(), Timestamp::parse("2090-12-31T00:00:00Z"), "{expected}");
     };
-    let other = KeyPair::generate().expect("a key").serialize_pem();
-    check([&good[0], "rubbish", &good[2]], "holds no certificate");
-    check([&good[0], &good[1], &other], "/b:");
-    let stranger = Authority::new().pem;
-    check([&stranger, &good[1], &good[2]], "other nodes refuse this certificate");
+    let other_key = KeyPair::generate().expect("a key").serialize_pem();
+    check([&valid[0], "rubbish", &valid[2]], "holds no certificate");
+    check([&valid[0], &valid[1], &other_key], "/b:");
+    let other_authority = Authority::new().pem;
+    check([&other_authority, &valid[1], &valid[2]], "other nodes refuse this certificate");
     authority.sign(dir.path(), "b", 2001);
     let expired = [0, 1, 2].map(|ix| std::fs::read_to_string(&files.0[ix]).expect("readable"));
     check([&expired[0], &expired[1], &expired[2]], "other nodes refuse this certificate");
