@@ -89,7 +89,7 @@ fn a_cell_is_read_as_the_mapping_says() {
 }
 
 #[test]
-fn fields_of_contacts_and_events_stand_where_the_api_has_them() {
+fn contact_and_event_fields_match_the_api_layout() {
     let contacts = plan(RowKind::Contacts, "", "Customer,Channel,id,at").unwrap();
     assert_eq!(
         row(&contacts, "c1,SMS,7,2026-03-01 10:00"),
@@ -104,7 +104,7 @@ fn fields_of_contacts_and_events_stand_where_the_api_has_them() {
 }
 
 #[test]
-fn a_list_of_customers_is_a_list_of_those_who_said_no() {
+fn list_of_customers_is_read_as_opt_outs() {
     let defaults = ["purpose", "channel", "state", "at"].map(|field| (field, field.to_uppercase())).to_vec();
     let subject = TableSubject { defaults, ..subject(RowKind::Consents) };
     let plan = |names: &str| ColumnPlan::new(&header(names), &Mapping::default(), &subject).unwrap();
@@ -124,7 +124,7 @@ fn a_list_of_customers_is_a_list_of_those_who_said_no() {
 }
 
 #[test]
-fn mistakes_are_named_before_the_first_row() {
+fn errors_are_reported_before_the_first_row() {
     let check = |mapping: &str, names: &str, expected: &str| {
         let error = plan(RowKind::Tags, mapping, names).unwrap_err();
         assert!(error.contains(expected), "{names}: {error}");
