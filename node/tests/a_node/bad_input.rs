@@ -1,17 +1,17 @@
 //! An invalid field is reported by name and changes nothing, for every field of every request body and every kind of error.
 //!
 //! Each route has one valid body ([`bodies`]) with all fields in its OpenAPI schema; the test fails if one is missing. The fields
-//! are then corrupted one at a time ([`slips`]). [`ALLOWED`] lists the deliberate exceptions with reasons.
+//! are then corrupted one at a time ([`mutations`]). [`ALLOWED`] lists the deliberate exceptions with reasons.
 
 mod bodies;
-mod slips;
+mod mutations;
 
 use crate::client::{Client, Reply};
-use bodies::{Body, Sent};
+use bodies::{Body, BodyFormat};
+use mutations::{Kind, Mutation};
 use node::ROUTES;
 use node::{BackgroundNode, NodeOptions};
 use serde_json::{Value as Json, json};
-use slips::{Kind, Slip};
 use std::collections::BTreeSet;
 use std::path::Path;
 
@@ -143,7 +143,7 @@ const ALLOWED: &[(&str, &str, Kind, &str)] = &[
 ];
 
 #[test]
-fn every_field_that_is_wrong_is_named_and_nothing_happens() {
+fn invalid_field_is_reported_without_side_effects() {
     let dir = tempfile::tempdir().unwrap();
     let (node, client) = start(dir.path());
     let bodies = bodies::all(&client);
@@ -152,19 +152,14 @@ fn every_field_that_is_wrong_is_named_and_nothing_happens() {
     let mut tried = 0;
     for body in &bodies {
         let before = state(&client);
-        for slip in slips::of(body) {
+        for slip in mutations::for_body(body) {
             if let Some(place) = allowed(body, &slip) {
                 excused.insert(place);
                 continue;
             }
             tried += 1;
             if let Err(fault) = body.refuses(&client, &slip) {
-                faults.push(format!(
-                    "{} {}: {}: {fault}",
-                    body.operation,
-                    slip.field,
-                    slip.text_for_people()
-                ));
+                faults.push(format!("{} {}: {}: {fault}", body.operation, slip.field, slip.display_text()));
             }
         }
         let after = state(&client);
@@ -178,13 +173,13 @@ fn every_field_that_is_wrong_is_named_and_nothing_happens() {
         (0..ALLOWED.len()).filter(|place| !excused.contains(place)).map(|at| ALLOWED[at]).collect();
     assert!(idle.is_empty(), "nothing is let through by {idle:?}");
     for body in &bodies {
-        body.is_right(&client);
+        body.assert_accepted(&client);
     }
     node.stop().unwrap();
 }
 
 #[test]
-fn every_body_that_a_route_takes_is_written_down_with_all_its_fields() {
+fn every_request_body_has_a_complete_example() {
     let dir = tempfile::tempdir().unwrap();
     let (node, client) = start(dir.path());
     let bodies = bodies::all(&client);
@@ -228,7 +223,7 @@ fn every_field(document: &Json, schema: &Json, value: &Json, at: &str) {
 }
 
 #[test]
-fn what_is_wrong_in_a_path_or_a_query_is_named_and_nothing_happens() {
+fn invalid_path_or_query_is_reported_without_side_effects() {
     let dir = tempfile::tempdir().unwrap();
     let (node, client) = start(dir.path());
     bodies::all(&client);
@@ -236,9 +231,9 @@ fn what_is_wrong_in_a_path_or_a_query_is_named_and_nothing_happens() {
     let long = "x".repeat(300);
     let check = |method: &str, path: &str, code: &str, named: &str| {
         let reply = client.send(method, path, &[("content-type", "application/json")], b"{}");
-        let told = problem(&reply).unwrap_or_else(|fault| panic!("{method} {path}: {fault}"));
-        assert_eq!(told["code"], code, "{method} {path}: {told}");
-        assert!(told["detail"].as_str().unwrap().contains(named), "{method} {path}: {told}");
+        let details = problem(&reply).unwrap_or_else(|fault| panic!("{method} {path}: {fault}"));
+        assert_eq!(details["code"], code, "{method} {path}: {details}");
+        assert!(details["detail"].as_str().unwrap().contains(named), "{method} {path}: {details}");
     };
     for route in ROUTES.described() {
         let fill = |id: &str| {
@@ -298,7 +293,7 @@ fn what_is_wrong_in_a_path_or_a_query_is_named_and_nothing_happens() {
 }
 
 #[test]
-fn an_event_whose_attributes_are_headers_is_held_against_the_same_rules() {
+fn binary_mode_event_is_validated_by_the_same_rules() {
     let dir = tempfile::tempdir().unwrap();
     let (node, client) = start(dir.path());
     let right = [("ce-specversion", "1.0"), ("ce-id", "b1"), ("ce-source", "test"), ("ce-type", "test.seen")];
@@ -333,37 +328,39 @@ fn an_event_whose_attributes_are_headers_is_held_against_the_same_rules() {
     node.stop().unwrap();
 }
 
-fn allowed(body: &Body, slip: &Slip) -> Option<usize> {
+fn allowed(body: &Body, mutation: &Mutation) -> Option<usize> {
     // These take the same bodies as another operation.
     let is_event = ["postCloudEvents", "importEvents"].contains(&body.operation);
     let asked = if is_event { "postEvents" } else { body.operation.trim_end_matches("ByAddress") };
     let fits = |(operation, field, kind, _): &(&str, &str, Kind, &str)| {
         (*operation == "*" || *operation == asked)
-            && *field == slip.field.trim_start_matches("[0].").trim_start_matches("[1].")
-            && (*kind == slip.kind || (*kind == Kind::Any && slip.kind != Kind::Twice))
+            && *field == mutation.field.trim_start_matches("[0].").trim_start_matches("[1].")
+            && (*kind == mutation.kind || (*kind == Kind::Any && mutation.kind != Kind::Twice))
     };
     ALLOWED.iter().position(fits)
 }
 
 impl Body {
     /// Sends the body with a slip in it, in all the ways it can be sent.
-    fn refuses(&self, client: &Client, slip: &Slip) -> Result<(), String> {
+    fn refuses(&self, client: &Client, mutation: &Mutation) -> Result<(), String> {
         for sent in &self.sent {
-            let reply = sent.send(client, self, &slip.text);
+            let reply = sent.send(client, self, &mutation.text);
             let detail = match sent {
-                Sent::Object | Sent::Sink(_) => problem(&reply).map(|told| told.to_string()),
-                Sent::Event(_) => refused_event(&reply),
-                Sent::Lines => refused_lines(&reply),
+                BodyFormat::Object | BodyFormat::Sink(_) => {
+                    problem(&reply).map(|details| details.to_string())
+                }
+                BodyFormat::Event(_) => refused_event(&reply),
+                BodyFormat::Lines => refused_lines(&reply),
             }?;
-            if !slip.names.iter().any(|name| detail.contains(name)) {
-                return Err(format!("none of {:?} is named in {detail}", slip.names));
+            if !mutation.names.iter().any(|name| detail.contains(name)) {
+                return Err(format!("none of {:?} is named in {detail}", mutation.names));
             }
         }
         Ok(())
     }
 
     /// Sends the body as it is: what the slips were tried on was right.
-    fn is_right(&self, client: &Client) {
+    fn assert_accepted(&self, client: &Client) {
         let reply = self.sent[0].send(client, self, &self.right.to_string());
         if reply.status == 204 {
             return;
@@ -401,7 +398,7 @@ fn problem(reply: &Reply) -> Result<Json, String> {
 fn refused_event(reply: &Reply) -> Result<String, String> {
     match reply.status {
         200 => refused_lines(reply),
-        _ => problem(reply).map(|told| told["detail"].to_string()),
+        _ => problem(reply).map(|details| details["detail"].to_string()),
     }
 }
 

@@ -354,7 +354,7 @@ fn a_run_for_an_audience_reaches_those_of_its_members_who_match_the_segment() {
 }
 
 #[test]
-fn a_run_of_an_earlier_release_goes_on_behind_its_cursor_and_contacts_nobody_twice() {
+fn legacy_run_resumes_after_its_cursor_and_contacts_nobody_twice() {
     let tenant = with_customers(DAY, 60);
     let listed = |limit: usize| ok(&tenant.client().get(&format!("/v1/customers?limit={limit}"))).json();
     // It had counted ten customers, and was killed after 25 more.

@@ -41,7 +41,7 @@ impl Client {
         let reply = read(&answer);
         let kind = reply.headers.get("content-type").map_or("", String::as_str);
         if !reply.headers.contains_key("content-encoding") {
-            description::check_answer(method, path, reply.status, kind, &reply.body);
+            description::check_response(method, path, reply.status, kind, &reply.body);
         }
         reply
     }
@@ -65,9 +65,9 @@ impl Client {
     }
 }
 
-pub fn read(answer: &[u8]) -> Reply {
-    let end = answer.windows(4).position(|four| four == b"\r\n\r\n").expect("a head");
-    let head = std::str::from_utf8(&answer[..end]).unwrap();
+pub fn read(response: &[u8]) -> Reply {
+    let end = response.windows(4).position(|four| four == b"\r\n\r\n").expect("a head");
+    let head = std::str::from_utf8(&response[..end]).unwrap();
     let mut lines = head.split("\r\n");
     let status = lines.next().unwrap().split(' ').nth(1).unwrap().parse().unwrap();
     let header =
@@ -78,7 +78,7 @@ pub fn read(answer: &[u8]) -> Reply {
         let known = headers.remove(&name).filter(|_| name == "set-cookie");
         headers.insert(name, known.map_or_else(|| value.clone(), |known| format!("{known}\n{value}")));
     }
-    let body = &answer[end + 4..];
+    let body = &response[end + 4..];
     let body = match headers.get("transfer-encoding") {
         Some(coding) => {
             assert_eq!(coding, "chunked");

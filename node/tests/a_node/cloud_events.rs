@@ -16,7 +16,7 @@ fn status(reply: &Reply) -> (u16, Option<String>) {
 }
 
 #[test]
-fn the_status_says_what_became_of_an_event() {
+fn status_code_reflects_the_event_outcome() {
     let dir = tempfile::tempdir().unwrap();
     let (node, client) = start_with_playbook(dir.path());
     let check = |kind: &str, body: &Json, expected: u16, code: Option<&str>| {
@@ -95,7 +95,7 @@ fn attributes_may_be_headers_in_quotes_and_escapes() {
 }
 
 #[test]
-fn a_sender_asks_before_it_sends_and_comes_back_while_nothing_is_durable() {
+fn sender_handshakes_and_retries_until_events_are_durable() {
     let dir = tempfile::tempdir().unwrap();
     let (node, client) = start(dir.path(), |_| {});
     let reply = client.send("OPTIONS", SINK, &[("webhook-request-origin", "crm.example")], b"");

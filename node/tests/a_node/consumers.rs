@@ -19,7 +19,7 @@ fn consent(client: &Client, customer: &str, state: &str) {
 }
 
 #[test]
-fn a_feed_that_becomes_parallel_goes_on_in_a_file_of_the_node_with_revisions() {
+fn feed_made_parallel_continues_in_a_per_node_file_with_revisions() {
     let Setup { cluster, clients, clock, _dir: dir, .. } = start(1);
     let client = &clients[0];
     let written = |file: &str| -> Vec<(Json, Json)> {

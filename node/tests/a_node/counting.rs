@@ -177,7 +177,7 @@ fn the_sample_has_impressions_acceptances_trials_and_outcomes_but_no_ids_and_out
     (0..3).for_each(|_| cluster.catch_up().unwrap());
     let requests = || {
         [Operation::Rows, Operation::WriteRows, Operation::Decision, Operation::EvidenceTable]
-            .map(|one| site.store.calls(one))
+            .map(|operation| site.store.calls(operation))
     };
     let before = requests();
     std::thread::sleep(Duration::from_secs(2));

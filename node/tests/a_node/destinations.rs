@@ -1,6 +1,6 @@
 //! Data leaves only to places that the operator allows, and the audit says where.
 
-use crate::access::{ADMIN, ask, closed, code, token};
+use crate::access::{ADMIN, call_with_token, code, start_with_auth, token};
 use crate::client::{Client, Reply};
 use crate::{PLAYBOOK, start};
 use node::harness::TestCluster;
@@ -17,18 +17,18 @@ fn with_feed(feed: &str) -> String {
 
 fn publish(client: &Client, token: &str, text: &str) -> Reply {
     let upload = json!({"files": [{"name": "all.yaml", "text": text}], "activate": true});
-    ask(client, token, "POST", "/v1/playbooks", &upload)
+    call_with_token(client, token, "POST", "/v1/playbooks", &upload)
 }
 
 fn audit(client: &Client) -> String {
-    String::from_utf8(ask(client, ADMIN, "GET", "/v1/audit", &Json::Null).body).unwrap()
+    String::from_utf8(call_with_token(client, ADMIN, "GET", "/v1/audit", &Json::Null).body).unwrap()
 }
 
 #[test]
 fn a_playbook_names_only_allowed_paths_and_hosts() {
     let dir = tempfile::tempdir().unwrap();
     let lake = dir.path().join("lake");
-    let (node, client) = closed(dir.path(), PLAYBOOK, |options| {
+    let (node, client) = start_with_auth(dir.path(), PLAYBOOK, |options| {
         options.allowed_hosts = "127.0.0.1".into();
         options.allowed_paths = lake.to_str().unwrap().into();
     });
@@ -45,13 +45,13 @@ fn a_playbook_names_only_allowed_paths_and_hosts() {
         let channel = format!("{PLAYBOOK}channels: {{app: {{kind: inbound}}, desk: {{{destination}}}}}\n");
         for text in [with_feed(destination), channel] {
             let refused = publish(&client, &publisher, &text).json();
-            let mistake = &refused["mistakes"][0];
+            let diagnostic = &refused["mistakes"][0];
             assert!(
-                refused["code"] == "invalid_playbook" && mistake.to_string().contains(fix),
+                refused["code"] == "invalid_playbook" && diagnostic.to_string().contains(fix),
                 "{destination}: {refused}"
             );
             assert_eq!(
-                (&mistake["file"], &mistake["line"]),
+                (&diagnostic["file"], &diagnostic["line"]),
                 (&json!("all.yaml"), &json!(text.lines().count()))
             );
         }
@@ -68,20 +68,20 @@ fn a_playbook_names_only_allowed_paths_and_hosts() {
 }
 
 #[test]
-fn a_place_of_the_active_playbook_or_of_the_directory_stays_allowed_with_a_warning() {
+fn destination_in_the_active_playbook_or_directory_stays_allowed_with_a_warning() {
     let dir = tempfile::tempdir().unwrap();
     let of_directory = with_feed("kind: file, path: ../first");
-    let (node, client) = closed(dir.path(), &of_directory, |_| {});
+    let (node, client) = start_with_auth(dir.path(), &of_directory, |_| {});
     let hook = |host: &str| with_feed(&format!("kind: webhook, url: \"http://{host}:9/facts\""));
     let earlier = publish(&client, ADMIN, &hook("127.0.0.3")).json();
     assert_eq!(publish(&client, ADMIN, &hook("127.0.0.2")).status, 200);
     node.stop().unwrap();
 
     let (node, client) =
-        closed(dir.path(), &of_directory, |options| options.allowed_hosts = "127.0.0.1".into());
+        start_with_auth(dir.path(), &of_directory, |options| options.allowed_hosts = "127.0.0.1".into());
     let activate = format!("/v1/playbooks/{}/activate", earlier["id"].as_str().unwrap());
     assert_eq!(
-        code(&ask(&client, ADMIN, "POST", &activate, &Json::Null)),
+        code(&call_with_token(&client, ADMIN, "POST", &activate, &Json::Null)),
         "invalid_playbook",
         "stored before the option"
     );
@@ -102,22 +102,25 @@ fn a_place_of_the_active_playbook_or_of_the_directory_stays_allowed_with_a_warni
 #[test]
 fn hubs_are_confined_listed_removed_and_audited() {
     let dir = tempfile::tempdir().unwrap();
-    let (node, client) = closed(dir.path(), PLAYBOOK, |_| {});
+    let (node, client) = start_with_auth(dir.path(), PLAYBOOK, |_| {});
     let (_, operator) = token(&client, &json!({"name": "otto", "role": "operator"}));
-    let register =
-        |client: &Client, url: &str| ask(client, &operator, "POST", HUB, &json!({"callback": url}));
+    let register = |client: &Client, url: &str| {
+        call_with_token(client, &operator, "POST", HUB, &json!({"callback": url}))
+    };
     let earlier = register(&client, "http://127.0.0.2:9/earlier").json();
     node.stop().unwrap();
 
-    let (node, client) = closed(dir.path(), PLAYBOOK, |options| options.allowed_hosts = "127.0.0.1".into());
+    let (node, client) =
+        start_with_auth(dir.path(), PLAYBOOK, |options| options.allowed_hosts = "127.0.0.1".into());
     assert_eq!(register(&client, "http://127.0.0.1@127.0.0.2:9/refused").status, 403);
     let job = json!({"url": "http://127.0.0.2:9/catalogue"});
     assert_eq!(
-        ask(&client, ADMIN, "POST", "/tmf-api/productCatalogManagement/v4/importJob", &job).status,
+        call_with_token(&client, ADMIN, "POST", "/tmf-api/productCatalogManagement/v4/importJob", &job)
+            .status,
         403
     );
     assert_eq!(register(&client, "http://127.0.0.1:9/allowed").status, 201);
-    let get = |path: &str| ask(&client, ADMIN, "GET", path, &Json::Null).json();
+    let get = |path: &str| call_with_token(&client, ADMIN, "GET", path, &Json::Null).json();
     let hubs = get("/v1/hubs");
     let listed: Vec<_> =
         hubs["hubs"].as_array().unwrap().iter().map(|hub| json!([hub["callback"], hub["allowed"]])).collect();
@@ -131,7 +134,7 @@ fn hubs_are_confined_listed_removed_and_audited() {
     assert!(!get("/v1/jobs").to_string().contains("tmf-hub-0"));
 
     let remove = || {
-        ask(
+        call_with_token(
             &client,
             &operator,
             "DELETE",
@@ -153,27 +156,30 @@ fn hubs_are_confined_listed_removed_and_audited() {
 #[test]
 fn a_hold_and_an_override_name_the_token_that_made_them() {
     let dir = tempfile::tempdir().unwrap();
-    let (node, client) = closed(dir.path(), PLAYBOOK, |_| {});
+    let (node, client) = start_with_auth(dir.path(), PLAYBOOK, |_| {});
     let (_, agent) = token(&client, &json!({"name": "desk-7", "role": "agent"}));
-    ask(
+    call_with_token(
         &client,
         &agent,
         "POST",
         "/v1/holds",
         &json!({"scope": "all", "reason": "a test", "by": "the director"}),
     );
-    assert_eq!(ask(&client, ADMIN, "GET", "/v1/holds", &Json::Null).json()["holds"][0]["by"], "desk-7");
+    assert_eq!(
+        call_with_token(&client, ADMIN, "GET", "/v1/holds", &Json::Null).json()["holds"][0]["by"],
+        "desk-7"
+    );
     let until = node_api::time::Time((Environment::system().clock)().plus_ms(3_600_000));
     let block =
         json!({"offer": "data-xl", "action": "block", "reason": "a test", "by": "ann", "expires_at": until});
-    assert_eq!(ask(&client, &agent, "PUT", "/v1/customers/c/overrides", &block).status, 200);
-    let view = ask(&client, ADMIN, "GET", "/v1/customers/c", &Json::Null).json();
+    assert_eq!(call_with_token(&client, &agent, "PUT", "/v1/customers/c/overrides", &block).status, 200);
+    let view = call_with_token(&client, ADMIN, "GET", "/v1/customers/c", &Json::Null).json();
     assert_eq!(view["overrides"][0]["by"], "desk-7 for ann");
     node.stop().unwrap();
 }
 
 #[test]
-fn a_new_cluster_that_asks_for_tokens_needs_tls_between_its_nodes() {
+fn new_cluster_with_authentication_needs_peer_tls() {
     // Listens on loopback alone, and has no other member that would use the address.
     let start = |change: &dyn Fn(&mut NodeOptions)| {
         let dir = tempfile::tempdir().unwrap();

@@ -1,6 +1,6 @@
 //! Named drafts, and partners' proposals.
 
-use super::access::{ADMIN, ask, closed, code, token};
+use super::access::{ADMIN, call_with_token, code, start_with_auth, token};
 use super::{Client, Json, Reply, json, poll};
 
 const PLAYBOOK: &str = r#"
@@ -35,7 +35,7 @@ impl<'a> User<'a> {
     }
 
     fn send(&self, method: &str, path: &str, body: &Json) -> Reply {
-        ask(self.0, &self.1, method, &format!("/v1/{path}"), body)
+        call_with_token(self.0, &self.1, method, &format!("/v1/{path}"), body)
     }
 
     fn offer(&self, id: &str) -> Json {
@@ -61,7 +61,7 @@ impl<'a> User<'a> {
 #[test]
 fn drafts_of_different_items_are_both_published_and_those_of_one_item_conflict() {
     let dir = tempfile::tempdir().unwrap();
-    let (node, client) = closed(dir.path(), PLAYBOOK, |_| {});
+    let (node, client) = start_with_auth(dir.path(), PLAYBOOK, |_| {});
     let admin = User::admin(&client);
     admin.rename("one", "data-m", "Middle");
     assert_eq!(admin.rename("one", "data-m", "Medium")["edits"].as_array().unwrap().len(), 1);
@@ -103,7 +103,7 @@ fn drafts_of_different_items_are_both_published_and_those_of_one_item_conflict()
 #[test]
 fn two_editors_of_a_draft_merge_different_fields_and_conflict_on_the_same() {
     let dir = tempfile::tempdir().unwrap();
-    let (node, client) = closed(dir.path(), PLAYBOOK, |_| {});
+    let (node, client) = start_with_auth(dir.path(), PLAYBOOK, |_| {});
     let admin = User::admin(&client);
     let edit = |seen: &Json, key: &str, value: Json| {
         let path = format!("playbooks/{}/items/offers/data-m", seen.as_str().unwrap());
@@ -148,12 +148,13 @@ fn two_editors_of_a_draft_merge_different_fields_and_conflict_on_the_same() {
 #[test]
 fn an_approval_outlasts_other_drafts_but_no_edit_of_its_own() {
     let dir = tempfile::tempdir().unwrap();
-    let (node, client) = closed(dir.path(), &format!("{PLAYBOOK}approvals: 1\n"), |_| {});
+    let (node, client) = start_with_auth(dir.path(), &format!("{PLAYBOOK}approvals: 1\n"), |_| {});
     let mia = User::new(&client, "mia", "marketer");
     let [ann, pat] = ["ann", "pat"].map(|name| User::new(&client, name, "publisher"));
-    let (one, two) = (ann.rename("one", "data-m", "Medium"), mia.rename("two", "data-s", "Small"));
+    let (first_draft, second_draft) =
+        (ann.rename("one", "data-m", "Medium"), mia.rename("two", "data-s", "Small"));
     assert_eq!([&mia.publish("two")["code"], &pat.publish("two")["code"]], ["forbidden", "not_approved"]);
-    assert_eq!([pat.approve(&one).status, pat.approve(&two).status], [200; 2]);
+    assert_eq!([pat.approve(&first_draft).status, pat.approve(&second_draft).status], [200; 2]);
 
     let grown = mia.rename("one", "coffee", "Espresso");
     assert_eq!((&grown["approvals_missing"], &grown["authors"]), (&json!(1), &json!(["ann", "mia"])));
@@ -161,7 +162,7 @@ fn an_approval_outlasts_other_drafts_but_no_edit_of_its_own() {
     assert_eq!(pat.publish("one")["code"], "not_approved");
     pat.approve(&grown);
     let late = mia.rename("late", "oolong", "Tea");
-    let unseen = format!("drafts/one/publish?version={}", one["version"].as_str().unwrap());
+    let unseen = format!("drafts/one/publish?version={}", first_draft["version"].as_str().unwrap());
     assert_eq!(code(&pat.call("POST", &unseen)), "draft_conflict");
     assert_eq!([&pat.publish("one")["state"], &pat.publish("two")["state"]], ["published"; 2]);
     assert_eq!([&pat.offer("coffee")["title"], &pat.offer("data-s")["title"]], ["Espresso", "Small"]);
@@ -173,7 +174,7 @@ fn an_approval_outlasts_other_drafts_but_no_edit_of_its_own() {
 #[test]
 fn scheduled_drafts_survive_a_restart_and_keep_later_changes() {
     let dir = tempfile::tempdir().unwrap();
-    let (node, client) = closed(dir.path(), PLAYBOOK, |_| {});
+    let (node, client) = start_with_auth(dir.path(), PLAYBOOK, |_| {});
     let admin = User::admin(&client);
     for (draft, offer) in [("sale", "data-m"), ("stale", "data-s")] {
         admin.rename(draft, offer, "Sale");
@@ -188,10 +189,10 @@ fn scheduled_drafts_survive_a_restart_and_keep_later_changes() {
     node.stop().unwrap();
 
     let clock = node_runtime::clock::wall();
-    let (node, client) = closed(dir.path(), PLAYBOOK, |_| {});
+    let (node, client) = start_with_auth(dir.path(), PLAYBOOK, |_| {});
     let admin = User::admin(&client);
     let listed = admin.call("GET", "playbooks/scheduled").json()["scheduled"].take();
-    let overwrites = listed.as_array().unwrap().iter().map(|one| one["overwrites"].clone());
+    let overwrites = listed.as_array().unwrap().iter().map(|scheduled| scheduled["overwrites"].clone());
     assert_eq!(overwrites.collect::<Json>(), json!([null, ["offers/data-s"]]));
     let soon =
         |draft: &str| admin.call("POST", &format!("drafts/{draft}/publish?at={}", clock().plus_ms(1_500)));
@@ -204,7 +205,7 @@ fn scheduled_drafts_survive_a_restart_and_keep_later_changes() {
 #[test]
 fn a_proposed_offer_is_refused_withdrawn_or_published_with_the_operators_terms() {
     let dir = tempfile::tempdir().unwrap();
-    let (node, client) = closed(dir.path(), PLAYBOOK, |_| {});
+    let (node, client) = start_with_auth(dir.path(), PLAYBOOK, |_| {});
     let (beans, pat) = (User::new(&client, "beans", "partner:beans"), User::new(&client, "pat", "publisher"));
     let propose = |id: &str, item: Json| {
         beans.send("PUT", &format!("proposals/beans/offers/{id}"), &json!({"item": item}))
@@ -240,7 +241,7 @@ fn a_proposed_offer_is_refused_withdrawn_or_published_with_the_operators_terms()
 #[test]
 fn a_partner_learns_nothing_of_private_tags_or_other_partners() {
     let dir = tempfile::tempdir().unwrap();
-    let (node, client) = closed(dir.path(), PLAYBOOK, |_| {});
+    let (node, client) = start_with_auth(dir.path(), PLAYBOOK, |_| {});
     let [beans, leaves] =
         ["beans", "leaves"].map(|name| User::new(&client, name, &format!("partner:{name}")));
     let check = |reply: Reply, status: u16| {
@@ -268,12 +269,15 @@ fn a_partner_learns_nothing_of_private_tags_or_other_partners() {
     check(as_file("affinity: [{tag: arrear, weight: 1}]"), 422);
     check(as_file("requires: [oolonk]"), 200);
     for path in ["offers", "offers/new", "offers/id/coffee", "offers/id/coffee/edit"] {
-        check(ask(&client, &beans.1, "GET", &format!("/console/{path}"), &Json::Null), 200);
+        check(call_with_token(&client, &beans.1, "GET", &format!("/console/{path}"), &Json::Null), 200);
     }
     for path in ["proposals/leaves/offers", "proposals/leaves/leads", "drafts"] {
         assert_eq!(beans.call("GET", path).status, 403, "{path}");
     }
-    assert_eq!(ask(&client, &beans.1, "GET", "/console/offers/id/oolong/edit", &Json::Null).status, 404);
+    assert_eq!(
+        call_with_token(&client, &beans.1, "GET", "/console/offers/id/oolong/edit", &Json::Null).status,
+        404
+    );
 
     // A rule that reads a private tag stays with the operator, also for the offer's own partner.
     let own = leaves.send("PUT", "proposals/leaves/offers/oolong", &json!({"item": {"title": "Tea"}})).json();
@@ -286,7 +290,7 @@ fn a_partner_learns_nothing_of_private_tags_or_other_partners() {
 #[test]
 fn only_the_current_version_of_a_draft_is_listed_and_it_can_be_activated_by_its_id() {
     let dir = tempfile::tempdir().unwrap();
-    let (node, client) = closed(dir.path(), PLAYBOOK, |_| {});
+    let (node, client) = start_with_auth(dir.path(), PLAYBOOK, |_| {});
     let admin = User::admin(&client);
     let [.., last] = ["A", "B", "C"].map(|title| admin.rename("one", "data-m", title)["version"].take());
     let listed = admin.call("GET", "playbooks").json()["playbooks"].take();
@@ -303,7 +307,7 @@ fn a_playbook_with_megabytes_of_files_is_editable() {
     let hash = |n: u32| playbook::base::customer_id::CustomerId::hash_of(&n.to_string());
     let comments = Vec::from_iter((0..500_000).map(|n| format!("# {:x}\n", hash(n)))).concat();
     let dir = tempfile::tempdir().unwrap();
-    let (node, client) = closed(dir.path(), &format!("{PLAYBOOK}{comments}"), |_| {});
+    let (node, client) = start_with_auth(dir.path(), &format!("{PLAYBOOK}{comments}"), |_| {});
     let admin = User::admin(&client);
     admin.rename("one", "data-m", "Middle");
     assert_eq!(admin.publish("one")["state"], "published");

@@ -1,6 +1,6 @@
 //! Changing single items of the playbook, and what becomes of such a change until it is published.
 
-use super::access::{ADMIN, ask, closed, code, token};
+use super::access::{ADMIN, call_with_token, code, start_with_auth, token};
 use super::{Client, Json, json, start_with};
 
 const PLAYBOOK: &str = r#"
@@ -22,7 +22,7 @@ channels: {sms: {kind: file, path: sms.ndjson, cost: 0.04}}
 "#;
 
 fn read(client: &Client, path: &str) -> Json {
-    ask(client, ADMIN, "GET", &format!("/v1/playbooks/active/items/{path}"), &Json::Null).json()
+    call_with_token(client, ADMIN, "GET", &format!("/v1/playbooks/active/items/{path}"), &Json::Null).json()
 }
 
 /// The edit that sets one key of an item, as a page makes it.
@@ -41,8 +41,10 @@ fn publishing(mut edit: Json) -> Json {
 #[test]
 fn edits_keep_comments_and_concurrent_changes_of_other_items() {
     let dir = tempfile::tempdir().unwrap();
-    let (node, client) = closed(dir.path(), PLAYBOOK, |_| {});
-    let post = |path: &str, body: &Json| ask(&client, ADMIN, "POST", &format!("/v1/playbooks/{path}"), body);
+    let (node, client) = start_with_auth(dir.path(), PLAYBOOK, |_| {});
+    let post = |path: &str, body: &Json| {
+        call_with_token(&client, ADMIN, "POST", &format!("/v1/playbooks/{path}"), body)
+    };
     let cheaper = publishing(setting(&client, "offers/data-m", "price", json!(1.99)));
     let dearer = publishing(setting(&client, "offers/data-m", "price", json!(21)));
     let renamed = publishing(setting(&client, "offers/data-s", "title", json!("Small")));
@@ -66,9 +68,10 @@ fn edits_keep_comments_and_concurrent_changes_of_other_items() {
     };
     assert_eq!(code(&create("offers", "data-s", json!({"title": "Other"}))), "item_exists");
     let refused = create("offers", "new", json!({"content": {"sms": {"text": "For {{ price }}"}}})).json();
-    let errors = refused["mistakes"].as_array().unwrap().iter().filter(|one| one["severity"] == "error");
+    let errors =
+        refused["mistakes"].as_array().unwrap().iter().filter(|diagnostic| diagnostic["severity"] == "error");
     assert_eq!(
-        errors.map(|one| one["path"].clone()).collect::<Json>(),
+        errors.map(|diagnostic| diagnostic["path"].clone()).collect::<Json>(),
         json!(["offers.new.content.sms.text"])
     );
     assert_eq!(create("audiences", "young", json!({"match": "t.age < 30"})).status, 200);
@@ -83,11 +86,11 @@ fn edits_keep_comments_and_concurrent_changes_of_other_items() {
 #[test]
 fn an_edit_waits_for_approval_and_loses_it_by_a_rejection() {
     let dir = tempfile::tempdir().unwrap();
-    let (node, client) = closed(dir.path(), &format!("{PLAYBOOK}approvals: 1\n"), |_| {});
+    let (node, client) = start_with_auth(dir.path(), &format!("{PLAYBOOK}approvals: 1\n"), |_| {});
     let [mia, pat] = [("mia", "marketer"), ("pat", "publisher")]
         .map(|(name, role)| token(&client, &json!({"name": name, "role": role})).1);
     let post = |who: &str, path: &str, body: &Json| {
-        ask(&client, who, "POST", &format!("/v1/playbooks/{path}"), body)
+        call_with_token(&client, who, "POST", &format!("/v1/playbooks/{path}"), body)
     };
     let edit = setting(&client, "offers/data-s", "title", json!("Small"));
     assert_eq!(code(&post(&mia, "edits", &publishing(edit.clone()))), "forbidden");
@@ -96,7 +99,7 @@ fn an_edit_waits_for_approval_and_loses_it_by_a_rejection() {
     let act = |action: &str, body: Json| post(&pat, &format!("{id}/{action}"), &body);
     act("approve", Json::Null);
     let listed = act("reject", json!({"reason": "Too short"})).json();
-    let entry = listed["playbooks"].as_array().unwrap().iter().find(|one| one["id"] == id).unwrap();
+    let entry = listed["playbooks"].as_array().unwrap().iter().find(|playbook| playbook["id"] == id).unwrap();
     assert_eq!(entry["rejection"], json!({"who": "pat", "reason": "Too short"}));
     assert_eq!((&entry["summary"], &entry["handed_in_by"]), (&json!("Change data-s"), &json!("mia")));
     assert_eq!(code(&act("activate", Json::Null)), "not_approved");
@@ -104,10 +107,10 @@ fn an_edit_waits_for_approval_and_loses_it_by_a_rejection() {
     assert_eq!(act("activate", Json::Null).status, 200);
     assert_eq!(read(&client, "offers/data-s")["item"]["title"], "Small");
 
-    let preview = |body: Json| ask(&client, &mia, "POST", "/v1/message-previews", &body).status;
+    let preview = |body: Json| call_with_token(&client, &mia, "POST", "/v1/message-previews", &body).status;
     assert_eq!(preview(json!({"offer": "data-m", "edits": edit["edits"]})), 200);
     assert_eq!(preview(json!({"offer": "data-m", "customer": "ann"})), 403);
-    let dry_run = |body: Json| ask(&client, &mia, "POST", "/v1/journey-previews", &body);
+    let dry_run = |body: Json| call_with_token(&client, &mia, "POST", "/v1/journey-previews", &body);
     assert_eq!(code(&dry_run(json!({"journey": "none"}))), "unknown_journey");
     assert_eq!(code(&dry_run(json!({"journey": "none", "customer": "ann"}))), "forbidden");
     node.stop().unwrap();
@@ -116,13 +119,16 @@ fn an_edit_waits_for_approval_and_loses_it_by_a_rejection() {
 #[test]
 fn a_publisher_rejects_or_approves_a_change_on_its_page() {
     let dir = tempfile::tempdir().unwrap();
-    let (node, client) = closed(dir.path(), &format!("{PLAYBOOK}approvals: 1\n"), |_| {});
+    let (node, client) = start_with_auth(dir.path(), &format!("{PLAYBOOK}approvals: 1\n"), |_| {});
     let [ann, pat] = ["ann", "pat"].map(|name| token(&client, &json!({"name": name, "role": "publisher"})).1);
     let edit = setting(&client, "offers/data-s", "title", json!("<Small>"));
-    let submit = || ask(&client, &ann, "POST", "/v1/playbooks/edits", &edit).json()["playbook"]["id"].take();
+    let submit = || {
+        call_with_token(&client, &ann, "POST", "/v1/playbooks/edits", &edit).json()["playbook"]["id"].take()
+    };
     let path = format!("/console/approvals/id/{}", submit().as_str().unwrap());
-    let page =
-        |who: &str, path: &str| String::from_utf8(ask(&client, who, "GET", path, &Json::Null).body).unwrap();
+    let page = |who: &str, path: &str| {
+        String::from_utf8(call_with_token(&client, who, "GET", path, &Json::Null).body).unwrap()
+    };
     let press = |fields: &str| {
         let bearer = format!("Bearer {pat}");
         let kind = ("content-type", "application/x-www-form-urlencoded");
@@ -172,17 +178,17 @@ fn an_unpublished_offer_is_previewed_in_each_language_and_sent_as_a_test() {
 #[test]
 fn nobody_enters_an_archived_journey_and_those_in_it_stay() {
     let dir = tempfile::tempdir().unwrap();
-    let (node, client) = closed(dir.path(), PLAYBOOK, |_| {});
+    let (node, client) = start_with_auth(dir.path(), PLAYBOOK, |_| {});
     let join = |customer: &str| {
         let event = json!({"specversion": "1.0", "id": customer, "source": "t", "type": "joined", "subject": customer});
-        assert_eq!(ask(&client, ADMIN, "POST", "/v1/events", &event).json()["accepted"], 1);
+        assert_eq!(call_with_token(&client, ADMIN, "POST", "/v1/events", &event).json()["accepted"], 1);
     };
     join("ann");
     let edit = publishing(setting(&client, "journeys/welcome", "archived", json!(true)));
-    assert_eq!(ask(&client, ADMIN, "POST", "/v1/playbooks/edits", &edit).status, 200);
+    assert_eq!(call_with_token(&client, ADMIN, "POST", "/v1/playbooks/edits", &edit).status, 200);
     join("bob");
-    let found = ask(&client, ADMIN, "GET", "/v1/journeys?journey=welcome", &Json::Null).json();
-    let inside = found["standing"].as_array().unwrap().iter().map(|one| one["customer"].clone());
+    let found = call_with_token(&client, ADMIN, "GET", "/v1/journeys?journey=welcome", &Json::Null).json();
+    let inside = found["standing"].as_array().unwrap().iter().map(|position| position["customer"].clone());
     assert_eq!(inside.collect::<Json>(), json!(["ann"]));
     node.stop().unwrap();
 }
@@ -192,10 +198,17 @@ fn testing_an_unpublished_channel_needs_the_right_to_publish_and_an_allowed_host
     let [allowed, other] = [(); 2].map(|()| std::net::TcpListener::bind("127.0.0.1:0").unwrap());
     let [here, there] = [&allowed, &other].map(|listener| listener.local_addr().unwrap().to_string());
     let dir = tempfile::tempdir().unwrap();
-    let (node, client) = closed(dir.path(), PLAYBOOK, |options| options.allowed_hosts = here.as_str().into());
+    let (node, client) =
+        start_with_auth(dir.path(), PLAYBOOK, |options| options.allowed_hosts = here.as_str().into());
     let test = |token: &str, channel: Json| {
         let edits = setting(&client, "channels/channels", "push", channel)["edits"].take();
-        ask(&client, token, "POST", "/v1/channel-tests", &json!({"channel": "push", "edits": edits}))
+        call_with_token(
+            &client,
+            token,
+            "POST",
+            "/v1/channel-tests",
+            &json!({"channel": "push", "edits": edits}),
+        )
     };
     let webhook = |address: &str| json!({"kind": "webhook", "url": format!("http://{address}/push")});
     let (_, marketer) = token(&client, &json!({"name": "mia", "role": "marketer"}));

@@ -27,14 +27,14 @@ fn a_late_decision_falls_back_to_the_last_presented_offer() {
     let granted = |purpose: &str| json!({"purpose": purpose, "channel": "any", "state": "granted"});
     let consents = json!([granted("marketing"), granted("profiling")]);
     assert_eq!(client.json("PUT", "/v1/customers/ann/consents", &consents).status, 200);
-    let ask = |question: Json| client.json("POST", "/v1/customers/ann/decisions", &question);
-    let first = ask(json!({"channel": "app", "fallback": true})).json();
+    let decide = |request: Json| client.json("POST", "/v1/customers/ann/decisions", &request);
+    let first = decide(json!({"channel": "app", "fallback": true})).json();
     assert_eq!((&first["basis"], &first["items"][0]["offer"]), (&json!("full"), &json!("data-xl")));
 
     let held = Connection::open(dir.path().join("data/store.db")).unwrap();
     held.execute_batch("begin immediate").unwrap();
-    assert_eq!(ask(json!({"channel": "web"})).status, 503);
-    let answer = ask(json!({"channel": "Web", "fallback": true}));
+    assert_eq!(decide(json!({"channel": "web"})).status, 503);
+    let answer = decide(json!({"channel": "Web", "fallback": true}));
     assert_eq!(answer.status, 200);
     let answer = answer.json();
     assert_eq!(answer["basis"], "fallback", "{answer}");

@@ -27,7 +27,8 @@ fn no_form_is_applied_twice_by_back_reload_or_a_second_click() {
     let site = Site::start();
     let first = ["/console/home", "/console/customers/ann"];
     let mut pages = VecDeque::from_iter(first.map(str::to_owned));
-    let (mut seen, mut presses, mut applied) = (BTreeSet::new(), VecDeque::<Press>::new(), BTreeSet::new());
+    let (mut seen, mut presses, mut applied) =
+        (BTreeSet::new(), VecDeque::<Submission>::new(), BTreeSet::new());
     for _ in 0..STEPS_MAX {
         if let Some(path) = pages.pop_front() {
             let (path, page) = site.open(&path);
@@ -35,8 +36,9 @@ fn no_form_is_applied_twice_by_back_reload_or_a_second_click() {
             let links = html.split("<a ").skip(1).filter_map(|tag| attribute(&format!(" {tag}"), "href"));
             let links = links.filter_map(|link| link.split('#').next().map(str::to_owned));
             pages.extend(links.filter(|link| link.starts_with("/console/") && seen.insert(shape(link))));
-            presses
-                .extend(presses_of(&path, &html).into_iter().filter(|press| seen.insert(press.name.clone())));
+            presses.extend(
+                submissions_in(&path, &html).into_iter().filter(|press| seen.insert(press.name.clone())),
+            );
             // A campaign is launched before other forms archive its offer.
             presses
                 .make_contiguous()
@@ -64,7 +66,7 @@ fn simultaneous_submissions_share_one_result_that_is_private_and_expires() {
         let post = |at: usize| scope.spawn(move || clients[at].send("POST", path, &HEADERS, body.as_bytes()));
         [0, 1, 0, 1].map(post).map(|thread| thread.join().unwrap().headers["location"].clone())
     });
-    assert!(results.iter().all(|one| *one == results[0]), "{results:?}");
+    assert!(results.iter().all(|result| *result == results[0]), "{results:?}");
     let page = String::from_utf8(site.open(&results[0]).1.body).unwrap();
     assert!(page.contains("Test message sent"), "{page}");
     assert_eq!(clients[0].send("GET", &results[0], &[("cookie", "rapport_form=other")], b"").status, 410);
@@ -82,7 +84,7 @@ struct Site {
 }
 
 /// A button with its form, filled in.
-struct Press {
+struct Submission {
     name: String,
     page: String,
     action: String,
@@ -122,9 +124,9 @@ impl Site {
         panic!("{path} redirects for ever");
     }
 
-    fn submit(&self, press: &Press) -> String {
-        let reply = self.send("POST", &press.action, &press.body);
-        assert_eq!(reply.status, 303, "{}", press.name);
+    fn submit(&self, submission: &Submission) -> String {
+        let reply = self.send("POST", &submission.action, &submission.body);
+        assert_eq!(reply.status, 303, "{}", submission.name);
         reply.headers["location"].clone()
     }
 
@@ -134,27 +136,31 @@ impl Site {
     }
 
     /// Presses, goes back, goes forward, and presses again. Returns the address of the result.
-    fn check(&self, press: &Press, applied: &mut BTreeSet<String>) -> String {
+    fn check(&self, submission: &Submission, applied: &mut BTreeSet<String>) -> String {
         let before = self.latest_audit_entry("&changes=true");
-        let (path, result) = self.open(&self.submit(press));
+        let (path, result) = self.open(&self.submit(submission));
         let after = self.latest_audit_entry("&changes=true");
         assert!(
             ![410, 500].contains(&result.status),
             "{}: {}",
-            press.name,
+            submission.name,
             String::from_utf8_lossy(&result.body)
         );
-        self.open(&press.page);
+        self.open(&submission.page);
         let again = self.open(&path).1;
-        assert!(!path.contains("submitted=") || again.body == result.body, "{} lost its page", press.name);
+        assert!(
+            !path.contains("submitted=") || again.body == result.body,
+            "{} lost its page",
+            submission.name
+        );
         if result.status == 200 {
             let call = self.latest_audit_entry("");
-            let second = self.submit(press);
-            assert_eq!(self.latest_audit_entry(""), call, "{} called the API again", press.name);
-            assert_eq!(self.open(&second).0, path, "{}", press.name);
-            applied.extend((before != after).then(|| press.name.clone()));
+            let second = self.submit(submission);
+            assert_eq!(self.latest_audit_entry(""), call, "{} called the API again", submission.name);
+            assert_eq!(self.open(&second).0, path, "{}", submission.name);
+            applied.extend((before != after).then(|| submission.name.clone()));
         }
-        assert_eq!(self.latest_audit_entry("&changes=true"), after, "{} was applied again", press.name);
+        assert_eq!(self.latest_audit_entry("&changes=true"), after, "{} was applied again", submission.name);
         path
     }
 }
@@ -170,7 +176,7 @@ fn shape(address: &str) -> String {
 }
 
 /// The console's HTML is regular enough to be read by splitting it.
-fn presses_of(page: &str, html: &str) -> Vec<Press> {
+fn submissions_in(page: &str, html: &str) -> Vec<Submission> {
     let mut presses = Vec::new();
     let forms = html.split("<form").skip(1).filter_map(|rest| rest.split("</form>").next());
     for form in forms.filter(|form| attribute(form, "method").as_deref() == Some("post")) {
@@ -186,7 +192,7 @@ fn presses_of(page: &str, html: &str) -> Vec<Press> {
             let [name, value] = ["name", "value"].map(|key| attribute(button, key).unwrap_or_default());
             let (verb, is_confirmation) =
                 (value.split(':').next().unwrap(), form.contains("name=\"confirmed\""));
-            presses.push(Press {
+            presses.push(Submission {
                 name: format!("{} {:?} {verb} {step:?} {is_confirmation}", shape(&action), text_of(button)),
                 page: page.to_owned(),
                 action: action.clone(),

@@ -141,8 +141,12 @@ fn an_import_is_parsed_by_the_owners_and_the_same_one_again_writes_no_customer()
     let answer = setup.clients[1]
         .lines("/v1/imports/tags", &(0..20).flat_map(lines).collect::<Vec<_>>().join("\n"))
         .json();
-    let places: Vec<u64> =
-        answer["rejected"].as_array().unwrap().iter().map(|one| one["index"].as_u64().unwrap()).collect();
+    let places: Vec<u64> = answer["rejected"]
+        .as_array()
+        .unwrap()
+        .iter()
+        .map(|reject| reject["index"].as_u64().unwrap())
+        .collect();
     assert_eq!(places, (0..20).map(|n| 3 * n + 2).collect::<Vec<_>>(), "{answer}");
     assert!((0..20).all(|n| setup.view(&format!("c{n}"))["tags"]["age"]["value"] == 2));
 
@@ -158,7 +162,7 @@ fn an_import_is_parsed_by_the_owners_and_the_same_one_again_writes_no_customer()
 }
 
 #[test]
-fn every_node_learns_whom_alone_an_import_of_consents_holds() {
+fn narrowed_consent_import_hold_reaches_every_node() {
     let playbook = "channels: {sms: {kind: file, path: sms.ndjson}}\n";
     let setup = start(2, playbook);
     let customers: Vec<String> = (0..12).map(|n| format!("c{n}")).collect();

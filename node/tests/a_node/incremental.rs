@@ -107,7 +107,7 @@ fn report(client: &Client, kind: &str, numbers: impl Iterator<Item = usize>) {
 }
 
 #[test]
-fn customers_whom_a_message_makes_leave_are_left_alone_once_the_outcomes_have_matured() {
+fn customers_with_negative_uplift_are_not_contacted_once_outcomes_mature() {
     let site = Site::new(PLAYBOOK, 400);
     let (clock, start) = (&site.clock, || site.start());
     let card = |client: &Client| client.get("/v1/learning/models/incremental").json();
@@ -221,7 +221,8 @@ fn a_decision_whose_inputs_have_expired_is_shown_but_neither_replayed_nor_learne
     let checked = client.json("POST", "/v1/playbooks", &json!({"files": files})).json();
     assert!(checked["warnings"].to_string().contains("decision_inputs_days to 44"), "{checked}");
     let decisions: Vec<Json> = (0..10).map(|number| visit(&client, number)).collect();
-    let before = explain(&client, decisions.iter().find(|one| one["items"][0].is_object()).unwrap());
+    let before =
+        explain(&client, decisions.iter().find(|decision| decision["items"][0].is_object()).unwrap());
     cluster.stop().unwrap();
 
     site.clock.advance(41 * DAY);

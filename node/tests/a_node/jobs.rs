@@ -40,14 +40,14 @@ pub fn start(count: usize) -> Setup {
 }
 
 /// For what the cluster's consensus does, which is no job.
-pub fn wait_until(what: &str, holds: impl Fn() -> bool) {
+pub fn wait_until(description: &str, holds: impl Fn() -> bool) {
     for _ in 0..1_200 {
         if holds() {
             return;
         }
         std::thread::sleep(Duration::from_millis(50));
     }
-    panic!("timed out waiting until {what}");
+    panic!("timed out waiting until {description}");
 }
 
 fn job(client: &Client, name: &str) -> Json {
@@ -131,8 +131,14 @@ fn a_hold_and_a_revocation_reach_a_node_that_is_cut_off_from_its_peers() {
     let made =
         clients[0].json("POST", "/v1/access/tokens", &json!({"name": "ops", "role": "operator"})).json();
     let with_token = || {
-        super::access::ask(&clients[2], made["token"].as_str().unwrap(), "GET", "/v1/jobs", &Json::Null)
-            .status
+        super::access::call_with_token(
+            &clients[2],
+            made["token"].as_str().unwrap(),
+            "GET",
+            "/v1/jobs",
+            &Json::Null,
+        )
+        .status
     };
     wait_until("the token is known", || with_token() == 200);
 

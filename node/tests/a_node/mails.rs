@@ -71,18 +71,18 @@ fn sent_to(dir: &Path, customer: &str) -> Json {
         lines
             .lines()
             .filter_map(|line| serde_json::from_str::<Json>(line).ok())
-            .find(|one| one["customer"] == customer)
+            .find(|message| message["customer"] == customer)
     })
 }
 
-fn obstacle(client: &Client, subject: &str, customer: &str) -> Json {
+fn withheld_reason(client: &Client, subject: &str, customer: &str) -> Json {
     let answer = post(client, "/v1/message-previews", &json!({"offer": subject, "customer": customer}));
     assert!(!answer.to_string().contains(LINKS_URL), "{answer}");
     answer["messages"][0]["not_sent"]["code"].clone()
 }
 
 #[test]
-fn a_mail_leaves_in_full_with_a_link_that_unsubscribes() {
+fn mail_is_sent_in_full_with_an_unsubscribe_link() {
     let dir = tempfile::tempdir().unwrap();
     let (node, client) = start_with_links(dir.path());
     add_customer(&client, "ann", &json!({"name": "Ann"}), &["marketing", "profiling"]);
@@ -92,7 +92,11 @@ fn a_mail_leaves_in_full_with_a_link_that_unsubscribes() {
     };
     post(&client, "/v1/customers/ann/test-messages", &json!({"offer": "news", "to": "me@example.org"}));
     unsubscribe(&sent_to(dir.path(), "me@example.org")["content"]);
-    assert_eq!(obstacle(&client, "news", "ann"), Json::Null, "the link of a test is not the customer's");
+    assert_eq!(
+        withheld_reason(&client, "news", "ann"),
+        Json::Null,
+        "the link of a test is not the customer's"
+    );
 
     let request = json!({"channel": "email", "direction": "outbound", "deliver": true, "request_id": "r"});
     let decided = post(&client, "/v1/customers/ann/decisions", &request)["items"][0]["content"].take();
@@ -100,13 +104,13 @@ fn a_mail_leaves_in_full_with_a_link_that_unsubscribes() {
     let link = mail["unsubscribe_url"].as_str().unwrap();
     assert_eq!(mail["content"]["text"], format!("Hello Ann\n\nUnsubscribe ( {link} )"));
     unsubscribe(&mail["content"]);
-    assert_eq!(obstacle(&client, "news", "ann"), "consent");
+    assert_eq!(withheld_reason(&client, "news", "ann"), "consent");
 
     add_customer(&client, "bob", &json!({"name": "Bob"}), &["marketing", "profiling"]);
     let by_caller =
         post(&client, "/v1/customers/bob/decisions", &json!({"channel": "email", "direction": "outbound"}));
     unsubscribe(&by_caller["items"][0]["content"]);
-    assert_eq!(obstacle(&client, "news", "bob"), "consent");
+    assert_eq!(withheld_reason(&client, "news", "bob"), "consent");
 
     publish(&client, &PLAYBOOK.replace("Hello", "Bye"));
     node.stop().unwrap();
@@ -133,7 +137,7 @@ fn a_preview_gives_the_reason_why_a_message_is_not_sent() {
     add_customer(&client, "profiling", &json!({"name": "Ann"}), &["marketing"]);
     add_customer(&client, "consent", &json!({"name": "Ann"}), &["profiling"]);
     for code in ["no_text", "profiling", "consent"] {
-        assert_eq!(["news", "thanks/say"].map(|subject| obstacle(&client, subject, code)), [code; 2]);
+        assert_eq!(["news", "thanks/say"].map(|subject| withheld_reason(&client, subject, code)), [code; 2]);
     }
     let texts = |body: Json| {
         let answer = post(&client, "/v1/message-previews", &body);

@@ -5,14 +5,14 @@ mod client;
 mod bad_input;
 mod pages;
 mod sample_config;
-mod words;
+mod vocabulary;
 mod requests;
 mod segment;
 mod segment_identity;
 mod web_tokens;
 mod cloud_events;
 mod fallback;
-mod looks;
+mod dry_runs;
 mod edits;
 mod drafts;
 mod forms;
@@ -131,8 +131,8 @@ fn an_event_affects_the_next_decision() {
     // Without a consent to profiling, a decision may not look at tags.
     let consents = json!([{"purpose": "profiling", "channel": "any", "state": "granted"}]);
     assert_eq!(client.json("PUT", "/v1/customers/%2B49%2F1/consents", &consents).json()["noted"], 1);
-    let question = json!({"channel": "app", "request_id": "r1", "limit": 3});
-    let first = client.json("POST", "/v1/customers/%2B49%2F1/decisions", &question);
+    let request = json!({"channel": "app", "request_id": "r1", "limit": 3});
+    let first = client.json("POST", "/v1/customers/%2B49%2F1/decisions", &request);
     let decision = first.json();
     assert_eq!(first.status, 200, "{decision}");
     assert_eq!(decision["customer"], "+49/1");
@@ -140,18 +140,18 @@ fn an_event_affects_the_next_decision() {
     assert_eq!(decision["items"][0]["offer"], "data-xl", "{decision}");
     assert_eq!(decision["items"][0]["content"]["title"], "More data");
     assert!(decision["at"].as_str().unwrap().ends_with('Z'));
-    let again = client.json("POST", "/v1/customers/%2B49%2F1/decisions", &question);
+    let again = client.json("POST", "/v1/customers/%2B49%2F1/decisions", &request);
     assert_eq!(again.headers.get("x-rapport-repeated").map(String::as_str), Some("true"));
     assert_eq!(again.body, first.body, "the same request, the same bytes");
 
     let id = decision["decision_id"].as_str().unwrap();
-    let why = client.get(&format!("/v1/customers/%2B49%2F1/decisions/{id}?offer=data-xl"));
-    assert_eq!(why.status, 200, "{}", String::from_utf8_lossy(&why.body));
-    assert_eq!(why.json()["replay_matches"], true);
-    assert_eq!(why.json()["decision_id"], id);
-    assert_eq!(why.json()["candidates"][0]["stage"], "shown");
-    let why = client.get(&format!("/v1/customers/%2B49%2F1/decisions/{id}?offer=nothing"));
-    assert_eq!((why.status, why.json()["code"].as_str()), (404, Some("unknown_offer")));
+    let explanation = client.get(&format!("/v1/customers/%2B49%2F1/decisions/{id}?offer=data-xl"));
+    assert_eq!(explanation.status, 200, "{}", String::from_utf8_lossy(&explanation.body));
+    assert_eq!(explanation.json()["replay_matches"], true);
+    assert_eq!(explanation.json()["decision_id"], id);
+    assert_eq!(explanation.json()["candidates"][0]["stage"], "shown");
+    let explanation = client.get(&format!("/v1/customers/%2B49%2F1/decisions/{id}?offer=nothing"));
+    assert_eq!((explanation.status, explanation.json()["code"].as_str()), (404, Some("unknown_offer")));
 
     let response = json!({"decision_id": id, "offer": "data-xl", "response": "seen", "response_id": "s1"});
     let reply = client.json("POST", "/v1/customers/%2B49%2F1/responses", &response);
@@ -212,7 +212,7 @@ fn events_come_in_every_mode_and_bad_ones_never_stop_the_others() {
         .as_array()
         .unwrap()
         .iter()
-        .map(|one| (one["index"].as_u64().unwrap(), one["code"].as_str().unwrap().to_string()))
+        .map(|reject| (reject["index"].as_u64().unwrap(), reject["code"].as_str().unwrap().to_string()))
         .collect();
     let expected = [(600, "bad_json"), (602, "bad_json"), (603, "unknown_event_type"), (604, "bad_json")];
     assert_eq!(rejected, expected.map(|(index, code)| (index, code.to_string())));
@@ -285,7 +285,7 @@ fn write_until_refused(address: SocketAddr, writer: u32) -> u64 {
 }
 
 #[test]
-fn a_stream_that_breaks_off_leaves_the_node_well() {
+fn aborted_stream_leaves_the_node_healthy() {
     let dir = tempfile::tempdir().unwrap();
     let (node, client) = start_with_playbook(dir.path());
     let mut stream = TcpStream::connect(client.0).unwrap();
@@ -320,7 +320,7 @@ fn tags_are_imported_line_by_line_and_again_without_effect() {
 }
 
 #[test]
-fn what_was_acknowledged_is_there_after_a_restart_under_a_new_epoch() {
+fn acknowledged_writes_survive_a_restart_under_a_new_epoch() {
     let dir = tempfile::tempdir().unwrap();
     let (node, client) = start_with_playbook(dir.path());
     assert_eq!(counts(&client.json("POST", "/v1/events", &event("e1", "c", 5.0))), (1, 0, 0));
@@ -470,7 +470,7 @@ fn a_body_over_the_limit_is_refused_and_a_long_line_only_rejected() {
 }
 
 #[test]
-fn a_playbook_is_as_large_as_it_was_written_and_not_as_it_is_sent() {
+fn playbook_size_limit_applies_to_the_source_not_the_encoding() {
     let dir = tempfile::tempdir().unwrap();
     // Each of these bytes takes two in JSON.
     let padded = format!("{PLAYBOOK}{}", "\n".repeat(PLAYBOOK.len()));
@@ -491,7 +491,7 @@ fn a_playbook_is_as_large_as_it_was_written_and_not_as_it_is_sent() {
 }
 
 #[test]
-fn a_node_that_cannot_start_says_why() {
+fn startup_failure_reports_its_cause() {
     let dir = tempfile::tempdir().unwrap();
     let taken = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
     let options = |http: &str| NodeOptions {
@@ -577,7 +577,7 @@ fn responses_move_priors_and_decisions_taken_with_them_replay() {
 }
 
 #[test]
-fn a_segment_is_those_for_whom_the_rule_holds_and_who_agreed_to_be_looked_at() {
+fn segment_contains_matching_customers_with_profiling_consent() {
     let dir = tempfile::tempdir().unwrap();
     let (node, client) = start_with_playbook(dir.path());
     for (customer, age, agreed) in [("a", 30, true), ("b", 40, true), ("c", 50, false)] {
@@ -596,9 +596,9 @@ fn a_segment_is_those_for_whom_the_rule_holds_and_who_agreed_to_be_looked_at() {
 }
 
 /// Asks until there is an answer, for about a minute.
-fn poll<T>(ask: impl Fn() -> Option<T>) -> T {
+fn poll<T>(probe: impl Fn() -> Option<T>) -> T {
     for _ in 0..1200 {
-        if let Some(answer) = ask() {
+        if let Some(answer) = probe() {
             return answer;
         }
         std::thread::sleep(Duration::from_millis(50));
@@ -608,7 +608,7 @@ fn poll<T>(ask: impl Fn() -> Option<T>) -> T {
 
 /// Whatever was not shown to this customer can't be answered, and nothing happens.
 #[test]
-fn a_response_is_about_something_that_this_customer_was_given() {
+fn response_must_refer_to_this_customers_decision_or_contact() {
     let dir = tempfile::tempdir().unwrap();
     let (node, client) = start_with_playbook(dir.path());
     let path = |customer: &str, rest: &str| format!("/v1/customers/{customer}/{rest}");
@@ -677,7 +677,7 @@ fn a_response_is_about_something_that_this_customer_was_given() {
 }
 
 #[test]
-fn who_is_in_a_journey_stays_in_it_after_another_playbook_and_a_restart() {
+fn journey_position_survives_a_new_playbook_and_a_restart() {
     let dir = tempfile::tempdir().unwrap();
     let apply_waiting = |client: &Client, days: u32| {
         let journey = format!(

@@ -1,6 +1,6 @@
 //! No role learns a private tag or a person's name through examples, counts, scores or drafts.
 
-use crate::access::{ADMIN, ask, closed, code, token};
+use crate::access::{ADMIN, call_with_token, code, start_with_auth, token};
 use crate::client::{Client, Reply};
 use node::BackgroundNode;
 use node_api::url::encode;
@@ -41,14 +41,17 @@ struct Setup {
 /// Customer `cN` is N years old and earns 4,001 + 10 N. The twin is as old as `c0`, and earns 4,711.
 fn start() -> Setup {
     let dir = tempfile::tempdir().unwrap();
-    let (node, client) = closed(dir.path(), PLAYBOOK, |_| {});
+    let (node, client) = start_with_auth(dir.path(), PLAYBOOK, |_| {});
     let people = (0..CUSTOMERS - 1).map(|n| (format!("c{n}"), n, 4_001 + 10 * n));
     for (id, age, income) in people.chain([("twin".to_owned(), 0, 4_711)]) {
         let tags = json!({"source": "crm", "set": {"age": age, "msisdn": format!("+49170555{age}"), "income": income}});
         let consents = json!([{"purpose": "profiling", "channel": "any", "state": "granted"}]);
-        assert_eq!(ask(&client, ADMIN, "PATCH", &format!("/v1/customers/{id}/tags"), &tags).status, 200);
         assert_eq!(
-            ask(&client, ADMIN, "PUT", &format!("/v1/customers/{id}/consents"), &consents).status,
+            call_with_token(&client, ADMIN, "PATCH", &format!("/v1/customers/{id}/tags"), &tags).status,
+            200
+        );
+        assert_eq!(
+            call_with_token(&client, ADMIN, "PUT", &format!("/v1/customers/{id}/consents"), &consents).status,
             200
         );
     }
@@ -61,11 +64,11 @@ impl Setup {
     }
 
     fn post(&self, token: &str, path: &str, body: &Json) -> Reply {
-        ask(&self.client, token, "POST", path, body)
+        call_with_token(&self.client, token, "POST", path, body)
     }
 
     fn get(&self, token: &str, path: &str) -> Reply {
-        ask(&self.client, token, "GET", path, &Json::Null)
+        call_with_token(&self.client, token, "GET", path, &Json::Null)
     }
 
     fn count(&self, token: &str, rule: &str) -> Reply {
@@ -204,15 +207,15 @@ fn examples_and_counts_single_out_nobody_for_a_marketer() {
 #[test]
 fn scores_are_the_same_for_two_who_differ_only_in_a_hidden_tag() {
     let setup = start();
-    let question = json!({"channel": "desk"});
+    let request = json!({"channel": "desk"});
     let scores = |token: &str, customer: &str| {
         let path = format!("/v1/customers/{customer}");
-        let decision = setup.post(token, &format!("{path}/decisions"), &question).json();
+        let decision = setup.post(token, &format!("{path}/decisions"), &request).json();
         let id = decision["decision_id"].as_str().unwrap();
         let explained = [
             setup.get(token, &format!("{path}/decisions/{id}")).json(),
             setup.get(token, &format!("{path}/explain/{id}")).json()["decision"].take(),
-            setup.post(token, &format!("{path}/looks"), &question).json(),
+            setup.post(token, &format!("{path}/looks"), &request).json(),
         ];
         let decided = [
             setup.post(token, &format!("{path}/decisions"), &json!({"channel": "desk", "look": true})).json(),
@@ -220,14 +223,14 @@ fn scores_are_the_same_for_two_who_differ_only_in_a_hidden_tag() {
             setup.get(token, &format!("{path}/export")).json()["decisions"][0].take(),
             decision,
         ];
-        let factors = |one: &Json| {
+        let factors = |scored: &Json| {
             json!(
                 ["propensity", "context_weight", "value", "priority"]
-                    .map(|key| one["items"][0][key].as_f64().unwrap())
+                    .map(|key| scored["items"][0][key].as_f64().unwrap())
             )
         };
         let mut scores: Vec<Json> =
-            explained.iter().map(|one| one["candidates"][0]["score"].clone()).collect();
+            explained.iter().map(|explanation| explanation["candidates"][0]["score"].clone()).collect();
         scores.extend(explained.iter().chain(&decided).map(factors));
         let asked = json!({"relatedParty": {"id": customer}, "channel": [{"id": "desk"}]});
         let tmf = setup
@@ -247,9 +250,11 @@ fn scores_are_the_same_for_two_who_differ_only_in_a_hidden_tag() {
     assert!((number(&masked[0]["propensity"]) - 1.0 / (1.0 + (-logit).exp())).abs() < 1e-9, "{}", masked[0]);
 
     let finance = setup.token("agent", Some("finance"));
-    assert!(scores(&finance, "twin").iter().zip(scores(&finance, "c0")).all(|(one, other)| *one != other));
+    assert!(
+        scores(&finance, "twin").iter().zip(scores(&finance, "c0")).all(|(score, other)| *score != other)
+    );
     let of_channel =
-        setup.post(&setup.token("channel", None), "/v1/customers/twin/decisions", &question).json();
+        setup.post(&setup.token("channel", None), "/v1/customers/twin/decisions", &request).json();
     assert_eq!(of_channel["items"][0]["value"], 471.1);
 }
 
@@ -293,7 +298,7 @@ fn a_draft_neither_prints_nor_tests_a_hidden_tag() {
     let is_rounded = |path: &str| {
         let eligible = |token: &str| {
             let offers = setup.get(token, path).json()["report"]["offers"].take();
-            offers.as_array()?.iter().find(|one| one["offer"] == "plain")?["eligible"].as_u64()
+            offers.as_array()?.iter().find(|offer| offer["offer"] == "plain")?["eligible"].as_u64()
         };
         crate::jobs::wait_until("the preflight ends", || eligible(ADMIN) > Some(0));
         eligible(&marketer) == Some(0)

@@ -1,7 +1,7 @@
 //! Trying a message out: it arrives as it would leave, at another address, and counts nowhere.
 
 use super::{Json, json, start_with};
-use crate::access::{ADMIN, ask, closed, token};
+use crate::access::{ADMIN, call_with_token, start_with_auth, token};
 
 const PLAYBOOK: &str = r#"
 tenant: {zone: UTC, currency: EUR}
@@ -19,7 +19,7 @@ channels: {sms: {kind: file, path: sms.ndjson}, email: {kind: file, path: email.
 "#;
 
 #[test]
-fn a_tried_message_is_marked_and_counts_nowhere() {
+fn test_message_is_marked_and_not_counted() {
     let dir = tempfile::tempdir().unwrap();
     let (node, client) = start_with(dir.path(), PLAYBOOK);
     let age = json!({"source": "crm", "set": {"age": 50}});
@@ -59,10 +59,10 @@ fn a_marketer_reaches_test_recipients_and_nobody_else() {
     const LIST: &str = "/v1/test-recipients";
     let dir = tempfile::tempdir().unwrap();
     let (node, client) =
-        closed(dir.path(), &format!("{PLAYBOOK}aliases: [{{kind: phone, country: DE}}]\n"), |_| {});
+        start_with_auth(dir.path(), &format!("{PLAYBOOK}aliases: [{{kind: phone, country: DE}}]\n"), |_| {});
     let (_, secret) = token(&client, &json!({"name": "mia", "role": "marketer"}));
-    let admin = |method: &str, path: &str, body: Json| ask(&client, ADMIN, method, path, &body);
-    let post = |path: &str, body: Json| ask(&client, &secret, "POST", path, &body);
+    let admin = |method: &str, path: &str, body: Json| call_with_token(&client, ADMIN, method, path, &body);
+    let post = |path: &str, body: Json| call_with_token(&client, &secret, "POST", path, &body);
     for id in ["ann", "bob"] {
         admin("PATCH", &format!("/v1/customers/{id}/tags"), json!({"source": "crm", "set": {"age": 70}}));
         let consent = json!([{"purpose": "profiling", "channel": "any", "state": "granted"}]);

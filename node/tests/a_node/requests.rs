@@ -32,7 +32,7 @@ fn gzip(text: &[u8]) -> Vec<u8> {
 }
 
 #[test]
-fn a_name_that_nobody_knows_is_refused() {
+fn unknown_name_is_rejected() {
     let dir = tempfile::tempdir().unwrap();
     let (node, client) = start_with_playbook(dir.path());
     let asked = client.json("POST", "/v1/customers/c/decisions", &json!({"channel": "ap"}));
@@ -55,7 +55,7 @@ fn a_name_that_nobody_knows_is_refused() {
 }
 
 #[test]
-fn an_id_that_comes_again_with_other_contents_is_refused() {
+fn reused_id_with_different_content_is_rejected() {
     let dir = tempfile::tempdir().unwrap();
     let (node, client) = start_with(dir.path(), OUTBOUND);
     let post = |path: &str, body: &Json| client.json("POST", &format!("/v1/customers/c/{path}"), body);
@@ -127,7 +127,7 @@ fn a_stop_counts_whatever_its_id_was_used_for() {
 }
 
 #[test]
-fn a_cursor_that_no_page_gave_is_a_mistake_of_the_caller() {
+fn invalid_cursor_is_a_client_error() {
     let dir = tempfile::tempdir().unwrap();
     let (node, client) = start_with_playbook(dir.path());
     for number in 0..3 {
@@ -166,7 +166,7 @@ fn a_cursor_that_no_page_gave_is_a_mistake_of_the_caller() {
 }
 
 #[test]
-fn bodies_come_as_they_are_written_elsewhere() {
+fn common_body_encodings_are_accepted() {
     let dir = tempfile::tempdir().unwrap();
     let (node, client) = start_with(dir.path(), OUTBOUND);
     let ask = |body: &[u8], headers: &[(&str, &str)]| {
@@ -176,11 +176,11 @@ fn bodies_come_as_they_are_written_elsewhere() {
     for body in ["{\"channel\": \"app\", \"limit\": 2.0}", "\u{feff}{\"channel\": \"app\"}"] {
         assert_eq!(ask(body.as_bytes(), &[]).status, 200, "{body}");
     }
-    let question = b"{\"channel\": \"app\"}";
-    assert_eq!(ask(&gzip(question), &[("content-encoding", "gzip")]).status, 200);
-    assert_eq!(ask(question, &[("content-encoding", "identity")]).status, 200);
-    assert_eq!(refused(&ask(question, &[("content-encoding", "gzip")])), (400, "bad_encoding".into()));
-    let unread = ask(question, &[("content-encoding", "br")]);
+    let request = b"{\"channel\": \"app\"}";
+    assert_eq!(ask(&gzip(request), &[("content-encoding", "gzip")]).status, 200);
+    assert_eq!(ask(request, &[("content-encoding", "identity")]).status, 200);
+    assert_eq!(refused(&ask(request, &[("content-encoding", "gzip")])), (400, "bad_encoding".into()));
+    let unread = ask(request, &[("content-encoding", "br")]);
     assert_eq!(
         (refused(&unread), &*unread.headers["accept-encoding"]),
         ((415, "unsupported_media_type".into()), "gzip")
@@ -218,7 +218,7 @@ fn a_compressed_body_counts_in_its_inflated_size() {
 }
 
 #[test]
-fn an_answer_is_compressed_for_whom_asks_and_head_leaves_the_body_away() {
+fn response_is_compressed_on_request_and_head_omits_the_body() {
     let dir = tempfile::tempdir().unwrap();
     let (node, client) = start_with_playbook(dir.path());
     let plain = client.get("/openapi.json");

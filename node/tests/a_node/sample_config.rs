@@ -7,7 +7,7 @@ use std::path::Path;
 const WRITE: &str = "RAPPORT_WRITE_SAMPLE";
 
 #[test]
-fn the_sample_in_docs_is_what_the_options_say() {
+fn documented_sample_matches_the_options() {
     let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("../docs/rapport.sample.yaml");
     if std::env::var_os(WRITE).is_some() {
         std::fs::write(&path, NodeOptions::sample()).unwrap();

@@ -159,12 +159,12 @@ async fn copy(from: &dyn CustomerStore, id: &str, to: &Memory, new_id: &str) {
 
 /// The items of all pages, and the customers that were read for them.
 fn all_pages(client: &Client, path: &str, field: &str) -> (Vec<Json>, u64) {
-    let (mut items, mut walked, mut cursor) = (Vec::new(), 0, String::new());
+    let (mut items, mut scanned, mut cursor) = (Vec::new(), 0, String::new());
     for _ in 0..1_000 {
         let page = ok(&client.get(&format!("{path}{cursor}"))).json();
         items.extend(page[field].as_array().unwrap().iter().cloned());
-        walked += page["walked"].as_u64().unwrap();
-        let Some(next) = page["next_cursor"].as_str() else { return (items, walked) };
+        scanned += page["walked"].as_u64().unwrap();
+        let Some(next) = page["next_cursor"].as_str() else { return (items, scanned) };
         cursor = format!("&cursor={next}");
     }
     panic!("{path} has no last page");
@@ -266,7 +266,7 @@ fn a_count_is_joined_listed_and_cancelled_and_leaves_no_checkpoints() {
 }
 
 #[test]
-fn the_parts_of_a_paged_route_share_out_all_customers() {
+fn parts_of_a_paged_route_partition_all_customers() {
     let cluster = Cluster::start(1, Memory::default());
     let client = cluster.client(0);
     cluster.fill(90);
@@ -291,11 +291,11 @@ fn the_parts_of_a_paged_route_share_out_all_customers() {
 fn waiting_and_unsent_messages_are_found_without_a_scan() {
     let site = Site::start("marketing", "");
     let listed = |client: &Client, path: &str, field: &str| {
-        let (items, walked) = all_pages(client, path, field);
+        let (items, scanned) = all_pages(client, path, field);
         let mut customers: Vec<String> =
-            items.iter().map(|one| one["customer"].as_str().unwrap().into()).collect();
+            items.iter().map(|message| message["customer"].as_str().unwrap().into()).collect();
         customers.sort();
-        (customers, walked)
+        (customers, scanned)
     };
     until("the index is ready", || wait(site.store.value("unsent index")).unwrap());
     (0..20).for_each(|n| site.add(&format!("c{n:02}"), &format!("+4917012345{n:02}")));
@@ -311,8 +311,9 @@ fn waiting_and_unsent_messages_are_found_without_a_scan() {
     site.catch_up();
     let scanned = site.store.rows_scanned();
     for limit in [1, 4, 1_000] {
-        let (found, walked) = listed(&site.client, &format!("/v1/messages/waiting?limit={limit}"), "waiting");
-        assert!(found == waiting && walked <= 18, "{found:?} of {walked}");
+        let (found, scanned) =
+            listed(&site.client, &format!("/v1/messages/waiting?limit={limit}"), "waiting");
+        assert!(found == waiting && scanned <= 18, "{found:?} of {scanned}");
         assert_eq!(listed(&site.client, &format!("/v1/unsent?limit={limit}"), "unsent"), (unsent.clone(), 6));
     }
     assert_eq!(site.store.rows_scanned(), scanned);
@@ -324,9 +325,9 @@ fn waiting_and_unsent_messages_are_found_without_a_scan() {
     }
     let upgraded = Cluster::start(1, released);
     wait_until("the index is filled", || {
-        let (found, walked) = listed(upgraded.client(0), "/v1/unsent?limit=4", "unsent");
+        let (found, scanned) = listed(upgraded.client(0), "/v1/unsent?limit=4", "unsent");
         assert_eq!(found, unsent);
-        walked == 6
+        scanned == 6
     });
     upgraded.stop();
 

@@ -6,16 +6,16 @@ use std::time::{Duration, Instant};
 
 /// Waits for something that comes about by itself.
 #[allow(clippy::disallowed_methods, reason = "a test waits for a deadline")]
-fn until(what: &str, is_so: impl Fn() -> bool) {
+fn until(description: &str, condition: impl Fn() -> bool) {
     let began = Instant::now();
-    while !is_so() {
-        assert!(began.elapsed() < Duration::from_secs(30), "waited in vain for {what}");
+    while !condition() {
+        assert!(began.elapsed() < Duration::from_secs(30), "waited in vain for {description}");
         sleep(Duration::from_millis(50));
     }
 }
 
 #[test]
-fn a_playbook_comes_into_force_at_its_time_unless_it_is_called_off() {
+fn scheduled_playbook_is_activated_unless_cancelled() {
     let dir = tempfile::tempdir().unwrap();
     let (node, client) = start(dir.path(), |_| {});
     let upload = |text: &str, at: &str| json!({"files": [{"name": "all.yaml", "text": text}], "activate": true, "at": at});

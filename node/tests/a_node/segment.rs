@@ -80,7 +80,7 @@ impl Site {
         self.admin("POST", "/v1/access/tokens", &json!({"name": "shop", "role": role}))
     }
 
-    pub fn ask(&self, token: &str, method: &str, path: &str, body: &Json) -> Reply {
+    pub fn call_with_token(&self, token: &str, method: &str, path: &str, body: &Json) -> Reply {
         let bearer = format!("Bearer {token}");
         let body = if body.is_null() { String::new() } else { body.to_string() };
         let headers = [("content-type", "application/json"), ("authorization", &*bearer)];
@@ -88,7 +88,7 @@ impl Site {
     }
 
     pub fn admin(&self, method: &str, path: &str, body: &Json) -> Json {
-        let reply = self.ask(ADMIN, method, path, body);
+        let reply = self.call_with_token(ADMIN, method, path, body);
         assert_eq!(reply.status, 200, "{path}: {}", String::from_utf8_lossy(&reply.body));
         reply.json()
     }
@@ -106,7 +106,7 @@ impl Site {
     }
 
     pub fn view(&self, customer: &str) -> Json {
-        self.ask(ADMIN, "GET", &format!("/v1/customers/{customer}"), &Json::Null).json()
+        self.call_with_token(ADMIN, "GET", &format!("/v1/customers/{customer}"), &Json::Null).json()
     }
 
     pub fn value(&self, customer: &str, tag: &str) -> Json {
@@ -140,7 +140,8 @@ impl Site {
 
     /// A metric's value. Tests in one process share their metrics.
     pub fn metric(&self, name: &str) -> u64 {
-        let text = String::from_utf8(self.ask(ADMIN, "GET", "/metrics", &Json::Null).body).unwrap();
+        let text =
+            String::from_utf8(self.call_with_token(ADMIN, "GET", "/metrics", &Json::Null).body).unwrap();
         text.lines().find_map(|line| line.strip_prefix(name)?.trim().parse().ok()).unwrap_or(0)
     }
 }
@@ -151,7 +152,7 @@ pub fn with_consent(mut call: Json, categories: &Json) -> Json {
 }
 
 #[test]
-fn the_key_may_stand_in_the_header_the_body_or_the_path() {
+fn key_is_accepted_in_the_header_body_or_path() {
     let site = Site::start();
     let order = |id: &str, key: Option<&str>| {
         let call = json!({"type": "track", "userId": "ann", "messageId": id, "event": "Shop Viewed"});
@@ -335,10 +336,10 @@ fn a_withdrawal_on_any_call_holds_and_a_repeated_grant_does_not_undo_it() {
 }
 
 /// Waits for a condition, about a minute at most.
-pub fn until(what: &str, mut holds: impl FnMut() -> bool) {
+pub fn until(description: &str, mut holds: impl FnMut() -> bool) {
     let holds_soon = (0..3_000).any(|_| {
         std::thread::sleep(std::time::Duration::from_millis(20));
         holds()
     });
-    assert!(holds_soon, "waited in vain for {what}");
+    assert!(holds_soon, "waited in vain for {description}");
 }

@@ -43,7 +43,7 @@ fn identify_merges_a_visitor_and_never_a_known_customer() {
 }
 
 #[test]
-fn a_placeholder_joins_nobody() {
+fn placeholder_id_merges_no_customers() {
     let site = Site::start();
     let zeros = "00000000-0000-0000-0000-000000000000";
     let placeholders = [
@@ -60,19 +60,20 @@ fn a_placeholder_joins_nobody() {
         "",
     ];
     for (place, placeholder) in placeholders.into_iter().enumerate() {
-        let [ann, bob, one, other] = ["ann", "bob", "one", "other"].map(|name| format!("{name}-{place}"));
-        let mut anonymous = visit(&one);
+        let [ann, bob, first_id, second_id] =
+            ["ann", "bob", "one", "other"].map(|name| format!("{name}-{place}"));
+        let mut anonymous = visit(&first_id);
         anonymous["userId"] = json!(placeholder);
         let calls = json!([
             identify(&ann, placeholder),
             identify(&bob, placeholder),
-            identify(placeholder, &one),
-            identify(placeholder, &other),
+            identify(placeholder, &first_id),
+            identify(placeholder, &second_id),
             anonymous,
-            visit(&other),
+            visit(&second_id),
         ]);
         assert_eq!(site.send(&calls), [""; 0], "{placeholder:?}");
-        for browser in [&one, &other] {
+        for browser in [&first_id, &second_id] {
             assert_eq!(
                 (&site.view(browser)["customer"], site.value(browser, "views")),
                 (&json!(browser), json!(1))
@@ -82,7 +83,7 @@ fn a_placeholder_joins_nobody() {
         assert_eq!(site.send(&calls).len(), 2, "{placeholder:?}");
         assert_eq!((site.value(&ann, "views"), site.value(&bob, "views")), (Json::Null, Json::Null));
     }
-    let refused = site.ask(ADMIN, "PUT", "/v1/customers/ann/aliases/null", &Json::Null);
+    let refused = site.call_with_token(ADMIN, "PUT", "/v1/customers/ann/aliases/null", &Json::Null);
     assert_eq!(refused.json()["code"], "placeholder_id");
     for real in ["007", "100", "nina", "nullah"] {
         assert_eq!(site.send(&json!([identify("eve", real)])), [""; 0]);
@@ -126,7 +127,7 @@ fn the_oldest_anonymous_id_is_dropped_and_never_the_sign_in() {
 }
 
 #[test]
-fn a_grant_made_in_a_browser_is_nobody_elses() {
+fn browser_grant_does_not_transfer_to_another_user() {
     let site = Site::start();
     site.consent("ann", "marketing", "withdrawn");
     let granting = |browser: &str| with_consent(visit(browser), &json!({"Marketing": true}));

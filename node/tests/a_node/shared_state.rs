@@ -1,6 +1,6 @@
 //! Stock, recent events and the audit in a cluster, with a count of its store requests.
 
-use super::access::{ADMIN, ask, closed, token};
+use super::access::{ADMIN, call_with_token, start_with_auth, token};
 use super::jobs::wait_until;
 use super::{Client, Json, PLAYBOOK, event, json};
 use node::harness::TestCluster;
@@ -149,7 +149,7 @@ fn an_erasure_removes_the_customer_from_the_recent_events_of_all_nodes() {
     let listed = |client: &Client, query: &str| {
         let events = client.get(&format!("/v1/events/recent{query}")).json()["events"].clone();
         let mut ids: Vec<String> =
-            events.as_array().unwrap().iter().map(|one| one["id"].as_str().unwrap().into()).collect();
+            events.as_array().unwrap().iter().map(|event| event["id"].as_str().unwrap().into()).collect();
         ids.sort();
         ids
     };
@@ -191,16 +191,16 @@ fn recent_events_take_at_most_six_store_requests_of_an_erasure() {
 }
 
 #[test]
-fn an_export_says_who_has_looked_at_the_customer() {
+fn export_lists_who_accessed_the_customer() {
     let dir = tempfile::tempdir().unwrap();
-    let (node, client) = closed(dir.path(), PLAYBOOK, |_| {});
+    let (node, client) = start_with_auth(dir.path(), PLAYBOOK, |_| {});
     let (_, agent) = token(&client, &json!({"name": "desk-7", "role": "agent"}));
-    ask(&client, ADMIN, "POST", "/v1/events", &event("e1", "ann", 1.0));
+    call_with_token(&client, ADMIN, "POST", "/v1/events", &event("e1", "ann", 1.0));
     for customer in ["ann", "bob"] {
-        ask(&client, &agent, "GET", &format!("/v1/customers/{customer}"), &Json::Null);
+        call_with_token(&client, &agent, "GET", &format!("/v1/customers/{customer}"), &Json::Null);
     }
     wait_until("the export has the look", || {
-        let export = ask(&client, ADMIN, "GET", "/v1/customers/ann/export", &Json::Null).json();
+        let export = call_with_token(&client, ADMIN, "GET", "/v1/customers/ann/export", &Json::Null).json();
         let entries = export["adapters"]["audit"].as_array().unwrap();
         let looks: Vec<&Json> = entries.iter().filter(|entry| entry["who"] == "desk-7").collect();
         assert!(looks.len() <= 1 && looks.iter().all(|look| look["what"] == "showCustomer"), "{export}");

@@ -67,7 +67,7 @@ impl Provider {
         let length = header("content-length: ").map_or(0, |length| length.parse().unwrap());
         stream.by_ref().take(length).read_to_string(&mut form).unwrap();
         let Some(path) = head.first().and_then(|line| line.split(' ').nth(1)) else { return };
-        let (status, body) = self.answer(path, &fields(&form), header("authorization: Basic "));
+        let (status, body) = self.respond(path, &fields(&form), header("authorization: Basic "));
         let body = body.to_string();
         let _ = write!(
             stream.get_mut(),
@@ -76,7 +76,7 @@ impl Provider {
         );
     }
 
-    fn answer(&self, path: &str, form: &HashMap<String, String>, basic: Option<&str>) -> (u16, Json) {
+    fn respond(&self, path: &str, form: &HashMap<String, String>, basic: Option<&str>) -> (u16, Json) {
         let field = |name: &str| form.get(name).map_or("", String::as_str);
         let basic = basic
             .and_then(|pair| percent_decoded(&String::from_utf8(BASE64_STANDARD.decode(pair).ok()?).ok()?));
@@ -214,9 +214,9 @@ impl Setup {
 }
 
 #[track_caller]
-fn assert_says(reply: &Reply, status: u16, words: &str) {
+fn assert_reply_contains(reply: &Reply, status: u16, expected: &str) {
     let text = String::from_utf8_lossy(&reply.body);
-    assert!(reply.status == status && text.contains(words), "{}: {text}", reply.status);
+    assert!(reply.status == status && text.contains(expected), "{}: {text}", reply.status);
 }
 
 #[test]
@@ -224,7 +224,7 @@ fn a_session_outlives_its_token_until_the_provider_ends_it() {
     for shape in [Shape::Keycloak, Shape::Entra] {
         let mut setup = Setup::start(shape, |_, _| {});
         let (scopes, back) = setup.sign_in("code=the-code");
-        assert_says(&back, 303, "");
+        assert_reply_contains(&back, 303, "");
         assert_eq!(scopes.contains("offline_access"), shape == Shape::Entra);
         let first = setup.cookies["rapport_session"].clone();
         assert_eq!((setup.open(PAGE).status, setup.call(&first).status), (200, 200), "{shape:?}");
@@ -238,11 +238,11 @@ fn a_session_outlives_its_token_until_the_provider_ends_it() {
             assert_eq!([setup.open(PAGE).status, setup.open(PAGE).status], [200; 2]);
             assert_eq!(setup.provider.issued.load(SeqCst), 1 + refreshes);
         }
-        assert_says(&setup.call(&first), 401, "expired");
+        assert_reply_contains(&setup.call(&first), 401, "expired");
 
         setup.clock.advance(LATER);
         setup.provider.is_down.store(true, SeqCst);
-        assert_says(&setup.open(PAGE), 503, "unavailable");
+        assert_reply_contains(&setup.open(PAGE), 503, "unavailable");
         setup.provider.is_down.store(false, SeqCst);
         assert_eq!(setup.open(PAGE).status, 200, "an outage ends no session");
 
@@ -272,23 +272,31 @@ fn signing_out_revokes_the_refresh_token() {
 #[test]
 fn a_failed_sign_in_gives_the_real_reason() {
     let mut setup = Setup::start(Shape::Keycloak, |options, _| options.oidc_role_claim = "role".into());
-    assert_says(&setup.sign_in("code=the-code").1, 401, "its claim role (oidc_role_claim) names no role");
-    assert_says(&setup.sign_in("code=another").1, 401, "Session not active (invalid_grant)");
-    assert_says(&setup.sign_in("error=access_denied&error_description=Not+assigned").1, 401, "Not assigned");
+    assert_reply_contains(
+        &setup.sign_in("code=the-code").1,
+        401,
+        "its claim role (oidc_role_claim) names no role",
+    );
+    assert_reply_contains(&setup.sign_in("code=another").1, 401, "Session not active (invalid_grant)");
+    assert_reply_contains(
+        &setup.sign_in("error=access_denied&error_description=Not+assigned").1,
+        401,
+        "Not assigned",
+    );
     for claims in [
         json!({"typ": "Bearer", "aud": "account", "azp": "billing"}),
         json!({"aud": "account", "azp": CLIENT}),
     ] {
-        assert_says(&setup.call(&setup.provider.sign(claims)), 401, "account");
+        assert_reply_contains(&setup.call(&setup.provider.sign(claims)), 401, "account");
     }
-    assert_says(&setup.call(&setup.provider.sign(json!({"aud": CLIENT}))), 403, "oidc_role_claim");
+    assert_reply_contains(&setup.call(&setup.provider.sign(json!({"aud": CLIENT}))), 403, "oidc_role_claim");
 
     let mut setup =
         Setup::start(Shape::Entra, |options, _| options.oidc_client_secret = Some("wrong".into()));
-    assert_says(&setup.sign_in("code=the-code").1, 401, "The secret is wrong");
+    assert_reply_contains(&setup.sign_in("code=the-code").1, 401, "The secret is wrong");
 
     let mut setup = Setup::start(Shape::Entra, |_, provider| provider.is_down.store(true, SeqCst));
     let token = setup.provider.sign(json!({"aud": CLIENT, "roles": ["agent"]}));
     assert_eq!([setup.call(&token).status, setup.call(&token).status], [503; 2]);
-    assert_says(&setup.open("/console/sign-in/provider"), 503, "HTTP 502");
+    assert_reply_contains(&setup.open("/console/sign-in/provider"), 503, "HTTP 502");
 }

@@ -99,10 +99,10 @@ impl Site {
 
     /// Sends an event to the listener of a collection.
     #[track_caller]
-    fn notify(&self, collection: &str, what: &str, (id, at): (&str, Timestamp), resource: &Json) {
+    fn notify(&self, collection: &str, change: &str, (id, at): (&str, Timestamp), resource: &Json) {
         let (api, kind) = collection.rsplit_once('/').unwrap();
         let event = json!({"eventId": id, "eventTime": at.to_string(), "event": {(kind): resource}});
-        self.call("POST", &format!("{api}/listener/{kind}{what}Event"), &event);
+        self.call("POST", &format!("{api}/listener/{kind}{change}Event"), &event);
     }
 
     fn now(&self) -> Timestamp {
@@ -113,7 +113,7 @@ impl Site {
     fn listed(&self, collection: &str, attribute: &str, value: &str) -> Vec<String> {
         let list = self.get(&format!("{collection}?{attribute}={}", encode(value)));
         let mut ids: Vec<String> =
-            list.as_array().unwrap().iter().map(|one| one["id"].as_str().unwrap().into()).collect();
+            list.as_array().unwrap().iter().map(|resource| resource["id"].as_str().unwrap().into()).collect();
         ids.sort();
         ids
     }
@@ -160,15 +160,15 @@ fn products_without_an_id_are_distinguished_by_content() {
         sim["productSerialNumber"] = json!(serial);
         site.call("POST", PRODUCTS, &sim)["id"].clone()
     };
-    let (one, two) = (post("1", "active"), post("2", "active"));
-    assert_ne!(one, two);
-    assert_eq!((post("1", "active"), post("1", "terminated")), (one.clone(), one));
+    let (first, second) = (post("1", "active"), post("2", "active"));
+    assert_ne!(first, second);
+    assert_eq!((post("1", "active"), post("1", "terminated")), (first.clone(), first));
     assert_eq!(site.listed(PRODUCTS, "relatedParty.id", "ann").len(), 2);
-    assert_eq!(site.get(&path(PRODUCTS, "ann.data"))["id"], two);
+    assert_eq!(site.get(&path(PRODUCTS, "ann.data"))["id"], second);
     assert_eq!(site.view("ann")["products"], json!(["data"]));
     let ending =
         json!({"status": "terminated", "productOffering": {"id": "data"}, "relatedParty": [{"id": "ann"}]});
-    assert_eq!(site.call("POST", PRODUCTS, &ending)["id"], two);
+    assert_eq!(site.call("POST", PRODUCTS, &ending)["id"], second);
     assert_eq!(site.view("ann")["products"], json!([]));
 }
 

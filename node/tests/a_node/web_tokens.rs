@@ -68,15 +68,19 @@ fn a_web_token_reaches_the_segment_routes_only() {
     let is_open = |path: &str| path.starts_with("/segment/") || ["/healthz", "/readyz"].contains(&path);
     for route in ROUTES.iter().filter(|route| !is_open(route.path)) {
         let parts = route.path.split('/').map(|part| if part.starts_with('{') { "ann" } else { part });
-        let reply =
-            site.ask(&page.key, route.method.as_str(), &parts.collect::<Vec<_>>().join("/"), &Json::Null);
+        let reply = site.call_with_token(
+            &page.key,
+            route.method.as_str(),
+            &parts.collect::<Vec<_>>().join("/"),
+            &Json::Null,
+        );
         assert_eq!(reply.status, 403, "{}", route.path);
     }
-    assert_eq!(site.ask(&page.key, "GET", "/%63onsole/events", &Json::Null).status, 303);
+    assert_eq!(site.call_with_token(&page.key, "GET", "/%63onsole/events", &Json::Null).status, 303);
     let cookie = format!("rapport_session={}", page.key);
     for path in ["/console/events", "/console/playbook"] {
         assert_eq!(site.client.send("GET", path, &[("cookie", &cookie)], b"").status, 303, "{path}");
-        assert_eq!(site.ask(&page.key, "GET", path, &Json::Null).status, 303, "{path}");
+        assert_eq!(site.call_with_token(&page.key, "GET", path, &Json::Null).status, 303, "{path}");
     }
     site.stop();
 }
@@ -88,8 +92,10 @@ fn a_web_token_changes_no_known_customer_without_a_proof() {
     site.set_tags("ann", &json!({"first_name": "Ann"}));
     site.consent("ann", "marketing", "granted");
     site.send(&json!([{"type": "identify", "userId": "ann", "anonymousId": "anns-browser"}]));
-    let revision =
-        || site.ask(ADMIN, "GET", "/v1/customers/ann", &Json::Null).headers["x-rapport-revision"].clone();
+    let revision = || {
+        site.call_with_token(ADMIN, "GET", "/v1/customers/ann", &Json::Null).headers["x-rapport-revision"]
+            .clone()
+    };
     let before = revision();
     let write = |id: Json| {
         let mut call =
@@ -197,7 +203,7 @@ fn an_ingest_token_in_a_browser_keeps_its_rights_and_is_flagged_until_revoked() 
         assert_eq!(site.client.send("POST", &path, headers, call.as_bytes()).status, 200);
     };
     let is_flagged = || {
-        let console = site.ask(ADMIN, "GET", "/console/operations", &Json::Null).body;
+        let console = site.call_with_token(ADMIN, "GET", "/console/operations", &Json::Null).body;
         let cluster = site.admin("GET", "/v1/cluster", &Json::Null).to_string();
         let named = format!("({}) was used from a browser", exposed["id"].as_str().unwrap());
         assert!(!cluster.contains(web["id"].as_str().unwrap()));
@@ -226,12 +232,21 @@ fn a_channel_token_sends_only_the_events_that_it_lists() {
     let (app, plain) = (made["token"].as_str().unwrap(), site.token("channel"));
     let event = |id: &str, kind: &str| json!({"specversion": "1.0", "id": id, "source": "app", "type": kind, "subject": "ann"});
     assert_eq!(
-        site.ask(plain["token"].as_str().unwrap(), "POST", "/v1/events", &event("1", "shop.viewed")).status,
+        site.call_with_token(
+            plain["token"].as_str().unwrap(),
+            "POST",
+            "/v1/events",
+            &event("1", "shop.viewed")
+        )
+        .status,
         403
     );
-    assert_eq!(site.ask(app, "POST", "/v1/events", &event("1", "shop.viewed")).json()["accepted"], 1);
     assert_eq!(
-        site.ask(app, "POST", "/v1/events", &event("2", "other")).json()["rejected"][0]["code"],
+        site.call_with_token(app, "POST", "/v1/events", &event("1", "shop.viewed")).json()["accepted"],
+        1
+    );
+    assert_eq!(
+        site.call_with_token(app, "POST", "/v1/events", &event("2", "other")).json()["rejected"][0]["code"],
         "forbidden"
     );
     let bearer = format!("Bearer {app}");
@@ -247,7 +262,7 @@ fn a_channel_token_sends_only_the_events_that_it_lists() {
     let answer = send("/v1/events", "application/cloudevents-batch+json", batch).json();
     assert_eq!((&answer["accepted"], &answer["rejected"][0]["code"]), (&json!(1), &json!("forbidden")));
     assert_eq!(send("/v1/cloudevents", "application/cloudevents+json", event("5", "other")).status, 403);
-    assert_eq!(site.ask(app, "PATCH", "/v1/customers/ann/tags", &json!({"set": {}})).status, 403);
+    assert_eq!(site.call_with_token(app, "PATCH", "/v1/customers/ann/tags", &json!({"set": {}})).status, 403);
     assert_eq!(site.value("ann", "views"), 2);
 
     let decide = |key: &str| {

@@ -67,7 +67,7 @@ const OF_A_CAMPAIGN: &[&str] = &[
 const OF_AN_EDIT: &[&str] = &["began_from", "summary", "activate"];
 
 /// How a body is sent.
-pub enum Sent {
+pub enum BodyFormat {
     Object,
     /// As an event of this content type.
     Event(&'static str),
@@ -83,18 +83,20 @@ pub struct Body {
     pub method: &'static str,
     pub path: String,
     pub right: Json,
-    pub sent: Vec<Sent>,
+    pub sent: Vec<BodyFormat>,
     /// Fields that may be left out, by their paths.
     pub optional: Vec<&'static str>,
 }
 
-impl Sent {
+impl BodyFormat {
     pub fn send(&self, client: &Client, body: &Body, text: &str) -> Reply {
         let (kind, text) = match self {
-            Sent::Object => ("application/json", text.to_owned()),
-            Sent::Event(kind) | Sent::Sink(kind) if kind.contains("batch") => (*kind, format!("[{text}]")),
-            Sent::Event(kind) | Sent::Sink(kind) => (*kind, text.to_owned()),
-            Sent::Lines => ("application/x-ndjson", text.to_owned()),
+            BodyFormat::Object => ("application/json", text.to_owned()),
+            BodyFormat::Event(kind) | BodyFormat::Sink(kind) if kind.contains("batch") => {
+                (*kind, format!("[{text}]"))
+            }
+            BodyFormat::Event(kind) | BodyFormat::Sink(kind) => (*kind, text.to_owned()),
+            BodyFormat::Lines => ("application/x-ndjson", text.to_owned()),
         };
         client.send(body.method, &body.path, &[("content-type", kind)], text.as_bytes())
     }
@@ -118,10 +120,10 @@ pub fn all(client: &Client) -> Vec<Body> {
     };
     tags(client, "ann");
     tags(client, "bob");
-    let in_force = client.get("/v1/playbooks/active").json()["id"].clone();
+    let active = client.get("/v1/playbooks/active").json()["id"].clone();
     let item = json!({"match": "t.age < 30"});
     let edits = json!([{"section": "audiences", "id": "young", "action": "create", "item": item}]);
-    let edit = json!({"edits": edits, "began_from": in_force, "summary": "Young", "activate": false});
+    let edit = json!({"edits": edits, "began_from": active, "summary": "Young", "activate": false});
     let submitted = client.json("POST", "/v1/playbooks/edits", &edit).json();
     let ask = json!({"channel": "sms", "direction": "outbound", "request_id": "first"});
     let decision = client.json("POST", "/v1/customers/ann/decisions", &ask).json();
@@ -145,7 +147,7 @@ pub fn all(client: &Client) -> Vec<Body> {
         method,
         path,
         right,
-        sent: vec![Sent::Object],
+        sent: vec![BodyFormat::Object],
         optional: optional.to_vec(),
     };
     let set = json!({"age": 32, "usage": 1.5, "vip": true, "plan": "prepaid", "city": "Ulm", "since": "2020-01-01T00:00:00Z"});
@@ -154,35 +156,35 @@ pub fn all(client: &Client) -> Vec<Body> {
     line["customer"] = json!("ann");
     line["set"].as_object_mut().expect("tags").remove("city");
     line["cells"] = json!({"city": "Ulm"});
-    let told = json!({
+    let sample_body = json!({
         "source": "classic", "id": "k-1", "campaign": "spring", "channel": "sms", "purpose": "marketing",
         "at": decision["at"], "line": "l1"
     });
-    let mut contact_line = told.clone();
+    let mut contact_line = sample_body.clone();
     contact_line["customer"] = json!("ann");
     let file = json!({"name": "all.yaml", "text": PLAYBOOK});
     vec![
         Body {
             sent: vec![
-                Sent::Event("application/cloudevents+json"),
-                Sent::Event("application/cloudevents-batch+json"),
-                Sent::Event("application/x-ndjson"),
+                BodyFormat::Event("application/cloudevents+json"),
+                BodyFormat::Event("application/cloudevents-batch+json"),
+                BodyFormat::Event("application/x-ndjson"),
             ],
             ..object("postEvents", "POST", "/v1/events".into(), event(), &["time"])
         },
         Body {
             sent: vec![
-                Sent::Sink("application/cloudevents+json"),
-                Sent::Sink("application/cloudevents-batch+json"),
+                BodyFormat::Sink("application/cloudevents+json"),
+                BodyFormat::Sink("application/cloudevents-batch+json"),
             ],
             ..object("postCloudEvents", "POST", "/v1/cloudevents".into(), event(), &["time"])
         },
         Body {
-            sent: vec![Sent::Event("application/x-ndjson")],
+            sent: vec![BodyFormat::Event("application/x-ndjson")],
             ..object("importEvents", "POST", "/v1/imports/events".into(), event(), &["time"])
         },
         Body {
-            sent: vec![Sent::Lines],
+            sent: vec![BodyFormat::Lines],
             ..object(
                 "importTags",
                 "POST",
@@ -192,7 +194,7 @@ pub fn all(client: &Client) -> Vec<Body> {
             )
         },
         Body {
-            sent: vec![Sent::Lines],
+            sent: vec![BodyFormat::Lines],
             ..object(
                 "importAliases",
                 "POST",
@@ -202,7 +204,7 @@ pub fn all(client: &Client) -> Vec<Body> {
             )
         },
         Body {
-            sent: vec![Sent::Lines],
+            sent: vec![BodyFormat::Lines],
             ..object(
                 "importContacts",
                 "POST",
@@ -212,7 +214,7 @@ pub fn all(client: &Client) -> Vec<Body> {
             )
         },
         Body {
-            sent: vec![Sent::Lines],
+            sent: vec![BodyFormat::Lines],
             ..object(
                 "importConsents",
                 "POST",
@@ -225,7 +227,7 @@ pub fn all(client: &Client) -> Vec<Body> {
                 &["basis", "source", "text_version", "at", "expires_at", "utc_assumed"],
             )
         },
-        object("noteContact", "POST", of_ann("contacts"), told, &["purpose", "line"]),
+        object("noteContact", "POST", of_ann("contacts"), sample_body, &["purpose", "line"]),
         object(
             "decide",
             "POST",
@@ -316,7 +318,7 @@ pub fn all(client: &Client) -> Vec<Body> {
             "editDraft",
             "POST",
             "/v1/drafts/spring/edits".into(),
-            json!({"name": "Spring", "edits": edits, "began_from": in_force}),
+            json!({"name": "Spring", "edits": edits, "began_from": active}),
             &["name", "began_from"],
         ),
         object("checkPlaybookEdit", "POST", "/v1/playbooks/edits/check".into(), edit, OF_AN_EDIT),
@@ -466,7 +468,7 @@ pub fn all(client: &Client) -> Vec<Body> {
             "postPlaybook",
             "POST",
             "/v1/playbooks".into(),
-            json!({"files": [file], "activate": true, "at": "2026-01-01T00:00:00Z", "began_from": in_force}),
+            json!({"files": [file], "activate": true, "at": "2026-01-01T00:00:00Z", "began_from": active}),
             &["activate", "at", "began_from"],
         ),
         object(

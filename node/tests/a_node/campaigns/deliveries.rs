@@ -27,7 +27,10 @@ fn log(tenant: &Tenant, customer: &str) -> Json {
         query = format!("&cursor={cursor}");
     }
     assert_eq!(get(tenant, &path)["deliveries"], json!(entries));
-    entries.iter().map(|one| json!([one["state"], one["reason"], one["origin"]["campaign"]])).collect()
+    entries
+        .iter()
+        .map(|delivery| json!([delivery["state"], delivery["reason"], delivery["origin"]["campaign"]]))
+        .collect()
 }
 
 fn explained(tenant: &Tenant, customer: &str, run: &str) -> Json {

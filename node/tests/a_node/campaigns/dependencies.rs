@@ -17,10 +17,10 @@ fn publish(tenant: &Tenant, edits: &[Json]) -> Json {
 
 /// `KIND ID CODE` of each entry, as far as it has them.
 fn summary(list: &Json) -> String {
-    let words = |one: &Json| {
-        Vec::from_iter(["kind", "id", "code"].iter().filter_map(|key| one[*key].as_str())).join(" ")
+    let describe = |usage: &Json| {
+        Vec::from_iter(["kind", "id", "code"].iter().filter_map(|key| usage[*key].as_str())).join(" ")
     };
-    Vec::from_iter(list.as_array().into_iter().flatten().map(words)).join(", ")
+    Vec::from_iter(list.as_array().into_iter().flatten().map(describe)).join(", ")
 }
 
 fn page(tenant: &Tenant, path: &str) -> String {

@@ -13,7 +13,7 @@ fn all_nodes_count_what_the_paged_route_and_the_run_find_with_its_control_group(
         Some(tenant.nodes[2].client.get(&path).json()).filter(|count| count["job"]["state"] == "complete")
     });
     let (reach, by_node) = (&count["reach"], count["job"]["walked_by_node"].as_object().unwrap());
-    assert!(by_node.values().all(|walked| walked.as_u64() <= Some(150 * 45 / 100)), "{count}");
+    assert!(by_node.values().all(|scanned| scanned.as_u64() <= Some(150 * 45 / 100)), "{count}");
     assert!(reach["customers"] == 60 && reach["out"]["holdout"].as_u64() > Some(5), "{count}");
     let mut page = tenant.post("/v1/reach", &body);
     page["examples"] = json!([]);

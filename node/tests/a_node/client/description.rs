@@ -4,7 +4,7 @@ use node::ROUTES;
 use serde_json::Value as Json;
 
 /// Panics when an answer in JSON is not what the description says of its route.
-pub fn check_answer(method: &str, path: &str, status: u16, kind: &str, body: &[u8]) {
+pub fn check_response(method: &str, path: &str, status: u16, kind: &str, body: &[u8]) {
     let is_problem = kind == "application/problem+json";
     // The TM Forum describes its own APIs.
     let is_ours = path != "/openapi.json" && !path.starts_with("/tmf-api/");

@@ -45,7 +45,7 @@ fn a_message_carries_its_address_and_a_customer_without_one_is_withheld() {
     site.add("ann", ANN);
     assert_eq!(site.send("ann", "sms")["to"], ANN);
     assert_eq!(site.send("ann", "slow").get("to"), None);
-    assert_eq!(site.obstacle("ann", "mail").as_deref(), Some("no_address"));
+    assert_eq!(site.withheld_reason("ann", "mail").as_deref(), Some("no_address"));
     for alias in ["old@example.com", "Ann@Example.com"] {
         site.clock.advance(MINUTE);
         site.call_for("ann", "PUT", &format!("/aliases/{alias}"), &json!({}));
@@ -79,10 +79,10 @@ fn a_reply_goes_to_the_customer_last_sent_to() {
     );
     assert_eq!(
         (&answer["matched"], &answer["contact_id"]),
-        (&json!(true), &site.taken("bob")[0]["contact_id"])
+        (&json!(true), &site.received("bob")[0]["contact_id"])
     );
     assert_eq!(
-        [site.obstacle("ann", "sms"), site.obstacle("bob", "sms")],
+        [site.withheld_reason("ann", "sms"), site.withheld_reason("bob", "sms")],
         [Some("blocklisted".into()), Some("consent".into())]
     );
 }
@@ -97,9 +97,9 @@ fn an_entry_blocks_every_spelling_of_its_address_and_a_stop_needs_no_valid_numbe
     ] {
         site.add(id, own);
         site.call("POST", "/v1/blocklists/dnd", &json!({"add": [listed]}));
-        assert_eq!(site.obstacle(id, "sms").as_deref(), Some("blocklisted"), "{own}");
+        assert_eq!(site.withheld_reason(id, "sms").as_deref(), Some("blocklisted"), "{own}");
         site.call("POST", "/v1/blocklists/dnd", &json!({"remove": [own]}));
-        assert_eq!(site.obstacle(id, "sms"), None, "{own}");
+        assert_eq!(site.withheld_reason(id, "sms"), None, "{own}");
     }
     let odd = "+999123456";
     assert_eq!(site.call("POST", "/v1/blocklists/dnd", &json!({"add": [odd]}))["applied"], 0);
@@ -127,18 +127,19 @@ fn an_entry_that_an_earlier_release_stored_under_any_form_blocks_until_it_is_rem
         let mut row = runtime.block_on(site.store.rows(RowRange::all(partition), 0)).unwrap().remove(0);
         (row.version, row.value) = (row.version + 1, "listed".to_owned().into());
         runtime.block_on(site.store.write_rows(vec![row], 0)).unwrap();
-        assert_eq!(site.obstacle("eva", "sms").as_deref(), Some("blocklisted"));
+        assert_eq!(site.withheld_reason("eva", "sms").as_deref(), Some("blocklisted"));
         site.clock.advance(MINUTE);
         remove();
-        assert_eq!(site.obstacle("eva", "sms"), None);
+        assert_eq!(site.withheld_reason("eva", "sms"), None);
     }
 }
 
 #[test]
 fn a_whole_list_is_switched_at_once_and_keeps_the_changes_made_meanwhile() {
     let site = with_list();
-    let listed =
-        || ["ann", "bob"].map(|customer| site.obstacle(customer, "sms").as_deref() == Some("blocklisted"));
+    let listed = || {
+        ["ann", "bob"].map(|customer| site.withheld_reason(customer, "sms").as_deref() == Some("blocklisted"))
+    };
     let first = begin_load(&site, &["491701234567"]);
     assert_eq!(listed(), [false, false], "not before the commit");
     assert_eq!([commit(&site, &first), commit(&site, &first)], [200, 200]);
@@ -176,8 +177,8 @@ fn only_outbound_decisions_on_its_channels_read_a_list_and_they_replay_without_i
     let decide_once = |channel: &str, direction: &str| {
         site.catch_up();
         let reads = || site.store.calls(Operation::Rows);
-        let (before, question) = (reads(), json!({"channel": channel, "direction": direction}));
-        let decision = site.call_for("ann", "POST", "/decisions", &question);
+        let (before, request) = (reads(), json!({"channel": channel, "direction": direction}));
+        let decision = site.call_for("ann", "POST", "/decisions", &request);
         ((decision["items"].as_array().unwrap().len(), reads() - before), decision)
     };
     // The least of several, because jobs read rows too.
@@ -203,7 +204,7 @@ fn only_outbound_decisions_on_its_channels_read_a_list_and_they_replay_without_i
     site.tag("bob", &json!({"gets": "notice"}));
     assert_eq!(site.send("bob", "sms")["purpose"], "service");
     site.tag("bob", &json!({"gets": "sale", "msisdn": "ask at the desk"}));
-    assert_eq!(site.obstacle("bob", "sms").as_deref(), Some("no_address"), "it can't be checked");
+    assert_eq!(site.withheld_reason("bob", "sms").as_deref(), Some("no_address"), "it can't be checked");
 }
 
 #[test]
@@ -212,7 +213,10 @@ fn marketing_waits_while_a_lookup_fails_or_the_list_is_too_old() {
     let waits = |customer: &str, code: &str| {
         let decision = site.deliver(customer, "sms");
         site.store.heal();
-        assert!(decision["withheld"].as_array().unwrap().iter().any(|one| one["code"] == code), "{decision}");
+        assert!(
+            decision["withheld"].as_array().unwrap().iter().any(|withheld| withheld["code"] == code),
+            "{decision}"
+        );
         assert_eq!(site.view(customer)["outbox"]["deferred"].as_array().unwrap().len(), 1);
     };
     // Every read fails, because a background job could use up a single fault.
@@ -222,7 +226,7 @@ fn marketing_waits_while_a_lookup_fails_or_the_list_is_too_old() {
     });
     waits("ann", "blocklist_unavailable");
     site.clock.advance(MINUTE);
-    until("the deferred message leaves", || site.taken("ann").pop());
+    until("the deferred message leaves", || site.received("ann").pop());
 
     site.clock.advance(8 * 24 * HOUR);
     site.catch_up();
@@ -236,7 +240,7 @@ fn marketing_waits_while_a_lookup_fails_or_the_list_is_too_old() {
     site.settle("ann");
     site.settle("bob");
     assert_eq!(
-        (site.taken("ann").len(), site.taken("bob").len()),
+        (site.received("ann").len(), site.received("bob").len()),
         (1, 1),
         "the new list was read before they left"
     );
@@ -252,7 +256,7 @@ fn hard_bounces_and_complaints_suppress_the_address_that_was_sent_to() {
     };
     let gets = |offer: &str| {
         site.tag("ann", &json!({"gets": offer}));
-        site.obstacle("ann", "sms").is_none()
+        site.withheld_reason("ann", "sms").is_none()
     };
     let soft = respond(&site.send("ann", "sms"), json!({"response": "bounced", "permanent": false}));
     assert!(soft["contact_state"] == "failed" && gets("sale"), "{soft}");
@@ -272,7 +276,7 @@ fn hard_bounces_and_complaints_suppress_the_address_that_was_sent_to() {
 
     let complaint = respond(&site.send("ann", "slow"), json!({"response": "complained"}));
     assert_eq!((&complaint["applied"], &complaint["blocklisted"]), (&json!(true), &json!(false)));
-    assert_eq!(site.obstacle("ann", "slow").as_deref(), Some("consent"), "a channel without `to`");
+    assert_eq!(site.withheld_reason("ann", "slow").as_deref(), Some("consent"), "a channel without `to`");
 }
 
 #[test]
@@ -294,5 +298,5 @@ fn an_erasure_removes_the_customer_from_the_index_and_leaves_the_blocklist_entry
     assert_eq!(site.client.send("DELETE", "/v1/customers/ann", &[], b"").status, 200);
     assert!(!stored(&site).contains("ann"), "{}", stored(&site));
     site.add("cyd", ANN);
-    assert_eq!(site.obstacle("cyd", "sms").as_deref(), Some("blocklisted"));
+    assert_eq!(site.withheld_reason("cyd", "sms").as_deref(), Some("blocklisted"));
 }

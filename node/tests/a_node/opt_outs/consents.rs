@@ -31,19 +31,19 @@ fn an_opt_out_holds_whatever_its_time_and_whatever_comes_with_it() {
     }
     site.clock.advance(HOUR);
     for (customer, ..) in &cases {
-        assert_eq!(site.obstacle(customer, "sms").as_deref(), Some("consent"), "{customer}");
+        assert_eq!(site.withheld_reason(customer, "sms").as_deref(), Some("consent"), "{customer}");
     }
     put("future", json!([consent("granted", "2031-03-10T12:30:00Z")]));
-    assert_eq!(site.obstacle("future", "sms"), None, "a future time counted as now");
+    assert_eq!(site.withheld_reason("future", "sms"), None, "a future time counted as now");
 
     site.add("late", "+491701234567");
     let stop = json!({"reply_id": "r1", "channel": "sms", "text": "STOP", "at": "1970-01-21T00:00:00Z"});
     assert_eq!(site.call_for("late", "POST", "/replies", &stop)["applied"], true);
-    assert_eq!(site.obstacle("late", "sms").as_deref(), Some("consent"));
+    assert_eq!(site.withheld_reason("late", "sms").as_deref(), Some("consent"));
 }
 
 #[test]
-fn an_opt_out_that_matches_nobody_says_so_and_is_stored() {
+fn unmatched_opt_out_is_reported_and_stored() {
     let site = Site::start("marketing", "");
     for noted in [1, 0] {
         let answer =
@@ -51,7 +51,7 @@ fn an_opt_out_that_matches_nobody_says_so_and_is_stored() {
         assert_eq!(answer, json!({"noted": noted, "matched": false}));
     }
     site.add("ann", "+491701234567");
-    assert_eq!(site.obstacle("ann", "sms").as_deref(), Some("consent"));
+    assert_eq!(site.withheld_reason("ann", "sms").as_deref(), Some("consent"));
 
     // Nothing was sent to this number yet, so nobody knows whose it is.
     site.add("bob", "+491707654321");
@@ -67,9 +67,9 @@ fn an_opt_out_that_matches_nobody_says_so_and_is_stored() {
     };
     let answer = write("r1", "STOP");
     assert_eq!((&answer["applied"], &answer["matched"]), (&json!(true), &json!(false)));
-    assert_eq!(site.obstacle("bob", "sms").as_deref(), Some("blocklisted"));
+    assert_eq!(site.withheld_reason("bob", "sms").as_deref(), Some("blocklisted"));
     assert_eq!(write("r2", "START")["applied"], true);
-    assert_eq!(site.obstacle("bob", "sms"), None);
+    assert_eq!(site.withheld_reason("bob", "sms"), None);
 }
 
 #[test]
@@ -77,11 +77,11 @@ fn start_resumes_what_a_default_basis_permitted() {
     let bases = "purposes: {marketing: {default_basis: legitimate_interest}, profiling: {default_basis: legitimate_interest}}\n";
     let site = Site::start("marketing", bases);
     site.tag("ann", &json!({"msisdn": "+491701234567", "gets": "sale"}));
-    assert_eq!(site.obstacle("ann", "sms"), None);
+    assert_eq!(site.withheld_reason("ann", "sms"), None);
     for (text, expected) in [("STOP", Some("consent")), ("START", None)] {
         site.clock.advance(MINUTE);
         site.call_for("ann", "POST", "/replies", &json!({"reply_id": text, "channel": "sms", "text": text}));
-        assert_eq!(site.obstacle("ann", "sms").as_deref(), expected, "{text}");
+        assert_eq!(site.withheld_reason("ann", "sms").as_deref(), expected, "{text}");
     }
 }
 
@@ -103,10 +103,10 @@ fn a_message_that_waits_for_a_busy_gateway_is_cleared_again() {
             &json!([{"purpose": "marketing", "channel": "any", "state": "withdrawn"}]),
         );
     });
-    until("the third message arrives", || site.taken("third").pop());
+    until("the third message arrives", || site.received("third").pop());
     site.clock.advance(HOUR);
     site.settle("second");
-    assert_eq!(site.taken("second"), [] as [Json; 0]);
+    assert_eq!(site.received("second"), [] as [Json; 0]);
     assert_eq!(site.view("second")["outbox"]["unsent"][0]["code"], "consent");
 }
 
@@ -121,7 +121,7 @@ fn a_profile_with_an_end_date_permits_until_then() {
         &format!("{profiles}/{}", id.as_str().unwrap()),
         &json!({"validFor": {"endDateTime": "2031-03-10T12:30:00Z"}}),
     );
-    assert_eq!(site.obstacle("ann", "sms"), None);
+    assert_eq!(site.withheld_reason("ann", "sms"), None);
     site.clock.advance(HOUR);
-    assert_eq!(site.obstacle("ann", "sms").as_deref(), Some("consent"));
+    assert_eq!(site.withheld_reason("ann", "sms").as_deref(), Some("consent"));
 }

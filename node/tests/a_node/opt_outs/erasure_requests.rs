@@ -1,7 +1,7 @@
 //! Erasure requests: their effect on consent, their deadline, a restore, and what they disclose.
 
 use super::site::{HOUR, MINUTE, Site, ok, until};
-use crate::access::{ADMIN, ask, closed, token};
+use crate::access::{ADMIN, call_with_token, start_with_auth, token};
 use crate::{Json, PLAYBOOK, json};
 
 fn request(site: &Site, method: &str, customer: &str) {
@@ -32,7 +32,10 @@ fn a_request_becomes_overdue_and_deleting_it_restores_no_consent() {
         shows("/metrics", "node_erasure_requests_overdue 1").then_some(())
     });
     request(&site, "DELETE", "ann");
-    assert_eq!((open_requests(&site), site.obstacle("ann", "sms")), (json!([]), Some("consent".into())));
+    assert_eq!(
+        (open_requests(&site), site.withheld_reason("ann", "sms")),
+        (json!([]), Some("consent".into()))
+    );
 }
 
 #[test]
@@ -62,22 +65,28 @@ fn a_replay_in_any_order_restores_open_requests_and_long_stops() {
     }
     assert_eq!(open_requests(&restored)[0]["customer"], "ann");
     for customer in ["ann", "bob", "cyd"] {
-        assert_eq!(restored.obstacle(customer, "sms").as_deref(), Some("consent"), "{customer}");
+        assert_eq!(restored.withheld_reason(customer, "sms").as_deref(), Some("consent"), "{customer}");
     }
 }
 
 #[test]
 fn a_request_resolves_an_alias_only_for_roles_that_see_customers() {
     let dir = tempfile::tempdir().unwrap();
-    let (node, client) = closed(dir.path(), PLAYBOOK, |_| {});
+    let (node, client) = start_with_auth(dir.path(), PLAYBOOK, |_| {});
     let grant = json!([{"purpose": "marketing", "channel": "any", "state": "granted"}]);
-    ok(&ask(&client, ADMIN, "PUT", "/v1/customers/crm-7/consents", &grant));
-    ok(&ask(&client, ADMIN, "PUT", "/v1/customers/crm-7/aliases/491701234567", &json!({})));
+    ok(&call_with_token(&client, ADMIN, "PUT", "/v1/customers/crm-7/consents", &grant));
+    ok(&call_with_token(&client, ADMIN, "PUT", "/v1/customers/crm-7/aliases/491701234567", &json!({})));
     for (role, expected) in [("ingest", "491701234567"), ("agent", "crm-7")] {
         let (_, secret) = token(&client, &json!({"name": role, "role": role}));
         let call = |method| {
-            ok(&ask(&client, &secret, method, "/v1/customers/491701234567/erasure-request", &Json::Null))
-                .json()
+            ok(&call_with_token(
+                &client,
+                &secret,
+                method,
+                "/v1/customers/491701234567/erasure-request",
+                &Json::Null,
+            ))
+            .json()
         };
         assert_eq!(call("POST")["requests"][0]["customer"], expected);
         assert_eq!(call("DELETE"), json!({"requests": []}));

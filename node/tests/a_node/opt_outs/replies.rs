@@ -18,9 +18,9 @@ fn with_shared_number() -> Site {
     site
 }
 
-fn obstacles(site: &Site) -> [String; 2] {
+fn withheld_reasons(site: &Site) -> [String; 2] {
     site.clock.advance(MINUTE);
-    ["ann", "bob"].map(|customer| site.obstacle(customer, "sms").unwrap_or_default())
+    ["ann", "bob"].map(|customer| site.withheld_reason(customer, "sms").unwrap_or_default())
 }
 
 #[test]
@@ -34,9 +34,9 @@ fn a_stop_covers_all_channels_and_customers_of_its_address_until_start() {
         ("id=2&content=START", STOPPED),
     ] {
         ok(&site.reply_by_form(SHARED, fields));
-        assert_eq!(obstacles(&site), expected, "{fields}");
+        assert_eq!(withheld_reasons(&site), expected, "{fields}");
     }
-    assert_eq!(site.obstacle("bob", "slow"), None, "a channel to another address");
+    assert_eq!(site.withheld_reason("bob", "slow"), None, "a channel to another address");
     site.tag("ann", &json!({"gets": "notice"}));
     assert_eq!(site.send("ann", "sms")["purpose"], "service");
 }
@@ -52,19 +52,19 @@ fn only_a_dated_grant_of_the_customer_who_stopped_overrides_the_stop() {
             &json!({"reply_id": "1", "channel": "shortcode", "text": "STOP"}),
         )
     };
-    assert_eq!(stop("bob")["contact_id"], site.taken("bob")[0]["contact_id"]);
-    assert_eq!(obstacles(&site), STOPPED);
+    assert_eq!(stop("bob")["contact_id"], site.received("bob")[0]["contact_id"]);
+    assert_eq!(withheld_reasons(&site), STOPPED);
     for (at, expected) in [(None, STOPPED), (Some("2031-03-10T12:02:00Z"), ["blocklisted", ""])] {
         let grant = json!([{"purpose": "marketing", "channel": "any", "state": "granted", "at": at}]);
         for customer in ["ann", "bob"] {
             site.call_for(customer, "PUT", "/consents", &grant);
         }
-        assert_eq!(obstacles(&site), expected, "{at:?}");
+        assert_eq!(withheld_reasons(&site), expected, "{at:?}");
     }
     stop("bob");
-    assert_eq!(obstacles(&site), ["blocklisted", ""], "a repeat");
+    assert_eq!(withheld_reasons(&site), ["blocklisted", ""], "a repeat");
     stop("ann");
-    assert_eq!(obstacles(&site), ["consent", "blocklisted"]);
+    assert_eq!(withheld_reasons(&site), ["consent", "blocklisted"]);
 }
 
 #[test]
@@ -77,7 +77,7 @@ fn a_stop_is_not_acknowledged_before_its_address_is_listed() {
     assert_eq!(site.reply_by_form(SHARED, "id=1&content=STOP").status, 503);
     site.store.heal();
     assert_eq!(ok(&site.reply_by_form(SHARED, "id=1&content=STOP")).body, b"ACK/Jasmin");
-    assert_eq!(obstacles(&site), STOPPED);
+    assert_eq!(withheld_reasons(&site), STOPPED);
 }
 
 #[test]
@@ -85,9 +85,9 @@ fn an_undecodable_reply_is_refused_and_an_oversized_stop_is_not() {
     let site = with_shared_number();
     let refused = site.reply_by_form(SHARED, "coding=4&content=%D1%F2%EE%EF");
     assert_eq!((refused.status, &refused.json()["code"]), (422, &json!("undecodable_text")));
-    assert_eq!(obstacles(&site), OPEN);
+    assert_eq!(withheld_reasons(&site), OPEN);
     ok(&site.reply_by_form(SHARED, &format!("id={0}&content=STOP.{0}", "x".repeat(2_000))));
-    assert_eq!(obstacles(&site), STOPPED);
+    assert_eq!(withheld_reasons(&site), STOPPED);
 }
 
 #[test]
@@ -95,7 +95,7 @@ fn every_item_of_a_callback_counts_even_after_a_bad_one() {
     let site = with_shared_number();
     let post = |path: &str, body| site.client.json("POST", &format!("/v1/channels/{path}"), &body).status;
     site.send("ann", "sms");
-    let report = |id: &str| json!({"customer": id, "id": site.taken(id)[0]["contact_id"], "status": "OK"});
+    let report = |id: &str| json!({"customer": id, "id": site.received(id)[0]["contact_id"], "status": "OK"});
     let unknown = json!({"customer": "ann", "id": "c-unknown", "status": "OK"});
     let batches = json!({"batches": [{"reports": [unknown, report("ann")]}, {"reports": [report("bob")]}]});
     assert_eq!(post("bulk/receipts", batches), 200);
@@ -120,6 +120,6 @@ fn every_item_of_a_callback_counts_even_after_a_bad_one() {
         ),
     ] {
         assert_eq!(post(path, body.clone()), status, "{body}");
-        assert_eq!(obstacles(&site), expected, "{body}");
+        assert_eq!(withheld_reasons(&site), expected, "{body}");
     }
 }

@@ -151,14 +151,14 @@ impl Site {
         let decision = self.deliver(customer, channel);
         let contact_id = decision["items"][0]["contact_id"].as_str().unwrap_or_else(|| panic!("{decision}"));
         let message = until("the message arrives", || {
-            self.taken(customer).into_iter().find(|one| one["contact_id"] == contact_id)
+            self.received(customer).into_iter().find(|message| message["contact_id"] == contact_id)
         });
         self.settle(customer);
         message
     }
 
     /// Why nothing is sent now; `None`: something would be.
-    pub fn obstacle(&self, customer: &str, channel: &str) -> Option<String> {
+    pub fn withheld_reason(&self, customer: &str, channel: &str) -> Option<String> {
         let looked = self.call_for(
             customer,
             "POST",
@@ -168,7 +168,8 @@ impl Site {
         if !looked["items"].as_array().unwrap().is_empty() {
             return None;
         }
-        let codes = looked["withheld"].as_array().unwrap().iter().map(|one| one["code"].as_str().unwrap());
+        let codes =
+            looked["withheld"].as_array().unwrap().iter().map(|withheld| withheld["code"].as_str().unwrap());
         Some(
             codes
                 .filter(|code| !["not_eligible", "missing_tag"].contains(code))
@@ -186,7 +187,7 @@ impl Site {
     }
 
     /// The messages to a customer that the gateway took.
-    pub fn taken(&self, customer: &str) -> Vec<Json> {
+    pub fn received(&self, customer: &str) -> Vec<Json> {
         self.gateway
             .lock()
             .unwrap()
@@ -240,14 +241,14 @@ pub fn ok(reply: &Reply) -> &Reply {
     reply
 }
 
-pub fn until<T>(what: &str, look: impl Fn() -> Option<T>) -> T {
+pub fn until<T>(description: &str, probe: impl Fn() -> Option<T>) -> T {
     for _ in 0..6_000 {
-        if let Some(found) = look() {
+        if let Some(found) = probe() {
             return found;
         }
         std::thread::sleep(Duration::from_millis(10));
     }
-    panic!("timed out waiting until {what}");
+    panic!("timed out waiting until {description}");
 }
 
 /// Its threads end with the test's process.
@@ -258,13 +259,13 @@ pub fn start_gateway() -> (String, Arc<Mutex<GatewayState>>) {
     std::thread::spawn(move || {
         for stream in listener.incoming().flatten() {
             let state = Arc::clone(&shared);
-            std::thread::spawn(move || answer(&stream, &state));
+            std::thread::spawn(move || handle_request(&stream, &state));
         }
     });
     (url, state)
 }
 
-fn answer(mut stream: &TcpStream, state: &Mutex<GatewayState>) {
+fn handle_request(mut stream: &TcpStream, state: &Mutex<GatewayState>) {
     let mut reader = BufReader::new(stream);
     let head: Vec<String> =
         reader.by_ref().lines().map_while(Result::ok).take_while(|line| !line.is_empty()).collect();

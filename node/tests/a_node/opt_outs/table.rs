@@ -134,9 +134,9 @@ const SENDERS: &[(&str, &str, Step, Step)] = &[
     ),
 ];
 
-fn withdraw(site: &Site, who: &Customer, at: &Json) {
+fn withdraw(site: &Site, customer: &Customer, at: &Json) {
     let withdrawal = json!([{"purpose": site.purpose, "channel": "sms", "state": "withdrawn", "at": at}]);
-    assert_eq!(site.call_for(&who.id, "PUT", "/consents", &withdrawal)["matched"], true);
+    assert_eq!(site.call_for(&customer.id, "PUT", "/consents", &withdrawal)["matched"], true);
 }
 
 fn stop(mut more: Json) -> Json {
@@ -144,22 +144,22 @@ fn stop(mut more: Json) -> Json {
     more
 }
 
-fn profile(site: &Site, who: &Customer, value: &str, status: &str) -> Json {
-    json!({"agreedByParty": {"id": who.id}, "status": status, "partyPrivacyProfileSpecification": {"id": "marketing-consent"},
+fn profile(site: &Site, customer: &Customer, value: &str, status: &str) -> Json {
+    json!({"agreedByParty": {"id": customer.id}, "status": status, "partyPrivacyProfileSpecification": {"id": "marketing-consent"},
            "partyPrivacyProfileCharacteristic": [{"name": "sms", "privacyUsagePurpose": site.purpose, "value": value}]})
 }
 
-fn patch_profile(site: &Site, who: &Customer, patch: &Json) {
-    let created = site.call("POST", PROFILES, &profile(site, who, "Yes", "agreed"));
+fn patch_profile(site: &Site, customer: &Customer, patch: &Json) {
+    let created = site.call("POST", PROFILES, &profile(site, customer, "Yes", "agreed"));
     let patched = site.call("PATCH", &format!("{PROFILES}/{}", created["id"].as_str().unwrap()), patch);
     assert_eq!(patched["partyPrivacyProfileCharacteristic"][0]["value"], "No", "{patched}");
 }
 
-fn enter(site: &Site, who: &Customer, event: &str) {
+fn enter(site: &Site, customer: &Customer, event: &str) {
     site.call(
         "POST",
         "/v1/events",
-        &json!({"specversion": "1.0", "id": "e1", "source": "test", "type": event, "subject": who.id}),
+        &json!({"specversion": "1.0", "id": "e1", "source": "test", "type": event, "subject": customer.id}),
     );
 }
 
@@ -180,7 +180,7 @@ fn check_table(site: &Site, granted: &[&str]) {
         before(site, who);
     }
     for (who, (_, opt_out), _) in &cases {
-        assert_eq!(site.taken(&who.id).len(), 1, "{} got the message too early", who.id);
+        assert_eq!(site.received(&who.id).len(), 1, "{} got the message too early", who.id);
         opt_out(site, who);
     }
     for (who, _, (_, _, _, after)) in &cases {
@@ -213,11 +213,12 @@ fn check_table(site: &Site, granted: &[&str]) {
             until("the journey goes on", || (!rests()).then_some(()));
         }
         let is_sent =
-            |(who, ..): &(Customer, _, _)| who.id.ends_with("deferred") || site.taken(&who.id).len() == 2;
+            |(who, ..): &(Customer, _, _)| who.id.ends_with("deferred") || site.received(&who.id).len() == 2;
         until("the controls get their messages", || cases[..SENDERS.len()].iter().all(is_sent).then_some(()));
     }
     cases.iter().for_each(|(who, ..)| site.settle(&who.id));
-    let contacted = cases.iter().filter(|(who, ..)| site.taken(&who.id).len() > 1).map(|(who, ..)| &who.id);
+    let contacted =
+        cases.iter().filter(|(who, ..)| site.received(&who.id).len() > 1).map(|(who, ..)| &who.id);
     let controls = cases[..SENDERS.len()].iter().map(|(who, ..)| &who.id);
     assert_eq!(contacted.collect::<Vec<_>>(), controls.collect::<Vec<_>>());
 }

@@ -5,19 +5,19 @@ use serde_json::{Map, Value as Json, json};
 use std::collections::BTreeSet;
 
 /// Calls `look` with every object in the document.
-fn visit_objects<'a>(json: &'a Json, look: &mut impl FnMut(&'a Map<String, Json>)) {
+fn visit_objects<'a>(json: &'a Json, visit: &mut impl FnMut(&'a Map<String, Json>)) {
     match json {
         Json::Object(fields) => {
-            look(fields);
-            fields.values().for_each(|value| visit_objects(value, look));
+            visit(fields);
+            fields.values().for_each(|value| visit_objects(value, visit));
         }
-        Json::Array(items) => items.iter().for_each(|item| visit_objects(item, look)),
+        Json::Array(items) => items.iter().for_each(|item| visit_objects(item, visit)),
         _ => {}
     }
 }
 
 #[test]
-fn every_route_is_described_and_every_reference_leads_somewhere() {
+fn every_route_is_described_and_every_reference_resolves() {
     let document = ROUTES.description();
     let mut groups = BTreeSet::new();
     let routes: Vec<_> = ROUTES.described().collect();
@@ -44,7 +44,7 @@ fn every_route_is_described_and_every_reference_leads_somewhere() {
 }
 
 #[test]
-fn nothing_is_said_that_generators_do_not_read() {
+fn document_uses_only_keywords_that_generators_support() {
     assert_eq!(ROUTES.description()["openapi"], "3.1.0");
     let is_or_null =
         |ways: &Json, null: Json| ways.as_array().is_some_and(|ways| ways.len() == 2 && ways[1] == null);
@@ -68,7 +68,9 @@ fn nothing_is_said_that_generators_do_not_read() {
 fn query_parameters_come_from_the_type_that_reads_them() {
     let check = |path: &str, method: &str, expected: &[(&str, bool)]| {
         let parameters = ROUTES.description()["paths"][path][method]["parameters"].as_array().unwrap();
-        let named = parameters.iter().map(|one| (one["name"].as_str().unwrap(), one["required"] == true));
+        let named = parameters
+            .iter()
+            .map(|parameter| (parameter["name"].as_str().unwrap(), parameter["required"] == true));
         assert_eq!(named.collect::<BTreeSet<_>>(), expected.iter().copied().collect(), "{path}");
     };
     let page = [("cursor", false), ("from", false), ("id", true), ("limit", false), ("to", false)];
@@ -78,7 +80,7 @@ fn query_parameters_come_from_the_type_that_reads_them() {
 }
 
 #[test]
-fn what_may_be_missing_in_an_answer_is_not_required() {
+fn optional_response_fields_are_not_required() {
     let schemas = &ROUTES.description()["components"]["schemas"];
     let check = |name: &str, field: &str, expected: bool| {
         let required = schemas[name]["required"].as_array().unwrap();

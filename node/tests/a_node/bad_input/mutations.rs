@@ -38,7 +38,7 @@ pub enum Kind {
 }
 
 /// A body with one field wrong.
-pub struct Slip {
+pub struct Mutation {
     pub kind: Kind,
     /// The field's path: `context.place.lat`, `[1].purpose`; empty: the body itself.
     pub field: String,
@@ -47,8 +47,8 @@ pub struct Slip {
     pub names: Vec<String>,
 }
 
-impl Slip {
-    pub fn text_for_people(&self) -> String {
+impl Mutation {
+    pub fn display_text(&self) -> String {
         format!("{:?} {}", self.kind, self.text.chars().take(300).collect::<String>())
     }
 }
@@ -59,16 +59,16 @@ const RAW: &str = "~raw~";
 const AGAIN: &str = "~again~";
 
 /// Every slip of a body.
-pub fn of(body: &Body) -> Vec<Slip> {
+pub fn for_body(body: &Body) -> Vec<Mutation> {
     let mut slips = Vec::new();
     for path in paths(&body.right) {
-        of_field(body, &path, &mut slips);
+        mutate_field(body, &path, &mut slips);
     }
     if body.right[1]["expires_at"].is_string() {
         let mut wrong = body.right.clone();
         wrong[1]["expires_at"] = wrong[1]["at"].clone();
         let names = vec!["expires_at".to_owned()];
-        slips.push(Slip {
+        slips.push(Mutation {
             kind: Kind::Order,
             field: "[1].expires_at".into(),
             text: wrong.to_string(),
@@ -80,13 +80,13 @@ pub fn of(body: &Body) -> Vec<Slip> {
             let mut wrong = body.right.clone();
             wrong["unset"] = json!(["old", again]);
             let names = vec![again.to_owned()];
-            slips.push(Slip { kind: Kind::Twice, field: "unset".into(), text: wrong.to_string(), names });
+            slips.push(Mutation { kind: Kind::Twice, field: "unset".into(), text: wrong.to_string(), names });
         }
     }
     slips
 }
 
-fn of_field(body: &Body, path: &[Step], slips: &mut Vec<Slip>) {
+fn mutate_field(body: &Body, path: &[Step], mutations: &mut Vec<Mutation>) {
     let field = describe(path);
     let value = at(&body.right, path);
     let is_optional = body.optional.contains(&field.trim_start_matches("[0].").trim_start_matches("[1]."));
@@ -94,7 +94,7 @@ fn of_field(body: &Body, path: &[Step], slips: &mut Vec<Slip>) {
         let mut whole = body.right.clone();
         *at_mut(&mut whole, path) = wrong;
         let text = whole.to_string().replace(&format!("\"{RAW}\""), raw).replace(AGAIN, "");
-        slips.push(Slip { kind, field: field.clone(), text, names: names(path) });
+        mutations.push(Mutation { kind, field: field.clone(), text, names: names(path) });
     };
     for other in
         [json!(null), json!(true), json!(7), json!(1.5), json!("text"), json!([]), json!({}), json!([7])]
@@ -144,19 +144,19 @@ fn of_field(body: &Body, path: &[Step], slips: &mut Vec<Slip>) {
                 put(Kind::Huge, json!(RAW), "1e300");
             }
         }
-        Json::Object(fields) => of_keys(body, path, fields, slips),
+        Json::Object(fields) => mutate_keys(body, path, fields, mutations),
         _ => {}
     }
 }
 
-fn of_keys(body: &Body, path: &[Step], fields: &Map<String, Json>, slips: &mut Vec<Slip>) {
+fn mutate_keys(body: &Body, path: &[Step], fields: &Map<String, Json>, mutations: &mut Vec<Mutation>) {
     let mut put = |kind: Kind, step: Option<&str>, named: Vec<String>, wrong: Json| {
         let mut whole = body.right.clone();
         *at_mut(&mut whole, path) = wrong;
         let inner: Vec<Step> =
             path.iter().cloned().chain(step.map(|key| Step::Key(key.to_owned()))).collect();
         let text = whole.to_string().replace(AGAIN, "");
-        slips.push(Slip { kind, field: describe(&inner), text, names: named });
+        mutations.push(Mutation { kind, field: describe(&inner), text, names: named });
     };
     let mut more = fields.clone();
     more.insert("zzzz".to_owned(), json!(1));
@@ -212,10 +212,10 @@ fn at_mut<'a>(value: &'a mut Json, path: &[Step]) -> &'a mut Json {
 }
 
 fn describe(path: &[Step]) -> String {
-    path.iter().fold(String::new(), |told, step| match step {
-        Step::Key(key) if told.is_empty() => key.clone(),
-        Step::Key(key) => format!("{told}.{key}"),
-        Step::Item(item) => format!("{told}[{item}]"),
+    path.iter().fold(String::new(), |text, step| match step {
+        Step::Key(key) if text.is_empty() => key.clone(),
+        Step::Key(key) => format!("{text}.{key}"),
+        Step::Item(item) => format!("{text}[{item}]"),
     })
 }
 

@@ -23,23 +23,23 @@ fn prepare(client: &Client) {
 }
 
 /// What is stored of the customer, and which playbooks there are.
-fn kept(client: &Client) -> [Json; 4] {
+fn stored_state(client: &Client) -> [Json; 4] {
     let export = client.get("/v1/customers/ann/export").json();
     let revision = export["view"]["revision"].clone();
     [revision, export["state"].clone(), export["decisions"].clone(), client.get("/v1/playbooks").json()]
 }
 
 #[test]
-fn a_look_shows_the_decision_and_cannot_be_answered() {
+fn dry_run_shows_the_decision_and_accepts_no_response() {
     let dir = tempfile::tempdir().unwrap();
     let (node, client) = start_with(dir.path(), PLAYBOOK);
     prepare(&client);
-    let before = kept(&client);
-    let ask = |question: Json| client.json("POST", "/v1/customers/ann-2/decisions", &question);
-    let question = json!({"channel": "sms", "direction": "outbound", "request_id": "r1"});
-    let mut look = question.clone();
+    let before = stored_state(&client);
+    let decide = |request: Json| client.json("POST", "/v1/customers/ann-2/decisions", &request);
+    let request = json!({"channel": "sms", "direction": "outbound", "request_id": "r1"});
+    let mut look = request.clone();
     look["look"] = json!(true);
-    let looked = ask(look).json();
+    let looked = decide(look).json();
     assert_eq!(
         (&looked["items"][0]["offer"], &looked["line"]),
         (&json!("data-xl"), &json!("mobile")),
@@ -54,28 +54,28 @@ fn a_look_shows_the_decision_and_cannot_be_answered() {
     assert_eq!((refused.status, &refused.json()["code"]), (422, &json!("only_looked")));
     let explained = client.get(&format!("/v1/customers/ann/decisions/{id}"));
     assert_eq!(explained.json()["code"], "only_looked");
-    assert_eq!(kept(&client), before);
+    assert_eq!(stored_state(&client), before);
 
-    let decided = ask(question).json();
+    let decided = decide(request).json();
     assert!(decided["items"][0]["contact_id"].is_string(), "{decided}");
     assert_eq!(decided["lineage"], Json::Null);
     node.stop().unwrap();
 }
 
 #[test]
-fn a_draft_shows_one_customer_what_it_would_give_and_why() {
+fn draft_can_be_previewed_and_explained_for_one_customer() {
     let dir = tempfile::tempdir().unwrap();
     let (node, client) = start_with(dir.path(), PLAYBOOK);
     prepare(&client);
-    let before = kept(&client);
-    let look = |question: Json| client.json("POST", "/v1/customers/ann-2/looks", &question);
+    let before = stored_state(&client);
+    let preview = |request: Json| client.json("POST", "/v1/customers/ann-2/looks", &request);
     let by = |text: &str, offer: &str| {
-        look(json!({"channel": "app", "offer": offer, "files": [{"name": "all.yaml", "text": text}]}))
+        preview(json!({"channel": "app", "offer": offer, "files": [{"name": "all.yaml", "text": text}]}))
     };
-    let in_force = look(json!({"channel": "app"})).json();
-    assert_eq!(in_force["items"][0]["offer"], "data-xl", "{in_force}");
+    let active = preview(json!({"channel": "app"})).json();
+    assert_eq!(active["items"][0]["offer"], "data-xl", "{active}");
     let fates: Vec<&Json> =
-        in_force["candidates"].as_array().unwrap().iter().map(|one| &one["code"]).collect();
+        active["candidates"].as_array().unwrap().iter().map(|candidate| &candidate["code"]).collect();
     assert_eq!(fates, ["shown", "not_eligible"]);
 
     let draft = by(&PLAYBOOK.replace(">= 65", ">= 45"), "senior").json();
@@ -87,13 +87,13 @@ fn a_draft_shows_one_customer_what_it_would_give_and_why() {
     assert_eq!(draft["candidates"][0]["rank"], 1);
     assert_eq!(draft["replay_matches"], true);
     assert!(draft["decision_id"].as_str().unwrap().starts_with("look-"));
-    assert_ne!(draft["playbook"], in_force["playbook"]);
+    assert_ne!(draft["playbook"], active["playbook"]);
     let stricter = by(&PLAYBOOK.replace(">= 65", ">= 70"), "senior").json();
     assert_eq!(stricter["candidates"][0]["needed"], "t.age >= 70", "{stricter}");
 
     let refused = |text: &str, offer: &str, code: &str| assert_eq!(by(text, offer).json()["code"], code);
     refused(PLAYBOOK, "nonsense", "unknown_offer");
     refused(&PLAYBOOK.replace("t.age", "t.agge"), "senior", "invalid_playbook");
-    assert_eq!(kept(&client), before);
+    assert_eq!(stored_state(&client), before);
     node.stop().unwrap();
 }
