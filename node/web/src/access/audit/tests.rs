@@ -37,11 +37,11 @@ fn entry(who: &str, at: Timestamp, number: usize) -> AuditEntry {
     }
 }
 
-async fn read_all(log: &AuditLog, wish: &AuditFilter, now: Timestamp) -> Vec<String> {
+async fn read_all(log: &AuditLog, filter: &AuditFilter, now: Timestamp) -> Vec<String> {
     let (mut all, mut before) = (Vec::new(), None);
     loop {
-        let page = log.read(AuditFilter { before, ..wish.clone() }, now).await.expect("read");
-        assert!(page.entries.len() <= wish.entries_max);
+        let page = log.read(AuditFilter { before, ..filter.clone() }, now).await.expect("read");
+        assert!(page.entries.len() <= filter.entries_max);
         all.extend(page.entries.iter().map(|entry| entry.about.clone().unwrap_or_default()));
         match page.next_cursor {
             Some(next) => before = Some(next),
@@ -56,8 +56,8 @@ async fn read_all(log: &AuditLog, wish: &AuditFilter, now: Timestamp) -> Vec<Str
 }
 
 /// The numbers of so many entries, newest first.
-fn numbers(of: impl DoubleEndedIterator<Item = usize>) -> Vec<String> {
-    of.rev().map(|number| number.to_string()).collect()
+fn numbers(sequence: impl DoubleEndedIterator<Item = usize>) -> Vec<String> {
+    sequence.rev().map(|number| number.to_string()).collect()
 }
 
 #[tokio::test]
@@ -100,7 +100,7 @@ async fn entries_of_all_nodes_are_one_list_without_gap_or_repeat() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn an_entry_is_kept_once_whatever_the_store_answers() {
+async fn entry_is_stored_once_despite_store_errors() {
     let store = Arc::new(Faulty::new(Arc::new(Memory::default())));
     let (log, mut writer) = AuditLog::new(&(Arc::clone(&store) as Arc<dyn Store>), "n1", 30);
     tokio::spawn(async move { writer.run().await });
@@ -124,19 +124,19 @@ async fn an_entry_is_kept_once_whatever_the_store_answers() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_stop_waits_for_entries_whose_callers_have_their_answer_and_not_for_ever() {
+async fn shutdown_flushes_pending_entries_with_a_timeout() {
     let faulty = Arc::new(Faulty::new(Arc::new(Memory::default())));
     let store: Arc<dyn Store> = faulty.clone();
     let (log, mut writer) = AuditLog::new(&store, "n1", 30);
     let writing = tokio::spawn(async move { writer.run().await });
-    let (now, patience) = (time(NOON), Duration::from_secs(5));
+    let (now, stop_timeout) = (time(NOON), Duration::from_secs(5));
     faulty.set_fault_policy(|_| Fault::Busy);
     for number in 0..2 {
         log.record(entry("ann", now, number)).await;
     }
-    log.flush(patience).await;
+    log.flush(stop_timeout).await;
     faulty.heal();
-    log.flush(patience).await;
+    log.flush(stop_timeout).await;
     writing.abort();
     let wish = AuditFilter { entries_max: 100, ..AuditFilter::default() };
     assert_eq!(read_all(&log, &wish, now).await, numbers(0..2));
@@ -200,6 +200,7 @@ async fn old_entries_are_migrated_and_no_pseudonym_can_be_computed_without_the_k
         let page = log.read(AuditFilter { entries_max: 2, ..AuditFilter::default() }, now).await.unwrap();
         pseudonyms.extend(page.entries.into_iter().filter_map(|entry| entry.customer));
     }
-    let distinct: std::collections::BTreeSet<_> = pseudonyms.iter().filter(|one| one.len() == 32).collect();
+    let distinct: std::collections::BTreeSet<_> =
+        pseudonyms.iter().filter(|pseudonym| pseudonym.len() == 32).collect();
     assert_eq!(distinct.len(), 4, "{pseudonyms:?}");
 }
