@@ -51,12 +51,12 @@ fn active(offers: usize) -> PlaybookState {
 /// Counted is what the whole program takes: one test at a time.
 static ALONE: Mutex<()> = Mutex::new(());
 
-fn alone() -> MutexGuard<'static, ()> {
+fn serial_guard() -> MutexGuard<'static, ()> {
     ALONE.lock()
 }
 
 /// A customer with all tags and consent to use them, and a moment.
-fn known(active: &PlaybookState) -> (Customer, DecisionEnv) {
+fn sample_customer(active: &PlaybookState) -> (Customer, DecisionEnv) {
     let now = Timestamp::from_ms(1);
     let mut customer = Customer::new(&CustomerId::new("ann").expect("an id"));
     let set = (0..TAGS).map(|n| (format!("t{n}"), Value::Number((n % 10) as f64))).collect();
@@ -94,13 +94,13 @@ fn known(active: &PlaybookState) -> (Customer, DecisionEnv) {
 }
 
 /// The most bytes that a decision over so many offers holds at once, its answer included.
-fn taken<W: Ranker>(offers: usize, way: impl Fn() -> W) -> usize {
+fn allocated_bytes<W: Ranker>(offers: usize, new_ranker: impl Fn() -> W) -> usize {
     let active = active(offers);
-    let (customer, moment) = known(&active);
+    let (customer, moment) = sample_customer(&active);
     let newcomer = Customer::new(&CustomerId::new(customer.id()).expect("an id"));
     let request = DecisionRequest::new("app", Direction::Inbound);
     let decided = |customer: &Customer| {
-        decide_with(&mut way(), customer, &active.playbook, &request, &moment).decision.items.len()
+        decide_with(&mut new_ranker(), customer, &active.playbook, &request, &moment).decision.items.len()
     };
     // Makes what is made once: words, and what is decoded of the customer.
     drop(decide_with(&mut FullScan, &customer, &active.playbook, &request, &moment));
@@ -115,19 +115,19 @@ fn taken<W: Ranker>(offers: usize, way: impl Fn() -> W) -> usize {
 
 #[test]
 fn a_decision_takes_no_more_memory_where_there_are_more_offers() {
-    let _alone = alone();
-    let [few, many] = [200, 4_000].map(|offers| taken(offers, Kernel::for_current_thread));
+    let _alone = serial_guard();
+    let [few, many] = [200, 4_000].map(|offers| allocated_bytes(offers, Kernel::for_current_thread));
     assert!(many.abs_diff(few) <= SLACK_BYTES, "{few} bytes of 200 offers, {many} of 4,000");
     // The reference scan does grow with the number of offers, and the allocator detects it.
-    let [few, many] = [200, 4_000].map(|offers| taken(offers, || FullScan));
+    let [few, many] = [200, 4_000].map(|offers| allocated_bytes(offers, || FullScan));
     assert!(many > few + SLACK_BYTES, "{few} bytes of 200 offers, {many} of 4,000");
 }
 
 #[test]
-fn choosing_among_all_offers_takes_no_memory_once_the_first_decision_has_made_room() {
-    let _alone = alone();
+fn ranking_does_not_allocate_after_the_first_decision() {
+    let _alone = serial_guard();
     let active = active(4_000);
-    let (customer, moment) = known(&active);
+    let (customer, moment) = sample_customer(&active);
     let request = DecisionRequest::new("app", Direction::Inbound);
     let case = DecisionContext::new(&customer, &active.playbook, &request, &moment);
     let taken = |way: &mut dyn FnMut() -> usize| {

@@ -39,14 +39,14 @@ fn customer_of(playbook: &str) -> Subject {
 }
 
 fn send(ann: &mut Subject) -> Decision {
-    ann.ask(DecisionRequest { delivery: Delivery::Outbox, ..request("sms", Direction::Outbound) })
+    ann.decide_with(DecisionRequest { delivery: Delivery::Outbox, ..request("sms", Direction::Outbound) })
 }
 
 fn contact(decision: &Decision) -> String {
     decision.items[0].contact_id.clone().expect("a contact")
 }
 
-fn gateway_says(ann: &mut Subject, decision: &Decision, result: DispatchResult) -> Outcome {
+fn report_dispatch(ann: &mut Subject, decision: &Decision, result: DispatchResult) -> Outcome {
     ann.apply(&Command::Dispatched(DispatchReport {
         contact_id: contact(decision),
         attempt: 1,
@@ -58,7 +58,7 @@ fn gateway_says(ann: &mut Subject, decision: &Decision, result: DispatchResult) 
 fn texted(playbook: &str) -> (Subject, Decision) {
     let mut ann = customer_of(playbook);
     let decision = send(&mut ann);
-    gateway_says(&mut ann, &decision, DispatchResult::Sent);
+    report_dispatch(&mut ann, &decision, DispatchResult::Sent);
     (ann, decision)
 }
 
@@ -120,7 +120,7 @@ fn the_target_is_frozen_and_the_order_reads_the_event() {
 }
 
 #[test]
-fn a_yes_accepts_nothing_and_a_no_ends_the_target() {
+fn explicit_acceptance_has_no_effect_and_rejection_ends_the_target() {
     let (mut ann, decision) = texted(PLAYBOOK);
     let yes = ann.receipt(&contact(&decision), ResponseKind::Accepted);
     assert_eq!((yes.applied, yes.code, orders(&ann).len()), (false, Some("needs_event"), 0));
@@ -134,7 +134,7 @@ fn a_yes_accepts_nothing_and_a_no_ends_the_target() {
 }
 
 #[test]
-fn only_a_text_that_may_have_left_is_paid_for() {
+fn only_a_text_that_may_have_been_sent_earns_the_bonus() {
     let check = |result: DispatchResult, is_early: bool, is_paid: bool| {
         let mut ann = customer_of(PLAYBOOK);
         let decision = send(&mut ann);
@@ -143,7 +143,7 @@ fn only_a_text_that_may_have_left_is_paid_for() {
             assert!(orders(&ann).is_empty(), "the gateway has not answered");
             ann.wait(1_500);
         }
-        gateway_says(&mut ann, &decision, result.clone());
+        report_dispatch(&mut ann, &decision, result.clone());
         if !is_early {
             recharge(&mut ann, 15.0);
         }
@@ -175,7 +175,7 @@ fn the_window_runs_from_delivery() {
 fn two_texts_of_one_offer_pay_once() {
     let (mut ann, _) = texted(PLAYBOOK);
     let reminder = send(&mut ann);
-    gateway_says(&mut ann, &reminder, DispatchResult::Sent);
+    report_dispatch(&mut ann, &reminder, DispatchResult::Sent);
     recharge(&mut ann, 15.0);
     recharge(&mut ann, 15.0);
     assert_eq!(orders(&ann), ["bonus"]);
@@ -204,13 +204,13 @@ fn control_groups_and_customers_without_a_target_get_nothing() {
     let playbook = playbook_of(&held_out);
     let mut paid = 0;
     for number in 0..40 {
-        let mut one = Subject::named(&format!("c{number}"), playbook.clone());
-        one.consent_all();
-        one.tag("usual", Value::Int(10));
-        let is_offered = !one.decide("app", Direction::Inbound).items.is_empty();
-        recharge(&mut one, 15.0);
-        assert_eq!(orders(&one).len(), usize::from(is_offered));
-        paid += orders(&one).len();
+        let mut subject = Subject::named(&format!("c{number}"), playbook.clone());
+        subject.consent_all();
+        subject.tag("usual", Value::Int(10));
+        let is_offered = !subject.decide("app", Direction::Inbound).items.is_empty();
+        recharge(&mut subject, 15.0);
+        assert_eq!(orders(&subject).len(), usize::from(is_offered));
+        paid += orders(&subject).len();
     }
     assert!((8..32).contains(&paid), "{paid}");
 

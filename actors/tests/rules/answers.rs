@@ -45,7 +45,7 @@ fn ann() -> Subject {
 }
 
 /// Decides and hands a message out; the gateway has not answered yet.
-fn handed(ann: &mut Subject, channel: &str) -> OutboundMessage {
+fn dispatched(ann: &mut Subject, channel: &str) -> OutboundMessage {
     let outcome = ann.apply(&Command::Decide(Box::new(to_deliver(channel))));
     let [message] = &outcome.dispatches[..] else { panic!("{outcome:?}") };
     message.clone()
@@ -57,12 +57,12 @@ fn report(ann: &mut Subject, message: &OutboundMessage, result: DispatchResult) 
 }
 
 fn sent(ann: &mut Subject, channel: &str) -> OutboundMessage {
-    let message = handed(ann, channel);
+    let message = dispatched(ann, channel);
     report(ann, &message, DispatchResult::Sent);
     message
 }
 
-fn writes(ann: &mut Subject, id: &str, text: &str) -> TextOutcome {
+fn reply_with_text(ann: &mut Subject, id: &str, text: &str) -> TextOutcome {
     let text = TextReply {
         address: None,
         reply_id: id.into(),
@@ -74,7 +74,7 @@ fn writes(ann: &mut Subject, id: &str, text: &str) -> TextOutcome {
         line: None,
     };
     match ann.apply(&Command::ReceiveText(Box::new(text))).reply {
-        Reply::TextReceived(heard) => heard,
+        Reply::TextReceived(outcome) => outcome,
         other => panic!("{other:?}"),
     }
 }
@@ -96,15 +96,15 @@ fn code(outcome: &ResponseOutcome) -> Option<&'static str> {
 }
 
 #[test]
-fn a_yes_counts_in_the_time_that_its_offer_has() {
+fn acceptance_counts_within_the_response_window() {
     let check = |time: Option<&str>, told_ms: i64, shown_ms: i64| {
         let ann = || ann_with(time.map_or_else(|| playbook_with(&[]), with_time));
         for (late_ms, expected) in [(-1, None), (0, Some("expired"))] {
-            let mut told = ann();
-            let message = sent(&mut told, "sms");
+            let mut contacted = ann();
+            let message = sent(&mut contacted, "sms");
             assert_eq!(&*message.offer, "data-s");
-            told.wait(told_ms + late_ms);
-            let yes = told.receipt(&message.contact_id, ResponseKind::Accepted);
+            contacted.wait(told_ms + late_ms);
+            let yes = contacted.receipt(&message.contact_id, ResponseKind::Accepted);
             assert_eq!(code(&yes), expected, "told, {time:?}");
             let mut came = ann();
             let yes = shown(&mut came, "data-s");
@@ -133,7 +133,7 @@ fn the_time_of_the_answer_counts_not_that_of_its_arrival() {
 }
 
 #[test]
-fn a_late_yes_is_kept_with_its_contact_whose_slot_stays_taken() {
+fn late_acceptance_is_recorded_and_keeps_its_cap_slot() {
     let mut ann = ann();
     let message = sent(&mut ann, "sms");
     ann.receipt(&message.contact_id, ResponseKind::Failed);
@@ -148,21 +148,21 @@ fn a_late_yes_is_kept_with_its_contact_whose_slot_stays_taken() {
 }
 
 #[test]
-fn a_late_no_keeps_the_offer_away_all_the_same() {
+fn late_rejection_still_suppresses_the_offer() {
     let mut ann = ann();
     sent(&mut ann, "sms");
     ann.wait(40 * DAY_MS);
-    let late = writes(&mut ann, "t1", "no");
+    let late = reply_with_text(&mut ann, "t1", "no");
     assert_eq!((late.applied, late.code), (false, Some("expired")));
     assert!(!is_offered(&mut ann, "data-s"));
 }
 
 #[test]
-fn what_was_decided_ahead_can_be_answered_until_it_expires() {
+fn precomputed_decision_accepts_responses_until_it_expires() {
     let mut ann = ann_with(with_time("3d"));
-    let mut question = request("app", Direction::Inbound);
-    question.delivery = Delivery::Prefetch;
-    let decision = ann.ask(question);
+    let mut decision_request = request("app", Direction::Inbound);
+    decision_request.delivery = Delivery::Prefetch;
+    let decision = ann.decide_with(decision_request);
     // The customer no longer holds the decision, so its expiry comes from the log.
     ann.tag("age", Value::Int(35));
     ann.now = decision.expires_at;
@@ -172,7 +172,7 @@ fn what_was_decided_ahead_can_be_answered_until_it_expires() {
 }
 
 #[test]
-fn who_was_asked_twice_and_said_yes_once_has_said_yes_to_both() {
+fn one_acceptance_covers_both_contacts_of_an_offer() {
     let mut ann = ann();
     let first = sent(&mut ann, "sms");
     ann.wait(MINUTE_MS);
@@ -199,7 +199,7 @@ fn the_same_answer_to_a_decision_counts_once_under_whatever_id() {
 }
 
 #[test]
-fn a_yes_after_a_no_counts_and_a_no_after_a_yes_keeps_the_offer_away() {
+fn acceptance_after_rejection_counts_and_rejection_after_acceptance_suppresses() {
     use ResponseKind::{Accepted, Rejected};
     for answers in [[Rejected, Accepted], [Accepted, Rejected]] {
         let mut ann = ann();
@@ -215,7 +215,7 @@ fn a_yes_after_a_no_counts_and_a_no_after_a_yes_keeps_the_offer_away() {
 }
 
 #[test]
-fn a_no_to_an_older_message_refuses_the_offer_of_that_message() {
+fn rejecting_an_older_message_refuses_its_offer() {
     let mut ann = ann();
     let older = sent(&mut ann, "sms");
     ann.tag("age", Value::Int(12));
@@ -227,7 +227,7 @@ fn a_no_to_an_older_message_refuses_the_offer_of_that_message() {
 }
 
 #[test]
-fn an_offer_that_the_playbook_has_no_longer_can_still_be_refused_for_good() {
+fn removed_offer_can_still_be_refused_permanently() {
     let mut ann = ann();
     let no = Response { kind: ResponseKind::Rejected, ..shown(&mut ann, "coupon") };
     let before = Arc::clone(&ann.active.playbook);
@@ -238,12 +238,12 @@ fn an_offer_that_the_playbook_has_no_longer_can_still_be_refused_for_good() {
 }
 
 /// Advances the clock, firing all due timers.
-fn pass(ann: &mut Subject, ms: i64) {
-    crate::journeys::pass(ann, ms);
+fn advance_time(ann: &mut Subject, ms: i64) {
+    crate::journeys::advance_time(ann, ms);
 }
 
 #[test]
-fn silence_is_ignored_when_the_time_to_answer_is_over_and_not_earlier() {
+fn no_response_counts_as_ignored_only_after_the_response_window() {
     let rule = "suppress:\n  - {on: ignored, count: 1, scope: offer, then: 30d}";
     let check = |time: Option<&str>, receipt: ResponseKind, expected: bool| {
         let offer = time.map_or("  - id: data-s\n".to_owned(), |time| {
@@ -252,11 +252,11 @@ fn silence_is_ignored_when_the_time_to_answer_is_over_and_not_earlier() {
         let mut ann = ann_with(playbook_with(&[("  - id: data-s\n", &offer), ("suppress:", rule)]));
         let message = sent(&mut ann, "sms");
         ann.receipt(&message.contact_id, receipt);
-        pass(&mut ann, 3 * DAY_MS - 1);
+        advance_time(&mut ann, 3 * DAY_MS - 1);
         assert!(is_offered(&mut ann, "data-s"), "{time:?} {receipt:?}");
-        pass(&mut ann, 1);
+        advance_time(&mut ann, 1);
         assert_eq!(!is_offered(&mut ann, "data-s"), expected, "{time:?} {receipt:?}");
-        pass(&mut ann, 20 * DAY_MS);
+        advance_time(&mut ann, 20 * DAY_MS);
         assert_eq!(!is_offered(&mut ann, "data-s"), expected, "{time:?} {receipt:?}");
         assert_eq!(ann.customer().next_due(), None);
     };
@@ -268,7 +268,7 @@ fn silence_is_ignored_when_the_time_to_answer_is_over_and_not_earlier() {
 }
 
 #[test]
-fn a_journey_takes_nobody_for_silent_who_may_still_answer() {
+fn journey_waits_for_the_response_window_to_close() {
     let check = |time: &str, silent_after_days: i64| {
         let offer = format!("  - id: data-s\n    answer_within: {time}\n");
         let journey = "journeys:\n  - {id: ask, entry: {on: usage}, steps: [{id: s1, offer: data-s, send: sms, \
@@ -278,9 +278,9 @@ fn a_journey_takes_nobody_for_silent_who_may_still_answer() {
         let due = ann.customer().next_due().expect("the offer wants to be sent");
         let outcome = ann.apply(&Command::Timer(due));
         report(&mut ann, &outcome.dispatches[0], DispatchResult::Sent);
-        pass(&mut ann, silent_after_days * DAY_MS - 1);
+        advance_time(&mut ann, silent_after_days * DAY_MS - 1);
         assert_eq!(crate::journeys::ended(&ann), [], "{time}");
-        pass(&mut ann, 1);
+        advance_time(&mut ann, 1);
         assert_eq!(crate::journeys::ended(&ann), [("ask".into(), "silent".into())], "{time}");
     };
     check("5d", 5);
@@ -288,17 +288,21 @@ fn a_journey_takes_nobody_for_silent_who_may_still_answer() {
 }
 
 #[test]
-fn what_was_sent_stands_as_long_as_it_can_be_answered() {
+fn sent_offer_stays_current_during_its_response_window() {
     let check = |time: &str, days: i64| {
         let mut ann = ann_with(with_time(time));
         let message = sent(&mut ann, "sms");
         ann.wait(days * DAY_MS - 1);
-        let again = ann
-            .ask(DecisionRequest { purpose: Some("marketing".into()), ..request("app", Direction::Inbound) });
+        let again = ann.decide_with(DecisionRequest {
+            purpose: Some("marketing".into()),
+            ..request("app", Direction::Inbound)
+        });
         assert_eq!((&again.items[0].offer, again.lineage.is_some()), (&message.offer, true), "{time}");
         ann.wait(1);
-        let later = ann
-            .ask(DecisionRequest { purpose: Some("marketing".into()), ..request("app", Direction::Inbound) });
+        let later = ann.decide_with(DecisionRequest {
+            purpose: Some("marketing".into()),
+            ..request("app", Direction::Inbound)
+        });
         assert!(later.lineage.is_none(), "{time}");
     };
     check("5d", 5);
@@ -306,30 +310,34 @@ fn what_was_sent_stands_as_long_as_it_can_be_answered() {
 }
 
 #[test]
-fn a_message_can_be_answered_from_the_moment_it_is_handed_over() {
+fn message_accepts_responses_as_soon_as_it_is_dispatched() {
     let doubtful = || DispatchResult::Doubtful { reason: "500".into() };
-    for heard in [None, Some(doubtful())] {
+    for gateway_result in [None, Some(doubtful())] {
         let mut refusing = ann();
-        let message = handed(&mut refusing, "sms");
-        if let Some(result) = heard.clone() {
+        let message = dispatched(&mut refusing, "sms");
+        if let Some(result) = gateway_result.clone() {
             report(&mut refusing, &message, result);
         }
-        let no = writes(&mut refusing, "t1", "no");
-        assert_eq!((no.applied, no.contact_id.as_ref()), (true, Some(&message.contact_id)), "{heard:?}");
-        assert!(!is_offered(&mut refusing, "data-s"), "{heard:?}");
+        let no = reply_with_text(&mut refusing, "t1", "no");
+        assert_eq!(
+            (no.applied, no.contact_id.as_ref()),
+            (true, Some(&message.contact_id)),
+            "{gateway_result:?}"
+        );
+        assert!(!is_offered(&mut refusing, "data-s"), "{gateway_result:?}");
     }
 }
 
 #[test]
-fn what_was_answered_has_arrived_whatever_its_gateway_says() {
+fn response_proves_delivery_regardless_of_the_gateway_result() {
     let refused = || DispatchResult::Refused { reason: "no such device".into() };
     let doubtful = || DispatchResult::Doubtful { reason: "500".into() };
     for result in [DispatchResult::Sent, refused(), doubtful()] {
         let mut ann = ann();
-        let message = handed(&mut ann, "preferred");
+        let message = dispatched(&mut ann, "preferred");
         ann.receipt(&message.contact_id, ResponseKind::Accepted);
         assert_eq!(report(&mut ann, &message, result.clone()), [], "by no other channel: {result:?}");
-        pass(&mut ann, 2 * DAY_MS);
+        advance_time(&mut ann, 2 * DAY_MS);
         ann.receipt(&message.contact_id, ResponseKind::Failed);
         let customer = ann.customer();
         let contact = customer.contacts.get(&message.contact_id).expect("known");
@@ -340,24 +348,24 @@ fn what_was_answered_has_arrived_whatever_its_gateway_says() {
 }
 
 #[test]
-fn what_certainly_never_left_is_not_answered() {
+fn unsent_message_accepts_no_response() {
     let mut ann = ann();
     let older = sent(&mut ann, "sms");
     ann.tag("age", Value::Int(12));
-    let newer = handed(&mut ann, "sms");
+    let newer = dispatched(&mut ann, "sms");
     report(&mut ann, &newer, DispatchResult::NotSent { reason: "nobody listens".into(), not_before: None });
-    let yes = writes(&mut ann, "t1", "yes");
+    let yes = reply_with_text(&mut ann, "t1", "yes");
     assert_eq!((yes.applied, yes.contact_id), (true, Some(older.contact_id)));
 }
 
 #[test]
-fn a_no_counts_for_every_offer_that_may_have_come_last() {
+fn rejection_applies_to_every_offer_that_may_have_arrived_last() {
     let mut ann = ann();
     let older = sent(&mut ann, "sms");
     ann.tag("age", Value::Int(12));
     ann.wait(MINUTE_MS);
-    let newer = handed(&mut ann, "sms");
-    assert!(writes(&mut ann, "t1", "no").applied);
+    let newer = dispatched(&mut ann, "sms");
+    assert!(reply_with_text(&mut ann, "t1", "no").applied);
     ann.tag("age", Value::Int(34));
     assert!(!is_offered(&mut ann, &older.offer) && !is_offered(&mut ann, &newer.offer));
 }
@@ -369,12 +377,12 @@ fn stop_before_the_receipt_ends_the_purpose_of_a_journeys_message() {
     let mut ann = ann_with(playbook_with(&[("journeys:\n", journey)]));
     ann.consent("telesales", "any", ConsentState::Granted);
     ann.event("usage", &[("mb", Value::Int(1))]);
-    let stop = writes(&mut ann, "t1", "stop");
+    let stop = reply_with_text(&mut ann, "t1", "stop");
     assert_eq!(stop.withdrawn, Some(("telesales".into(), "sms".into())));
 }
 
 #[test]
-fn a_wrong_time_to_answer_is_refused_with_the_fix() {
+fn invalid_response_window_is_rejected_with_a_fix() {
     let check = |time: &str, expected: &str| {
         let offer = format!("  - id: data-s\n    answer_within: {time}\n");
         let text = PLAYBOOK.replace("  - id: data-s\n", &offer);
@@ -382,7 +390,7 @@ fn a_wrong_time_to_answer_is_refused_with_the_fix() {
         let dictionary = playbook::Dictionary::default();
         let found = compiler::compile::compile(&files, &dictionary).expect_err("refused");
         let found: Vec<String> = found.iter().map(ToString::to_string).collect();
-        assert!(found.iter().any(|one| one.contains(expected)), "{expected}: {found:?}");
+        assert!(found.iter().any(|diagnostic| diagnostic.contains(expected)), "{expected}: {found:?}");
     };
     check("91d", "at most 90d");
     check("soon", "is not a duration");

@@ -6,7 +6,7 @@
 
 use crate::answers::playbook_with;
 use crate::delivery::to_deliver;
-use crate::fixture::{Subject, is_seen, map, response};
+use crate::fixture::{Subject, detects_failure, map, response};
 use engine::command::dispatch_report::{DispatchReport, DispatchResult};
 use engine::command::event::Event;
 use engine::command::outcome::Outcome;
@@ -108,7 +108,7 @@ fn any_step() -> impl Strategy<Value = Step> {
 }
 
 /// Each step, and whether the process dies before its first save.
-fn any_life() -> impl Strategy<Value = Vec<(Step, bool)>> {
+fn any_history() -> impl Strategy<Value = Vec<(Step, bool)>> {
     proptest::collection::vec((any_step(), proptest::bool::weighted(0.2)), 1..70)
 }
 
@@ -154,33 +154,34 @@ impl World<'_> {
         }
     }
 
-    fn step(&mut self, step: Step, dies: bool) -> Result<(), TestCaseError> {
+    fn step(&mut self, step: Step, crashes: bool) -> Result<(), TestCaseError> {
         // No two things happen at once.
         self.ann.wait(1);
         self.count += 1;
         match step {
             Step::Ask(channel) => {
                 let request_id = Some(format!("r{}", self.count));
-                let question = to_deliver(CHANNELS[channel]);
-                let question = playbook::base::decision_request::DecisionRequest { request_id, ..question };
-                self.apply(&Command::Decide(Box::new(question)), dies)?;
+                let decision_request = to_deliver(CHANNELS[channel]);
+                let decision_request =
+                    playbook::base::decision_request::DecisionRequest { request_id, ..decision_request };
+                self.apply(&Command::Decide(Box::new(decision_request)), crashes)?;
             }
-            Step::Show => self.show(dies)?,
+            Step::Show => self.show(crashes)?,
             Step::Use => {
                 let (id, data) = (format!("e{}", self.count), map(&[("mb", Value::Int(1))]));
                 let (source, kind, at) = ("/test".into(), "usage".into(), Some(self.ann.now));
-                self.apply(&Command::Events(vec![Event { id: id.into(), source, kind, at, data }]), dies)?;
+                self.apply(&Command::Events(vec![Event { id: id.into(), source, kind, at, data }]), crashes)?;
             }
             Step::Gateway(which, how) => self.gateway(which, how),
             Step::Report(which) if !self.reports.is_empty() => {
                 let report = self.reports[which % self.reports.len()].clone();
-                self.apply(&Command::Dispatched(report), dies)?;
+                self.apply(&Command::Dispatched(report), crashes)?;
             }
-            Step::Receipt(which, kind) => self.receipt(which, kind, dies)?,
-            Step::Write(channel, kind) => self.write(CHANNELS[channel], kind, dies)?,
-            Step::Answer(which, kind) => self.answer(which, kind, dies)?,
+            Step::Receipt(which, kind) => self.receipt(which, kind, crashes)?,
+            Step::Write(channel, kind) => self.write(CHANNELS[channel], kind, crashes)?,
+            Step::Answer(which, kind) => self.respond(which, kind, crashes)?,
             Step::Stop(channel) => {
-                self.text(CHANNELS[channel], "stop", dies)?;
+                self.text(CHANNELS[channel], "stop", crashes)?;
                 self.stopped.insert(CHANNELS[channel].to_owned());
             }
             Step::Consent(granted) => {
@@ -203,8 +204,8 @@ impl World<'_> {
     }
 
     /// A caller that gets no reply retries.
-    fn apply(&mut self, command: &Command, dies: bool) -> Result<Reply, TestCaseError> {
-        if dies {
+    fn apply(&mut self, command: &Command, crashes: bool) -> Result<Reply, TestCaseError> {
+        if crashes {
             let before = self.ann.snapshot.clone();
             let _ = self.ann.apply(command);
             self.ann.snapshot = before;
@@ -234,9 +235,10 @@ impl World<'_> {
         Ok(())
     }
 
-    fn show(&mut self, dies: bool) -> Result<(), TestCaseError> {
-        let question = crate::fixture::request("app", Direction::Inbound);
-        let Reply::Decision(decision) = self.apply(&Command::Decide(Box::new(question)), dies)? else {
+    fn show(&mut self, crashes: bool) -> Result<(), TestCaseError> {
+        let decision_request = crate::fixture::request("app", Direction::Inbound);
+        let Reply::Decision(decision) = self.apply(&Command::Decide(Box::new(decision_request)), crashes)?
+        else {
             return Ok(());
         };
         for item in &decision.items {
@@ -254,19 +256,19 @@ impl World<'_> {
         }
         let message = self.on_the_way.remove(which % self.on_the_way.len());
         let id = Some(message.contact_id.clone());
-        let has_it = self.in_hand.iter().any(|one| one.named.contact_id == id);
-        let why = || "so".to_owned();
+        let has_it = self.in_hand.iter().any(|received| received.named.contact_id == id);
+        let reason = || "so".to_owned();
         let result = match how % 6 {
             _ if self.ann.now >= message.begin_by => {
-                Some(DispatchResult::NotSent { reason: why(), not_before: None })
+                Some(DispatchResult::NotSent { reason: reason(), not_before: None })
             }
-            0 if !has_it => Some(DispatchResult::NotSent { reason: why(), not_before: None }),
-            1 if !has_it => Some(DispatchResult::Refused { reason: why() }),
-            2 => Some(DispatchResult::Doubtful { reason: why() }),
+            0 if !has_it => Some(DispatchResult::NotSent { reason: reason(), not_before: None }),
+            1 if !has_it => Some(DispatchResult::Refused { reason: reason() }),
+            2 => Some(DispatchResult::Doubtful { reason: reason() }),
             3 => None,
             _ => Some(DispatchResult::Sent),
         };
-        let certainly_not = [Some("not sent"), Some("refused")].contains(&result.as_ref().map(word));
+        let certainly_not = [Some("not sent"), Some("refused")].contains(&result.as_ref().map(result_name));
         if !has_it && !certainly_not {
             let named = Response { contact_id: id, ..response(ResponseKind::Seen) };
             self.take(named, &message.offer, &message.channel);
@@ -281,42 +283,45 @@ impl World<'_> {
     }
 
     /// A gateway reports a failure only of what was answered before: it takes nothing back.
-    fn receipt(&mut self, which: usize, kind: ResponseKind, dies: bool) -> Result<(), TestCaseError> {
-        let fits = |one: &&ReceivedMessage| {
-            !one.channel.is_empty()
-                && (kind != ResponseKind::Failed || one.was_answered)
-                && self.is_known(one)
+    fn receipt(&mut self, which: usize, kind: ResponseKind, crashes: bool) -> Result<(), TestCaseError> {
+        let fits = |received: &&ReceivedMessage| {
+            !received.channel.is_empty()
+                && (kind != ResponseKind::Failed || received.was_answered)
+                && self.is_known(received)
         };
         let messages: Vec<ReceivedMessage> = self.in_hand.iter().filter(fits).cloned().collect();
         let Some(message) = messages.get(which % messages.len().max(1)) else { return Ok(()) };
         let receipt = Response { kind, at: Some(self.ann.now), ..message.named.clone() };
-        self.apply(&Command::Respond(receipt), dies)?;
+        self.apply(&Command::Respond(receipt), crashes)?;
         Ok(())
     }
 
     /// YES and NO are about the last offer that came by the channel.
-    fn write(&mut self, channel: &str, kind: ResponseKind, dies: bool) -> Result<(), TestCaseError> {
-        let is_offer = |one: &ReceivedMessage| one.offer != "hello" && one.offer != "goodbye";
-        let last = self.in_hand.iter().rposition(|one| one.channel == channel && is_offer(one));
+    fn write(&mut self, channel: &str, kind: ResponseKind, crashes: bool) -> Result<(), TestCaseError> {
+        let is_offer = |received: &ReceivedMessage| received.offer != "hello" && received.offer != "goodbye";
+        let last =
+            self.in_hand.iter().rposition(|received| received.channel == channel && is_offer(received));
         let Some(last) = last.filter(|last| self.is_known(&self.in_hand[*last])) else { return Ok(()) };
         let word = if kind == ResponseKind::Accepted { "yes" } else { "no" };
         if kind == ResponseKind::Rejected {
             self.answered.insert(self.in_hand[last].offer.clone());
         }
-        let Reply::TextReceived(heard) = self.text(channel, word, dies)? else { panic!("a text is heard") };
+        let Reply::TextReceived(text_outcome) = self.text(channel, word, crashes)? else {
+            panic!("a text is heard")
+        };
         // It may be taken for an answer to a message that is still on its way.
         let customer = self.ann.customer();
-        let about = heard.contact_id.as_ref().and_then(|id| customer.contacts.get(id));
-        prop_assert!(about.is_some(), "{} answered nothing: {:?}", word, heard);
-        if heard.applied {
+        let about = text_outcome.contact_id.as_ref().and_then(|id| customer.contacts.get(id));
+        prop_assert!(about.is_some(), "{} answered nothing: {:?}", word, text_outcome);
+        if text_outcome.applied {
             self.answered.extend(about.map(|contact| contact.offer.to_string()));
         }
-        let same = |one: &&mut ReceivedMessage| one.named.contact_id == heard.contact_id;
-        self.in_hand.iter_mut().filter(same).for_each(|one| one.was_answered = true);
+        let same = |received: &&mut ReceivedMessage| received.named.contact_id == text_outcome.contact_id;
+        self.in_hand.iter_mut().filter(same).for_each(|received| received.was_answered = true);
         Ok(())
     }
 
-    fn text(&mut self, channel: &str, text: &str, dies: bool) -> Result<Reply, TestCaseError> {
+    fn text(&mut self, channel: &str, text: &str, crashes: bool) -> Result<Reply, TestCaseError> {
         let text = TextReply {
             address: None,
             reply_id: format!("t{}", self.count),
@@ -327,41 +332,41 @@ impl World<'_> {
             language: None,
             line: None,
         };
-        self.apply(&Command::ReceiveText(Box::new(text)), dies)
+        self.apply(&Command::ReceiveText(Box::new(text)), crashes)
     }
 
-    fn answer(&mut self, which: usize, kind: ResponseKind, dies: bool) -> Result<(), TestCaseError> {
+    fn respond(&mut self, which: usize, kind: ResponseKind, crashes: bool) -> Result<(), TestCaseError> {
         let Some(place) = which.checked_rem(self.in_hand.len()) else { return Ok(()) };
-        let one = self.in_hand[place].clone();
-        if !self.is_known(&one) {
+        let received = self.in_hand[place].clone();
+        if !self.is_known(&received) {
             return Ok(());
         }
-        let was_answered = self.answered.contains(&one.offer);
+        let was_answered = self.answered.contains(&received.offer);
         let response_id = Some(format!("a{}", self.count));
-        let answer = Response { kind, response_id, at: Some(self.ann.now), ..one.named };
+        let answer = Response { kind, response_id, at: Some(self.ann.now), ..received.named };
         if kind == ResponseKind::Rejected {
-            self.answered.insert(one.offer.clone());
+            self.answered.insert(received.offer.clone());
         }
-        let Reply::Response(told) = self.apply(&Command::Respond(answer), dies)? else {
+        let Reply::Response(response_outcome) = self.apply(&Command::Respond(answer), crashes)? else {
             panic!("an answer to what the customer has is heard")
         };
-        let time_ms = if one.channel.is_empty() { DAY_MS } else { ANSWERED_MS };
-        let in_time = self.ann.now.since_ms(one.at) < time_ms;
+        let time_ms = if received.channel.is_empty() { DAY_MS } else { ANSWERED_MS };
+        let in_time = self.ann.now.since_ms(received.at) < time_ms;
         prop_assert!(
-            !in_time || told.applied || was_answered,
-            "{one_offer} in time: {told:?}",
-            one_offer = one.offer
+            !in_time || response_outcome.applied || was_answered,
+            "{one_offer} in time: {response_outcome:?}",
+            one_offer = received.offer
         );
-        prop_assert_eq!(told.applied, told.code.is_none());
+        prop_assert_eq!(response_outcome.applied, response_outcome.code.is_none());
         self.in_hand[place].was_answered = true;
-        if told.applied {
-            self.answered.insert(one.offer);
+        if response_outcome.applied {
+            self.answered.insert(received.offer);
         }
         Ok(())
     }
 
-    fn is_known(&self, one: &ReceivedMessage) -> bool {
-        self.ann.now.since_ms(one.at) < REMEMBERED_MS
+    fn is_known(&self, received: &ReceivedMessage) -> bool {
+        self.ann.now.since_ms(received.at) < REMEMBERED_MS
     }
 
     fn wait(&mut self, ms: i64) -> Result<(), TestCaseError> {
@@ -379,11 +384,11 @@ impl World<'_> {
         let customer = self.ann.customer();
         let zone = &self.ann.active.playbook.tenant.zone;
         let mut months: BTreeMap<Timestamp, usize> = BTreeMap::new();
-        for one in self.in_hand.iter().filter(|one| !one.channel.is_empty()) {
-            let id = one.named.contact_id.as_deref().unwrap_or_default();
+        for received in self.in_hand.iter().filter(|received| !received.channel.is_empty()) {
+            let id = received.named.contact_id.as_deref().unwrap_or_default();
             let holds = customer.contacts.get(id).is_none_or(|contact| contact.holds_slot());
-            prop_assert!(holds || !self.is_known(one), "{} of {} does not count", id, one.offer);
-            let (month, _) = calendar_window(CalendarUnit::Month, one.at, zone);
+            prop_assert!(holds || !self.is_known(received), "{} of {} does not count", id, received.offer);
+            let (month, _) = calendar_window(CalendarUnit::Month, received.at, zone);
             *months.entry(month).or_default() += 1;
         }
         prop_assert!(months.values().all(|count| *count <= MONTH_MAX), "{:?}", months);
@@ -391,7 +396,7 @@ impl World<'_> {
     }
 }
 
-fn word(result: &DispatchResult) -> &'static str {
+fn result_name(result: &DispatchResult) -> &'static str {
     match result {
         DispatchResult::NotSent { .. } => "not sent",
         DispatchResult::Refused { .. } => "refused",
@@ -400,9 +405,9 @@ fn word(result: &DispatchResult) -> &'static str {
     }
 }
 
-fn live(life: &[(Step, bool)], playbooks: &[Arc<Playbook>]) -> Result<(), TestCaseError> {
+fn run_history(history: &[(Step, bool)], playbooks: &[Arc<Playbook>]) -> Result<(), TestCaseError> {
     let mut world = World::new(playbooks);
-    for (step, dies) in life {
+    for (step, dies) in history {
         world.step(*step, *dies)?;
     }
     world.wait(2 * DAY_MS + HOUR_MS)?;
@@ -412,20 +417,23 @@ fn live(life: &[(Step, bool)], playbooks: &[Arc<Playbook>]) -> Result<(), TestCa
 proptest! {
     #![proptest_config(ProptestConfig::with_cases(48 * crate::fixture::effort() as u32))]
     #[test]
-    fn answers_are_kept_a_stop_stops_and_no_cap_is_exceeded(life in any_life()) {
-        live(&life, &PLAYBOOKS)?;
+    fn answers_are_kept_a_stop_stops_and_no_cap_is_exceeded(life in any_history()) {
+        run_history(&life, &PLAYBOOKS)?;
     }
 }
 
 #[test]
 #[ignore = "needs --long"]
-fn an_answer_that_is_forgotten_is_seen() {
+fn check_detects_a_lost_response() {
     let forgetful = [
         "suppress:\n  - {on: accepted, scope: offer, then: 1d}\n  - {on: rejected, scope: offer, then: forever}",
         "suppress:\n  - {on: accepted, scope: offer, then: forever}\n  - {on: rejected, scope: offer, channels: [sms], then: forever}",
     ];
     for suppress in forgetful {
         let playbooks = playbooks(suppress);
-        assert!(is_seen(&any_life(), |life| live(&life, &playbooks)), "{suppress} went unseen");
+        assert!(
+            detects_failure(&any_history(), |life| run_history(&life, &playbooks)),
+            "{suppress} went unseen"
+        );
     }
 }

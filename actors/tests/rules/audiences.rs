@@ -121,7 +121,8 @@ fn wrong_audiences_are_refused_once_and_by_name() {
     let check = |from: &str, to: &str, expected: &str| {
         let files = [("all.yaml".to_owned(), PLAYBOOK.replace(from, to))];
         let found = compile(&files, &Dictionary::default()).expect_err(to);
-        let found: Vec<String> = found.iter().map(|one| format!("{}; {}", one.message, one.fix)).collect();
+        let found: Vec<String> =
+            found.iter().map(|diagnostic| format!("{}; {}", diagnostic.message, diagnostic.fix)).collect();
         assert!(found.len() == 1 && found[0].contains(expected), "{to}: {found:?}");
     };
     check("t.age < 30", "in_audience('a-young-vip')", "cycle: a-young-vip -> young -> a-young-vip");

@@ -50,9 +50,9 @@ fn everyone(count: usize, event: &str) -> Vec<(String, String)> {
     (0..count).map(|n| (format!("c{n}"), event.to_owned())).collect()
 }
 
-async fn compare(lots: Vec<Vec<(u8, u8)>>) {
+async fn compare(batches: Vec<Vec<(u8, u8)>>) {
     let (together, alone) = (bench(), bench());
-    for lot in lots {
+    for lot in batches {
         // A customer is in a lot once.
         let mut events: Vec<(String, String)> = Vec::new();
         for (customer, event) in lot {
@@ -65,12 +65,12 @@ async fn compare(lots: Vec<Vec<(u8, u8)>>) {
         assert_eq!(answers.len(), events.len());
         for (answer, (customer, event)) in answers.into_iter().zip(&events) {
             let answer = answer.expect("served");
-            let one = alone.call(customer, usage(event)).await.expect("served");
+            let single = alone.call(customer, usage(event)).await.expect("served");
             assert_eq!(
                 (&answer.customer, answer.revision, answer.shard),
-                (&one.customer, one.revision, one.shard)
+                (&single.customer, single.revision, single.shard)
             );
-            assert_eq!(outcome(Ok(answer)), outcome(Ok(one)), "{customer} {event}");
+            assert_eq!(outcome(Ok(answer)), outcome(Ok(single)), "{customer} {event}");
         }
     }
     for n in 0..40 {
@@ -82,7 +82,7 @@ async fn compare(lots: Vec<Vec<(u8, u8)>>) {
 proptest! {
     #![proptest_config(ProptestConfig::with_cases(24))]
     #[test]
-    fn a_lot_is_answered_as_its_calls_would_be_one_by_one(
+    fn batch_gives_the_same_replies_as_single_calls(
         lots in proptest::collection::vec(proptest::collection::vec((0..40u8, 0..6u8), 0..60), 1..6)
     ) {
         actix::System::new().block_on(compare(lots));
@@ -116,7 +116,7 @@ async fn a_turn_that_fails_fails_alone() {
 }
 
 #[actix::test]
-async fn of_a_lot_that_is_too_large_what_fits_is_served_and_the_rest_refused() {
+async fn oversized_batch_is_served_up_to_capacity() {
     let bench = bench_with(RegionOptions { in_flight_max: 4, ..RegionOptions::default() });
     for round in 0..3 {
         let answers = record_all(&bench, &everyone(10, &format!("e{round}")), 10_000).await;
@@ -131,7 +131,7 @@ async fn of_a_lot_that_is_too_large_what_fits_is_served_and_the_rest_refused() {
 }
 
 #[actix::test]
-async fn a_lot_that_comes_too_late_or_to_a_stopping_node_has_no_effect() {
+async fn batch_has_no_effect_when_late_or_during_shutdown() {
     let bench = bench();
     let answers = record_all(&bench, &everyone(5, "e1"), 0).await;
     assert!(answers.iter().all(|answer| matches!(answer, Err(TurnError::DeadlinePassed))), "{answers:?}");

@@ -28,7 +28,7 @@ fn ann_under(rule: &str) -> Subject {
 }
 
 /// Clicks on what the app shows, on so many days at this time of Berlin's clock, and goes back to where time was.
-fn looks(ann: &mut Subject, days: i64, utc: &str) {
+fn record_activity(ann: &mut Subject, days: i64, utc: &str) {
     let now = ann.now;
     for day in 0..days {
         ann.now = at(&format!("2026-11-02T{utc}:00Z")).plus_ms(day * DAY_MS);
@@ -53,16 +53,19 @@ fn deliver(ann: &mut Subject) -> (Decision, Outcome) {
 /// Until when a message waits.
 fn waits_until(ann: &mut Subject) -> Option<String> {
     let (decision, outcome) = deliver(ann);
-    let told = decision.withheld.iter().find(|one| &*one.code == "best_hour")?;
+    let deferral = decision.withheld.iter().find(|withheld| &*withheld.code == "best_hour")?;
     assert!(decision.items.is_empty() && outcome.dispatches.is_empty() && outcome.contacts.is_empty());
-    assert_eq!((told.next_free_at, decision.next_free_at), (ann.customer().next_due(), told.next_free_at));
-    told.next_free_at.map(|at| at.to_string())
+    assert_eq!(
+        (deferral.next_free_at, decision.next_free_at),
+        (ann.customer().next_due(), deferral.next_free_at)
+    );
+    deferral.next_free_at.map(|at| at.to_string())
 }
 
 #[test]
-fn a_message_waits_for_the_hour_of_the_customers_own_looks_and_leaves_then() {
+fn message_is_sent_in_the_customers_most_active_hour() {
     let mut ann = ann_under(RULE);
-    looks(&mut ann, 5, "11:20");
+    record_activity(&mut ann, 5, "11:20");
     assert_eq!(waits_until(&mut ann).as_deref(), Some("2026-11-10T11:00:00Z"), "noon in Berlin");
     let due = ann.customer().next_due().expect("it waits");
     ann.now = due;
@@ -71,9 +74,9 @@ fn a_message_waits_for_the_hour_of_the_customers_own_looks_and_leaves_then() {
 }
 
 #[test]
-fn who_is_not_known_well_enough_has_the_playbooks_hour_or_does_not_wait() {
+fn customer_with_little_history_gets_the_default_hour_or_no_delay() {
     let mut ann = ann_under(RULE);
-    looks(&mut ann, 4, "11:20");
+    record_activity(&mut ann, 4, "11:20");
     assert_eq!(waits_until(&mut ann).as_deref(), Some("2026-11-10T17:00:00Z"), "six in the evening");
     let mut bob = ann_under(&RULE.replace(", otherwise: 18", ""));
     assert_eq!(deliver(&mut bob).1.dispatches.len(), 1);
@@ -84,13 +87,13 @@ fn who_is_not_known_well_enough_has_the_playbooks_hour_or_does_not_wait() {
 #[test]
 fn without_consent_to_profiling_the_customers_own_hours_are_not_used() {
     let mut ann = ann_under(RULE);
-    looks(&mut ann, 5, "11:20");
+    record_activity(&mut ann, 5, "11:20");
     ann.consent("profiling", "any", ConsentState::Withdrawn);
     assert_eq!(waits_until(&mut ann).as_deref(), Some("2026-11-10T17:00:00Z"));
 }
 
 #[test]
-fn in_its_hour_a_message_leaves_and_one_that_waited_leaves_however_late_it_is_woken() {
+fn message_is_sent_in_its_hour_or_however_late_its_timer_fires() {
     let mut ann = ann_under(RULE);
     ann.now = at("2026-11-10T17:59:00Z");
     assert_eq!(deliver(&mut ann).1.dispatches.len(), 1);
@@ -102,11 +105,11 @@ fn in_its_hour_a_message_leaves_and_one_that_waited_leaves_however_late_it_is_wo
 }
 
 #[test]
-fn only_what_is_delivered_waits_and_only_where_the_rule_says_so() {
+fn only_deliveries_that_match_the_rule_wait() {
     let mut ann = ann_under(RULE);
-    let mut question = to_deliver("sms");
-    question.delivery = Delivery::Caller;
-    assert!(!ann.ask(question).items.is_empty());
+    let mut decision_request = to_deliver("sms");
+    decision_request.delivery = Delivery::Caller;
+    assert!(!ann.decide_with(decision_request).items.is_empty());
     let mut bob = ann_under(&RULE.replace("c.purpose == 'marketing'", "c.channel == 'push'"));
     assert_eq!(deliver(&mut bob).1.dispatches.len(), 1);
 }
@@ -117,14 +120,14 @@ fn the_preferred_channel_waits_rather_than_the_next_one_being_taken() {
     let outcome = ann.apply(&Command::Decide(Box::new(to_deliver("preferred"))));
     let Reply::Decision(decision) = &outcome.reply else { panic!("{outcome:?}") };
     assert_eq!((&*decision.channel, outcome.dispatches.len()), ("push", 0));
-    assert!(decision.withheld.iter().any(|one| &*one.code == "best_hour"));
+    assert!(decision.withheld.iter().any(|withheld| &*withheld.code == "best_hour"));
 }
 
 #[test]
-fn an_hour_in_which_the_message_would_rest_is_passed_over_for_the_next_best() {
+fn quiet_hour_is_skipped_for_the_next_best() {
     let mut ann = ann_under(RULE);
-    looks(&mut ann, 5, "22:20");
-    looks(&mut ann, 2, "16:20");
+    record_activity(&mut ann, 5, "22:20");
+    record_activity(&mut ann, 2, "16:20");
     assert_eq!(
         waits_until(&mut ann).as_deref(),
         Some("2026-11-10T16:00:00Z"),
@@ -141,7 +144,7 @@ fn an_hour_in_which_the_message_would_rest_is_passed_over_for_the_next_best() {
 }
 
 #[test]
-fn a_message_does_not_wait_into_a_campaign_that_would_keep_it_away() {
+fn message_is_not_delayed_into_an_exclusive_campaign() {
     let section = format!(
         "family_max: 3\nbest_hour: {RULE}\ncalendar: [{{id: fair, from: \"2026-11-10T15:00:00Z\", to: \"2026-11-12T00:00:00Z\", exclusive: true}}]"
     );
@@ -151,7 +154,7 @@ fn a_message_does_not_wait_into_a_campaign_that_would_keep_it_away() {
 }
 
 #[test]
-fn an_offer_that_is_over_by_the_better_hour_leaves_now() {
+fn offer_that_expires_before_the_best_hour_is_sent_now() {
     let ann_until = |valid_to: &str| {
         let section = format!("family_max: 3\nbest_hour: {RULE}");
         let valid = format!("  - id: data-s\n    valid: {{to: \"{valid_to}\"}}\n");
@@ -166,20 +169,24 @@ fn an_offer_that_is_over_by_the_better_hour_leaves_now() {
 }
 
 #[test]
-fn the_explanation_says_that_the_number_one_waits_and_until_when() {
+fn explanation_shows_until_when_the_top_offer_waits() {
     let mut ann = ann_under(RULE);
     waits_until(&mut ann).expect("it waits");
     let logged = ann.logged.last().expect("logged");
-    let told = logged.explain(&ann.id, &ann.active.playbook, &ann.active.priors).expect("explained");
-    let fate = told.offer_results.iter().find(|fate| &*fate.offer == "data-s").expect("the best");
-    assert_eq!((fate.code, fate.next_free_at), ("best_hour", Some(at("2026-11-10T17:00:00Z"))));
-    assert!(told.offer_results.iter().all(|fate| fate.code != "outranked"), "all of the list wait");
+    let explanation = logged.explain(&ann.id, &ann.active.playbook, &ann.active.priors).expect("explained");
+    let candidate =
+        explanation.offer_results.iter().find(|candidate| &*candidate.offer == "data-s").expect("the best");
+    assert_eq!((candidate.code, candidate.next_free_at), ("best_hour", Some(at("2026-11-10T17:00:00Z"))));
+    assert!(
+        explanation.offer_results.iter().all(|candidate| candidate.code != "outranked"),
+        "all of the list wait"
+    );
 }
 
 #[test]
 fn a_decision_to_wait_replays_to_the_same_bytes() {
     let mut ann = ann_under(RULE);
-    looks(&mut ann, 5, "11:20");
+    record_activity(&mut ann, 5, "11:20");
     waits_until(&mut ann).expect("it waits");
     let logged = ann.logged.last().expect("logged").clone();
     let customer = engine::customer::Customer::decode(&ann.id, &logged.snapshot).expect("readable");

@@ -47,14 +47,14 @@ fn accept(ann: &mut Subject) -> Outcome {
     let gb = 1.0 + (ann.now.ms() / DAY_MS % 40) as f64;
     ann.event("used", &[("gb", Value::Number(gb))]);
     let asked = DecisionRequest { purpose: Some("service".into()), ..request("app", Direction::Inbound) };
-    let decision = ann.ask(asked);
-    let heard = Response {
+    let decision = ann.decide_with(asked);
+    let acceptance = Response {
         decision_id: Some(decision.decision_id),
         offer: Some("own".into()),
         at: Some(ann.now),
         ..response(ResponseKind::Accepted)
     };
-    ann.apply(&Command::Respond(heard))
+    ann.apply(&Command::Respond(acceptance))
 }
 
 fn cancel_last(ann: &mut Subject) -> Outcome {
@@ -93,10 +93,10 @@ fn an_acceptance_notifies_billing_in_its_turn_and_a_cancellation_queues_behind_i
     assert_eq!(entry_of(&issued), &accepted.plans[0]);
     let cancelled = cancel_last(&mut ann);
     assert_eq!((cancelled.plans.len(), cancelled.dispatches.len()), (1, 0), "it does not overtake");
-    let heard = report(&mut ann, &issued, DispatchResult::Sent);
-    assert_eq!(entry_of(only(&heard)), &cancelled.plans[0]);
-    assert_ne!(only(&heard).contact_id, issued.contact_id);
-    let last = only(&heard).clone();
+    let acknowledged = report(&mut ann, &issued, DispatchResult::Sent);
+    assert_eq!(entry_of(only(&acknowledged)), &cancelled.plans[0]);
+    assert_ne!(only(&acknowledged).contact_id, issued.contact_id);
+    let last = only(&acknowledged).clone();
     report(&mut ann, &last, DispatchResult::Sent);
     assert!(ann.customer().billing.is_empty());
     assert_eq!(ann.customer().next_due(), None);
@@ -115,7 +115,7 @@ fn rejected_billing_instructions_are_retried() {
         assert!(report(&mut ann, &dispatch, refused).changed);
         let state = ann.customer().billing.state();
         assert_eq!((state.waiting, state.attempts), (1, attempt));
-        assert!(state.last_error.is_some_and(|why| why.contains("422")));
+        assert!(state.last_error.is_some_and(|reason| reason.contains("422")));
         let woken = fire_timer(&mut ann);
         assert_eq!(only(&woken).contact_id, dispatch.contact_id, "one key");
         dispatch = only(&woken).clone();
@@ -130,12 +130,12 @@ fn no_plan_is_issued_while_the_billing_queue_is_full() {
     loop {
         let outcome = if entries % 2 == 0 { accept(&mut ann) } else { cancel_last(&mut ann) };
         if outcome.plans.is_empty() {
-            let told = match outcome.reply {
-                Reply::Response(told) => told.plan.and_then(|plan| plan.reason),
+            let plan_reason = match outcome.reply {
+                Reply::Response(response_outcome) => response_outcome.plan.and_then(|plan| plan.reason),
                 Reply::Refused(refusal) => Some(refusal.code),
                 other => panic!("{other:?}"),
             };
-            assert_eq!((told, entries), (Some("billing_behind"), 64));
+            assert_eq!((plan_reason, entries), (Some("billing_behind"), 64));
             break;
         }
         entries += 1;
@@ -152,12 +152,12 @@ fn without_billing_nothing_is_queued_and_the_backlog_is_sent_when_it_returns() {
     assert_eq!((accepted.plans.len(), accepted.dispatches.len()), (1, 0));
     assert!(ann.customer().billing.is_empty());
     ann.active = activated(playbook());
-    let told = only(&accept(&mut ann)).clone();
+    let billing_message = only(&accept(&mut ann)).clone();
     ann.active = activated(playbook_of(PLAYBOOK));
     assert!(fire_timer(&mut ann).dispatches.is_empty());
     assert!(ann.customer().next_due().is_some_and(|next| next.since_ms(ann.now) == HOUR_MS));
     ann.active = activated(playbook());
-    assert_eq!(only(&fire_timer(&mut ann)).contact_id, told.contact_id);
+    assert_eq!(only(&fire_timer(&mut ann)).contact_id, billing_message.contact_id);
 }
 
 /// A model of the billing system, which deduplicates entries by key.
@@ -214,33 +214,33 @@ proptest! {
         steps in prop::collection::vec(step(), 1..40)
     ) {
         let mut ann = ann();
-        let (mut ledger, mut handed, mut heard) = (Vec::new(), Vec::<OutboundMessage>::new(), BillingModel::default());
+        let (mut ledger, mut dispatched, mut billing) = (Vec::new(), Vec::<OutboundMessage>::new(), BillingModel::default());
         for step in &steps {
-            let newest = handed.last().cloned();
+            let newest = dispatched.last().cloned();
             let outcome = match (step, newest) {
                 (Step::Accept, _) => accept(&mut ann),
                 (Step::Cancel, _) => cancel_last(&mut ann),
                 (Step::Arrives, Some(newest)) => {
-                    heard.record(&newest);
+                    billing.record(&newest);
                     report(&mut ann, &newest, DispatchResult::Sent)
                 }
                 (Step::ArrivesUnheard, Some(newest)) => {
-                    heard.record(&newest);
+                    billing.record(&newest);
                     continue;
                 }
                 (Step::Fails, Some(newest)) => {
-                    let why = "connection refused".into();
-                    report(&mut ann, &newest, DispatchResult::NotSent { reason: why, not_before: None })
+                    let reason = "connection refused".into();
+                    report(&mut ann, &newest, DispatchResult::NotSent { reason, not_before: None })
                 }
                 (Step::ArrivesAgain(place), Some(_)) => {
-                    heard.record(&handed[place % handed.len()].clone());
+                    billing.record(&dispatched[place % dispatched.len()].clone());
                     continue;
                 }
                 (Step::Timer, _) if ann.customer().next_due().is_some() => fire_timer(&mut ann),
                 _ => continue,
             };
             ledger.extend(outcome.plans);
-            handed.extend(outcome.dispatches);
+            dispatched.extend(outcome.dispatches);
         }
         // Billing is up again.
         let until: Timestamp = ann.now.plus_ms(30 * DAY_MS);
@@ -248,10 +248,10 @@ proptest! {
             prop_assert!(ann.now < until, "it is told in the end");
             let mut next = fire_timer(&mut ann).dispatches;
             while let Some(dispatch) = next.pop() {
-                heard.record(&dispatch);
+                billing.record(&dispatch);
                 next.extend(report(&mut ann, &dispatch, DispatchResult::Sent).dispatches);
             }
         }
-        prop_assert_eq!(&heard.order, &ledger);
+        prop_assert_eq!(&billing.order, &ledger);
     }
 }

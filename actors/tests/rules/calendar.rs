@@ -53,16 +53,20 @@ fn an_exclusive_campaign_has_its_segment_to_itself_from_its_first_to_its_last_da
 }
 
 #[test]
-fn it_holds_outbound_as_well_and_the_answer_names_it() {
+fn exclusivity_applies_outbound_and_is_named_in_the_decision() {
     let mut ann = prepaid();
     ann.now = at(BEGINS).plus_ms(DAY_MS);
     let decision = ann.decide("sms", Direction::Outbound);
     assert_eq!(&*decision.items[0].offer, "coupon", "the campaign's own offer");
-    assert!(decision.withheld.iter().any(|one| &*one.code == "calendar"));
+    assert!(decision.withheld.iter().any(|withheld| &*withheld.code == "calendar"));
     let logged = ann.logged.last().expect("logged");
-    let told = logged.explain(&ann.id, &ann.active.playbook, &ann.active.priors).expect("explained");
-    let kept_away = told.offer_results.iter().find(|fate| fate.code == "calendar").expect("kept away");
-    assert_eq!((kept_away.next_free_at, kept_away.actual.as_deref()), (Some(at(ENDS)), Some("xmas has it")));
+    let explanation = logged.explain(&ann.id, &ann.active.playbook, &ann.active.priors).expect("explained");
+    let suppressed =
+        explanation.offer_results.iter().find(|candidate| candidate.code == "calendar").expect("kept away");
+    assert_eq!(
+        (suppressed.next_free_at, suppressed.actual.as_deref()),
+        (Some(at(ENDS)), Some("xmas has it"))
+    );
 }
 
 #[test]
@@ -79,7 +83,7 @@ fn exclusivity_skips_customers_outside_the_segment_or_not_known_to_be_in_it() {
 }
 
 #[test]
-fn of_two_campaigns_at_once_each_keeps_its_own_offers() {
+fn overlapping_campaigns_keep_their_own_offers() {
     let both = "calendar:
   - {id: xmas, from: 2026-12-20, to: 2026-12-27, exclusive: true}
   - {id: advent, from: 2026-12-01, to: 2026-12-24, exclusive: true}";

@@ -21,7 +21,7 @@ fn month(at: Timestamp) -> (i16, i8) {
 fn outbound(subject: &mut Subject) -> Option<String> {
     let mut request = crate::fixture::request("sms", Direction::Outbound);
     request.purpose = Some("marketing".into());
-    subject.ask(request).items.first().and_then(|item| item.contact_id.clone())
+    subject.decide_with(request).items.first().and_then(|item| item.contact_id.clone())
 }
 
 #[test]
@@ -34,7 +34,7 @@ fn the_fifth_contact_of_a_month_is_refused_with_the_time_it_becomes_possible() {
     }
     let mut request = crate::fixture::request("sms", Direction::Outbound);
     request.purpose = Some("marketing".into());
-    let refused = ann.ask(request);
+    let refused = ann.decide_with(request);
     assert!(refused.items.is_empty());
     let cap = refused.withheld.iter().find(|withheld| &*withheld.code == "cap").expect("the cap is named");
     let used = cap.cap.as_ref().expect("with its use");
@@ -64,14 +64,14 @@ proptest! {
         ann.now = ann.now.plus_ms(start_min * MINUTE_MS);
         for (later_min, is_sent) in steps {
             ann.wait(later_min * MINUTE_MS);
-            let mut question = crate::fixture::request("sms", Direction::Outbound);
-            question.purpose = Some("marketing".into());
-            let mut decision = ann.ask(question.clone());
+            let mut decision_request = crate::fixture::request("sms", Direction::Outbound);
+            decision_request.purpose = Some("marketing".into());
+            let mut decision = ann.decide_with(decision_request.clone());
             if decision.items.is_empty() {
                 let free_at = decision.next_free_at.expect("all of it ends by itself");
                 prop_assert!(free_at > ann.now);
                 ann.now = free_at;
-                decision = ann.ask(question);
+                decision = ann.decide_with(decision_request);
             }
             let contact = decision.items.first().and_then(|item| item.contact_id.clone());
             prop_assert!(contact.is_some(), "nothing at {}: {:?}", ann.now, decision.withheld);
@@ -121,13 +121,13 @@ fn a_contact_that_may_yet_be_sent_next_month_counts_there_too() {
 }
 
 #[test]
-fn nothing_goes_out_in_the_quiet_hours_and_the_answer_says_when() {
+fn quiet_hours_block_sending_and_report_their_end() {
     let mut ann = Subject::consenting(playbook());
     ann.now = at("2026-11-10T21:30:00Z");
     let decision = ann.decide("sms", Direction::Outbound);
     assert_eq!(decision.items.iter().map(|item| &*item.offer).collect::<Vec<_>>(), ["bill-help"]);
     assert_eq!(decision.next_free_at, Some(at("2026-11-11T07:00:00Z")));
-    assert_ne!(ann.number_one("app"), "", "the customer who comes to us is answered");
+    assert_ne!(ann.top_offer("app"), "", "the customer who comes to us is answered");
 }
 
 #[test]
@@ -139,7 +139,7 @@ fn the_customers_own_zone_counts_before_the_tenants() {
 }
 
 #[test]
-fn what_is_shown_counts_only_for_caps_that_say_so() {
+fn impressions_count_only_for_caps_that_include_them() {
     let shown = ("counts: reserved}", "counts: shown}");
     for (changes, slots) in [(&[][..], [0, 0, 0]), (&[shown][..], [3, 1, 0])] {
         let mut ann = Subject::consenting(playbook_with(changes));
@@ -254,7 +254,7 @@ proptest! {
 }
 
 #[test]
-fn the_check_sees_a_broken_cap() {
+fn check_detects_a_broken_cap() {
     let steps: Vec<Step> = (0..8).map(|_| Step::Decide).collect();
     assert!(play(&steps, 4).is_ok());
     assert!(play(&steps, 3).is_err(), "four contacts are seen as more than three");
@@ -294,7 +294,7 @@ fn a_silent_contact_fills_a_quarter_cap_to_its_end() {
 }
 
 #[test]
-fn every_full_cap_is_named_and_the_last_to_end_says_when() {
+fn all_full_caps_are_reported_with_the_latest_free_time() {
     let two = "caps:\n  - {id: sms-week, match: \"c.channel == 'sms'\", subject: customer, limit: 2, window: {rolling: 7d}, counts: reserved}";
     let mut ann = Subject::consenting(playbook_with(&[("caps:", two), ("limit: 4", "limit: 2")]));
     ann.now = at("2026-11-28T12:00:00Z");
@@ -303,7 +303,7 @@ fn every_full_cap_is_named_and_the_last_to_end_says_when() {
     }
     let mut request = crate::fixture::request("sms", Direction::Outbound);
     request.purpose = Some("marketing".into());
-    let refused = ann.ask(request);
+    let refused = ann.decide_with(request);
     let mut caps: Vec<&str> =
         refused.withheld.iter().filter_map(|withheld| withheld.cap.as_ref()).map(|cap| &*cap.id).collect();
     caps.sort_unstable();
@@ -311,9 +311,13 @@ fn every_full_cap_is_named_and_the_last_to_end_says_when() {
     let free_at = Some(at("2026-12-05T12:00:00Z"));
     assert_eq!(refused.next_free_at, free_at, "the month ends before the week does");
     let logged = ann.logged.last().expect("logged");
-    let told = logged.explain(&ann.id, &ann.active.playbook, &ann.active.priors).expect("explained");
-    let capped: Vec<_> = told.offer_results.iter().filter(|fate| fate.code == "cap").collect();
-    assert!(!capped.is_empty() && capped.iter().all(|fate| fate.next_free_at == free_at), "{capped:?}");
+    let explanation = logged.explain(&ann.id, &ann.active.playbook, &ann.active.priors).expect("explained");
+    let capped: Vec<_> =
+        explanation.offer_results.iter().filter(|candidate| candidate.code == "cap").collect();
+    assert!(
+        !capped.is_empty() && capped.iter().all(|candidate| candidate.next_free_at == free_at),
+        "{capped:?}"
+    );
 }
 
 #[test]
@@ -323,13 +327,13 @@ fn a_cap_on_a_placement_fills() {
     let mut shown = |placement: &str| {
         let mut request = crate::fixture::request("app", Direction::Inbound);
         request.placement = Some(placement.into());
-        ann.ask(request).items.len()
+        ann.decide_with(request).items.len()
     };
     assert_eq!((shown("home_banner"), shown("home_banner"), shown("inbox")), (2, 0, 3));
     ann.wait(DAY_MS);
     let mut request = crate::fixture::request("app", Direction::Inbound);
     request.placement = Some("home_banner".into());
-    assert_eq!(ann.ask(request).items.len(), 2, "what was shown yesterday was shown yesterday");
+    assert_eq!(ann.decide_with(request).items.len(), 2, "what was shown yesterday was shown yesterday");
 }
 
 #[test]

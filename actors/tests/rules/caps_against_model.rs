@@ -1,8 +1,8 @@
 //! Random histories of one customer, counted twice: by the code and by the model. They agree on what is used, when a cap
 //! has room again and what may be sent, and no window of any cap ever holds more than its limit.
 
-use crate::caps_model::{Asked, CAPS, Flaw, Model, ModelCap, Sent};
-use crate::fixture::{Subject, at, is_seen, request, response};
+use crate::caps_model::{CAPS, CapQuery, Defect, Model, ModelCap, Sent};
+use crate::fixture::{Subject, at, detects_failure, request, response};
 use compiler::compile::compile;
 use engine::command::respond::Response;
 use engine::command::view::CustomerView;
@@ -21,7 +21,7 @@ use std::sync::{Arc, LazyLock};
 static PLAYBOOK: LazyLock<Arc<Playbook>> = LazyLock::new(|| {
     let text = include_str!("caps_model.yaml").to_owned();
     let compiled = compile(&[("caps_model.yaml".to_owned(), text)], &Dictionary::default());
-    Arc::new(compiled.unwrap_or_else(|mistakes| panic!("{mistakes:?}")).playbook)
+    Arc::new(compiled.unwrap_or_else(|diagnostics| panic!("{diagnostics:?}")).playbook)
 });
 
 /// Summer time begins and ends, by an hour and by half of one, at midnight and in the night; ahead of and behind UTC.
@@ -89,7 +89,7 @@ fn any_history() -> impl Strategy<Value = History> {
 
 /// How the code keeps contacts; the model keeps all.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Kept {
+enum HistoryMode {
     AsUsual,
     /// Packed after every step, but for the newest.
     Packed,
@@ -97,12 +97,12 @@ enum Kept {
     Few,
 }
 
-/// Contacts that [`Kept::Few`] leaves room for, those of the next decision included.
+/// Contacts that [`HistoryMode::Few`] leaves room for, those of the next decision included.
 const FEW: usize = 20;
 
 /// A customer, its model, and the true time.
-struct Both {
-    kept: Kept,
+struct EngineAndModel {
+    kept: HistoryMode,
     code: Subject,
     model: Model,
     ids: Vec<String>,
@@ -114,10 +114,10 @@ struct Both {
     contradicted: bool,
 }
 
-impl Both {
-    fn new(zone: &str, start: &str, flaw: Flaw, kept: Kept) -> Both {
+impl EngineAndModel {
+    fn new(zone: &str, start: &str, defect: Defect, history_mode: HistoryMode) -> EngineAndModel {
         let mut code = Subject::new(Arc::clone(&PLAYBOOK));
-        if kept == Kept::Few {
+        if history_mode == HistoryMode::Few {
             code.active.contacts_max = FEW;
         }
         code.now = at("2026-01-01T00:00:00Z");
@@ -125,9 +125,9 @@ impl Both {
         code.tag("zone", Value::Text(zone.into()));
         code.tag("contract", Value::Text("postpaid".into()));
         let zone = TimeZone::get(zone).expect("a zone");
-        let model = Model { zone, flaw, contacts: Vec::new(), prepaid: false };
-        Both {
-            kept,
+        let model = Model { zone, flaw: defect, contacts: Vec::new(), prepaid: false };
+        EngineAndModel {
+            kept: history_mode,
             code,
             model,
             ids: Vec::new(),
@@ -159,7 +159,7 @@ impl Both {
             }
         }
         self.sync_clock();
-        if self.kept != Kept::AsUsual {
+        if self.kept != HistoryMode::AsUsual {
             let mut customer = self.code.customer();
             customer.contacts.pack(1);
             self.code.snapshot = customer.encode();
@@ -192,14 +192,14 @@ impl Both {
         let channel = ["sms", "email", "chat", "miniapp", "app"][channel];
         let direction = if channel == "app" { Direction::Inbound } else { Direction::Outbound };
         self.requests += 1;
-        let mut question = request(channel, direction);
-        question.purpose =
+        let mut decision_request = request(channel, direction);
+        decision_request.purpose =
             [None, Some("marketing"), Some("service"), Some("regulatory")][purpose].map(Into::into);
-        question.line = LINES[line].map(Into::into);
-        question.request_id = Some(format!("r{}", self.requests));
-        let decision = self.code.ask(question.clone());
+        decision_request.line = LINES[line].map(Into::into);
+        decision_request.request_id = Some(format!("r{}", self.requests));
+        let decision = self.code.decide_with(decision_request.clone());
         if repeated {
-            let again = self.code.apply(&Command::Decide(Box::new(question))).reply;
+            let again = self.code.apply(&Command::Decide(Box::new(decision_request))).reply;
             prop_assert!(
                 matches!(again, Reply::DecidedBefore { .. }),
                 "a repeated request takes no second slot"
@@ -239,7 +239,7 @@ impl Both {
         line: Option<&str>,
     ) -> Result<(), TestCaseError> {
         let outbound = decision.direction == Direction::Outbound;
-        let asked = Asked { now: decision.at, life_ms: if outbound { DAY_MS } else { 1 }, line };
+        let asked = CapQuery { now: decision.at, life_ms: if outbound { DAY_MS } else { 1 }, line };
         let wanted = |offer: &&&str| match purpose {
             1 => OFFERS[..3].contains(*offer),
             2 => **offer == "help",
@@ -247,7 +247,7 @@ impl Both {
             _ => true,
         };
         let is_full = decision.withheld.iter().any(|withheld| &*withheld.code == "contacts_full");
-        prop_assert!(!is_full || self.kept == Kept::Few);
+        prop_assert!(!is_full || self.kept == HistoryMode::Few);
         for offer in OFFERS.iter().filter(wanted) {
             let would_be = self.would_be(offer, decision, line);
             let shown = |cap: &ModelCap| {
@@ -272,8 +272,8 @@ impl Both {
             let names: Vec<_> = full.iter().map(|cap| cap.id).collect();
             prop_assert_eq!(in_answer, full.is_empty(), "{} with {:?}: {:?}", offer, names, decision);
         }
-        for told in decision.withheld.iter().filter_map(|withheld| withheld.cap.as_ref()) {
-            self.compare_use(told, asked)?;
+        for cap_use in decision.withheld.iter().filter_map(|withheld| withheld.cap.as_ref()) {
+            self.compare_use(cap_use, asked)?;
         }
         Ok(())
     }
@@ -291,7 +291,7 @@ impl Both {
         let given_back = sent.receipts.iter().any(|(kind, _)| gives_back(*kind));
         let arrived = sent.receipts.iter().any(|(kind, _)| !gives_back(*kind) && *kind != ResponseKind::Sent);
         // What nobody needs any more is answered for 35 days, by a clock that may be off by six.
-        let answered_days = if self.kept == Kept::Few { 28 } else { 90 };
+        let answered_days = if self.kept == HistoryMode::Few { 28 } else { 90 };
         let too_late = now.since_ms(sent.reserved_at) > answered_days * DAY_MS;
         if too_late || (gives_back(kind) && arrived) || (!gives_back(kind) && given_back) {
             return;
@@ -318,20 +318,30 @@ impl Both {
             other => panic!("{other:?}"),
         };
         prop_assert_eq!(view.caps.len(), CAPS.len());
-        let asked = Asked { now: self.code.now, life_ms: DAY_MS, line: None };
-        view.caps.iter().try_for_each(|told| self.compare_use(told, asked))
+        let asked = CapQuery { now: self.code.now, life_ms: DAY_MS, line: None };
+        view.caps.iter().try_for_each(|cap_use| self.compare_use(cap_use, asked))
     }
 
-    fn compare_use(&self, told: &CapUse, asked: Asked<'_>) -> Result<(), TestCaseError> {
-        let cap = CAPS.iter().find(|cap| cap.id == &*told.id).expect("a cap of the model");
-        let counted = (self.model.used(cap, asked), self.model.limit(cap), self.model.next_free(cap, asked));
-        prop_assert_eq!((told.used, told.limit, told.next_free_at), counted, "{} at {}", cap.id, asked.now);
+    fn compare_use(&self, cap_use: &CapUse, query: CapQuery<'_>) -> Result<(), TestCaseError> {
+        let cap = CAPS.iter().find(|cap| cap.id == &*cap_use.id).expect("a cap of the model");
+        let counted = (self.model.used(cap, query), self.model.limit(cap), self.model.next_free(cap, query));
+        prop_assert_eq!(
+            (cap_use.used, cap_use.limit, cap_use.next_free_at),
+            counted,
+            "{} at {}",
+            cap.id,
+            query.now
+        );
         Ok(())
     }
 }
 
-fn agree((zone, start, steps): &History, flaw: Flaw, kept: Kept) -> Result<(), TestCaseError> {
-    let mut both = Both::new(ZONES[*zone], STARTS[*start], flaw, kept);
+fn agree(
+    (zone, start, steps): &History,
+    defect: Defect,
+    history_mode: HistoryMode,
+) -> Result<(), TestCaseError> {
+    let mut both = EngineAndModel::new(ZONES[*zone], STARTS[*start], defect, history_mode);
     steps.iter().try_for_each(|step| both.step(step))
 }
 
@@ -339,17 +349,17 @@ proptest! {
     #![proptest_config(ProptestConfig::with_cases(40 * crate::fixture::effort() as u32))]
     #[test]
     fn code_and_model_agree_and_no_window_ever_holds_more_than_its_limit(history in any_history()) {
-        agree(&history, Flaw::None, Kept::AsUsual)?;
+        agree(&history, Defect::None, HistoryMode::AsUsual)?;
     }
 
     #[test]
     fn packed_contacts_count_like_others(history in any_history()) {
-        agree(&history, Flaw::None, Kept::Packed)?;
+        agree(&history, Defect::None, HistoryMode::Packed)?;
     }
 
     #[test]
-    fn with_room_for_few_contacts_none_that_counts_is_forgotten(history in any_history()) {
-        agree(&history, Flaw::None, Kept::Few)?;
+    fn small_history_keeps_every_contact_that_counts(history in any_history()) {
+        agree(&history, Defect::None, HistoryMode::Few)?;
     }
 }
 
@@ -368,28 +378,29 @@ fn a_corrected_time_of_sending_is_counted_in_its_window_after_the_clock_went_bac
         decide(3, 0, 0),
         sent(6, 65),
     ];
-    let mut both = Both::new("Asia/Kolkata", "2026-12-29T23:30:00Z", Flaw::None, Kept::Packed);
+    let mut both =
+        EngineAndModel::new("Asia/Kolkata", "2026-12-29T23:30:00Z", Defect::None, HistoryMode::Packed);
     steps.iter().try_for_each(|step| both.step(step)).unwrap();
     assert!(both.contradicted);
 }
 
 #[test]
-fn the_comparison_sees_every_rule_that_is_forgotten() {
+fn comparison_detects_every_injected_defect() {
     let flaws = [
-        Flaw::KeepsSlotsOfTheFailed,
-        Flaw::KnowsUtcOnly,
-        Flaw::ForgetsTheLine,
-        Flaw::CountsWhatWasShownEverywhere,
-        Flaw::CapsRegulatoryNotices,
-        Flaw::TrustsTheTimeOfReading,
-        Flaw::ReadsTagsOfToday,
-        Flaw::ForgetsTheProvider,
-        Flaw::OneContactTooMany,
+        Defect::KeepsSlotsOfTheFailed,
+        Defect::KnowsUtcOnly,
+        Defect::ForgetsTheLine,
+        Defect::CountsWhatWasShownEverywhere,
+        Defect::CapsRegulatoryNotices,
+        Defect::TrustsTheTimeOfReading,
+        Defect::ReadsTagsOfToday,
+        Defect::ForgetsTheProvider,
+        Defect::OneContactTooMany,
     ];
-    for flaw in flaws {
+    for defect in flaws {
         assert!(
-            is_seen(&any_history(), |history| agree(&history, flaw, Kept::AsUsual)),
-            "{flaw:?} went unseen"
+            detects_failure(&any_history(), |history| agree(&history, defect, HistoryMode::AsUsual)),
+            "{defect:?} went unseen"
         );
     }
 }

@@ -12,7 +12,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 /// What may be wrong with a model on purpose, to show that the comparison sees it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Flaw {
+pub enum Defect {
     None,
     KeepsSlotsOfTheFailed,
     KnowsUtcOnly,
@@ -41,7 +41,7 @@ pub struct Sent {
 
 /// A contact that is asked about.
 #[derive(Clone, Copy, Debug)]
-pub struct Asked<'a> {
+pub struct CapQuery<'a> {
     pub now: Timestamp,
     pub life_ms: i64,
     pub line: Option<&'a str>,
@@ -157,7 +157,7 @@ pub const CAPS: [ModelCap; 11] = [
 /// Everything that ever happened to one customer.
 pub struct Model {
     pub zone: TimeZone,
-    pub flaw: Flaw,
+    pub flaw: Defect,
     pub contacts: Vec<Sent>,
     /// The customer is prepaid now.
     pub prepaid: bool,
@@ -167,30 +167,30 @@ impl Model {
     /// Whether a cap speaks of a contact.
     pub fn counts(&self, cap: &ModelCap, sent: &Sent) -> bool {
         let mut sent = sent.clone();
-        if self.flaw == Flaw::ReadsTagsOfToday {
+        if self.flaw == Defect::ReadsTagsOfToday {
             sent.prepaid = self.prepaid;
         }
-        if self.flaw == Flaw::ForgetsTheProvider && sent.channel == "miniapp" {
+        if self.flaw == Defect::ForgetsTheProvider && sent.channel == "miniapp" {
             sent.channel = "other".into();
         }
-        let capped = purpose(&sent) != "regulatory" || self.flaw == Flaw::CapsRegulatoryNotices;
+        let capped = purpose(&sent) != "regulatory" || self.flaw == Defect::CapsRegulatoryNotices;
         let direction = sent.direction == Direction::Outbound
             || cap.shown
-            || self.flaw == Flaw::CountsWhatWasShownEverywhere;
+            || self.flaw == Defect::CountsWhatWasShownEverywhere;
         capped && direction && (cap.about)(&sent)
     }
 
     /// Used and limit, for a contact sent within the asked time.
-    pub fn used(&self, cap: &ModelCap, asked: Asked<'_>) -> u32 {
+    pub fn used(&self, cap: &ModelCap, query: CapQuery<'_>) -> u32 {
         let all: Vec<&Sent> =
             self.contacts.iter().filter(|sent| self.holds(sent) && self.counts(cap, sent)).collect();
-        if !cap.by_line || self.flaw == Flaw::ForgetsTheLine {
-            return self.used_among(&all, cap, asked);
+        if !cap.by_line || self.flaw == Defect::ForgetsTheLine {
+            return self.used_among(&all, cap, query);
         }
         let mut lines: BTreeSet<Option<&str>> = all.iter().map(|sent| sent.line.as_deref()).collect();
         lines.insert(None);
-        if asked.line.is_some() {
-            lines = BTreeSet::from([asked.line]);
+        if query.line.is_some() {
+            lines = BTreeSet::from([query.line]);
         }
         let on_line = |line: Option<&str>| {
             let some: Vec<&Sent> = all
@@ -198,21 +198,21 @@ impl Model {
                 .copied()
                 .filter(|sent| sent.line.is_none() || sent.line.as_deref() == line)
                 .collect();
-            self.used_among(&some, cap, asked)
+            self.used_among(&some, cap, query)
         };
         lines.into_iter().map(on_line).max().unwrap_or(0)
     }
 
     /// When the cap has room again, assuming no further receipts; `None` if it has room now.
-    pub fn next_free(&self, cap: &ModelCap, asked: Asked<'_>) -> Option<Timestamp> {
-        let full = |now: Timestamp| self.used(cap, Asked { now, ..asked }) >= self.limit(cap);
-        if !full(asked.now) {
+    pub fn next_free(&self, cap: &ModelCap, query: CapQuery<'_>) -> Option<Timestamp> {
+        let full = |now: Timestamp| self.used(cap, CapQuery { now, ..query }) >= self.limit(cap);
+        if !full(query.now) {
             return None;
         }
         match cap.window {
             // Contacts only ever leave a rolling window while time goes on: halve the way to the answer.
             Span::Rolling(length_ms) => {
-                let (mut taken, mut free) = (asked.now.ms(), asked.now.ms() + length_ms + 60 * DAY_MS);
+                let (mut taken, mut free) = (query.now.ms(), query.now.ms() + length_ms + 60 * DAY_MS);
                 while free - taken > 1 {
                     let middle = taken + (free - taken) / 2;
                     match full(Timestamp::from_ms(middle)) {
@@ -224,7 +224,7 @@ impl Model {
             }
             // Day by day, at the first moment of each.
             _ => {
-                let mut day = self.zone().to_datetime(asked.now.to_jiff()).date();
+                let mut day = self.zone().to_datetime(query.now.to_jiff()).date();
                 loop {
                     day = day.tomorrow().ok()?;
                     let first = Timestamp::from(day.to_zoned(self.zone()).ok()?.timestamp());
@@ -252,7 +252,7 @@ impl Model {
     }
 
     pub fn limit(&self, cap: &ModelCap) -> u32 {
-        cap.limit + u32::from(self.flaw == Flaw::OneContactTooMany)
+        cap.limit + u32::from(self.flaw == Defect::OneContactTooMany)
     }
 
     fn fullest_of(&self, all: &[&Sent], window: Span) -> usize {
@@ -280,13 +280,13 @@ impl Model {
         }
     }
 
-    fn used_among(&self, all: &[&Sent], cap: &ModelCap, asked: Asked<'_>) -> u32 {
+    fn used_among(&self, all: &[&Sent], cap: &ModelCap, query: CapQuery<'_>) -> u32 {
         let used = match cap.window {
             Span::Rolling(length_ms) => {
-                all.iter().filter(|sent| self.span(sent).1.plus_ms(length_ms) > asked.now).count()
+                all.iter().filter(|sent| self.span(sent).1.plus_ms(length_ms) > query.now).count()
             }
             window => {
-                let asked = (asked.now, asked.now.plus_ms(asked.life_ms - 1));
+                let asked = (query.now, query.now.plus_ms(query.life_ms - 1));
                 let spans: Vec<BTreeSet<String>> =
                     all.iter().map(|sent| self.names(self.span(sent), window)).collect();
                 let holding = |name: &String| spans.iter().filter(|names| names.contains(name)).count();
@@ -299,16 +299,16 @@ impl Model {
     /// First and last moment at which it was, or may yet be, sent.
     fn span(&self, sent: &Sent) -> (Timestamp, Timestamp) {
         use ResponseKind::{Accepted, Clicked, Delivered, Ignored, Rejected, Seen};
-        let heard = |kinds: &[ResponseKind]| {
+        let receipt_time = |kinds: &[ResponseKind]| {
             let times = sent.receipts.iter().filter(|(kind, _)| kinds.contains(kind)).map(|(_, at)| *at);
             times.min().map(|at| at.max(sent.reserved_at))
         };
-        let by_receipt = heard(&[ResponseKind::Sent]);
-        let by_reading = heard(&[Delivered, Seen, Clicked, Accepted, Rejected, Ignored]);
+        let by_receipt = receipt_time(&[ResponseKind::Sent]);
+        let by_reading = receipt_time(&[Delivered, Seen, Clicked, Accepted, Rejected, Ignored]);
         let last = sent.expires_at.plus_ms(-1);
         match (by_receipt, by_reading) {
             (Some(at), other) => (at.min(other.unwrap_or(at)), at.min(other.unwrap_or(at))),
-            (None, Some(by)) if self.flaw == Flaw::TrustsTheTimeOfReading => (by, by),
+            (None, Some(by)) if self.flaw == Defect::TrustsTheTimeOfReading => (by, by),
             (None, Some(by)) => (sent.reserved_at, by.min(last)),
             (None, None) => (sent.reserved_at, last),
         }
@@ -316,9 +316,9 @@ impl Model {
 
     fn holds(&self, sent: &Sent) -> bool {
         use ResponseKind::{Accepted, Cancelled, Clicked, Delivered, Expired, Failed, Rejected, Seen};
-        let heard = |kinds: &[ResponseKind]| sent.receipts.iter().any(|(kind, _)| kinds.contains(kind));
-        let arrived = heard(&[Delivered, Seen, Clicked, Accepted, Rejected]);
-        arrived || !heard(&[Failed, Expired, Cancelled]) || self.flaw == Flaw::KeepsSlotsOfTheFailed
+        let has_receipt = |kinds: &[ResponseKind]| sent.receipts.iter().any(|(kind, _)| kinds.contains(kind));
+        let arrived = has_receipt(&[Delivered, Seen, Clicked, Accepted, Rejected]);
+        arrived || !has_receipt(&[Failed, Expired, Cancelled]) || self.flaw == Defect::KeepsSlotsOfTheFailed
     }
 
     /// The names of all days (weeks, ...) that a stretch of time touches. No day is shorter than the steps.
@@ -348,7 +348,7 @@ impl Model {
 
     fn zone(&self) -> TimeZone {
         match self.flaw {
-            Flaw::KnowsUtcOnly => TimeZone::UTC,
+            Defect::KnowsUtcOnly => TimeZone::UTC,
             _ => self.zone.clone(),
         }
     }

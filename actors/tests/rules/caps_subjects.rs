@@ -11,10 +11,10 @@ const LINES: [Option<&str>; 3] = [Some("mobile"), Some("fixed"), Some("broadband
 fn possible(subject: &mut Subject, lines: &[Option<&str>], channel: &str) -> usize {
     let mut sent = 0;
     for line in lines {
-        let mut question = request(channel, Direction::Outbound);
-        question.purpose = Some("marketing".into());
-        question.line = line.map(Into::into);
-        let decision = subject.ask(question);
+        let mut decision_request = request(channel, Direction::Outbound);
+        decision_request.purpose = Some("marketing".into());
+        decision_request.line = line.map(Into::into);
+        let decision = subject.decide_with(decision_request);
         assert_eq!(decision.line.as_deref(), *line);
         if let Some(contact) = decision.items.first().and_then(|item| item.contact_id.clone()) {
             subject.receipt(&contact, ResponseKind::Sent);

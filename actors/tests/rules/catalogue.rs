@@ -19,11 +19,11 @@ use std::sync::Arc;
 
 /// A stream of draws.
 #[derive(Clone)]
-pub struct Draw(u64);
+pub struct SeededRng(u64);
 
-impl Draw {
+impl SeededRng {
     pub fn seeded(seed: u64) -> Self {
-        Draw(seed)
+        SeededRng(seed)
     }
 
     fn next(&mut self) -> u64 {
@@ -37,7 +37,7 @@ impl Draw {
         self.next() % end
     }
 
-    pub fn chance(&mut self, percent: u64) -> bool {
+    pub fn happens_percent(&mut self, percent: u64) -> bool {
         self.below(100) < percent
     }
 
@@ -49,7 +49,7 @@ impl Draw {
 const PURPOSES: [&str; 6] = ["marketing", "marketing", "marketing", "telesales", "service", "regulatory"];
 const CHANNELS: [&str; 4] = ["app", "sms", "desk", "web"];
 
-pub fn playbook_text(draw: &mut Draw, offers: u64) -> String {
+pub fn playbook_text(rng: &mut SeededRng, offers: u64) -> String {
     let mut text = String::from(
         "tenant: {zone: Europe/Berlin, currency: EUR}\nkpi: {active: clv}\ntags:\n  \
          - {id: a0, type: int, basis: contract}\n  - {id: a1, type: int, max_age: 20d}\n  - {id: a2, type: int, private: true}\n  \
@@ -65,10 +65,10 @@ pub fn playbook_text(draw: &mut Draw, offers: u64) -> String {
     );
     text.push_str("offers:\n");
     for n in 0..offers {
-        offer(draw, n, offers, &mut text);
+        offer(rng, n, offers, &mut text);
     }
-    policy(draw, offers, &mut text);
-    treatments(draw, offers, &mut text);
+    policy(rng, offers, &mut text);
+    treatments(rng, offers, &mut text);
     text
 }
 
@@ -76,40 +76,42 @@ pub fn compiled(text: &str) -> Playbook {
     // Its rules may name a family that no offer was dealt.
     match compile_stored(&[("random.yaml".to_owned(), text.to_owned())], &Dictionary::default()) {
         Ok(compiled) => compiled.playbook,
-        Err(mistakes) => panic!("{}\n{text}", mistakes.iter().map(|m| format!("{m}\n")).collect::<String>()),
+        Err(diagnostics) => {
+            panic!("{}\n{text}", diagnostics.iter().map(|m| format!("{m}\n")).collect::<String>())
+        }
     }
 }
 
-fn offer(draw: &mut Draw, n: u64, offers: u64, text: &mut String) {
+fn offer(rng: &mut SeededRng, n: u64, offers: u64, text: &mut String) {
     write!(text, "  - {{id: o{n}").expect("text");
-    if draw.chance(70) {
-        write!(text, ", family: f{}", draw.below(offers.div_ceil(4).min(9))).expect("text");
+    if rng.happens_percent(70) {
+        write!(text, ", family: f{}", rng.below(offers.div_ceil(4).min(9))).expect("text");
     }
-    if draw.chance(70) {
-        write!(text, ", group: g{}", draw.below(3)).expect("text");
+    if rng.happens_percent(70) {
+        write!(text, ", group: g{}", rng.below(3)).expect("text");
     }
-    write!(text, ", owner: {}", draw.pick(&["own", "own", "partner:cafe", "partner:taxi"])).expect("text");
-    let kinds: &[&str] = match draw.chance(1) {
+    write!(text, ", owner: {}", rng.pick(&["own", "own", "partner:cafe", "partner:taxi"])).expect("text");
+    let kinds: &[&str] = match rng.happens_percent(1) {
         true => &["nothing"],
         false => &["offer", "offer", "service", "info", "survey", "retention"],
     };
-    write!(text, ", kind: {}", draw.pick(kinds)).expect("text");
-    write!(text, ", purpose: {}", draw.pick(&PURPOSES)).expect("text");
-    if draw.chance(20) {
-        text.push_str(draw.pick(&[
+    write!(text, ", kind: {}", rng.pick(kinds)).expect("text");
+    write!(text, ", purpose: {}", rng.pick(&PURPOSES)).expect("text");
+    if rng.happens_percent(20) {
+        text.push_str(rng.pick(&[
             ", valid: {from: 2026-11-11}",
             ", valid: {to: 2026-11-09}",
             ", valid: {from: 2026-01-01, to: 2027-01-01}",
             ", valid: {from: 2026-11-01, to: 2026-11-15}",
         ]));
     }
-    if draw.chance(20) {
+    if rng.happens_percent(20) {
         text.push_str(", campaign: xmas");
     }
-    if draw.chance(30) {
-        write!(text, ", channels: [{}, {}]", draw.pick(&CHANNELS), draw.pick(&["app", "ivr"])).expect("text");
+    if rng.happens_percent(30) {
+        write!(text, ", channels: [{}, {}]", rng.pick(&CHANNELS), rng.pick(&["app", "ivr"])).expect("text");
     }
-    let value = draw.pick(&[
+    let value = rng.pick(&[
         "10",
         "10",
         "25",
@@ -132,26 +134,26 @@ fn offer(draw: &mut Draw, n: u64, offers: u64, text: &mut String) {
         "c.price * 2 + c.volume",
     ]);
     write!(text, ", value: {{clv: \"{}\"}}", value.replace("missing_or_not", "n1 + 1")).expect("text");
-    write!(text, ", prior: {{default: {}", draw.pick(&["0.01", "0.03", "0.03", "0.5", "0.97", "0.000001"]))
+    write!(text, ", prior: {{default: {}", rng.pick(&["0.01", "0.03", "0.03", "0.5", "0.97", "0.000001"]))
         .expect("text");
-    text.push_str(draw.pick(&["}", "}", ", app: 0.2}", ", sms: 0.001, desk: 0.6}"]));
-    if draw.chance(25) {
-        write!(text, ", lever: {}", draw.pick(&["-100", "-50", "20", "900", "0"])).expect("text");
+    text.push_str(rng.pick(&["}", "}", ", app: 0.2}", ", sms: 0.001, desk: 0.6}"]));
+    if rng.happens_percent(25) {
+        write!(text, ", lever: {}", rng.pick(&["-100", "-50", "20", "900", "0"])).expect("text");
     }
-    let terms: Vec<String> = (0..draw.below(6)).map(|_| affinity(draw)).collect();
+    let terms: Vec<String> = (0..rng.below(6)).map(|_| affinity(rng)).collect();
     write!(text, ", affinity: [{}]", terms.join(", ")).expect("text");
     let mut rules = Vec::new();
     for layer in ["eligible", "applicable", "suitable"] {
-        if draw.chance(40) {
-            rules.push(format!("{layer}: \"{}\"", rule(draw, offers)));
+        if rng.happens_percent(40) {
+            rules.push(format!("{layer}: \"{}\"", rule(rng, offers)));
         }
     }
-    if draw.chance(33) {
-        extras(draw, n, text);
+    if rng.happens_percent(33) {
+        extras(rng, n, text);
     }
     // Draws of its own: those that follow stay as they are.
-    let mut apart = Draw::seeded(draw.clone().below(1 << 32));
-    if apart.chance(15) {
+    let mut apart = SeededRng::seeded(rng.clone().below(1 << 32));
+    if apart.happens_percent(15) {
         text.push_str(apart.pick(&[
             ", content: {app: {t: \"{{ t.n1 }}\"}, sms: {t: \"Hi. {{ t.b0 }}\"}}",
             ", content: {default: {t: \"{{ t.a0 }}\", u: \"{{ t.s0 }}\"}, sms: {t: \"{{ t.a0 | 'x' }}\"}}",
@@ -164,25 +166,25 @@ fn offer(draw: &mut Draw, n: u64, offers: u64, text: &mut String) {
 }
 
 /// What few offers declare: relations, places, triggers, volumes. Components come before their bundles.
-fn extras(draw: &mut Draw, n: u64, text: &mut String) {
-    match draw.below(12) {
+fn extras(rng: &mut SeededRng, n: u64, text: &mut String) {
+    match rng.below(12) {
         0 => text.push_str(", requires: [p1]"),
         1 => text.push_str(", excludes: [p2]"),
-        2 if n > 0 => write!(text, ", excludes: [o{}]", draw.below(n)).expect("text"),
-        3 if n > 0 => write!(text, ", follows: [o{}, p1]", draw.below(n)).expect("text"),
-        4 if n > 0 => write!(text, ", components: [o{}]", draw.below(n)).expect("text"),
+        2 if n > 0 => write!(text, ", excludes: [o{}]", rng.below(n)).expect("text"),
+        3 if n > 0 => write!(text, ", follows: [o{}, p1]", rng.below(n)).expect("text"),
+        4 if n > 0 => write!(text, ", components: [o{}]", rng.below(n)).expect("text"),
         5 => text.push_str(", place: {lat: 52.5, lon: 13.4, within_m: 2000}"),
-        6 => write!(text, ", trigger: {{at: t.d0, lives: {}}}", draw.pick(&["5d", "60d"])).expect("text"),
+        6 => write!(text, ", trigger: {{at: t.d0, lives: {}}}", rng.pick(&["5d", "60d"])).expect("text"),
         7..=9 => text.push_str(", price_plan: own"),
         10 => text.push_str(", use_case: wave"),
-        _ => text.push_str(draw.pick(&[", volume: 4", ", hours: [{days: [tue], local: [\"10:00-18:00\"]}]"])),
+        _ => text.push_str(rng.pick(&[", volume: 4", ", hours: [{days: [tue], local: [\"10:00-18:00\"]}]"])),
     }
 }
 
-fn affinity(draw: &mut Draw) -> String {
-    let weight = draw.pick(&["0.5", "-0.5", "1.25", "2", "-3", "0", "0.1", "40", "-40", "1000", "-1000"]);
-    if draw.chance(40) {
-        let equals = draw.pick(&[
+fn affinity(rng: &mut SeededRng) -> String {
+    let weight = rng.pick(&["0.5", "-0.5", "1.25", "2", "-3", "0", "0.1", "40", "-40", "1000", "-1000"]);
+    if rng.happens_percent(40) {
+        let equals = rng.pick(&[
             "tag: e0, equals: x",
             "tag: e0, equals: y",
             "tag: e1, equals: v",
@@ -196,8 +198,8 @@ fn affinity(draw: &mut Draw) -> String {
         ]);
         return format!("{{{equals}, weight: {weight}}}");
     }
-    let tag = draw.pick(&["a0", "a1", "a2", "n0", "n1", "n2"]);
-    let curve = draw.pick(&[
+    let tag = rng.pick(&["a0", "a1", "a2", "n0", "n1", "n2"]);
+    let curve = rng.pick(&[
         "center: 3, scale: 2",
         "center: 3, scale: 2",
         "center: 0, scale: 1",
@@ -209,10 +211,10 @@ fn affinity(draw: &mut Draw) -> String {
     format!("{{tag: {tag}, weight: {weight}, {curve}}}")
 }
 
-fn rule(draw: &mut Draw, offers: u64) -> String {
-    let parts: Vec<String> = (0..1 + draw.below(3)).map(|_| condition(draw, offers)).collect();
+fn rule(rng: &mut SeededRng, offers: u64) -> String {
+    let parts: Vec<String> = (0..1 + rng.below(3)).map(|_| condition(rng, offers)).collect();
     // Draws of its own: those that follow stay as they are.
-    let mut apart = Draw::seeded(draw.clone().below(1 << 32));
+    let mut apart = SeededRng::seeded(rng.clone().below(1 << 32));
     let audiences = [
         "in_audience('vip')",
         "!in_audience('vip')",
@@ -220,18 +222,18 @@ fn rule(draw: &mut Draw, offers: u64) -> String {
         "!in_audience('low')",
         "in_audience('either')",
     ];
-    let audience = apart.chance(12).then(|| apart.pick(&audiences).to_owned());
+    let audience = apart.happens_percent(12).then(|| apart.pick(&audiences).to_owned());
     parts.into_iter().chain(audience).collect::<Vec<_>>().join(" && ")
 }
 
-fn condition(draw: &mut Draw, offers: u64) -> String {
-    let sign = draw.pick(&["<", "<=", ">", ">=", "==", "!="]);
-    match draw.below(12) {
-        0..=2 => format!("t.{} {sign} {}", draw.pick(&["a0", "a1", "a2"]), draw.below(6)),
-        3..=4 => format!("t.{} {sign} {}.5", draw.pick(&["n0", "n1", "a0"]), draw.below(6)),
-        5 => format!("{} {sign} t.{}", draw.below(6), draw.pick(&["n2", "a1"])),
-        6 => format!("c.offer != 'o{}'", draw.below(offers)),
-        _ => draw
+fn condition(rng: &mut SeededRng, offers: u64) -> String {
+    let sign = rng.pick(&["<", "<=", ">", ">=", "==", "!="]);
+    match rng.below(12) {
+        0..=2 => format!("t.{} {sign} {}", rng.pick(&["a0", "a1", "a2"]), rng.below(6)),
+        3..=4 => format!("t.{} {sign} {}.5", rng.pick(&["n0", "n1", "a0"]), rng.below(6)),
+        5 => format!("{} {sign} t.{}", rng.below(6), rng.pick(&["n2", "a1"])),
+        6 => format!("c.offer != 'o{}'", rng.below(offers)),
+        _ => rng
             .pick(&[
                 "t.e0 == 'x'",
                 "t.e0 != 'x'",
@@ -273,13 +275,13 @@ fn condition(draw: &mut Draw, offers: u64) -> String {
     }
 }
 
-fn policy(draw: &mut Draw, offers: u64, text: &mut String) {
+fn policy(rng: &mut SeededRng, offers: u64, text: &mut String) {
     text.push_str("context_weights:\n  - {when: \"c.place == 'shop'\", weight: 10}\n");
-    for _ in 0..draw.below(4) {
-        let when = draw.pick(&["c.place == 'shop'", "t.b0", "t.a0 > 2", "c.channel == 'sms'", "true"]);
-        let weight = draw.pick(&["-100", "-100", "-60", "30", "1000"]);
-        let scope = match draw.below(4) {
-            0 => format!(", offer: o{}", draw.below(offers)),
+    for _ in 0..rng.below(4) {
+        let when = rng.pick(&["c.place == 'shop'", "t.b0", "t.a0 > 2", "c.channel == 'sms'", "true"]);
+        let weight = rng.pick(&["-100", "-100", "-60", "30", "1000"]);
+        let scope = match rng.below(4) {
+            0 => format!(", offer: o{}", rng.below(offers)),
             1 if text.contains("group: g1") => ", group: g1".to_owned(),
             2 if text.contains("family: f0") => ", family: f0".to_owned(),
             _ => String::new(),
@@ -287,8 +289,8 @@ fn policy(draw: &mut Draw, offers: u64, text: &mut String) {
         writeln!(text, "  - {{when: \"{when}\"{scope}, weight: {weight}}}").expect("text");
     }
     text.push_str("caps:\n  - {id: never, match: \"false\", limit: 1, window: {calendar: day}}\n");
-    for n in 0..draw.below(4) {
-        let matches = draw.pick(&[
+    for n in 0..rng.below(4) {
+        let matches = rng.pick(&[
             "c.purpose == 'marketing'",
             "c.purpose != 'service'",
             "c.family == 'f1'",
@@ -303,20 +305,20 @@ fn policy(draw: &mut Draw, offers: u64, text: &mut String) {
             "c.offer < 'o3'",
             "c.family == c.group",
         ]);
-        let window = draw.pick(&["calendar: month", "calendar: day", "rolling: 7d", "rolling: 36h"]);
-        let counts = draw.pick(&["reserved", "shown"]);
-        let limit = draw.below(5);
-        let reserve = draw.pick(&["", "", ", reserve: 3", ", reserve: 100"]);
+        let window = rng.pick(&["calendar: month", "calendar: day", "rolling: 7d", "rolling: 36h"]);
+        let counts = rng.pick(&["reserved", "shown"]);
+        let limit = rng.below(5);
+        let reserve = rng.pick(&["", "", ", reserve: 3", ", reserve: 100"]);
         writeln!(
             text,
             "  - {{id: cap{n}, match: \"{matches}\", limit: {limit}, window: {{{window}}}, counts: {counts}{reserve}}}"
         )
         .expect("text");
     }
-    if draw.chance(40) {
-        let matches = draw.pick(&["c.group == 'g1'", "true", "c.offer == 'o2'"]);
-        let counts = draw.pick(&["reserved", "shown"]);
-        let reserve = draw.pick(&["", ", reserve: 3"]);
+    if rng.happens_percent(40) {
+        let matches = rng.pick(&["c.group == 'g1'", "true", "c.offer == 'o2'"]);
+        let counts = rng.pick(&["reserved", "shown"]);
+        let reserve = rng.pick(&["", ", reserve: 3"]);
         writeln!(
             text,
             "  - {{id: total, match: \"{matches}\", subject: offer_total, limit: 1000, counts: {counts}{reserve}}}"
@@ -324,60 +326,60 @@ fn policy(draw: &mut Draw, offers: u64, text: &mut String) {
         .expect("text");
     }
     text.push_str("suppress:\n  - {on: rejected, count: 1, scope: offer, then: forever}\n");
-    for _ in 0..draw.below(3) {
-        let on = draw.pick(&["rejected", "ignored", "clicked", "accepted"]);
-        let scope = draw.pick(&["offer", "family", "group", "partner", "all"]);
-        let then = draw.pick(&["forever", "suppress for 3d", "suppress for 30d"]);
-        let channels = draw.pick(&["", ", channels: [app]", ", channels: [sms, desk]"]);
+    for _ in 0..rng.below(3) {
+        let on = rng.pick(&["rejected", "ignored", "clicked", "accepted"]);
+        let scope = rng.pick(&["offer", "family", "group", "partner", "all"]);
+        let then = rng.pick(&["forever", "suppress for 3d", "suppress for 30d"]);
+        let channels = rng.pick(&["", ", channels: [app]", ", channels: [sms, desk]"]);
         writeln!(text, "  - {{on: {on}, count: 1, scope: {scope}, then: {then}{channels}}}").expect("text");
     }
-    if draw.chance(40) {
-        let matches = draw.pick(&["c.purpose == 'marketing'", "c.family == 'f1'", "t.a1 > 2", "true"]);
+    if rng.happens_percent(40) {
+        let matches = rng.pick(&["c.purpose == 'marketing'", "c.family == 'f1'", "t.a1 > 2", "true"]);
         writeln!(text, "quiet_hours: [{{match: \"{matches}\", local: [\"00:00-14:00\"], on_hit: defer}}]")
             .expect("text");
     }
-    let exclusive = draw.chance(40);
+    let exclusive = rng.happens_percent(40);
     writeln!(
         text,
         "calendar: [{{id: xmas, segment: \"t.a0 > 1\", from: 2026-11-01, to: 2026-11-20, exclusive: {exclusive}}}]"
     )
     .expect("text");
     // Draws of its own: those that follow stay as they are.
-    let mut apart = Draw::seeded(draw.clone().below(1 << 32));
+    let mut apart = SeededRng::seeded(rng.clone().below(1 << 32));
     if apart.below(4) == 0 {
         let channel = apart.pick(&CHANNELS);
         writeln!(text, "off_limits: {{match: \"c.channel == '{channel}'\", for: 1h}}").expect("text");
     }
-    writeln!(text, "explore: {{start: {0}, steady: {0}, ramp: 1d}}", draw.pick(&["0", "0.5"])).expect("text");
-    writeln!(text, "family_max: {}", 1 + draw.below(4)).expect("text");
+    writeln!(text, "explore: {{start: {0}, steady: {0}, ramp: 1d}}", rng.pick(&["0", "0.5"])).expect("text");
+    writeln!(text, "family_max: {}", 1 + rng.below(4)).expect("text");
     text.push_str("fit: [{usage: t.n0, min: 0.5, max: 2}]\n");
 }
 
 /// Who is treated otherwise: control groups, experiments, pauses, a total, a plan of one's own.
-fn treatments(draw: &mut Draw, offers: u64, text: &mut String) {
-    let share = draw.pick(&["0", "0", "0.3", "1"]);
-    let held_out = draw.pick(&[
+fn treatments(rng: &mut SeededRng, offers: u64, text: &mut String) {
+    let share = rng.pick(&["0", "0", "0.3", "1"]);
+    let held_out = rng.pick(&[
         "c.group == 'g1'",
         "c.offer in ['o1', 'o2']",
         "c.purpose == 'telesales'",
         "c.kind != 'info'",
     ]);
-    let share_of_some = draw.pick(&["0", "0", "0.4", "1"]);
+    let share_of_some = rng.pick(&["0", "0", "0.4", "1"]);
     writeln!(
         text,
         "holdouts: [{{id: all, share: {share}, salt: s}}, {{id: some, share: {share_of_some}, salt: t, match: \"{held_out}\"}}]"
     )
     .expect("text");
-    if draw.chance(50) {
-        let explore = draw.pick(&["", ", explore: 1", ", explore: 0"]);
-        let list = match draw.chance(50) {
-            true => format!(", list: [o{}, o{}]", draw.below(offers), draw.below(offers)),
+    if rng.happens_percent(50) {
+        let explore = rng.pick(&["", ", explore: 1", ", explore: 0"]);
+        let list = match rng.happens_percent(50) {
+            true => format!(", list: [o{}, o{}]", rng.below(offers), rng.below(offers)),
             false => String::new(),
         };
-        let percent = draw.pick(&["-100", "-50", "30", "5000"]);
-        let levers = match draw.below(4) {
+        let percent = rng.pick(&["-100", "-50", "30", "5000"]);
+        let levers = match rng.below(4) {
             0 => format!(", levers: [{{lever: {percent}}}]"),
-            1 => format!(", levers: [{{offer: o{}, lever: {percent}}}, {{lever: -20}}]", draw.below(offers)),
+            1 => format!(", levers: [{{offer: o{}, lever: {percent}}}, {{lever: -20}}]", rng.below(offers)),
             2 if text.contains("group: g1") => format!(", levers: [{{group: g1, lever: {percent}}}]"),
             _ => String::new(),
         };
@@ -387,24 +389,24 @@ fn treatments(draw: &mut Draw, offers: u64, text: &mut String) {
         )
         .expect("text");
     }
-    if draw.chance(40) {
-        let when = draw.pick(&["t.b0", "t.a0 > 3", "owns('p1')", "t.n1 < 1"]);
+    if rng.happens_percent(40) {
+        let when = rng.pick(&["t.b0", "t.a0 > 3", "owns('p1')", "t.n1 < 1"]);
         writeln!(
             text,
             "pauses: [{{id: rest, when: \"{when}\", purposes: [{}]}}]",
-            draw.pick(&["marketing", "telesales", "service"])
+            rng.pick(&["marketing", "telesales", "service"])
         )
         .expect("text");
     }
     writeln!(
         text,
         "use_cases: [{{id: wave, {}}}]",
-        draw.pick(&["stage: draft", "stage: pilot, share: 0.2", "stage: scale, share: 0.6"])
+        rng.pick(&["stage: draft", "stage: pilot, share: 0.2", "stage: scale, share: 0.6"])
     )
     .expect("text");
-    let volume = draw.pick(&["t.n0", "(t.n0 + t.n1) / 2", "t.a0 / t.a1", "7 - t.n2"]);
-    let price = draw.pick(&["3 + 2 * c.volume", "t.n2 * c.volume", "9.99", "c.volume / (t.a0 - 3)"]);
-    let outside = draw.pick(&["refuse", "clamp"]);
+    let volume = rng.pick(&["t.n0", "(t.n0 + t.n1) / 2", "t.a0 / t.a1", "7 - t.n2"]);
+    let price = rng.pick(&["3 + 2 * c.volume", "t.n2 * c.volume", "9.99", "c.volume / (t.a0 - 3)"]);
+    let outside = rng.pick(&["refuse", "clamp"]);
     writeln!(
         text,
         "price_plans: [{{id: own, unit: GB, lasts: 30d, volume: {{formula: \"{volume}\", step: 0.5, min: 1.5, max: 3, outside: {outside}}}, price: {{formula: \"{price}\", min: 4.99}}}}]"
@@ -413,17 +415,17 @@ fn treatments(draw: &mut Draw, offers: u64, text: &mut String) {
 }
 
 /// The remaining units of the global cap `total` passed to a turn: a few, or no entry.
-pub fn left(draw: &mut Draw) -> Vec<UnitsLeft> {
-    match draw.chance(40) {
-        true => vec![UnitsLeft { name: "total@".into(), units: draw.below(3) as u32 }],
+pub fn units_left(rng: &mut SeededRng) -> Vec<UnitsLeft> {
+    match rng.happens_percent(40) {
+        true => vec![UnitsLeft { name: "total@".into(), units: rng.below(3) as u32 }],
         false => Vec::new(),
     }
 }
 
 /// Somebody decides something by hand.
-fn override_something(draw: &mut Draw, subject: &mut Subject, offer: Name) {
-    let action = if draw.chance(60) { OverrideAction::Pin } else { OverrideAction::Block };
-    let expires_at = subject.now.plus_ms((1 + draw.below(72) as i64) * HOUR_MS);
+fn override_something(rng: &mut SeededRng, subject: &mut Subject, offer: Name) {
+    let action = if rng.happens_percent(60) { OverrideAction::Pin } else { OverrideAction::Block };
+    let expires_at = subject.now.plus_ms((1 + rng.below(72) as i64) * HOUR_MS);
     let (reason, by) = ("because".into(), "desk".into());
     subject.apply(&Command::PutOverride(Override { offer, action, reason, by, at: subject.now, expires_at }));
 }
@@ -446,53 +448,53 @@ fn let_a_basis_run_out(subject: &mut Subject) {
 }
 
 /// A customer with a past.
-pub fn customer(draw: &mut Draw, name: u64, playbook: &Arc<Playbook>) -> Subject {
+pub fn customer(rng: &mut SeededRng, name: u64, playbook: &Arc<Playbook>) -> Subject {
     let mut subject = Subject::named(&format!("customer {name}"), Arc::clone(playbook));
     for purpose in ["marketing", "telesales", "profiling"] {
-        if draw.chance(80) {
-            subject.consent(purpose, draw.pick(&["any", "any", "any", "app"]), ConsentState::Granted);
+        if rng.happens_percent(80) {
+            subject.consent(purpose, rng.pick(&["any", "any", "any", "app"]), ConsentState::Granted);
         }
     }
     for product in ["p1", "p2"] {
-        if draw.chance(40) {
+        if rng.happens_percent(40) {
             subject.event("bought", &[("what", Value::Text(product.into()))]);
         }
     }
     subject.consent("enrichment", "any", ConsentState::Granted);
     for _ in 0..3 {
-        let set = tags(draw);
-        let as_of = Some(subject.now.plus_ms(-(draw.below(40) as i64) * DAY_MS));
+        let set = tags(rng);
+        let as_of = Some(subject.now.plus_ms(-(rng.below(40) as i64) * DAY_MS));
         subject.apply(&Command::PatchTags(TagPatch { source: "test".into(), as_of, set, unset: vec![] }));
     }
-    if draw.chance(30) {
+    if rng.happens_percent(30) {
         let_a_basis_run_out(&mut subject);
     }
-    if draw.chance(25) {
-        let offer = draw.below(playbook.offers.len() as u64) as usize;
-        override_something(draw, &mut subject, playbook.offers[offer].id.clone());
+    if rng.happens_percent(25) {
+        let offer = rng.below(playbook.offers.len() as u64) as usize;
+        override_something(rng, &mut subject, playbook.offers[offer].id.clone());
     }
     // Draws of its own: those that follow stay as they are.
-    let mut apart = Draw::seeded(draw.clone().below(1 << 32));
-    if apart.chance(25) {
+    let mut apart = SeededRng::seeded(rng.clone().below(1 << 32));
+    if apart.happens_percent(25) {
         subject.active.holds = Arc::new(holds(&mut apart, playbook));
     }
-    if apart.chance(50) {
+    if apart.happens_percent(50) {
         subject.apply(&crate::audiences::join("vip", 1));
     }
-    subject.left = left(draw);
+    subject.left = units_left(rng);
     subject
 }
 
 /// Some sending is stopped by hand.
-fn holds(draw: &mut Draw, playbook: &Playbook) -> Holds {
-    let offer = &playbook.offers[draw.below(playbook.offers.len() as u64) as usize].id;
-    let (scope, subject) = match draw.below(5) {
+fn holds(rng: &mut SeededRng, playbook: &Playbook) -> Holds {
+    let offer = &playbook.offers[rng.below(playbook.offers.len() as u64) as usize].id;
+    let (scope, subject) = match rng.below(5) {
         0 => (HoldScope::All, "".into()),
-        1 => (HoldScope::Channel, draw.pick(&CHANNELS).into()),
+        1 => (HoldScope::Channel, rng.pick(&CHANNELS).into()),
         2 => (HoldScope::Campaign, "xmas".into()),
         _ => (HoldScope::Offer, Name::clone(offer)),
     };
-    let of_marketing = scope == HoldScope::All && draw.chance(50);
+    let of_marketing = scope == HoldScope::All && rng.happens_percent(50);
     Holds::new(vec![Hold {
         scope,
         subject,
@@ -505,76 +507,76 @@ fn holds(draw: &mut Draw, playbook: &Playbook) -> Holds {
     }])
 }
 
-fn tags(draw: &mut Draw) -> Vec<(String, Value)> {
+fn tags(rng: &mut SeededRng) -> Vec<(String, Value)> {
     let mut set = Vec::new();
-    let mut put = |draw: &mut Draw, tag: &str, value: Value| {
-        if draw.chance(45) {
+    let mut put = |draw: &mut SeededRng, tag: &str, value: Value| {
+        if draw.happens_percent(45) {
             set.push((tag.to_owned(), value));
         }
     };
     for tag in ["a0", "a1", "a2"] {
-        let value = if draw.chance(3) { i64::MAX } else { draw.below(7) as i64 };
-        put(draw, tag, Value::Int(value));
+        let value = if rng.happens_percent(3) { i64::MAX } else { rng.below(7) as i64 };
+        put(rng, tag, Value::Int(value));
     }
     for tag in ["n0", "n1", "n2"] {
-        let value = if draw.chance(3) { 1.5e308 } else { draw.below(14) as f64 / 2.0 - 0.5 };
-        put(draw, tag, Value::Number(value));
+        let value = if rng.happens_percent(3) { 1.5e308 } else { rng.below(14) as f64 / 2.0 - 0.5 };
+        put(rng, tag, Value::Number(value));
     }
     let text = |text: &str| Value::Text(text.to_owned());
     let (e0, e1, s0) =
-        (draw.pick(&["x", "y", "z"]), draw.pick(&["u", "v"]), draw.pick(&["red", "blue", "pink"]));
-    put(draw, "e0", text(e0));
-    put(draw, "e1", text(e1));
-    put(draw, "s0", text(s0));
-    let (b0, b1) = (draw.chance(50), draw.chance(50));
-    put(draw, "b0", Value::Bool(b0));
-    put(draw, "b1", Value::Bool(b1));
-    let d0 = draw.pick(&["2026-11-01T00:00:00Z", "2026-10-01T00:00:00Z", "2027-01-01T00:00:00Z"]);
-    put(draw, "d0", text(d0));
-    put(draw, "d1", text("2026-10-20T00:00:00Z"));
+        (rng.pick(&["x", "y", "z"]), rng.pick(&["u", "v"]), rng.pick(&["red", "blue", "pink"]));
+    put(rng, "e0", text(e0));
+    put(rng, "e1", text(e1));
+    put(rng, "s0", text(s0));
+    let (b0, b1) = (rng.happens_percent(50), rng.happens_percent(50));
+    put(rng, "b0", Value::Bool(b0));
+    put(rng, "b1", Value::Bool(b1));
+    let d0 = rng.pick(&["2026-11-01T00:00:00Z", "2026-10-01T00:00:00Z", "2027-01-01T00:00:00Z"]);
+    put(rng, "d0", text(d0));
+    put(rng, "d1", text("2026-10-20T00:00:00Z"));
     set
 }
 
-pub fn question(draw: &mut Draw) -> DecisionRequest {
-    let direction = if draw.chance(50) { Direction::Inbound } else { Direction::Outbound };
+pub fn random_request(rng: &mut SeededRng) -> DecisionRequest {
+    let direction = if rng.happens_percent(50) { Direction::Inbound } else { Direction::Outbound };
     let mut context = BTreeMap::new();
-    if draw.chance(40) {
+    if rng.happens_percent(40) {
         let degrees = |lat, lon| {
             let fields = [("lat", lat), ("lon", lon)];
             Value::Map(fields.map(|(name, value)| (name.to_owned(), Value::Number(value))).into())
         };
-        let place = match draw.below(4) {
+        let place = match rng.below(4) {
             0 => degrees(52.5, 13.41),
             1 => degrees(48.1, 11.5),
-            _ => Value::Text(draw.pick(&["shop", "home"]).to_owned()),
+            _ => Value::Text(rng.pick(&["shop", "home"]).to_owned()),
         };
         context.insert("place".to_owned(), place);
     }
     // Draws of its own: those that follow stay as they are.
-    let mut apart = Draw::seeded(draw.clone().below(1 << 32));
-    let some = |draw: &mut Draw| (0..5).map(|_| format!("o{}", draw.below(40)).into()).collect();
-    let about = apart.chance(12).then(|| match apart.chance(70) {
+    let mut apart = SeededRng::seeded(rng.clone().below(1 << 32));
+    let some = |draw: &mut SeededRng| (0..5).map(|_| format!("o{}", draw.below(40)).into()).collect();
+    let about = apart.happens_percent(12).then(|| match apart.happens_percent(70) {
         true => OfferFilter::Offers(some(&mut apart)),
         false => OfferFilter::UseCase("wave".into()),
     });
     DecisionRequest {
         offer_filter: about,
-        purpose: draw.chance(15).then(|| draw.pick(&PURPOSES).into()),
+        purpose: rng.happens_percent(15).then(|| rng.pick(&PURPOSES).into()),
         context: Value::Map(context.into()),
-        limit: 1 + draw.below(13) as usize,
-        ..request(draw.pick(&CHANNELS), direction)
+        limit: 1 + rng.below(13) as usize,
+        ..request(rng.pick(&CHANNELS), direction)
     }
 }
 
 /// Asks, lets time pass, and answers something.
-pub fn live_on(draw: &mut Draw, subject: &mut Subject, request: DecisionRequest) {
-    let decision = subject.ask(request);
-    if let Some(item) = decision.items.get(draw.below(3) as usize)
-        && draw.chance(60)
+pub fn advance_history(rng: &mut SeededRng, subject: &mut Subject, request: DecisionRequest) {
+    let decision = subject.decide_with(request);
+    if let Some(item) = decision.items.get(rng.below(3) as usize)
+        && rng.happens_percent(60)
     {
         let kind =
             [ResponseKind::Rejected, ResponseKind::Ignored, ResponseKind::Clicked, ResponseKind::Accepted]
-                [draw.below(4) as usize];
+                [rng.below(4) as usize];
         subject.respond(engine::command::respond::Response {
             decision_id: Some(decision.decision_id.clone()),
             offer: Some(item.offer.to_string()),
@@ -582,8 +584,8 @@ pub fn live_on(draw: &mut Draw, subject: &mut Subject, request: DecisionRequest)
             ..response(kind)
         });
     }
-    if draw.chance(20) {
-        let set = tags(draw);
+    if rng.happens_percent(20) {
+        let set = tags(rng);
         subject.apply(&Command::PatchTags(TagPatch {
             source: "test".into(),
             as_of: Some(subject.now),
@@ -591,15 +593,15 @@ pub fn live_on(draw: &mut Draw, subject: &mut Subject, request: DecisionRequest)
             unset: vec![],
         }));
     }
-    if let Some(item) = decision.items.get(draw.below(6) as usize)
-        && draw.chance(25)
+    if let Some(item) = decision.items.get(rng.below(6) as usize)
+        && rng.happens_percent(25)
     {
-        override_something(draw, subject, item.offer.clone());
+        override_something(rng, subject, item.offer.clone());
     }
     if let Some(item) = decision.items.first()
-        && draw.chance(40)
+        && rng.happens_percent(40)
     {
-        let kind = [ResponseKind::Sent, ResponseKind::Seen][draw.below(2) as usize];
+        let kind = [ResponseKind::Sent, ResponseKind::Seen][rng.below(2) as usize];
         subject.respond(engine::command::respond::Response {
             decision_id: Some(decision.decision_id.clone()),
             offer: Some(item.offer.to_string()),
@@ -607,6 +609,6 @@ pub fn live_on(draw: &mut Draw, subject: &mut Subject, request: DecisionRequest)
             ..response(kind)
         });
     }
-    subject.left = left(draw);
-    subject.wait([HOUR_MS / 7, 5 * HOUR_MS, DAY_MS][draw.below(3) as usize]);
+    subject.left = units_left(rng);
+    subject.wait([HOUR_MS / 7, 5 * HOUR_MS, DAY_MS][rng.below(3) as usize]);
 }

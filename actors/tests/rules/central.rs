@@ -25,7 +25,7 @@ fn world(model: &str, purpose: &str, explore: f64) -> PlaybookState {
     PlaybookState::new(playbook_of(&text), BEGINNING)
 }
 
-fn somebody(n: usize, active: &PlaybookState) -> Subject {
+fn new_subject(n: usize, active: &PlaybookState) -> Subject {
     let mut subject = Subject::named(&format!("c{n}"), Arc::clone(&active.playbook));
     subject.active = active.clone();
     subject.consent_all();
@@ -33,14 +33,14 @@ fn somebody(n: usize, active: &PlaybookState) -> Subject {
 }
 
 /// Histories of customers who take an offer with the first chance, and with the second when they got one the time before.
-fn play(active: &PlaybookState, customers: usize, chances: [f64; 2]) -> Vec<Vec<OutboundDecision>> {
+fn play(active: &PlaybookState, customers: usize, probabilities: [f64; 2]) -> Vec<Vec<OutboundDecision>> {
     let history = |n| {
-        let (mut subject, mut is_tired) = (somebody(n, active), false);
+        let (mut subject, mut is_tired) = (new_subject(n, active), false);
         let step = |step: usize| {
             subject.wait(4 * DAY_MS);
             let sent = subject.decide("sms", Direction::Outbound).items.pop();
             let accepted =
-                sent.iter().filter(|_| draw("takes", n * 100 + step) < chances[usize::from(is_tired)]);
+                sent.iter().filter(|_| draw("takes", n * 100 + step) < probabilities[usize::from(is_tired)]);
             let accepted: Vec<_> = accepted.map(|item| item.offer.clone()).collect();
             is_tired = sent.is_some();
             if let Some(contact) = sent.and_then(|item| item.contact_id) {
@@ -59,8 +59,8 @@ fn play(active: &PlaybookState, customers: usize, chances: [f64; 2]) -> Vec<Vec<
     (0..customers).map(history).collect()
 }
 
-fn taught(chances: [f64; 2]) -> PlaybookState {
-    let histories = play(&world("central", "marketing", 0.6), 200, chances);
+fn trained(probabilities: [f64; 2]) -> PlaybookState {
+    let histories = play(&world("central", "marketing", 0.6), 200, probabilities);
     let pairs = histories.iter().flat_map(|own| own.windows(2)).map(|two| (&two[0], Some(&two[1])));
     let upper =
         UpperTiers { central: CentralPolicy::train(pairs.collect(), BEGINNING), ..UpperTiers::default() };
@@ -70,17 +70,17 @@ fn taught(chances: [f64; 2]) -> PlaybookState {
 
 #[test]
 #[ignore = "needs --long"]
-fn who_tires_is_left_in_peace_and_buys_more() {
+fn fatigued_customer_is_contacted_less_and_buys_more() {
     let (chances, greedy) = ([0.6, 0.03], world("auto", "marketing", 0.0));
-    let central = taught(chances);
+    let central = trained(chances);
     let brought = |active: &PlaybookState| {
-        play(active, 20, chances).iter().flatten().map(|one| one.reward).sum::<f64>()
+        play(active, 20, chances).iter().flatten().map(|occasion| occasion.reward).sum::<f64>()
     };
     let (ours, without) = (brought(&central), brought(&central.clone().with_fault(TierFault::Broken)));
     assert!(ours > 3.0 * without, "{ours} beside {without}");
 
     // So many contacts that the log keeps only what was found in them.
-    let mut subject = somebody(0, &greedy);
+    let mut subject = new_subject(0, &greedy);
     for _ in 0..20 {
         subject.decide("sms", Direction::Outbound);
     }
@@ -95,10 +95,10 @@ fn who_tires_is_left_in_peace_and_buys_more() {
 
 #[test]
 #[ignore = "needs --long"]
-fn where_nobody_tires_the_policy_gets_no_say() {
-    let priors = taught([0.2, 0.2]).priors;
+fn policy_does_not_decide_without_fatigue() {
+    let priors = trained([0.2, 0.2]).priors;
     assert!(priors.central().is_none());
-    assert_eq!(priors.fallback().map(|one| one.text()).as_deref(), Some("central is drifting"));
+    assert_eq!(priors.fallback().map(|fallback| fallback.text()).as_deref(), Some("central is drifting"));
 }
 
 #[test]
@@ -106,7 +106,7 @@ fn silence_is_explored_at_the_stated_rate_and_only_for_outbound_marketing() {
     let check = |model: &str, purpose: &str, direction: Direction, expected: f64| {
         let active = world(model, purpose, 0.5);
         let items: Vec<_> =
-            (0..300).flat_map(|n| somebody(n, &active).decide("sms", direction).items).collect();
+            (0..300).flat_map(|n| new_subject(n, &active).decide("sms", direction).items).collect();
         assert!(items.iter().all(|item| item.shown_probability == expected));
         assert!((items.len() as f64 / 300.0 - expected).abs() <= (1.0 - expected) / 3.0, "{}", items.len());
     };

@@ -3,7 +3,7 @@
 use crate::answers::playbook_with;
 use crate::delivery::to_deliver;
 use crate::fixture::Subject;
-use crate::journeys::pass;
+use crate::journeys::advance_time;
 use engine::command::Command;
 use engine::command::dispatch_report::{DispatchReport, DispatchResult};
 use engine::command::outcome::Outcome;
@@ -58,7 +58,7 @@ fn check_cancelled(ann: &mut Subject, message: &OutboundMessage, code: &str) {
 }
 
 #[test]
-fn an_offer_that_another_playbook_takes_back_does_not_leave() {
+fn offer_withdrawn_by_a_new_playbook_is_not_sent() {
     let check = |playbook: Arc<Playbook>, code: &str| {
         let mut ann = ann();
         let outcome = ann.apply(&Command::Decide(Box::new(to_deliver("sms"))));
@@ -85,7 +85,7 @@ fn an_offer_that_another_playbook_takes_back_does_not_leave() {
 }
 
 #[test]
-fn what_a_rule_can_not_read_at_the_dispatch_holds_nothing_back() {
+fn input_unavailable_at_dispatch_blocks_nothing() {
     let rule = "rules: {eligible: \"has(c.place) || t.age >= 60\"}";
     let mut ann = ann();
     let outcome = ann.apply(&Command::Decide(Box::new(to_deliver("sms"))));
@@ -133,9 +133,9 @@ fn an_offer_of_a_journey_is_sent_again_once_the_journey_is_back() {
     let mut ann = Subject::consenting(stage("scale"));
     ann.event("usage", &[("mb", Value::Int(1))]);
     ann.active.playbook = stage("draft");
-    pass(&mut ann, 3 * DAY_MS);
+    advance_time(&mut ann, 3 * DAY_MS);
     assert_eq!(ann.customer().contacts.iter().count(), 0);
     ann.active.playbook = stage("scale");
-    pass(&mut ann, DAY_MS);
+    advance_time(&mut ann, DAY_MS);
     assert_eq!(ann.customer().contacts.iter().count(), 1);
 }

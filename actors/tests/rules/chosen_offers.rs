@@ -32,43 +32,45 @@ fn aged(age: i64) -> Subject {
     ann
 }
 
-fn about(offers: &[&str]) -> DecisionRequest {
+fn request_for(offers: &[&str]) -> DecisionRequest {
     let offers = offers.iter().map(|id| (*id).into()).collect();
     DecisionRequest { offer_filter: Some(OfferFilter::Offers(offers)), ..to_deliver("sms") }
 }
 
 #[test]
-fn only_the_offers_that_are_asked_for_are_sent_and_no_slot_is_taken_for_another() {
+fn only_requested_offers_are_sent_or_take_a_cap_slot() {
     let mut young = aged(20);
-    let decision = young.ask(about(&["small"]));
+    let decision = young.decide_with(request_for(&["small"]));
     assert_eq!(decision.items.iter().map(|item| &*item.offer).collect::<Vec<_>>(), ["small"]);
     let mut old = aged(50);
-    let decision = old.ask(about(&["small"]));
+    let decision = old.decide_with(request_for(&["small"]));
     assert!(decision.items.is_empty() && old.customer().contacts.is_empty(), "{decision:?}");
     assert_eq!(main_reason(&decision.withheld, decision.basis), "not_eligible");
-    let told = old.logged.last().expect("logged");
-    let told = told.explain_exactly(&old.id, &old.active.playbook, &old.active.priors).expect("explained");
-    let best = told.offer_results.iter().find(|fate| &*fate.offer == "best").expect("told of");
+    let logged = old.logged.last().expect("logged");
+    let explanation =
+        logged.explain_exactly(&old.id, &old.active.playbook, &old.active.priors).expect("explained");
+    let best =
+        explanation.offer_results.iter().find(|candidate| &*candidate.offer == "best").expect("told of");
     assert_eq!((best.code, best.needed.as_deref()), ("not_asked_for", Some("one of small")));
-    assert!(told.replay_matches);
+    assert!(explanation.replay_matches);
 }
 
 #[test]
-fn the_best_of_a_few_does_not_stand_for_the_best_of_all() {
+fn best_of_a_subset_does_not_become_the_top_recommendation() {
     let mut ann = aged(20);
     let few = DecisionRequest {
-        offer_filter: about(&["small"]).offer_filter,
+        offer_filter: request_for(&["small"]).offer_filter,
         ..request("app", Direction::Inbound)
     };
-    assert_eq!(&*ann.ask(few).items[0].offer, "small");
-    assert_eq!(ann.number_one("app"), "best");
+    assert_eq!(&*ann.decide_with(few).items[0].offer, "small");
+    assert_eq!(ann.top_offer("app"), "best");
 }
 
 #[test]
-fn what_quiet_hours_hold_back_is_decided_again_among_the_same_offers() {
+fn deferred_request_is_decided_again_among_the_same_offers() {
     let mut ann = aged(20);
     ann.now = ann.now.plus_ms(10 * HOUR_MS);
-    assert!(ann.ask(about(&["small"])).items.is_empty(), "it is ten in the evening");
+    assert!(ann.decide_with(request_for(&["small"])).items.is_empty(), "it is ten in the evening");
     ann.wait(11 * HOUR_MS);
     let woken = ann.apply(&Command::Timer(ann.now));
     assert!(matches!(woken.reply, Reply::TimerFired { .. }));
@@ -93,9 +95,9 @@ fn reach_reports_who_could_would_and_does_get_a_message() {
     silent.consent("marketing", "any", ConsentState::Withdrawn);
     silent.wait(-1);
     let mut contacted = aged(22);
-    (0..2).for_each(|_| drop(contacted.ask(about(&["best"]))));
+    (0..2).for_each(|_| drop(contacted.decide_with(request_for(&["best"]))));
     let crowd = [aged(20), aged(50), silent, contacted];
-    let small = count(&crowd, &about(&["small"]));
+    let small = count(&crowd, &request_for(&["small"]));
     assert_eq!((small.customers, small.could_get, small.gets_now, small.parts), (4, 3, 1, 1), "{small:?}");
     let out: Vec<(&str, u64)> = small.excluded.iter().map(|(code, count)| (code.as_str(), *count)).collect();
     assert_eq!(out, [("cap", 1), ("consent", 1), ("not_eligible", 1)]);
@@ -109,6 +111,6 @@ fn reach_reports_who_could_would_and_does_get_a_message() {
     );
     assert_eq!(wave_reach.excluded.get("not_rolled_out"), Some(&2));
     let now = crowd[0].now;
-    assert!(has_control_group(&about(&["small"]), &active.playbook, now));
-    assert!(!has_control_group(&about(&["best"]), &active.playbook, now));
+    assert!(has_control_group(&request_for(&["small"]), &active.playbook, now));
+    assert!(!has_control_group(&request_for(&["best"]), &active.playbook, now));
 }

@@ -1,6 +1,6 @@
 //! Before a contact is sent, everything that may have changed since its decision is rechecked (I5).
 
-use crate::fixture::{Subject, at, is_seen, playbook, playbook_with, response};
+use crate::fixture::{Subject, at, detects_failure, playbook, playbook_with, response};
 use ::playbook::Timestamp;
 use ::playbook::base::consent::{ConsentRecord, ConsentState};
 use ::playbook::base::decision_request::Direction;
@@ -14,9 +14,9 @@ use engine::decision::clearance::Objection;
 use proptest::prelude::*;
 
 fn reserved(subject: &mut Subject) -> String {
-    let mut question = crate::fixture::request("sms", Direction::Outbound);
-    question.purpose = Some("marketing".into());
-    subject.ask(question).items[0].contact_id.clone().expect("reserved")
+    let mut decision_request = crate::fixture::request("sms", Direction::Outbound);
+    decision_request.purpose = Some("marketing".into());
+    subject.decide_with(decision_request).items[0].contact_id.clone().expect("reserved")
 }
 
 pub fn objections(subject: &mut Subject, contact: &str) -> Vec<Objection> {
@@ -29,11 +29,11 @@ pub fn objections(subject: &mut Subject, contact: &str) -> Vec<Objection> {
 }
 
 fn codes(subject: &mut Subject, contact: &str) -> Vec<&'static str> {
-    objections(subject, contact).into_iter().map(|one| one.code).collect()
+    objections(subject, contact).into_iter().map(|objection| objection.code).collect()
 }
 
 #[test]
-fn what_was_decided_may_leave_while_nothing_changes() {
+fn contact_is_cleared_while_nothing_changes() {
     let mut ann = Subject::consenting(playbook());
     let contacts: Vec<String> = (0..4).map(|_| reserved(&mut ann)).collect();
     for contact in &contacts {
@@ -56,7 +56,7 @@ fn a_consent_withdrawn_between_decision_and_dispatch_stops_the_contact() {
 }
 
 #[test]
-fn the_night_a_refusal_and_the_end_of_its_time_stop_a_contact() {
+fn quiet_hours_refusal_and_expiry_stop_a_contact() {
     let mut ann = Subject::consenting(playbook());
     let contact = reserved(&mut ann);
     ann.now = at("2026-11-10T20:30:00Z");
@@ -84,7 +84,7 @@ fn an_offer_whose_time_was_cut_short_since_stops_its_contact() {
 }
 
 #[test]
-fn what_was_sent_or_given_up_is_not_sent_again() {
+fn sent_or_abandoned_contact_is_not_sent_again() {
     for kind in [ResponseKind::Sent, ResponseKind::Cancelled, ResponseKind::Seen] {
         let mut ann = Subject::consenting(playbook());
         let contact = reserved(&mut ann);
@@ -131,7 +131,7 @@ fn a_complaint_opened_after_the_decision_stops_a_contact_until_it_is_closed() {
 }
 
 #[test]
-fn a_contact_nobody_knows_is_refused_by_name() {
+fn unknown_contact_is_rejected_by_name() {
     let mut ann = Subject::consenting(playbook());
     match ann.apply(&Command::Clearance("c-9".into())).reply {
         Reply::Refused(refusal) => assert_eq!(refusal.code, "unknown_contact"),
@@ -164,7 +164,7 @@ fn any_record() -> impl Strategy<Value = ConsentRecord> {
 
 /// What may be wrong with the reading of records on purpose, to show that the comparison sees it.
 #[derive(Clone, Copy, Debug, PartialEq)]
-enum Flaw {
+enum Defect {
     None,
     TheFirstWordCounts,
     OfTwoAtOnceTheYes,
@@ -173,25 +173,30 @@ enum Flaw {
 }
 
 /// Slow and obvious: of all records about it the one with the latest `at` counts; of several the least permissive.
-fn granted(records: &[ConsentRecord], (purpose, channel): (&str, &str), now: Timestamp, flaw: Flaw) -> bool {
+fn granted(
+    records: &[ConsentRecord],
+    (purpose, channel): (&str, &str),
+    now: Timestamp,
+    defect: Defect,
+) -> bool {
     let about = |record: &&ConsentRecord| {
-        let any = &*record.channel == "any" && flaw != Flaw::ForgetsTheOtherChannels;
+        let any = &*record.channel == "any" && defect != Defect::ForgetsTheOtherChannels;
         &*record.purpose == purpose && (&*record.channel == channel || any)
     };
     let times = records.iter().filter(about).map(|record| record.at);
-    let counting = if flaw == Flaw::TheFirstWordCounts { times.min() } else { times.max() };
+    let counting = if defect == Defect::TheFirstWordCounts { times.min() } else { times.max() };
     let yes = |record: &ConsentRecord| {
-        let lasts = record.expires_at.is_none_or(|end| now < end) || flaw == Flaw::LastsForEver;
+        let lasts = record.expires_at.is_none_or(|end| now < end) || defect == Defect::LastsForEver;
         record.state == ConsentState::Granted && lasts
     };
     let mut words = records.iter().filter(about).filter(|record| Some(record.at) == counting);
-    match flaw {
-        Flaw::OfTwoAtOnceTheYes => words.any(yes),
+    match defect {
+        Defect::OfTwoAtOnceTheYes => words.any(yes),
         _ => counting.is_some() && words.all(yes),
     }
 }
 
-fn records_agree(records: &[ConsentRecord], seed: u64, flaw: Flaw) -> Result<(), TestCaseError> {
+fn records_agree(records: &[ConsentRecord], seed: u64, defect: Defect) -> Result<(), TestCaseError> {
     let mut shuffled = records.to_vec();
     shuffled
         .sort_by_key(|record| (record.at.ms() as u64).wrapping_mul(seed | 1) ^ record.state as u64 ^ seed);
@@ -203,35 +208,35 @@ fn records_agree(records: &[ConsentRecord], seed: u64, flaw: Flaw) -> Result<(),
         let (customer, now) = (ann.customer(), ann.now);
         for purpose in ["marketing", "telesales", "location"] {
             for channel in ["sms", "desk"] {
-                let expected = granted(records, (purpose, channel), now, flaw);
+                let expected = granted(records, (purpose, channel), now, defect);
                 let permitted = customer.consents.permits(purpose, channel, &DefaultBases::default(), now);
                 prop_assert_eq!(permitted, expected, "{} {}", purpose, channel);
             }
         }
-        let expected = granted(records, ("profiling", "sms"), now, flaw);
+        let expected = granted(records, ("profiling", "sms"), now, defect);
         prop_assert_eq!(customer.consents.permits_profiling("sms", &DefaultBases::default(), now), expected);
     }
     Ok(())
 }
 
 /// All of it is said between the decision and the dispatch.
-fn dispatch_agrees(records: &[ConsentRecord], flaw: Flaw) -> Result<(), TestCaseError> {
+fn dispatch_agrees(records: &[ConsentRecord], defect: Defect) -> Result<(), TestCaseError> {
     let mut ann = Subject::consenting(playbook());
     let contact = reserved(&mut ann);
     let (first, began) = (at("2026-11-01T00:00:00Z"), ann.now);
     // Days become hours.
     let shifted = |time: Timestamp| began.plus_ms(time.since_ms(first) / 24);
-    let said = records.iter().map(|record| ConsentRecord {
+    let submitted = records.iter().map(|record| ConsentRecord {
         at: shifted(record.at),
         expires_at: record.expires_at.map(shifted),
         ..record.clone()
     });
-    let said: Vec<ConsentRecord> = said.collect();
+    let submitted: Vec<ConsentRecord> = submitted.collect();
     ann.wait(10 * HOUR_MS);
     let mut all: Vec<ConsentRecord> = ann.customer().consents.history().to_vec();
-    ann.apply(&Command::PutConsents(said.clone()));
-    all.extend(said);
-    let expected = granted(&all, ("marketing", "sms"), ann.now, flaw);
+    ann.apply(&Command::PutConsents(submitted.clone()));
+    all.extend(submitted);
+    let expected = granted(&all, ("marketing", "sms"), ann.now, defect);
     prop_assert_eq!(!codes(&mut ann, &contact).contains(&"consent"), expected);
     Ok(())
 }
@@ -243,28 +248,34 @@ fn any_records() -> impl Strategy<Value = Vec<ConsentRecord>> {
 proptest! {
     #![proptest_config(ProptestConfig::with_cases(128))]
     #[test]
-    fn the_latest_word_counts_in_whatever_order_words_arrive_and_of_two_at_once_the_no(
+    fn latest_consent_wins_in_any_order_and_denial_wins_ties(
         records in any_records(), seed: u64
     ) {
-        records_agree(&records, seed, Flaw::None)?;
+        records_agree(&records, seed, Defect::None)?;
     }
 
     #[test]
     fn no_contact_is_sent_without_valid_consent(records in any_records()) {
-        dispatch_agrees(&records, Flaw::None)?;
+        dispatch_agrees(&records, Defect::None)?;
     }
 }
 
 #[test]
-fn a_consent_read_wrongly_is_seen_at_the_decision_and_at_the_dispatch() {
+fn checks_detect_misread_consent_at_decision_and_dispatch() {
     let flaws = [
-        Flaw::TheFirstWordCounts,
-        Flaw::OfTwoAtOnceTheYes,
-        Flaw::ForgetsTheOtherChannels,
-        Flaw::LastsForEver,
+        Defect::TheFirstWordCounts,
+        Defect::OfTwoAtOnceTheYes,
+        Defect::ForgetsTheOtherChannels,
+        Defect::LastsForEver,
     ];
-    for flaw in flaws {
-        assert!(is_seen(&any_records(), |records| records_agree(&records, 7, flaw)), "{flaw:?} went unseen");
-        assert!(is_seen(&any_records(), |records| dispatch_agrees(&records, flaw)), "{flaw:?} left unseen");
+    for defect in flaws {
+        assert!(
+            detects_failure(&any_records(), |records| records_agree(&records, 7, defect)),
+            "{defect:?} went unseen"
+        );
+        assert!(
+            detects_failure(&any_records(), |records| dispatch_agrees(&records, defect)),
+            "{defect:?} left unseen"
+        );
     }
 }

@@ -23,9 +23,9 @@ const NO_NIGHT: (&str, &str) = ("c.purpose == 'marketing'\", local", "c.purpose 
 
 /// Sends one contact, or returns when the next is possible.
 fn send(subject: &mut Subject) -> Result<(), Option<Timestamp>> {
-    let mut question = request("sms", Direction::Outbound);
-    question.purpose = Some("marketing".into());
-    let decision = subject.ask(question);
+    let mut decision_request = request("sms", Direction::Outbound);
+    decision_request.purpose = Some("marketing".into());
+    let decision = subject.decide_with(decision_request);
     match decision.items.first().and_then(|item| item.contact_id.clone()) {
         Some(contact) => {
             subject.receipt(&contact, ResponseKind::Sent);
@@ -36,7 +36,7 @@ fn send(subject: &mut Subject) -> Result<(), Option<Timestamp>> {
 }
 
 #[test]
-fn a_month_of_four_contacts_ends_when_the_customers_own_clock_says_so() {
+fn monthly_cap_resets_in_the_customers_time_zone() {
     let check = |zone: &str, last: &str, next_month: &str| {
         let mut ann = living_in(zone, &[NO_NIGHT]);
         ann.now = at(last).plus_ms(-4 * MINUTE_MS);
@@ -86,9 +86,9 @@ fn the_night_in_which_clocks_go_back_is_quiet_to_its_end_at_decision_and_at_disp
     let mut ann = living_in("Europe/Berlin", &[("21:00-08:00", "22:00-02:30")]);
     // Reserved in the evening before, by a playbook that knew no night.
     ann.now = at("2026-10-24T18:00:00Z");
-    let mut question = request("sms", Direction::Outbound);
-    question.purpose = Some("marketing".into());
-    let contact = ann.ask(question).items[0].contact_id.clone().expect("reserved");
+    let mut decision_request = request("sms", Direction::Outbound);
+    decision_request.purpose = Some("marketing".into());
+    let contact = ann.decide_with(decision_request).items[0].contact_id.clone().expect("reserved");
     let second_half_past_two = at("2026-10-25T01:30:00Z");
     for (now, expected) in [
         ("2026-10-24T20:00:00Z", Some(second_half_past_two)),
@@ -99,7 +99,7 @@ fn the_night_in_which_clocks_go_back_is_quiet_to_its_end_at_decision_and_at_disp
         ("2026-10-25T01:30:00Z", None),
     ] {
         ann.now = at(now);
-        let until = objections(&mut ann, &contact).first().map(|one| (one.code, one.until));
+        let until = objections(&mut ann, &contact).first().map(|objection| (objection.code, objection.until));
         assert_eq!(until, expected.map(|until| ("quiet_hours", Some(until))), "{now}");
         match expected {
             Some(until) => assert_eq!(send(&mut ann), Err(Some(until)), "{now}"),

@@ -24,10 +24,10 @@ fn without_consent_only_service_remains() {
 #[test]
 fn a_withdrawal_counts_at_the_very_next_decision() {
     let mut ann = Subject::consenting(playbook());
-    assert_eq!(ann.number_one("sms"), "coupon");
+    assert_eq!(ann.top_offer("sms"), "coupon");
     ann.wait(HOUR_MS);
     ann.consent("marketing", "sms", ConsentState::Withdrawn);
-    assert_eq!(ann.number_one("sms"), "bill-help");
+    assert_eq!(ann.top_offer("sms"), "bill-help");
     let by_app = ann.decide("app", Direction::Inbound);
     assert!(by_app.items.iter().any(|item| &*item.offer == "coupon"), "the other channels are not meant");
 }
@@ -47,64 +47,64 @@ proptest! {
         known.tag("usage_mb_30d", Value::Number(mb));
         known.tag("open_complaints", Value::Int(complaints));
         known.tag("contract", Value::Text(if prepaid { "prepaid" } else { "postpaid" }.into()));
-        let (one, other) = (plain.decide("app", Direction::Inbound), known.decide("app", Direction::Inbound));
-        prop_assert_eq!(one.basis, Basis::ContextOnly);
-        prop_assert_eq!(&one, &other);
-        prop_assert!(!one.items.is_empty());
+        let (without_tags, with_tags) = (plain.decide("app", Direction::Inbound), known.decide("app", Direction::Inbound));
+        prop_assert_eq!(without_tags.basis, Basis::ContextOnly);
+        prop_assert_eq!(&without_tags, &with_tags);
+        prop_assert!(!without_tags.items.is_empty());
         known.consent("profiling", "any", ConsentState::Granted);
-        let full = known.ask(request("app", Direction::Inbound));
+        let full = known.decide_with(request("app", Direction::Inbound));
         prop_assert_eq!(full.basis, Basis::Full);
-        prop_assert!(age < 18 || full.items.len() > one.items.len());
+        prop_assert!(age < 18 || full.items.len() > without_tags.items.len());
     }
 }
 
 #[test]
-fn what_tags_chose_does_not_stand_where_tags_may_not_be_used() {
+fn profiled_recommendation_is_not_reused_without_profiling_consent() {
     let mut ann = Subject::new(playbook());
     ann.consent("marketing", "any", ConsentState::Granted);
     ann.consent("profiling", "app", ConsentState::Granted);
     ann.tag("age", Value::Int(40));
     ann.tag("open_complaints", Value::Int(0));
-    assert_eq!(ann.number_one("app"), "data-xl");
+    assert_eq!(ann.top_offer("app"), "data-xl");
     let on_the_web = ann.decide("web", Direction::Inbound);
     assert_eq!((on_the_web.basis, on_the_web.lineage), (Basis::ContextOnly, None));
 }
 
 #[test]
-fn a_no_is_noted_however_much_was_noted_before() {
+fn opt_out_is_recorded_however_long_the_history() {
     let mut ann = Subject::new(playbook());
     for _ in 0..520 {
         ann.wait(HOUR_MS);
         ann.consent("marketing", "any", ConsentState::Granted);
     }
-    assert_eq!(ann.number_one("sms"), "coupon");
+    assert_eq!(ann.top_offer("sms"), "coupon");
     ann.wait(HOUR_MS);
     ann.consent("marketing", "any", ConsentState::Withdrawn);
-    assert_eq!(ann.number_one("sms"), "bill-help");
+    assert_eq!(ann.top_offer("sms"), "bill-help");
 }
 
 #[test]
-fn what_is_unknown_is_a_no_to_everything_but_service_and_notices() {
+fn unknown_consent_permits_only_service_and_notices() {
     let mut ann = Subject::new(playbook());
     ann.consent_all();
-    for said in [false, true] {
+    for is_explicit in [false, true] {
         let (customer, now) = (ann.customer(), ann.now);
         for (purpose, expected) in [
-            ("marketing", !said),
+            ("marketing", !is_explicit),
             ("telesales", false),
-            ("location", !said),
-            ("profiling", !said),
+            ("location", !is_explicit),
+            ("profiling", !is_explicit),
             ("service", true),
             ("regulatory", true),
         ] {
             assert_eq!(
                 customer.consents.permits(purpose, "sms", &DefaultBases::default(), now),
                 expected,
-                "{purpose}, unknown: {said}"
+                "{purpose}, unknown: {is_explicit}"
             );
         }
-        assert_eq!(customer.consents.permits_profiling("sms", &DefaultBases::default(), now), !said);
-        assert_eq!(customer.consents.permits_location(&DefaultBases::default(), now), !said);
+        assert_eq!(customer.consents.permits_profiling("sms", &DefaultBases::default(), now), !is_explicit);
+        assert_eq!(customer.consents.permits_location(&DefaultBases::default(), now), !is_explicit);
         ann.wait(HOUR_MS);
         for purpose in ["marketing", "telesales", "location", "profiling"] {
             ann.consent(purpose, "any", ConsentState::Unknown);
@@ -113,13 +113,13 @@ fn what_is_unknown_is_a_no_to_everything_but_service_and_notices() {
 }
 
 #[test]
-fn without_profiling_the_moment_and_what_is_owned_still_count() {
+fn context_and_owned_products_count_without_profiling() {
     let mut ann = Subject::new(playbook());
     ann.consent("marketing", "any", ConsentState::Granted);
-    assert_eq!(ann.number_one("app"), "coupon");
+    assert_eq!(ann.top_offer("app"), "coupon");
     let mut in_the_shop = request("app", Direction::Inbound);
     in_the_shop.context = map(&[("place", Value::Text("shop".into()))]);
-    let decision = ann.ask(in_the_shop);
+    let decision = ann.decide_with(in_the_shop);
     assert_eq!(
         (decision.basis, &*decision.items[0].offer),
         (Basis::ContextOnly, "phone"),
@@ -162,46 +162,46 @@ fn any_record() -> impl Strategy<Value = ConsentRecord> {
 }
 
 /// Whether a history holds all that was said, as it was said and nothing else, in the order of its time.
-fn proves(history: &[ConsentRecord], said: &[ConsentRecord]) -> bool {
-    history.len() == said.len()
-        && said.iter().all(|record| history.contains(record))
+fn proves(history: &[ConsentRecord], submitted: &[ConsentRecord]) -> bool {
+    history.len() == submitted.len()
+        && submitted.iter().all(|record| history.contains(record))
         && history.is_sorted_by_key(|record| record.at)
 }
 
 proptest! {
     #![proptest_config(ProptestConfig::with_cases(64))]
     #[test]
-    fn the_history_of_consent_is_only_ever_added_to_with_its_proof(
+    fn consent_history_is_append_only_and_keeps_its_proof(
         lots in proptest::collection::vec(proptest::collection::vec(any_record(), 0..4), 0..8)
     ) {
         let mut ann = Subject::new(playbook());
-        let mut said: Vec<ConsentRecord> = Vec::new();
+        let mut submitted: Vec<ConsentRecord> = Vec::new();
         for lot in lots {
             ann.apply(&Command::PutConsents(lot.clone()));
             for record in lot {
-                if !said.contains(&record) {
-                    said.push(record);
+                if !submitted.contains(&record) {
+                    submitted.push(record);
                 }
             }
             let history = ann.customer().consents.history().to_vec();
-            prop_assert!(proves(&history, &said), "{history:?} of {said:?}");
+            prop_assert!(proves(&history, &submitted), "{history:?} of {submitted:?}");
         }
         let Reply::Export(export) = ann.apply(&Command::Export).reply else { panic!("no export") };
-        prop_assert_eq!(export.view.consent_history.len(), said.len());
+        prop_assert_eq!(export.view.consent_history.len(), submitted.len());
     }
 }
 
 #[test]
-fn a_history_that_lost_or_changed_a_word_is_seen() {
+fn check_detects_a_lost_or_changed_consent_record() {
     let mut ann = Subject::new(playbook());
     for state in [ConsentState::Granted, ConsentState::Withdrawn] {
         ann.consent("marketing", "sms", state);
         ann.wait(HOUR_MS);
     }
-    let said = ann.customer().consents.history().to_vec();
-    assert!(proves(&said, &said));
-    assert!(!proves(&said[..1], &said), "one is gone");
-    assert!(!proves(&[said[1].clone(), said[0].clone()], &said), "they changed places");
-    let altered = ConsentRecord { text_version: Some("v2".into()), ..said[1].clone() };
-    assert!(!proves(&[said[0].clone(), altered], &said), "the proof is another one");
+    let submitted = ann.customer().consents.history().to_vec();
+    assert!(proves(&submitted, &submitted));
+    assert!(!proves(&submitted[..1], &submitted), "one is gone");
+    assert!(!proves(&[submitted[1].clone(), submitted[0].clone()], &submitted), "they changed places");
+    let altered = ConsentRecord { text_version: Some("v2".into()), ..submitted[1].clone() };
+    assert!(!proves(&[submitted[0].clone(), altered], &submitted), "the proof is another one");
 }

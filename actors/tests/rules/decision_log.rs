@@ -21,15 +21,15 @@ use storage::{CustomerKey, DueRow, Fence, Memory, Page, RetentionCutoffs, Save, 
 
 const ALL: Page = Page { from_ms: i64::MIN, to_ms: i64::MAX, after: None, rows_max: 1_000 };
 
-fn change(dice: &mut Dice) -> Command {
-    let (tag, value) = match dice.below(5) {
-        0 => ("a", Value::Number(dice.below(1_000) as f64 / 10.0)),
-        1 => ("b", Value::Int(dice.below(3) as i64 * 40)),
-        2 => ("plan", Value::Text(dice.one(&["x", "y"]).into())),
-        3 => ("language", Value::Text(dice.one(&["de", "en"]).into())),
+fn change(rng: &mut Dice) -> Command {
+    let (tag, value) = match rng.below(5) {
+        0 => ("a", Value::Number(rng.below(1_000) as f64 / 10.0)),
+        1 => ("b", Value::Int(rng.below(3) as i64 * 40)),
+        2 => ("plan", Value::Text(rng.one(&["x", "y"]).into())),
+        3 => ("language", Value::Text(rng.one(&["de", "en"]).into())),
         _ => {
-            let data = map(&[("what", Value::Text(dice.one(&["o1", "o2", "o5"]).into()))]);
-            let id = format!("e{}", dice.below(1 << 40));
+            let data = map(&[("what", Value::Text(rng.one(&["o1", "o2", "o5"]).into()))]);
+            let id = format!("e{}", rng.below(1 << 40));
             let event = Event {
                 id: id.as_str().into(),
                 source: "/test".into(),
@@ -41,23 +41,23 @@ fn change(dice: &mut Dice) -> Command {
         }
     };
     let (set, unset) =
-        if dice.below(5) == 0 { (vec![], vec![tag.into()]) } else { (vec![(tag.into(), value)], vec![]) };
-    Command::PatchTags(TagPatch { source: dice.one(&["crm", "dwh"]).into(), as_of: None, set, unset })
+        if rng.below(5) == 0 { (vec![], vec![tag.into()]) } else { (vec![(tag.into(), value)], vec![]) };
+    Command::PatchTags(TagPatch { source: rng.one(&["crm", "dwh"]).into(), as_of: None, set, unset })
 }
 
 #[test]
 fn a_chain_of_frames_decodes_to_the_decisions_that_were_taken() {
-    let (mut dice, mut continued) = (Dice(0x5eed_c4a1), 0);
+    let (mut rng, mut continued) = (Dice(0x5eed_c4a1), 0);
     for _ in 0..12 {
-        let mut ann = Subject::consenting(playbook(&mut dice));
+        let mut ann = Subject::consenting(playbook(&mut rng));
         let (mut chain, mut results) = (Vec::new(), Vec::new());
         for step in 0..100 {
             // The clock also stands still and steps back.
-            ann.wait((dice.below(12) as i64 - 1) * HOUR_MS);
-            let request_id = (dice.below(3) == 0).then(|| format!("r{step}"));
-            let command = match dice.below(2) {
-                0 => change(&mut dice),
-                _ => Command::Decide(Box::new(DecisionRequest { request_id, ..ask(&mut dice) })),
+            ann.wait((rng.below(12) as i64 - 1) * HOUR_MS);
+            let request_id = (rng.below(3) == 0).then(|| format!("r{step}"));
+            let command = match rng.below(2) {
+                0 => change(&mut rng),
+                _ => Command::Decide(Box::new(DecisionRequest { request_id, ..ask(&mut rng) })),
             };
             let mut customer = ann.customer();
             let turn = engine::command::outcome::Turn {
@@ -98,7 +98,7 @@ fn a_chain_of_frames_decodes_to_the_decisions_that_were_taken() {
         // Damage is an error or another decision, never a panic.
         for _ in 0..30 {
             let mut damaged = chain.clone();
-            damaged[dice.below(chain.len() as u64) as usize] = dice.below(256) as u8;
+            damaged[rng.below(chain.len() as u64) as usize] = rng.below(256) as u8;
             let _ = LoggedDecision::decode(&damaged);
         }
     }
@@ -107,8 +107,8 @@ fn a_chain_of_frames_decodes_to_the_decisions_that_were_taken() {
 
 #[actix::test]
 async fn decisions_replay_after_failed_saves_retention_and_a_transfer() {
-    let mut dice = Dice(0x5eed_7e7e);
-    let (playbook, start) = (playbook(&mut dice), at("2026-11-10T12:00:00Z"));
+    let mut rng = Dice(0x5eed_7e7e);
+    let (playbook, start) = (playbook(&mut rng), at("2026-11-10T12:00:00Z"));
     let (ann, stored) = (id("ann"), Arc::new(Memory::default()) as Arc<dyn Store>);
     let key = CustomerKey { hash: ann.hash64(), id: ann.to_arc() };
     let snapshot = Subject::consenting(Arc::clone(&playbook)).snapshot.into();
@@ -118,8 +118,8 @@ async fn decisions_replay_after_failed_saves_retention_and_a_transfer() {
     let mut answered = Vec::new();
     for day in 0..60 {
         bench.wait(DAY_MS);
-        bench.call("ann", change(&mut dice)).await.expect("applied");
-        let request = DecisionRequest { request_id: Some(format!("r{day}")), ..ask(&mut dice) };
+        bench.call("ann", change(&mut rng)).await.expect("applied");
+        let request = DecisionRequest { request_id: Some(format!("r{day}")), ..ask(&mut rng) };
         let decide = || bench.call("ann", Command::Decide(Box::new(request.clone())));
         if day % 2 == 0 {
             let faults = [unavailable(), Fault::ApplyThenUnknown, Fault::SkipThenUnknown];

@@ -49,7 +49,7 @@ fn another_kpi_gives_another_order_and_no_offer_was_edited() {
 }
 
 #[test]
-fn the_place_weighs_as_computed_by_hand() {
+fn placement_weight_matches_a_worked_example() {
     let mut ann = adult();
     let at_home = ann.decide("app", Direction::Inbound);
     assert_eq!(order(&at_home), ["data-xl", "data-s", "coupon", "phone", "bill-help"]);
@@ -57,29 +57,33 @@ fn the_place_weighs_as_computed_by_hand() {
         context: map(&[("place", Value::Text("shop".into()))]),
         ..request("app", Direction::Inbound)
     };
-    let decision = ann.ask(in_shop);
+    let decision = ann.decide_with(in_shop);
     // The phone: 0.01 x (1 + 9) x 80 = 8 beats 0.03 x 240 = 7.2.
     assert_eq!(order(&decision), ["phone", "data-xl", "data-s", "coupon", "bill-help"]);
     assert_eq!(decision.items[0].context_weight, 10.0);
 }
 
 #[test]
-fn every_drop_has_its_code_and_words() {
+fn every_exclusion_has_a_code_and_a_description() {
     let mut ann = Subject::consenting(playbook());
     ann.tag("age", Value::Int(16));
     ann.event("purchase", &[("offer", Value::Text("unlimited".into()))]);
     let decision = ann.decide("sms", Direction::Inbound);
     let explanation =
         ann.logged[0].explain_exactly(&ann.id, &ann.active.playbook, &ann.active.priors).expect("readable");
-    let fate = |offer: &str| {
-        explanation.offer_results.iter().find(|fate| &*fate.offer == offer).expect("every offer has one")
+    let candidate = |offer: &str| {
+        explanation
+            .offer_results
+            .iter()
+            .find(|candidate| &*candidate.offer == offer)
+            .expect("every offer has one")
     };
-    let minor = fate("data-xl");
+    let minor = candidate("data-xl");
     assert_eq!((minor.stage, minor.code), (DecisionStage::Eligible, "not_eligible"));
     assert_eq!(minor.needed.as_deref(), Some("t.age >= 18"));
     assert!(minor.actual.as_ref().is_some_and(|actual| actual.contains("16")), "{:?}", minor.actual);
-    assert_eq!(fate("phone").code, "channel");
-    assert_eq!(fate("coupon").rank, Some(1));
+    assert_eq!(candidate("phone").code, "channel");
+    assert_eq!(candidate("coupon").rank, Some(1));
     assert_eq!(explanation.offer_results.len(), 5);
     assert_eq!(explanation.decision, decision);
 
@@ -89,8 +93,9 @@ fn every_drop_has_its_code_and_words() {
         let explanation = logged
             .explain_exactly(&subject.id, &subject.active.playbook, &subject.active.priors)
             .expect("readable");
-        let fate = explanation.offer_results.iter().find(|fate| &*fate.offer == "data-xl").expect("there");
-        assert_eq!(fate.code, code);
+        let candidate =
+            explanation.offer_results.iter().find(|candidate| &*candidate.offer == "data-xl").expect("there");
+        assert_eq!(candidate.code, code);
         assert!(decision.withheld.iter().any(|withheld| &*withheld.code == code), "{code}");
     };
     ann.wait(HOUR_MS);
@@ -114,7 +119,7 @@ fn contributions_add_up_to_the_log_odds() {
     let explanation =
         ann.logged[0].explain_exactly(&ann.id, &ann.active.playbook, &ann.active.priors).expect("readable");
     let mut scored = 0;
-    for score in explanation.offer_results.iter().filter_map(|fate| fate.score.as_ref()) {
+    for score in explanation.offer_results.iter().filter_map(|candidate| candidate.score.as_ref()) {
         let sum = score.prior_logit + score.contributions.iter().map(|(_, part)| part).sum::<f64>();
         let logit = (score.propensity / (1.0 - score.propensity)).ln();
         assert!((sum - logit).abs() < 1e-6, "{score:?}");
@@ -147,31 +152,31 @@ fn a_stale_tag_is_a_missing_tag() {
     let mut ann = Subject::consenting(playbook_with(&[rule]));
     ann.tag("age", Value::Int(40));
     ann.tag("nps", Value::Int(9));
-    assert_eq!(ann.number_one("app"), "data-xl");
+    assert_eq!(ann.top_offer("app"), "data-xl");
     ann.wait(30 * DAY_MS + 1);
-    assert_eq!(ann.number_one("app"), "data-s");
+    assert_eq!(ann.top_offer("app"), "data-s");
 }
 
 #[test]
 fn an_event_is_seen_by_the_very_next_decision() {
     let mut ann = adult();
-    assert_eq!(ann.number_one("app"), "data-xl");
+    assert_eq!(ann.top_offer("app"), "data-xl");
     ann.event("purchase", &[("offer", Value::Text("unlimited".into()))]);
-    assert_eq!(ann.number_one("app"), "data-s");
+    assert_eq!(ann.top_offer("app"), "data-s");
 }
 
 #[test]
 fn every_channel_gets_the_same_number_one_until_something_that_matters_changes() {
     let mut ann = adult();
-    let told = ann.decide("sms", Direction::Outbound);
-    assert_eq!(&*told.items[0].offer, "data-xl");
+    let presented = ann.decide("sms", Direction::Outbound);
+    assert_eq!(&*presented.items[0].offer, "data-xl");
     for channel in ["desk", "app", "web", "ivr", "sms"] {
         ann.wait(HOUR_MS / 4);
         let decision = ann.decide(channel, Direction::Inbound);
         assert_eq!(&*decision.items[0].offer, "data-xl", "{channel}");
         let lineage = decision.lineage.expect("it says where it comes from");
-        assert_eq!(lineage.decision_id, told.decision_id);
-        assert_eq!(lineage.last_presented, Some(("sms".into(), told.at)));
+        assert_eq!(lineage.decision_id, presented.decision_id);
+        assert_eq!(lineage.last_presented, Some(("sms".into(), presented.at)));
     }
     ann.event("usage", &[("mb", Value::Int(1))]);
     let decision = ann.decide("app", Direction::Inbound);
@@ -179,21 +184,21 @@ fn every_channel_gets_the_same_number_one_until_something_that_matters_changes()
 }
 
 #[test]
-fn the_standing_offer_is_not_forced_on_a_channel_that_may_not_have_it() {
+fn top_recommendation_is_not_forced_on_an_ineligible_channel() {
     let mut ann = adult();
     let in_shop = |channel| DecisionRequest {
         context: map(&[("place", Value::Text("shop".into()))]),
         ..request(channel, Direction::Inbound)
     };
-    assert_eq!(&*ann.ask(in_shop("app")).items[0].offer, "phone");
-    assert_eq!(&*ann.ask(in_shop("sms")).items[0].offer, "data-xl");
-    let back = ann.ask(in_shop("web"));
+    assert_eq!(&*ann.decide_with(in_shop("app")).items[0].offer, "phone");
+    assert_eq!(&*ann.decide_with(in_shop("sms")).items[0].offer, "data-xl");
+    let back = ann.decide_with(in_shop("web"));
     assert_eq!(&*back.items[0].offer, "phone", "it still stands where it may be shown");
     assert!(back.lineage.is_some());
 }
 
 #[test]
-fn the_standing_offer_takes_its_room_in_a_cap_like_any_other() {
+fn top_recommendation_counts_against_caps() {
     let by_sms = ("prior: {default: 0.2}", "prior: {default: 0.2, sms: 0.99}");
     let shown = (
         "limit: 4, window: {calendar: month}, counts: reserved",
@@ -202,8 +207,8 @@ fn the_standing_offer_takes_its_room_in_a_cap_like_any_other() {
     let mut ann = Subject::consenting(playbook_with(&[by_sms, shown]));
     ann.tag("age", Value::Int(40));
     ann.tag("open_complaints", Value::Int(0));
-    let told = ann.ask(DecisionRequest { limit: 1, ..request("sms", Direction::Inbound) });
-    assert_eq!(order(&told), ["coupon"]);
+    let presented = ann.decide_with(DecisionRequest { limit: 1, ..request("sms", Direction::Inbound) });
+    assert_eq!(order(&presented), ["coupon"]);
     // One place is left in the cap. The coupon stands, though three offers weigh more in the app.
     assert_eq!(order(&ann.decide("app", Direction::Inbound)), ["coupon", "bill-help"]);
 }
@@ -212,7 +217,7 @@ fn the_standing_offer_takes_its_room_in_a_cap_like_any_other() {
 fn the_same_request_id_gets_the_same_decision() {
     let mut ann = adult();
     let ask = DecisionRequest { request_id: Some("r-1".into()), ..request("sms", Direction::Outbound) };
-    let first = ann.ask(ask.clone());
+    let first = ann.decide_with(ask.clone());
     for _ in 0..2 {
         let again = ann.apply(&Command::Decide(Box::new(ask.clone())));
         assert_eq!(again.reply, Reply::DecidedBefore { decision_id: first.decision_id.clone() });
@@ -284,7 +289,7 @@ proptest! {
     }
 
     #[test]
-    fn a_replay_with_another_log_is_seen_to_differ(tamper in 1..1000i64) {
+    fn replay_detects_a_tampered_log(tamper in 1..1000i64) {
         let mut ann = adult();
         ann.decide("app", Direction::Inbound);
         let mut logged = ann.logged[0].clone();

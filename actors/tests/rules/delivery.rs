@@ -82,7 +82,13 @@ fn state(subject: &Subject, contact_id: &str) -> (&'static str, bool) {
 
 /// Why each message was given up, and whether it may have been sent.
 fn unsent(subject: &Subject) -> Vec<(String, bool)> {
-    subject.customer().outbox.unsent().iter().map(|one| (one.code.to_string(), one.doubtful)).collect()
+    subject
+        .customer()
+        .outbox
+        .unsent()
+        .iter()
+        .map(|unsent| (unsent.code.to_string(), unsent.doubtful))
+        .collect()
 }
 
 #[test]
@@ -102,7 +108,7 @@ fn a_delivered_decision_is_dispatched_in_the_same_turn_and_reported_once() {
 }
 
 #[test]
-fn the_same_request_leaves_once() {
+fn repeated_request_is_sent_once() {
     let mut ann = ann();
     let ask =
         Command::Decide(Box::new(DecisionRequest { request_id: Some("r-1".into()), ..to_deliver("sms") }));
@@ -129,7 +135,7 @@ fn an_unanswered_attempt_is_retried_under_the_same_key_with_backoff() {
 }
 
 #[test]
-fn what_was_certainly_not_sent_gives_its_slot_back_and_what_may_have_been_does_not() {
+fn unsent_message_frees_its_slot_and_a_doubtful_one_does_not() {
     let check = |hears: Option<DispatchResult>, expected_code: &str, doubtful: bool| {
         let mut ann = ann();
         let dispatch = sent_out(&deliver(&mut ann, "sms")).clone();
@@ -165,7 +171,7 @@ fn a_gateway_that_is_down_for_an_hour_loses_nothing() {
 }
 
 #[test]
-fn what_was_not_sent_in_its_time_is_given_up_with_the_reason() {
+fn expired_message_is_abandoned_with_a_reason() {
     let mut ann = ann_with(&[(
         "quiet_hours: [{match: \"c.purpose == 'marketing'\", local: [\"21:00-08:00\"], on_hit: defer}]",
         "",
@@ -185,7 +191,7 @@ fn what_was_not_sent_in_its_time_is_given_up_with_the_reason() {
 }
 
 #[test]
-fn a_gateway_says_when_to_come_again() {
+fn gateway_retry_after_is_honoured() {
     let mut ann = ann();
     let dispatch = sent_out(&deliver(&mut ann, "sms")).clone();
     let not_before = ann.now.plus_ms(HOUR_MS);
@@ -198,7 +204,7 @@ fn a_gateway_says_when_to_come_again() {
 }
 
 #[test]
-fn a_receipt_that_comes_before_the_adapters_word_ends_the_attempts() {
+fn receipt_before_the_adapter_result_ends_the_attempts() {
     let mut ann = ann();
     let dispatch = sent_out(&deliver(&mut ann, "sms")).clone();
     ann.receipt(&dispatch.contact_id, ResponseKind::Delivered);
@@ -256,7 +262,7 @@ fn a_deferred_contact_is_not_sent_without_consent_in_the_morning() {
 }
 
 #[test]
-fn quiet_hours_that_come_before_it_left_give_the_slot_back_and_ask_again() {
+fn quiet_hours_before_sending_free_the_slot_and_defer_the_decision() {
     let mut ann = ann();
     ann.now = at("2026-11-10T19:59:00Z");
     let dispatch = sent_out(&deliver(&mut ann, "sms")).clone();
@@ -270,7 +276,7 @@ fn quiet_hours_that_come_before_it_left_give_the_slot_back_and_ask_again() {
 }
 
 #[test]
-fn what_may_have_been_sent_waits_for_the_morning_under_its_own_key() {
+fn doubtful_message_waits_out_quiet_hours_under_the_same_key() {
     let mut ann = ann();
     ann.now = at("2026-11-10T19:59:50Z");
     let dispatch = sent_out(&deliver(&mut ann, "sms")).clone();
@@ -281,7 +287,7 @@ fn what_may_have_been_sent_waits_for_the_morning_under_its_own_key() {
 }
 
 #[test]
-fn quiet_hours_that_outlast_what_a_deferred_contact_may_wait_end_it() {
+fn deferred_contact_expires_during_long_quiet_hours() {
     let mut ann = ann_with(&[("on_hit: defer}", "on_hit: defer, expire: 2h}")]);
     ann.now = at("2026-11-10T22:00:00Z");
     deliver(&mut ann, "sms");
@@ -290,7 +296,7 @@ fn quiet_hours_that_outlast_what_a_deferred_contact_may_wait_end_it() {
 }
 
 #[test]
-fn quiet_hours_of_one_channel_switch_to_the_next_that_may() {
+fn quiet_hours_of_one_channel_switch_to_the_next_permitted_one() {
     let ann = |quiet: &str| {
         ann_with(&[("{match: \"c.purpose == 'marketing'\", local: [\"21:00-08:00\"], on_hit: defer}", quiet)])
     };
@@ -339,7 +345,7 @@ fn the_preferred_channel_is_the_customers_own_choice_then_the_playbooks_order() 
 }
 
 #[test]
-fn what_fails_in_the_preferred_channel_goes_by_the_next_that_may_and_counts_once() {
+fn failure_in_the_preferred_channel_falls_back_and_counts_once() {
     let refused = || DispatchResult::Refused { reason: "no such device".into() };
     let check = |channel: &str, withdrawn: &[&str], expected: &[&str]| {
         let mut ann = ann();
@@ -367,7 +373,10 @@ fn what_fails_in_the_preferred_channel_goes_by_the_next_that_may_and_counts_once
     report(&mut ann, &first, DispatchResult::Doubtful { reason: "reset".into() });
     while ann.customer().next_due().is_some() {
         let again = fire_timer(&mut ann);
-        assert!(again.dispatches.iter().all(|one| one.channel == first.channel), "it may have been sent");
+        assert!(
+            again.dispatches.iter().all(|dispatch| dispatch.channel == first.channel),
+            "it may have been sent"
+        );
     }
 }
 
@@ -392,7 +401,7 @@ fn a_message_that_its_channel_refuses_goes_by_the_next() {
 }
 
 #[test]
-fn what_cannot_be_delivered_is_refused_by_name() {
+fn undeliverable_request_is_rejected_by_name() {
     let check = |request: DecisionRequest, expected: &str| {
         let mut ann = ann();
         match ann.apply(&Command::Decide(Box::new(request))).reply {

@@ -52,16 +52,16 @@ impl World {
 
     fn apply(&mut self, command: &Command) {
         let outcome = self.ann.apply(command);
-        self.note(outcome);
+        self.record_outcome(outcome);
     }
 
-    fn note(&mut self, outcome: Outcome) {
+    fn record_outcome(&mut self, outcome: Outcome) {
         for dispatch in &outcome.dispatches {
             assert!(self.consented, "{} left without consent", dispatch.contact_id);
         }
         self.on_the_way.extend(outcome.dispatches);
         let unsent = self.ann.customer().outbox.unsent().to_vec();
-        self.ended.extend(unsent.into_iter().filter_map(|one| one.contact_id));
+        self.ended.extend(unsent.into_iter().filter_map(|message| message.contact_id));
     }
 
     fn step(&mut self, action: u8, draw: usize) {
@@ -121,11 +121,11 @@ impl World {
             return;
         }
         let dispatch = self.on_the_way.remove(draw % self.on_the_way.len());
-        let why = || "so".to_owned();
+        let reason = || "so".to_owned();
         let known = self.taken.contains_key(&dispatch.contact_id);
         let result = match (draw / 8) % 6 {
             _ if self.ann.now >= dispatch.begin_by => {
-                Some(DispatchResult::NotSent { reason: why(), not_before: None })
+                Some(DispatchResult::NotSent { reason: reason(), not_before: None })
             }
             0 | 1 => {
                 self.take(&dispatch);
@@ -137,15 +137,15 @@ impl World {
             }
             3 => {
                 self.take(&dispatch);
-                Some(DispatchResult::Doubtful { reason: why() })
+                Some(DispatchResult::Doubtful { reason: reason() })
             }
             4 => Some(DispatchResult::NotSent {
-                reason: why(),
+                reason: reason(),
                 not_before: Some(self.ann.now.plus_ms(MINUTE_MS)),
             }),
             // A gateway that has it says so.
             _ if known => Some(DispatchResult::Sent),
-            _ => Some(DispatchResult::Refused { reason: why() }),
+            _ => Some(DispatchResult::Refused { reason: reason() }),
         };
         let (contact_id, attempt, at) = (dispatch.contact_id, dispatch.attempt, self.ann.now);
         self.reports.extend(result.map(|result| DispatchReport { contact_id, attempt, result, at }));
@@ -156,7 +156,7 @@ impl World {
     }
 
     /// The gateway and the node are well from here on.
-    fn come_to_rest(&mut self) {
+    fn run_until_idle(&mut self) {
         for _ in 0..500 {
             while let Some(dispatch) = self.on_the_way.pop() {
                 if self.ann.now < dispatch.begin_by {
@@ -209,7 +209,7 @@ proptest! {
         for (action, draw) in steps {
             world.step(action, draw);
         }
-        world.come_to_rest();
+        world.run_until_idle();
         world.check();
     }
 }
@@ -217,7 +217,7 @@ proptest! {
 /// A gateway that says no and sends all the same.
 #[test]
 #[should_panic(expected = "does not count")]
-fn a_gateway_that_lies_is_seen() {
+fn check_detects_a_false_gateway_result() {
     let mut world = World::new();
     world.step(0, 0);
     let dispatch = world.on_the_way.remove(0);
@@ -225,31 +225,31 @@ fn a_gateway_that_lies_is_seen() {
     let result = DispatchResult::Refused { reason: "no".into() };
     let (contact_id, attempt, at) = (dispatch.contact_id, dispatch.attempt, world.ann.now);
     world.apply(&Command::Dispatched(DispatchReport { contact_id, attempt, result, at }));
-    world.come_to_rest();
+    world.run_until_idle();
     world.check();
 }
 
 /// A shard that hands a message out under a new key each time.
 #[test]
 #[should_panic(expected = "a contact of ours")]
-fn another_key_is_seen() {
+fn check_detects_a_changed_key() {
     let mut world = World::new();
     world.step(0, 0);
     world.on_the_way[0].contact_id = "c-other".into();
-    world.come_to_rest();
+    world.run_until_idle();
     world.check();
 }
 
 /// A shard that lets a message go after its outbox forgot it.
 #[test]
 #[should_panic(expected = "neither sent nor ended")]
-fn a_message_that_is_lost_is_seen() {
+fn check_detects_a_lost_message() {
     let mut world = World::new();
     world.step(0, 0);
     let mut customer = world.ann.customer();
     customer.outbox.clear_pending();
     world.ann.snapshot = customer.encode();
     world.on_the_way.clear();
-    world.come_to_rest();
+    world.run_until_idle();
     world.check();
 }

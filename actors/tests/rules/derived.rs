@@ -77,13 +77,13 @@ offers: [{id: bare}]
 fn playbook() -> Arc<Playbook> {
     match compile(&[("playbook.yaml".to_owned(), PLAYBOOK.to_owned())], &Dictionary::default()) {
         Ok(compiled) => Arc::new(compiled.playbook),
-        Err(mistakes) => panic!("{}", mistakes.iter().map(|m| format!("{m}\n")).collect::<String>()),
+        Err(diagnostics) => panic!("{}", diagnostics.iter().map(|m| format!("{m}\n")).collect::<String>()),
     }
 }
 
 /// Something that happens to a customer.
 #[derive(Clone, Debug)]
-enum Happening {
+enum Activity {
     Used(u16, u8),
     Dropped(u8),
     Fault(u8),
@@ -94,38 +94,39 @@ enum Happening {
     Left(u8),
 }
 
-fn happening() -> impl Strategy<Value = Happening> {
+fn happening() -> impl Strategy<Value = Activity> {
     prop_oneof![
-        4 => (0..5000u16, 0..9u8).prop_map(|(mb, cell)| Happening::Used(mb, cell)),
-        2 => (0..3u8).prop_map(Happening::Dropped),
-        1 => (0..3u8).prop_map(Happening::Fault),
-        1 => Just(Happening::Opened),
-        1 => Just(Happening::Closed),
-        1 => (0..4u8).prop_map(Happening::Counted),
-        2 => (0..3u8).prop_map(Happening::Chosen),
-        2 => (0..3u8).prop_map(Happening::Left),
+        4 => (0..5000u16, 0..9u8).prop_map(|(mb, cell)| Activity::Used(mb, cell)),
+        2 => (0..3u8).prop_map(Activity::Dropped),
+        1 => (0..3u8).prop_map(Activity::Fault),
+        1 => Just(Activity::Opened),
+        1 => Just(Activity::Closed),
+        1 => (0..4u8).prop_map(Activity::Counted),
+        2 => (0..3u8).prop_map(Activity::Chosen),
+        2 => (0..3u8).prop_map(Activity::Left),
     ]
 }
 
 /// Without products and the last of texts, of which the newer word counts.
-fn happening_that_adds_up() -> impl Strategy<Value = Happening> {
-    happening().prop_filter("adds up", |one| !matches!(one, Happening::Chosen(_) | Happening::Left(_)))
+fn additive_activity() -> impl Strategy<Value = Activity> {
+    happening()
+        .prop_filter("adds up", |activity| !matches!(activity, Activity::Chosen(_) | Activity::Left(_)))
 }
 
-fn event(n: usize, happening: &Happening, at: Timestamp) -> Event {
+fn event(n: usize, activity: &Activity, at: Timestamp) -> Event {
     let int = |value: u8| Value::Int(i64::from(value));
     let plan = |plan: u8| Value::Text(format!("plan-{plan}"));
-    let (kind, data) = match happening {
-        Happening::Used(mb, cell) => {
+    let (kind, data) = match activity {
+        Activity::Used(mb, cell) => {
             ("used", vec![("mb", Value::Number(f64::from(*mb) / 8.0)), ("cell", int(*cell))])
         }
-        Happening::Dropped(cell) => ("dropped", vec![("cell", int(*cell))]),
-        Happening::Fault(cell) => ("fault", vec![("cell", int(*cell))]),
-        Happening::Opened => ("case.opened", vec![]),
-        Happening::Closed => ("case.closed", vec![]),
-        Happening::Counted(cases) => ("cases.counted", vec![("cases", int(*cases))]),
-        Happening::Chosen(n) => ("plan.chosen", vec![("plan", plan(*n))]),
-        Happening::Left(n) => ("plan.left", vec![("plan", plan(*n))]),
+        Activity::Dropped(cell) => ("dropped", vec![("cell", int(*cell))]),
+        Activity::Fault(cell) => ("fault", vec![("cell", int(*cell))]),
+        Activity::Opened => ("case.opened", vec![]),
+        Activity::Closed => ("case.closed", vec![]),
+        Activity::Counted(cases) => ("cases.counted", vec![("cases", int(*cases))]),
+        Activity::Chosen(n) => ("plan.chosen", vec![("plan", plan(*n))]),
+        Activity::Left(n) => ("plan.left", vec![("plan", plan(*n))]),
     };
     Event {
         id: format!("e{n}").into(),
@@ -137,7 +138,7 @@ fn event(n: usize, happening: &Happening, at: Timestamp) -> Event {
 }
 
 /// The state after the events arrive in this order, all within the lateness bound.
-fn known(events: &[Event], now: Timestamp) -> (BTreeMap<String, Value>, Vec<String>) {
+fn state_after(events: &[Event], now: Timestamp) -> (BTreeMap<String, Value>, Vec<String>) {
     let mut ann = Subject::new(playbook());
     ann.now = now.plus_ms(-HOUR_MS);
     ann.tag("bill_day", Value::Int(12));
@@ -155,17 +156,17 @@ fn known(events: &[Event], now: Timestamp) -> (BTreeMap<String, Value>, Vec<Stri
     (tags, view.products.iter().map(ToString::to_string).collect())
 }
 
-fn same(one: &Value, other: &Value) -> bool {
-    match (one, other) {
-        (Value::Number(one), Value::Number(other)) => (one - other).abs() <= 1e-9 * one.abs().max(1.0),
-        (one, other) => one == other,
+fn same(left: &Value, right: &Value) -> bool {
+    match (left, right) {
+        (Value::Number(left), Value::Number(other)) => (left - other).abs() <= 1e-9 * left.abs().max(1.0),
+        (left, other) => left == other,
     }
 }
 
 proptest! {
     #![proptest_config(ProptestConfig::with_cases(64))]
     #[test]
-    fn late_events_leave_the_customer_that_events_in_time_leave(
+    fn late_events_give_the_same_state_as_timely_ones(
         happenings in proptest::collection::vec(happening(), 1..40), seed in any::<u64>()
     ) {
         let now = at("2026-11-20T12:00:00Z");
@@ -182,8 +183,8 @@ proptest! {
             .collect();
         shuffled.sort_by_key(|(place, _)| *place);
         let shuffled: Vec<Event> = shuffled.into_iter().map(|(_, event)| event).collect();
-        let (expected, products) = known(&in_time, now);
-        let (found, found_products) = known(&shuffled, now);
+        let (expected, products) = state_after(&in_time, now);
+        let (found, found_products) = state_after(&shuffled, now);
         prop_assert_eq!(products, found_products);
         prop_assert_eq!(expected.keys().collect::<Vec<_>>(), found.keys().collect::<Vec<_>>());
         for (tag, value) in &expected {
@@ -212,8 +213,8 @@ fn values(subject: &mut Subject) -> BTreeMap<String, Value> {
 fn differences(found: &BTreeMap<String, Value>, expected: &BTreeMap<String, Value>) -> Vec<String> {
     let tags: std::collections::BTreeSet<&String> = found.keys().chain(expected.keys()).collect();
     let alike = |tag: &str| match (found.get(tag), expected.get(tag)) {
-        (Some(one), Some(other)) => same(one, other),
-        (one, other) => one.is_none() && other.is_none(),
+        (Some(left), Some(other)) => same(left, other),
+        (left, other) => left.is_none() && other.is_none(),
     };
     let differing = tags.into_iter().filter(|tag| !alike(tag));
     differing.map(|tag| format!("{tag}: {:?}, not {:?}", found.get(tag), expected.get(tag))).collect()
@@ -224,8 +225,8 @@ proptest! {
     /// However the events are split between two customers, merging equals one customer receiving them all, and unmerging restores
     /// the survivor.
     #[test]
-    fn what_is_made_of_events_adds_up_in_a_merge(
-        happenings in proptest::collection::vec((happening_that_adds_up(), any::<bool>()), 2..40)
+    fn derived_tags_add_up_in_a_merge(
+        happenings in proptest::collection::vec((additive_activity(), any::<bool>()), 2..40)
     ) {
         let now = at("2026-11-20T12:00:00Z");
         let step_ms = (LATE_MAX_MS - DAY_MS) / happenings.len() as i64;
@@ -239,15 +240,15 @@ proptest! {
             events.iter().filter(|(_, anns)| *anns == who).map(|(event, _)| event.clone()).collect()
         };
         let all: Vec<Event> = events.iter().map(|(event, _)| event.clone()).collect();
-        let (mut one, mut ann) = (with_events("all", &all, now), with_events("ann", &heard_by(true), now));
+        let (mut combined, mut ann) = (with_events("all", &all, now), with_events("ann", &heard_by(true), now));
         let (mut alone, bob) = (with_events("ann", &heard_by(true), now), with_events("bob", &heard_by(false), now));
         let proof = ann.absorb(&bob);
         let together = ann.snapshot.clone();
         // Thresholds that only both together reach are crossed with the next event.
-        for subject in [&mut one, &mut ann] {
-            subject.record(event(999, &Happening::Used(8, 1), now));
+        for subject in [&mut combined, &mut ann] {
+            subject.record(event(999, &Activity::Used(8, 1), now));
         }
-        prop_assert_eq!(differences(&values(&mut ann), &values(&mut one)), Vec::<String>::new());
+        prop_assert_eq!(differences(&values(&mut ann), &values(&mut combined)), Vec::<String>::new());
         ann.snapshot = together;
         ann.release(proof);
         prop_assert_eq!(differences(&values(&mut ann), &values(&mut alone)), Vec::<String>::new());
@@ -256,10 +257,9 @@ proptest! {
 
 /// What the check above would say of a merge in which the newer one counts alone.
 #[test]
-fn a_merge_that_does_not_add_up_is_seen() {
+fn check_detects_a_merge_that_does_not_add_up() {
     let now = at("2026-11-20T12:00:00Z");
-    let used =
-        |n: usize| event(n, &Happening::Used(80, n as u8), now.plus_ms(n as i64 * MINUTE_MS - HOUR_MS));
+    let used = |n: usize| event(n, &Activity::Used(80, n as u8), now.plus_ms(n as i64 * MINUTE_MS - HOUR_MS));
     let (mut both, mut newer) =
         (with_events("all", &[used(1), used(2)], now), with_events("bob", &[used(2)], now));
     let seen = differences(&values(&mut newer), &values(&mut both));
@@ -270,9 +270,9 @@ fn a_merge_that_does_not_add_up_is_seen() {
 
 /// One customer's removal is not undone by the other's earlier events.
 #[test]
-fn a_removal_counts_for_what_is_merged() {
+fn removal_applies_to_merged_values() {
     let now = at("2026-11-20T12:00:00Z");
-    let used = |n: usize, ago_ms: i64| event(n, &Happening::Used(80, 1), now.plus_ms(-ago_ms));
+    let used = |n: usize, ago_ms: i64| event(n, &Activity::Used(80, 1), now.plus_ms(-ago_ms));
     let mut ann = with_events("ann", &[used(1, 9 * DAY_MS)], now);
     let unset = TagPatch {
         source: "crm".into(),
@@ -293,19 +293,19 @@ fn tag(subject: &mut Subject, id: &str) -> Option<Value> {
 }
 
 #[test]
-fn what_was_removed_does_not_come_back_with_a_late_event() {
+fn late_event_does_not_restore_a_removed_value() {
     let mut ann = Subject::new(playbook());
     let now = ann.now;
     let mut n = 0;
-    let mut record = |ann: &mut Subject, happening: Happening, ago_ms: i64| {
+    let mut record = |ann: &mut Subject, happening: Activity, ago_ms: i64| {
         n += 1;
         ann.record(event(n, &happening, now.plus_ms(-ago_ms)));
     };
-    record(&mut ann, Happening::Left(1), MINUTE_MS);
-    record(&mut ann, Happening::Chosen(1), HOUR_MS);
+    record(&mut ann, Activity::Left(1), MINUTE_MS);
+    record(&mut ann, Activity::Chosen(1), HOUR_MS);
     assert_eq!((tag(&mut ann, "plan"), ann.customer().products.len()), (None, 0));
-    record(&mut ann, Happening::Chosen(2), 0);
-    record(&mut ann, Happening::Left(2), DAY_MS);
+    record(&mut ann, Activity::Chosen(2), 0);
+    record(&mut ann, Activity::Left(2), DAY_MS);
     assert_eq!(tag(&mut ann, "plan"), Some(Value::Text("plan-2".into())));
     assert_eq!(ann.customer().products.len(), 1);
     let patch = |set: Vec<(String, Value)>, unset: Vec<String>, ago_ms: i64| {
@@ -341,41 +341,41 @@ fn a_batch_repeated_changes_nothing_and_is_counted_so() {
 
 /// What was used last month is not used this month.
 #[test]
-fn a_months_value_from_outside_is_of_the_month_that_the_tag_shows() {
+fn imported_monthly_value_belongs_to_the_tags_month() {
     let mut ann = Subject::new(playbook());
     ann.now = at("2026-11-20T12:00:00Z");
     for (id, mb) in [("mb_month", 100), ("mb_month_1", 4000), ("mb_mean_3m", 3000)] {
         ann.tag(id, Value::Int(mb));
     }
     let months = |ann: &mut Subject| ["mb_month", "mb_month_1", "mb_mean_3m"].map(|id| tag(ann, id));
-    let told = |values: [f64; 3]| values.map(|value| Some(Value::Number(value)));
-    assert_eq!(months(&mut ann), told([100.0, 4000.0, 3000.0]));
+    let as_values = |values: [f64; 3]| values.map(|value| Some(Value::Number(value)));
+    assert_eq!(months(&mut ann), as_values([100.0, 4000.0, 3000.0]));
     ann.wait(DAY_MS);
     let now = ann.now;
-    ann.record(event(1, &Happening::Used(80, 1), now));
+    ann.record(event(1, &Activity::Used(80, 1), now));
     let used = 10.0;
-    assert_eq!(months(&mut ann), told([100.0 + used, 4000.0, 3000.0]));
+    assert_eq!(months(&mut ann), as_values([100.0 + used, 4000.0, 3000.0]));
     ann.wait(20 * DAY_MS);
-    assert_eq!(months(&mut ann), told([0.0, used, (3000.0 + used) / 2.0]));
+    assert_eq!(months(&mut ann), as_values([0.0, used, (3000.0 + used) / 2.0]));
 }
 
 #[test]
-fn a_batch_value_counts_for_all_that_was_before_it() {
+fn batch_value_covers_all_earlier_events() {
     let mut ann = Subject::new(playbook());
     let now = ann.now;
     ann.tag("mb_ever", Value::Int(1000));
     ann.tag("cases", Value::Int(2));
-    for (n, happening) in [Happening::Used(800, 1), Happening::Opened].iter().enumerate() {
+    for (n, happening) in [Activity::Used(800, 1), Activity::Opened].iter().enumerate() {
         ann.record(event(n, happening, now.plus_ms(-HOUR_MS)));
     }
     assert_eq!(tag(&mut ann, "mb_ever"), Some(Value::Number(1000.0)));
     assert_eq!(tag(&mut ann, "cases"), Some(Value::Int(2)));
-    ann.record(event(9, &Happening::Used(800, 1), now.plus_ms(1)));
+    ann.record(event(9, &Activity::Used(800, 1), now.plus_ms(1)));
     assert_eq!(tag(&mut ann, "mb_ever"), Some(Value::Number(1100.0)));
 }
 
 #[test]
-fn a_tag_made_of_events_is_not_set_from_outside() {
+fn derived_tag_cannot_be_set_directly() {
     let mut ann = Subject::new(playbook());
     for id in ["mb_level", "cells_30d", "drops_near_fault_30d"] {
         let Reply::Refused(CommandError { code, .. }) = ann.tag(id, Value::Int(3)) else {
@@ -394,12 +394,12 @@ fn a_state_does_not_grow_with_the_history() {
         for n in 0..300usize {
             ann.wait(HOUR_MS);
             let happening = match n % 6 {
-                0 => Happening::Dropped((n % 3) as u8),
-                1 => Happening::Fault((n % 5) as u8),
-                2 => Happening::Opened,
-                3 => Happening::Closed,
-                4 => Happening::Chosen((n % 3) as u8),
-                _ => Happening::Used(100, (n % 200) as u8),
+                0 => Activity::Dropped((n % 3) as u8),
+                1 => Activity::Fault((n % 5) as u8),
+                2 => Activity::Opened,
+                3 => Activity::Closed,
+                4 => Activity::Chosen((n % 3) as u8),
+                _ => Activity::Used(100, (n % 200) as u8),
             };
             ann.record(event(round * 1000 + n, &happening, ann.now));
         }

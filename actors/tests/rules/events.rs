@@ -37,8 +37,8 @@ fn the_same_event_has_one_effect() {
         at: Some(ann.now),
         data: map(&[("mb", Value::Number(100.0))]),
     };
-    let heard: Vec<_> = (0..3).map(|_| code(&ann.record(event.clone()))).collect();
-    assert_eq!(heard, ["accepted", "duplicate", "duplicate"]);
+    let codes: Vec<_> = (0..3).map(|_| code(&ann.record(event.clone()))).collect();
+    assert_eq!(codes, ["accepted", "duplicate", "duplicate"]);
     let within_one_turn = ann.apply(&Command::Events(vec![
         Event { id: "2".into(), ..event.clone() },
         Event { id: "2".into(), ..event.clone() },

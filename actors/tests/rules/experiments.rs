@@ -57,7 +57,7 @@ fn replays(subject: &Subject) {
 }
 
 #[test]
-fn an_arm_decides_its_own_way_and_every_decision_says_which() {
+fn each_arm_applies_its_strategy_and_is_named_in_the_decision() {
     let playbook = playbook("[]", ARMS);
     let mut arms = one_of_each(&playbook);
     assert_eq!(arms.keys().collect::<Vec<_>>(), ["curious", "engine", "marketer"]);
@@ -87,23 +87,23 @@ fn a_marketers_list_skips_no_rule() {
         ..crate::fixture::response(ResponseKind::Rejected)
     };
     assert!(subject.respond(refused).applied);
-    assert_eq!(subject.number_one("sms"), "data-s", "the next of the list");
+    assert_eq!(subject.top_offer("sms"), "data-s", "the next of the list");
     subject.tag("age", Value::Int(12));
-    assert_eq!(subject.number_one("sms"), "bill-help", "nothing of the list is left");
+    assert_eq!(subject.top_offer("sms"), "bill-help", "nothing of the list is left");
     replays(subject);
 }
 
 /// The top recommendation of the list stands in the app and is not for messages: there the next of the list leads.
 #[test]
-fn a_marketers_list_leads_in_every_channel_whatever_stands() {
+fn marketers_list_overrides_the_top_recommendation_in_every_channel() {
     let playbook = playbook("[]", ARMS);
     let named = (0..40).map(|n| subject(&format!("customer {n}"), &playbook));
     let mut of_marketer = 0;
     for mut subject in named {
         if arm(&subject.decide("app", Direction::Inbound)) == "marketer" {
-            let standing = subject.number_one("web");
-            assert_eq!((&*standing, &*subject.number_one("sms")), ("phone", "coupon"));
-            assert_eq!(subject.number_one("desk"), "phone");
+            let standing = subject.top_offer("web");
+            assert_eq!((&*standing, &*subject.top_offer("sms")), ("phone", "coupon"));
+            assert_eq!(subject.top_offer("desk"), "phone");
             replays(&subject);
             of_marketer += 1;
         }
@@ -208,7 +208,7 @@ fn a_use_case_is_held_out_of_its_own_group_and_the_rest_goes_on() {
 }
 
 #[test]
-fn what_came_of_an_arm_is_counted_with_its_customers() {
+fn arm_outcomes_are_counted_per_customer() {
     let changed = format!("holdouts: [{{id: u, share: 0.3, salt: u}}]\n{ARMS}");
     let playbook = playbook_with(&[
         ("holdouts: []", &changed),
@@ -273,10 +273,11 @@ journeys:
         subject.consent_all();
         subject.event("start", &[]);
         // What stands in the app can't be shown by text, and holds up no draws there.
-        let question = crate::fixture::request("app", Direction::Inbound);
-        subject.ask(DecisionRequest { purpose: Some("marketing".into()), ..question });
-        crate::journeys::pass(&mut subject, 61 * MINUTE_MS);
-        let sent: Vec<_> = subject.customer().contacts.iter().map(|one| one.offer.to_string()).collect();
+        let decision_request = crate::fixture::request("app", Direction::Inbound);
+        subject.decide_with(DecisionRequest { purpose: Some("marketing".into()), ..decision_request });
+        crate::journeys::advance_time(&mut subject, 61 * MINUTE_MS);
+        let sent: Vec<_> =
+            subject.customer().contacts.iter().map(|contact| contact.offer.to_string()).collect();
         assert_eq!(sent, ["step"], "customer {n}");
     }
 }

@@ -37,8 +37,8 @@ fn fall_back(subject: &Subject, reading: Reading, direction: Direction) -> Decis
     };
     let customer = subject.customer();
     let saved = (reading == Reading::Saved).then_some(&customer);
-    let question = request("app", direction);
-    decide_without_turn(&subject.id, saved, &subject.active.playbook, &question, &moment)
+    let decision_request = request("app", direction);
+    decide_without_turn(&subject.id, saved, &subject.active.playbook, &decision_request, &moment)
 }
 
 fn offers(decision: &Decision) -> Vec<&str> {
@@ -60,13 +60,13 @@ fn a_fallback_repeats_the_last_recommendation_and_adds_only_service() {
         ["bill-help"],
         "nothing was told"
     );
-    let told = ann.decide("web", Direction::Inbound);
+    let presented = ann.decide("web", Direction::Inbound);
     let again = fall_back(&ann, Reading::Saved, Direction::Inbound);
     assert_eq!(offers(&again), ["data-xl", "bill-help"]);
-    assert_eq!(again.lineage.as_ref().map(|one| &one.decision_id), Some(&told.decision_id));
+    assert_eq!(again.lineage.as_ref().map(|lineage| &lineage.decision_id), Some(&presented.decision_id));
     assert!(again.items.iter().all(|item| item.contact_id.is_none()));
     assert_eq!((&*again.withheld[0].code, again.withheld[0].offers), ("fallback", 3));
-    assert!(again.expires_at < told.expires_at);
+    assert!(again.expires_at < presented.expires_at);
     ann.wait(DAY_MS);
     assert_eq!(
         offers(&fall_back(&ann, Reading::Saved, Direction::Inbound)),
@@ -95,7 +95,7 @@ fn nothing_is_shown_that_a_cap_counts() {
 }
 
 #[test]
-fn of_somebody_unknown_only_what_holds_for_anybody_is_shown() {
+fn unknown_customer_gets_only_unconditional_offers() {
     let check = |rule: &str, expected: [bool; 2]| {
         let rules = HELP.1.replace("RULE", rule);
         let stranger = Subject::new(playbook_with(&[(HELP.0, rules.as_str())]));
@@ -113,13 +113,13 @@ fn of_somebody_unknown_only_what_holds_for_anybody_is_shown() {
 
 async fn fall_back_within(bench: &Bench, customer: &str, ms: u64) -> Decision {
     let until = Instant::now() + Duration::from_millis(ms);
-    let question = request("app", Direction::Inbound);
-    bench.region.decide_without_turn(&id(customer), &question, until).await.expect("an answer").1
+    let decision_request = request("app", Direction::Inbound);
+    bench.region.decide_without_turn(&id(customer), &decision_request, until).await.expect("an answer").1
 }
 
 async fn decide(bench: &Bench, customer: &str) -> Decision {
-    let question = Command::Decide(Box::new(request("app", Direction::Inbound)));
-    match bench.call(customer, question).await.expect("decided").reply {
+    let decision_request = Command::Decide(Box::new(request("app", Direction::Inbound)));
+    match bench.call(customer, decision_request).await.expect("decided").reply {
         Reply::Decision(decision) => (*decision).clone(),
         other => panic!("{other:?}"),
     }

@@ -1,4 +1,4 @@
-//! A small playbook that a person can check by hand, and a customer to try it on.
+//! A playbook small enough to verify manually, and a test customer.
 
 use compiler::compile::compile;
 use engine::command::event::{Event, EventOutcome};
@@ -45,12 +45,12 @@ pub fn playbook_of(text: &str) -> Arc<Playbook> {
     playbook_after(&Dictionary::default(), text)
 }
 
-/// A playbook of one file, in which tags that were declared before have the numbers they had.
+/// Compiles a one-file playbook, keeping the tag numbers of `dictionary`.
 pub fn playbook_after(dictionary: &Dictionary, text: &str) -> Arc<Playbook> {
     let compiled = compile(&[("playbook.yaml".to_owned(), text.to_owned())], dictionary);
     match compiled {
         Ok(compiled) => Arc::new(compiled.playbook),
-        Err(mistakes) => panic!("{}", mistakes.iter().map(|m| format!("{m}\n")).collect::<String>()),
+        Err(diagnostics) => panic!("{}", diagnostics.iter().map(|m| format!("{m}\n")).collect::<String>()),
     }
 }
 
@@ -70,14 +70,17 @@ pub fn map(fields: &[(&str, Value)]) -> Value {
     Value::Map(fields.iter().map(|(name, value)| ((*name).to_owned(), value.clone())).collect())
 }
 
-/// Whether a check fails for any of many inputs, always the same ones: it has to when something is broken on purpose.
-pub fn is_seen<S: Strategy>(inputs: &S, check: impl Fn(S::Value) -> Result<(), TestCaseError>) -> bool {
+/// Whether `check` fails for any of 400 deterministic inputs. Verifies that a check detects an injected defect.
+pub fn detects_failure<S: Strategy>(
+    inputs: &S,
+    check: impl Fn(S::Value) -> Result<(), TestCaseError>,
+) -> bool {
     let config = Config { cases: 400, failure_persistence: None, max_shrink_iters: 0, ..Config::default() };
     let rng = TestRng::deterministic_rng(RngAlgorithm::ChaCha);
     TestRunner::new_with_rng(config, rng).run(inputs, check).is_err()
 }
 
-/// A customer in the hands of a test: every command goes through a snapshot, as it does in a shard.
+/// A customer under test. As in a shard, the state is decoded from a snapshot for every command.
 pub struct Subject {
     pub id: CustomerId,
     pub active: PlaybookState,
@@ -128,7 +131,7 @@ impl Subject {
     }
 
     pub fn apply(&mut self, command: &Command) -> Outcome {
-        let command = &self.looked_up(command.clone());
+        let command = &self.with_logged_decision(command.clone());
         let mut customer = self.customer();
         let turn = Turn {
             active: &self.active,
@@ -145,7 +148,7 @@ impl Subject {
         outcome
     }
 
-    /// Sends a message as a journey does, with the order in which messages leave at the end of a turn.
+    /// Sends a message as a journey does, then dispatches the due messages as at the end of a turn.
     pub fn send(&mut self, message: &MessageToSend) -> Result<Outcome, Objection> {
         let mut customer = self.customer();
         let turn = Turn {
@@ -161,14 +164,14 @@ impl Subject {
         Ok(sent)
     }
 
-    /// A response with what the log says its decision showed, as the node would find it.
-    fn looked_up(&self, command: Command) -> Command {
+    /// Adds the logged decision's offers and presentation to a response, as the node does.
+    fn with_logged_decision(&self, command: Command) -> Command {
         let Command::Respond(response) = command else { return command };
-        let of =
+        let is_referenced =
             |logged: &&LoggedDecision| Some(&logged.decision.decision_id) == response.decision_id.as_ref();
         let offers =
             |logged: &LoggedDecision| logged.decision.items.iter().map(|item| item.offer.clone()).collect();
-        let found = self.logged.iter().find(of);
+        let found = self.logged.iter().find(is_referenced);
         let presentation = response.presentation.clone().or(found.map(Presentation::from));
         Command::Respond(Response { shown: response.shown.or(found.map(offers)), presentation, ..response })
     }
@@ -222,17 +225,17 @@ impl Subject {
     }
 
     pub fn decide(&mut self, channel: &str, direction: Direction) -> Decision {
-        self.ask(request(channel, direction))
+        self.decide_with(request(channel, direction))
     }
 
-    pub fn ask(&mut self, request: DecisionRequest) -> Decision {
+    pub fn decide_with(&mut self, request: DecisionRequest) -> Decision {
         match self.apply(&Command::Decide(Box::new(request))).reply {
             Reply::Decision(decision) => (*decision).clone(),
             other => panic!("{other:?}"),
         }
     }
 
-    pub fn number_one(&mut self, channel: &str) -> String {
+    pub fn top_offer(&mut self, channel: &str) -> String {
         let decision = self.decide(channel, Direction::Inbound);
         decision.items.first().map_or_else(String::new, |item| item.offer.to_string())
     }
@@ -244,7 +247,7 @@ impl Subject {
         }
     }
 
-    /// Takes another's state over, as a merge does. The proof of the merge.
+    /// Merges the other customer's state into this one, and returns the merge proof.
     pub fn absorb(&mut self, other: &Subject) -> u64 {
         let open = IdentityStep::OpenMerge { merge_id: "m1".into(), from: other.id.clone() };
         let Reply::Identity(opened) = self.step(open) else { panic!("opened") };
@@ -255,7 +258,7 @@ impl Subject {
         proof
     }
 
-    /// Gives up what a merge took over.
+    /// Undoes [`Self::absorb`].
     pub fn release(&mut self, proof: u64) {
         self.step(IdentityStep::Release { link_number: proof });
     }
@@ -288,7 +291,7 @@ pub fn response(kind: ResponseKind) -> Response {
     }
 }
 
-/// Within one release a replay gives the same bytes (I11), which is more than `replay_matches` says.
+/// Within one release a replay is byte-identical (I11), which is stricter than `replay_matches`.
 pub trait ExplainExactly {
     /// [`LoggedDecision::explain`], asserting that the replay has the bytes of the logged decision.
     fn explain_exactly(
@@ -318,7 +321,7 @@ impl ExplainExactly for LoggedDecision {
     }
 }
 
-/// How many times as many cases the dearest tests try: 3 in `./tests/run --long`.
+/// A multiplier for the case counts of the most expensive tests: 3 in `./tests/run --long`.
 pub fn effort() -> usize {
     if std::env::var("NEXTEST_PROFILE").is_ok_and(|profile| profile == "long") { 3 } else { 1 }
 }

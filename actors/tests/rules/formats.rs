@@ -1,7 +1,7 @@
 //! Until an upgrade is finalised, the hand-written encodings produce the bytes of the previous release.
 
 use crate::fixture::{Subject, map, request};
-use crate::golden_sample::with_a_past;
+use crate::golden_sample::with_history;
 use engine::command::Command;
 use engine::customer::alias::ALIAS_VERSION;
 use engine::customer::contact_history::ContactHistory;
@@ -41,7 +41,7 @@ fn bytes_change_only_behind_a_cluster_version() {
 }
 
 fn samples() -> Vec<(&'static str, Vec<u8>)> {
-    let mut ann = with_a_past();
+    let mut ann = with_history();
     let mut samples = vec![("snapshot", ann.snapshot.clone())];
     for (channel, direction) in [("sms", Direction::Outbound), ("app", Direction::Inbound)] {
         ann.event("usage", &[("mb", Value::Int(7))]);

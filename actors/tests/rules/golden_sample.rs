@@ -36,7 +36,7 @@ pub fn golden_playbook() -> Arc<Playbook> {
 }
 
 /// A customer with something in every section. A new section is filled here, at the end, so that what was there stays.
-pub fn with_a_past() -> Subject {
+pub fn with_history() -> Subject {
     let mut ann = Subject::consenting(golden_playbook());
     ann.apply(&Command::PatchTags(TagPatch {
         source: "crm".into(),
@@ -79,7 +79,8 @@ pub fn with_a_past() -> Subject {
     ann.apply(&Command::Identity(Box::new(alias)));
     hold_a_plan(&mut ann);
     let mut customer = ann.customer();
-    let question = DecisionRequest { delivery: Delivery::Outbox, ..request("sms", Direction::Outbound) };
+    let decision_request =
+        DecisionRequest { delivery: Delivery::Outbox, ..request("sms", Direction::Outbound) };
     customer.outbox.enqueue(WaitingMessage {
         contact_id: contact,
         content: map(&[("text", Value::Text("More data".into()))]),
@@ -89,7 +90,7 @@ pub fn with_a_past() -> Subject {
         give_up_at: ann.now.plus_ms(DAY_MS),
         state: DeliveryState::Doubtful,
         last_error: Some("the gateway answered 500".into()),
-        request: Some(Box::new(question)),
+        request: Some(Box::new(decision_request)),
         fallback_channels: Vec::new(),
     });
     customer.hours.record(18);

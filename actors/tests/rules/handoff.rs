@@ -33,8 +33,8 @@ type Released = Arc<Mutex<Vec<(ShardId, Epoch)>>>;
 struct Confirmations(Released);
 
 impl DriverQueue for Confirmations {
-    fn submit(&self, _: OperatorRequest, _: Option<u64>, answer: Responder) {
-        answer(Err(Refusal::Standalone));
+    fn submit(&self, _: OperatorRequest, _: Option<u64>, responder: Responder) {
+        responder(Err(Refusal::Standalone));
     }
 
     fn confirm_handover(&self, shard: ShardId, epoch: Epoch) {
@@ -46,7 +46,7 @@ struct Node {
     id: NodeId,
     region: Arc<Region>,
     store: Arc<Faulty>,
-    told: Arc<Shared>,
+    shared: Arc<Shared>,
     released: Released,
 }
 
@@ -74,9 +74,9 @@ fn admission(name: &str) -> Admission {
     }
 }
 
-fn view(of: &NodeId, state: &State) -> View {
+fn view(viewer: &NodeId, state: &State) -> View {
     View {
-        node: of.clone(),
+        node: viewer.clone(),
         join_state: JoinState::Member,
         state: Arc::new(state.clone()),
         applied: 1,
@@ -103,10 +103,10 @@ impl Bench {
         Bench { state, nodes }
     }
 
-    fn agree(&mut self, step: &Step) {
+    fn commit(&mut self, step: &Step) {
         self.state.apply(step).expect("it fits");
         for node in &self.nodes {
-            node.told.publish(view(&node.id, &self.state));
+            node.shared.publish(view(&node.id, &self.state));
         }
     }
 
@@ -116,7 +116,7 @@ impl Bench {
 
     fn begin(&mut self, shard: ShardId) -> Epoch {
         let epoch = self.epoch(shard);
-        self.agree(&Step::BeginHandovers(vec![Move { shard, epoch, to: node_id("n2") }]));
+        self.commit(&Step::BeginHandovers(vec![Move { shard, epoch, to: node_id("n2") }]));
         epoch
     }
 }
@@ -133,13 +133,13 @@ impl Node {
         let lease = Arc::new(Lease::until(u64::MAX, 0));
         let intake = Box::new(Confirmations(Arc::clone(&released)));
         let ownership = Handle::from_parts(view(&id, state), lease, Policy::default(), Some(intake));
-        let told = ownership.shared();
+        let shared = ownership.shared();
         let store = Arc::new(Faulty::new(Arc::clone(memory)));
         let now = Timestamp::parse("2026-11-10T12:00:00Z").expect("a time");
         let active = ActivePlaybook::new(PlaybookState::new(Arc::clone(playbook), now));
         let clock = Arc::new(move || now);
         let region = Arc::new(Region::start(options, store.clone(), active, clock, ownership));
-        Node { id, region, store, told, released }
+        Node { id, region, store, shared, released }
     }
 
     async fn call(&self, customer: &str, command: Command) -> Result<CallResponse, TurnError> {
@@ -280,7 +280,7 @@ async fn a_moving_shard_finishes_its_turns_parks_new_calls_and_nobody_else_waits
     assert!(!parked.is_finished(), "it waits until the shard has gone");
     assert!(matches!(n2.call("ann", usage("early")).await, Err(TurnError::NotOwner { .. })));
 
-    bench.agree(&Step::CompleteHandovers(vec![(shard, epoch)]));
+    bench.commit(&Step::CompleteHandovers(vec![(shard, epoch)]));
     let (n1, n2) = (&bench.nodes[0], &bench.nodes[1]);
     assert!(matches!(parked.await.expect("no panic"), Err(TurnError::NotOwner { .. })), "to be forwarded");
     n2.call("ann", usage("parked")).await.expect("served by the next owner");
@@ -295,7 +295,7 @@ async fn a_moving_shard_finishes_its_turns_parks_new_calls_and_nobody_else_waits
 }
 
 #[actix::test]
-async fn a_handover_that_is_called_off_lets_the_parked_calls_be_served_where_they_are() {
+async fn cancelled_handover_serves_parked_calls_locally() {
     let mut bench = Bench::new();
     let shard = shard_of("ann");
     bench.nodes[0].call("ann", usage("e1")).await.expect("served");
@@ -316,7 +316,7 @@ async fn a_handover_that_is_called_off_lets_the_parked_calls_be_served_where_the
             })
             .await
     });
-    bench.agree(&Step::CancelHandovers(vec![(shard, epoch)]));
+    bench.commit(&Step::CancelHandovers(vec![(shard, epoch)]));
     let answer = parked.await.expect("no panic").expect("served");
     assert_eq!((answer.revision, answer.epoch), (2, epoch.0 + 1));
 }
@@ -327,17 +327,17 @@ async fn a_turn_in_flight_when_the_shard_is_lost_is_not_acknowledged() {
     let (shard, gate) = (shard_of("ann"), Gate::new());
     let held = hold(&bench.nodes[0], &gate).await;
     let epoch = bench.epoch(shard);
-    bench.agree(&Step::Lost { node: node_id("n1"), incarnation: Incarnation(1) });
-    bench.agree(&Step::Reassign(vec![Move { shard, epoch, to: node_id("n2") }]));
+    bench.commit(&Step::Lost { node: node_id("n1"), incarnation: Incarnation(1) });
+    bench.commit(&Step::Reassign(vec![Move { shard, epoch, to: node_id("n2") }]));
     bench.nodes[1].call("ann", usage("e1")).await.expect("served by the next owner");
     gate.release();
-    let heard = held.await.expect("no panic");
+    let result = held.await.expect("no panic");
     assert!(
         matches!(
-            heard,
+            result,
             Err(TurnError::MaybeApplied(_) | TurnError::NotOwner { .. } | TurnError::Unavailable(_))
         ),
-        "{heard:?}"
+        "{result:?}"
     );
     assert_eq!(
         bench.nodes[1].count("ann").await,
@@ -347,7 +347,7 @@ async fn a_turn_in_flight_when_the_shard_is_lost_is_not_acknowledged() {
 }
 
 #[actix::test]
-async fn a_call_that_comes_before_the_news_waits_for_it() {
+async fn call_that_precedes_the_ownership_update_waits_for_it() {
     let mut bench = Bench::new();
     let shard = shard_of("ann");
     let epoch = bench.begin(shard);
@@ -368,7 +368,7 @@ async fn a_call_that_comes_before_the_news_waits_for_it() {
     };
     let news = async {
         sleep(Duration::from_millis(5)).await;
-        bench.agree(&Step::CompleteHandovers(vec![(shard, epoch)]));
+        bench.commit(&Step::CompleteHandovers(vec![(shard, epoch)]));
     };
     let (answer, ()) = join(early, news).await;
     assert_eq!(answer.expect("served").epoch, epoch.0 + 1);
@@ -376,7 +376,7 @@ async fn a_call_that_comes_before_the_news_waits_for_it() {
 
 /// A node that reads one customer a second after a failover, and thirty who are not in its memory.
 #[actix::test]
-async fn readings_are_paced_after_a_failover_and_not_after_a_handover() {
+async fn loads_are_rate_limited_after_a_failover_but_not_a_handover() {
     let options = RegionOptions { activations_per_second_max: 1, ..RegionOptions::default() };
     let shard = shard_of("ann");
     let mut strangers = (0..).map(|n| format!("stranger {n}")).filter(|name| shard_of(name) == shard);
@@ -389,8 +389,8 @@ async fn readings_are_paced_after_a_failover_and_not_after_a_handover() {
     let mut failed = Bench::with(&playbook(), &options);
     follows(&mut failed).await;
     let epoch = failed.epoch(shard);
-    failed.agree(&Step::Lost { node: node_id("n1"), incarnation: Incarnation(1) });
-    failed.agree(&Step::Reassign(vec![Move { shard, epoch, to: node_id("n2") }]));
+    failed.commit(&Step::Lost { node: node_id("n1"), incarnation: Incarnation(1) });
+    failed.commit(&Step::Reassign(vec![Move { shard, epoch, to: node_id("n2") }]));
     let paced = async { while all_served(&failed.nodes[1], strangers.by_ref().take(30)).await {} };
     timeout(Duration::from_secs(60), paced).await.expect("some are asked to come again");
 }
@@ -400,7 +400,7 @@ async fn follows(bench: &mut Bench) {
     let shard = shard_of(&elsewhere("ann"));
     moved(bench, shard).await;
     let epoch = bench.epoch(shard);
-    bench.agree(&Step::BeginHandovers(vec![Move { shard, epoch, to: node_id("n1") }]));
+    bench.commit(&Step::BeginHandovers(vec![Move { shard, epoch, to: node_id("n1") }]));
     bench.nodes[1].confirmed(shard, epoch).await;
 }
 
@@ -424,7 +424,7 @@ async fn all_served(node: &Node, customers: impl Iterator<Item = String>) -> boo
 async fn moved(bench: &mut Bench, shard: ShardId) {
     let epoch = bench.begin(shard);
     bench.nodes[0].confirmed(shard, epoch).await;
-    bench.agree(&Step::CompleteHandovers(vec![(shard, epoch)]));
+    bench.commit(&Step::CompleteHandovers(vec![(shard, epoch)]));
 }
 
 #[actix::test]

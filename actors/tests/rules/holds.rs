@@ -63,7 +63,7 @@ fn holds_slot(subject: &Subject, contact_id: &str) -> bool {
 }
 
 fn codes(decision: &Decision) -> Vec<&str> {
-    decision.withheld.iter().map(|one| &*one.code).collect()
+    decision.withheld.iter().map(|withheld| &*withheld.code).collect()
 }
 
 #[test]
@@ -90,7 +90,7 @@ fn a_held_message_keeps_its_slot_and_leaves_once_it_is_released() {
 }
 
 #[test]
-fn what_changed_while_it_was_held_counts_when_it_is_released() {
+fn changes_during_a_hold_apply_on_release() {
     let mut ann = ann();
     let message = deliver(&mut ann);
     hold(&mut ann, &[(HoldScope::All, "")]);
@@ -128,8 +128,9 @@ fn outbound_decisions_report_holds_and_inbound_ones_are_unaffected() {
                  held: bool| {
         let mut ann = ann();
         hold(&mut ann, holds);
-        let question = DecisionRequest { purpose: Some("marketing".into()), ..request(channel, direction) };
-        let decision = ann.ask(question);
+        let decision_request =
+            DecisionRequest { purpose: Some("marketing".into()), ..request(channel, direction) };
+        let decision = ann.decide_with(decision_request);
         let first = decision.items.first().map(|item| &*item.offer);
         assert_eq!(first, expected_first, "{holds:?} {channel}");
         assert_eq!(codes(&decision).contains(&"held"), held, "{holds:?} {channel}: {:?}", codes(&decision));
@@ -137,12 +138,11 @@ fn outbound_decisions_report_holds_and_inbound_ones_are_unaffected() {
         let explained =
             ann.logged[0].explain_exactly(&ann.id, &ann.active.playbook, &ann.active.priors).expect("read");
         assert!(explained.replay_matches, "replayed when it is released long since");
-        let told = explained.offer_results.iter().filter(|fate| fate.code == "held");
-        assert!(
-            told.clone()
-                .all(|fate| fate.actual.as_ref().is_some_and(|text| text.contains("by ops: wrong price")))
-        );
-        assert_eq!(told.count() > 0, held);
+        let held_candidates = explained.offer_results.iter().filter(|candidate| candidate.code == "held");
+        assert!(held_candidates.clone().all(|candidate| {
+            candidate.actual.as_ref().is_some_and(|text| text.contains("by ops: wrong price"))
+        }));
+        assert_eq!(held_candidates.count() > 0, held);
     };
     let (out, inbound) = (Direction::Outbound, Direction::Inbound);
     check(&[], "sms", out, Some("data-s"), false);
@@ -164,7 +164,7 @@ fn offers_of_a_campaign_are_held_and_no_others() {
     let mut ann = Subject::consenting(playbook);
     ann.tag("age", Value::Int(34));
     hold(&mut ann, &[(HoldScope::Campaign, "fair")]);
-    let decision = ann.ask(to_deliver("sms"));
+    let decision = ann.decide_with(to_deliver("sms"));
     assert_eq!((&*decision.items[0].offer, decision.holds.len()), ("data-s", 1));
 }
 
@@ -177,7 +177,7 @@ fn a_preferred_channel_that_is_held_leaves_it_to_the_next() {
 }
 
 #[test]
-fn what_waited_for_the_morning_waits_on_while_it_is_held() {
+fn deferred_message_keeps_waiting_during_a_hold() {
     let mut ann = ann();
     ann.now = at("2026-11-10T22:00:00Z");
     ann.apply(&Command::Decide(Box::new(to_deliver("sms"))));
@@ -211,9 +211,9 @@ fn a_journeys_message_takes_its_slot_and_waits_until_it_is_released() {
 #[test]
 fn clearance_reports_a_hold_to_external_senders() {
     let mut ann = ann();
-    let mut question = request("sms", Direction::Outbound);
-    question.purpose = Some("marketing".into());
-    let contact = ann.ask(question).items[0].contact_id.clone().expect("reserved");
+    let mut decision_request = request("sms", Direction::Outbound);
+    decision_request.purpose = Some("marketing".into());
+    let contact = ann.decide_with(decision_request).items[0].contact_id.clone().expect("reserved");
     hold(&mut ann, &[(HoldScope::Offer, "data-s")]);
     let objections = crate::clearance::objections(&mut ann, &contact);
     assert_eq!((objections[0].code, objections.len()), ("held", 1));

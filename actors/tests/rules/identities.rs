@@ -32,13 +32,13 @@ pub struct World {
     region: Region,
     store: Arc<Memory>,
     /// Turns until the caller dies; `None`: it lives.
-    dies_in: Cell<Option<(u32, Dies)>>,
+    dies_in: Cell<Option<(u32, CrashPoint)>>,
     events: Cell<u64>,
 }
 
 /// Whether the turn at which the caller dies was taken.
 #[derive(Clone, Copy, Debug, PartialEq)]
-pub enum Dies {
+pub enum CrashPoint {
     Before,
     After,
 }
@@ -57,8 +57,8 @@ impl World {
         World { region, store, dies_in: Cell::new(None), events: Cell::new(0) }
     }
 
-    pub fn die_in(&self, death: Option<(u32, Dies)>) {
-        self.dies_in.set(death);
+    pub fn crash_in(&self, crash: Option<(u32, CrashPoint)>) {
+        self.dies_in.set(crash);
     }
 
     /// Records a new event and returns the customer that received it.
@@ -114,20 +114,20 @@ impl World {
     }
 
     async fn add(&self, customer: &str, alias: &str) -> Result<String, TurnError> {
-        word(add_alias(self, &id(customer), &id(alias), None).await)
+        outcome_name(add_alias(self, &id(customer), &id(alias), None).await)
     }
 
     async fn remove(&self, customer: &str, alias: &str) -> Result<String, TurnError> {
-        word(remove_alias(self, &id(customer), &id(alias)).await)
+        outcome_name(remove_alias(self, &id(customer), &id(alias)).await)
     }
 
     async fn erase(&self, customer: &str) -> Result<String, TurnError> {
-        word(erase(self, &id(customer)).await)
+        outcome_name(erase(self, &id(customer)).await)
     }
 }
 
 /// `done`, or the code of the refusal.
-pub fn word<T>(change: IdentityChange<T, TurnError>) -> Result<String, TurnError> {
+pub fn outcome_name<T>(change: IdentityChange<T, TurnError>) -> Result<String, TurnError> {
     Ok(match change? {
         Ok(_) => "done".to_owned(),
         Err(refusal) => refusal.code.to_owned(),
@@ -147,7 +147,7 @@ impl EntryRouter for World {
             }
             None => None,
         };
-        if dies == Some(Dies::Before) {
+        if dies == Some(CrashPoint::Before) {
             return Err(died());
         }
         let deadline = Instant::now() + Duration::from_secs(10);
@@ -168,7 +168,7 @@ impl EntryRouter for World {
 }
 
 #[actix::test]
-async fn an_alias_speaks_for_its_customer_until_it_is_removed() {
+async fn alias_resolves_to_its_customer_until_it_is_removed() {
     let world = World::new();
     world.record("ann").await.expect("heard");
     assert_eq!(world.add("ann", "msisdn:1").await, Ok("done".into()));
@@ -228,11 +228,11 @@ async fn an_erased_customer_leaves_no_alias_and_its_ids_start_empty() {
 
 /// An alias whose customer does not list it can only be left by a caller that died between two steps for longer than a removal took.
 #[actix::test]
-async fn an_alias_that_its_customer_does_not_know_is_nobodys() {
+async fn alias_not_listed_by_its_customer_is_unowned() {
     let world = World::new();
-    world.die_in(Some((2, Dies::Before)));
+    world.crash_in(Some((2, CrashPoint::Before)));
     assert!(world.add("ann", "x").await.is_err());
-    world.die_in(None);
+    world.crash_in(None);
     let pointer = world.view("ann").await.links[0].pointer.clone();
     assert_eq!(world.remove("ann", "x").await, Ok("done".into()));
     let late = ::playbook::base::identity::IdentityStep::BecomeAlias(pointer);
@@ -257,7 +257,7 @@ enum Op {
 /// Customers and ids that may become aliases.
 const NAMES: [&str; 6] = ["ann", "bob", "cid", "x", "y", "z"];
 
-fn ops() -> impl Strategy<Value = Vec<(Op, Option<(u32, Dies)>)>> {
+fn ops() -> impl Strategy<Value = Vec<(Op, Option<(u32, CrashPoint)>)>> {
     let name = 0..NAMES.len();
     let op = prop_oneof![
         4 => name.clone().prop_map(Op::Receive),
@@ -265,7 +265,7 @@ fn ops() -> impl Strategy<Value = Vec<(Op, Option<(u32, Dies)>)>> {
         2 => (name.clone(), 3..NAMES.len()).prop_map(|(customer, alias)| Op::Remove(customer, alias)),
         1 => name.prop_map(Op::Erase),
     ];
-    let dies = prop_oneof![Just(Dies::Before), Just(Dies::After)];
+    let dies = prop_oneof![Just(CrashPoint::Before), Just(CrashPoint::After)];
     prop::collection::vec((op, prop::option::of((0..6u32, dies))), 1..24)
 }
 
@@ -290,9 +290,9 @@ impl World {
 }
 
 /// Runs a history, checking that every acknowledged change holds, whether or not it needed a retry.
-async fn follow(history: Vec<(Op, Option<(u32, Dies)>)>) {
+async fn run_history(history: Vec<(Op, Option<(u32, CrashPoint)>)>) {
     let world = World::new();
-    let mut heard: BTreeMap<CustomerId, i64> = BTreeMap::new();
+    let mut event_counts: BTreeMap<CustomerId, i64> = BTreeMap::new();
     for (op, death) in history {
         let owner_of = async |name: usize| world.view(NAMES[name]).await.customer;
         let owner = match op {
@@ -300,35 +300,35 @@ async fn follow(history: Vec<(Op, Option<(u32, Dies)>)>) {
                 owner_of(name).await
             }
         };
-        world.die_in(death);
+        world.crash_in(death);
         let tried = match op {
             Op::Receive(name) => {
                 // The event is always recorded: after a crash it is retried with the same id.
                 world.events.set(world.events.get() + 1);
                 let event = world.events.get();
                 let first = world.record_again(NAMES[name], event).await;
-                world.die_in(None);
+                world.crash_in(None);
                 let (by, _) = match first {
-                    Ok(heard) => heard,
+                    Ok(recorded) => recorded,
                     Err(_) => world.record_again(NAMES[name], event).await.expect("heard"),
                 };
-                *heard.entry(by).or_default() += 1;
+                *event_counts.entry(by).or_default() += 1;
                 continue;
             }
             Op::Add(customer, alias) => world.add(NAMES[customer], NAMES[alias]).await,
             Op::Remove(customer, alias) => world.remove(NAMES[customer], NAMES[alias]).await,
             Op::Erase(name) => world.erase(NAMES[name]).await,
         };
-        world.die_in(None);
+        world.crash_in(None);
         world.assert_lists_are_complete().await;
         match op {
             Op::Add(customer, alias) => {
-                let told = match tried {
-                    Ok(told) => told,
+                let outcome = match tried {
+                    Ok(outcome) => outcome,
                     Err(_) => world.add(NAMES[customer], NAMES[alias]).await.expect("added"),
                 };
                 let by = world.view(NAMES[alias]).await.customer;
-                assert_eq!(told == "done" || told == "alias_is_the_customer", by == owner, "{told}");
+                assert_eq!(outcome == "done" || outcome == "alias_is_the_customer", by == owner, "{outcome}");
             }
             Op::Remove(_, alias) => {
                 if tried.is_err() {
@@ -342,7 +342,7 @@ async fn follow(history: Vec<(Op, Option<(u32, Dies)>)>) {
                 if tried.is_err() {
                     assert_eq!(world.erase(NAMES[name]).await, Ok("done".into()));
                 }
-                heard.remove(&owner);
+                event_counts.remove(&owner);
                 for name in [owner.as_str(), NAMES[name]] {
                     assert_eq!(world.entry(name).await, None, "{name} is forgotten");
                 }
@@ -351,7 +351,7 @@ async fn follow(history: Vec<(Op, Option<(u32, Dies)>)>) {
         }
         world.assert_lists_are_complete().await;
     }
-    for (customer, expected) in heard {
+    for (customer, expected) in event_counts {
         assert_eq!(world.count(customer.as_str()).await, expected, "{}", customer.as_str());
     }
 }
@@ -360,6 +360,6 @@ proptest! {
     #![proptest_config(ProptestConfig { cases: 48, ..ProptestConfig::default() })]
     #[test]
     fn identities_stay_consistent_across_crashes_between_steps(history in ops()) {
-        actix::System::new().block_on(follow(history));
+        actix::System::new().block_on(run_history(history));
     }
 }

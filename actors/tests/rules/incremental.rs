@@ -31,7 +31,7 @@ fn world(more: &str, explore: f64) -> PlaybookState {
 }
 
 /// With a model learned from trials without noise. `trial` gives the offer's place, the tags and the effect of each.
-pub fn taught(
+pub fn trained(
     active: PlaybookState,
     trial: impl FnMut(usize) -> (usize, Vec<(TagNumber, TagValue)>, f64),
 ) -> PlaybookState {
@@ -58,17 +58,17 @@ pub fn taught(
 }
 
 /// The discount adds 3 and the bundle 6. To a dormant customer each adds 16 less.
-fn knowing(active: PlaybookState) -> PlaybookState {
+fn with_known_effects(active: PlaybookState) -> PlaybookState {
     let playbook = Arc::clone(&active.playbook);
     let dormant = playbook.tag("dormant").expect("declared").number;
-    taught(active, |n| {
+    trained(active, |n| {
         let ((offer, effect), is_dormant) = ([("discount", 3.0), ("bundle", 6.0)][n % 2], n % 8 < 2);
         let effect = if is_dormant { effect - 16.0 } else { effect };
         (playbook.offer_ix(offer).expect("declared"), vec![(dormant, TagValue::Bool(is_dormant))], effect)
     })
 }
 
-fn somebody(n: usize, active: &PlaybookState, is_dormant: bool) -> Subject {
+fn new_subject(n: usize, active: &PlaybookState, is_dormant: bool) -> Subject {
     let mut subject = Subject::named(&format!("c{n}"), Arc::clone(&active.playbook));
     subject.active = active.clone();
     subject.consent_all();
@@ -83,17 +83,18 @@ fn effects(decision: &Decision) -> Vec<(&str, Option<f64>)> {
 
 #[test]
 fn marketing_is_ranked_by_effect_less_cost_and_service_is_untouched() {
-    let active = knowing(world(INCREMENTAL, 0.0));
+    let active = with_known_effects(world(INCREMENTAL, 0.0));
     let check = |is_dormant, channel, direction, expected: &[(&str, Option<f64>)]| {
-        let mut subject = somebody(0, &active, is_dormant);
-        let decision = subject.ask(DecisionRequest { limit: 13, ..request(channel, direction) });
+        let mut subject = new_subject(0, &active, is_dormant);
+        let decision = subject.decide_with(DecisionRequest { limit: 13, ..request(channel, direction) });
         assert_eq!(effects(&decision), expected);
         let frames = subject.customer().log_decisions(&subject.logged);
         let logged = LoggedDecision::decode(&frames[0].bytes).expect("readable");
         assert_eq!(*logged.decision, decision);
         let explained =
             logged.explain_exactly(&subject.id, &active.playbook, &active.priors).expect("readable");
-        let harmful = explained.offer_results.iter().filter(|fate| fate.code == "negative_effect").count();
+        let harmful =
+            explained.offer_results.iter().filter(|candidate| candidate.code == "negative_effect").count();
         assert_eq!((explained.replay_matches, harmful), (true, 2 * usize::from(is_dormant)));
     };
     check(false, "sms", Direction::Outbound, &[("bundle", Some(5.5)), ("discount", Some(2.5))]);
@@ -109,7 +110,7 @@ fn marketing_is_ranked_by_effect_less_cost_and_service_is_untouched() {
 
 #[test]
 fn without_consent_to_profiling_the_effect_is_the_average() {
-    let mut subject = somebody(0, &knowing(world(INCREMENTAL, 0.0)), true);
+    let mut subject = new_subject(0, &with_known_effects(world(INCREMENTAL, 0.0)), true);
     subject.wait(1);
     subject.consent("profiling", "any", ConsentState::Withdrawn);
     let decision = subject.decide("sms", Direction::Outbound);
@@ -120,17 +121,20 @@ fn without_consent_to_profiling_the_effect_is_the_average() {
 #[test]
 fn without_a_model_acceptance_decides_and_the_log_says_so() {
     let check = |active: &PlaybookState, fallback: Option<&str>| {
-        let mut subject = somebody(0, active, true);
+        let mut subject = new_subject(0, active, true);
         assert_eq!(effects(&subject.decide("sms", Direction::Outbound))[0], ("discount", None));
         assert_eq!(subject.logged[0].fallback.as_deref(), fallback);
         subject.logged.remove(0)
     };
     check(&world(INCREMENTAL, 0.0), Some("incremental is missing"));
     // Under the default objective a stored model changes no byte.
-    assert_eq!(check(&knowing(world("", 0.0)), None).encode(), check(&world("", 0.0), None).encode());
+    assert_eq!(
+        check(&with_known_effects(world("", 0.0)), None).encode(),
+        check(&world("", 0.0), None).encode()
+    );
 }
 
-fn about(offer: &str) -> DecisionRequest {
+fn request_for(offer: &str) -> DecisionRequest {
     DecisionRequest {
         offer_filter: Some(OfferFilter::Offers(vec![offer.into()])),
         ..request("sms", Direction::Outbound)
@@ -138,8 +142,8 @@ fn about(offer: &str) -> DecisionRequest {
 }
 
 #[track_caller]
-fn assert_share(count: usize, of: usize, expected: f64) {
-    assert!((count as f64 / of as f64 - expected).abs() < 0.12, "{count} of {of} for {expected}");
+fn assert_share(count: usize, total: usize, expected: f64) {
+    assert!((count as f64 / total as f64 - expected).abs() < 0.12, "{count} of {total} for {expected}");
 }
 
 #[test]
@@ -148,7 +152,7 @@ fn trials_are_treated_as_often_as_their_logged_probability_says() {
     let check =
         |active: &PlaybookState, request: &DecisionRequest, is_dormant, [with_trial, expected]: [f64; 2]| {
             let is_treated = |n: usize| {
-                let mut subject = somebody(n, active, is_dormant);
+                let mut subject = new_subject(n, active, is_dormant);
                 let _ = subject.apply(&Command::Decide(Box::new(request.clone())));
                 let logged = LoggedDecision::decode(&subject.logged[0].encode()).expect("readable");
                 assert_eq!(
@@ -167,13 +171,13 @@ fn trials_are_treated_as_often_as_their_logged_probability_says() {
             assert_share(trials.len(), 200, with_trial);
             assert_share(trials.iter().filter(|is_treated| **is_treated).count(), trials.len(), expected);
         };
-    let (plain, any) = (knowing(world(INCREMENTAL, 0.6)), request("sms", Direction::Outbound));
+    let (plain, any) = (with_known_effects(world(INCREMENTAL, 0.6)), request("sms", Direction::Outbound));
     check(&plain, &any, false, [1.0, 0.7]);
     check(&plain, &any, true, [1.0, 0.3]);
 
     // A control group counts only if it lacks just one offer.
     let control = format!("{INCREMENTAL}\nholdouts: [{{id: control, share: 0.4, salt: s}}]");
-    check(&knowing(world(&control, 0.6)), &any, false, [0.6, 0.7]);
+    check(&with_known_effects(world(&control, 0.6)), &any, false, [0.6, 0.7]);
     let one_offer = PLAYBOOK.replace("family: more", "purpose: service, channels: [app]");
     check(
         &PlaybookState::new(playbook_of(&format!("{one_offer}{control}")), Timestamp::MIN),
@@ -186,26 +190,33 @@ fn trials_are_treated_as_often_as_their_logged_probability_says() {
             RunParams { run: "r".into(), control_buckets: 4_000, is_recurring, ..RunParams::default() };
         DecisionRequest { run: Some(Box::new(terms)), ..request.clone() }
     };
-    check(&knowing(world(&control, 0.6)), &in_run(&about("bundle"), true), false, [0.6, 0.42]);
+    check(
+        &with_known_effects(world(&control, 0.6)),
+        &in_run(&request_for("bundle"), true),
+        false,
+        [0.6, 0.42],
+    );
     check(&plain, &in_run(&any, false), false, [1.0, 0.42]);
     check(&plain, &in_run(&any, true), false, [0.6, 0.7]);
 
     // Exploration continues under `nothing`, which is one of three candidates.
     let nothing = format!("  - {{id: rest, kind: nothing, value: {{clv: 1}}}}\n{INCREMENTAL}");
-    check(&knowing(world(&nothing, 0.6)), &any, true, [0.67, 0.3]);
+    check(&with_known_effects(world(&nothing, 0.6)), &any, true, [0.67, 0.3]);
 }
 
 #[test]
 fn offers_are_withheld_independently_and_nothing_takes_their_place() {
-    let (active, mut counts) = (knowing(world(INCREMENTAL, 1.0)), [0; 4]);
+    let (active, mut counts) = (with_known_effects(world(INCREMENTAL, 1.0)), [0; 4]);
     for n in 0..200 {
-        let mut subject = somebody(n, &active, false);
-        let [discount, bundle] = ["discount", "bundle"].map(|offer| subject.ask(about(offer)).items.len());
+        let mut subject = new_subject(n, &active, false);
+        let [discount, bundle] =
+            ["discount", "bundle"].map(|offer| subject.decide_with(request_for(offer)).items.len());
         assert!(subject.logged.iter().all(|logged| logged.trial.is_some()));
         counts[2 * discount + bundle] += 1;
 
-        let mut subject = somebody(n, &active, false);
-        let shown = subject.ask(DecisionRequest { limit: 2, ..request("app", Direction::Inbound) }).items;
+        let mut subject = new_subject(n, &active, false);
+        let shown =
+            subject.decide_with(DecisionRequest { limit: 2, ..request("app", Direction::Inbound) }).items;
         if let Some(trial) = subject.logged[0].trial.as_ref().filter(|trial| !trial.is_treated) {
             assert!(
                 shown.len() == 1 && shown[0].offer != trial.offer && shown[0].effect.is_some(),
@@ -217,13 +228,13 @@ fn offers_are_withheld_independently_and_nothing_takes_their_place() {
 }
 
 #[test]
-fn asking_again_is_no_new_draw_and_no_new_trial_until_the_period_ends() {
-    let active = knowing(world(INCREMENTAL, 0.6));
+fn repeated_request_starts_no_new_trial_within_the_period() {
+    let active = with_known_effects(world(INCREMENTAL, 0.6));
     for n in 0..10 {
-        let mut subject = somebody(n, &active, true);
+        let mut subject = new_subject(n, &active, true);
         let mut is_contacted = false;
         for step in 0..40 {
-            let decision = subject.ask(about("bundle"));
+            let decision = subject.decide_with(request_for("bundle"));
             is_contacted = subject.logged[step].trial.as_ref().map_or(is_contacted, |trial| trial.is_treated);
             assert_eq!(decision.items.is_empty(), !is_contacted, "customer {n}, step {step}");
             subject.wait(DAY_MS / 2 + HOUR_MS);
@@ -237,7 +248,7 @@ fn asking_again_is_no_new_draw_and_no_new_trial_until_the_period_ends() {
 fn the_central_policy_is_rewarded_with_the_net_worth() {
     let reward = |objective: &str| {
         let active = world(&format!("learning: {{model: central, objective: {objective}}}"), 0.0);
-        let mut subject = somebody(0, &active, false);
+        let mut subject = new_subject(0, &active, false);
         subject.decide("sms", Direction::Outbound);
         let occasion = subject.logged[0].policy_example(&subject.id, &active, &["discount".into()], -300.0);
         occasion.expect("readable").expect("an occasion").reward

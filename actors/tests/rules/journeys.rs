@@ -20,7 +20,7 @@ pub fn consenting(text: &str) -> Subject {
 }
 
 /// Advances the clock, firing each timer at its due time.
-pub fn pass(ann: &mut Subject, ms: i64) {
+pub fn advance_time(ann: &mut Subject, ms: i64) {
     let until = ann.now.plus_ms(ms);
     let mut wakes = 0;
     while let Some(at) = ann.customer().next_due().filter(|at| *at <= until) {
@@ -33,9 +33,13 @@ pub fn pass(ann: &mut Subject, ms: i64) {
 }
 
 /// The journeys under way and where they stand.
-pub fn stands(ann: &Subject) -> Vec<(String, String)> {
+pub fn positions(ann: &Subject) -> Vec<(String, String)> {
     let customer = ann.customer();
-    customer.journeys.running().map(|one| (one.journey.to_string(), one.step.to_string())).collect()
+    customer
+        .journeys
+        .running()
+        .map(|instance| (instance.journey.to_string(), instance.step.to_string()))
+        .collect()
 }
 
 /// How the ways that have ended, ended.
@@ -52,11 +56,11 @@ pub fn tag(ann: &Subject, id: &str) -> Option<Value> {
     }
 }
 
-pub fn at_step(ann: &Subject, journey: &str, step: &str) {
+pub fn assert_at_step(ann: &Subject, journey: &str, step: &str) {
     assert!(
-        stands(ann).contains(&(journey.into(), step.into())),
+        positions(ann).contains(&(journey.into(), step.into())),
         "{journey}: {:?} {:?}",
-        stands(ann),
+        positions(ann),
         ended(ann)
     );
 }
@@ -68,7 +72,7 @@ fn watched(ann: &mut Subject) {
 }
 
 /// What the customer says of an offer that a decision in the app showed.
-pub fn says(ann: &mut Subject, offer: &str, kind: ResponseKind) {
+pub fn respond_to(ann: &mut Subject, offer: &str, kind: ResponseKind) {
     let decision = ann.decide("app", Direction::Inbound);
     let shown = decision.items.iter().any(|item| &*item.offer == offer);
     assert!(shown, "{offer} is not offered: {:?}", decision.items);
@@ -85,14 +89,14 @@ fn offered(ann: &mut Subject, offer: &str) -> bool {
 }
 
 #[test]
-fn accepted_the_journey_goes_on() {
+fn journey_continues_after_an_acceptance() {
     let mut ann = consenting(JOURNEYS);
     ann.event("clip", &[]);
     assert!(!offered(&mut ann, "sports-info"), "for journeys only");
     watched(&mut ann);
-    at_step(&ann, "sports-4g", "s1");
-    says(&mut ann, "sports-info", ResponseKind::Accepted);
-    at_step(&ann, "sports-4g", "s2");
+    assert_at_step(&ann, "sports-4g", "s1");
+    respond_to(&mut ann, "sports-info", ResponseKind::Accepted);
+    assert_at_step(&ann, "sports-4g", "s2");
     assert!(!offered(&mut ann, "sports-info"), "no step offers it any more");
     ann.event("first_use", &[]);
     assert_eq!(ended(&ann), [("sports-4g".into(), "end".into())]);
@@ -101,53 +105,53 @@ fn accepted_the_journey_goes_on() {
     let goals: Vec<_> = customer.journeys.past().flat_map(|past| past.goals.clone()).collect();
     assert_eq!(goals, ["user".into()]);
     watched(&mut ann);
-    assert_eq!(stands(&ann), [], "never again");
+    assert_eq!(positions(&ann), [], "never again");
 }
 
 #[test]
-fn refused_it_is_never_offered_again_and_the_path_changes() {
+fn refusal_suppresses_the_offer_and_changes_the_path() {
     let mut ann = consenting(JOURNEYS);
     ann.tag("age", Value::Int(20));
     watched(&mut ann);
-    says(&mut ann, "sports-info", ResponseKind::Rejected);
-    at_step(&ann, "sports-4g", "s4");
-    pass(&mut ann, 29 * DAY_MS);
-    at_step(&ann, "sports-4g", "s4");
-    pass(&mut ann, 2 * DAY_MS);
+    respond_to(&mut ann, "sports-info", ResponseKind::Rejected);
+    assert_at_step(&ann, "sports-4g", "s4");
+    advance_time(&mut ann, 29 * DAY_MS);
+    assert_at_step(&ann, "sports-4g", "s4");
+    advance_time(&mut ann, 2 * DAY_MS);
     assert_eq!(tag(&ann, "heavy"), Some(Value::Bool(true)), "the other path, by its branch");
     assert!(!offered(&mut ann, "sports-info"));
 }
 
 #[test]
-fn an_offer_refused_before_is_passed_by_at_once() {
+fn previously_refused_offer_is_skipped() {
     let again = JOURNEYS.replace("t.clips > 2\", reentry: never", "t.clips > 2\", reentry: 1d");
     let mut ann = consenting(&again);
     watched(&mut ann);
-    says(&mut ann, "sports-info", ResponseKind::Rejected);
-    pass(&mut ann, 40 * DAY_MS);
+    respond_to(&mut ann, "sports-info", ResponseKind::Rejected);
+    advance_time(&mut ann, 40 * DAY_MS);
     ann.event("clip", &[]);
-    at_step(&ann, "sports-4g", "s4");
+    assert_at_step(&ann, "sports-4g", "s4");
     assert!(!offered(&mut ann, "sports-info"), "not even for a turn");
 }
 
 #[test]
-fn silence_is_followed_so_many_times() {
+fn no_response_branch_is_followed_a_limited_number_of_times() {
     let mut ann = consenting(JOURNEYS);
     watched(&mut ann);
     for _ in 0..2 {
-        pass(&mut ann, 14 * DAY_MS);
-        at_step(&ann, "sports-4g", "s1");
+        advance_time(&mut ann, 14 * DAY_MS);
+        assert_at_step(&ann, "sports-4g", "s1");
     }
-    pass(&mut ann, 14 * DAY_MS);
+    advance_time(&mut ann, 14 * DAY_MS);
     assert_eq!(ended(&ann), [("sports-4g".into(), "ignored".into())]);
 }
 
 #[test]
-fn what_does_not_come_in_time_leads_elsewhere() {
+fn wait_takes_its_timeout_branch() {
     let mut ann = consenting(JOURNEYS);
     watched(&mut ann);
-    says(&mut ann, "sports-info", ResponseKind::Accepted);
-    pass(&mut ann, 7 * DAY_MS);
+    respond_to(&mut ann, "sports-info", ResponseKind::Accepted);
+    advance_time(&mut ann, 7 * DAY_MS);
     assert_eq!(ended(&ann), [("sports-4g".into(), "end".into())]);
     assert_eq!(tag(&ann, "sports_user"), None);
 }
@@ -163,20 +167,20 @@ fn each_key_enters_once_and_each_waits_for_its_own() {
     trip(&mut ann, "t1", 5);
     trip(&mut ann, "t1", 5);
     trip(&mut ann, "t2", 9);
-    assert_eq!(stands(&ann).len(), 2);
-    pass(&mut ann, 6 * DAY_MS);
-    assert_eq!(stands(&ann), [("trip".into(), "abroad".into()), ("trip".into(), "calm".into())]);
+    assert_eq!(positions(&ann).len(), 2);
+    advance_time(&mut ann, 6 * DAY_MS);
+    assert_eq!(positions(&ann), [("trip".into(), "abroad".into()), ("trip".into(), "calm".into())]);
     ann.tag("open_complaints", Value::Int(0));
     assert_eq!(ended(&ann), [("trip".into(), "end".into())], "the condition holds now");
     ann.tag("open_complaints", Value::Int(2));
-    pass(&mut ann, 60 * DAY_MS);
+    advance_time(&mut ann, 60 * DAY_MS);
     assert_eq!(ended(&ann)[1], ("trip".into(), "upset".into()), "its time ran out");
     trip(&mut ann, "t2", 1);
-    assert_eq!(stands(&ann), [], "a trip is welcomed once");
+    assert_eq!(positions(&ann), [], "a trip is welcomed once");
 }
 
 /// An event that happened so long ago.
-fn happened(ann: &mut Subject, ago_ms: i64, kind: &str, data: &[(&str, Value)]) {
+fn record_past_event(ann: &mut Subject, ago_ms: i64, kind: &str, data: &[(&str, Value)]) {
     let id = format!("{kind} of {ago_ms} ago");
     let at = Some(ann.now.plus_ms(-ago_ms));
     let event = engine::command::event::Event {
@@ -190,11 +194,11 @@ fn happened(ann: &mut Subject, ago_ms: i64, kind: &str, data: &[(&str, Value)]) 
 }
 
 #[test]
-fn what_happened_long_ago_welcomes_nobody_and_ends_no_later_wait() {
+fn old_event_starts_no_journey_and_ends_no_later_wait() {
     let check = |text: &str, ago_ms: i64, enters: bool| {
         let mut ann = consenting(text);
-        happened(&mut ann, ago_ms, "trip", &[("id", Value::Text("t1".into()))]);
-        assert_eq!(!ended(&ann).is_empty() || !stands(&ann).is_empty(), enters, "{ago_ms} ms ago");
+        record_past_event(&mut ann, ago_ms, "trip", &[("id", Value::Text("t1".into()))]);
+        assert_eq!(!ended(&ann).is_empty() || !positions(&ann).is_empty(), enters, "{ago_ms} ms ago");
     };
     check(JOURNEYS, DAY_MS, true);
     check(JOURNEYS, DAY_MS + 1, false);
@@ -205,11 +209,11 @@ fn what_happened_long_ago_welcomes_nobody_and_ends_no_later_wait() {
 
     let mut ann = consenting(JOURNEYS);
     watched(&mut ann);
-    says(&mut ann, "sports-info", ResponseKind::Accepted);
-    happened(&mut ann, 60 * DAY_MS, "first_use", &[]);
-    at_step(&ann, "sports-4g", "s2");
-    pass(&mut ann, 4 * DAY_MS);
-    happened(&mut ann, 3 * DAY_MS, "first_use", &[]);
+    respond_to(&mut ann, "sports-info", ResponseKind::Accepted);
+    record_past_event(&mut ann, 60 * DAY_MS, "first_use", &[]);
+    assert_at_step(&ann, "sports-4g", "s2");
+    advance_time(&mut ann, 4 * DAY_MS);
+    record_past_event(&mut ann, 3 * DAY_MS, "first_use", &[]);
     assert_eq!(
         ended(&ann),
         [("sports-4g".into(), "end".into())],
@@ -229,10 +233,10 @@ fn a_rule_that_time_alone_makes_true_is_waited_for() {
         let mut ann = waits(rule, timeout);
         let now = Value::Text(ann.now.to_string());
         ann.event("trip", &[("id", Value::Text("t1".into())), ("ends", now)]);
-        at_step(&ann, "trip", "calm");
-        pass(&mut ann, days * DAY_MS - 1);
-        at_step(&ann, "trip", "calm");
-        pass(&mut ann, DAY_MS);
+        assert_at_step(&ann, "trip", "calm");
+        advance_time(&mut ann, days * DAY_MS - 1);
+        assert_at_step(&ann, "trip", "calm");
+        advance_time(&mut ann, DAY_MS);
         assert_eq!(ended(&ann), [("trip".into(), expected.into())], "{rule}");
     };
     // Seen within a day; at the timeout at the latest; and else its time runs out.
@@ -252,35 +256,38 @@ fn a_journey_missed_at_the_instance_limit_is_reported() {
             at: Some(ann.now),
             data: map(&[("id", Value::Text(format!("t{n}")))]),
         }]));
-        (outcome.refused_journeys, ann.customer().journeys.missed().map(|one| one.journey.to_string()))
+        (
+            outcome.refused_journeys,
+            ann.customer().journeys.missed().map(|instance| instance.journey.to_string()),
+        )
     };
     for n in 0..INSTANCES_MAX {
         assert_eq!(trip(&mut ann, n), (0, None));
     }
     assert_eq!(trip(&mut ann, INSTANCES_MAX), (1, Some("trip".to_owned())));
-    assert_eq!(stands(&ann).len(), INSTANCES_MAX);
+    assert_eq!(positions(&ann).len(), INSTANCES_MAX);
 }
 
 #[test]
-fn of_a_group_the_worthiest_is_entered() {
+fn most_valuable_journey_of_a_group_is_entered() {
     let check = |age: i64, expected: &str| {
         let mut ann = consenting(JOURNEYS);
         ann.tag("age", Value::Int(age));
         ann.event("leaving", &[]);
-        let stands: Vec<String> = stands(&ann).into_iter().map(|(journey, _)| journey).collect();
+        let stands: Vec<String> = positions(&ann).into_iter().map(|(journey, _)| journey).collect();
         assert_eq!(stands, [expected], "worth {} against 10", 2 * age);
         ann.event("leaving", &[]);
-        assert_eq!(super::journeys::stands(&ann).len(), 1, "one of a group at a time");
-        pass(&mut ann, 91 * DAY_MS);
+        assert_eq!(super::journeys::positions(&ann).len(), 1, "one of a group at a time");
+        advance_time(&mut ann, 91 * DAY_MS);
         ann.event("leaving", &[]);
-        assert_eq!(super::journeys::stands(&ann).len(), 1, "again after its time");
+        assert_eq!(super::journeys::positions(&ann).len(), 1, "again after its time");
     };
     check(4, "leave-cheap");
     check(6, "leave-dear");
 }
 
 #[test]
-fn without_room_under_the_caps_it_goes_where_that_leads() {
+fn capped_step_takes_its_capped_branch() {
     let mut ann = consenting(JOURNEYS);
     ann.tag("age", Value::Int(40));
     let first = ann.decide("sms", Direction::Outbound);
@@ -288,10 +295,10 @@ fn without_room_under_the_caps_it_goes_where_that_leads() {
     ann.event("leaving", &[]);
     let due = ann.customer().next_due().expect("it waits");
     assert_eq!(due.since_ms(ann.now), DAY_MS, "capped: looked at again in a day");
-    pass(&mut ann, 8 * DAY_MS);
+    advance_time(&mut ann, 8 * DAY_MS);
     let due = ann.customer().next_due().expect("it waits");
     assert!(due.since_ms(ann.now) > DAY_MS, "there is room: it waits for an answer");
-    at_step(&ann, "leave-dear", "give");
+    assert_at_step(&ann, "leave-dear", "give");
 }
 
 #[test]
@@ -299,12 +306,13 @@ fn a_message_takes_a_slot_waits_for_room_and_needs_consent() {
     let mut ann = consenting(JOURNEYS);
     ann.event("complaint", &[]);
     let customer = ann.customer();
-    let told: Vec<_> = customer.contacts.iter().map(|contact| (&*contact.offer, &*contact.channel)).collect();
-    assert_eq!(told, [("hello", "sms")]);
+    let contacts: Vec<_> =
+        customer.contacts.iter().map(|contact| (&*contact.offer, &*contact.channel)).collect();
+    assert_eq!(contacts, [("hello", "sms")]);
     assert_eq!(customer.outbox.waiting().count(), 1);
     ann.wait(2 * DAY_MS);
     ann.event("complaint", &[]);
-    at_step(&ann, "hello", "tell");
+    assert_at_step(&ann, "hello", "tell");
     assert_eq!(ann.customer().contacts.iter().count(), 1, "the week's only contact is taken");
     let mut silent = Subject::new(playbook_of(JOURNEYS));
     silent.event("complaint", &[]);
@@ -316,11 +324,11 @@ fn without_consent_to_profiling_only_service_reads_tags() {
     let mut ann = Subject::new(playbook_of(JOURNEYS));
     watched(&mut ann);
     ann.event("trip", &[("id", Value::Text("t1".into()))]);
-    assert_eq!(stands(&ann), [("trip".into(), "calm".into())]);
+    assert_eq!(positions(&ann), [("trip".into(), "calm".into())]);
 }
 
 #[test]
-fn a_customer_keeps_the_version_it_entered_until_it_is_led_out() {
+fn customer_keeps_the_entered_version_until_migrated() {
     let mut ann = consenting(JOURNEYS);
     watched(&mut ann);
     let before = ann.active.clone();
@@ -332,16 +340,16 @@ fn a_customer_keeps_the_version_it_entered_until_it_is_led_out() {
         ann.active = next.with_former_journeys(all);
     };
     switch(&mut ann, &changed);
-    pass(&mut ann, 2 * DAY_MS);
-    at_step(&ann, "sports-4g", "s1");
+    advance_time(&mut ann, 2 * DAY_MS);
+    assert_at_step(&ann, "sports-4g", "s1");
     let led_out = changed.replace(
         "    entry: {when: \"t.clips > 2\"",
         "    migrate: {s1: s4, s2: end}\n    entry: {when: \"t.clips > 2\"",
     );
     switch(&mut ann, &led_out);
     ann.event("clip", &[]);
-    at_step(&ann, "sports-4g", "s4");
-    let version = ann.customer().journeys.running().next().map(|one| one.version.clone());
+    assert_at_step(&ann, "sports-4g", "s4");
+    let version = ann.customer().journeys.running().next().map(|instance| instance.version.clone());
     assert_eq!(version, ann.active.playbook.journeys.get("sports-4g").map(|journey| journey.version.clone()));
 }
 
@@ -373,12 +381,12 @@ fn a_migrated_customer_continues_in_the_active_version_once() {
     );
     assert_eq!(moves(&mut ann, "sports-4g", "s1", "s1"), Reply::JourneyMoved { moved: 1 });
     assert_eq!(moves(&mut ann, "sports-4g", "s1", "s1"), Reply::JourneyMoved { moved: 0 }, "once");
-    pass(&mut ann, 2 * DAY_MS);
+    advance_time(&mut ann, 2 * DAY_MS);
     assert_eq!(ended(&ann), [("sports-4g".into(), "end".into())], "by the new version's silence");
 }
 
 #[test]
-fn who_is_led_to_the_end_has_migrated() {
+fn migration_to_the_end_is_recorded_as_migrated() {
     let mut ann = consenting(JOURNEYS);
     watched(&mut ann);
     let changed = JOURNEYS.replace("max: 2}", "max: 3}");
@@ -400,7 +408,7 @@ fn a_customer_stays_in_a_version_that_is_not_loaded_and_continues_once_it_is() {
     let original = ann.active.clone();
     let without = JOURNEYS.replace("id: sports-4g", "id: sports-5g");
     ann.active = learning::active::PlaybookState::new(playbook_of(&without), ann.now);
-    pass(&mut ann, 15 * DAY_MS);
+    advance_time(&mut ann, 15 * DAY_MS);
     let step_counts =
         |ann: &Subject| Vec::from_iter(ann.customer().journeys.running().map(|instance| instance.step_count));
     assert_eq!(step_counts(&ann), [1]);
@@ -408,7 +416,7 @@ fn a_customer_stays_in_a_version_that_is_not_loaded_and_continues_once_it_is() {
     assert_eq!(ann.active.definitions.take_misses().len(), 1);
 
     ann.active = ann.active.clone().with_former_journeys(original.playbook.journeys.iter());
-    pass(&mut ann, DAY_MS);
+    advance_time(&mut ann, DAY_MS);
     assert_ne!(step_counts(&ann), [1]);
 }
 
@@ -416,7 +424,7 @@ fn a_customer_stays_in_a_version_that_is_not_loaded_and_continues_once_it_is() {
 fn a_repeated_timer_changes_nothing() {
     let mut ann = consenting(JOURNEYS);
     watched(&mut ann);
-    pass(&mut ann, 14 * DAY_MS);
+    advance_time(&mut ann, 14 * DAY_MS);
     let before = ann.snapshot.clone();
     for _ in 0..3 {
         let outcome = ann.apply(&Command::Timer(ann.now));
@@ -429,7 +437,7 @@ fn a_repeated_timer_changes_nothing() {
 fn a_decision_within_a_journey_replays_from_its_snapshot() {
     let mut ann = consenting(JOURNEYS);
     watched(&mut ann);
-    let decision = ann.ask(request("app", Direction::Inbound));
+    let decision = ann.decide_with(request("app", Direction::Inbound));
     assert_eq!(&*decision.items[0].offer, "sports-info");
     let logged = ann.logged.last().expect("logged").clone();
     let customer = Snapshot::check(logged.snapshot.into()).expect("whole").open(&ann.id);
@@ -438,7 +446,7 @@ fn a_decision_within_a_journey_replays_from_its_snapshot() {
 }
 
 #[test]
-fn mistakes_are_found_with_their_place_and_their_fix() {
+fn errors_are_reported_with_location_and_fix() {
     let check = |from: &str, to: &str, expected: &str| {
         assert!(JOURNEYS.contains(from), "{from}");
         let text = JOURNEYS.replace(from, to);
@@ -446,10 +454,10 @@ fn mistakes_are_found_with_their_place_and_their_fix() {
         let compiled = compiler::compile::compile(&files, &playbook::Dictionary::default());
         let found: Vec<String> = match compiled {
             Ok(compiled) => compiled.warnings.iter().map(ToString::to_string).collect(),
-            Err(mistakes) => mistakes.iter().map(ToString::to_string).collect(),
+            Err(diagnostics) => diagnostics.iter().map(ToString::to_string).collect(),
         };
         assert!(
-            found.iter().any(|one| one.contains(expected) && one.contains("j.yaml:")),
+            found.iter().any(|diagnostic| diagnostic.contains(expected) && diagnostic.contains("j.yaml:")),
             "{expected}: {found:#?}"
         );
     };
@@ -502,7 +510,8 @@ journeys:
         let data: Vec<_> = cart.into_iter().map(|cart| ("cart", Value::Text(cart.into()))).collect();
         ann.event(kind, &data);
         let customer = ann.customer();
-        let keys: Vec<&str> = customer.journeys.running().filter_map(|one| one.key.as_deref()).collect();
+        let keys: Vec<&str> =
+            customer.journeys.running().filter_map(|instance| instance.key.as_deref()).collect();
         assert_eq!(keys, waiting, "{kind} {cart:?}");
     };
     check("filled", Some("a"), &["a"]);

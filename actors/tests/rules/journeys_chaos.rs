@@ -113,8 +113,8 @@ struct World {
 }
 
 /// One thread, and messages that leave for the gateway of the test.
-fn options(on_the_way: &Arc<Mutex<VecDeque<OutboundMessage>>>) -> RegionOptions {
-    let queue = Arc::clone(on_the_way);
+fn options(in_flight: &Arc<Mutex<VecDeque<OutboundMessage>>>) -> RegionOptions {
+    let queue = Arc::clone(in_flight);
     let way_out = MessageSink::new(move |dispatch, _| queue.lock().expect("no panic").push_back(dispatch));
     RegionOptions { thread_count: 1, dispatcher: way_out, ..RegionOptions::default() }
 }
@@ -133,17 +133,17 @@ impl World {
     /// The gateway looks at a message and says what became of it.
     async fn gateway(&mut self, how: u8) -> Result<(), String> {
         let Some(message) = self.on_the_way.lock().expect("no panic").pop_front() else { return Ok(()) };
-        let why = || "a test".to_owned();
+        let reason = || "a test".to_owned();
         let result = match how {
             0 | 1 => DispatchResult::Sent,
-            2 => DispatchResult::Doubtful { reason: why() },
-            3 => DispatchResult::NotSent { reason: why(), not_before: None },
-            _ => DispatchResult::Refused { reason: why() },
+            2 => DispatchResult::Doubtful { reason: reason() },
+            3 => DispatchResult::NotSent { reason: reason(), not_before: None },
+            _ => DispatchResult::Refused { reason: reason() },
         };
         if how < 3 {
-            let said =
+            let gateway_report =
                 self.taken.entry(message.contact_id.clone()).or_insert_with(|| message.content.clone());
-            if *said != message.content || *message.offer != *"first" {
+            if *gateway_report != message.content || *message.offer != *"first" {
                 return Err(format!("{} says another thing", message.contact_id));
             }
         }
@@ -173,7 +173,7 @@ impl World {
         }
         for text in texts {
             let given_up =
-                customer.outbox.unsent().iter().any(|one| one.contact_id.as_deref() == Some(&text.id));
+                customer.outbox.unsent().iter().any(|unsent| unsent.contact_id.as_deref() == Some(&text.id));
             let answered = !matches!(text.state(self.now()), "reserved" | "expired");
             let waits = customer.outbox.message(&text.id).is_some();
             if !(given_up || answered || waits || self.taken.contains_key(&text.id)) {
@@ -245,7 +245,10 @@ impl World {
                 let Reply::Decision(decision) = self.done(ask).await else { panic!("no decision") };
                 let offers: Vec<&str> = decision.items.iter().map(|item| &*item.offer).collect();
                 let customer = self.customer().await;
-                let refused = customer.refusals.iter().any(|one| &*one.id == "first" && one.until.is_none());
+                let refused = customer
+                    .refusals
+                    .iter()
+                    .any(|refusal| &*refusal.id == "first" && refusal.until.is_none());
                 assert!(!(refused && offers.contains(&"first")), "a refused offer has come back");
                 assert!(
                     !offers.contains(&"first")
@@ -254,13 +257,13 @@ impl World {
                     "offered by no journey, and never told: {offers:?}"
                 );
                 if offers.contains(&"first") {
-                    let said = Response {
+                    let customer_response = Response {
                         decision_id: Some(decision.decision_id.clone()),
                         offer: Some("first".into()),
                         response_id: Some(format!("r{}", self.sent)),
                         ..response(*kind)
                     };
-                    self.done(Command::Respond(said)).await;
+                    self.done(Command::Respond(customer_response)).await;
                 }
             }
             Step::Wait(hours) => self.bench.wait(hours * HOUR_MS),
@@ -268,12 +271,12 @@ impl World {
             Step::Gateway(how) => self.gateway(*how).await.expect("one key, one message"),
             Step::Receipt(kind) => {
                 let Some(contact_id) = self.taken.keys().next_back().cloned() else { return };
-                let said = Response {
+                let customer_response = Response {
                     contact_id: Some(contact_id),
                     response_id: Some(format!("r{}", self.sent)),
                     ..response(*kind)
                 };
-                self.done(Command::Respond(said)).await;
+                self.done(Command::Respond(customer_response)).await;
             }
             Step::Crash => self.crash().await,
             Step::Fail(operation, how) => {
@@ -398,7 +401,7 @@ proptest! {
 
 /// The checks see what they are there to see.
 #[test]
-fn a_step_twice_or_left_out_is_seen() {
+fn check_detects_a_repeated_or_skipped_step() {
     let check = |steps: &[(&str, i64)], is_sound: bool| {
         let trail: Vec<(String, i64)> =
             steps.iter().map(|(step, hours)| ((*step).to_owned(), hours * HOUR_MS)).collect();

@@ -1,7 +1,7 @@
 //! Waiting journeys pick up changes to dates, texts, versions and the customer's choices.
 
 use crate::fixture::{Subject, at, playbook_of};
-use crate::journeys::{JOURNEYS, at_step, consenting, ended, pass, stands, tag};
+use crate::journeys::{JOURNEYS, advance_time, assert_at_step, consenting, ended, positions, tag};
 use engine::command::journey::change_version::JourneyMigration;
 use engine::command::outcome::Outcome;
 use engine::command::{Command, Reply};
@@ -31,13 +31,13 @@ fn changed(from: &str, to: &str) -> String {
 }
 
 #[test]
-fn who_waits_for_a_date_waits_for_where_it_is_now() {
+fn wait_for_a_date_follows_changes_of_the_date() {
     let waits_until = |playbook: &str| {
         let mut ann = consenting(playbook);
         let ends = text(&ann.now.plus_ms(5 * DAY_MS).to_string());
         ann.event("trip", &[("id", text("t1")), ("ends", ends)]);
         ann.tag("open_complaints", Value::Int(1));
-        at_step(&ann, "trip", "abroad");
+        assert_at_step(&ann, "trip", "abroad");
         ann.wait(1);
         ann
     };
@@ -46,10 +46,10 @@ fn who_waits_for_a_date_waits_for_where_it_is_now() {
     let mut later = waits_until(JOURNEYS);
     let ends = later.now.plus_ms(300 * DAY_MS);
     later.tag("trip_ends_at", date(ends));
-    pass(&mut later, 299 * DAY_MS);
-    at_step(&later, "trip", "abroad");
-    pass(&mut later, DAY_MS);
-    at_step(&later, "trip", "calm");
+    advance_time(&mut later, 299 * DAY_MS);
+    assert_at_step(&later, "trip", "abroad");
+    advance_time(&mut later, DAY_MS);
+    assert_at_step(&later, "trip", "calm");
 
     let mut sooner = waits_until(JOURNEYS);
     let ends = sooner.now.plus_ms(DAY_MS);
@@ -58,7 +58,7 @@ fn who_waits_for_a_date_waits_for_where_it_is_now() {
     let yesterday = sooner.now.plus_ms(-DAY_MS);
     sooner.wait(1);
     sooner.tag("trip_ends_at", date(yesterday));
-    at_step(&sooner, "trip", "calm");
+    assert_at_step(&sooner, "trip", "calm");
 
     let unset = |ann: &mut Subject| {
         let unset = vec!["trip_ends_at".to_owned()];
@@ -68,7 +68,7 @@ fn who_waits_for_a_date_waits_for_where_it_is_now() {
     };
     let mut gone = waits_until(JOURNEYS);
     unset(&mut gone);
-    at_step(&gone, "trip", "calm");
+    assert_at_step(&gone, "trip", "calm");
     let mut elsewhere = waits_until(&changed(
         "until: t.trip_ends_at}, then: calm",
         "until: t.trip_ends_at}, then: calm, else: end",
@@ -83,11 +83,11 @@ fn a_date_that_is_too_old_to_be_used_is_still_waited_for() {
         consenting(&changed("{id: trip_ends_at, type: time}", "{id: trip_ends_at, type: time, max_age: 3d}"));
     let ends = text(&ann.now.plus_ms(9 * DAY_MS).to_string());
     ann.event("trip", &[("id", text("t1")), ("ends", ends)]);
-    pass(&mut ann, 5 * DAY_MS);
+    advance_time(&mut ann, 5 * DAY_MS);
     ann.tag("open_complaints", Value::Int(1));
-    at_step(&ann, "trip", "abroad");
-    pass(&mut ann, 4 * DAY_MS);
-    at_step(&ann, "trip", "calm");
+    assert_at_step(&ann, "trip", "abroad");
+    advance_time(&mut ann, 4 * DAY_MS);
+    assert_at_step(&ann, "trip", "calm");
 }
 
 const TALKS: &str = "
@@ -145,8 +145,8 @@ fn a_corrected_text_reaches_waiting_customers() {
     ann.event("began", &[("order", text("A-1"))]);
     switch(&mut ann, &edited("old words", "new words"));
     ann.now = ann.now.plus_ms(30 * DAY_MS);
-    let told = fire_timer(&mut ann);
-    assert_eq!(contents(&told), [format!("{:?}", text("new words"))]);
+    let fired = fire_timer(&mut ann);
+    assert_eq!(contents(&fired), [format!("{:?}", text("new words"))]);
 }
 
 #[test]
@@ -171,12 +171,12 @@ fn a_text_corrected_overnight_is_sent_in_the_morning() {
 #[test]
 fn an_offer_held_for_its_text_is_sent_with_the_corrected_one() {
     let mut ann = talks();
-    let question = DecisionRequest {
+    let decision_request = DecisionRequest {
         delivery: Delivery::Outbox,
         purpose: Some("marketing".into()),
         ..crate::fixture::request("sms", Direction::Outbound)
     };
-    let sent = ann.apply(&Command::Decide(Box::new(question))).dispatches.remove(0);
+    let sent = ann.apply(&Command::Decide(Box::new(decision_request))).dispatches.remove(0);
     let (subject, reason, by) = ("sms".into(), "wrong price".into(), "ops".into());
     let hold = Hold {
         scope: HoldScope::Channel,
@@ -204,7 +204,7 @@ fn an_offer_held_for_its_text_is_sent_with_the_corrected_one() {
 }
 
 #[test]
-fn a_wait_that_is_migrated_has_lasted_since_it_began() {
+fn migrated_wait_keeps_its_start_time() {
     let shorter = edited("wait: {for: 30d}", "wait: {for: 14d}");
     let migrated = |ann: &mut Subject| {
         let steps = [("rest".into(), "rest".into())].into_iter().collect();
@@ -218,11 +218,11 @@ fn a_wait_that_is_migrated_has_lasted_since_it_began() {
         let mut ann = talks();
         let began = ann.now;
         ann.event("began", &[("order", text("A-1"))]);
-        pass(&mut ann, days * DAY_MS);
+        advance_time(&mut ann, days * DAY_MS);
         switch(&mut ann, &shorter);
         migrated(&mut ann);
         match left {
-            0 => assert_eq!(stands(&ann), [], "it is over"),
+            0 => assert_eq!(positions(&ann), [], "it is over"),
             _ => assert_eq!(ann.customer().next_due(), Some(began.plus_ms((days + left) * DAY_MS))),
         }
     };
@@ -233,36 +233,36 @@ fn a_wait_that_is_migrated_has_lasted_since_it_began() {
 
     let mut led = talks();
     led.event("began", &[("order", text("A-1"))]);
-    pass(&mut led, 20 * DAY_MS);
+    advance_time(&mut led, 20 * DAY_MS);
     switch(
         &mut led,
         &shorter.replace("    entry: {on: began}", "    entry: {on: began}\n    migrate: {rest: rest}"),
     );
     led.event("began", &[("order", text("A-2"))]);
-    assert_eq!(stands(&led), [], "a playbook that leads out of a version does the same");
+    assert_eq!(positions(&led), [], "a playbook that leads out of a version does the same");
 }
 
 #[test]
-fn who_is_migrated_is_not_sent_the_same_offer_again() {
+fn migration_does_not_resend_an_offer() {
     let mut ann = talks();
     ann.event("wants_to_leave", &[]);
     assert_eq!(fire_timer(&mut ann).dispatches.len(), 1);
-    pass(&mut ann, 2 * DAY_MS);
+    advance_time(&mut ann, 2 * DAY_MS);
     switch(&mut ann, &edited("after: 9d", "after: 8d"));
     let steps = [("keep".into(), "keep".into())].into_iter().collect();
     let moved =
         ann.apply(&Command::MoveJourney(Box::new(JourneyMigration { journey: "leave".into(), steps })));
     assert_eq!((moved.reply, moved.dispatches.len()), (Reply::JourneyMoved { moved: 1 }, 0));
     let contacts = ann.customer().contacts.iter().count();
-    pass(&mut ann, 6 * DAY_MS - HOUR_MS);
-    at_step(&ann, "leave", "keep");
+    advance_time(&mut ann, 6 * DAY_MS - HOUR_MS);
+    assert_at_step(&ann, "leave", "keep");
     assert_eq!(ann.customer().contacts.iter().count(), contacts);
-    pass(&mut ann, HOUR_MS);
-    assert_eq!(stands(&ann), []);
+    advance_time(&mut ann, HOUR_MS);
+    assert_eq!(positions(&ann), []);
 }
 
 #[test]
-fn who_accepted_to_stay_is_no_longer_leaving_and_gets_no_second_discount() {
+fn retained_customer_is_no_longer_leaving_and_gets_no_second_discount() {
     let offered = |ann: &mut Subject| {
         let decision = ann.decide("desk", Direction::Inbound);
         decision.items.iter().any(|item| &*item.offer == "discount")

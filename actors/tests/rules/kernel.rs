@@ -1,6 +1,6 @@
 //! Differential test: the kernel and the reference scan produce identical bytes for random playbooks, customers and requests.
 
-use crate::catalogue::{Draw, compiled, customer, live_on, playbook_text, question};
+use crate::catalogue::{SeededRng, advance_history, compiled, customer, playbook_text, random_request};
 use crate::fixture::{Subject, playbook_of, request};
 use engine::decision::full_scan::FullScan;
 use engine::decision::kernel::{Kernel, SumStrategy};
@@ -50,19 +50,19 @@ fn decided(
 
 /// The first difference between the reference scan and any form of the kernel.
 fn difference(subject: &Subject, request: &DecisionRequest) -> Result<DecisionEffects, String> {
-    let (bytes, rest, walked) = decided(&mut FullScan, subject, request);
+    let (bytes, rest, scanned) = decided(&mut FullScan, subject, request);
     for form in [SumStrategy::Rows, SumStrategy::Postings, SumStrategy::Cheaper] {
         let (other_bytes, other_rest, other) = decided(&mut Kernel::with_strategy(form), subject, request);
         if bytes != other_bytes || rest != other_rest {
-            return Err(format!("{form:?}\nwalk   {:#?}\nkernel {:#?}", walked.decision, other.decision));
+            return Err(format!("{form:?}\nwalk   {:#?}\nkernel {:#?}", scanned.decision, other.decision));
         }
     }
-    Ok(walked)
+    Ok(scanned)
 }
 
 /// A learned model with weights by chance: for some offers their own, for others those of their relatives.
-fn weights(draw: &mut Draw, playbook: &Playbook) -> InteractionTable {
-    let mut weight = || (draw.below(4_000) as i16) - 2_000;
+fn weights(rng: &mut SeededRng, playbook: &Playbook) -> InteractionTable {
+    let mut weight = || (rng.below(4_000) as i16) - 2_000;
     let mut tags: Vec<_> = playbook.tags.keys().copied().collect();
     tags.sort_unstable();
     let tests = tags
@@ -73,12 +73,12 @@ fn weights(draw: &mut Draw, playbook: &Playbook) -> InteractionTable {
     let mut own = || (i32::from(weight()), features.iter().map(|_| weight()).collect::<Vec<i16>>());
     let (start, shared) = own();
     let offers = playbook.offers.iter().step_by(2).map(|offer| (offer.id.clone(), own())).collect();
-    let weights = (0..features.len()).map(|_| (draw.below(400) as i16) - 200).collect();
+    let weights = (0..features.len()).map(|_| (rng.below(400) as i16) - 200).collect();
     let touchpoint = Touchpoint { intercept: 70, weights, outcomes: 50 };
-    let training_examples: Vec<TrainingExample> = (0..200).map(|_| example(draw, playbook)).collect();
+    let training_examples: Vec<TrainingExample> = (0..200).map(|_| example(rng, playbook)).collect();
     let (leads, standings) = (
-        draw.below(3) > 0,
-        UpperCheckResults { touchpoint: draw.below(2) > 0, trees: true, ..UpperCheckResults::default() },
+        rng.below(3) > 0,
+        UpperCheckResults { touchpoint: rng.below(2) > 0, trees: true, ..UpperCheckResults::default() },
     );
     let body = InteractionBody {
         intercept: start,
@@ -100,8 +100,8 @@ fn weights(draw: &mut Draw, playbook: &Playbook) -> InteractionTable {
 }
 
 /// What somebody thought of some offer, for trees.
-fn example(draw: &mut Draw, playbook: &Playbook) -> TrainingExample {
-    let offer = &playbook.offers[draw.below(playbook.offers.len() as u64) as usize];
+fn example(rng: &mut SeededRng, playbook: &Playbook) -> TrainingExample {
+    let offer = &playbook.offers[rng.below(playbook.offers.len() as u64) as usize];
     let mut tags: Vec<_> = playbook.tags.keys().copied().collect();
     tags.sort_unstable();
     TrainingExample {
@@ -109,33 +109,33 @@ fn example(draw: &mut Draw, playbook: &Playbook) -> TrainingExample {
         family: offer.family.clone(),
         group: offer.group.clone(),
         channel: "app".into(),
-        tags: tags.into_iter().map(|tag| (tag, TagValue::Number(draw.below(10) as f64))).collect(),
-        accepted: draw.below(2) > 0,
+        tags: tags.into_iter().map(|tag| (tag, TagValue::Number(rng.below(10) as f64))).collect(),
+        accepted: rng.below(2) > 0,
         ..TrainingExample::default()
     }
 }
 
 /// Lets some customers of a random playbook live for a while; every question is put to all ways.
-fn live(
+fn run_history(
     seed: u64,
     playbook: Playbook,
     (customers, questions): (u64, u64),
     mut see: impl FnMut(Result<DecisionEffects, String>) -> Result<(), TestCaseError>,
 ) -> Result<(), TestCaseError> {
-    let mut draw = Draw::seeded(seed);
+    let mut draw = SeededRng::seeded(seed);
     let playbook = Arc::new(playbook);
     for name in 0..customers {
         let mut subject = customer(&mut draw, name, &playbook);
         if name % 2 == 1 {
-            let table = weights(&mut Draw::seeded(seed ^ name), &playbook);
+            let table = weights(&mut SeededRng::seeded(seed ^ name), &playbook);
             subject.active = subject.active.clone().with_models(Arc::new(table));
         }
         for _ in 0..questions {
-            let request = question(&mut draw);
+            let request = random_request(&mut draw);
             see(difference(&subject, &request))?;
             // Of a channel that no offer names a customer refuses to speak.
             if subject.active.playbook.vocabulary.normalize_request(&request).is_ok() {
-                live_on(&mut draw, &mut subject, request);
+                advance_history(&mut draw, &mut subject, request);
             }
         }
     }
@@ -143,8 +143,8 @@ fn live(
 }
 
 fn agree(seed: u64, offers: u64, lives: (u64, u64)) -> Result<(), TestCaseError> {
-    let text = playbook_text(&mut Draw::seeded(!seed), offers);
-    live(seed, compiled(&text), lives, |seen| {
+    let text = playbook_text(&mut SeededRng::seeded(!seed), offers);
+    run_history(seed, compiled(&text), lives, |seen| {
         seen.map(|_| ()).map_err(|difference| TestCaseError::fail(format!("{text}\n{difference}")))
     })
 }
@@ -169,12 +169,12 @@ proptest! {
 fn the_kernel_ranks_by_effect_as_the_scan_does() {
     let (mut effects, mut silences) = (0, 0);
     for seed in 0..12 {
-        let mut draw = Draw::seeded(seed);
+        let mut draw = SeededRng::seeded(seed);
         let mut playbook = compiled(&playbook_text(&mut draw, if seed % 3 == 0 { 300 } else { 20 }));
         playbook.objective = Objective::Incremental { window_ms: 86_400_000 };
         let (tag, playbook) = (playbook.tag("n0").expect("declared").number, Arc::new(playbook));
         let learned =
-            crate::incremental::taught(PlaybookState::new(Arc::clone(&playbook), Timestamp::MIN), |n| {
+            crate::incremental::trained(PlaybookState::new(Arc::clone(&playbook), Timestamp::MIN), |n| {
                 let (offer, value) = (n % 6, (n / 6 % 4) as f64);
                 (offer, vec![(tag, TagValue::Number(value))], 4.0 * value + offer as f64 - 7.0)
             });
@@ -185,14 +185,15 @@ fn the_kernel_ranks_by_effect_as_the_scan_does() {
             let mut subject = customer(&mut draw, name, &playbook);
             subject.active = subject.active.clone().with_models(Arc::clone(&tables[name as usize % 2]));
             for _ in 0..4 {
-                let request = question(&mut draw);
+                let request = random_request(&mut draw);
                 let decision = difference(&subject, &request)
                     .unwrap_or_else(|text| panic!("seed {seed}: {text}"))
                     .decision;
                 effects += decision.items.iter().filter(|item| item.effect.is_some()).count();
-                silences += decision.withheld.iter().filter(|one| &*one.code == "negative_effect").count();
+                silences +=
+                    decision.withheld.iter().filter(|withheld| &*withheld.code == "negative_effect").count();
                 if playbook.vocabulary.normalize_request(&request).is_ok() {
-                    live_on(&mut draw, &mut subject, request);
+                    advance_history(&mut draw, &mut subject, request);
                 }
             }
         }
@@ -208,8 +209,8 @@ fn random_cases_meet_every_reason() {
     let (mut items, mut ghosts, mut lineages) = (0, 0, 0);
     let (mut pins, mut plans, mut dealt, mut levers, mut totals) = (0, 0, 0, 0, 0);
     for seed in 0..180 {
-        let text = playbook_text(&mut Draw::seeded(!seed), 30);
-        live(seed, compiled(&text), (3, 4), |seen| {
+        let text = playbook_text(&mut SeededRng::seeded(!seed), 30);
+        run_history(seed, compiled(&text), (3, 4), |seen| {
             let decision = seen.map_err(TestCaseError::fail)?.decision;
             met.extend(decision.withheld.iter().map(|withheld| withheld.code.to_string()));
             items += decision.items.len();
@@ -278,13 +279,13 @@ fn random_cases_meet_every_reason() {
 /// index, and both ways read them there: its own test says that they are those that were written.
 #[test]
 #[ignore = "needs --long"]
-fn a_broken_kernel_is_seen() {
+fn check_detects_a_broken_kernel() {
     let check = |from: &str, to: &str| {
         let seen = (0..120u64).any(|seed| {
-            let text = playbook_text(&mut Draw::seeded(!seed), 30);
+            let text = playbook_text(&mut SeededRng::seeded(!seed), 30);
             let mut playbook = compiled(&text);
             playbook.index = compiled(&text.replace(from, to)).index;
-            live(seed, playbook, (3, 4), |seen| seen.map(|_| ()).map_err(TestCaseError::fail)).is_err()
+            run_history(seed, playbook, (3, 4), |seen| seen.map(|_| ()).map_err(TestCaseError::fail)).is_err()
         });
         assert!(seen, "{from} became {to} in the index, and nobody noticed");
     };
@@ -303,7 +304,7 @@ fn a_broken_kernel_is_seen() {
 
 /// Texts are checked once per class of equivalent offers. This covers everything that distinguishes two classes.
 #[test]
-fn both_ways_know_which_offers_have_a_text_to_send() {
+fn kernel_and_scan_agree_on_offers_with_sendable_content() {
     let contents =
         ["{}", "{sms: {text: Hi}}", "{sms: {text: ' '}}", "{app: {text: Hi}}", "{default: {text: Hi}}"];
     let says = contents
@@ -325,15 +326,16 @@ fn both_ways_know_which_offers_have_a_text_to_send() {
     for (language, channel) in [("de", "sms"), ("fr", "app"), ("en", "sms")] {
         let mut subject = Subject::consenting(Arc::clone(&playbook));
         subject.tag("speaks", Value::Text(language.into()));
-        let question =
+        let decision_request =
             DecisionRequest { delivery: Delivery::Outbox, ..request(channel, Direction::Outbound) };
         let (customer, moment) =
             (subject.customer(), crate::tiers::moment(&subject.active, subject.now, "d".into()));
-        let walked = decide_with(&mut FullScan, &customer, &playbook, &question, &moment).decision;
-        assert_eq!(&*walked.withheld[0].code, "no_text");
+        let scanned = decide_with(&mut FullScan, &customer, &playbook, &decision_request, &moment).decision;
+        assert_eq!(&*scanned.withheld[0].code, "no_text");
         assert_eq!(
-            decide_with(&mut Kernel::for_current_thread(), &customer, &playbook, &question, &moment).decision,
-            walked
+            decide_with(&mut Kernel::for_current_thread(), &customer, &playbook, &decision_request, &moment)
+                .decision,
+            scanned
         );
     }
 }

@@ -61,17 +61,22 @@ fn code(reply: Reply) -> &'static str {
     }
 }
 
-fn known(subject: &mut Subject) -> Vec<(String, Option<String>)> {
+fn stored_tags(subject: &mut Subject) -> Vec<(String, Option<String>)> {
     let Reply::View(view) = subject.apply(&Command::View).reply else { panic!("no view") };
     view.tags.iter().map(|tag| (tag.id.to_string(), tag.basis.clone())).collect()
 }
 
 fn offers(subject: &mut Subject) -> Vec<String> {
-    subject.ask(request("app", Direction::Inbound)).items.iter().map(|item| item.offer.to_string()).collect()
+    subject
+        .decide_with(request("app", Direction::Inbound))
+        .items
+        .iter()
+        .map(|item| item.offer.to_string())
+        .collect()
 }
 
 #[test]
-fn what_comes_from_outside_without_its_basis_is_refused_as_a_whole() {
+fn patch_without_a_lawful_basis_is_rejected_entirely() {
     let mut ann = Subject::consenting(playbook());
     let patch = |value: bool| {
         Command::PatchTags(TagPatch {
@@ -105,10 +110,10 @@ fn what_comes_from_outside_without_its_basis_is_refused_as_a_whole() {
 }
 
 #[test]
-fn an_event_notes_only_what_may_be_kept() {
+fn event_updates_only_tags_with_a_lawful_basis() {
     let mut ann = Subject::consenting(playbook());
     assert_eq!(ann.event("club.post", &[("likes", Value::Int(9))]), EventOutcome::Accepted);
-    assert_eq!(known(&mut ann), [("calls".to_owned(), None)]);
+    assert_eq!(stored_tags(&mut ann), [("calls".to_owned(), None)]);
     ann.consent("enrichment", "any", ConsentState::Granted);
     ann.event("club.post", &[("likes", Value::Int(2))]);
     let Reply::View(view) = ann.apply(&Command::View).reply else { panic!("no view") };
@@ -117,13 +122,13 @@ fn an_event_notes_only_what_may_be_kept() {
 }
 
 #[test]
-fn with_the_consent_goes_what_was_kept_on_it_and_nothing_else() {
+fn withdrawal_removes_only_the_tags_based_on_that_consent() {
     let mut ann = fan();
     ann.tag("credit_class", Value::Text("a".into()));
     assert!(offers(&mut ann).contains(&"data-s".to_owned()));
     let basis = |text: &str| Some(text.to_owned());
     assert_eq!(
-        known(&mut ann),
+        stored_tags(&mut ann),
         [
             ("calls".to_owned(), None),
             ("club_posts".to_owned(), basis("consent to enrichment")),
@@ -133,13 +138,16 @@ fn with_the_consent_goes_what_was_kept_on_it_and_nothing_else() {
     );
     ann.wait(HOUR_MS);
     ann.consent("enrichment", "sms", ConsentState::Withdrawn);
-    assert_eq!(known(&mut ann).len(), 4, "a word about one channel is not about what is kept");
+    assert_eq!(stored_tags(&mut ann).len(), 4, "a word about one channel is not about what is kept");
     ann.consent("enrichment", "any", ConsentState::Withdrawn);
-    assert_eq!(known(&mut ann), [("calls".to_owned(), None), ("credit_class".to_owned(), basis("contract"))]);
+    assert_eq!(
+        stored_tags(&mut ann),
+        [("calls".to_owned(), None), ("credit_class".to_owned(), basis("contract"))]
+    );
     assert!(!offers(&mut ann).contains(&"data-s".to_owned()));
     ann.wait(HOUR_MS);
     ann.consent("enrichment", "any", ConsentState::Granted);
-    assert_eq!(known(&mut ann).len(), 2, "it does not come back by itself");
+    assert_eq!(stored_tags(&mut ann).len(), 2, "it does not come back by itself");
 }
 
 #[test]
@@ -162,7 +170,7 @@ fn a_consent_that_runs_out_takes_the_tags_out_of_the_very_next_decision() {
     assert!(offers(&mut ann).contains(&"data-s".to_owned()));
     ann.now = ends;
     assert!(!offers(&mut ann).contains(&"data-s".to_owned()));
-    assert_eq!(known(&mut ann), [("calls".to_owned(), None)]);
+    assert_eq!(stored_tags(&mut ann), [("calls".to_owned(), None)]);
 }
 
 #[test]
@@ -176,8 +184,11 @@ fn the_explanation_names_the_basis_and_what_is_missing_without_it() {
     offers(&mut ann);
     let explanation = explained(&ann);
     assert!(explanation.replay_matches);
-    let grounds: Vec<_> =
-        explanation.lawful_bases.iter().map(|one| (&*one.tag, one.basis.as_str(), one.applies)).collect();
+    let grounds: Vec<_> = explanation
+        .lawful_bases
+        .iter()
+        .map(|tag_basis| (&*tag_basis.tag, tag_basis.basis.as_str(), tag_basis.applies))
+        .collect();
     assert_eq!(
         grounds,
         [("club_posts", "consent to enrichment", true), ("follows_club", "consent to enrichment", true)]
@@ -186,14 +197,20 @@ fn the_explanation_names_the_basis_and_what_is_missing_without_it() {
     ann.consent("enrichment", "any", ConsentState::Withdrawn);
     offers(&mut ann);
     let explanation = explained(&ann);
-    assert!(explanation.replay_matches && explanation.lawful_bases.iter().all(|one| !one.applies));
-    let fate = explanation.offer_results.iter().find(|fate| &*fate.offer == "data-s").expect("a fate");
-    assert_eq!(fate.code, "missing_tag");
-    assert_eq!(fate.actual.as_deref(), Some("t.follows_club may not be used without consent to enrichment"));
+    assert!(
+        explanation.replay_matches && explanation.lawful_bases.iter().all(|tag_basis| !tag_basis.applies)
+    );
+    let candidate =
+        explanation.offer_results.iter().find(|candidate| &*candidate.offer == "data-s").expect("a fate");
+    assert_eq!(candidate.code, "missing_tag");
+    assert_eq!(
+        candidate.actual.as_deref(),
+        Some("t.follows_club may not be used without consent to enrichment")
+    );
 }
 
 #[test]
-fn two_who_are_made_one_keep_only_what_both_their_words_allow() {
+fn merge_keeps_only_tags_that_the_combined_consents_allow() {
     for (later, kept) in [(ConsentState::Granted, true), (ConsentState::Withdrawn, false)] {
         let mut ann = Subject::consenting(playbook());
         let mut bob = fan();
@@ -201,7 +218,7 @@ fn two_who_are_made_one_keep_only_what_both_their_words_allow() {
         ann.wait(HOUR_MS);
         ann.consent("enrichment", "any", later);
         ann.absorb(&bob);
-        assert_eq!(known(&mut ann).iter().any(|(id, _)| id == "follows_club"), kept, "{later:?}");
+        assert_eq!(stored_tags(&mut ann).iter().any(|(id, _)| id == "follows_club"), kept, "{later:?}");
     }
 }
 
@@ -212,21 +229,21 @@ proptest! {
         follows: bool, posts in proptest::collection::vec(0..40i64, 0..6), basis: bool
     ) {
         let mut plain = Subject::consenting(playbook());
-        let mut told = Subject::consenting(playbook());
+        let mut tagged = Subject::consenting(playbook());
         if basis {
-            told.consent("enrichment", "any", ConsentState::Granted);
+            tagged.consent("enrichment", "any", ConsentState::Granted);
         }
-        told.tag("follows_club", Value::Bool(follows));
+        tagged.tag("follows_club", Value::Bool(follows));
         for likes in &posts {
-            told.event("club.post", &[("likes", Value::Int(*likes))]);
+            tagged.event("club.post", &[("likes", Value::Int(*likes))]);
         }
         let priorities = |subject: &mut Subject| -> Vec<(String, f64)> {
-            let decision = subject.ask(request("app", Direction::Inbound));
+            let decision = subject.decide_with(request("app", Direction::Inbound));
             decision.items.iter().map(|item| (item.offer.to_string(), item.priority)).collect()
         };
-        let (one, other) = (priorities(&mut plain), priorities(&mut told));
+        let (without_tag, with_tag) = (priorities(&mut plain), priorities(&mut tagged));
         let may_differ = basis && (follows || !posts.is_empty());
-        prop_assert!(one == other || may_differ, "{:?} and {:?}", one, other);
-        prop_assert!(!(basis && follows) || one != other, "with its basis it counts");
+        prop_assert!(without_tag == with_tag || may_differ, "{:?} and {:?}", without_tag, with_tag);
+        prop_assert!(!(basis && follows) || without_tag != with_tag, "with its basis it counts");
     }
 }

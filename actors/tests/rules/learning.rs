@@ -76,7 +76,7 @@ impl Counted {
 }
 
 #[test]
-fn a_number_one_shown_counts_once_a_day_and_its_acceptance_once() {
+fn top_impression_counts_once_a_day_and_its_acceptance_once() {
     let mut ann = Counted::new(learning());
     let first = ann.decide("app", Direction::Inbound);
     assert_eq!(&*first.items[0].offer, "data-xl");
@@ -99,7 +99,7 @@ fn a_number_one_shown_counts_once_a_day_and_its_acceptance_once() {
 }
 
 #[test]
-fn what_stands_further_down_or_was_never_shown_is_no_evidence() {
+fn lower_ranked_and_unshown_offers_are_not_counted() {
     let mut ann = Counted::new(learning());
     let decision = ann.decide("app", Direction::Inbound);
     let second = decision.items[1].offer.to_string();
@@ -112,7 +112,7 @@ fn what_stands_further_down_or_was_never_shown_is_no_evidence() {
 }
 
 #[test]
-fn a_contact_we_began_counts_when_it_is_sent_and_not_when_it_fails() {
+fn outbound_contact_counts_when_sent_and_not_when_failed() {
     let mut ann = Counted::new(learning());
     let decision = ann.decide("sms", Direction::Outbound);
     let offer = decision.items[0].offer.to_string();
@@ -172,15 +172,15 @@ fn evidence_changes_the_order_and_only_in_its_channel() {
 fn another_playbook_keeps_what_was_learned() {
     let evidence = table(&[("data-xl", "app", 90, 0)]);
     let now = Timestamp::from_ms(0);
-    let in_force = ActivePlaybook::new(PlaybookState::new(learning(), now));
-    in_force.set_evidence(&evidence);
+    let active_playbook = ActivePlaybook::new(PlaybookState::new(learning(), now));
+    active_playbook.set_evidence(&evidence);
     let next = playbook_with(&[("learning: {enabled: false}", "learning: {strength: 90}")]);
-    in_force.switch(PlaybookState::new(Arc::clone(&next), now));
-    let current = in_force.current();
+    active_playbook.switch(PlaybookState::new(Arc::clone(&next), now));
+    let current = active_playbook.current();
     assert_eq!(*current.priors, PriorTable::from_evidence(&next, &evidence));
     assert_eq!(current.priors.evidence(), Some(evidence.id()));
-    in_force.switch(PlaybookState::new(playbook(), now));
-    assert_eq!(in_force.current().priors.evidence(), None, "frozen");
+    active_playbook.switch(PlaybookState::new(playbook(), now));
+    assert_eq!(active_playbook.current().priors.evidence(), None, "frozen");
 }
 
 proptest! {
@@ -216,7 +216,7 @@ proptest! {
 }
 
 /// Customers over 30 take data-s, all others nothing.
-fn taught() -> Arc<InteractionTable> {
+fn trained() -> Arc<InteractionTable> {
     let playbook = learning();
     let age = playbook.tag("age").expect("declared").number;
     let example = |n: i64| TrainingExample {
@@ -241,23 +241,23 @@ fn taught() -> Arc<InteractionTable> {
 }
 
 #[test]
-fn who_likes_what_decides_replays_and_adds_up() {
+fn interaction_model_decides_replays_and_adds_up() {
     let first = |age: i64| {
         let mut ann = Counted::new(learning());
         ann.subject.tag("age", Value::Int(age));
-        ann.subject.active = ann.subject.active.clone().with_models(taught());
+        ann.subject.active = ann.subject.active.clone().with_models(trained());
         let decision = ann.decide("app", Direction::Inbound);
         let logged = LoggedDecision::decode(&ann.subject.logged[0].encode()).expect("readable");
-        assert_eq!(logged.interactions.as_ref(), Some(taught().id()));
+        assert_eq!(logged.interactions.as_ref(), Some(trained().id()));
         let active = &ann.subject.active;
         let explained =
             logged.explain_exactly(&ann.subject.id, &active.playbook, &active.priors).expect("readable");
         assert!(explained.replay_matches);
         assert_eq!(
             explained.models,
-            ["interactions-1".to_owned(), format!("interactions:{}", taught().id())]
+            ["interactions-1".to_owned(), format!("interactions:{}", trained().id())]
         );
-        for score in explained.offer_results.iter().filter_map(|fate| fate.score.as_ref()) {
+        for score in explained.offer_results.iter().filter_map(|candidate| candidate.score.as_ref()) {
             let sum = score.prior_logit + score.contributions.iter().map(|(_, part)| part).sum::<f64>();
             assert!((sum - logit(score.propensity)).abs() < 1e-6, "{score:?}");
         }
@@ -272,12 +272,12 @@ fn who_likes_what_decides_replays_and_adds_up() {
 }
 
 #[test]
-fn the_playbook_or_its_standing_keep_a_model_from_deciding() {
+fn playbook_or_model_status_can_disable_a_model() {
     let decides = |model: &str, leads: bool| {
         let playbook = playbook_with(&[("learning: {enabled: false}", &format!("learning: {{{model}}}"))]);
         let body = InteractionBody {
             check_result: ChallengerResult { passes_check: leads, ..ChallengerResult::default() },
-            ..taught().body.clone()
+            ..trained().body.clone()
         };
         let active = PlaybookState::new(playbook, Timestamp::from_ms(0));
         active
@@ -292,7 +292,7 @@ fn the_playbook_or_its_standing_keep_a_model_from_deciding() {
 }
 
 #[test]
-fn silence_counts_when_the_time_to_answer_is_over() {
+fn no_response_counts_when_the_response_window_closes() {
     let within = ("prior: {default: 0.03, sms", "answer_within: 1h\n    prior: {default: 0.03, sms");
     let playbook = playbook_with(&[("learning: {enabled: false}", "learning: {strength: 10}"), within]);
     let mut ann = Counted::new(Arc::clone(&playbook));

@@ -67,7 +67,10 @@ async fn a_failed_lease_is_an_error_to_retry_and_never_used_up() {
             if call.operation == Operation::LeaseTotal { fault.clone() } else { Fault::Pass }
         });
         let failed = decide(&region, customer).await;
-        assert!(matches!(&failed, Err(TurnError::Unavailable(why)) if why.contains("stock")), "{failed:?}");
+        assert!(
+            matches!(&failed, Err(TurnError::Unavailable(reason)) if reason.contains("stock")),
+            "{failed:?}"
+        );
         store.heal();
         assert_eq!(decide(&region, customer).await, Ok(true));
     }

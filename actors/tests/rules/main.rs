@@ -4,37 +4,37 @@
 //!
 //! | rule | tests |
 //! |---|---|
-//! | consent: a record each with its proof, only ever added to | `consents::the_history_of_consent_is_only_ever_added_to_with_its_proof` |
+//! | consent: a record each with its proof, only ever added to | `consents::consent_history_is_append_only_and_keeps_its_proof` |
 //! | words: every spelling decides as the right one; what names nothing is refused, or counts for all that it could mean | `spelling` |
-//! | consent: unknown denies everything but service and notices | `consents::what_is_unknown_is_a_no_to_everything_but_service_and_notices`, `consents::without_consent_only_service_remains` |
-//! | consent: the latest record by event time, at decision and at dispatch | `clearance::the_latest_word_counts_in_whatever_order_words_arrive_and_of_two_at_once_the_no`, `clearance::no_contact_is_sent_without_valid_consent`, `clearance::a_consent_withdrawn_between_decision_and_dispatch_stops_the_contact`, `consents::a_withdrawal_counts_at_the_very_next_decision` |
-//! | profiling denied: channel, place, time and owned products alone | `consents::without_profiling_no_personal_tag_changes_the_answer`, `consents::without_profiling_the_moment_and_what_is_owned_still_count` |
+//! | consent: unknown denies everything but service and notices | `consents::unknown_consent_permits_only_service_and_notices`, `consents::without_consent_only_service_remains` |
+//! | consent: the latest record by event time, at decision and at dispatch | `clearance::latest_consent_wins_in_any_order_and_denial_wins_ties`, `clearance::no_contact_is_sent_without_valid_consent`, `clearance::a_consent_withdrawn_between_decision_and_dispatch_stops_the_contact`, `consents::a_withdrawal_counts_at_the_very_next_decision` |
+//! | profiling denied: channel, place, time and owned products alone | `consents::without_profiling_no_personal_tag_changes_the_answer`, `consents::context_and_owned_products_count_without_profiling` |
 //! | telesales: opted in, so many a week, at hours at which one may call | `telesales` |
 //! | tags with a lawful basis of their own: refused, not noted, not used, forgotten without it | `lawful` |
 //! | contacts: the slot is taken in the turn that decides, receipts in any order and repeated | `caps::the_fifth_contact_of_a_month_is_refused_with_the_time_it_becomes_possible`, `responses::receipts_repeated_and_in_any_order_leave_the_same_contact`, `responses::a_receipt_is_recorded_once` |
 //! | contacts: failed, expired and cancelled give the slot back, silence keeps it | `caps::a_failed_contact_gives_its_slot_back_and_a_late_delivery_takes_it_again`, `caps::a_contact_that_expired_gives_its_slot_back_and_the_group_without_contacts_takes_none`, `caps::a_silent_contact_fills_a_quarter_cap_to_its_end` |
-//! | caps: all must pass, each full one is named with its use and its end | `caps::every_full_cap_is_named_and_the_last_to_end_says_when` |
-//! | caps: a calendar in the customer's zone, else the tenant's; month ends, leap years, changes of clocks | `clocks::a_month_of_four_contacts_ends_when_the_customers_own_clock_says_so`, `clocks::a_week_begins_on_the_customers_monday_and_a_quarter_on_its_first_day`, `clocks::no_month_of_any_zone_holds_a_fifth_contact`, unit tests of `decision/windows` |
+//! | caps: all must pass, each full one is named with its use and its end | `caps::all_full_caps_are_reported_with_the_latest_free_time` |
+//! | caps: a calendar in the customer's zone, else the tenant's; month ends, leap years, changes of clocks | `clocks::monthly_cap_resets_in_the_customers_time_zone`, `clocks::a_week_begins_on_the_customers_monday_and_a_quarter_on_its_first_day`, `clocks::no_month_of_any_zone_holds_a_fifth_contact`, unit tests of `decision/windows` |
 //! | caps: a rolling window holds wherever it is laid | `caps::a_rolling_cap_holds_for_every_window_of_its_length`, `caps_against_model` |
 //! | caps: any history of retries, late and lost receipts, clock steps and zones | `caps_against_model` (with nine rules broken on purpose), `caps::no_history_leads_to_a_fifth_contact_in_a_month`, `delivery_crashes` |
-//! | caps: customer, line, provider, tags as they were; shown or reserved | `caps_subjects`, `caps::what_is_shown_counts_only_for_caps_that_say_so`, `caps_against_model` |
+//! | caps: customer, line, provider, tags as they were; shown or reserved | `caps_subjects`, `caps::impressions_count_only_for_caps_that_include_them`, `caps_against_model` |
 //! | classes: service has its own caps, notices none, ghosts never count | `caps::a_service_message_goes_out_when_the_marketing_cap_is_full`, `caps_against_model`, `caps::a_contact_that_expired_gives_its_slot_back_and_the_group_without_contacts_takes_none` |
-//! | a contact that a cap may count is never dropped; their number is bounded | `many_contacts`, `caps_against_model::with_room_for_few_contacts_none_that_counts_is_forgotten` |
+//! | a contact that a cap may count is never dropped; their number is bounded | `many_contacts`, `caps_against_model::small_history_keeps_every_contact_that_counts` |
 //! | global caps are never exceeded | `totals`, `totals_shards` (with a unit given back and used on purpose) |
 //! | suppression: each answer at its count, within its time, its scope, its channels, for its time | `responses::each_answer_suppresses_at_its_count_its_scope_and_for_its_time`, `responses::what_was_said_longer_ago_than_the_rule_counts_back_does_not_add_up` |
-//! | permanent refusals: no time, channel, merge or export loses them, a journey goes another way | `refusals_for_ever`, `merges`, `responses::a_refusal_is_in_what_is_exported_of_a_customer`, `journeys::refused_it_is_never_offered_again_and_the_path_changes` |
+//! | permanent refusals: no time, channel, merge or export loses them, a journey goes another way | `refusals_for_ever`, `merges`, `responses::a_refusal_is_in_what_is_exported_of_a_customer`, `journeys::refusal_suppresses_the_offer_and_changes_the_path` |
 //! | a response is about what was shown to this customer | `responses::a_decision_is_believed_when_it_is_remembered_or_found` |
 //! | calendar: one campaign has a segment to itself, at decision and at dispatch | `calendar`, `clearance::another_campaign_that_has_the_customer_to_itself_stops_a_contact_until_it_ends` |
 //! | off limits after another tool's contact, late files with their own time, the reverse as a feed | `off_limits` |
-//! | quiet hours: the customer's zone, then the tenant's; days, holidays; at decision and at dispatch | `caps::nothing_goes_out_in_the_quiet_hours_and_the_answer_says_when`, `caps::the_customers_own_zone_counts_before_the_tenants`, `telesales::one_may_call_on_working_days_from_nine_to_eight_and_on_saturdays_until_four`, `clearance::the_night_a_refusal_and_the_end_of_its_time_stop_a_contact` |
+//! | quiet hours: the customer's zone, then the tenant's; days, holidays; at decision and at dispatch | `caps::quiet_hours_block_sending_and_report_their_end`, `caps::the_customers_own_zone_counts_before_the_tenants`, `telesales::one_may_call_on_working_days_from_nine_to_eight_and_on_saturdays_until_four`, `clearance::quiet_hours_refusal_and_expiry_stop_a_contact` |
 //! | quiet hours: clocks go back, an hour comes twice; clocks go forward, an hour is missing | `clocks::the_night_in_which_clocks_go_back_is_quiet_to_its_end_at_decision_and_at_dispatch`, `clocks::the_night_in_which_clocks_go_forward_ends_where_its_last_hour_is_missing`, unit tests of `decision/windows` |
-//! | quiet hours: defer, drop, switch the channel; a deferred contact is decided again, never sent blind | `delivery::a_deferred_contact_is_decided_again_on_waking`, `delivery::quiet_hours_of_one_channel_switch_to_the_next_that_may`, `delivery::quiet_hours_that_outlast_what_a_deferred_contact_may_wait_end_it` |
+//! | quiet hours: defer, drop, switch the channel; a deferred contact is decided again, never sent blind | `delivery::a_deferred_contact_is_decided_again_on_waking`, `delivery::quiet_hours_of_one_channel_switch_to_the_next_permitted_one`, `delivery::deferred_contact_expires_during_long_quiet_hours` |
 //! | messages of a customer leave in order in each channel, service first, and what is pointless is dropped | `sending_order` |
 //! | journeys follow dates, texts and versions, and end a stage of life | `journeys_keep_up` |
 //! | sending is possible at the reported time | `caps::sending_is_possible_at_the_reported_time`, `best_hour` |
 //! | identities: merged and unmerged without loss, impressions known to both | `identities`, `merges`, unit tests of `customer/exposure.rs` |
-//! | expiring rows loses nothing that a rule needs | `kept::what_rules_need_outlives_the_rows` |
-//! | eligible, applicable, suitable; missing and stale tags | `decisions::every_drop_has_its_code_and_words`, `decisions::a_stale_tag_is_a_missing_tag`, `stages` |
+//! | expiring rows loses nothing that a rule needs | `retention::state_needed_by_rules_outlives_row_retention` |
+//! | eligible, applicable, suitable; missing and stale tags | `decisions::every_exclusion_has_a_code_and_a_description`, `decisions::a_stale_tag_is_a_missing_tag`, `stages` |
 //! | P x C x V x L, KPIs, contributions | `decisions::priority_is_p_times_c_times_v_times_l_as_computed_by_hand`, `decisions::another_kpi_gives_another_order_and_no_offer_was_edited`, `decisions::contributions_add_up_to_the_log_odds` |
 //! | holdouts, arms, exploring | `experiments`, `decisions::a_control_group_gets_service_only_and_its_ghost_is_logged`, `decisions::exploring_decisions_are_the_stated_share_and_log_their_probability` |
 //! | missed deadline: the last recommendation or service only, nothing reserved | `fallback` |
@@ -89,7 +89,7 @@ mod accepted_by;
 mod spelling;
 mod events;
 mod derived;
-mod life;
+mod life_cycle;
 mod kernel;
 mod experiments;
 mod phases;
@@ -122,7 +122,7 @@ mod journeys_keep_up;
 mod journeys_chaos;
 mod timers;
 mod words;
-mod kept;
+mod retention;
 mod batches;
 mod shared_turns;
 mod many_contacts;

@@ -83,10 +83,15 @@ fn the_row_of_a_decision_is_as_large_with_thousands_of_contacts_as_with_few() {
         assert_eq!(&*decision.items[0].offer, "more", "a plan was accepted");
         assert_eq!(view(&mut ann).caps[0].used, contacts as u32 + 1);
         let logged = ann.logged.last().expect("a decision");
-        let told =
+        let explanation =
             logged.explain_exactly(&ann.id, &ann.active.playbook, &ann.active.priors).expect("readable");
-        assert!(told.replay_matches);
-        let caps = &told.offer_results.iter().find(|fate| &*fate.offer == "plan").expect("its fate").caps;
+        assert!(explanation.replay_matches);
+        let caps = &explanation
+            .offer_results
+            .iter()
+            .find(|candidate| &*candidate.offer == "plan")
+            .expect("its fate")
+            .caps;
         assert_eq!(caps[0].used, contacts as u32);
         logged.encode().len()
     };
@@ -100,8 +105,8 @@ fn recent_ids_and_the_outbox_are_not_logged_with_a_decision() {
         let mut ann = Subject::consenting(playbook());
         let mut customer = ann.customer();
         for event in 0..events {
-            let heard = IdHash::event("crm", &event.to_string());
-            customer.recent.record_event(heard, ann.now);
+            let event_hash = IdHash::event("crm", &event.to_string());
+            customer.recent.record_event(event_hash, ann.now);
         }
         ann.snapshot = customer.encode();
         ann.decide("app", Direction::Inbound);
@@ -123,16 +128,21 @@ fn fill(ann: &mut Subject) -> Decision {
 }
 
 #[test]
-fn a_contact_too_many_is_refused_by_name_until_an_older_one_is_needed_no_more() {
+fn full_history_rejects_contacts_until_an_old_one_can_be_dropped() {
     let mut ann = Subject::consenting(playbook());
     ann.active.contacts_max = FEW;
     let refused = fill(&mut ann);
     let withheld = refused.withheld.iter().find(|withheld| &*withheld.code == "contacts_full");
     assert_eq!(withheld.map(|withheld| withheld.offers), Some(3), "{refused:?}");
     let logged = ann.logged.last().expect("a decision").clone();
-    let told = logged.explain_exactly(&ann.id, &ann.active.playbook, &ann.active.priors).expect("readable");
-    assert!(told.replay_matches);
-    assert!(told.offer_results.iter().any(|fate| fate.code == "contacts_full"), "{:?}", told.offer_results);
+    let explanation =
+        logged.explain_exactly(&ann.id, &ann.active.playbook, &ann.active.priors).expect("readable");
+    assert!(explanation.replay_matches);
+    assert!(
+        explanation.offer_results.iter().any(|candidate| candidate.code == "contacts_full"),
+        "{:?}",
+        explanation.offer_results
+    );
 
     let contacts = view(&mut ann).contacts;
     assert_eq!(contacts.len(), FEW - 13 + 1, "none was dropped");

@@ -1,7 +1,7 @@
 //! Merging and unmerging lose no protective state, even with crashes between steps.
 
 use crate::fixture::{id, request, response};
-use crate::identities::{Dies, World, word};
+use crate::identities::{CrashPoint, World, outcome_name};
 use actors::serving::error::TurnError;
 use actors::serving::identity::{add_alias, call, erase, merge, unmerge};
 use engine::command::event::EventOutcome;
@@ -21,14 +21,14 @@ use std::sync::Arc;
 
 impl World {
     async fn merge(&self, into: &str, from: &str, merge_id: &str) -> Result<String, TurnError> {
-        word(merge(self, &id(into), &id(from), merge_id.into()).await)
+        outcome_name(merge(self, &id(into), &id(from), merge_id.into()).await)
     }
 
     async fn unmerge(&self, into: &str, merge_id: &str) -> Result<String, TurnError> {
-        word(unmerge(self, &id(into), merge_id.into()).await)
+        outcome_name(unmerge(self, &id(into), merge_id.into()).await)
     }
 
-    async fn say(&self, customer: &str, command: Command) -> Result<(CustomerId, Reply), TurnError> {
+    async fn send_command(&self, customer: &str, command: Command) -> Result<(CustomerId, Reply), TurnError> {
         let answer = call(self, &id(customer), Arc::new(command)).await?;
         Ok((answer.customer, answer.reply))
     }
@@ -56,7 +56,7 @@ impl World {
             expires_at: None,
             zone_shift_ms: 0,
         };
-        self.say(customer, Command::PutConsents(vec![record])).await.map(|_| "noted".to_owned())
+        self.send_command(customer, Command::PutConsents(vec![record])).await.map(|_| "noted".to_owned())
     }
 
     async fn consenting(&self, customer: &str) {
@@ -69,7 +69,7 @@ impl World {
     async fn contact(&self, customer: &str) -> Result<Option<String>, TurnError> {
         let mut asked = request("sms", Direction::Outbound);
         asked.purpose = Some("marketing".into());
-        match self.say(customer, Command::Decide(Box::new(asked))).await?.1 {
+        match self.send_command(customer, Command::Decide(Box::new(asked))).await?.1 {
             Reply::Decision(decision) => Ok(decision.items.first().and_then(|item| item.contact_id.clone())),
             other => panic!("{other:?}"),
         }
@@ -82,7 +82,7 @@ impl World {
             shown: Some(vec![offer.into()]),
             ..response(ResponseKind::Rejected)
         };
-        match self.say(customer, Command::Respond(refusal)).await?.1 {
+        match self.send_command(customer, Command::Respond(refusal)).await?.1 {
             Reply::Response(_) => Ok(()),
             other => panic!("{other:?}"),
         }
@@ -95,7 +95,7 @@ impl World {
             set: vec![(tag.into(), Value::Int(value))],
             unset: vec![],
         };
-        self.say(customer, Command::PatchTags(patch)).await.expect("set");
+        self.send_command(customer, Command::PatchTags(patch)).await.expect("set");
     }
 
     async fn value(&self, customer: &str, tag: &str) -> Option<Value> {
@@ -113,7 +113,7 @@ impl World {
     /// What protects a customer: refusals, contacts, denials of consent.
     async fn protection(&self, customer: &str) -> BTreeSet<String> {
         let view = self.view(customer).await;
-        let refusals = view.refusals.iter().map(|one| format!("refusal {}", one.id));
+        let refusals = view.refusals.iter().map(|refusal| format!("refusal {}", refusal.id));
         let contacts = view.contacts.iter().map(|contact| format!("contact {}", contact.contact_id));
         let consents = view
             .consent_history
@@ -174,32 +174,32 @@ async fn a_cap_counts_the_contacts_of_both() {
 }
 
 #[actix::test]
-async fn what_agents_said_of_either_is_said_of_both() {
+async fn merge_keeps_agent_feedback_of_both() {
     let world = World::new();
     for (name, offer) in [("ann", "data-xl"), ("bob", "phone")] {
-        let said = Response {
+        let agent_response = Response {
             decision_id: Some("d".into()),
             offer: Some(offer.into()),
             shown: Some(vec![offer.into()]),
             by: ResponseBy::Agent,
             ..response(ResponseKind::Rejected)
         };
-        world.say(name, Command::Respond(said)).await.expect("heard");
+        world.send_command(name, Command::Respond(agent_response)).await.expect("heard");
     }
     world.merge("ann", "bob", "m1").await.expect("merged");
-    let said = |view: &CustomerView| -> BTreeSet<String> {
+    let feedback_in = |view: &CustomerView| -> BTreeSet<String> {
         view.feedback.iter().map(|word| word.offer.to_string()).collect()
     };
     let both = BTreeSet::from(["data-xl".to_owned(), "phone".to_owned()]);
-    assert_eq!(said(&*world.view("bob").await), both);
+    assert_eq!(feedback_in(&*world.view("bob").await), both);
     world.unmerge("ann", "m1").await.expect("undone");
     for name in ["ann", "bob"] {
-        assert_eq!(said(&*world.view(name).await), both, "{name}");
+        assert_eq!(feedback_in(&*world.view(name).await), both, "{name}");
     }
 }
 
 #[actix::test]
-async fn the_latest_word_on_consent_counts_over_both_histories() {
+async fn latest_consent_of_both_histories_wins() {
     for (ann_at, bob_at, permitted) in [(10, 20, false), (20, 10, true), (10, 10, false)] {
         let world = World::new();
         world.consent("ann", "profiling", ConsentState::Granted, 1).await;
@@ -215,7 +215,7 @@ async fn the_latest_word_on_consent_counts_over_both_histories() {
 }
 
 #[actix::test]
-async fn a_consent_goes_back_to_whom_it_was_given_by() {
+async fn unmerge_returns_a_consent_to_its_grantor() {
     for (into, from) in [("ann", "bob"), ("bob", "ann")] {
         let world = World::new();
         add_alias(&world, &id("bob"), &id("msisdn:1"), None).await.expect("added").expect("not refused");
@@ -240,7 +240,7 @@ async fn a_consent_goes_back_to_whom_it_was_given_by() {
 }
 
 #[actix::test]
-async fn a_withdrawal_holds_for_both_after_they_part() {
+async fn withdrawal_applies_to_both_after_unmerge() {
     let world = World::new();
     for name in ["ann", "bob"] {
         world.consenting(name).await;
@@ -284,7 +284,7 @@ async fn tags_are_the_newest_of_both_and_go_back_unless_somebody_changed_them() 
 }
 
 #[actix::test]
-async fn merges_lie_within_each_other_and_are_undone_from_the_outside() {
+async fn nested_merges_are_undone_outermost_first() {
     let world = World::new();
     for (name, tag) in [("ann", "age"), ("bob", "nps"), ("cid", "open_complaints")] {
         world.tag(name, tag, 1, 1).await;
@@ -313,7 +313,7 @@ async fn merges_lie_within_each_other_and_are_undone_from_the_outside() {
 }
 
 #[actix::test]
-async fn an_erased_customer_takes_those_it_took_in_along() {
+async fn erasure_includes_merged_customers() {
     for named in ["ann", "bob", "cid", "x"] {
         let world = World::new();
         for name in ["ann", "bob", "cid"] {
@@ -346,7 +346,7 @@ enum Op {
 const NAMES: [&str; 5] = ["ann", "bob", "cid", "x", "y"];
 const OFFERS: [&str; 2] = ["data-xl", "data-s"];
 
-fn histories() -> impl Strategy<Value = Vec<(Op, Option<(u32, Dies)>)>> {
+fn histories() -> impl Strategy<Value = Vec<(Op, Option<(u32, CrashPoint)>)>> {
     let name = 0..NAMES.len();
     let merge_id = 0..4usize;
     let op = prop_oneof![
@@ -359,7 +359,7 @@ fn histories() -> impl Strategy<Value = Vec<(Op, Option<(u32, Dies)>)>> {
         5 => (name.clone(), name.clone(), merge_id.clone()).prop_map(|(into, from, m)| Op::Merge(into, from, m)),
         3 => (name, merge_id).prop_map(|(into, m)| Op::Unmerge(into, m)),
     ];
-    let dies = prop_oneof![Just(Dies::Before), Just(Dies::After)];
+    let dies = prop_oneof![Just(CrashPoint::Before), Just(CrashPoint::After)];
     prop::collection::vec((op, prop::option::of((0..8u32, dies))), 1..20)
 }
 
@@ -398,7 +398,7 @@ impl Promised {
 }
 
 /// Follows a history; a caller that died asks again only every other time.
-async fn follow(history: Vec<(Op, Option<(u32, Dies)>)>) {
+async fn run_history(history: Vec<(Op, Option<(u32, CrashPoint)>)>) {
     let world = World::new();
     let mut promised = Promised::default();
     for name in &NAMES[..3] {
@@ -407,7 +407,7 @@ async fn follow(history: Vec<(Op, Option<(u32, Dies)>)>) {
     for (turn, (op, death)) in history.into_iter().enumerate() {
         let event = 1_000 + turn as u64;
         for attempt in 0..2 {
-            world.die_in(death.filter(|_| attempt == 0));
+            world.crash_in(death.filter(|_| attempt == 0));
             let done = match &op {
                 Op::Receive(name) => {
                     world.record_again(NAMES[*name], event).await.map(|_| "heard".to_owned())
@@ -420,12 +420,12 @@ async fn follow(history: Vec<(Op, Option<(u32, Dies)>)>) {
                     world.put_consent(NAMES[*name], "marketing", *state, 2 + turn as i64).await
                 }
                 Op::Alias(name, alias) => {
-                    word(add_alias(&world, &id(NAMES[*name]), &id(NAMES[*alias]), None).await)
+                    outcome_name(add_alias(&world, &id(NAMES[*name]), &id(NAMES[*alias]), None).await)
                 }
                 Op::Merge(into, from, m) => world.merge(NAMES[*into], NAMES[*from], &format!("m{m}")).await,
                 Op::Unmerge(into, m) => world.unmerge(NAMES[*into], &format!("m{m}")).await,
             };
-            world.die_in(None);
+            world.crash_in(None);
             match (&op, done.as_deref()) {
                 (Op::Receive(name), Ok(_)) => {
                     promised.events.entry(*name).or_default().insert(event);
@@ -457,13 +457,13 @@ proptest! {
     #![proptest_config(ProptestConfig { cases: 64, ..ProptestConfig::default() })]
     #[test]
     fn merge_and_unmerge_keep_protections_across_crashes_between_steps(history in histories()) {
-        actix::System::new().block_on(follow(history));
+        actix::System::new().block_on(run_history(history));
     }
 }
 
 /// The check above sees a merge that forgets.
 #[actix::test]
-async fn a_lost_refusal_is_seen() {
+async fn check_detects_a_lost_refusal() {
     let world = World::new();
     let mut promised = Promised::default();
     world.refuse("ann", "data-s").await.expect("refused");

@@ -47,7 +47,7 @@ fn a_propensity_follows_events_and_time_and_replays() {
 }
 
 #[test]
-fn a_journey_begins_when_a_model_changes_its_mind() {
+fn journey_starts_when_a_model_score_changes() {
     let mut subject = Subject::consenting(playbook_of(PLAYBOOK));
     for expected in [0, 1] {
         subject.event("complained", &[]);
@@ -56,11 +56,14 @@ fn a_journey_begins_when_a_model_changes_its_mind() {
 }
 
 #[test]
-fn a_model_that_may_not_or_cannot_answer_is_refused() {
+fn forbidden_or_invalid_model_is_rejected() {
     let check = |from: &str, to: &str, expected: &str| {
         let files = [("p.yaml".to_owned(), PLAYBOOK.replace(from, to))];
-        let mistakes = compile(&files, &Dictionary::default()).map(drop).expect_err(expected);
-        assert!(mistakes.iter().any(|one| one.to_string().contains(expected)), "{mistakes:?}");
+        let diagnostics = compile(&files, &Dictionary::default()).map(drop).expect_err(expected);
+        assert!(
+            diagnostics.iter().any(|diagnostic| diagnostic.to_string().contains(expected)),
+            "{diagnostics:?}"
+        );
     };
     check("type: int", "type: int, learn: false", "learn: false");
     check("type: int", "type: int, private: true", "private");

@@ -36,21 +36,23 @@ fn report_contact(subject: &mut Subject, contact: ExternalContact) -> bool {
 }
 
 /// The first offer of an outbound marketing question, or why there is none.
-fn asked(subject: &mut Subject) -> String {
-    let decision = subject.ask(to_ask());
+fn decision_result(subject: &mut Subject) -> String {
+    let decision = subject.decide_with(outbound_request());
     match decision.items.first() {
         Some(item) => item.offer.to_string(),
-        None => decision.withheld.iter().map(|one| one.code.to_string()).collect::<Vec<_>>().join(" "),
+        None => {
+            decision.withheld.iter().map(|withheld| withheld.code.to_string()).collect::<Vec<_>>().join(" ")
+        }
     }
 }
 
 #[test]
 fn an_external_contact_blocks_marketing_for_its_days_however_late_it_is_reported() {
-    let check = |told_ago_ms: i64, expected: &str| {
+    let check = |reported_ago_ms: i64, expected: &str| {
         let mut ann = ann();
-        let at = ann.now.plus_ms(-told_ago_ms);
+        let at = ann.now.plus_ms(-reported_ago_ms);
         assert!(report_contact(&mut ann, external_contact("k1", at)));
-        assert!(asked(&mut ann).contains(expected), "{told_ago_ms}");
+        assert!(decision_result(&mut ann).contains(expected), "{reported_ago_ms}");
     };
     check(0, "off_limits");
     check(7 * DAY_MS - HOUR_MS, "off_limits");
@@ -59,22 +61,22 @@ fn an_external_contact_blocks_marketing_for_its_days_however_late_it_is_reported
 }
 
 #[test]
-fn it_ends_by_itself_and_leaves_service_and_those_who_come_to_us_alone() {
+fn block_expires_and_spares_service_and_inbound() {
     let mut ann = ann();
     let now = ann.now;
     report_contact(&mut ann, external_contact("k1", now));
     let decision = ann.decide("sms", Direction::Outbound);
     assert_eq!(&*decision.items[0].offer, "bill-help");
-    let withheld = decision.withheld.iter().find(|one| &*one.code == "off_limits").expect("told");
+    let withheld = decision.withheld.iter().find(|withheld| &*withheld.code == "off_limits").expect("told");
     assert_eq!(withheld.next_free_at, Some(now.plus_ms(7 * DAY_MS)));
-    let inbound = ann.ask(DecisionRequest { direction: Direction::Inbound, ..to_ask() });
+    let inbound = ann.decide_with(DecisionRequest { direction: Direction::Inbound, ..outbound_request() });
     assert_eq!(&*inbound.items[0].offer, "data-s");
     ann.wait(7 * DAY_MS);
-    assert_eq!(asked(&mut ann), "data-s");
+    assert_eq!(decision_result(&mut ann), "data-s");
 }
 
 #[test]
-fn it_counts_once_in_caps_with_its_own_time_in_any_order() {
+fn external_contact_counts_once_in_caps_in_any_order() {
     let used = |days_ago: &[i64]| {
         let mut ann = ann();
         ann.now = at("2026-11-20T12:00:00Z");
@@ -94,7 +96,7 @@ fn it_counts_once_in_caps_with_its_own_time_in_any_order() {
 }
 
 #[test]
-fn a_reserved_contact_does_not_leave_behind_another_campaigns() {
+fn reserved_contact_is_not_sent_after_an_external_contact() {
     let mut ann = ann();
     let decision = ann.decide("sms", Direction::Outbound);
     let contact = decision.items[0].contact_id.clone().expect("a contact");
@@ -103,7 +105,7 @@ fn a_reserved_contact_does_not_leave_behind_another_campaigns() {
     let Reply::Clearance(objections) = ann.apply(&Command::Clearance(contact)).reply else {
         panic!("no answer")
     };
-    assert!(objections.iter().any(|one| one.code == "off_limits"), "{objections:?}");
+    assert!(objections.iter().any(|objection| objection.code == "off_limits"), "{objections:?}");
 }
 
 #[test]
@@ -113,7 +115,7 @@ fn our_own_contacts_engage_a_customer_and_those_of_others_do_not() {
     let now = ann.now;
     report_contact(&mut ann, external_contact("k1", now.plus_ms(-8 * DAY_MS)));
     assert_eq!(engaged(&ann), None);
-    let decision = ann.ask(to_ask());
+    let decision = ann.decide_with(outbound_request());
     let contact = decision.items[0].contact_id.clone().expect("a contact");
     assert!(engaged(&ann).is_some_and(|until| until >= now.plus_ms(5 * DAY_MS)));
     ann.receipt(&contact, ResponseKind::Sent);
@@ -122,6 +124,6 @@ fn our_own_contacts_engage_a_customer_and_those_of_others_do_not() {
     assert_eq!(engaged(&ann), None);
 }
 
-fn to_ask() -> DecisionRequest {
+fn outbound_request() -> DecisionRequest {
     DecisionRequest { delivery: Delivery::Caller, ..to_deliver("sms") }
 }

@@ -61,7 +61,7 @@ fn ann() -> Subject {
 
 fn shown(ann: &mut Subject) -> String {
     let asked = DecisionRequest { purpose: Some("service".into()), ..request("app", Direction::Inbound) };
-    ann.ask(asked).decision_id
+    ann.decide_with(asked).decision_id
 }
 
 fn yes(ann: &Subject, decision_id: &str) -> Command {

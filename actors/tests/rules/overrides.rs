@@ -53,7 +53,7 @@ const APPLIED: Reply = Reply::Overridden { applied: true };
 #[test]
 fn a_pinned_offer_leads_everywhere_until_its_time_is_over() {
     let mut subject = customer(playbook_with(&[]));
-    assert_eq!(subject.number_one("sms"), "data-xl");
+    assert_eq!(subject.top_offer("sms"), "data-xl");
     assert_eq!(put(&mut subject, "coupon", OverrideAction::Pin, 5 * HOUR_MS), APPLIED);
     for channel in ["sms", "desk", "app"] {
         let decision = subject.decide(channel, Direction::Inbound);
@@ -64,7 +64,7 @@ fn a_pinned_offer_leads_everywhere_until_its_time_is_over() {
         assert_eq!(decision.items[0].shown_probability.to_bits(), 1.0f64.to_bits());
     }
     subject.wait(5 * HOUR_MS - 1);
-    assert_eq!(subject.number_one("sms"), "coupon");
+    assert_eq!(subject.top_offer("sms"), "coupon");
     subject.wait(1);
     let after = subject.decide("sms", Direction::Inbound);
     assert_eq!((first(&after), &after.pinned), ("data-xl", &None));
@@ -128,7 +128,7 @@ fn in_a_control_group_a_pinned_service_offer_leads_and_the_arm_stays_control() {
 #[test]
 fn a_blocked_offer_is_shown_nowhere_and_the_explanation_says_who_and_why() {
     let mut subject = customer(playbook_with(&[]));
-    let (decided, until) = (subject.number_one("sms"), subject.now.plus_ms(DAY_MS));
+    let (decided, until) = (subject.top_offer("sms"), subject.now.plus_ms(DAY_MS));
     assert_eq!(decided, "data-xl");
     assert_eq!(put(&mut subject, "data-xl", OverrideAction::Block, DAY_MS), APPLIED);
     for channel in ["sms", "desk", "app"] {
@@ -147,7 +147,7 @@ fn a_blocked_offer_is_shown_nowhere_and_the_explanation_says_who_and_why() {
     replays(&subject);
     // The other word about the same offer takes its place; removed, nothing is left.
     assert_eq!(put(&mut subject, "data-xl", OverrideAction::Pin, DAY_MS), APPLIED);
-    assert_eq!(subject.number_one("sms"), "data-xl");
+    assert_eq!(subject.top_offer("sms"), "data-xl");
     let remove = Command::RemoveOverride("data-xl".into());
     assert_eq!(subject.apply(&remove).reply, APPLIED);
     assert_eq!(subject.apply(&remove).reply, Reply::Overridden { applied: false });

@@ -449,7 +449,7 @@ fn lines_and_units_are_rated_apart() {
         line: Some("tablet".into()),
         ..request("app", Direction::Inbound)
     };
-    let decision = subject.ask(asked);
+    let decision = subject.decide_with(asked);
     assert_eq!(plan_item(&decision).and_then(|item| item.plan.as_ref()?.line.clone()), Some("tablet".into()));
     ledger.accept(&mut subject, &decision.decision_id);
     let plans = shown(&mut subject).issued;

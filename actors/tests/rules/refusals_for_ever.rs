@@ -1,6 +1,6 @@
 //! Permanent refusals survive time, other channels, later responses and new offers of the same kind.
 
-use crate::fixture::{Subject, is_seen, playbook_with, request, response};
+use crate::fixture::{Subject, detects_failure, playbook_with, request, response};
 use engine::command::respond::Response;
 use playbook::base::decision_request::Direction;
 use playbook::base::response::ResponseKind;
@@ -44,7 +44,7 @@ fn refusing(scope: SuppressScope, then: &str) -> Subject {
 }
 
 fn offered(subject: &mut Subject, channel: &str, direction: Direction) -> Vec<String> {
-    subject.ask(request(channel, direction)).items.iter().map(|item| item.offer.to_string()).collect()
+    subject.decide_with(request(channel, direction)).items.iter().map(|item| item.offer.to_string()).collect()
 }
 
 /// What was refused, with which scope, and what the customer says of other offers after each wait.
@@ -119,7 +119,7 @@ proptest! {
 #[test]
 fn a_refusal_that_ends_or_leaves_a_channel_out_is_seen() {
     for then in ["then: 1500d", "channels: [app, sms, web, desk], then: forever"] {
-        assert!(is_seen(&any_life(), |life| live(life, then)), "{then} went unseen");
+        assert!(detects_failure(&any_life(), |life| live(life, then)), "{then} went unseen");
     }
 }
 

@@ -171,7 +171,7 @@ fn thousands_of_logged_decisions_replay_to_the_byte() {
                 live(&mut subject, &mut dice);
                 let few = UnitsLeft { name: "total@".into(), units: dice.below(3) as u32 };
                 subject.left = if dice.below(3) == 0 { vec![few] } else { Vec::new() };
-                let decision = subject.ask(ask(&mut dice));
+                let decision = subject.decide_with(ask(&mut dice));
                 let contact = decision.items.iter().find_map(|item| item.contact_id.clone());
                 if let Some(contact) = contact.filter(|_| dice.below(3) == 0) {
                     let kinds = [

@@ -1,6 +1,6 @@
 //! Responses apply once, in any order, and a refused offer never returns.
 
-use crate::fixture::{Subject, is_seen, playbook, playbook_with, response};
+use crate::fixture::{Subject, detects_failure, playbook, playbook_with, response};
 use ::playbook::base::decision_request::Direction;
 use ::playbook::base::response::{ResponseBy, ResponseKind};
 use ::playbook::base::timestamp::DAY_MS;
@@ -33,9 +33,9 @@ fn adult() -> Subject {
 #[test]
 fn after_a_rejection_the_next_answer_is_another_offer() {
     let mut ann = adult();
-    let first = ann.number_one("app");
+    let first = ann.top_offer("app");
     reject(&mut ann, &first);
-    let next = ann.number_one("app");
+    let next = ann.top_offer("app");
     assert_ne!(next, first);
     assert_ne!(next, "");
 }
@@ -89,7 +89,7 @@ proptest! {
 #[test]
 fn a_refused_offer_that_returns_is_seen() {
     let forgetful = || under("{on: rejected, count: 1, scope: offer, then: 365d}");
-    assert!(is_seen(&any_asked(), |asked| stays_refused(forgetful(), asked)));
+    assert!(detects_failure(&any_asked(), |asked| stays_refused(forgetful(), asked)));
 }
 
 #[test]

@@ -2,7 +2,7 @@
 
 use crate::delivery::{to_deliver, with_channels};
 use crate::fixture::{Subject, at, id};
-use crate::identities::{World, word};
+use crate::identities::{World, outcome_name};
 use actors::serving::error::TurnError;
 use actors::serving::identity::{add_alias, merge, retire_alias};
 use engine::command::outcome::Outcome;
@@ -16,7 +16,7 @@ const NUMBER: &str = "msisdn:1";
 
 impl World {
     async fn retire(&self, customer: &str, alias: &str) -> Result<String, TurnError> {
-        word(retire_alias(self, &id(customer), &id(alias), Timestamp::MAX).await)
+        outcome_name(retire_alias(self, &id(customer), &id(alias), Timestamp::MAX).await)
     }
 }
 
@@ -90,7 +90,7 @@ fn messages_that_could_reach_the_next_owner_are_cancelled_and_give_their_slots_b
         ann.apply(&Command::Decide(Box::new(question.clone())));
         ann.now = at("2026-11-11T08:00:00Z");
         let held_by_caller = DecisionRequest { delivery: Default::default(), ..question };
-        let contact = ann.ask(held_by_caller).items[0].contact_id.clone().expect("reserved");
+        let contact = ann.decide_with(held_by_caller).items[0].contact_id.clone().expect("reserved");
         let now = ann.now;
         retire(&mut ann, now);
         let customer = ann.customer();

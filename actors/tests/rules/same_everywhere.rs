@@ -70,17 +70,17 @@ fn a_channel_that_may_not_have_the_number_one_keeps_one_of_its_own() {
     let mut stood = 0;
     for n in 0..60 {
         let mut subject = adult(playbook.clone(), &format!("customer {n}"));
-        if subject.number_one("app") != "phone" {
+        if subject.top_offer("app") != "phone" {
             continue;
         }
         stood += 1;
-        let first = subject.number_one("sms");
+        let first = subject.top_offer("sms");
         for hours in 0..5 {
             subject.wait(hours * HOUR_MS);
-            assert_eq!(subject.number_one("sms"), first);
-            assert_eq!(subject.number_one("ivr"), first, "in every channel without it");
+            assert_eq!(subject.top_offer("sms"), first);
+            assert_eq!(subject.top_offer("ivr"), first, "in every channel without it");
         }
-        assert_eq!(subject.number_one("web"), "phone", "it still stands where it may be shown");
+        assert_eq!(subject.top_offer("web"), "phone", "it still stands where it may be shown");
         seen.insert(first);
     }
     assert!(stood >= 5 && seen.len() >= 2, "{seen:?} of {stood}: each customer draws its own");
@@ -95,7 +95,7 @@ fn who_asks_for_one_gets_the_first_of_all() {
         let name = format!("customer {n}");
         let of_all = adult(playbook.clone(), &name).decide("app", Direction::Inbound);
         let one = DecisionRequest { limit: 1, ..request("app", Direction::Inbound) };
-        let only = adult(playbook.clone(), &name).ask(one);
+        let only = adult(playbook.clone(), &name).decide_with(one);
         assert_eq!((only.items.len(), only.arm), (1, of_all.arm));
         assert_eq!(only.items[0], of_all.items[0]);
         assert!(only.items[0].shown_probability < 1.0, "five could have been first");
@@ -229,7 +229,7 @@ proptest! {
                 Happening::Message { channel, is_sent } => {
                     let purpose = Some("marketing".into());
                     let message = DecisionRequest { purpose, ..request(CHANNELS[channel], Direction::Outbound) };
-                    let message = ann.ask(message);
+                    let message = ann.decide_with(message);
                     let Some(first) = message.items.first() else { continue };
                     prop_assert!(repeats(&message, &told), "{:?} {:#?}", happening, message);
                     if is_sent {
@@ -240,7 +240,7 @@ proptest! {
                 Happening::Question { channel, names_purpose } => {
                     let purpose = names_purpose.then(|| "marketing".into());
                     let asked = DecisionRequest { purpose, ..request(CHANNELS[channel], Direction::Inbound) };
-                    let decision = ann.ask(asked);
+                    let decision = ann.decide_with(asked);
                     prop_assert!(repeats(&decision, &told), "{:?} {:#?}", happening, decision);
                     prop_assert_eq!(decision.items[0].price, Some(29.9));
                     prop_assert!(decision.lineage.is_some_and(|lineage| lineage.last_presented.is_some()));
@@ -334,7 +334,7 @@ fn only_what_protects_keeps_it_away_and_it_comes_back() {
         ("family_max: 3", "family_max: 3\npauses: [{id: complaint, when: \"t.open_complaints > 0\"}]");
     let (mut ann, told) = presented_by_sms(playbook_with(&[pause]));
     ann.tag("open_complaints", Value::Int(1));
-    assert_eq!(ann.number_one("desk"), "bill-help");
+    assert_eq!(ann.top_offer("desk"), "bill-help");
     ann.tag("open_complaints", Value::Int(0));
     assert!(repeats(&ann.decide("desk", Direction::Inbound), &told));
 }

@@ -2,7 +2,7 @@
 //! the channels comes out, and people answer it.
 
 use crate::fixture::{Subject, map, response};
-use crate::journeys::{at_step, ended, stands, tag};
+use crate::journeys::{assert_at_step, ended, positions, tag};
 use crate::sample_playbook::telco_without_exploring;
 use engine::command::dispatch_report::{DispatchReport, DispatchResult};
 use engine::command::event::Event;
@@ -166,7 +166,7 @@ fn with_three_months_of(mb: i64) -> Play {
 fn bill_shock_an_exception_gets_a_little_more_data_once() {
     let mut ann = with_three_months_of(1000);
     assert_eq!(ann.receives(), pairs(&[("bill-shock", "sms"), ("shock-top-up", "sms")]));
-    at_step(&ann.who, "bill-shock", "top-up");
+    assert_at_step(&ann.who, "bill-shock", "top-up");
     ann.says("shock-top-up", ResponseKind::Accepted);
     assert_eq!(ann.reached("bill-shock"), ["no-bill-shock"]);
     assert_eq!(ann.orders(), pairs(&[("add-data", "charging")]));
@@ -186,7 +186,7 @@ fn bill_shock_as_a_rule_gets_a_plan_and_a_no_leads_to_the_top_up() {
     ann.says("shock-next-size", ResponseKind::Rejected);
     assert_eq!(ann.receives(), pairs(&[("shock-top-up", "sms")]));
     ann.says("shock-top-up", ResponseKind::Rejected);
-    assert_eq!(stands(&ann.who), []);
+    assert_eq!(positions(&ann.who), []);
 }
 
 #[test]
@@ -243,7 +243,7 @@ fn roaming_welcome_goes_by_how_long_journeys_were_before() {
     lands(&mut near, "eu");
     near.uses(25, true);
     assert_eq!(near.receives(), pairs(&[("roaming-welcome", "sms")]));
-    assert_eq!(stands(&near.who), []);
+    assert_eq!(positions(&near.who), []);
 }
 
 fn walks_past(ann: &mut Play) {
@@ -276,7 +276,7 @@ fn a_coupon_nearby_needs_the_place_its_hours_and_consent() {
     let mut private = Play::on("2026-11-10", &[]);
     private.who.consent("location", "any", ConsentState::Withdrawn);
     walks_past(&mut private);
-    assert_eq!((private.receives(), stands(&private.who)), (vec![], vec![]));
+    assert_eq!((private.receives(), positions(&private.who)), (vec![], vec![]));
 }
 
 fn loses_three_calls(ann: &mut Play) {
@@ -316,7 +316,7 @@ fn buys_a_phone() -> Play {
     let mut ann = Play::on("2026-11-10", &[]);
     let phone = [("offer", text("phone-iphone-17")), ("amount", Value::Int(900))];
     ann.happens("telco.purchase.completed", &phone);
-    at_step(&ann.who, "new-phone", "enjoy");
+    assert_at_step(&ann.who, "new-phone", "enjoy");
     ann.passes(2 * DAY_MS);
     assert_eq!(ann.receives(), pairs(&[("new-phone-insurance", "email")]));
     ann
@@ -352,12 +352,12 @@ fn from_the_first_4g_to_a_heavy_user_goal_by_goal() {
     let mut ann = Play::on("2026-08-10", &[]);
     ann.happens("telco.network.first_4g", &[]);
     assert_eq!(ann.receives(), pairs(&[("first-4g", "sms")]));
-    at_step(&ann.who, "first-4g", "tries");
+    assert_at_step(&ann.who, "first-4g", "tries");
     ann.passes(3 * DAY_MS);
     ann.uses(700, false);
     assert_eq!(ann.receives(), pairs(&[("fast-video-month", "push")]));
     ann.says("fast-video-month", ResponseKind::Accepted);
-    at_step(&ann.who, "first-4g", "grows");
+    assert_at_step(&ann.who, "first-4g", "grows");
     ann.passes(5 * DAY_MS);
     ann.uses(9000, false);
     assert_eq!(ann.reached("first-4g"), ["adopter", "heavy-user"]);
@@ -417,7 +417,7 @@ fn who_wants_to_leave_is_kept_within_the_budget_and_else_asked_why() {
     assert_eq!(next.receives(), [], "nothing left of the budget");
     next.passes(2 * HOUR_MS);
     assert_eq!(next.receives(), pairs(&[("port-out", "sms")]), "asked why");
-    at_step(&next.who, "port-out", "answer");
+    assert_at_step(&next.who, "port-out", "answer");
     next.happens("telco.survey.answered", &[("survey", text("exit")), ("answer", text("too dear"))]);
     assert_eq!(next.reached("port-out"), ["told-us-why"]);
     assert_eq!(tag(&next.who, "exit_reason"), Some(text("too dear")));
@@ -425,7 +425,7 @@ fn who_wants_to_leave_is_kept_within_the_budget_and_else_asked_why() {
     let mut firm = wants_to_leave();
     asks_to_leave(&mut firm);
     firm.says("port-out-half-price", ResponseKind::Rejected);
-    at_step(&firm.who, "port-out", "answer");
+    assert_at_step(&firm.who, "port-out", "answer");
 }
 
 #[test]
@@ -453,7 +453,7 @@ fn a_plan_of_the_right_size_is_made_for_who_pays_for_twice_as_much() {
     }
     fits.goes_to("2026-11-03");
     fits.happens("telco.bill.issued", &bill);
-    assert_eq!((fits.receives(), stands(&fits.who)), (vec![], vec![]));
+    assert_eq!((fits.receives(), positions(&fits.who)), (vec![], vec![]));
 }
 
 #[test]

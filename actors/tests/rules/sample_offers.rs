@@ -109,7 +109,7 @@ fn who_has_left_is_sold_nothing() {
     let mut ann = ann();
     ann.tag("tenure_months", Value::Int(30));
     let sells = |ann: &mut Subject| {
-        let items = ann.ask(request("app", Direction::Inbound)).items;
+        let items = ann.decide_with(request("app", Direction::Inbound)).items;
         items
             .iter()
             .any(|item| &*ann.active.playbook.offer(&item.offer).expect("it is there").purpose == "marketing")
@@ -145,7 +145,7 @@ fn each_offer_and_its_reasons_speak_one_language() {
     ann.event("telco.usage.data", &[("mb", Value::Int(16_000)), ("roaming", Value::Bool(false))]);
     ann.event("telco.app.page_viewed", &[("page", text("plans")), ("seconds", Value::Int(9))]);
     ann.event("telco.app.page_viewed", &[("page", text("plans")), ("seconds", Value::Int(9))]);
-    let items = ann.ask(DecisionRequest { limit: 13, ..request("desk", Direction::Inbound) }).items;
+    let items = ann.decide_with(DecisionRequest { limit: 13, ..request("desk", Direction::Inbound) }).items;
     let german = ["Sie haben", "Blicke auf", "Telefon kann"];
     let mut translated = 0;
     for item in &items {

@@ -60,8 +60,8 @@ fn the_sample_has_an_offer_for_a_customer_nothing_is_known_of() {
     let playbook = Arc::new(telco().playbook);
     let mut known = Subject::consenting(Arc::clone(&playbook));
     let mut unknown = Subject::new(playbook);
-    let consented = known.ask(request("app", Direction::Inbound));
+    let consented = known.decide_with(request("app", Direction::Inbound));
     assert!(consented.items.len() >= 5, "{} items", consented.items.len());
-    let service_only = unknown.ask(request("app", Direction::Inbound));
+    let service_only = unknown.decide_with(request("app", Direction::Inbound));
     assert!(!service_only.items.is_empty());
 }

@@ -1,7 +1,7 @@
 //! Sign-ins: they merge no known customer and lose no id, whatever comes in between.
 
 use crate::fixture::id;
-use crate::identities::{Dies, World, word};
+use crate::identities::{CrashPoint, World, outcome_name};
 use actors::serving::call::CallResponse;
 use actors::serving::error::TurnError;
 use actors::serving::identity::{EntryRequest, EntryRouter, call, erase, sign_in};
@@ -16,7 +16,7 @@ async fn visit(world: &World, browser: &str) {
 }
 
 async fn signs_in(entries: &impl EntryRouter<Error = TurnError>, browser: &str) -> Result<String, TurnError> {
-    word(sign_in(entries, &id("ann"), &id(browser), browser.into()).await)
+    outcome_name(sign_in(entries, &id("ann"), &id(browser), browser.into()).await)
 }
 
 /// Another system writes to the visitor just before it is frozen.
@@ -46,16 +46,17 @@ async fn a_visitor_who_becomes_known_during_a_sign_in_is_not_merged() {
 async fn sign_ins_that_are_cut_short_leave_no_id_behind() {
     let world = World::new();
     let mut browsers = Vec::new();
-    let deaths = (0..16).flat_map(|turn| [Dies::Before, Dies::After].map(|dies| Some((turn, dies))));
+    let deaths =
+        (0..16).flat_map(|turn| [CrashPoint::Before, CrashPoint::After].map(|dies| Some((turn, dies))));
     let deaths = deaths.flat_map(|death| [death, death, None]);
     for death in std::iter::repeat_n(None, ANONYMOUS_IDS_MAX).chain(deaths) {
         let browser = format!("browser-{}", browsers.len());
         if browsers.len() % 2 == 0 {
             visit(&world, &browser).await;
         }
-        world.die_in(death);
+        world.crash_in(death);
         let _ = signs_in(&world, &browser).await;
-        world.die_in(None);
+        world.crash_in(None);
         assert_eq!(signs_in(&world, &browser).await.expect("asked"), "done", "{death:?}");
         assert_eq!(world.view(&browser).await.customer, id("ann"), "{death:?}");
         browsers.push(browser);

@@ -6,7 +6,7 @@
 //! `cargo test -p actors --test rules -- --ignored write_the_golden`.
 
 use crate::fixture::{Subject, at, id, map};
-use crate::golden_sample::{golden_playbook, with_a_past};
+use crate::golden_sample::{golden_playbook, with_history};
 use engine::command::event::{Event, EventOutcome};
 use engine::command::view::CustomerView;
 use engine::command::{Command, Reply};
@@ -123,14 +123,14 @@ fn check_holds_every_section(what: &str, snapshot: Vec<u8>) {
 
 #[test]
 fn the_newest_golden_file_holds_every_section_there_is() {
-    check_holds_every_section("the sample", with_a_past().snapshot);
+    check_holds_every_section("the sample", with_history().snapshot);
     check_holds_every_section("the golden file", std::fs::read(golden(VERSION)).expect("a golden file"));
 }
 
 #[test]
 #[should_panic(expected = "has nothing in [\"feedback\"]")]
 fn a_section_that_no_golden_file_holds_is_seen() {
-    let mut without = Customer::decode(&id("ann"), &with_a_past().snapshot).expect("readable");
+    let mut without = Customer::decode(&id("ann"), &with_history().snapshot).expect("readable");
     *without.feedback = engine::customer::feedback::Feedback::default();
     check_holds_every_section("a customer", without.encode());
 }
@@ -150,14 +150,14 @@ fn snapshots_of_every_version_are_readable() {
 
 #[test]
 fn what_is_written_today_is_read_the_same() {
-    check_what_is_new(&with_a_past().snapshot);
-    check_past(with_a_past().snapshot);
+    check_what_is_new(&with_history().snapshot);
+    check_past(with_history().snapshot);
 }
 
 /// Re-encoding only the modified sections gives the same customer as re-encoding all of them.
 #[test]
 fn sections_left_alone_are_copied_as_they_were() {
-    let ann = with_a_past();
+    let ann = with_history();
     assert_eq!(Customer::decode(&id("ann"), &ann.snapshot).expect("readable").encode(), ann.snapshot);
     let checked = Snapshot::check(ann.snapshot.clone().into()).expect("whole");
     assert_eq!(checked.open(&id("ann")), ann.customer());
@@ -174,7 +174,7 @@ fn a_snapshot_of_version_1_is_saved_as_one_of_today() {
 
 #[test]
 fn a_snapshot_of_a_newer_version_is_refused() {
-    let mut newer = with_a_past().snapshot;
+    let mut newer = with_history().snapshot;
     newer[0] = VERSION + 1;
     let refused = Customer::decode(&id("ann"), &newer).expect_err("newer");
     assert!(refused.to_string().contains("upgrade this node"), "{refused}");
@@ -182,7 +182,7 @@ fn a_snapshot_of_a_newer_version_is_refused() {
 
 #[test]
 fn a_section_of_a_newer_version_is_refused_by_its_number() {
-    let mut newer = with_a_past().snapshot;
+    let mut newer = with_history().snapshot;
     newer[2] = 0;
     let refused = Customer::decode(&id("ann"), &sealed(newer)).expect_err("newer");
     assert!(refused.to_string().contains("section 0 is of a newer version; upgrade this node"), "{refused}");
@@ -191,7 +191,7 @@ fn a_section_of_a_newer_version_is_refused_by_its_number() {
 #[test]
 fn damage_anywhere_is_found_before_anything_is_used() {
     let ann: CustomerId = id("ann");
-    let whole = with_a_past().snapshot;
+    let whole = with_history().snapshot;
     for cut in 0..whole.len() {
         assert!(Customer::decode(&ann, &whole[..cut]).is_err(), "cut at {cut}");
     }
@@ -209,7 +209,7 @@ fn damage_anywhere_is_found_before_anything_is_used() {
 #[test]
 fn a_snapshot_that_is_wrong_inside_never_panics() {
     let ann: CustomerId = id("ann");
-    let whole = with_a_past().snapshot;
+    let whole = with_history().snapshot;
     for cut in 2..whole.len() {
         try_all(&ann, sealed(whole[..cut].to_vec()));
     }
@@ -260,5 +260,5 @@ fn sealed(mut snapshot: Vec<u8>) -> Vec<u8> {
 fn write_the_golden_file_of_this_version() {
     let file = golden(VERSION);
     assert!(VERSION == UNRELEASED || !file.exists(), "{} stays as it is", file.display());
-    std::fs::write(file, with_a_past().snapshot).expect("written");
+    std::fs::write(file, with_history().snapshot).expect("written");
 }

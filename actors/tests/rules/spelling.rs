@@ -89,13 +89,15 @@ fn month([purpose, channel, owner]: [&str; 3]) -> Vec<Decision> {
     let mut ann = ann_with(&[(MONTH4, &caps), ("owner: partner:cafe", &partner)]);
     let mut decisions = Vec::new();
     for _ in 0..4 {
-        decisions.push(ann.ask(asked(purpose, channel)));
+        decisions.push(ann.decide_with(asked(purpose, channel)));
         ann.wait(HOUR_MS);
     }
     ann.consent(purpose, "push", ConsentState::Withdrawn);
     ann.apply(&contact("k1", purpose, channel, &ann));
     for channel in ["push", channel, "app"] {
-        decisions.push(ann.ask(DecisionRequest { direction: Direction::Inbound, ..asked(purpose, channel) }));
+        decisions.push(
+            ann.decide_with(DecisionRequest { direction: Direction::Inbound, ..asked(purpose, channel) }),
+        );
     }
     // The playbook's own text differs, and with it its id.
     decisions.iter_mut().for_each(|decision| decision.playbook = "".into());
@@ -128,11 +130,11 @@ fn a_question_for_what_there_is_not_is_refused_by_name() {
     assert!(code == "unknown_purpose" && detail.contains("did you mean marketing?"), "{code}: {detail}");
     // Where no channels are declared, none is refused; yet none is called all.
     let mut bob = Subject::consenting(playbook_with(&[]));
-    assert!(!bob.ask(asked("marketing", "fax")).items.is_empty());
+    assert!(!bob.decide_with(asked("marketing", "fax")).items.is_empty());
     bob.wait(HOUR_MS);
     let said = consent("marketing", "All", ConsentState::Denied, &bob);
     bob.apply(&Command::PutConsents(vec![said]));
-    assert!(bob.ask(asked("marketing", "fax")).items.is_empty());
+    assert!(bob.decide_with(asked("marketing", "fax")).items.is_empty());
 }
 
 #[test]
@@ -193,7 +195,7 @@ fn a_no_that_was_stored_before_for_an_unknown_channel_counts_from_now_on() {
     assert!(permits(&ann, "marketing", "sms"));
     ann.active.playbook = with_channels(&[]);
     assert!(!permits(&ann, "marketing", "sms"));
-    assert!(ann.ask(asked("marketing", "sms")).items.is_empty());
+    assert!(ann.decide_with(asked("marketing", "sms")).items.is_empty());
 }
 
 #[test]
@@ -207,7 +209,11 @@ fn a_contact_counts_in_every_cap_that_could_mean_it() {
         ));
         let used = ann.customer().view(&ann.active.playbook, ann.now).caps[0].used;
         assert_eq!(used == 1, is_full, "{purpose} by {channel}");
-        assert_eq!(ann.ask(asked("marketing", "sms")).items.is_empty(), is_full, "{purpose} by {channel}");
+        assert_eq!(
+            ann.decide_with(asked("marketing", "sms")).items.is_empty(),
+            is_full,
+            "{purpose} by {channel}"
+        );
     };
     check("marketing", "sms", true);
     check("MARKETING", " Sms", true);
@@ -227,8 +233,8 @@ fn a_contact_that_was_stored_in_another_spelling_counts() {
     assert_eq!(&*ann.customer().contacts.iter().next().expect("the contact").channel, "SMS");
     ann.active.playbook =
         with_channels(&[(MONTH4, "match: \"c.channel == 'sms'\", subject: customer, limit: 1")]);
-    assert!(ann.ask(asked("marketing", "sms")).items.is_empty());
-    assert!(!ann.ask(asked("marketing", "push")).items.is_empty());
+    assert!(ann.decide_with(asked("marketing", "sms")).items.is_empty());
+    assert!(!ann.decide_with(asked("marketing", "push")).items.is_empty());
 }
 
 #[test]
@@ -238,13 +244,13 @@ fn a_refusal_for_one_channel_holds_in_every_spelling_of_it() {
         "  - {on: rejected, count: 1, scope: all, channels: [' SMS'], then: forever}",
     );
     let mut ann = ann_with(&[rule]);
-    let contact = ann.ask(asked("marketing", "Sms")).items[0].contact_id.clone().expect("a contact");
+    let contact = ann.decide_with(asked("marketing", "Sms")).items[0].contact_id.clone().expect("a contact");
     ann.receipt(&contact, ResponseKind::Rejected);
     ann.wait(2 * DAY_MS);
     for channel in ["sms", "SMS", "sMs "] {
-        assert!(ann.ask(asked("marketing", channel)).items.is_empty(), "{channel}");
+        assert!(ann.decide_with(asked("marketing", channel)).items.is_empty(), "{channel}");
     }
-    assert!(!ann.ask(asked("marketing", "push")).items.is_empty());
+    assert!(!ann.decide_with(asked("marketing", "push")).items.is_empty());
 }
 
 #[test]

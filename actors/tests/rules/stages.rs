@@ -40,7 +40,7 @@ fn owner_of(playbook: &Arc<Playbook>, products: &[&str]) -> Subject {
 }
 
 fn fate(subject: &mut Subject, ask: DecisionRequest, offer: &str) -> OfferExplanation {
-    subject.ask(ask);
+    subject.decide_with(ask);
     let logged = subject.logged.last().expect("logged");
     let explanation = logged
         .explain_exactly(&subject.id, &subject.active.playbook, &subject.active.priors)
@@ -106,7 +106,7 @@ fn rivals_and_a_bundle_with_its_parts_never_stand_in_one_list() {
     ];
     let playbook = playbook(&offers.concat());
     let check = |owned: &[&str], expected: &[&str]| {
-        let decision = owner_of(&playbook, owned).ask(inbound());
+        let decision = owner_of(&playbook, owned).decide_with(inbound());
         let shown: Vec<&str> = decision.items.iter().map(|item| &*item.offer).collect();
         assert_eq!(shown, expected, "{owned:?}");
     };
@@ -172,7 +172,7 @@ fn the_place_changes_the_ranking_and_what_stands() {
         + &offer("potsdam", 60, "place: {lat: 52.39, lon: 13.065, within_m: 2000}")
         + &offer("online", 10, "");
     let mut ann = Subject::consenting(playbook(&shops));
-    let mut first = |ask: DecisionRequest| ann.ask(ask).items[0].offer.to_string();
+    let mut first = |ask: DecisionRequest| ann.decide_with(ask).items[0].offer.to_string();
     assert_eq!(first(inbound()), "online");
     assert_eq!(first(at_place(52.52, 13.40)), "mitte");
     assert_eq!(first(at_place(52.39, 13.06)), "potsdam");
@@ -234,9 +234,9 @@ fn nothing_that_was_decided_outlives_the_validity_of_its_offer() {
     // Who is asked again shows what is true then; who shows the answer later relies on all of it.
     let mut bob = Subject::consenting(playbook(&deal(10)));
     let precomputed = DecisionRequest { delivery: Delivery::Prefetch, ..inbound() };
-    assert_eq!(bob.ask(precomputed).expires_at, ends);
+    assert_eq!(bob.decide_with(precomputed).expires_at, ends);
     let mut eve = Subject::consenting(playbook(&deal(10)));
-    assert_eq!(eve.ask(inbound()).expires_at, eve.now.plus_ms(24 * HOUR_MS));
+    assert_eq!(eve.decide_with(inbound()).expires_at, eve.now.plus_ms(24 * HOUR_MS));
 }
 
 #[test]
@@ -303,7 +303,7 @@ fn weights_push_an_offer_to_the_end_and_no_further() {
     let weights = "context_weights: [{when: \"true\", family: a, weight: -100}, {when: \"true\", offer: a, weight: -100}]\n";
     let offers = offer("a", 90, "") + &offer("b", 1, "");
     let mut ann = Subject::consenting(playbook(&format!("{offers}{weights}")));
-    let decision = ann.ask(inbound());
+    let decision = ann.decide_with(inbound());
     let told: Vec<_> = decision.items.iter().map(|item| (&*item.offer, item.context_weight)).collect();
     assert_eq!(told, [("b", 1.0), ("a", 0.0)]);
     assert_eq!(decision.items[1].priority, 0.0);
@@ -353,7 +353,7 @@ fn to_say_nothing_wins_over_what_is_worth_less() {
     assert_eq!(fate(&mut ann, inbound(), "silence").code, "silence");
     assert_eq!(fate(&mut ann, inbound(), "cheap").code, "outranked");
     ann.tag("age", Value::Int(61));
-    let shown = ann.ask(inbound()).items;
+    let shown = ann.decide_with(inbound()).items;
     assert_eq!(shown.iter().map(|item| &*item.offer).collect::<Vec<_>>(), ["dear"]);
 }
 
@@ -362,7 +362,7 @@ fn the_last_place_on_show_is_kept_as_well() {
     let offers = offer("cheap", 20, "") + &offer("dear", 90, "") + &offer("middle", 60, "");
     let cap = "caps: [{id: shown, match: \"true\", limit: 2, window: {calendar: day}, counts: shown, reserve: 7}]\n";
     let mut ann = Subject::consenting(playbook(&format!("{offers}{cap}")));
-    let decision = ann.ask(inbound());
+    let decision = ann.decide_with(inbound());
     let shown: Vec<&str> = decision.items.iter().map(|item| &*item.offer).collect();
     assert_eq!(shown, ["dear"], "middle is worth 6, and the last place is kept for 7");
 }
@@ -371,7 +371,7 @@ fn the_last_place_on_show_is_kept_as_well() {
 fn a_partners_payment_is_reported_with_its_offer() {
     let offers = offer("coupon", 90, "owner: \"partner:cafe\", partner_pays: 0.8") + &offer("own", 10, "");
     let mut ann = Subject::consenting(playbook(&offers));
-    let decision = ann.ask(inbound());
+    let decision = ann.decide_with(inbound());
     let pays: Vec<_> = decision.items.iter().map(|item| (&*item.offer, item.partner_pays)).collect();
     assert_eq!(pays, [("coupon", Some(0.8)), ("own", None)], "a partner's offer can win");
 }
@@ -388,7 +388,7 @@ fn a_score_that_is_no_number_drops_its_offer_and_not_the_decision() {
     let mut ann = Subject::consenting(playbook);
     ann.tag("age", Value::Int(0));
     ann.tag("usage_mb", Value::Number(100.0));
-    let decision = ann.ask(inbound());
+    let decision = ann.decide_with(inbound());
     let shown: Vec<&str> = decision.items.iter().map(|item| &*item.offer).collect();
     assert_eq!(shown, ["sound"]);
     for offer in ["by-zero", "beyond", "heavy"] {

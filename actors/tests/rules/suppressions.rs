@@ -1,7 +1,7 @@
 //! Checks suppression against a reference that sorts responses by time and counts back from each. Arrival order affects neither
 //! what is suppressed nor for how long.
 
-use crate::fixture::is_seen;
+use crate::fixture::detects_failure;
 use engine::customer::suppression::{Refusals, ResponseSubject, SuppressionInput};
 use playbook::Timestamp;
 use playbook::base::limits::RESPONSES_MAX;
@@ -150,7 +150,7 @@ fn the_comparison_sees_every_wrong_count() {
         Flaw::OneTooMany,
     ];
     for flaw in flaws {
-        assert!(is_seen(&any_words(), |words| agree(&words, flaw)), "{flaw:?} went unseen");
+        assert!(detects_failure(&any_words(), |words| agree(&words, flaw)), "{flaw:?} went unseen");
     }
 }
 

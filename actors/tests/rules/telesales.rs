@@ -47,7 +47,7 @@ fn question() -> DecisionRequest {
 
 /// The call that was decided, or the codes of what held it back.
 fn call(subject: &mut Subject) -> Result<String, Vec<String>> {
-    outcome(&subject.ask(question()))
+    outcome(&subject.decide_with(question()))
 }
 
 fn outcome(decision: &Decision) -> Result<String, Vec<String>> {
@@ -63,7 +63,7 @@ fn outcome(decision: &Decision) -> Result<String, Vec<String>> {
 }
 
 fn called(subject: &mut Subject) -> Result<String, Vec<String>> {
-    let decision = subject.ask(question());
+    let decision = subject.decide_with(question());
     if let Some(contact) = decision.items.first().and_then(|item| item.contact_id.clone()) {
         subject.receipt(&contact, ResponseKind::Sent);
     }
@@ -96,7 +96,7 @@ fn a_third_call_of_a_week_waits_for_monday_and_a_second_about_phones_for_two_wee
     ann.now = at("2026-11-10T12:00:00Z");
     assert_eq!(called(&mut ann), Ok("call-phone".to_owned()));
     assert_eq!(called(&mut ann), Ok("call-plan".to_owned()));
-    let refused = ann.ask(question());
+    let refused = ann.decide_with(question());
     let mut full: Vec<&str> =
         refused.withheld.iter().filter_map(|one| one.cap.as_ref()).map(|cap| &*cap.id).collect();
     full.sort_unstable();
@@ -120,7 +120,7 @@ fn one_may_call_on_working_days_from_nine_to_eight_and_on_saturdays_until_four()
     let check = |now: &str, expected: Option<&str>| {
         let mut ann = opted_in();
         ann.now = at(now);
-        let decision = ann.ask(question());
+        let decision = ann.decide_with(question());
         assert_eq!(outcome(&decision).is_err(), expected.is_some(), "{now}");
         assert_eq!(decision.next_free_at, expected.map(at), "{now}");
     };
@@ -138,7 +138,7 @@ fn one_may_call_on_working_days_from_nine_to_eight_and_on_saturdays_until_four()
 fn a_call_decided_in_time_is_not_made_at_night_nor_without_the_consent() {
     let mut ann = opted_in();
     ann.now = at("2026-11-10T18:30:00Z");
-    let contact = ann.ask(question()).items[0].contact_id.clone().expect("reserved");
+    let contact = ann.decide_with(question()).items[0].contact_id.clone().expect("reserved");
     assert_eq!(objections(&mut ann, &contact), []);
     ann.now = at("2026-11-10T19:30:00Z");
     let found = objections(&mut ann, &contact);

@@ -2,7 +2,7 @@
 
 use crate::delivery::{to_deliver, with_channels};
 use crate::fixture::{Subject, map, playbook_of, request};
-use crate::journeys::{ended, pass};
+use crate::journeys::{advance_time, ended};
 use engine::command::outcome::Outcome;
 use engine::command::{Command, Reply};
 use playbook::base::decision_request::{DecisionRequest, Direction};
@@ -81,7 +81,7 @@ fn shown(offer: &str, placement: Option<&str>, language: Option<&str>) -> Value 
     }
     let question =
         DecisionRequest { placement: placement.map(Into::into), ..request("web", Direction::Inbound) };
-    ann.ask(question).items.remove(0).content
+    ann.decide_with(question).items.remove(0).content
 }
 
 #[test]
@@ -130,7 +130,7 @@ fn a_journeys_message_includes_its_event_fields_or_is_not_sent() {
         let order = order.map(|order| ("order", text(order)));
         let data: Vec<_> = order.into_iter().chain([("parts", Value::Int(1200))]).collect();
         ann.event("ordered", &data);
-        pass(&mut ann, HOUR_MS);
+        advance_time(&mut ann, HOUR_MS);
         let customer = ann.customer();
         let told: Vec<_> = customer.outbox.waiting().map(|message| message.content.clone()).collect();
         assert_eq!(told, expected.map(|told| map(&[("text", text(told))])).into_iter().collect::<Vec<_>>());

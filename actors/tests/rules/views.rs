@@ -1,7 +1,7 @@
 //! The customer view: presented offers and responses, next steps, and the reasons for an offer.
 
 use crate::fixture::{Subject, playbook_of, playbook_with, response};
-use crate::journeys::pass;
+use crate::journeys::advance_time;
 use engine::command::respond::Response;
 use engine::command::view::CustomerView;
 use engine::command::{Command, Reply};
@@ -28,7 +28,7 @@ fn a_journeys_message_is_kept_with_its_text_channel_and_time() {
          - {id: later, wait: {for: 3d}, then: end}\n",
     ));
     ann.event("ordered", &[("order", Value::Text("A-1".into()))]);
-    pass(&mut ann, HOUR_MS);
+    advance_time(&mut ann, HOUR_MS);
     let handed_out = view(&mut ann);
     let id = handed_out.contacts[0].contact_id.clone();
     ann.wait(5_000);

@@ -107,7 +107,7 @@ fn the_language_of_the_moment_goes_before_the_customers() {
     let mut ann = subject(&[("language", text("fr")), ("usage_mb", Value::Int(12_400))]);
     let ask =
         DecisionRequest { context: map(&[("language", text("de"))]), ..request("desk", Direction::Inbound) };
-    let script = ann.ask(ask).items[0].script.clone();
+    let script = ann.decide_with(ask).items[0].script.clone();
     assert!(script.starts_with("Sie haben 12.400 MB verbraucht."), "{script}");
 }
 

@@ -13,9 +13,9 @@ use playbook::base::response::ResponseKind;
 use storage::{CustomerKey, DecisionLog, Page, RetentionCutoffs};
 
 async fn decide(bench: &Bench, channel: &str, direction: Direction) -> Decision {
-    let mut question = request(channel, direction);
-    question.purpose = Some("marketing".into());
-    match bench.call("ann", Command::Decide(Box::new(question))).await.expect("decided").reply {
+    let mut decision_request = request(channel, direction);
+    decision_request.purpose = Some("marketing".into());
+    match bench.call("ann", Command::Decide(Box::new(decision_request))).await.expect("decided").reply {
         Reply::Decision(decision) => (*decision).clone(),
         other => panic!("{other:?}"),
     }
@@ -43,7 +43,7 @@ async fn protected(bench: &Bench) -> (bool, Vec<String>) {
     let shown = decide(bench, "app", Direction::Inbound).await;
     let sent = decide(bench, "sms", Direction::Outbound).await;
     assert!(sent.items.is_empty(), "{:?}", sent.items);
-    let mut codes: Vec<String> = sent.withheld.iter().map(|one| one.code.to_string()).collect();
+    let mut codes: Vec<String> = sent.withheld.iter().map(|withheld| withheld.code.to_string()).collect();
     codes.retain(|code| code == "cap" || code == "refused");
     codes.sort_unstable();
     codes.dedup();
@@ -51,7 +51,7 @@ async fn protected(bench: &Bench) -> (bool, Vec<String>) {
 }
 
 #[actix::test]
-async fn what_rules_need_outlives_the_rows() {
+async fn state_needed_by_rules_outlives_row_retention() {
     let first = bench();
     consent(&first).await;
     for _ in 0..4 {

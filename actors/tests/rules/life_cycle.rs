@@ -68,7 +68,7 @@ fn tag(subject: &mut Subject, id: &str) -> Option<Value> {
     view.tags.into_iter().find(|tag| &*tag.id == id).map(|tag| tag.value)
 }
 
-fn seen(subject: &mut Subject, lat: f64, lon: f64) {
+fn report_location(subject: &mut Subject, lat: f64, lon: f64) {
     let data = [("lat", Value::Number(lat)), ("lon", Value::Number(lon))];
     assert_eq!(subject.event("seen", &data), EventOutcome::Accepted);
 }
@@ -82,33 +82,33 @@ const ELSEWHERE: (f64, f64) = (52.53, 13.40);
 fn a_stay_in_a_fence_is_reported_with_its_start() {
     let mut ann = Subject::consenting(playbook());
     let begun = ann.now;
-    seen(&mut ann, ALEX.0, ALEX.1);
+    report_location(&mut ann, ALEX.0, ALEX.1);
     assert_eq!(tag(&mut ann, "shop"), None, "it has not lasted ten minutes");
     ann.wait(6 * MINUTE_MS);
-    seen(&mut ann, NEXT_DOOR.0, NEXT_DOOR.1);
+    report_location(&mut ann, NEXT_DOOR.0, NEXT_DOOR.1);
     ann.wait(6 * MINUTE_MS);
-    seen(&mut ann, ALEX.0, ALEX.1);
+    report_location(&mut ann, ALEX.0, ALEX.1);
     assert_eq!(tag(&mut ann, "shop"), Some(Value::Text("alex".into())));
     assert_eq!(tag(&mut ann, "shop_since"), Some(Value::Text(begun.to_string())));
     assert_eq!(tag(&mut ann, "stadium_minutes"), None, "fences of another kind play no part");
     ann.wait(MINUTE_MS);
-    seen(&mut ann, ELSEWHERE.0, ELSEWHERE.1);
+    report_location(&mut ann, ELSEWHERE.0, ELSEWHERE.1);
     assert_eq!((tag(&mut ann, "shop"), tag(&mut ann, "shop_since")), (None, None));
-    seen(&mut ann, 52.5147, 13.2395);
+    report_location(&mut ann, 52.5147, 13.2395);
     ann.wait(45 * MINUTE_MS);
-    seen(&mut ann, 52.5147, 13.2395);
+    report_location(&mut ann, 52.5147, 13.2395);
     assert_eq!(tag(&mut ann, "stadium_minutes"), Some(Value::Int(45)));
     ann.wait(7 * HOUR_MS);
     assert_eq!(tag(&mut ann, "stadium_minutes"), None, "silence ends a stay");
 }
 
 #[test]
-fn without_consent_to_location_nothing_is_noted_and_what_was_is_forgotten() {
+fn location_is_neither_recorded_nor_kept_without_consent() {
     let mut ann = Subject::new(playbook());
     let stay = |ann: &mut Subject| {
-        seen(ann, ALEX.0, ALEX.1);
+        report_location(ann, ALEX.0, ALEX.1);
         ann.wait(10 * MINUTE_MS);
-        seen(ann, ALEX.0, ALEX.1);
+        report_location(ann, ALEX.0, ALEX.1);
         tag(ann, "shop")
     };
     assert_eq!(stay(&mut ann), None);
@@ -119,7 +119,7 @@ fn without_consent_to_location_nothing_is_noted_and_what_was_is_forgotten() {
     assert_eq!(tag(&mut ann, "shop"), None);
     let text = String::from_utf8_lossy(&ann.snapshot).into_owned();
     assert!(!text.contains("alex"), "the fence is in the snapshot still");
-    seen(&mut ann, 91.0, 13.0);
+    report_location(&mut ann, 91.0, 13.0);
     assert_eq!(stay(&mut ann), None);
 }
 
@@ -136,18 +136,18 @@ fn usage(subject: &mut Subject) {
 }
 
 #[test]
-fn events_and_conditions_move_a_customer_through_its_life() {
+fn events_and_conditions_advance_the_life_cycle() {
     let mut ann = Subject::consenting(playbook());
     let check = |ann: &mut Subject, expected: &str, since: &str| {
         assert_eq!(stage(ann), (expected.to_owned(), since.to_owned()));
         ann.wait(HOUR_MS);
     };
     usage(&mut ann);
-    assert_eq!(ann.number_one("app"), "welcome", "actions of a stage");
+    assert_eq!(ann.top_offer("app"), "welcome", "actions of a stage");
     check(&mut ann, "new", "2026-11-10T12:00:00Z");
     usage(&mut ann);
     check(&mut ann, "active", "2026-11-10T13:00:00Z");
-    assert_ne!(ann.number_one("app"), "welcome");
+    assert_ne!(ann.top_offer("app"), "welcome");
     ann.event("stayed", &[]);
     check(&mut ann, "active", "2026-11-10T13:00:00Z");
     ann.event("left", &[("sure", Value::Bool(false))]);
@@ -192,13 +192,13 @@ fn a_stage_is_loaded_like_a_tag_and_never_removed() {
 }
 
 #[test]
-fn while_a_complaint_or_case_is_open_sales_rest_and_service_goes_on() {
+fn open_complaint_or_case_pauses_sales_but_not_service() {
     let mut ann = Subject::consenting(playbook());
     ann.tag("age", Value::Int(40));
     usage(&mut ann);
     usage(&mut ann);
     let purposes = |ann: &mut Subject, channel: &str, direction| {
-        let decision = ann.ask(request(channel, direction));
+        let decision = ann.decide_with(request(channel, direction));
         let sells =
             decision.items.iter().any(|item| &*item.offer != "bill-help" && &*item.offer != "welcome");
         let serves = decision.items.iter().any(|item| &*item.offer == "bill-help");
