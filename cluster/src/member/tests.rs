@@ -59,12 +59,12 @@ fn options(name: &str, join: &[&str]) -> MemberOptions {
 }
 
 #[allow(clippy::disallowed_methods, reason = "real threads run on a real clock")]
-fn began() -> Instant {
+fn start_instant() -> Instant {
     Instant::now()
 }
 
 fn start_node(network: &Network, dir: &Path, options: MemberOptions) -> Result<Node, ClusterError> {
-    let began = began();
+    let began = start_instant();
     let clock: MonotonicMs = Arc::new(move || began.elapsed().as_millis() as u64);
     let address = options.address.clone();
     let (handle, running) = start(dir, options, Box::new(Wire(Arc::clone(network))), clock)?;
@@ -73,13 +73,13 @@ fn start_node(network: &Network, dir: &Path, options: MemberOptions) -> Result<N
 }
 
 /// A disk on which nothing can be written any more once it is full.
-struct Filling {
+struct FillableDisk {
     files: Files,
     is_full: Arc<AtomicBool>,
 }
 
-impl Filling {
-    fn room(&self) -> Result<(), DiskError> {
+impl FillableDisk {
+    fn check_space(&self) -> Result<(), DiskError> {
         match self.is_full.load(Ordering::Acquire) {
             true => Err(DiskError::Io("raft.log: no space left".to_owned())),
             false => Ok(()),
@@ -87,17 +87,17 @@ impl Filling {
     }
 }
 
-impl Disk for Filling {
+impl Disk for FillableDisk {
     fn read_log(&mut self) -> Result<Vec<u8>, DiskError> {
         self.files.read_log()
     }
 
     fn append_log(&mut self, bytes: &[u8]) -> Result<(), DiskError> {
-        self.room().and_then(|()| self.files.append_log(bytes))
+        self.check_space().and_then(|()| self.files.append_log(bytes))
     }
 
     fn replace_log(&mut self, bytes: &[u8]) -> Result<(), DiskError> {
-        self.room().and_then(|()| self.files.replace_log(bytes))
+        self.check_space().and_then(|()| self.files.replace_log(bytes))
     }
 
     fn read_identity(&mut self) -> Result<Option<Vec<u8>>, DiskError> {
@@ -105,27 +105,27 @@ impl Disk for Filling {
     }
 
     fn replace_identity(&mut self, bytes: &[u8]) -> Result<(), DiskError> {
-        self.room().and_then(|()| self.files.replace_identity(bytes))
+        self.check_space().and_then(|()| self.files.replace_identity(bytes))
     }
 }
 
 /// Waits for a condition, rechecking it when the view changes.
-fn wait(handle: &Handle, what: &str, holds: impl Fn(&Handle) -> bool) {
+fn wait(handle: &Handle, description: &str, holds: impl Fn(&Handle) -> bool) {
     let (wake, woken) = sync_channel(1);
     handle.on_change(Box::new(move || {
         let _ = wake.try_send(());
     }));
-    let began = began();
+    let began = start_instant();
     while !holds(handle) {
-        assert!(began.elapsed() < Duration::from_secs(30), "{what}: {:?}", handle.status());
+        assert!(began.elapsed() < Duration::from_secs(30), "{description}: {:?}", handle.status());
         let _ = woken.recv_timeout(Duration::from_millis(50));
     }
 }
 
-fn ask(handle: &Handle, ask: OperatorRequest) -> Result<RequestApplied, Refusal> {
-    let (told, heard) = sync_channel(1);
-    handle.submit(ask, Box::new(move |answer| drop(told.send(answer))));
-    heard.recv_timeout(Duration::from_secs(30)).expect("answered")
+fn submit(handle: &Handle, request: OperatorRequest) -> Result<RequestApplied, Refusal> {
+    let (reply_tx, reply_rx) = sync_channel(1);
+    handle.submit(request, Box::new(move |answer| drop(reply_tx.send(answer))));
+    reply_rx.recv_timeout(Duration::from_secs(30)).expect("answered")
 }
 
 /// Confirms every handover at once, as a node without calls does.
@@ -155,21 +155,22 @@ fn owned(handle: &Handle, name: &str) -> usize {
 }
 
 #[test]
-fn a_member_that_cannot_write_owns_nothing_and_says_that_it_is_over() {
+fn member_that_cannot_write_gives_up_its_shards_and_reports_failure() {
     let dir = tempfile::tempdir().expect("a directory");
     let is_full = Arc::new(AtomicBool::new(false));
-    let disk = Filling { files: Files::open(dir.path()).expect("opened"), is_full: Arc::clone(&is_full) };
-    let began = began();
+    let disk =
+        FillableDisk { files: Files::open(dir.path()).expect("opened"), is_full: Arc::clone(&is_full) };
+    let began = start_instant();
     let clock: MonotonicMs = Arc::new(move || began.elapsed().as_millis() as u64);
     let transport = Box::new(Wire(Network::default()));
     let started = start_on(Box::new(disk), dir.path(), options("n1", &[]), transport, Arc::clone(&clock));
     let (handle, running) = started.expect("started");
     wait(&handle, "an owner", |handle| handle.lease().is_valid_at(clock()));
     is_full.store(true, Ordering::Release);
-    let refused = ask(&handle, OperatorRequest::Freeze).expect_err("nothing can be agreed");
+    let refused = submit(&handle, OperatorRequest::Freeze).expect_err("nothing can be agreed");
     assert!(matches!(refused, Refusal::Unconfirmed | Refusal::Stopping), "{refused}");
     assert!(!handle.lease().is_valid_at(0));
-    assert!(matches!(handle.join_state(), JoinState::Stopped(why) if why.contains("no space left")));
+    assert!(matches!(handle.join_state(), JoinState::Stopped(reason) if reason.contains("no space left")));
     running.stop();
 }
 
@@ -194,12 +195,12 @@ fn three_nodes_share_the_shards_lose_one_and_take_it_back() {
         });
     }
     assert_eq!(
-        ask(&nodes[1].handle, OperatorRequest::Remove { node: NodeId::new("n3").expect("a name") })
+        submit(&nodes[1].handle, OperatorRequest::Remove { node: NodeId::new("n3").expect("a name") })
             .expect_err("owns")
             .kind(),
         "owns_shards"
     );
-    assert!(ask(&nodes[2].handle, OperatorRequest::SetPlaybook { id: "p1".to_owned() }).is_ok());
+    assert!(submit(&nodes[2].handle, OperatorRequest::SetPlaybook { id: "p1".to_owned() }).is_ok());
     assert_eq!(
         nodes[2].handle.status().playbook.as_deref(),
         Some("p1"),
@@ -265,7 +266,7 @@ fn from_n1(body: Body) -> Vec<u8> {
 
 /// Otherwise a readmitted member would act on a stale placement.
 #[test]
-fn a_lease_counts_once_its_holder_has_seen_all_that_was_agreed_before() {
+fn lease_is_valid_once_its_holder_has_applied_earlier_entries() {
     let dir = tempfile::tempdir().expect("a directory");
     let files = Box::new(Files::open(dir.path()).expect("opened"));
     let mut driver = Driver::open(options("n1", &[]), files, 0).expect("opened");
@@ -308,8 +309,8 @@ fn a_wiped_disk_ignores_a_stale_welcome() {
         driver.receive(now_ms, &from_n1(welcome));
         driver.pump(now_ms).expect("written");
         now_ms += 1_000;
-        let told = driver.pump(now_ms).expect("written").messages;
-        let (_, last) = told.last().expect("it asks again");
+        let outgoing = driver.pump(now_ms).expect("written").messages;
+        let (_, last) = outgoing.last().expect("it asks again");
         Envelope::from_bytes(last).expect("a message").cluster
     };
     assert_eq!(belongs_after_welcome_of(DiskId(ours.0 + 1)), None);

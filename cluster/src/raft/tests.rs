@@ -44,7 +44,7 @@ struct TestReplica {
 struct ReplicaGroup(BTreeMap<u64, TestReplica>);
 
 impl ReplicaGroup {
-    fn born() -> ReplicaGroup {
+    fn bootstrap() -> ReplicaGroup {
         let mut disk = MemoryDisk::default();
         Replica::bootstrap(&mut disk, PeerId(1), b"born".to_vec()).expect("born");
         let mut group = ReplicaGroup(BTreeMap::new());
@@ -66,8 +66,8 @@ impl ReplicaGroup {
 
     fn run(&mut self, ticks: usize) {
         for _ in 0..ticks {
-            for one in self.0.values_mut().filter(|one| !one.down) {
-                one.replica.tick();
+            for member in self.0.values_mut().filter(|member| !member.down) {
+                member.replica.tick();
             }
             self.settle();
         }
@@ -76,30 +76,30 @@ impl ReplicaGroup {
     fn settle(&mut self) {
         let mut post: VecDeque<(PeerId, Vec<u8>)> = VecDeque::new();
         loop {
-            for one in self.0.values_mut().filter(|one| !one.down) {
-                let output = one.replica.drain(&mut one.disk).expect("a sound disk");
+            for member in self.0.values_mut().filter(|member| !member.down) {
+                let output = member.replica.drain(&mut member.disk).expect("a sound disk");
                 if let Some(snapshot) = output.restored {
-                    one.state = snapshot.state;
+                    member.state = snapshot.state;
                 }
                 for agreed in output.committed {
                     if let CommittedEntry::Command { bytes, .. } = agreed {
-                        one.state.extend(bytes);
+                        member.state.extend(bytes);
                     }
                 }
-                if one.replica.needs_snapshot() {
-                    one.replica.compact(&mut one.disk, one.state.clone()).expect("a sound disk");
+                if member.replica.needs_snapshot() {
+                    member.replica.compact(&mut member.disk, member.state.clone()).expect("a sound disk");
                 }
                 post.extend(output.messages);
             }
             let Some((to, bytes)) = post.pop_front() else { return };
-            if let Some(one) = self.0.get_mut(&to.0).filter(|one| !one.down) {
-                one.replica.receive(&bytes);
+            if let Some(member) = self.0.get_mut(&to.0).filter(|member| !member.down) {
+                member.replica.receive(&bytes);
             }
         }
     }
 
     fn leader(&mut self) -> &mut TestReplica {
-        self.0.values_mut().find(|one| !one.down && one.replica.is_leader()).expect("a leader")
+        self.0.values_mut().find(|member| !member.down && member.replica.is_leader()).expect("a leader")
     }
 
     fn propose(&mut self, bytes: &[u8]) {
@@ -109,7 +109,7 @@ impl ReplicaGroup {
 
     /// Three voters.
     fn three() -> ReplicaGroup {
-        let mut group = ReplicaGroup::born();
+        let mut group = ReplicaGroup::bootstrap();
         group.run(30);
         for peer in [2, 3] {
             group.start(peer, MemoryDisk::default());
@@ -125,8 +125,12 @@ impl ReplicaGroup {
     }
 
     fn check(&self, expected: &[u8]) {
-        for (peer, one) in self.0.iter().filter(|(_, one)| !one.down) {
-            assert_eq!(String::from_utf8_lossy(&one.state), String::from_utf8_lossy(expected), "on {peer}");
+        for (peer, member) in self.0.iter().filter(|(_, member)| !member.down) {
+            assert_eq!(
+                String::from_utf8_lossy(&member.state),
+                String::from_utf8_lossy(expected),
+                "on {peer}"
+            );
         }
     }
 }
@@ -148,8 +152,8 @@ fn members_agree_survive_their_leader_and_catch_up_from_a_snapshot() {
         group.propose(&bytes);
         all.extend(bytes);
     }
-    for one in group.0.values_mut() {
-        one.down = false;
+    for member in group.0.values_mut() {
+        member.down = false;
     }
     group.run(100);
     group.check(&all);
@@ -172,18 +176,18 @@ fn a_read_is_confirmed_by_a_majority_or_not_at_all() {
         let peer = leader.replica.options.peer.0;
         for _ in 0..4 {
             for (to, bytes) in group.drain_all() {
-                if let Some(one) = group.0.get_mut(&to.0).filter(|one| !one.down) {
-                    one.replica.receive(&bytes);
+                if let Some(member) = group.0.get_mut(&to.0).filter(|member| !member.down) {
+                    member.replica.receive(&bytes);
                 }
             }
-            let one = group.0.get_mut(&peer).expect("there");
-            let output = one.replica.drain(&mut one.disk).expect("a sound disk");
+            let member = group.0.get_mut(&peer).expect("there");
+            let output = member.replica.drain(&mut member.disk).expect("a sound disk");
             if output.reads.iter().any(|read| read.context == b"r") {
                 return true;
             }
             for (to, bytes) in output.messages {
-                if let Some(one) = group.0.get_mut(&to.0).filter(|one| !one.down) {
-                    one.replica.receive(&bytes);
+                if let Some(member) = group.0.get_mut(&to.0).filter(|member| !member.down) {
+                    member.replica.receive(&bytes);
                 }
             }
         }
@@ -191,18 +195,23 @@ fn a_read_is_confirmed_by_a_majority_or_not_at_all() {
     };
     assert!(confirmed(&mut group));
     let leader = group.leader().replica.options.peer.0;
-    for (peer, one) in &mut group.0 {
-        one.down = *peer != leader;
+    for (peer, member) in &mut group.0 {
+        member.down = *peer != leader;
     }
     assert!(!confirmed(&mut group));
     assert!(group.leader().replica.is_leader(), "it does not know yet");
     group.run(40);
-    assert!(group.0.values().all(|one| !one.replica.is_leader()), "and gives up on its own");
+    assert!(group.0.values().all(|member| !member.replica.is_leader()), "and gives up on its own");
 }
 
 impl ReplicaGroup {
     fn drain_all(&mut self) -> Vec<(PeerId, Vec<u8>)> {
-        let drain = |one: &mut TestReplica| one.replica.drain(&mut one.disk).expect("a sound disk").messages;
-        self.0.values_mut().filter(|one| !one.down && !one.replica.is_leader()).flat_map(drain).collect()
+        let drain =
+            |member: &mut TestReplica| member.replica.drain(&mut member.disk).expect("a sound disk").messages;
+        self.0
+            .values_mut()
+            .filter(|member| !member.down && !member.replica.is_leader())
+            .flat_map(drain)
+            .collect()
     }
 }

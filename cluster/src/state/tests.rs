@@ -45,7 +45,9 @@ fn lost(n: u64) -> Command {
 fn restart(state: &mut State, n: u64, version: u16) -> Result<(), &'static str> {
     let incarnation = Incarnation(state.version);
     let release = Release { version, name: format!("r{version}") };
-    state.apply(&Command::Admit(Admission { incarnation, release, ..admission(n) })).map_err(|why| why.kind())
+    state
+        .apply(&Command::Admit(Admission { incarnation, release, ..admission(n) }))
+        .map_err(|reason| reason.kind())
 }
 
 #[test]
@@ -55,7 +57,7 @@ fn the_cluster_version_rises_only_on_request_and_when_no_member_is_behind() {
         state
             .apply(&ask(OperatorRequest::Finalize))
             .map(|()| state.finalized.version)
-            .map_err(|why| why.kind())
+            .map_err(|reason| reason.kind())
     };
     assert_eq!(finalize(&mut state), Ok(1));
     assert_eq!(restart(&mut state, 1, 3), Err("release_too_new"));
@@ -130,7 +132,7 @@ fn removed_members_free_their_entries_and_stay_removed() {
 }
 
 #[test]
-fn what_an_operator_must_not_do_is_refused_with_the_right_command() {
+fn invalid_operator_change_is_rejected_with_a_remedy() {
     let mut state = cluster(3);
     state
         .apply(&Command::Operator {
@@ -187,7 +189,7 @@ fn what_an_operator_must_not_do_is_refused_with_the_right_command() {
 }
 
 #[test]
-fn a_handover_that_goes_on_by_itself_does_not_make_what_an_operator_saw_outdated() {
+fn automatic_handover_does_not_invalidate_an_operators_state_version() {
     let mut state = cluster(3);
     let seen = Some(state.version);
     let owner = state.placement.owner(ShardId(0)).expect("owned");
@@ -208,7 +210,7 @@ fn a_handover_that_goes_on_by_itself_does_not_make_what_an_operator_saw_outdated
 }
 
 #[test]
-fn a_member_that_is_back_owns_what_it_still_has_under_new_epochs() {
+fn returning_member_keeps_its_remaining_shards_under_new_epochs() {
     let mut state = cluster(2);
     state.apply(&ask(OperatorRequest::Move { shard: ShardId(0), to: node(2) })).expect("begun");
     let again = Admission { incarnation: Incarnation(2), cluster: Some(ClusterId(7)), ..admission(1) };
@@ -239,8 +241,8 @@ fn any_command() -> impl Strategy<Value = Command> {
     let names = 1u64..5;
     let moves = || prop::collection::vec((0u32..16, 1u64..6, 1u64..5), 0..4);
     let to_moves = |list: Vec<(u32, u64, u64)>| {
-        let one = |(shard, epoch, to)| Move { shard: ShardId(shard), epoch: Epoch(epoch), to: node(to) };
-        list.into_iter().map(one).collect::<Vec<_>>()
+        let to_move = |(shard, epoch, to)| Move { shard: ShardId(shard), epoch: Epoch(epoch), to: node(to) };
+        list.into_iter().map(to_move).collect::<Vec<_>>()
     };
     let ends = || prop::collection::vec((0u32..16, 1u64..6), 0..4);
     let to_ends =

@@ -53,13 +53,13 @@ impl World {
     /// Carries out everything, at once.
     fn settle(&mut self) -> usize {
         let plan = self.plan();
-        for one in &plan.moves {
+        for shard_move in &plan.moves {
             assert_eq!(
-                self.placement.owned_epoch(one.shard, &one.from),
-                Some(one.epoch),
+                self.placement.owned_epoch(shard_move.shard, &shard_move.from),
+                Some(shard_move.epoch),
                 "moved twice, or from nobody"
             );
-            assert!(self.placement.assign(one.shard, &one.to));
+            assert!(self.placement.assign(shard_move.shard, &shard_move.to));
         }
         plan.moves.len()
     }
@@ -103,7 +103,7 @@ proptest! {
         world.set(gone, if drained { Phase::Draining } else { Phase::Lost });
         let plan = world.plan();
         let reason = if drained { MoveReason::Draining } else { MoveReason::OwnerGone };
-        let forced = plan.moves.iter().filter(|one| one.reason == reason).count();
+        let forced = plan.moves.iter().filter(|shard_move| shard_move.reason == reason).count();
         prop_assert_eq!(forced, had);
         prop_assert!(plan.moves.len() <= had + 1024 / 20, "{} for {}", plan.moves.len(), had);
         world.settle();
@@ -129,14 +129,14 @@ proptest! {
         let plan = world.plan();
         prop_assert_eq!(&plan, &world.plan(), "the same situation, the same plan");
         let mut seen = BTreeSet::new();
-        for one in &plan.moves {
-            prop_assert!(seen.insert(one.shard), "twice");
-            prop_assert!(world.members.get(&one.to).is_some_and(Member::accepts_shards));
-            prop_assert_ne!(&one.from, &one.to);
-            let up = world.members.get(&one.from).is_some_and(|member| member.phase.is_up());
-            prop_assert_eq!(one.reason == MoveReason::OwnerGone, !up);
+        for shard_move in &plan.moves {
+            prop_assert!(seen.insert(shard_move.shard), "twice");
+            prop_assert!(world.members.get(&shard_move.to).is_some_and(Member::accepts_shards));
+            prop_assert_ne!(&shard_move.from, &shard_move.to);
+            let up = world.members.get(&shard_move.from).is_some_and(|member| member.phase.is_up());
+            prop_assert_eq!(shard_move.reason == MoveReason::OwnerGone, !up);
             if up {
-                prop_assert!(!frozen && !paused.contains(&one.shard.0), "held back");
+                prop_assert!(!frozen && !paused.contains(&shard_move.shard.0), "held back");
             }
         }
         if plan.moves.is_empty() && !phases.contains(&Phase::Active) {
@@ -150,12 +150,14 @@ fn a_shard_in_handover_is_not_planned_again() {
     let mut world = World::new(64, &[Phase::Active; 2]);
     let first = world.plan();
     assert_eq!(first.moves.len(), 31, "the low end of the band is enough");
-    for one in &first.moves[..10] {
-        world.placement.begin_handover(one.shard, &one.to);
+    for shard_move in &first.moves[..10] {
+        world.placement.begin_handover(shard_move.shard, &shard_move.to);
     }
     let second = world.plan();
     assert_eq!(second.moves.len(), 21);
-    assert!(second.moves.iter().all(|one| !world.placement.handovers().contains_key(&one.shard)));
+    assert!(
+        second.moves.iter().all(|shard_move| !world.placement.handovers().contains_key(&shard_move.shard))
+    );
 }
 
 #[test]
