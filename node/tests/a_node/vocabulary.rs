@@ -19,17 +19,17 @@ channels: {sms: {kind: file, path: sms.ndjson}, app: {kind: inbound}}
 fn responses_report_normalised_terms() {
     let dir = tempfile::tempdir().unwrap();
     let (node, client) = start_with(dir.path(), PLAYBOOK);
-    let put = |said: Json| client.json("PUT", "/v1/customers/ann/consents", &said);
-    let said =
+    let put = |consents: Json| client.json("PUT", "/v1/customers/ann/consents", &consents);
+    let consents =
         |channel: &str, state: &str| json!({"purpose": "Marketing ", "channel": channel, "state": state});
     let word = |field: &str, written: &str, counts_as: &str| json!({"field": field, "written": written, "as": counts_as});
 
-    let granted = put(json!([said("any", "granted")])).json();
+    let granted = put(json!([consents("any", "granted")])).json();
     assert_eq!(granted, json!({"noted": 1, "understood": [word("[0].purpose", "Marketing ", "marketing")]}));
-    let refused = put(json!([said("fax", "granted")]));
+    let refused = put(json!([consents("fax", "granted")]));
     assert_eq!((refused.status, &refused.json()["code"]), (422, &json!("unknown_channel")));
 
-    let ask = |question: Json| client.json("POST", "/v1/customers/ann/decisions", &question);
+    let ask = |decision_request: Json| client.json("POST", "/v1/customers/ann/decisions", &decision_request);
     let answer = ask(json!({"channel": "App"})).json();
     assert_eq!(answer["understood"], json!([word("channel", "App", "app")]));
     assert_eq!((&answer["channel"], &answer["items"][0]["offer"]), (&json!("app"), &json!("data-xl")));
@@ -47,14 +47,14 @@ fn responses_report_normalised_terms() {
     let examples = [word("channel", "Sms", "sms"), word("channel", "text", "any")];
     assert_eq!(imported["understood_count"], 3, "{imported}");
     assert!(
-        examples.iter().all(|one| imported["understood"].as_array().unwrap().contains(one)),
+        examples.iter().all(|example| imported["understood"].as_array().unwrap().contains(example)),
         "{imported}"
     );
 
-    let denied = put(json!([said("all", "withdrawn")])).json();
+    let denied = put(json!([consents("all", "withdrawn")])).json();
     assert_eq!(denied["understood"][1], word("[0].channel", "all", "any"));
     assert_eq!(ask(json!({"channel": "app"})).json()["items"], json!([]));
-    let repeated = put(json!([said("any", "granted")])).json();
+    let repeated = put(json!([consents("any", "granted")])).json();
     assert_eq!(repeated["not_undone"][0]["state"], "withdrawn", "{repeated}");
     assert!(repeated["not_undone"][0]["detail"].as_str().unwrap().contains("send `at`"));
     assert_eq!(ask(json!({"channel": "app"})).json()["items"], json!([]));
@@ -63,7 +63,7 @@ fn responses_report_normalised_terms() {
         let reply = json!({"reply_id": id, "channel": "SMS", "text": text});
         client.json("POST", "/v1/customers/cem/replies", &reply).json()
     };
-    client.json("PUT", "/v1/customers/cem/consents", &json!([said("any", "granted")]));
+    client.json("PUT", "/v1/customers/cem/consents", &json!([consents("any", "granted")]));
     assert_eq!(reply("r1", "Stop. Danke")["withdrawn"], json!({"purpose": "marketing", "channel": "sms"}));
     let started = reply("r2", "start");
     assert_eq!((&started["means"], &started["given_back"][0]["channel"]), (&json!("start"), &json!("sms")));
@@ -71,7 +71,7 @@ fn responses_report_normalised_terms() {
 }
 
 #[test]
-fn a_stored_playbook_whose_rule_protects_nobody_goes_on_and_is_named_until_it_is_corrected() {
+fn stored_playbook_with_a_misspelt_rule_stays_active_with_a_warning() {
     let dir = tempfile::tempdir().unwrap();
     let (node, client) = start_with(dir.path(), PLAYBOOK);
     assert_eq!(client.get("/v1/cluster").json()["misspelt_rules"], Json::Null);
@@ -92,8 +92,8 @@ fn a_stored_playbook_whose_rule_protects_nobody_goes_on_and_is_named_until_it_is
     let (node, client) = start(dir.path(), |_| {});
     let cluster = client.get("/v1/cluster").json();
     assert_eq!(cluster["playbook"], json!(id));
-    let told = cluster["misspelt_rules"][0].as_str().unwrap_or_else(|| panic!("{cluster}"));
-    assert!(told.starts_with("cap week: ") && told.contains("did you mean sms?"), "{told}");
+    let warning = cluster["misspelt_rules"][0].as_str().unwrap_or_else(|| panic!("{cluster}"));
+    assert!(warning.starts_with("cap week: ") && warning.contains("did you mean sms?"), "{warning}");
     let upload = |text: &str| {
         let upload = json!({"files": [{"name": "all.yaml", "text": text}], "activate": true});
         client.json("POST", "/v1/playbooks", &upload)

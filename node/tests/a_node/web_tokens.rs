@@ -12,8 +12,8 @@ struct Page {
 }
 
 impl Page {
-    fn of(made: &Json) -> Page {
-        let text = |field: &str| made[field].as_str().unwrap().to_owned();
+    fn from_token(created: &Json) -> Page {
+        let text = |field: &str| created[field].as_str().unwrap().to_owned();
         Page { key: text("token"), secret: text("site_secret") }
     }
 
@@ -30,10 +30,10 @@ impl Page {
 }
 
 #[test]
-fn a_web_token_sends_what_the_playbook_opens() {
+fn web_token_sends_only_data_that_the_playbook_allows() {
     let site = Site::start();
     let made = site.token("web");
-    let page = Page::of(&made);
+    let page = Page::from_token(&made);
     assert_eq!(site.client.get(&format!("/segment/v1/projects/{}/settings", page.key)).status, 200);
     site.consent("ann", "marketing", "granted");
     let viewed = json!({"type": "track", "anonymousId": "browser", "event": "Shop Viewed"});
@@ -52,7 +52,7 @@ fn a_web_token_sends_what_the_playbook_opens() {
     assert!(!site.gets_marketing("ann", "sms"));
 
     let rotate = format!("/v1/access/tokens/{}/rotate", made["id"].as_str().unwrap());
-    let next = Page::of(&site.admin("POST", &rotate, &Json::Null));
+    let next = Page::from_token(&site.admin("POST", &rotate, &Json::Null));
     assert_eq!(site.send_as(&next.key, &json!([page.signed("ann", viewed.clone())])), ["proof_needed"]);
     assert_eq!(site.send_as(&next.key, &json!([next.signed("ann", viewed)])), [""; 0]);
     assert!(!site.admin("GET", "/v1/access/tokens", &Json::Null).to_string().contains(&page.secret));
@@ -63,7 +63,7 @@ fn a_web_token_sends_what_the_playbook_opens() {
 #[test]
 fn a_web_token_reaches_the_segment_routes_only() {
     let site = Site::start();
-    let page = Page::of(&site.token("web"));
+    let page = Page::from_token(&site.token("web"));
     // Among them: consents, tags, merges, contacts that use up caps, and the playbook.
     let is_open = |path: &str| path.starts_with("/segment/") || ["/healthz", "/readyz"].contains(&path);
     for route in ROUTES.iter().filter(|route| !is_open(route.path)) {
@@ -88,7 +88,7 @@ fn a_web_token_reaches_the_segment_routes_only() {
 #[test]
 fn a_web_token_changes_no_known_customer_without_a_proof() {
     let site = Site::start();
-    let page = Page::of(&site.token("web"));
+    let page = Page::from_token(&site.token("web"));
     site.set_tags("ann", &json!({"first_name": "Ann"}));
     site.consent("ann", "marketing", "granted");
     site.send(&json!([{"type": "identify", "userId": "ann", "anonymousId": "anns-browser"}]));
@@ -133,7 +133,7 @@ fn a_web_token_changes_no_known_customer_without_a_proof() {
 #[test]
 fn a_proof_opens_no_other_tag_or_event_and_restores_no_consent() {
     let site = Site::start();
-    let page = Page::of(&site.token("web"));
+    let page = Page::from_token(&site.token("web"));
     site.set_tags("ann", &json!({"plan": "prepaid", "income": 100}));
     site.consent("ann", "marketing", "withdrawn");
     let updated = json!({"type": "track", "anonymousId": "browser", "event": "Segment Consent Preference Updated",
@@ -161,7 +161,7 @@ fn a_proof_opens_no_other_tag_or_event_and_restores_no_consent() {
 #[test]
 fn a_url_in_a_tag_never_becomes_a_link_of_ours() {
     let site = Site::start();
-    let page = Page::of(&site.token("web"));
+    let page = Page::from_token(&site.token("web"));
     let cases = [
         ("https://evil.example/win", "sport", "Hi https://evil.example/win LINK or LINK"),
         (

@@ -157,13 +157,17 @@ impl<'a> Model<'a> {
         model
     }
 
-    fn id(&self, who: usize) -> String {
-        format!("+491701{:05}{who}", self.case)
+    fn id(&self, customer_ix: usize) -> String {
+        format!("+491701{:05}{customer_ix}", self.case)
     }
 
     /// The id in one of its spellings.
-    fn spelled(&self, who: usize) -> String {
-        if self.step % 2 == 0 { self.id(who) } else { self.id(who).replace("+49170", "0170 ") }
+    fn spelled(&self, customer_ix: usize) -> String {
+        if self.step % 2 == 0 {
+            self.id(customer_ix)
+        } else {
+            self.id(customer_ix).replace("+49170", "0170 ")
+        }
     }
 
     fn product_id(&self, slot: usize) -> String {
@@ -234,23 +238,23 @@ impl<'a> Model<'a> {
         }
     }
 
-    fn consent(&mut self, route: &str, who: usize, is_granted: bool) {
+    fn consent(&mut self, route: &str, customer_ix: usize, is_granted: bool) {
         let profile = json!({
-            "agreedByParty": {"id": self.spelled(who)},
+            "agreedByParty": {"id": self.spelled(customer_ix)},
             "partyPrivacyProfileSpecification": {"id": "marketing-consent"},
             "validFor": {"startDateTime": self.site.now().to_string()},
             "partyPrivacyProfileCharacteristic": [{"name": "SMS", "value": if is_granted { "Yes" } else { "No" }}],
         });
-        let own = path(PROFILES, &format!("{}.consent", self.spelled(who)));
+        let own = path(PROFILES, &format!("{}.consent", self.spelled(customer_ix)));
         match route {
             "POST" => drop(self.site.call(route, PROFILES, &profile)),
             "PATCH" | "DELETE" if self.site.client.get(&own).status == 404 => {
-                return assert!(!self.is_granted[who]);
+                return assert!(!self.is_granted[customer_ix]);
             }
             "PATCH" | "DELETE" => drop(self.site.call(route, &own, &profile)),
             _ => self.site.notify(PROFILES, route, ("e", self.site.now()), &profile),
         }
-        self.is_granted[who] = is_granted && !route.eq_ignore_ascii_case("delete");
+        self.is_granted[customer_ix] = is_granted && !route.eq_ignore_ascii_case("delete");
     }
 
     fn message(&mut self, method: &str, slot: usize, state: &'static str) {
@@ -298,38 +302,41 @@ impl<'a> Model<'a> {
         }
     }
 
-    fn customer(&mut self, method: &str, who: usize) {
-        let (name, id) = (format!("Name {}", self.step), self.spelled(who));
+    fn customer(&mut self, method: &str, customer_ix: usize) {
+        let (name, id) = (format!("Name {}", self.step), self.spelled(customer_ix));
         let body = json!({"name": name, "engagedParty": {"id": id}});
         self.site.call(
             method,
             &if method == "POST" { CUSTOMERS.to_owned() } else { path(CUSTOMERS, &id) },
             &body,
         );
-        self.names[who] = (method != "DELETE").then_some(name);
+        self.names[customer_ix] = (method != "DELETE").then_some(name);
         if method == "DELETE" {
-            self.products.retain(|_, (_, product, _)| product.owner != who);
+            self.products.retain(|_, (_, product, _)| product.owner != customer_ix);
             self.events.clear();
-            self.is_granted[who] = false;
-            self.messages.iter_mut().for_each(|message| message.receivers.retain(|one| *one != who));
-            self.current.retain(|slot, _| !RECEIVERS[*slot].contains(&who));
+            self.is_granted[customer_ix] = false;
+            self.messages
+                .iter_mut()
+                .for_each(|message| message.receivers.retain(|receiver| *receiver != customer_ix));
+            self.current.retain(|slot, _| !RECEIVERS[*slot].contains(&customer_ix));
             self.site.tag(&id, &json!({"age": 30}));
         }
     }
 
-    fn products_of(&self, who: usize) -> impl Iterator<Item = (usize, Product)> {
+    fn products_of(&self, customer_ix: usize) -> impl Iterator<Item = (usize, Product)> {
         self.products
             .keys()
             .filter_map(|slot| Some((*slot, self.product(*slot)?)))
-            .filter(move |(_, one)| one.owner == who)
+            .filter(move |(_, product)| product.owner == customer_ix)
     }
 
     fn compare_customers(&self) {
         for who in 0..PEOPLE {
             let view = self.site.view(&self.id(who));
-            let in_use =
-                self.products_of(who).filter(|(_, one)| ["active", "suspended"].contains(&one.status));
-            let owned: BTreeSet<&str> = in_use.map(|(_, one)| one.offering).collect();
+            let in_use = self
+                .products_of(who)
+                .filter(|(_, product)| ["active", "suspended"].contains(&product.status));
+            let owned: BTreeSet<&str> = in_use.map(|(_, product)| product.offering).collect();
             assert_eq!(view["products"], json!(owned), "ownership of {who}");
             let is_grant = |consent: &Json| consent["channel"] == "sms" && consent["state"] == "granted";
             assert_eq!(
@@ -337,8 +344,10 @@ impl<'a> Model<'a> {
                 self.is_granted[who],
                 "consent of {who}"
             );
-            let counts = |one: &&Message| {
-                one.receivers.contains(&who) && one.has_left && (one.has_arrived || !one.has_failed)
+            let counts = |message: &&Message| {
+                message.receivers.contains(&who)
+                    && message.has_left
+                    && (message.has_arrived || !message.has_failed)
             };
             assert_eq!(
                 view["caps"][0]["used"],

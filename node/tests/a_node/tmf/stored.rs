@@ -103,8 +103,8 @@ fn a_write_of_a_customer_moves_at_most_a_kilobyte_beside_it() {
         let calls = calls_during(&site, || post(n, "A corrected name"));
         let after = contents(&site);
         // What was replaced may have been read, so it counts as well. The audit writes by itself.
-        let differing = |one: &BTreeMap<(String, String), String>, other: &BTreeMap<_, _>| -> usize {
-            let rows = one.iter().filter(|(key, value)| {
+        let differing = |left: &BTreeMap<(String, String), String>, other: &BTreeMap<_, _>| -> usize {
+            let rows = left.iter().filter(|(key, value)| {
                 other.get(*key) != Some(*value) && !format!("{key:?}").contains("audit")
             });
             rows.map(|((partition, key), value)| partition.len() + key.len() + value.len()).sum()
@@ -119,7 +119,7 @@ fn a_write_of_a_customer_moves_at_most_a_kilobyte_beside_it() {
 }
 
 #[test]
-fn what_earlier_releases_stored_is_moved_and_can_be_erased() {
+fn legacy_data_is_migrated_and_can_be_erased() {
     let (store, at_ms) = (Memory::default(), Timestamp::parse(START).unwrap().ms() - 1_000);
     let (spelled, id) = ("0170 1234567", "+491701234567");
     let hub = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
