@@ -11,7 +11,7 @@ fn golden(name: &str) -> PathBuf {
     PathBuf::from(env!("CARGO_MANIFEST_DIR")).join("tests/golden").join(name)
 }
 
-fn answer(name: &str) -> Value {
+fn golden_response(name: &str) -> Value {
     let text = std::fs::read_to_string(golden(name)).expect("a kept answer");
     serde_json::from_str(&text).expect("json")
 }
@@ -22,12 +22,12 @@ fn decision_page(decision: Value) -> String {
 }
 
 fn summary_page(view: Value) -> String {
-    let look: ExplanationAnswer = fixture(answer("decision.json"));
+    let look: ExplanationAnswer = fixture(golden_response("decision.json"));
     summary::render(Some(&look.decision), Some(&look), &fixture(view))
 }
 
 fn customer_page() -> String {
-    show::render(&fixture(answer("customer.json")), Some(&fixture(answer("decision.json"))))
+    show::render(&fixture(golden_response("customer.json")), Some(&fixture(golden_response("decision.json"))))
 }
 
 fn check(page: &str, expected: &str) {
@@ -41,19 +41,19 @@ fn check(page: &str, expected: &str) {
 
 #[test]
 fn a_decision_is_a_table_with_reasons_in_plain_words() {
-    check(&decision_page(answer("decision.json")), "decision.txt");
+    check(&decision_page(golden_response("decision.json")), "decision.txt");
 }
 
 #[test]
-fn nothing_to_offer_is_said_so() {
-    let mut decision = answer("decision.json");
+fn empty_decision_is_stated() {
+    let mut decision = golden_response("decision.json");
     decision["items"] = json!([]);
     check(&decision_page(decision), "decision-empty.txt");
 }
 
 #[test]
 fn why_and_why_not_are_explained_by_stage() {
-    let explanation = fixture(answer("explanation.json"));
+    let explanation = fixture(golden_response("explanation.json"));
     let page = ["data-xl", "save-10-off", "nonsense"]
         .map(|offer| decision_text::render_candidate(&explanation, offer));
     check(&page.join("\n"), "explanation.txt");
@@ -61,7 +61,7 @@ fn why_and_why_not_are_explained_by_stage() {
 
 #[test]
 fn a_replay_that_differs_is_an_alarm() {
-    let mut explanation = answer("explanation.json");
+    let mut explanation = golden_response("explanation.json");
     explanation["replay_matches"] = json!(false);
     assert!(decision_text::render_candidate(&fixture(explanation), "data-xl").contains("ALARM"));
 }
@@ -72,22 +72,22 @@ fn the_view_of_a_customer_is_a_page() {
 }
 
 #[test]
-fn an_unknown_customer_says_what_makes_one() {
+fn unknown_customer_page_explains_how_to_create_one() {
     let page = show::render(&fixture(json!({"customer": "c-9", "revision": 0})), None);
     assert!(page.contains("no data"), "{page}");
 }
 
 #[test]
-fn the_past_is_two_tables() {
-    let view: CustomerAnswer = fixture(answer("customer.json"));
-    let page = history::render(&view.contacts, &[fixture(answer("decision.json"))]);
+fn history_has_contact_and_decision_tables() {
+    let view: CustomerAnswer = fixture(golden_response("customer.json"));
+    let page = history::render(&view.contacts, &[fixture(golden_response("decision.json"))]);
     check(&format!("{page}\n\n{}", history::render(&[], &[])), "history.txt");
 }
 
 /// An agent reads them while the customer says hello.
 #[test]
 fn the_summary_has_script_reasons_history_and_next_steps() {
-    let (view, decision) = (answer("customer.json"), answer("decision.json"));
+    let (view, decision) = (golden_response("customer.json"), golden_response("decision.json"));
     let decided = format!("{}\n\n{}", summary_page(view), decision_page(decision));
     for page in [customer_page(), decided] {
         let first = page.lines().take(12).collect::<Vec<_>>().join("\n");
@@ -108,7 +108,7 @@ fn the_summary_has_script_reasons_history_and_next_steps() {
 
 #[test]
 fn a_long_history_still_fits_in_twelve_lines() {
-    let mut view = answer("customer.json");
+    let mut view = golden_response("customer.json");
     for part in ["contacts", "answers", "journeys"] {
         let many = view[part].as_array().expect("a list").iter().cycle().take(60).cloned().collect();
         view[part] = Value::Array(many);
