@@ -29,7 +29,7 @@ type Described = BTreeMap<String, String>;
 type Pages = BTreeMap<String, String>;
 
 #[test]
-fn the_tables_of_keys_are_what_the_schema_says() {
+fn key_tables_match_the_schema() {
     let pages = pages();
     let schema: Schema = serde_json::from_slice(&rapport(&["playbook", "schema"]).stdout).unwrap();
     for (name, page) in &pages {
@@ -80,8 +80,8 @@ fn page_of<'a>(path: &str, pages: &'a Pages) -> Option<&'a str> {
     pages.iter().find(|(_, page)| page.contains(&marker)).map(|(name, _)| name.as_str())
 }
 
-fn rapport(words: &[&str]) -> Output {
-    Command::new(env!("CARGO_BIN_EXE_rapport")).args(words).output().unwrap()
+fn rapport(args: &[&str]) -> Output {
+    Command::new(env!("CARGO_BIN_EXE_rapport")).args(args).output().unwrap()
 }
 
 /// What the page needs of a JSON Schema.
@@ -157,7 +157,7 @@ impl Schema {
         })
     }
 
-    fn type_in_words(&self) -> String {
+    fn type_label(&self) -> String {
         if let Some(title) = &self.title {
             return title.clone();
         }
@@ -249,7 +249,7 @@ fn row(name: &str, schema: &Schema, is_required: bool) -> String {
         None => ("", String::new()),
     };
     let meaning = schema.description.replace('|', "\\|");
-    format!("| `{name}` | {}{required} | {meaning}{default} |\n", schema.type_in_words())
+    format!("| `{name}` | {}{required} | {meaning}{default} |\n", schema.type_label())
 }
 
 /// A value as one writes it in YAML.
