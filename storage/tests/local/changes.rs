@@ -132,7 +132,7 @@ proptest! {
     #![proptest_config(ProptestConfig::with_cases(32))]
 
     #[test]
-    fn the_last_save_is_read_whatever_was_folded_erased_or_cut_short(steps in steps(), bytes_max in 0..30_000_usize) {
+    fn last_save_is_read_after_any_folding_erasure_or_crash(steps in steps(), bytes_max in 0..30_000_usize) {
         tokio::runtime::Builder::new_current_thread().build().unwrap().block_on(play(steps, options(bytes_max)));
     }
 }
@@ -166,7 +166,7 @@ async fn a_crash_between_two_steps_of_folding_loses_nothing() {
 }
 
 #[tokio::test]
-async fn an_erasure_takes_the_changes_along() {
+async fn erasure_removes_the_deltas() {
     let (dir, store) = busy(1 << 20, 10).await;
     store.erase(&customer(3), Fence(1), 10).await.unwrap();
     let bytes = std::fs::read(dir.path().join("store.db")).unwrap();
@@ -203,7 +203,7 @@ async fn a_missing_delta_is_reported_and_not_skipped() {
 }
 
 #[tokio::test]
-async fn readers_beside_folding_never_fall_behind_what_was_acknowledged() {
+async fn reads_during_folding_see_all_acknowledged_writes() {
     const LAST: u64 = 500;
     let (_dir, store) = temp_store(options(3_500)).unwrap();
     store.save(turn(0, 1, 0)).await.unwrap();

@@ -44,7 +44,7 @@ async fn revision_of(store: &Embedded, n: u64) -> Option<u64> {
 }
 
 #[tokio::test]
-async fn a_reopened_store_knows_everything_whether_closed_or_dropped() {
+async fn data_survives_reopening_after_close_or_drop() {
     let (dir, store) = temp_store(EmbeddedOptions::default()).unwrap();
     for n in 0..50 {
         store.save(with_rows(n, 1)).await.unwrap();
@@ -67,7 +67,7 @@ async fn a_reopened_store_knows_everything_whether_closed_or_dropped() {
 }
 
 #[tokio::test]
-async fn an_acknowledged_save_is_in_the_files_of_a_process_that_stops_dead() {
+async fn acknowledged_save_survives_a_crash() {
     // Not quiet for long enough to be checkpointed while the files are copied.
     let options = EmbeddedOptions { idle_after_ms: 600_000, ..EmbeddedOptions::default() };
     let (dir, store) = temp_store(options).unwrap();
@@ -258,7 +258,7 @@ async fn a_second_open_fails_and_names_the_directory() {
 }
 
 #[tokio::test]
-async fn a_full_queue_answers_busy_and_loses_nothing_it_took() {
+async fn full_queue_returns_busy_and_loses_no_accepted_write() {
     let options = EmbeddedOptions { waiting_writes_max: 4, group_max: 2, ..EmbeddedOptions::default() };
     let (_dir, store) = temp_store(options).unwrap();
     let store = Arc::new(store);
@@ -379,7 +379,7 @@ async fn no_write_waits_for_a_reader_and_the_log_empties_when_the_reader_ends() 
 }
 
 #[tokio::test]
-async fn an_erasure_beside_a_reader_says_that_copies_may_be_left_until_the_reader_ends() {
+async fn erasure_during_a_read_reports_that_copies_may_remain() {
     let (dir, store) =
         temp_store(EmbeddedOptions { idle_after_ms: 50, ..EmbeddedOptions::default() }).unwrap();
     store.save(with_rows(117, 1)).await.unwrap();
@@ -419,7 +419,7 @@ fn rows_in_file(dir: &Path) -> [i64; 3] {
 }
 
 #[tokio::test]
-async fn rows_that_are_past_leave_the_file_a_bounded_step_at_a_time() {
+async fn expired_rows_are_purged_in_bounded_steps() {
     const CUSTOMERS: u64 = 700;
     let (dir, store) = temp_store(EmbeddedOptions::default()).unwrap();
     let store = Arc::new(store);

@@ -38,11 +38,11 @@ fn key(customer: u64) -> CustomerKey {
 /// The contract, as plainly as it can be put.
 #[derive(Default)]
 struct Model {
-    customers: BTreeMap<u64, Kept>,
+    customers: BTreeMap<u64, ModelCustomer>,
 }
 
 #[derive(Default)]
-struct Kept {
+struct ModelCustomer {
     fence: u64,
     revision: u64,
     snapshot: Vec<u8>,
@@ -75,7 +75,7 @@ impl Model {
         if kept.revision > 0 && revision != kept.revision {
             return Err(StoreError::Conflict { stored: kept.revision, expected: revision });
         }
-        let gone = std::mem::replace(kept, Kept { fence, ..Kept::default() });
+        let gone = std::mem::replace(kept, ModelCustomer { fence, ..ModelCustomer::default() });
         Ok(Erasure {
             snapshots: u64::from(gone.revision > 0),
             contacts: gone.contacts.len() as u64,
@@ -139,11 +139,11 @@ async fn check(store: &dyn Store, steps: &[Step]) {
         }
     }
     check_group(store, asked).await;
-    check_all_kept(store, &model).await;
+    check_contents(store, &model).await;
 }
 
-async fn check_group(store: &dyn Store, asked: Vec<(Result<(), StoreError>, Save)>) {
-    let (expected, saves): (Vec<_>, Vec<_>) = asked.into_iter().unzip();
+async fn check_group(store: &dyn Store, cases: Vec<(Result<(), StoreError>, Save)>) {
+    let (expected, saves): (Vec<_>, Vec<_>) = cases.into_iter().unzip();
     let answers = futures_in_order(saves.into_iter().map(|save| store.save(save)).collect()).await;
     assert_eq!(answers, expected);
 }
@@ -168,10 +168,10 @@ async fn futures_in_order<T>(
     answers.into_iter().flatten().collect()
 }
 
-async fn check_all_kept(store: &dyn Store, model: &Model) {
+async fn check_contents(store: &dyn Store, model: &Model) {
     const ALL: Page = Page { from_ms: i64::MIN, to_ms: i64::MAX, after: None, rows_max: 1000 };
     for customer in 0..5 {
-        let nobody = Kept::default();
+        let nobody = ModelCustomer::default();
         let kept = model.customers.get(&customer).unwrap_or(&nobody);
         let stored = store.load(&key(customer)).await.unwrap();
         let stored = stored.map_or((0, vec![]), |stored| (stored.revision, stored.snapshot.to_vec()));
@@ -203,13 +203,13 @@ proptest! {
     #![proptest_config(ProptestConfig { cases: 32, failure_persistence: None, ..ProptestConfig::default() })]
 
     #[test]
-    fn the_embedded_store_answers_as_the_model(steps in prop::collection::vec(step(), 1..120)) {
+    fn embedded_store_matches_the_model(steps in prop::collection::vec(step(), 1..120)) {
         let (_dir, store) = temp_store(EmbeddedOptions::default()).unwrap();
         run(&store, &steps);
     }
 
     #[test]
-    fn the_memory_store_answers_as_the_model(steps in prop::collection::vec(step(), 1..120)) {
+    fn memory_store_matches_the_model(steps in prop::collection::vec(step(), 1..120)) {
         run(&Memory::new(), &steps);
     }
 }

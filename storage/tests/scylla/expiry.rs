@@ -79,7 +79,7 @@ async fn a_row_with_an_excessive_ttl_is_stored_with_a_shorter_one() {
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs cql"]
-async fn rows_whose_time_is_over_are_gone_and_nothing_else_is() {
+async fn only_expired_rows_are_removed() {
     let server = server();
     let patient = keyspace(&server).await;
     let of_a_second = |options: &ScyllaOptions, kind: u8| match kind {

@@ -74,8 +74,8 @@ async fn an_interrupted_turn_is_published_if_it_committed() {
     let mut answered = BTreeSet::new();
     for n in 0..CUSTOMERS {
         // Some end before anything was sent, some after everything was.
-        let patience = Duration::from_micros(25 * n);
-        if let Ok(saved) = timeout(patience, first.save(turn(&customer(n), 1, 1))).await {
+        let save_timeout = Duration::from_micros(25 * n);
+        if let Ok(saved) = timeout(save_timeout, first.save(turn(&customer(n), 1, 1))).await {
             saved.unwrap();
             answered.insert(customer(n).id);
         }
@@ -94,11 +94,11 @@ async fn an_interrupted_turn_is_published_if_it_committed() {
         }
     }
     let facts = all_facts(&second, None, 7).await;
-    let told: Vec<_> = facts.iter().filter_map(|turn| turn.customer.clone()).collect();
+    let published: Vec<_> = facts.iter().filter_map(|turn| turn.customer.clone()).collect();
     println!("{} answered, {} there, {doubtful} in doubt", answered.len(), there.len());
-    assert_eq!(told.len(), facts.len());
-    assert_eq!(told.iter().cloned().collect::<BTreeSet<_>>(), there);
-    assert_eq!(told.len(), there.len(), "none was told twice");
+    assert_eq!(published.len(), facts.len());
+    assert_eq!(published.iter().cloned().collect::<BTreeSet<_>>(), there);
+    assert_eq!(published.len(), there.len(), "none was told twice");
     assert!(answered.is_subset(&there));
 
     // Every reader sees the next owner's facts after these.
@@ -130,19 +130,19 @@ async fn a_turn_that_arrives_after_the_next_owners_read_is_not_published() {
     let mut late = Save { before, ..turn(&whose, 1, 2) };
     late.facts.as_mut().unwrap().owner = OwnerCheck::new(|| false);
     first.save(late).await.unwrap();
-    let told = async || {
+    let published = async || {
         log(&second).release().await.unwrap();
         log(&first).publish(true).await.unwrap();
         log(&second).invalidate();
         let facts = all_facts(&second, None, 7).await;
         facts.iter().map(|turn| String::from_utf8_lossy(&turn.body).into_owned()).collect::<Vec<_>>()
     };
-    assert_eq!(told().await, ["1 1"]);
+    assert_eq!(published().await, ["1 1"]);
     second.save(Save { before: read, ..turn(&whose, 2, 2) }).await.unwrap();
     log(&first).settle_local(&node).await.unwrap();
     assert_eq!(node.certain_count.get(), 1);
     log(&first).release().await.unwrap();
-    assert_eq!(told().await, ["1 1", "2 2"]);
+    assert_eq!(published().await, ["1 1", "2 2"]);
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -1,6 +1,6 @@
 //! Network faults: acknowledged writes survive, unknown outcomes are reported as such, and the store reconnects.
 
-use crate::proxy::{Proxy, Way};
+use crate::proxy::{Direction, Proxy};
 use crate::server::{connect, keyspace, server};
 use std::sync::Arc;
 use std::time::Duration;
@@ -15,9 +15,9 @@ const ALL: Page = Page { from_ms: i64::MIN, to_ms: i64::MAX, after: None, rows_m
 const TIMEOUT_MS: u64 = 1500;
 
 /// A keyspace behind a wire, and a store that loses patience soon.
-async fn behind_a_wire(server: &str) -> (Proxy, ScyllaOptions, Scylla) {
+async fn behind_proxy(server: &str) -> (Proxy, ScyllaOptions, Scylla) {
     let direct = keyspace(server).await;
-    let proxy = Proxy::to(server).await;
+    let proxy = Proxy::start(server).await;
     let wired = ScyllaOptions {
         hosts: vec![proxy.address.clone()],
         request_timeout_ms: TIMEOUT_MS,
@@ -36,7 +36,7 @@ fn turn(revision: u64, author: u64, before: Option<StoredCustomer>) -> Save {
 }
 
 /// Polls until the store answers again.
-async fn back(store: &Scylla) -> Option<StoredCustomer> {
+async fn load_after_recovery(store: &Scylla) -> Option<StoredCustomer> {
     let until = Instant::now() + Duration::from_secs(60);
     loop {
         match store.load(&customer(1)).await {
@@ -51,7 +51,7 @@ async fn back(store: &Scylla) -> Option<StoredCustomer> {
 #[ignore = "needs cql"]
 async fn an_activation_is_one_request_and_a_save_one_more_only_for_decisions() {
     let server = server();
-    let (proxy, _, store) = behind_a_wire(&server).await;
+    let (proxy, _, store) = behind_proxy(&server).await;
     let mut before = None;
     for revision in 1..=20 {
         let mut turn = turn(revision, revision, before);
@@ -76,22 +76,22 @@ async fn an_activation_is_one_request_and_a_save_one_more_only_for_decisions() {
 /// acknowledged is there, in order, and no row belongs to a turn that is not.
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs cql"]
-async fn nothing_acknowledged_is_lost_however_the_wire_fails() {
+async fn acknowledged_writes_survive_network_failures() {
     let server = server();
-    let (proxy, direct, store) = behind_a_wire(&server).await;
+    let (proxy, direct, store) = behind_proxy(&server).await;
     let (mut author, mut unknown, mut refused) = (0, 0, 0);
     // The author of each acknowledged revision.
     let mut acknowledged: Vec<(u64, u64)> = Vec::new();
     for round in 0..18 {
-        let mut before = back(&store).await;
+        let mut before = load_after_recovery(&store).await;
         for step in 0..6 {
             author += 1;
             let revision = before.as_ref().map_or(0, |before| before.revision) + 1;
             let next = turn(revision, author, before.clone());
             let saved = StoredCustomer { fence: next.fence, revision, snapshot: next.snapshot.clone() };
             match (step, round % 6) {
-                (3, 0) => proxy.deafen(true),
-                (3, 1) => proxy.gone(true),
+                (3, 0) => proxy.drop_responses(true),
+                (3, 1) => proxy.set_down(true),
                 (3, 2) => proxy.delay(2 * TIMEOUT_MS),
                 _ => {}
             }
@@ -99,8 +99,12 @@ async fn nothing_acknowledged_is_lost_however_the_wire_fails() {
             // These happen while the save is on its way.
             let outcome = match (step, round % 6) {
                 (3, 3) => async { tokio::join!(saving, async { proxy.cut() }).0 }.await,
-                (3, 4) => async { tokio::join!(saving, async { proxy.half_close(Way::Requests) }).0 }.await,
-                (3, 5) => async { tokio::join!(saving, async { proxy.half_close(Way::Answers) }).0 }.await,
+                (3, 4) => {
+                    async { tokio::join!(saving, async { proxy.half_close(Direction::Requests) }).0 }.await
+                }
+                (3, 5) => {
+                    async { tokio::join!(saving, async { proxy.half_close(Direction::Answers) }).0 }.await
+                }
                 _ => saving.await,
             };
             match outcome {
@@ -113,10 +117,10 @@ async fn nothing_acknowledged_is_lost_however_the_wire_fails() {
                 Err(other) => panic!("{other}"),
             }
             if step == 3 {
-                proxy.deafen(false);
-                proxy.gone(false);
+                proxy.drop_responses(false);
+                proxy.set_down(false);
                 proxy.delay(0);
-                before = back(&store).await;
+                before = load_after_recovery(&store).await;
             }
         }
     }
@@ -144,7 +148,7 @@ async fn nothing_acknowledged_is_lost_however_the_wire_fails() {
 #[ignore = "needs cql"]
 async fn a_save_given_up_by_its_caller_is_in_doubt_and_does_not_come_back_later() {
     let server = server();
-    let (proxy, direct, store) = behind_a_wire(&server).await;
+    let (proxy, direct, store) = behind_proxy(&server).await;
     store.save(turn(1, 1, None)).await.unwrap();
     let before = store.load(&customer(1)).await.unwrap();
     for author in (10..30).step_by(2) {
@@ -154,7 +158,7 @@ async fn a_save_given_up_by_its_caller_is_in_doubt_and_does_not_come_back_later(
             timeout(Duration::from_millis(30), store.save(turn(revision, author, before.clone()))).await;
         assert!(given_up.is_err());
         proxy.delay(0);
-        let before = back(&store).await;
+        let before = load_after_recovery(&store).await;
         let revision = before.as_ref().unwrap().revision + 1;
         let next = turn(revision, author + 1, before);
         store.save(next.clone()).await.unwrap();
@@ -170,9 +174,9 @@ async fn a_save_given_up_by_its_caller_is_in_doubt_and_does_not_come_back_later(
 #[ignore = "needs cql"]
 async fn a_server_that_is_gone_is_unavailable_and_comes_back_by_itself() {
     let server = server();
-    let (proxy, _, store) = behind_a_wire(&server).await;
+    let (proxy, _, store) = behind_proxy(&server).await;
     store.save(turn(1, 1, None)).await.unwrap();
-    proxy.gone(true);
+    proxy.set_down(true);
     let until = Instant::now() + Duration::from_secs(30);
     while store.load(&customer(1)).await.is_ok() {
         assert!(Instant::now() < until, "nobody noticed");
@@ -180,8 +184,8 @@ async fn a_server_that_is_gone_is_unavailable_and_comes_back_by_itself() {
     let before = StoredCustomer { fence: Fence(3), revision: 1, snapshot: turn(1, 1, None).snapshot };
     let refused = store.save(turn(2, 2, Some(before))).await;
     assert!(matches!(refused, Err(StoreError::Unavailable(_) | StoreError::MaybeApplied(_))), "{refused:?}");
-    proxy.gone(false);
-    assert_eq!(back(&store).await.map(|found| found.revision), Some(1));
+    proxy.set_down(false);
+    assert_eq!(load_after_recovery(&store).await.map(|found| found.revision), Some(1));
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -78,7 +78,7 @@ async fn writes_of_a_former_owner_delivered_after_the_takeover_never_show() {
         live(&successor, "successor", 5, last + 1..=last + 1).await;
         // The former owner gets no error and must check its lease.
         former.save(turn("late", 4, last + 1, before.clone())).await.unwrap();
-        let _told = former.save(turn("late", 4, last + 2, None)).await;
+        let _result = former.save(turn("late", 4, last + 2, None)).await;
         let expected = turn("successor", 5, last + 1, None);
         let rows: Vec<_> = named("former", 1..=last).chain(named("successor", last + 1..=last + 1)).collect();
         let mut rows = rows.clone();
@@ -94,7 +94,7 @@ async fn writes_of_a_former_owner_delivered_after_the_takeover_never_show() {
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs cql"]
-async fn a_customer_only_looked_at_is_safe_from_the_former_owner_too() {
+async fn read_only_activation_also_fences_the_former_owner() {
     let server = server();
     let options = keyspace(&server).await;
     let (former, successor) = (connect(&options).await, connect(&options).await);
@@ -102,7 +102,7 @@ async fn a_customer_only_looked_at_is_safe_from_the_former_owner_too() {
     let found = successor.load(&customer(1)).await.unwrap().unwrap();
     successor.take_over(&customer(1), Fence(5), &found).await.unwrap();
     former.save(turn("late", 4, 4, before)).await.unwrap();
-    let _told = former.erase(&customer(1), Fence(4), 3).await;
+    let _result = former.erase(&customer(1), Fence(4), 3).await;
     let (now, rows) = seen(&options).await;
     let expected = StoredCustomer { fence: Fence(5), ..stored(&turn("former", 4, 3, None)) };
     assert_eq!((now, rows), (Some(expected), named("former", 1..=3).collect()));
@@ -140,8 +140,8 @@ async fn a_takeover_that_was_interrupted_is_taken_over_in_turn() {
     second.take_over(&customer(1), Fence(6), &found).await.unwrap();
     let third = connect(&options).await;
     live(&third, "third", 7, 6..=8).await;
-    let _told = second.save(turn("second", 6, 6, Some(stored(&turn("former", 6, 5, None))))).await;
-    let _told = former.save(turn("late", 4, 6, before)).await;
+    let _result = second.save(turn("second", 6, 6, Some(stored(&turn("former", 6, 5, None))))).await;
+    let _result = former.save(turn("late", 4, 6, before)).await;
     let rows = named("former", 1..=5).chain(named("third", 6..=8)).collect();
     assert_eq!(seen(&options).await, (Some(stored(&turn("third", 7, 8, None))), rows));
 }
@@ -154,13 +154,13 @@ async fn writes_with_equal_marks_are_one_or_the_other_and_never_mixed() {
     let server = server();
     for last in [1, 2, 15, 16, 17] {
         let options = keyspace(&server).await;
-        let (one, other) = (connect(&options).await, connect(&options).await);
+        let (first_store, second_store) = (connect(&options).await, connect(&options).await);
         let (mut before_one, mut before_other) = (None, None);
         for revision in 1..=last {
             let (a, b) = (turn("one", 4, revision, before_one), turn("other", 4, revision, before_other));
             (before_one, before_other) = (Some(stored(&a)), Some(stored(&b)));
-            one.save(a).await.unwrap();
-            other.save(b).await.unwrap();
+            first_store.save(a).await.unwrap();
+            second_store.save(b).await.unwrap();
         }
         let is_whole = last == 1 || last == 16;
         match connect(&options).await.load(&customer(1)).await {
@@ -169,7 +169,9 @@ async fn writes_with_equal_marks_are_one_or_the_other_and_never_mixed() {
                 let of = |author: &str| found.snapshot == turn(author, 4, last, None).snapshot;
                 assert!(found.revision == last && (of("one") || of("other")), "a mixture at revision {last}");
             }
-            Err(storage::StoreError::Corrupt(why)) if !is_whole => assert!(why.contains("damaged"), "{why}"),
+            Err(storage::StoreError::Corrupt(reason)) if !is_whole => {
+                assert!(reason.contains("damaged"), "{reason}")
+            }
             Err(error) => panic!("revision {last}: {error}"),
         }
     }

@@ -39,7 +39,7 @@ async fn every_claim_is_a_new_epoch_and_the_first_shard_count_stays() {
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs cql"]
-async fn a_holder_that_lives_keeps_the_shards_and_a_silent_one_loses_them() {
+async fn live_holder_keeps_the_shards_and_a_silent_one_loses_them() {
     let server = server();
     let options = keyspace(&server).await;
     let (first, second) = (connect(&options).await, connect(&options).await);
@@ -70,10 +70,10 @@ async fn a_holder_that_lives_keeps_the_shards_and_a_silent_one_loses_them() {
 /// Otherwise a claimant sees the holder stand still, though it goes by the lease that it has just renewed.
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs cql"]
-async fn a_sign_of_life_that_was_taken_without_a_word_is_followed_by_another_one() {
+async fn heartbeat_succeeds_after_an_unacknowledged_one() {
     let server = server();
     let direct = keyspace(&server).await;
-    let proxy = Proxy::to(&server).await;
+    let proxy = Proxy::start(&server).await;
     let store = connect(&ScyllaOptions {
         hosts: vec![proxy.address.clone()],
         request_timeout_ms: 1500,
@@ -87,9 +87,9 @@ async fn a_sign_of_life_that_was_taken_without_a_word_is_followed_by_another_one
         let rows = session.query_unpaged(text, ()).await.unwrap().into_rows_result().unwrap();
         rows.first_row::<(i64,)>().unwrap().0
     };
-    proxy.deafen(true);
+    proxy.drop_responses(true);
     assert!(store.renew(&mut claim).await.is_err());
-    proxy.deafen(false);
+    proxy.drop_responses(false);
     let until = Instant::now() + Duration::from_secs(60);
     while beat().await == 0 {
         assert!(Instant::now() < until, "the sign never arrived");
@@ -104,7 +104,7 @@ async fn a_sign_of_life_that_was_taken_without_a_word_is_followed_by_another_one
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs cql"]
-async fn shards_given_back_are_taken_at_once() {
+async fn released_shards_can_be_claimed_immediately() {
     let server = server();
     let options = keyspace(&server).await;
     let (first, second) = (connect(&options).await, connect(&options).await);
@@ -115,7 +115,7 @@ async fn shards_given_back_are_taken_at_once() {
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs cql"]
-async fn of_many_claimants_at_once_each_epoch_has_one() {
+async fn concurrent_claimants_never_share_an_epoch() {
     let server = server();
     let store = std::sync::Arc::new(connect(&keyspace(&server).await).await);
     let mut claims = tokio::task::JoinSet::new();
@@ -134,7 +134,7 @@ async fn of_many_claimants_at_once_each_epoch_has_one() {
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs cql"]
-async fn a_keyspace_that_a_cluster_was_founded_on_is_no_single_nodes_any_more() {
+async fn single_node_cannot_claim_a_clusters_keyspace() {
     let server = server();
     let options = keyspace(&server).await;
     let store = connect(&options).await;

@@ -17,7 +17,7 @@ const HEAD_BYTES: usize = 9;
 
 /// A direction of the wire.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Way {
+pub enum Direction {
     Requests,
     Answers,
 }
@@ -38,12 +38,12 @@ pub struct Proxy {
     pub address: String,
     state: Arc<State>,
     cuts: watch::Sender<u64>,
-    halves: watch::Sender<Option<Way>>,
+    halves: watch::Sender<Option<Direction>>,
     accepting: JoinHandle<()>,
 }
 
 impl Proxy {
-    pub async fn to(server: &str) -> Proxy {
+    pub async fn start(server: &str) -> Proxy {
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let address = listener.local_addr().unwrap().to_string();
         let (state, (cuts, cut)) = (Arc::new(State::default()), watch::channel(0));
@@ -55,7 +55,7 @@ impl Proxy {
                     continue;
                 }
                 let Ok(upstream) = TcpStream::connect(&server).await else { continue };
-                tokio::spawn(carry(client, upstream, Arc::clone(&kept), cut.clone(), half.clone()));
+                tokio::spawn(forward(client, upstream, Arc::clone(&kept), cut.clone(), half.clone()));
             }
         });
         Proxy { address, state, cuts, halves, accepting }
@@ -67,7 +67,7 @@ impl Proxy {
     }
 
     /// What the server answers does not arrive; what is asked does.
-    pub fn deafen(&self, deaf: bool) {
+    pub fn drop_responses(&self, deaf: bool) {
         self.state.deaf.store(deaf, Ordering::Release);
     }
 
@@ -77,12 +77,12 @@ impl Proxy {
     }
 
     /// Half-closes every connection: one end receives EOF, and the other direction stays open.
-    pub fn half_close(&self, way: Way) {
-        self.halves.send_replace(Some(way));
+    pub fn half_close(&self, direction: Direction) {
+        self.halves.send_replace(Some(direction));
     }
 
     /// Closes every connection, and every new one.
-    pub fn gone(&self, gone: bool) {
+    pub fn set_down(&self, gone: bool) {
         self.state.refusing.store(gone, Ordering::Release);
         if gone {
             self.cut();
@@ -101,27 +101,27 @@ impl Drop for Proxy {
     }
 }
 
-async fn carry(
+async fn forward(
     client: TcpStream,
     server: TcpStream,
     state: Arc<State>,
     mut cut: watch::Receiver<u64>,
-    half: watch::Receiver<Option<Way>>,
+    half: watch::Receiver<Option<Direction>>,
 ) {
     let ((from_client, mut to_client), (from_server, mut to_server)) =
         (client.into_split(), server.into_split());
     cut.mark_unchanged();
     let requests = async {
         tokio::select! {
-            () = requests(from_client, &mut to_server, &state) => return,
-            () = closed(half.clone(), Way::Requests) => {}
+            () = forward_requests(from_client, &mut to_server, &state) => return,
+            () = closed(half.clone(), Direction::Requests) => {}
         }
         close(&mut to_server).await;
     };
     let answers = async {
         tokio::select! {
-            () = answers(from_server, &mut to_client, &state) => return,
-            () = closed(half.clone(), Way::Answers) => {}
+            () = forward_responses(from_server, &mut to_client, &state) => return,
+            () = closed(half.clone(), Direction::Answers) => {}
         }
         close(&mut to_client).await;
     };
@@ -133,10 +133,10 @@ async fn carry(
 }
 
 /// Returns when this direction is to be closed.
-async fn closed(mut half: watch::Receiver<Option<Way>>, way: Way) {
+async fn closed(mut half: watch::Receiver<Option<Direction>>, direction: Direction) {
     half.mark_unchanged();
     while half.changed().await.is_ok() {
-        if *half.borrow_and_update() == Some(way) {
+        if *half.borrow_and_update() == Some(direction) {
             return;
         }
     }
@@ -151,7 +151,7 @@ async fn close(to: &mut OwnedWriteHalf) {
 }
 
 /// Frame by frame, so that requests can be counted.
-async fn requests(mut from: OwnedReadHalf, to: &mut OwnedWriteHalf, state: &State) {
+async fn forward_requests(mut from: OwnedReadHalf, to: &mut OwnedWriteHalf, state: &State) {
     loop {
         let mut frame = vec![0; HEAD_BYTES];
         if from.read_exact(&mut frame).await.is_err() {
@@ -172,7 +172,7 @@ async fn requests(mut from: OwnedReadHalf, to: &mut OwnedWriteHalf, state: &Stat
     }
 }
 
-async fn answers(mut from: OwnedReadHalf, to: &mut OwnedWriteHalf, state: &State) {
+async fn forward_responses(mut from: OwnedReadHalf, to: &mut OwnedWriteHalf, state: &State) {
     let mut bytes = vec![0; 64 << 10];
     while let Ok(count @ 1..) = from.read(&mut bytes).await {
         wait(state).await;

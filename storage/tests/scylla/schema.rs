@@ -7,7 +7,7 @@ use storage::scylla::migrate;
 use storage::{KeyValueStore, Scylla, ScyllaOptions, StoreError};
 
 /// A statement as an operator might type it.
-async fn type_in(options: &ScyllaOptions, text: &str) {
+async fn execute_cql(options: &ScyllaOptions, text: &str) {
     session(options).await.query_unpaged(text.replace("ks", &options.keyspace), ()).await.unwrap();
 }
 
@@ -28,7 +28,7 @@ async fn a_migration_can_be_repeated_and_cut_short() {
     let again = migrate(&options, 1).await.unwrap();
     assert_eq!((again.from, again.to, again.applied.len()), (first.to, first.to, 0));
     // Cut short before the last file was noted: its tables are there, its version is not.
-    type_in(
+    execute_cql(
         &options,
         &format!("DELETE FROM ks.schema_versions WHERE one = 'all' AND version = {}", first.to),
     )
@@ -40,7 +40,7 @@ async fn a_migration_can_be_repeated_and_cut_short() {
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs cql"]
-async fn a_keyspace_that_is_missing_or_empty_is_named_with_what_to_do() {
+async fn missing_or_empty_keyspace_is_reported_with_a_remedy() {
     let server = server();
     let missing = options(&server);
     let text = refusal(&missing).await;
@@ -55,16 +55,16 @@ async fn a_newer_schema_is_used_until_it_drops_something() {
     let next = ScyllaOptions { has_test_schema: true, ..options.clone() };
     assert!(refusal(&next).await.contains("rapport store migrate"));
     // As after a migration that was cut short.
-    type_in(&options, "ALTER TABLE ks.customers ADD test_release int").await;
+    execute_cql(&options, "ALTER TABLE ks.customers ADD test_release int").await;
     assert_eq!(migrate(&next, 1).await.unwrap().applied, ["test_release"]);
     assert!(migrate(&options, 1).await.unwrap().applied.is_empty());
     connect(&options).await;
 
     let record =
         "INSERT INTO ks.records (part, key, value) VALUES ('cluster_version', 'cluster_version', '8 0.9.0')";
-    type_in(&options, record).await;
-    type_in(&options, "DROP TABLE ks.totals").await;
-    type_in(&options, "INSERT INTO ks.schema_versions (one, version, name) VALUES ('all', 99, 'later')")
+    execute_cql(&options, record).await;
+    execute_cql(&options, "DROP TABLE ks.totals").await;
+    execute_cql(&options, "INSERT INTO ks.schema_versions (one, version, name) VALUES ('all', 99, 'later')")
         .await;
     let error = refusal(&options).await;
     assert!(error.contains("schema version 99") && error.contains("use release 0.9.0"), "{error}");
@@ -85,14 +85,14 @@ async fn all_stores_of_a_keyspace_stay_in_one_data_centre() {
     let error = refusal(&in_datacenter("nowhere")).await;
     assert!(error.contains(&format!("one of {here}")), "{error}");
     // As a node of another data centre was there first.
-    type_in(&options, "UPDATE ks.datacenter SET name = 'elsewhere' WHERE one = 'all' IF EXISTS").await;
+    execute_cql(&options, "UPDATE ks.datacenter SET name = 'elsewhere' WHERE one = 'all' IF EXISTS").await;
     let error = refusal(&options).await;
     assert!(error.contains("set scylla_datacenter to elsewhere"), "{error}");
 }
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs cql"]
-async fn a_server_that_is_not_there_is_named() {
+async fn unreachable_server_is_named() {
     let server = server();
     let nobody = std::net::TcpListener::bind("127.0.0.1:0").unwrap().local_addr().unwrap().to_string();
     let gone = ScyllaOptions { hosts: vec![nobody.clone()], connect_timeout_ms: 1000, ..options(&server) };
@@ -110,7 +110,7 @@ async fn released(server: &str, version: u32) -> ScyllaOptions {
         "INSERT INTO ks.bodies (id, piece, body) VALUES ('holds-4', 1, 0xa0)",
         "INSERT INTO ks.dictionary (one, version, body_id, pieces) VALUES ('holds', 4, 'holds-4', 2) IF NOT EXISTS",
     ] {
-        type_in(&options, text).await;
+        execute_cql(&options, text).await;
     }
     options
 }
@@ -129,7 +129,7 @@ async fn holds_and_notes_of_both_releases_become_records() {
             session.query_unpaged(&*insert, (format!("key {n}"), text)).await.unwrap();
         }
         if version == 7 {
-            type_in(&options, "DROP TABLE ks.notes").await;
+            execute_cql(&options, "DROP TABLE ks.notes").await;
         }
         assert_eq!(migrate(&options, 1).await.unwrap().from, version);
         let store = connect(&options).await;
@@ -145,7 +145,7 @@ async fn holds_and_notes_of_both_releases_become_records() {
         assert_eq!(left.unwrap().into_rows_result().unwrap().rows_num(), 0);
 
         assert_eq!(store.compare_and_set("holds", Some("91A0"), "later").await, Ok(true));
-        type_in(&options, "DELETE FROM ks.schema_versions WHERE one = 'all' AND version = 9").await;
+        execute_cql(&options, "DELETE FROM ks.schema_versions WHERE one = 'all' AND version = 9").await;
         migrate(&options, 1).await.unwrap();
         assert_eq!(
             store.value("holds").await,
@@ -160,7 +160,8 @@ async fn holds_and_notes_of_both_releases_become_records() {
 async fn records_are_not_migrated_while_a_node_runs() {
     let server = server();
     let options = released(&server, 8).await;
-    type_in(&options, "INSERT INTO ks.ownership (one, epoch, beat, holder) VALUES ('all', 1, 0, 'n1')").await;
+    execute_cql(&options, "INSERT INTO ks.ownership (one, epoch, beat, holder) VALUES ('all', 1, 0, 'n1')")
+        .await;
     let session = session(&options).await;
     for heartbeat in ["ownership SET beat = ? WHERE one = 'all'", "signs SET at = ? WHERE node = 'n1'"] {
         let node = async {

@@ -160,14 +160,14 @@ async fn cut_short(
         while proxy.requests() < until {
             tokio::time::sleep(Duration::from_millis(1)).await;
         }
-        proxy.gone(true);
+        proxy.set_down(true);
         std::future::pending::<()>().await;
     };
     let copied = tokio::select! {
         copied = copy(from, to, &Hours, 0, |_| {}) => copied,
         () = cut => unreachable!("a cut wire ends the copy"),
     };
-    proxy.gone(false);
+    proxy.set_down(false);
     copied
 }
 
@@ -175,15 +175,15 @@ fn open(dir: &Path) -> Embedded {
     Embedded::open(dir, EmbeddedOptions::default()).unwrap()
 }
 
-async fn wired(server: &str) -> (Proxy, ScyllaOptions, ScyllaOptions) {
+async fn behind_proxy(server: &str) -> (Proxy, ScyllaOptions, ScyllaOptions) {
     let direct = keyspace(server).await;
-    let proxy = Proxy::to(server).await;
+    let proxy = Proxy::start(server).await;
     let wired = ScyllaOptions { hosts: vec![proxy.address.clone()], ..direct.clone() };
     (proxy, direct, wired)
 }
 
 /// The first owner: takes every customer over in a turn, and sees all of its past.
-async fn goes_on(store: &dyn Store, before: &[String]) {
+async fn assert_usable(store: &dyn Store, before: &[String]) {
     for n in 0..CUSTOMERS {
         let found = store.load(&customer(n)).await.unwrap().unwrap();
         let revision = found.revision + 1;
@@ -198,13 +198,13 @@ async fn goes_on(store: &dyn Store, before: &[String]) {
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs cql, --long"]
-async fn a_move_to_the_servers_that_is_cut_short_again_and_again_loses_nothing() {
+async fn repeatedly_interrupted_export_loses_nothing() {
     let server = server();
     let dir = tempfile::tempdir().unwrap();
     let from = open(dir.path());
     fill(&from).await;
     let before = everything(&from).await;
-    let (proxy, direct, wired) = wired(&server).await;
+    let (proxy, direct, wired) = behind_proxy(&server).await;
     let mut failed = 0;
     for after in CUTS {
         let to = connect(&wired).await;
@@ -219,16 +219,16 @@ async fn a_move_to_the_servers_that_is_cut_short_again_and_again_loses_nothing()
         assert_eq!(due(&to).await.len(), waiting().len());
         assert!(due(&to).await.iter().all(|row| waiting().contains(row)));
     }
-    goes_on(&connect(&direct).await, &before).await;
+    assert_usable(&connect(&direct).await, &before).await;
     let again = copy(&from, &to, &Hours, 0, |_| {}).await;
     assert!(matches!(again, Err(StoreError::Conflict { .. })), "what went on is not copied over: {again:?}");
 }
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs cql, --long"]
-async fn a_move_from_the_servers_that_is_cut_short_again_and_again_loses_nothing() {
+async fn repeatedly_interrupted_import_loses_nothing() {
     let server = server();
-    let (proxy, direct, wired) = wired(&server).await;
+    let (proxy, direct, wired) = behind_proxy(&server).await;
     let owner = connect(&direct).await;
     fill(&owner).await;
     let before = everything(&owner).await;
@@ -249,5 +249,5 @@ async fn a_move_from_the_servers_that_is_cut_short_again_and_again_loses_nothing
         found.sort();
         assert_eq!(found, waiting());
     }
-    goes_on(&to, &before).await;
+    assert_usable(&to, &before).await;
 }
